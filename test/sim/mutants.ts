@@ -291,8 +291,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'writes-do-not-wait-for-the-clocks',
     file: 'store/replica/voter-clocks.ts',
-    from: 'return this.#canKnow && !this',
-    to: 'return this.#askAt < 0 && !this',
+    from: 'return this.#canProbeQuorum && !this',
+    to: 'return this.#probeAt < 0 && !this',
     profile: 'clocks',
   },
   // Membership.
@@ -519,7 +519,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'any-key-is-accepted',
     file: 'store/replica/membership/peer-check.ts',
-    from: '!member.trusted && !this.#isHolder(member, row)) {',
+    from: '!member.trusted && !this.#holdsMemberKey(member, row)) {',
     to: '!member.trusted && false) {',
     profile: 'strangers',
   },

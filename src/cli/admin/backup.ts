@@ -90,7 +90,7 @@ async function create(session: CliSession, to: string): Promise<Answer> {
   try {
     const { title, about, last } = await writeBackup(place, copy, {
       now: Date.now,
-      chance: randomBytes,
+      random: randomBytes,
       progress: (bytes, of, entry, through) =>
         session.progress(`${bytesText(bytes)} of ${bytesText(of)}, entry ${entry} of ${through}`),
     });

@@ -7,7 +7,7 @@
 import { REVOKED_LOGINS_LEVEL } from '../../base/feature-levels.js';
 import type { Entropy } from '../../platform/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
-import { endLoginCommand, setAgainCommand } from '../../store/server/acl/user-writes.js';
+import { confirmPasswordCommand, endLoginCommand } from '../../store/server/acl/user-writes.js';
 import type { Server } from '../../store/server/server.js';
 import { write, writeCommon } from '../group-calls.js';
 
@@ -101,7 +101,7 @@ export class Tokens {
     }
     const [hash] = users.find(name)?.rules.passwords ?? [];
     // Revocation is pointless for a user without a password.
-    if (hash !== undefined) await write(group, setAgainCommand(name, hash));
+    if (hash !== undefined) await write(group, confirmPasswordCommand(name, hash));
   }
 
   #isMember(key: string): boolean {

@@ -3,7 +3,7 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { type Description, parseDescription } from './description.js';
-import { type InTime, isWithin, type Moment } from './moment.js';
+import { isWithin, type Moment, type TimedIndex } from './moment.js';
 import { DESCRIPTION, parseSegmentFiles, SNAPSHOT, type StoredSegment, startOf } from './names.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
 
@@ -169,7 +169,7 @@ export async function findBackupCovering(
   return found;
 }
 
-export function pointTooEarlyError(what: string, { index, time }: InTime): OperationalError {
+export function pointTooEarlyError(what: string, { index, time }: TimedIndex): OperationalError {
   const begins = `${what} begins at entry ${index} of ${isoTime(time)}`;
   return new OperationalError('E_BACKUP', `${begins}: earlier points cannot be restored`);
 }

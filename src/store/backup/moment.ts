@@ -10,12 +10,12 @@ export interface Position {
   readonly term: number;
 }
 
-export interface InTime {
+export interface TimedIndex {
   readonly index: number;
   readonly time: number;
 }
 
-export function isWithin({ index, time }: InTime, moment: Moment | null): boolean {
+export function isWithin({ index, time }: TimedIndex, moment: Moment | null): boolean {
   if (moment === null) return true;
   return 'index' in moment ? index <= moment.index : time <= moment.time;
 }

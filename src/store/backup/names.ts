@@ -26,10 +26,10 @@ export interface Piece extends Position {
 export interface StoredSegment extends Piece, StoredFile {}
 
 /** `now` is Unix time in ms. `random` must have three bytes. */
-export function backupName(now: number, chance: Buffer): string {
+export function backupName(now: number, random: Buffer): string {
   const time = isoTime(now).replace(/\..*/, '').replaceAll(':', '');
   const [date, clock] = time.split('T');
-  return `${date}T${clock}Z-${chance.toString('hex')}`;
+  return `${date}T${clock}Z-${random.toString('hex')}`;
 }
 
 /** When the backup with this name began, as Unix time in ms. */

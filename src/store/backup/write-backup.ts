@@ -10,7 +10,7 @@ import { type BackupTarget, pathIn, writeWhole } from './target.js';
 export interface WriteOptions {
   /** Unix time in ms. */
   readonly now: () => number;
-  readonly chance: (length: number) => Buffer;
+  readonly random: (length: number) => Buffer;
   /** Reports the snapshot bytes and log entries written so far, each with its total. */
   readonly progress?: (bytes: number, of: number, entry: number, through: number) => void;
 }
@@ -22,11 +22,11 @@ export type GrowingBackup = Pick<StoredBackup, 'place' | 'folder' | 'title' | 'a
 export async function writeBackup(
   place: BackupTarget,
   copy: DataCopy,
-  { now, chance, progress = () => {} }: WriteOptions,
+  { now, random, progress = () => {} }: WriteOptions,
 ): Promise<GrowingBackup> {
   const { facts } = copy;
   const { index, term, time, bytes, through } = facts;
-  const folder = backupName(now(), chance(3));
+  const folder = backupName(now(), random(3));
   const title = `${place.title}/${folder}`;
   async function* snapshot(): AsyncGenerator<Uint8Array> {
     let done = 0;
@@ -39,7 +39,7 @@ export async function writeBackup(
   try {
     await place.write(pathIn(folder, SNAPSHOT), bytes, snapshot());
     const begun = { place, folder, title, last: { index, term, time } };
-    const { last } = await followLog(begun, copy, (entry) =>
+    const { last } = await archiveLog(begun, copy, (entry) =>
       progress(bytes, bytes, entry, through),
     );
     const about = { ...facts, through: last.index, made: now() };
@@ -52,7 +52,7 @@ export async function writeBackup(
 }
 
 /** Archives the entries that the backup lacks, and returns the extended backup. */
-export async function followLog<Backup extends Pick<GrowingBackup, 'place' | 'folder' | 'last'>>(
+export async function archiveLog<Backup extends Pick<GrowingBackup, 'place' | 'folder' | 'last'>>(
   backup: Backup,
   copy: LogCopy,
   progress: (entry: number) => void = () => {},

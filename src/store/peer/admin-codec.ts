@@ -47,7 +47,7 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
   const fields = openCrcJson('administrative request', body);
   if (typeof fields === 'string') return fields;
   const { id, words, again } = fields;
-  const isValid = isId(id) && Array.isArray(words) && faultOfWords(words) === null;
+  const isValid = isId(id) && Array.isArray(words) && validateAdminArgs(words) === null;
   if (!isValid) return 'malformed administrative request';
   return { id: id as number, words, again: again === true };
 }
@@ -56,7 +56,7 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
  * Returns why peers would reject these arguments, or null. Check operator input with this before
  * forwarding it, because a malformed request closes the link.
  */
-export function faultOfWords(words: readonly unknown[]): string | null {
+export function validateAdminArgs(words: readonly unknown[]): string | null {
   if (words.length > WORDS_MAX) return `expected at most ${WORDS_MAX - 1} arguments`;
   const fits = words.every((word) => typeof word === 'string' && word.length <= WORD_LENGTH_MAX);
   return fits ? null : `an argument has more than ${WORD_LENGTH_MAX} characters`;

@@ -189,7 +189,7 @@ export class PeerLinks {
   }
 
   /** Reconnects, so that a new handshake tells the member this node's current identity. */
-  greetAgain(nodeId: string): void {
+  reconnect(nodeId: string): void {
     this.#dialers.get(nodeId)?.drop();
   }
 

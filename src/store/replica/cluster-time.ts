@@ -11,9 +11,9 @@
 import type { Clock } from '../../platform/clock.js';
 
 /** Smaller clock differences are corrected immediately, since clocks have 1 ms resolution. */
-const CLOSE_MS = 5;
+const SLEW_THRESHOLD_MS = 5;
 /** `clocksAhead` reports smaller differences as 0. */
-const FAR_MS = 100;
+const REPORT_THRESHOLD_MS = 100;
 
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
@@ -27,11 +27,11 @@ export class ClusterTime {
   /** True once this node has established the cluster time since it started. */
   isCurrent = false;
   /** Leader: offset of the quorum's clocks from the local clock, in ms; null if unknown. */
-  #aheadOfOwn: number | null = null;
-  /** Leader: cluster time may be this far past #aheadOfOwn before a quorum is behind it, ms. */
+  #quorumOffset: number | null = null;
+  /** Leader: cluster time may be this far past #quorumOffset before a quorum is behind it, ms. */
   #spread = 0;
   /** Follower: offset of the quorum's clocks from the monotonic clock, in ms; null if unknown. */
-  #goalAtZero: number | null = null;
+  #goalOffset: number | null = null;
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
@@ -41,7 +41,7 @@ export class ClusterTime {
   /** The timestamp for a new entry, in Unix ms. It never decreases, and is 0 until initialized. */
   forEntry(): number {
     if (!this.isCurrent && !this.hasBegun) return 0;
-    return Math.max(this.#last, Math.floor(this.#carryOn()));
+    return Math.max(this.#last, Math.floor(this.#advance()));
   }
 
   /** This node's estimate of the cluster time, in Unix ms. */
@@ -54,7 +54,7 @@ export class ClusterTime {
 
   /** Real milliseconds until cluster time reaches `moment`, allowing for slewing. */
   msUntil(moment: number): number {
-    const left = Math.max(0, moment - this.#carryOn());
+    const left = Math.max(0, moment - this.#advance());
     const behind = this.#behind();
     return behind > 0 ? Math.max(left / 2, left - behind) : Math.min(2 * left, left - behind);
   }
@@ -63,7 +63,7 @@ export class ClusterTime {
   note(time: number): void {
     if (time <= this.#last) return;
     this.#last = time;
-    if (time > this.#time) this.#time = Math.max(time, this.#carryOn());
+    if (time > this.#time) this.#time = Math.max(time, this.#advance());
   }
 
   /** True once any entry has carried a timestamp. */
@@ -77,11 +77,11 @@ export class ClusterTime {
    * slew.
    */
   lead(ahead: number | null, spread = 0): void {
-    this.#carryOn();
+    this.#advance();
     this.#spread = spread;
     this.#leads = true;
-    this.#aheadOfOwn = ahead;
-    this.#goalAtZero = null;
+    this.#quorumOffset = ahead;
+    this.#goalOffset = null;
   }
 
   /** Advances cluster time after a system suspend, during which the monotonic clock stopped. */
@@ -92,7 +92,7 @@ export class ClusterTime {
   /** Initializes cluster time, stepping it forward to the local clock plus `ahead` unless null. */
   begin(ahead: number | null): void {
     this.isCurrent = true;
-    if (ahead !== null) this.#time = Math.max(this.#carryOn(), this.#clock.now() + ahead);
+    if (ahead !== null) this.#time = Math.max(this.#advance(), this.#clock.now() + ahead);
   }
 
   /** Call when this node is not the leader. */
@@ -104,14 +104,14 @@ export class ClusterTime {
    * Synchronizes with the leader, which reported the cluster time and the quorum's wall time
    * (`goal`, -1 if unknown) half a round trip ago.
    */
-  told(time: number, goal: number, tripMs: number): void {
+  syncWithLeader(time: number, goal: number, tripMs: number): void {
     const late = tripMs / 2;
-    const error = time + late - this.#carryOn();
+    const error = time + late - this.#advance();
     if (Math.abs(error) > late + 1) this.#time += error;
-    const goalAtZero = (goal < 0 ? time : goal) + late - this.#at;
-    const known = this.#goalAtZero;
-    if (known === null || Math.abs(goalAtZero - known) > late + 1) this.#goalAtZero = goalAtZero;
-    this.#aheadOfOwn = null;
+    const goalOffset = (goal < 0 ? time : goal) + late - this.#at;
+    const known = this.#goalOffset;
+    if (known === null || Math.abs(goalOffset - known) > late + 1) this.#goalOffset = goalOffset;
+    this.#quorumOffset = null;
     this.isCurrent = true;
   }
 
@@ -121,11 +121,11 @@ export class ClusterTime {
   }
 
   #goalNearest(time: number): number {
-    if (this.#aheadOfOwn !== null) {
-      const earliest = this.#clock.now() + this.#aheadOfOwn;
+    if (this.#quorumOffset !== null) {
+      const earliest = this.#clock.now() + this.#quorumOffset;
       return Math.min(Math.max(time, earliest), earliest + this.#spread);
     }
-    return this.#goalAtZero === null ? -1 : this.#goalAtZero + this.#at;
+    return this.#goalOffset === null ? -1 : this.#goalOffset + this.#at;
   }
 
   /**
@@ -134,9 +134,9 @@ export class ClusterTime {
    */
   get clocksAhead(): number {
     if (!this.isCurrent) return 0;
-    this.#carryOn();
+    this.#advance();
     const behind = this.#behind();
-    return Math.abs(behind) < FAR_MS ? 0 : Math.round(behind);
+    return Math.abs(behind) < REPORT_THRESHOLD_MS ? 0 : Math.round(behind);
   }
 
   /** How far cluster time lags behind `goal`, in ms. */
@@ -145,13 +145,13 @@ export class ClusterTime {
     return goal < 0 ? 0 : goal - this.#time;
   }
 
-  #carryOn(): number {
+  #advance(): number {
     const at = this.#clock.monotonic();
     const passed = at - this.#at;
     this.#at = at;
     const goal = this.#goalNearest(this.#time + passed);
     const missing = goal < 0 ? passed : goal - this.#time;
-    const isClose = Math.abs(missing - passed) < CLOSE_MS;
+    const isClose = Math.abs(missing - passed) < SLEW_THRESHOLD_MS;
     const most = isClose ? Math.max(0, missing) : Math.min(missing, 2 * passed);
     this.#time += isClose ? most : Math.max(most, passed / 2);
     return this.#time;

@@ -226,7 +226,7 @@ export class GroupMember {
     this.#seeds?.stop();
     if (this.parts === null) return;
     const { core, replica, clock, administration } = this.parts;
-    administration.sayStopping();
+    administration.announceShutdown();
     if (core.role !== 'leader' || !core.transferLeadership(null)) return;
     replica.schedule();
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';

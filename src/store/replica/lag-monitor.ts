@@ -23,20 +23,20 @@ export interface LagMonitorParts {
 }
 
 /** After this long without a leader or a turn, the lag is unknown. */
-const AWAY_MS = 2000;
+const OUT_OF_CONTACT_MS = 2000;
 /** The member is lagging if it needs longer than this to reach a read index. */
-const LATE_MS = 1000;
+const LAG_MS_MAX = 1000;
 /** A lagging member has caught up once it reaches a read index within this time. */
-const SOON_MS = 250;
+const CAUGHT_UP_MS = 250;
 /** The stricter lag limit that applies while the lag is unknown. */
 const UNSURE_MS_MAX = 500;
 /** Caps the time counted per turn, because a long command delays all members equally. */
 const TURN_MS_MAX = 100;
 /** The normal probe interval, and the retry delay after a refusal. */
-const ASK_MS = 250;
-const ASK_AGAIN_MS = 20;
+const PROBE_MS = 250;
+const PROBE_RETRY_MS = 20;
 /** A probe that is unanswered for this long is considered lost. */
-const LOST_MS = 2000;
+const PROBE_TIMEOUT_MS = 2000;
 
 type State = 'level' | 'unsure' | 'behind';
 
@@ -44,11 +44,11 @@ export class LagMonitor {
   readonly #parts: LagMonitorParts;
   #state: State = 'unsure';
   /** When a leader was last known at the beginning of a turn, monotonic ms. */
-  #inTouchAt = Number.NEGATIVE_INFINITY;
+  #leaderSeenAt = Number.NEGATIVE_INFINITY;
   /** ID of the last probe. IDs are negative, to distinguish them from those in reads.ts. */
-  #question = 0;
+  #probeId = 0;
   /** When the next probe is due, in monotonic ms. */
-  #askAt = 0;
+  #probeAt = 0;
   /** The read index still to be reached (0 for none), and the time spent on it so far. */
   #index = 0;
   #spentMs = 0;
@@ -79,24 +79,24 @@ export class LagMonitor {
     this.#spentMs += Math.min(now - this.#turnAt, TURN_MS_MAX);
     this.#turnAt = now;
     if (core.leader === '') return;
-    const wasAway = now - this.#inTouchAt > AWAY_MS;
-    this.#inTouchAt = now;
+    const wasAway = now - this.#leaderSeenAt > OUT_OF_CONTACT_MS;
+    this.#leaderSeenAt = now;
     if (wasAway) {
       if (this.#state !== 'behind') this.#enter('unsure', now);
-      this.#ask(now);
+      this.#probe(now);
     } else if (this.#index > 0) {
       this.#compare(now);
-    } else if (now >= this.#askAt && !this.#quiet) {
-      this.#ask(now);
+    } else if (now >= this.#probeAt && !this.#quiet) {
+      this.#probe(now);
     }
   }
 
   /** Handles a probe's result. `index` is -1 if the probe was refused. */
-  answered(question: number, index: number): void {
-    if (question !== this.#question) return;
+  answered(probeId: number, index: number): void {
+    if (probeId !== this.#probeId) return;
     const now = this.#parts.clock.monotonic();
     if (index < 0) {
-      this.#askAt = now + ASK_AGAIN_MS;
+      this.#probeAt = now + PROBE_RETRY_MS;
       return;
     }
     this.#index = index;
@@ -110,24 +110,24 @@ export class LagMonitor {
     return this.#state === 'level' && (role === 'leader' || lastIndex === this.#lastIndex);
   }
 
-  #ask(now: number): void {
+  #probe(now: number): void {
     const { core } = this.#parts;
     this.#index = 0;
-    this.#askAt = now + LOST_MS;
+    this.#probeAt = now + PROBE_TIMEOUT_MS;
     this.#lastIndex = core.lastIndex;
-    core.readIndex(--this.#question);
+    core.readIndex(--this.#probeId);
   }
 
   #compare(now: number): void {
     const { core, machine } = this.#parts;
-    const limitMs = this.#state === 'unsure' ? UNSURE_MS_MAX : LATE_MS;
+    const limitMs = this.#state === 'unsure' ? UNSURE_MS_MAX : LAG_MS_MAX;
     // A leader never counts as lagging, because no other member could serve its clients sooner.
     if (machine.appliedIndex >= this.#index || core.role === 'leader') {
-      this.#askAt = now + ASK_MS;
+      this.#probeAt = now + PROBE_MS;
       this.#index = 0;
       if (this.#state !== 'level') this.#caughtUp(now);
     } else if (this.#state === 'behind') {
-      if (this.#spentMs > SOON_MS) this.#ask(now);
+      if (this.#spentMs > CAUGHT_UP_MS) this.#probe(now);
     } else if (this.#spentMs > limitMs) {
       this.#fellBehind(now);
     }

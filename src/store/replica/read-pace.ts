@@ -3,9 +3,9 @@
 // is sent immediately and the node sleeps.
 
 /** Batching and busy-polling start at this average number of clients per request. */
-const WORTH_SHARING = 4;
+const BATCHING_THRESHOLD = 4;
 /** Window of the moving averages, in requests. */
-const RECENT = 16;
+const AVERAGE_WINDOW = 16;
 /** Maximum number of turns to wait, with and without new clients arriving. */
 const GROWING_TURNS = 4;
 const QUIET_TURNS = 6;
@@ -15,8 +15,8 @@ const QUIET_MS = 0.05;
  * Waking from sleep costs a quarter of a local round trip, so the node busy-polls for the answer.
  * The budget per client is about half the time needed to serve that client.
  */
-const AWAKE_MS_EACH = 0.006;
-const AWAKE_MS_MAX = 0.3;
+const SPIN_MS_PER_CLIENT = 0.006;
+const SPIN_MS_MAX = 0.3;
 
 export class ReadPace {
   /** True if the next turn should run immediately, even without new input. */
@@ -27,7 +27,7 @@ export class ReadPace {
   /** Number of clients in the request in flight; 0 if there is none. */
   #clients = 0;
   /** End of the polling budget, in monotonic ms. */
-  #dueUntil = 0;
+  #spinUntil = 0;
   /** Expected batch size: the waiting clients plus those just answered, who usually read again. */
   #expected = 0;
   /** The batch size in the previous turn, and when it last grew, in monotonic ms. */
@@ -42,7 +42,7 @@ export class ReadPace {
    */
   asksNow(waiting: number, isAsking: boolean, now: number): boolean {
     if (isAsking) {
-      this.needsTurn &&= now < this.#dueUntil;
+      this.needsTurn &&= now < this.#spinUntil;
       return false;
     }
     if (this.#clients > 0) this.#answered(waiting, now);
@@ -53,7 +53,7 @@ export class ReadPace {
   }
 
   #awaitsMore(waiting: number, now: number): boolean {
-    if (this.#clientsPerRequest < WORTH_SHARING || waiting >= this.#expected) return false;
+    if (this.#clientsPerRequest < BATCHING_THRESHOLD || waiting >= this.#expected) return false;
     if (waiting === this.#gathered) {
       return now - this.#grownAt < QUIET_MS && this.#quietTurns++ < QUIET_TURNS;
     }
@@ -64,16 +64,16 @@ export class ReadPace {
 
   #asked(clients: number, now: number): void {
     this.#clients = clients;
-    this.#clientsPerRequest += (clients - this.#clientsPerRequest) / RECENT;
-    this.#dueUntil = now + Math.min(AWAKE_MS_MAX, clients * AWAKE_MS_EACH);
-    this.needsTurn = this.#clientsPerRequest >= WORTH_SHARING && this.#inTime > 0.5;
+    this.#clientsPerRequest += (clients - this.#clientsPerRequest) / AVERAGE_WINDOW;
+    this.#spinUntil = now + Math.min(SPIN_MS_MAX, clients * SPIN_MS_PER_CLIENT);
+    this.needsTurn = this.#clientsPerRequest >= BATCHING_THRESHOLD && this.#inTime > 0.5;
     this.#gathered = 0;
     this.#growingTurns = 0;
     this.#quietTurns = 0;
   }
 
   #answered(waiting: number, now: number): void {
-    this.#inTime += (Number(now < this.#dueUntil) - this.#inTime) / RECENT;
+    this.#inTime += (Number(now < this.#spinUntil) - this.#inTime) / AVERAGE_WINDOW;
     this.#expected = waiting + this.#clients;
     this.#clients = 0;
   }

@@ -44,7 +44,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
   readonly #members = new Map<string, MemberCounts>();
   #changes: SubscriberCount[] = [];
   /** The counts still to be sent to each newly connected member. */
-  readonly #greetings = new Map<string, Iterator<SubscriberCount>>();
+  readonly #initialSyncs = new Map<string, Iterator<SubscriberCount>>();
 
   constructor(parts: SubscriberCountsParts) {
     this.#parts = parts;
@@ -86,7 +86,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
 
   onLinkUp(to: string): void {
     this.#parts.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
-    this.#greetings.set(to, this.#all());
+    this.#initialSyncs.set(to, this.#all());
     this.#parts.schedule();
   }
 
@@ -97,11 +97,11 @@ export class SubscriberCounts implements SubscribersElsewhere {
 
   /** Sends pending updates. Call once per turn. */
   flush(): void {
-    if (this.#changes.length > 0) this.#tellChanges();
-    if (this.#greetings.size > 0) this.#goOnGreeting();
+    if (this.#changes.length > 0) this.#sendChanges();
+    if (this.#initialSyncs.size > 0) this.#continueInitialSyncs();
   }
 
-  #tellChanges(): void {
+  #sendChanges(): void {
     const changes = this.#changes;
     this.#changes = [];
     const { core, links } = this.#parts;
@@ -115,9 +115,9 @@ export class SubscriberCounts implements SubscribersElsewhere {
   }
 
   /** One frame for each member at a time: there may be a million names. */
-  #goOnGreeting(): void {
+  #continueInitialSyncs(): void {
     const { links, schedule } = this.#parts;
-    for (const [id, left] of this.#greetings) {
+    for (const [id, left] of this.#initialSyncs) {
       if (links.isSending(id)) continue;
       const counts: SubscriberCount[] = [];
       let next = left.next();
@@ -126,7 +126,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
         if (counts.length === FRAME_NAMES) break;
         next = left.next();
       }
-      if (next.done === true) this.#greetings.delete(id);
+      if (next.done === true) this.#initialSyncs.delete(id);
       if (counts.length > 0) links.sendFrame(id, encodeSubscribers({ fresh: false, counts }));
       schedule();
     }

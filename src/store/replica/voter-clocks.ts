@@ -23,18 +23,18 @@ export interface VoterClocksParts {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
 
-interface Comparison {
+interface OffsetSample {
   /** Offset of the member's wall clock from the local monotonic clock, in ms. */
-  readonly atZero: number;
+  readonly offsetMs: number;
   /** Round-trip time. The offset is accurate to half of it. */
   tripMs: number;
 }
 
 /** The normal probe interval, and the shorter interval while writes wait for the result. */
-const ASK_MS = 1000;
-const HURRIED_MS = 100;
+const PROBE_MS = 1000;
+const URGENT_PROBE_MS = 100;
 /** How long a new leader waits for all reachable voters to answer. */
-const PATIENCE_MS = 500;
+const REPLY_WAIT_MS = 500;
 /** Slower replies are too imprecise to use. */
 const TRIP_MS_MAX = 1000;
 /** A larger forward step of the clock may indicate a system suspend. */
@@ -44,21 +44,21 @@ const RESOLUTION_MS = 1;
 /** Each newer sample multiplies the stored sample's uncertainty by this factor. */
 const AGING = 1.2;
 /** A clock this far behind cluster time is considered faulty. */
-const WRONG_MS = 1000;
+const FAULTY_CLOCK_MS = 1000;
 /** Clock differences of at least this size are logged. */
-const NOTED_MS = 1000;
+const WARN_SKEW_MS = 1000;
 
 export class VoterClocks {
   readonly #parts: VoterClocksParts;
-  readonly #others = new Map<string, Comparison>();
+  readonly #others = new Map<string, OffsetSample>();
   /** Monotonic ms. */
-  #askAt = 0;
+  #probeAt = 0;
   #askedLeader = '';
   /** When this node became the leader, in monotonic ms; null if it is not the leader. */
   #leadsSince: number | null = null;
   /** True if a quorum of voters can be probed. */
-  #canKnow = false;
-  #isFar = false;
+  #canProbeQuorum = false;
+  #isSkewed = false;
   #isDisputed = false;
   /** Offset of the wall clock from the monotonic clock at the last poll, in ms. */
   #ahead: number;
@@ -77,7 +77,7 @@ export class VoterClocks {
    * expire their keys early.
    */
   get awaited(): boolean {
-    return this.#canKnow && !this.#parts.time.isCurrent;
+    return this.#canProbeQuorum && !this.#parts.time.isCurrent;
   }
 
   /** The network round trip to the nearest quorum of connected voters; 0 if it is unknown. */
@@ -95,10 +95,10 @@ export class VoterClocks {
   /** To be called often, and when the role or the leader has changed. */
   poll(): void {
     const { core, clock } = this.#parts;
-    this.#noticeSleep();
+    this.#detectSuspend();
     const now = clock.monotonic();
-    if (now >= this.#askAt || core.leader !== this.#askedLeader) {
-      this.#askAt = now + (core.role === 'leader' && this.awaited ? HURRIED_MS : ASK_MS);
+    if (now >= this.#probeAt || core.leader !== this.#askedLeader) {
+      this.#probeAt = now + (core.role === 'leader' && this.awaited ? URGENT_PROBE_MS : PROBE_MS);
       this.#askedLeader = core.leader;
       for (const id of allMembers(core.membership)) this.ask(id);
     }
@@ -106,7 +106,7 @@ export class VoterClocks {
   }
 
   /** Advances cluster time after a system suspend, but not after the clock was merely set. */
-  #noticeSleep(): void {
+  #detectSuspend(): void {
     const { clock, time } = this.#parts;
     const ahead = clock.now() - clock.monotonic();
     const step = ahead - this.#ahead;
@@ -120,7 +120,7 @@ export class VoterClocks {
 
   ask(id: string): void {
     const { core, links, clock } = this.#parts;
-    if (id === core.id || !this.#answers(id)) return;
+    if (id === core.id || !this.#canProbe(id)) return;
     links.sendFrame(id, encodeClockProbe(Math.round(clock.monotonic() * 1000)));
   }
 
@@ -138,13 +138,14 @@ export class VoterClocks {
     const now = this.#parts.clock.monotonic();
     const tripMs = Math.max(0, now - askedAt / 1000);
     if (tripMs > TRIP_MS_MAX) return;
-    if (from === core.leader && time >= 0) this.#parts.time.told(time, goal, tripMs);
-    const atZero = clock + tripMs / 2 - now;
+    if (from === core.leader && time >= 0) this.#parts.time.syncWithLeader(time, goal, tripMs);
+    const offsetMs = clock + tripMs / 2 - now;
     const known = this.#others.get(from);
     // Prefer the sample with the shorter round trip, unless the peer's clock has stepped.
-    const agrees = Math.abs(atZero - (known?.atZero ?? 0)) <= (tripMs + (known?.tripMs ?? 0)) / 2;
+    const agrees =
+      Math.abs(offsetMs - (known?.offsetMs ?? 0)) <= (tripMs + (known?.tripMs ?? 0)) / 2;
     if (known === undefined || !agrees || tripMs <= known.tripMs) {
-      this.#others.set(from, { atZero, tripMs: tripMs + RESOLUTION_MS });
+      this.#others.set(from, { offsetMs, tripMs: tripMs + RESOLUTION_MS });
     } else {
       known.tripMs *= AGING;
     }
@@ -154,8 +155,8 @@ export class VoterClocks {
   #compare(): void {
     const { core, time, machine } = this.#parts;
     const { voters } = core.membership;
-    const able = voters.filter((id) => id === core.id || this.#answers(id));
-    this.#canKnow = able.length >= majority(voters.length);
+    const able = voters.filter((id) => id === core.id || this.#canProbe(id));
+    this.#canProbeQuorum = able.length >= majority(voters.length);
     if (core.role === 'leader') {
       if (!time.isCurrent) this.#begin(able);
       const spread = this.#spread();
@@ -167,7 +168,7 @@ export class VoterClocks {
       time.follow();
     }
     machine.clocksAhead = time.clocksAhead;
-    this.#tellOperator(machine.clocksAhead);
+    this.#logSkew(machine.clocksAhead);
   }
 
   #begin(able: readonly string[]): void {
@@ -175,19 +176,19 @@ export class VoterClocks {
     const now = clock.monotonic();
     this.#leadsSince ??= now;
     const isComplete = able.every((id) => id === core.id || this.#others.has(id));
-    const isLate = now - this.#leadsSince > PATIENCE_MS;
-    if (!this.#canKnow) {
+    const isLate = now - this.#leadsSince > REPLY_WAIT_MS;
+    if (!this.#canProbeQuorum) {
       // Without a quorum of clocks, a new log starts from the local clock.
       time.begin(time.hasBegun ? null : 0);
     } else if (isComplete || isLate) {
-      const ahead = this.#majorityAhead(time.forEntry() - now - WRONG_MS);
+      const ahead = this.#majorityAhead(time.forEntry() - now - FAULTY_CLOCK_MS);
       if (ahead !== null || isComplete) time.begin(ahead);
     }
   }
 
   /**
    * Offset of the voters' (lower) median clock from the local clock, in ms; null without a quorum.
-   * Clocks whose `atZero` is below `least` are faulty: they count towards the quorum, but not the
+   * Clocks whose `offsetMs` is below `least` are faulty: they count towards the quorum, but not the
    * median.
    */
   #majorityAhead(least = Number.NEGATIVE_INFINITY): number | null {
@@ -195,7 +196,7 @@ export class VoterClocks {
     const { voters } = core.membership;
     const own = clock.now() - clock.monotonic();
     const known = this.#knownClocks(own);
-    const clocks = known.filter((atZero) => atZero >= least);
+    const clocks = known.filter((offsetMs) => offsetMs >= least);
     const wrong = known.length - clocks.length;
     const needed = majority(voters.length);
     if (known.length < needed || wrong >= needed) return null;
@@ -207,7 +208,7 @@ export class VoterClocks {
   #knownClocks(own: number): readonly number[] {
     const { core } = this.#parts;
     return core.membership.voters
-      .flatMap((id) => (id === core.id ? own : (this.#others.get(id)?.atZero ?? [])))
+      .flatMap((id) => (id === core.id ? own : (this.#others.get(id)?.offsetMs ?? [])))
       .sort((a, b) => b - a);
   }
 
@@ -224,7 +225,7 @@ export class VoterClocks {
 
   #reportDispute(spread: number): void {
     const { logger } = this.#parts;
-    const isDisputed = spread >= (this.#isDisputed ? NOTED_MS / 2 : NOTED_MS);
+    const isDisputed = spread >= (this.#isDisputed ? WARN_SKEW_MS / 2 : WARN_SKEW_MS);
     if (isDisputed === this.#isDisputed) return;
     this.#isDisputed = isDisputed;
     if (isDisputed) {
@@ -236,12 +237,12 @@ export class VoterClocks {
     }
   }
 
-  #tellOperator(clocksAheadMs: number): void {
+  #logSkew(clocksAheadMs: number): void {
     const { core, logger } = this.#parts;
-    const isFar = core.role === 'leader' && Math.abs(clocksAheadMs) >= NOTED_MS;
-    if (isFar === this.#isFar) return;
-    this.#isFar = isFar;
-    if (isFar) {
+    const isSkewed = core.role === 'leader' && Math.abs(clocksAheadMs) >= WARN_SKEW_MS;
+    if (isSkewed === this.#isSkewed) return;
+    this.#isSkewed = isSkewed;
+    if (isSkewed) {
       const keysLive = clocksAheadMs > 0 ? 'half as long' : 'twice as long';
       logger.warn('Cluster time differs from the system clocks', { clocksAheadMs, keysLive });
     } else if (core.role === 'leader') {
@@ -250,7 +251,7 @@ export class VoterClocks {
   }
 
   /** True if the member is connected and supports clock probes. */
-  #answers(id: string): boolean {
+  #canProbe(id: string): boolean {
     const { links } = this.#parts;
     return links.isUp(id) && (links.identityOf(id)?.level ?? 0) >= CLOCK_QUERY_LEVEL;
   }

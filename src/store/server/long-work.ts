@@ -12,7 +12,7 @@ const STEPS_EACH_TURN = 1000;
 
 interface Work {
   /** Runs one turn's steps. Returns true when the task is done. */
-  goOn(): boolean;
+  runSteps(): boolean;
 }
 
 const byServer = new WeakMap<Server, LongWork>();
@@ -35,7 +35,7 @@ export class LongWork {
   /** Runs the first steps synchronously. `onDone` receives the iterator's return value. */
   do<T>(steps: Iterator<unknown, T>, onDone: (result: T) => void): void {
     const work: Work = {
-      goOn() {
+      runSteps() {
         for (let i = 0; i < STEPS_EACH_TURN; i++) {
           const step = steps.next();
           if (step.done !== true) continue;
@@ -45,7 +45,7 @@ export class LongWork {
         return false;
       },
     };
-    if (!work.goOn()) this.#wait(work);
+    if (!work.runSteps()) this.#wait(work);
   }
 
   /** Runs a command's steps. Returns its reply, or LATER if it needs more turns. */
@@ -67,7 +67,7 @@ export class LongWork {
 
   #turn(): void {
     const work = this.#waiting[0]!;
-    const isDone = work.goOn();
+    const isDone = work.runSteps();
     this.#waiting.shift();
     if (!isDone) this.#waiting.push(work);
     if (this.#waiting.length > 0) this.#clock.endOfTurn(() => this.#turn());

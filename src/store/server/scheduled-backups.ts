@@ -14,7 +14,7 @@ import { catalogueOf, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
 import { backupName, SNAPSHOT } from '../backup/names.js';
 import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
-import { followLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
+import { archiveLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
 import type { MemberReport } from './info/report.js';
 import type { BackupStatus, Server } from './server.js';
@@ -36,10 +36,10 @@ export interface BackupScheduleOptions {
 const STOP_MS = 100;
 const STOP_MS_MAX = 1_000;
 /** Tolerated clock skew between members. */
-const CLOCKS_MS_MAX = 60_000;
+const CLOCK_SKEW_MS_MAX = 60_000;
 
 /** The state of the member that is currently responsible for backups. */
-interface Duty {
+interface BackupRun {
   readonly place: BackupTarget;
   /** The newest backup; null if the target has none for this cluster. */
   backup: GrowingBackup | null;
@@ -70,7 +70,7 @@ export function backupMember(
 export class ScheduledBackups {
   readonly #options: BackupScheduleOptions;
   readonly status: BackupStatus = { madeAt: 0, loggedAt: 0, problem: '' };
-  #duty: Duty | null = null;
+  #current: BackupRun | null = null;
   #stopped = false;
   readonly #running: Promise<void>;
 
@@ -83,10 +83,10 @@ export class ScheduledBackups {
   async stop(): Promise<void> {
     this.#stopped = true;
     await settledWithin(this.#options.server.clock, this.#running, STOP_MS_MAX);
-    this.#leave();
+    this.#release();
   }
 
-  readonly #goOn = (): void => {
+  readonly #throwIfStopped = (): void => {
     if (this.#stopped) throw new Error('this node is stopping');
   };
 
@@ -94,30 +94,30 @@ export class ScheduledBackups {
     const { server, logger, logIntervalMs } = this.#options;
     while (!this.#stopped) {
       try {
-        await this.#look();
+        await this.#runRound();
         if (this.status.problem !== '') logger.info('Backups have recovered');
         this.status.problem = '';
       } catch (error) {
         const problem = reasonOf(error);
         // Drop the cached state, so that the next round lists the target again.
-        this.#leave();
+        this.#release();
         if (this.#stopped) return;
         if (problem !== this.status.problem) logger.error('Backup failed', { problem });
         this.status.problem = problem;
       }
-      await this.#rest(server.clock.monotonic() + logIntervalMs);
+      await this.#sleepUntil(server.clock.monotonic() + logIntervalMs);
     }
   }
 
   /** Sleeps in short steps, so that shutdown is not delayed. */
-  async #rest(until: number): Promise<void> {
+  async #sleepUntil(until: number): Promise<void> {
     const { clock } = this.#options.server;
     while (!this.#stopped && clock.monotonic() < until) {
       await pause(clock, Math.min(STOP_MS, until - clock.monotonic()));
     }
   }
 
-  async #look(): Promise<void> {
+  async #runRound(): Promise<void> {
     const { members, group } = this.#options.server;
     if (group.appliedIndex === 0 || group.quarantine !== null) return;
     // A backup from the lost site would pass for the newest one.
@@ -126,22 +126,22 @@ export class ScheduledBackups {
     const list = await members.list();
     const problems = await this.#problems(nodeId);
     if (backupMember(list, problems) !== nodeId) {
-      this.#leave();
+      this.#release();
       const { problem } = this.status;
       // Reuse the first message: it may name a random file, and a changed message is logged again.
-      if (problem !== '') await this.#tryPlace().catch(() => Promise.reject(new Error(problem)));
+      if (problem !== '') await this.#probeTarget().catch(() => Promise.reject(new Error(problem)));
       return;
     }
-    if (this.#duty === null) {
-      this.#duty = await this.#enter();
+    if (this.#current === null) {
+      this.#current = await this.#resume();
       const member = backupMember(list);
       const problem = problems.get(member ?? '');
       if (member !== nodeId && problem !== undefined) {
         this.#options.logger.warn('Taking over scheduled backups', { insteadOf: member, problem });
       }
     }
-    await this.#follow(this.#duty);
-    if (this.#isDue(this.#duty.backup)) await this.#make(this.#duty);
+    await this.#archiveLog(this.#current);
+    if (this.#isDue(this.#current.backup)) await this.#takeBackup(this.#current);
   }
 
   /** Collects each member's last backup error. */
@@ -156,7 +156,7 @@ export class ScheduledBackups {
   }
 
   /** Probes the target by writing and removing a file. Rejects if that fails. */
-  async #tryPlace(): Promise<void> {
+  async #probeTarget(): Promise<void> {
     const { server, entropy, openTarget } = this.#options;
     const place = await openTarget();
     const folder = backupName(server.clock.now(), entropy.bytes(3));
@@ -165,19 +165,19 @@ export class ScheduledBackups {
   }
 
   /** Resumes from the newest backup in the target, whichever member wrote it. */
-  async #enter(): Promise<Duty> {
+  async #resume(): Promise<BackupRun> {
     const place = await this.#options.openTarget();
-    const backup = (await this.#own(place)).at(-1) ?? null;
+    const backup = (await this.#ownBackups(place)).at(-1) ?? null;
     return { place, backup, log: null };
   }
 
-  #leave(): void {
-    this.#duty?.log?.close();
-    this.#duty = null;
+  #release(): void {
+    this.#current?.log?.close();
+    this.#current = null;
   }
 
   /** The complete backups of this cluster, the oldest first. */
-  async #own(place: BackupTarget): Promise<readonly StoredBackup[]> {
+  async #ownBackups(place: BackupTarget): Promise<readonly StoredBackup[]> {
     const { clusterId } = this.#options.server.group.membership();
     const { backups } = await catalogueOf(place);
     return backups.filter(({ about }) => about.cluster === clusterId);
@@ -186,23 +186,23 @@ export class ScheduledBackups {
   /**
    * Archives new entries. After a gap in the log, it drops the reference so a new backup is due.
    */
-  async #follow(duty: Duty): Promise<void> {
-    if (duty.backup === null) return;
+  async #archiveLog(current: BackupRun): Promise<void> {
+    if (current.backup === null) return;
     const { group, clock } = this.#options.server;
     try {
       // The backup may have entries that the recovery has lost.
-      if ((duty.backup.about.timeline ?? '') !== (group.membership().timeline?.id ?? '')) {
+      if ((current.backup.about.timeline ?? '') !== (group.membership().timeline?.id ?? '')) {
         throw new OperationalError('E_LOG_GAP', 'the cluster was recovered after the last backup');
       }
-      duty.log ??= group.copyLog(duty.backup.last.index);
-      duty.backup = await followLog(duty.backup, duty.log, this.#goOn);
+      current.log ??= group.copyLog(current.backup.last.index);
+      current.backup = await archiveLog(current.backup, current.log, this.#throwIfStopped);
       this.status.loggedAt = clock.now();
     } catch (error) {
       if (!(error instanceof OperationalError) || error.code !== 'E_LOG_GAP') throw error;
       this.#options.logger.warn('A new backup is needed', { reason: error.message });
-      duty.log?.close();
-      duty.log = null;
-      duty.backup = null;
+      current.log?.close();
+      current.log = null;
+      current.backup = null;
     }
   }
 
@@ -210,25 +210,25 @@ export class ScheduledBackups {
   #isDue(last: GrowingBackup | null): boolean {
     const { server, intervalMs } = this.#options;
     const age = server.clock.now() - (last?.about.made ?? Number.NEGATIVE_INFINITY);
-    return age >= intervalMs || age < -CLOCKS_MS_MAX;
+    return age >= intervalMs || age < -CLOCK_SKEW_MS_MAX;
   }
 
-  async #make(duty: Duty): Promise<void> {
+  async #takeBackup(current: BackupRun): Promise<void> {
     const { server, entropy, logger } = this.#options;
     const { clock, group } = server;
     const begun = clock.monotonic();
     const copy = await group.copy();
     try {
       // Extend the previous backup up to the new snapshot, so that no restore point is lost.
-      await this.#follow(duty);
-      const backup = await writeBackup(duty.place, copy, {
+      await this.#archiveLog(current);
+      const backup = await writeBackup(current.place, copy, {
         now: () => clock.now(),
-        chance: (length) => entropy.bytes(length),
-        progress: this.#goOn,
+        random: (length) => entropy.bytes(length),
+        progress: this.#throwIfStopped,
       });
-      duty.log?.close();
-      duty.log = group.copyLog(backup.last.index);
-      duty.backup = backup;
+      current.log?.close();
+      current.log = group.copyLog(backup.last.index);
+      current.backup = backup;
       this.status.madeAt = backup.about.made;
       this.status.loggedAt = clock.now();
       const ms = Math.round(clock.monotonic() - begun);
@@ -242,13 +242,13 @@ export class ScheduledBackups {
     } finally {
       copy.close();
     }
-    await this.#removeOld(duty.place);
+    await this.#removeOld(current.place);
   }
 
   /** Applies the retention limit and removes the leftovers of interrupted backups. */
   async #removeOld(place: BackupTarget): Promise<void> {
     const { keep, logger, server } = this.#options;
-    const own = await this.#own(place);
+    const own = await this.#ownBackups(place);
     for (const { folder } of own.slice(0, -keep)) {
       await place.remove(folder, await place.files(folder));
       logger.info('Old backup removed', { backup: `${place.title}/${folder}` });

@@ -40,7 +40,7 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
     await finishAdoption(disk, directory);
     const data = await findForeignData(disk, directory, options.store.used ?? false, options.given);
     if (data === null) return;
-    if (!options.alone) throw severalMembers(directory, data.description);
+    if (!options.alone) throw multiNodeImportError(directory, data.description);
     const begun = clock.monotonic();
     const machine = new Machine({ node: options.nodeId, incarnation: 0 }, interpreter);
     const { commands, cutBytes, libraries } = await loadPlainData(disk, data, machine, clock.now());
@@ -58,7 +58,7 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
   }
 }
 
-function severalMembers(directory: string, description: string): OperationalError {
+function multiNodeImportError(directory: string, description: string): OperationalError {
   return new OperationalError(
     'E_FOREIGN_DATA',
     `${directory} holds data of a plain Redis or Valkey server (${description}), which only a ` +

@@ -8,7 +8,7 @@ import { restoreLibraries } from '../../storage/rdb/dump.js';
 export class ImportedLibraries {
   readonly #functions: FunctionHost | null;
   /** Maps each skipped library to the reason. */
-  readonly #leftOut = new Map<string, string>();
+  readonly #skipped = new Map<string, string>();
 
   /** `functions`: null without an interpreter. */
   constructor(functions: FunctionHost | null) {
@@ -16,20 +16,20 @@ export class ImportedLibraries {
   }
 
   /** The skipped libraries, each as `name: reason`. */
-  get leftOut(): readonly string[] {
-    return [...this.#leftOut].map(([name, why]) => `${name}: ${why}`);
+  get skipped(): readonly string[] {
+    return [...this.#skipped].map(([name, why]) => `${name}: ${why}`);
   }
 
   add(code: string): void {
     const name = nameOf(code);
-    this.#leftOut.delete(name);
+    this.#skipped.delete(name);
     try {
       this.#functions?.add(code, true);
-      if (this.#functions === null) this.#leftOut.set(name, 'there is no Lua interpreter');
+      if (this.#functions === null) this.#skipped.set(name, 'there is no Lua interpreter');
     } catch (error) {
       if (!(error instanceof ErrorReply)) throw error;
       this.#functions?.delete(name);
-      this.#leftOut.set(name, error.text);
+      this.#skipped.set(name, error.text);
     }
   }
 
@@ -42,7 +42,7 @@ export class ImportedLibraries {
     if (what !== 'restore') return;
     const codes = restoreLibraries(args[2] ?? '');
     if (typeof codes === 'string') {
-      this.#leftOut.set('?', codes);
+      this.#skipped.set('?', codes);
       return;
     }
     // Delete all replaced libraries first: a function may have moved from one to another.
@@ -52,12 +52,12 @@ export class ImportedLibraries {
 
   #flush(): void {
     this.#functions?.flush();
-    this.#leftOut.clear();
+    this.#skipped.clear();
   }
 
   #delete(name: string): void {
     this.#functions?.delete(name);
-    this.#leftOut.delete(name);
+    this.#skipped.delete(name);
   }
 }
 

@@ -30,7 +30,7 @@ export async function readSecurity(
   inUse: OwnKey | null = null,
 ): Promise<MemberSecurity> {
   const { raftDataDir, raftTlsKeyFile, raftTlsCertFile, raftTlsCaFile } = config;
-  const authorities = await readGiven(disk, raftTlsCaFile);
+  const authorities = await readConfiguredFile(disk, raftTlsCaFile);
   if (raftTlsCaFile !== '' && certificateIn(authorities) === null) {
     throw unusable(`${raftTlsCaFile} has no certificate in PEM form`);
   }
@@ -38,7 +38,7 @@ export async function readSecurity(
   if (raftTlsKeyFile === '') {
     return { own: inUse ?? (await ownKey(raftDataDir, disk, memberKeys, logger)), trust };
   }
-  const files = [raftTlsKeyFile, raftTlsCertFile].map((path) => readGiven(disk, path));
+  const files = [raftTlsKeyFile, raftTlsCertFile].map((path) => readConfiguredFile(disk, path));
   const pem = (await Promise.all(files)).join('\n');
   const fault = memberKeys.faultOf(pem);
   if (fault !== '') throw unusable(`${raftTlsKeyFile} and ${raftTlsCertFile}: ${fault}`);
@@ -114,7 +114,7 @@ async function storedKey(directory: string, disk: Disk): Promise<OwnKey | null> 
 }
 
 /** Reads a configured file. Returns '' if `path` is unset. */
-async function readGiven(disk: Disk, path: string): Promise<string> {
+async function readConfiguredFile(disk: Disk, path: string): Promise<string> {
   if (path === '') return '';
   try {
     return (await disk.readFile(path)).toString('utf8');

@@ -42,7 +42,7 @@ import { entryOf } from '../writes/core-entry.js';
 import { importPlainDirectory } from './import.js';
 import { loggedMembership } from './logged-membership.js';
 import { luaOf } from './own-data.js';
-import { nameNode } from './rename.js';
+import { renameIfNeeded } from './rename.js';
 import { upgradeData } from './upgrade-data.js';
 
 export interface OpenOptions {
@@ -177,7 +177,7 @@ async function openStable(options: OpenOptions, space: DiskSpace): Promise<Stabl
     stable = await openStableStore(stableOptions);
   } catch (error) {
     if (!isDamage(error)) throw error;
-    if (await alone()) throw damagedAlone(config, error);
+    if (await alone()) throw soleCopyDamagedError(config, error);
     found = { code: error.code, error: error.message };
     await setStableAside(stableOptions);
   }
@@ -206,7 +206,7 @@ async function openDirectories(
   const nodeId = config.raftNodeId;
   try {
     await upgradeData(options);
-    await nameNode({ ...options, stable });
+    await renameIfNeeded({ ...options, stable });
   } catch (error) {
     // A rejoining node discards its old log below, so damage does not matter.
     if (!(await stable.load()).rejoining || !isDamage(error)) throw error;
@@ -241,7 +241,7 @@ async function openDirectories(
     // An interrupted start may have saved an identity, so check admission and membership instead.
     const isNew = !state.admitted && state.membership === null;
     const lostIdentity = isNew && error.code === 'E_FOREIGN_DATA';
-    throw lostIdentity ? withoutIdentity(config) : error;
+    throw lostIdentity ? missingIdentityError(config) : error;
   });
   if (recovered.cut !== null) {
     logger.warn('Truncated an incomplete record at the end of the log', { ...recovered.cut });
@@ -253,13 +253,13 @@ async function openDirectories(
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
     snapshot = await loadSnapshot(machine, recovered.store, disk, logger);
-    if (!config.raftEnabled) refuseOthers(newestMembership(entries, snapshot), config);
+    if (!config.raftEnabled) requireSingleMember(newestMembership(entries, snapshot), config);
   } catch (error) {
     await recovered.store.close();
     throw error;
   }
   const lostLog = state.admitted && entries.length === 0 && snapshot === null;
-  if (lostLog && alone) throw lostAlone(config);
+  if (lostLog && alone) throw soleCopyLostError(config);
   return {
     stable,
     store: recovered.store,
@@ -323,7 +323,7 @@ export function newestMembership(
 /**
  * Refuses -raft=false on a multi-node cluster's data, because the node would never get a quorum.
  */
-function refuseOthers(membership: Membership | null, { dataDir, raftNodeId }: Config): void {
+function requireSingleMember(membership: Membership | null, { dataDir, raftNodeId }: Config): void {
   const members = membership === null ? [] : allMembers(membership);
   if (members.every((id) => id === raftNodeId)) return;
   throw new OperationalError(
@@ -334,7 +334,7 @@ function refuseOthers(membership: Membership | null, { dataDir, raftNodeId }: Co
   );
 }
 
-function withoutIdentity({ dataDir, raftDataDir }: Config): OperationalError {
+function missingIdentityError({ dataDir, raftDataDir }: Config): OperationalError {
   return new OperationalError(
     'E_FOREIGN_DATA',
     `${raftDataDir} is new, and ${dataDir} has the log of a node. To begin a new cluster with this ` +
@@ -344,7 +344,10 @@ function withoutIdentity({ dataDir, raftDataDir }: Config): OperationalError {
 }
 
 /** Replaces the usual advice to empty the directories, which would delete the only copy. */
-function damagedAlone({ dataDir, raftDataDir }: Config, cause: OperationalError): OperationalError {
+function soleCopyDamagedError(
+  { dataDir, raftDataDir }: Config,
+  cause: OperationalError,
+): OperationalError {
   return new OperationalError(
     cause.code,
     `term and vote in ${raftDataDir} are damaged, and no other member has the data of this node. To ` +
@@ -354,7 +357,7 @@ function damagedAlone({ dataDir, raftDataDir }: Config, cause: OperationalError)
   );
 }
 
-function lostAlone({ dataDir, raftDataDir }: Config): OperationalError {
+function soleCopyLostError({ dataDir, raftDataDir }: Config): OperationalError {
   return new OperationalError(
     'E_LOG_LOST',
     `${raftDataDir} knows of a log, and ${dataDir} has none: the data of this node is gone, and ` +

@@ -3,7 +3,7 @@
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
-import { type InTime, isWithin, type Moment } from '../../backup/moment.js';
+import { isWithin, type Moment, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
@@ -23,14 +23,14 @@ export interface OwnDataOptions {
 export const NO_RESULTS = { beforeApply: () => {}, applied: () => {} };
 
 /** Where a log replay ended. */
-export interface Reached {
+export interface ReplayEnd {
   /** The last entry. */
-  readonly last: InTime;
+  readonly last: TimedIndex;
   /** True if the log ends before the restore point, so some writes may be missing. */
   readonly endsEarly: boolean;
 }
 
-export interface OwnDataReport extends Reached {
+export interface OwnDataReport extends ReplayEnd {
   /** Length of the unfinished write at the end of the log. */
   readonly cutBytes: number;
 }
@@ -59,7 +59,7 @@ export async function loadOwnData(
 }
 
 /** True if the log's last entry precedes the restore point. */
-export function endsEarly(last: InTime, moment: Moment | null): boolean {
+export function endsEarly(last: TimedIndex, moment: Moment | null): boolean {
   if (moment === null) return false;
   return 'index' in moment ? last.index < moment.index : last.time < moment.time;
 }

@@ -40,7 +40,7 @@ export async function loadPlainData(
   const report = await importForeignData(disk, data, keyspace, sink, now, (code) =>
     libraries.add(code),
   );
-  return { ...report, libraries: libraries.leftOut };
+  return { ...report, libraries: libraries.skipped };
 }
 
 /**
@@ -51,9 +51,10 @@ function commandsInto({ keyspace, level }: Machine): CommandSink {
   const context = new ExecutionContext(keyspace);
   context.level = level;
   return (args, db) => {
-    if (!(db >= 0 && db < DATABASE_COUNT)) throw cannot(args, `database ${db} does not exist here`);
+    if (!(db >= 0 && db < DATABASE_COUNT))
+      throw replayError(args, `database ${db} does not exist here`);
     const command = dataCommands.find(args);
-    if (command === null) throw cannot(args, 'the command is not known here');
+    if (command === null) throw replayError(args, 'the command is not known here');
     context.begin(0, 0, SEED, db);
     let bug: unknown = null;
     const trims = command.name === 'xadd' || command.name === 'xtrim';
@@ -61,11 +62,11 @@ function commandsInto({ keyspace, level }: Machine): CommandSink {
     const reply = execute(command, context, replayed, (_name, error) => {
       bug = error;
     });
-    if (reply instanceof ErrorReply) throw cannot(args, String(bug ?? reply.text));
+    if (reply instanceof ErrorReply) throw replayError(args, String(bug ?? reply.text));
   };
 }
 
-function cannot(args: readonly string[], why: string): OperationalError {
+function replayError(args: readonly string[], why: string): OperationalError {
   const command = args.slice(0, 2).map((word) => keyName(Buffer.from(word, 'latin1')));
   return new OperationalError(
     'E_IMPORT',

@@ -26,24 +26,24 @@ export interface RenameOptions {
 }
 
 /** True if the ID has changed to or from the default, and the cluster has no other member. */
-function getsOther(
+function needsRename(
   { raftNodeId, origins }: Config,
   { identity, membership, rejoining }: StableState,
 ): boolean {
   if (identity === null || identity.nodeId === raftNodeId || rejoining) return false;
-  const { nodeId: former } = identity;
-  const isAlone = parseRoster(membership).members.every(({ id }) => id === former);
-  const wasUnnamed = former === atlasSettings.raftNodeId.fallback;
+  const { nodeId: oldId } = identity;
+  const isAlone = parseRoster(membership).members.every(({ id }) => id === oldId);
+  const wasUnnamed = oldId === atlasSettings.raftNodeId.fallback;
   return isAlone && (wasUnnamed || origins.raftNodeId.source === 'default');
 }
 
-export async function nameNode(options: RenameOptions): Promise<void> {
+export async function renameIfNeeded(options: RenameOptions): Promise<void> {
   const { config, commands, platform, logger, stable, fatal } = options;
   const { clock, disk, entropy } = platform;
   const { dataDir, raftNodeId: nodeId, skipEntry } = config;
   const state = await stable.load();
-  if (!getsOther(config, state)) return;
-  const { uuid: owner, nodeId: former } = state.identity!;
+  if (!needsRename(config, state)) return;
+  const { uuid: owner, nodeId: oldId } = state.identity!;
   const lock = await disk.lock(`${dataDir}/helios.lock`);
   try {
     await finishAdoption(disk, dataDir);
@@ -66,7 +66,7 @@ export async function nameNode(options: RenameOptions): Promise<void> {
     }
     await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     await stable.rename(nodeId);
-    logger.info('Node renamed', { former, name: nodeId });
+    logger.info('Node renamed', { former: oldId, name: nodeId });
   } finally {
     await lock.release();
   }

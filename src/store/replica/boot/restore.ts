@@ -15,7 +15,7 @@ import type { ForeignData } from '../../storage/foreign-files.js';
 import { endRestore, markRestore, refuseUnfinishedRestore } from '../../storage/restore-mark.js';
 import { openStableStore } from '../../storage/stable-store.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
-import { loadOwnData, luaOf, type OwnDataOptions, type Reached } from './own-data.js';
+import { loadOwnData, luaOf, type OwnDataOptions, type ReplayEnd } from './own-data.js';
 import { loadPlainData } from './plain-data.js';
 import { restoreUsers } from './restored-users.js';
 import { type KnownDigest, loadStoredData } from './stored-data.js';
@@ -84,7 +84,8 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   return { ...loaded, time: last.time, index, keys: left, expired: keys - left, isGroup };
 }
 
-type Loaded = Reached & Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
+type Loaded = ReplayEnd &
+  Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
 
 async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> {
   const { from, env, moment, platform } = options;
@@ -112,7 +113,7 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
   return { ...own, ...report, users, plain: found, last, endsEarly: false };
 }
 
-export interface LoadedBackup extends Reached {
+export interface LoadedBackup extends ReplayEnd {
   readonly keys: number;
 }
 

@@ -50,7 +50,7 @@ export class SeedNodes {
   #hasFoundCluster = false;
   readonly #firstRound: Promise<void>;
   /** The last problem logged, to suppress repeats. */
-  #told = '';
+  #lastProblem = '';
 
   constructor(parts: SeedNodesParts) {
     this.#parts = parts;
@@ -85,7 +85,7 @@ export class SeedNodes {
       }
     }
     if (this.#stopped) return;
-    this.#tell(problems.join('; '));
+    this.#logProblem(problems.join('; '));
     this.#timer = this.#parts.clock.after(PAUSE_MS, () => void this.#ask());
   }
 
@@ -107,9 +107,9 @@ export class SeedNodes {
     await seed.ask('POST', '/v1/cluster/join', JSON.stringify(self));
   }
 
-  #tell(problem: string): void {
-    if (problem === this.#told) return;
-    this.#told = problem;
+  #logProblem(problem: string): void {
+    if (problem === this.#lastProblem) return;
+    this.#lastProblem = problem;
     this.#parts.logger.warn('No seed node has accepted this node yet', { problem });
   }
 }

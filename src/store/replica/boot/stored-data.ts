@@ -3,7 +3,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { StoredBackup } from '../../backup/catalogue.js';
-import { type InTime, isWithin, type Moment } from '../../backup/moment.js';
+import { isWithin, type Moment, type TimedIndex } from '../../backup/moment.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { pathIn, readWhole } from '../../backup/target.js';
 import type { Machine } from '../../machine/machine.js';
@@ -13,7 +13,7 @@ import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import { LogAssembler } from '../../storage/segment.js';
 import { auxOf, parseAux, withState } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
-import { endsEarly, NO_RESULTS, type OwnDataOptions, type Reached } from './own-data.js';
+import { endsEarly, NO_RESULTS, type OwnDataOptions, type ReplayEnd } from './own-data.js';
 
 /** The digest of the state at an entry. */
 export interface KnownDigest {
@@ -30,7 +30,7 @@ export async function loadStoredData(
   machine: Machine,
   moment: Moment | null,
   known: readonly KnownDigest[] = [],
-): Promise<Reached> {
+): Promise<ReplayEnd> {
   const path = `${title}/${SNAPSHOT}`;
   const files = { open: () => place.open(pathIn(folder, SNAPSHOT)) };
   const { aux } = await loadRdbFile(files, path, machine.keyspace);
@@ -53,7 +53,7 @@ export async function loadStoredData(
     );
   };
   check();
-  let last: InTime = about;
+  let last: TimedIndex = about;
   for (const piece of pieces) {
     const log = new LogAssembler(machine.appliedIndex, null);
     const bytes = await readWhole(place, pathIn(folder, piece.name));

@@ -11,7 +11,7 @@ import {
   type AdminResponse,
   encodeAdminRequest,
   encodeAdminResponse,
-  faultOfWords,
+  validateAdminArgs,
 } from '../../peer/admin-codec.js';
 import type { GreetedMember, HandshakeRefusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
@@ -220,7 +220,7 @@ export class Administration {
   /** Runs a request from a local client. Never rejects. */
   async run(words: readonly string[]): Promise<AdminOutcome> {
     const [word = '', id = ''] = words;
-    const fault = faultOfWords(words);
+    const fault = validateAdminArgs(words);
     if (fault !== null) return refused(fault);
     // An older leader would misread the role, so this node must refuse it.
     const role = requestedRole(words);
@@ -255,7 +255,7 @@ export class Administration {
   }
 
   /** Tells the other members that this node is shutting down gracefully. */
-  sayStopping(): void {
+  announceShutdown(): void {
     for (const { id, connected } of this.#parts.members.list()) {
       if (connected && id !== this.#parts.nodeId) {
         this.#send(id, { id: ++this.#lastId, words: [STOPPING] });

@@ -23,8 +23,8 @@ export interface FormationParts {
 }
 
 /** Initial and maximum interval for repeating the log line about missing peers. */
-const SAY_MS = 10_000;
-const SAY_MS_MAX = 300_000;
+const LOG_INTERVAL_MS = 10_000;
+const LOG_INTERVAL_MS_MAX = 300_000;
 /** Members that start together find each other within this time. */
 const QUIET_MS = 2000;
 /** How long an invitation reserves this node for the inviting cluster. */
@@ -32,19 +32,19 @@ const INVITED_MS = 15_000;
 
 export class Formation {
   readonly #parts: FormationParts;
-  #sayAt: number;
+  #logAt: number;
   /** The reason that was logged last. */
-  #said = '';
+  #lastLogged = '';
   #allowed = true;
   /** The inviting cluster, and when its reservation expires, in monotonic ms. */
   #invitedBy = '';
   #invitedUntil = 0;
   /** Current delay before the same reason is logged again. */
-  #pauseMs = SAY_MS;
+  #pauseMs = LOG_INTERVAL_MS;
 
   constructor(parts: FormationParts) {
     this.#parts = parts;
-    this.#sayAt = parts.clock.monotonic() + QUIET_MS;
+    this.#logAt = parts.clock.monotonic() + QUIET_MS;
     this.poll();
   }
 
@@ -64,30 +64,33 @@ export class Formation {
   /** Called at each tick. */
   poll(): void {
     const { core, clock } = this.#parts;
-    const missing = this.#isOver() ? [] : this.#missing();
+    const missing = this.#clusterExists() ? [] : this.#missing();
     const isInvited = clock.monotonic() < this.#invitedUntil;
     const allowed = missing.length === 0 && !isInvited;
     if (allowed !== this.#allowed) core.mayBootstrap = allowed;
     this.#allowed = allowed;
-    if (missing.length > 0) this.#say(missing);
+    if (missing.length > 0) this.#logWaiting(missing);
   }
 
   /** Logs the reason for waiting, with backoff. A new reason is logged immediately. */
-  #say(missing: readonly MemberAddress[]): void {
+  #logWaiting(missing: readonly MemberAddress[]): void {
     const { clock, logger } = this.#parts;
     const now = clock.monotonic();
-    if (now < this.#sayAt && this.#said === '') return;
-    const [why, fields] = this.#why(missing);
+    if (now < this.#logAt && this.#lastLogged === '') return;
+    const [why, fields] = this.#waitReason(missing);
     const said = JSON.stringify([why, fields]);
-    if (now < this.#sayAt && this.#said === said) return;
-    this.#pauseMs = this.#said === said ? Math.min(2 * this.#pauseMs, SAY_MS_MAX) : SAY_MS;
-    this.#sayAt = now + this.#pauseMs;
-    this.#said = said;
+    if (now < this.#logAt && this.#lastLogged === said) return;
+    this.#pauseMs =
+      this.#lastLogged === said
+        ? Math.min(2 * this.#pauseMs, LOG_INTERVAL_MS_MAX)
+        : LOG_INTERVAL_MS;
+    this.#logAt = now + this.#pauseMs;
+    this.#lastLogged = said;
     logger.warn(why, fields);
   }
 
   /** True once a cluster is known to exist. */
-  #isOver(): boolean {
+  #clusterExists(): boolean {
     const { core } = this.#parts;
     return core.admission !== 'new' || core.lastIndex > 0;
   }
@@ -110,7 +113,7 @@ export class Formation {
     return theirs === idsOf(this.#parts.known);
   }
 
-  #why(missing: readonly MemberAddress[]): [why: string, fields: LogFields] {
+  #waitReason(missing: readonly MemberAddress[]): [why: string, fields: LogFields] {
     const { peerCheck, known } = this.#parts;
     const greeted = missing.flatMap(({ id }) => peerCheck.lastGreeting(id) ?? []);
     if (greeted.some(hasData)) {

@@ -34,8 +34,8 @@ export class LeaderChanges {
   readonly #parts: LeaderChangesParts;
   /** Learners that have replicated the log as of the previous check. */
   #caughtUp: ReadonlySet<string> = new Set();
-  #lastIndexThen = 0;
-  #lookedAt: number;
+  #lastIndexAtCheck = 0;
+  #checkedAt: number;
   #leads = false;
   /** Members that have accepted entries from this leader. */
   readonly #replicating = new Set<string>();
@@ -52,7 +52,7 @@ export class LeaderChanges {
     this.#preferred = new PreferredLeader(parts);
     this.health = parts.health;
     this.#parts = parts;
-    this.#lookedAt = parts.clock.monotonic();
+    this.#checkedAt = parts.clock.monotonic();
   }
 
   /** Looks up a member's current state. */
@@ -106,10 +106,10 @@ export class LeaderChanges {
     if (!led) {
       this.#caughtUp = new Set();
       this.#replicating.clear();
-      this.#lastIndexThen = core.lastIndex;
+      this.#lastIndexAtCheck = core.lastIndex;
     }
     this.#logReplication(peers);
-    this.#lookAtLearners(peers);
+    this.#checkLearners(peers);
     this.#logTooSmall(peers);
     const facts = this.#allFacts(peers);
     const change = planChange(core.membership, facts);
@@ -172,17 +172,17 @@ export class LeaderChanges {
     }
   }
 
-  #lookAtLearners(peers: readonly PeerStatus[]): void {
+  #checkLearners(peers: readonly PeerStatus[]): void {
     const { core, clock } = this.#parts;
-    if (clock.monotonic() - this.#lookedAt < CAUGHT_UP_MS) return;
+    if (clock.monotonic() - this.#checkedAt < CAUGHT_UP_MS) return;
     // A learner that may not vote yet would be a useless voter: a quorum might depend on it.
     const level = peers.filter(
       ({ state, match, admitted }) =>
-        state === 'replicate' && match >= this.#lastIndexThen && admitted,
+        state === 'replicate' && match >= this.#lastIndexAtCheck && admitted,
     );
     this.#caughtUp = new Set(level.map(({ id }) => id));
-    this.#lastIndexThen = core.lastIndex;
-    this.#lookedAt = clock.monotonic();
+    this.#lastIndexAtCheck = core.lastIndex;
+    this.#checkedAt = clock.monotonic();
   }
 
   #allFacts(peers: readonly PeerStatus[]): MemberLookup {

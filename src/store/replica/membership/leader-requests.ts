@@ -25,7 +25,7 @@ interface Request {
   /** Id of the last message sent. Responses to earlier messages are ignored. */
   id: number;
   /** True if a failed leader may have executed the request. */
-  doubtful: boolean;
+  mayHaveRun: boolean;
   /** The node asked first. */
   first: string;
   /** When the request lost its leader, in monotonic ms. */
@@ -67,7 +67,7 @@ export class LeaderRequests {
         to,
         first: to,
         id: 0,
-        doubtful: false,
+        mayHaveRun: false,
         since: 0,
       };
       this.#waiting.add(request);
@@ -108,7 +108,7 @@ export class LeaderRequests {
   #send(request: Request): void {
     const { nodeId, execute, send, newId } = this.#parts;
     const id = newId();
-    const { words, doubtful: again, to } = request;
+    const { words, mayHaveRun: again, to } = request;
     request.id = id;
     if (to === nodeId) {
       void execute(words, again).then((outcome) => this.onResponse({ id, ...outcome }));
@@ -117,17 +117,17 @@ export class LeaderRequests {
     }
   }
 
-  #lost(request: Request, doubtful: boolean): void {
+  #lost(request: Request, mayHaveRun: boolean): void {
     request.to = '';
     request.id = 0;
-    request.doubtful ||= doubtful;
+    request.mayHaveRun ||= mayHaveRun;
     request.since = this.#parts.clock.monotonic();
   }
 
   #retry(request: Request, to: string): void {
     const [word, target = to] = request.words;
     // The requested transfer of leadership has happened.
-    if (word === 'transfer' && request.doubtful && target === to && to !== request.first) {
+    if (word === 'transfer' && request.mayHaveRun && target === to && to !== request.first) {
       this.#end(request, { outcome: 'done', text: 'OK' });
       return;
     }
@@ -137,7 +137,7 @@ export class LeaderRequests {
 
   #giveUp(request: Request): void {
     const lost = `${request.first} was lost before it answered, and there is no new leader`;
-    this.#end(request, request.doubtful ? unknown(lost) : NO_LEADER);
+    this.#end(request, request.mayHaveRun ? unknown(lost) : NO_LEADER);
   }
 
   #end(request: Request, outcome: AdminOutcome): void {

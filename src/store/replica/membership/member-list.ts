@@ -23,16 +23,16 @@ export interface ListSources {
 }
 
 /** Additional state of a member, tracked by Members. */
-export interface KnownOfMember {
+export interface TrackedMemberState {
   readonly address: string;
   /** The member has announced a graceful shutdown. */
-  readonly saidStopping: boolean;
+  readonly announcedShutdown: boolean;
 }
 
 /** Replication progress is available only on the leader. */
 export function listMembers(
   { nodeId, respAddress, profile, core, links, health }: ListSources,
-  known: (id: string) => KnownOfMember,
+  known: (id: string) => TrackedMemberState,
 ): MemberInfo[] {
   const { membership } = core;
   const status = core.status();
@@ -40,7 +40,7 @@ export function listMembers(
     const row = rosterMember(membership.roster, id);
     const progress = status.peers.find((peer) => peer.id === id);
     const own = id === nodeId;
-    const { address, saidStopping } = known(id);
+    const { address, announcedShutdown } = known(id);
     const connected = own || links.isUp(id);
     const {
       httpUrl = '',
@@ -65,7 +65,7 @@ export function listMembers(
       zone: membership.roster.level >= ZONES_LEVEL ? (row?.zone ?? '') : zone,
       priority: priorityOf(membership.roster, id),
       connected,
-      stopped: saidStopping && !connected,
+      stopped: announcedShutdown && !connected,
       silentMs: own ? 0 : silentMs(links, id),
       state: own ? 'self' : (progress?.state ?? 'unknown'),
       match,

@@ -137,7 +137,7 @@ export class Members {
   list(): MemberInfo[] {
     return listMembers(this.#parts, (id) => ({
       address: this.addressOf(id),
-      saidStopping: this.stopping.has(id),
+      announcedShutdown: this.stopping.has(id),
     }));
   }
 
@@ -197,7 +197,7 @@ export class Members {
   poll(): boolean {
     const { core, onCommitted, nodeId, logger } = this.#parts;
     this.#closeOldLinks();
-    this.#showNewKey();
+    this.#announceNewKey();
     const committed = core.committedMembership;
     if (committed !== this.#saved && committed.roster.clusterId !== '') {
       this.#saved = committed;
@@ -214,14 +214,14 @@ export class Members {
   }
 
   /** Reconnects after a key rotation, because the leader learns keys from handshakes. */
-  #showNewKey(): void {
+  #announceNewKey(): void {
     const { core, nodeId, net, links, clock } = this.#parts;
     const { leader, membership } = core;
     const known = rosterMember(membership.roster, nodeId)?.key ?? net.key;
     if (known === net.key || leader === nodeId || !links.isUp(leader)) return;
     if (clock.monotonic() - this.#shownAt < KEY_SHOWN_MS) return;
     this.#shownAt = clock.monotonic();
-    links.greetAgain(leader);
+    links.reconnect(leader);
   }
 
   #closeOldLinks(): void {

@@ -39,7 +39,7 @@ export function needsUpgrade(what: string): string {
 }
 
 /** Why the cluster cannot give a new member this role; null if it can. */
-export function faultOfRole({ level, replication }: Roster, role: WantedRole): string | null {
+export function validateRole({ level, replication }: Roster, role: WantedRole): string | null {
   if (role === 'voter') return null;
   if (level < ZONES_LEVEL) return needsUpgrade(`the role ${role}`);
   if (role === 'replica' || replication !== undefined) return null;
@@ -62,7 +62,7 @@ export function planAdd(membership: Membership, newcomer: Newcomer, asked?: Want
   const { voters, learners, roster } = membership;
   const role = joiningRole(newcomer, asked);
   const fault =
-    faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer) ?? faultOfRole(roster, role);
+    faultOf(membership, newcomer) ?? validateKey(roster, newcomer) ?? validateRole(roster, role);
   if (fault !== null) return fault;
   return {
     voters,
@@ -108,7 +108,7 @@ export function faultOf(
           `adds the node again by itself; otherwise choose another id, or RAFT.REMOVEPEER ${id} first`
       : `${id} is a member already, at ${row?.address ?? 'an unknown address'}`;
   }
-  const fault = faultOfDirectory(roster, id, uuid);
+  const fault = validateDirectory(roster, id, uuid);
   if (fault !== null) return fault;
   const there = roster.members.find((member) => member.address === address);
   if (there !== undefined) return `${address} is the address of ${there.id}`;
@@ -123,7 +123,7 @@ export function faultOf(
 }
 
 /** Rejects a data directory that was removed or belongs to another member. */
-function faultOfDirectory({ removed, members }: Roster, id: string, uuid: string): string | null {
+function validateDirectory({ removed, members }: Roster, id: string, uuid: string): string | null {
   if (removed.includes(uuid)) {
     return (
       `${id} was removed from this cluster with the data it has. ` +
@@ -135,7 +135,7 @@ function faultOfDirectory({ removed, members }: Roster, id: string, uuid: string
 }
 
 /** Two nodes with one key could not be told apart. */
-function faultOfKey({ members }: Roster, { id, key }: Newcomer): string | null {
+function validateKey({ members }: Roster, { id, key }: Newcomer): string | null {
   const same = members.find((member) => member.key === key && member.id !== id);
   if (same === undefined) return null;
   return `${id} has the key of ${same.id}: stop it, delete its raft/member.key, and start it again`;
@@ -145,7 +145,7 @@ export function planRemove(membership: Membership, facts: MemberLookup, id: stri
   const { voters, learners, roster } = membership;
   if (!allMembers(membership).includes(id)) return unknown(membership, id);
   const staying = voters.filter((voter) => voter !== id);
-  const fault = faultOfVoters(membership, staying, facts, `without ${id}`);
+  const fault = validateVoters(membership, staying, facts, `without ${id}`);
   if (fault !== null) return fault;
   return {
     voters: staying,
@@ -192,7 +192,7 @@ export function planDemote(
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
-  const notSpare = role === 'spare' ? faultOfSpare(roster, row) : null;
+  const notSpare = role === 'spare' ? validateSpare(roster, row) : null;
   if (notSpare !== null) return notSpare;
   const stays = withRole(row, role);
   if (learners.includes(id)) {
@@ -201,7 +201,7 @@ export function planDemote(
     return { ...same(membership, stays), what };
   }
   const staying = voters.filter((voter) => voter !== id);
-  const fault = faultOfVoters(membership, staying, facts, `with ${id} as a learner`);
+  const fault = validateVoters(membership, staying, facts, `with ${id} as a learner`);
   if (fault !== null) return fault;
   return {
     voters: staying,
@@ -212,9 +212,9 @@ export function planDemote(
   };
 }
 
-function faultOfSpare(roster: Roster, { id, promote }: RosterMember): string | null {
+function validateSpare(roster: Roster, { id, promote }: RosterMember): string | null {
   const { replication = 0 } = roster;
-  if (!promote || wantedVoters(roster).length > replication) return faultOfRole(roster, 'spare');
+  if (!promote || wantedVoters(roster).length > replication) return validateRole(roster, 'spare');
   return `${id} is needed for the replication factor of ${replication}: promote another member first`;
 }
 
@@ -242,17 +242,17 @@ export function planReadmit(membership: Membership, facts: MemberLookup, node: N
   const { id, uuid, key, address } = node;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
-  const copied = faultOfKey(roster, node);
+  const copied = validateKey(roster, node);
   if (copied !== null) return copied;
   const changed = withMember(roster, { ...row, uuid, key, address });
   if (row.uuid === uuid) {
     if (row.key === key) return `${id} has its key and its data: there is nothing to readmit`;
     return { voters, learners, roster: changed, what: 'Member has a new key', member: id };
   }
-  const unusable = faultOfDirectory(roster, id, uuid);
+  const unusable = validateDirectory(roster, id, uuid);
   if (unusable !== null) return unusable;
   const staying = voters.filter((voter) => voter !== id);
-  const fault = faultOfVoters(membership, staying, facts, `with ${id} as a learner`);
+  const fault = validateVoters(membership, staying, facts, `with ${id} as a learner`);
   if (fault !== null) return fault;
   return {
     voters: staying,
@@ -274,7 +274,7 @@ export function planReplace(
   if (!allMembers(membership).includes(old)) return unknown(membership, old);
   const role = joiningRole(newcomer);
   const fault =
-    faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer) ?? faultOfRole(roster, role);
+    faultOf(membership, newcomer) ?? validateKey(roster, newcomer) ?? validateRole(roster, role);
   if (fault !== null) return fault;
   const { id } = newcomer;
   const wasVoter = voters.includes(old);
@@ -285,7 +285,7 @@ export function planReplace(
   // The new node has no data yet: the others must be a majority without it.
   const withoutNew: MemberLookup = (member) =>
     member === id ? { ...facts(member), alive: false } : facts(member);
-  const lost = faultOfVoters(membership, next, withoutNew, `with ${id}, still empty, for ${old}`);
+  const lost = validateVoters(membership, next, withoutNew, `with ${id}, still empty, for ${old}`);
   if (lost !== null) return `${lost}. Or add ${id} first, and remove ${old} when it is a voter`;
   return {
     voters: next,
@@ -296,7 +296,7 @@ export function planReplace(
   };
 }
 
-function faultOfVoters(
+function validateVoters(
   membership: Membership,
   next: readonly string[],
   facts: MemberLookup,

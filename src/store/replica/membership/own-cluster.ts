@@ -22,13 +22,13 @@ export interface OwnClusterParts extends GroupContext {
 /** Interval for querying the peers. */
 const ASK_MS = 1000;
 /** Interval for logging which peers are missing. */
-const SAY_MS = 10_000;
+const LOG_INTERVAL_MS = 10_000;
 
 export class OwnCluster {
   readonly #parts: OwnClusterParts;
   #state: 'alone' | 'asking' | 'decided';
   #askAt = 0;
-  #sayAt = 0;
+  #logAt = 0;
 
   constructor(parts: OwnClusterParts) {
     this.#parts = parts;
@@ -50,11 +50,11 @@ export class OwnCluster {
     if (this.#state !== 'alone' || clock.monotonic() < this.#askAt) return;
     if (!core.membershipSettled || machine.appliedIndex < core.commitIndex) return;
     this.#state = 'asking';
-    if (hasData(core, machine)) void this.#takeIn();
+    if (hasData(core, machine)) void this.#addPeers();
     else reset('it was started with peers, and its single-node cluster is empty');
   }
 
-  async #takeIn(): Promise<void> {
+  async #addPeers(): Promise<void> {
     const { administration, clock, logger } = this.#parts;
     const { newPeers } = this.#parts.settled;
     const { outcome, text } = await administration.addAll(newPeers);
@@ -65,8 +65,8 @@ export class OwnCluster {
       logger.info('This node has data; adding its peers to its cluster', {
         peers: namesOf(newPeers),
       });
-    } else if (now >= this.#sayAt) {
-      this.#sayAt = now + SAY_MS;
+    } else if (now >= this.#logAt) {
+      this.#logAt = now + LOG_INTERVAL_MS;
       logger.warn('This node has data and refuses clients until all its peers can join it', {
         peers: namesOf(newPeers),
         reason: text,

@@ -38,7 +38,7 @@ export class OwnOperations {
   async #reset(id: string): Promise<AdminOutcome> {
     const { nodeId, clock, logger, reset } = this.#parts;
     if (id !== nodeId) return refused(`this node is ${nodeId}: to reset it, RAFT.RESET ${nodeId}`);
-    const others = this.#fellowMembers();
+    const others = this.#otherMembers();
     if (others.length > 0) {
       return refused(
         `${nodeId} is a member of a cluster with ${others.join(', ')}: RAFT.REMOVEPEER ${nodeId} first`,
@@ -46,7 +46,7 @@ export class OwnOperations {
     }
     clock.after(RESET_DELAY_MS, () => {
       // This node may have joined a cluster during the delay, and voted or acknowledged entries.
-      if (this.#fellowMembers().length === 0) reset('RAFT.RESET');
+      if (this.#otherMembers().length === 0) reset('RAFT.RESET');
       else logger.warn('Reset cancelled: this node has become a member', { node: nodeId });
     });
     return done(`${nodeId} deletes its data and waits to be added to a cluster`);
@@ -82,7 +82,7 @@ export class OwnOperations {
   }
 
   /** The other members according to the local log, including uncommitted changes. */
-  #fellowMembers(): string[] {
+  #otherMembers(): string[] {
     const { core, members, nodeId } = this.#parts;
     const { membership } = core;
     const isIn = core.admission === 'admitted' || rosterMember(membership.roster, nodeId) !== null;

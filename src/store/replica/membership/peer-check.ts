@@ -163,10 +163,10 @@ export class PeerCheck {
     const row = rosterMember(roster, id);
     // Until its removal is committed a member is needed: it may be the leader.
     const leaving = row === null ? rosterMember(committed, id) : null;
-    if (leaving?.uuid === uuid && this.#isHolder(member, leaving)) return null;
+    if (leaving?.uuid === uuid && this.#holdsMemberKey(member, leaving)) return null;
     // Entries that this node lacks may have made the peer a member, or even the leader.
     if (this.#isFellowMember(member, row, committed)) return null;
-    if (row !== null && !member.trusted && !this.#isHolder(member, row)) {
+    if (row !== null && !member.trusted && !this.#holdsMemberKey(member, row)) {
       const seenAt = this.#greetings.get(id)?.address ?? '';
       return unproven(member, row, seenAt === member.raftAddress ? '' : seenAt);
     }
@@ -229,7 +229,9 @@ export class PeerCheck {
     const { clusterId, standing, trusted } = member;
     if (clusterId === '' || clusterId !== this.clusterId || standing !== 'admitted') return false;
     return (
-      trusted || (row !== null && this.#isHolder(member, row)) || isVouchedFor(member, committed)
+      trusted ||
+      (row !== null && this.#holdsMemberKey(member, row)) ||
+      isVouchedFor(member, committed)
     );
   }
 
@@ -237,7 +239,7 @@ export class PeerCheck {
    * True if the peer has the member's key, or a key that it signed. Rosters from 0.1.0 have no
    * keys, so the UUID identifies the member until the leader records its key.
    */
-  #isHolder({ key, uuid, vouchedBy }: GreetedMember, row: RosterMember): boolean {
+  #holdsMemberKey({ key, uuid, vouchedBy }: GreetedMember, row: RosterMember): boolean {
     if (row.key !== '') return row.key === key || row.key === vouchedBy[0];
     return row.uuid !== '' && row.uuid === uuid && !this.#parts.demandsTrust();
   }

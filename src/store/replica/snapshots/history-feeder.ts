@@ -25,7 +25,7 @@ const STALL_MS_MAX = 5000;
 /** Unacknowledged entries are sent again after this time, ms. */
 const RESEND_MS = 1000;
 /** Interval for checking acknowledgements. */
-const LOOK_MS = 5;
+const POLL_MS = 5;
 /** After this many refusals, the log on disk probably has no matching entry. */
 const REFUSALS_MAX = 16;
 const SLICE_MS = 1;
@@ -87,7 +87,7 @@ class Feed {
   /** Appends that are not acknowledged. */
   readonly #inFlight: { first: number; last: number; bytes: number }[] = [];
   /** Monotonic ms of the last answer, and of the last append. */
-  #movedAt: number;
+  #progressAt: number;
   #sentAt = 0;
 
   constructor(
@@ -105,7 +105,7 @@ class Feed {
     this.#next = firstToSend(begun);
     this.#match = begun.match;
     this.#refusals = begun.refusals;
-    this.#movedAt = parts.clock.monotonic();
+    this.#progressAt = parts.clock.monotonic();
   }
 
   async run(): Promise<FeedOutcome> {
@@ -119,7 +119,7 @@ class Feed {
       if (this.#next <= progress.base && this.#inFlightBytes < WINDOW_BYTES) {
         if (!(await this.#send(progress))) return 'cannot';
       } else {
-        await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+        await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       }
     }
   }
@@ -133,13 +133,13 @@ class Feed {
     const now = this.#parts.clock.monotonic();
     if (match > this.#match) {
       this.#match = match;
-      this.#movedAt = this.#sentAt = now;
+      this.#progressAt = this.#sentAt = now;
       while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) this.#inFlight.shift();
     }
     if (refusals > this.#refusals) {
       this.#refusals = refusals;
       this.#refused++;
-      this.#movedAt = now;
+      this.#progressAt = now;
       // Back up to before the mismatch, or to the end of the peer's log.
       const refused = this.#inFlight[0]?.first ?? this.#next;
       this.#inFlight.length = 0;
@@ -151,7 +151,7 @@ class Feed {
       this.#next = match + 1;
       this.#prevTerm = null;
     }
-    return now - this.#movedAt;
+    return now - this.#progressAt;
   }
 
   /** Null if unknown. A snapshot's last entry may already have been compacted. */

@@ -67,7 +67,7 @@ export class Integrity {
    */
   compare(index: number, digest: string, walkMs: number): Promise<DigestVerdict> {
     this.#comparison.note(this.#parts.nodeId, index, digest);
-    for (const id of this.#others()) this.#tell(id, index);
+    for (const id of this.#others()) this.#sendDigest(id, index);
     this.#check(index);
     const verdict = this.#verdict(index);
     if (verdict !== 'open') return Promise.resolve(verdict);
@@ -91,13 +91,13 @@ export class Integrity {
     if (!members.includes(from)) return;
     this.#comparison.forget((id) => id === this.#parts.nodeId || members.includes(id));
     this.#comparison.note(from, index, digest);
-    if (wanted) this.#tell(from, index);
+    if (wanted) this.#sendDigest(from, index);
     this.#check(index);
   }
 
   /** The last digest may have been lost while the link was down. */
   onLinkUp(nodeId: string): void {
-    this.#tell(nodeId, this.#comparison.newestOwn);
+    this.#sendDigest(nodeId, this.#comparison.newestOwn);
   }
 
   /** Called often: in quarantine, asks a member for its snapshot. */
@@ -138,7 +138,7 @@ export class Integrity {
     return this.#comparison.verdict(index, this.#parts.core.membership);
   }
 
-  #tell(to: string, index: number): void {
+  #sendDigest(to: string, index: number): void {
     const digest = this.#comparison.digestOf(this.#parts.nodeId, index);
     if (digest === null) return;
     const wanted = this.#comparison.digestOf(to, index) === null;
@@ -163,7 +163,7 @@ export class Integrity {
     this.#splits++;
     this.#parts.logger.error(
       "The members' data differs and no majority agrees: it is unknown which data is right",
-      { index, digests: this.#known(index) },
+      { index, digests: this.#describeDigests(index) },
     );
   }
 
@@ -175,13 +175,13 @@ export class Integrity {
     this.#askAt = 0;
     logger.error(
       "QUARANTINE: this member's data differs from the majority's; refusing clients until the data is replaced",
-      { index, digests: this.#known(index) },
+      { index, digests: this.#describeDigests(index) },
     );
     core.quarantine();
     onQuarantine();
   }
 
-  #known(index: number): string {
+  #describeDigests(index: number): string {
     const ids = allMembers(this.#parts.core.membership);
     return ids.map((id) => `${id}=${this.#comparison.digestOf(id, index) ?? '?'}`).join(' ');
   }

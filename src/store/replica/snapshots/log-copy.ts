@@ -30,14 +30,14 @@ const PIECE_BYTES = 4 * 2 ** 20;
 const KEPT_MS_MAX = 15 * 60_000;
 /** How long to wait for an applied entry to appear on disk. */
 const WRITTEN_MS_MAX = 10_000;
-const LOOK_MS = 5;
+const POLL_MS = 5;
 
 export class MemberLog implements LogCopy {
   readonly #parts: LogCopyParts;
   readonly #reader: HistoryReader;
   /** The last archived index, and the time of the last progress. */
   #stored: number;
-  #movedAt = 0;
+  #progressAt = 0;
   readonly #hold: { readonly from: number };
 
   constructor(parts: LogCopyParts, stored: number) {
@@ -63,7 +63,7 @@ export class MemberLog implements LogCopy {
 
   /** Records progress, which extends the retention of log segments. */
   moved(): void {
-    this.#movedAt = this.#parts.clock.monotonic();
+    this.#progressAt = this.#parts.clock.monotonic();
   }
 
   async log(after: Position): Promise<CopiedSegment> {
@@ -89,7 +89,7 @@ export class MemberLog implements LogCopy {
   }
 
   #neededFrom(): number {
-    const isUsed = this.#parts.clock.monotonic() - this.#movedAt < KEPT_MS_MAX;
+    const isUsed = this.#parts.clock.monotonic() - this.#progressAt < KEPT_MS_MAX;
     return isUsed ? this.#stored : Number.POSITIVE_INFINITY;
   }
 
@@ -109,7 +109,7 @@ export class MemberLog implements LogCopy {
     while (!(await more())) {
       const isLate = clock.monotonic() > until;
       if (isLate || this.#reader.bytesFrom(first) === null) throw gap(first);
-      await pause(clock, LOOK_MS);
+      await pause(clock, POLL_MS);
     }
     while (bytes < PIECE_BYTES && (await more()));
     return records;

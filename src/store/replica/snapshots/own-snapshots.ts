@@ -30,7 +30,7 @@ export interface OwnSnapshotParts extends SnapshotParts {
 }
 
 /** The snapshot is obsolete, because another member's data is replacing the local data. */
-class Superseded extends Error {
+class SupersededError extends Error {
   constructor(why = "another member's snapshot takes its place") {
     super(why);
   }
@@ -39,7 +39,7 @@ class Superseded extends Error {
 const NOTHING = 'this node has no data: it is not a member of a cluster yet, or not any more';
 
 /** The log ends with uncommitted entries at shutdown, so no final snapshot can replace it. */
-class UncommittedEnd extends Error {}
+class UncommittedTailError extends Error {}
 
 export class OwnSnapshots {
   readonly #parts: OwnSnapshotParts;
@@ -161,18 +161,19 @@ export class OwnSnapshots {
   take(hurried: boolean, limitMs = Number.POSITIVE_INFINITY): Promise<void> {
     const { core, store, base, machine, clock } = this.#parts;
     if (this.#running) return Promise.reject(new Error('Background save already in progress'));
-    if (base.adopting) return Promise.reject(new Superseded());
+    if (base.adopting) return Promise.reject(new SupersededError());
     if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NOTHING));
     const { generation } = base;
     const ending = this.#ending;
-    const isVoid = (): boolean => generation !== base.generation || base.closed;
+    const isObsolete = (): boolean => generation !== base.generation || base.closed;
     return this.#begin(hurried, async () => {
       // The snapshot can replace the log up to here.
       const index = await store.rotate();
       const isApplied = (): boolean => machine.appliedIndex >= index;
-      await waitUntil(clock, limitMs, () => isApplied() || isVoid() || ending !== this.#ending);
-      if (isVoid()) throw new Superseded();
-      if (!isApplied()) throw new UncommittedEnd(`entry ${index} of the log is not committed yet`);
+      await waitUntil(clock, limitMs, () => isApplied() || isObsolete() || ending !== this.#ending);
+      if (isObsolete()) throw new SupersededError();
+      if (!isApplied())
+        throw new UncommittedTailError(`entry ${index} of the log is not committed yet`);
       return this.#write(this.#beginWalk(), false);
     });
   }
@@ -193,14 +194,14 @@ export class OwnSnapshots {
     // A snapshot can start before this function resumes, so check again after each wait.
     do await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
     while (!isFree() && !isOver());
-    const goOn = (): void => {
+    const throwIfStopping = (): void => {
       if (isOver()) throw new Error('this node is stopping');
     };
-    goOn();
+    throwIfStopping();
     if (!space.hasRoomFor(store.snapshot?.bytes ?? 0)) throw new Error('the disk is full');
     this.#running = true;
     const attempt = store.createSnapshot().then((sink) => {
-      return writeKeyFile(this.#parts, sink, isForValkey, begun, goOn);
+      return writeKeyFile(this.#parts, sink, isForValkey, begun, throwIfStopping);
     });
     this.#attempt = attempt;
     try {
@@ -284,12 +285,12 @@ export class OwnSnapshots {
     assert(!this.#running, 'one snapshot is taken at a time');
     this.#hurried = hurried;
     this.#running = true;
-    const attempt = this.#carryOut(work);
+    const attempt = this.#runAttempt(work);
     this.#attempt = attempt;
     return attempt;
   }
 
-  async #carryOut(work: () => Promise<SnapshotMeta>): Promise<void> {
+  async #runAttempt(work: () => Promise<SnapshotMeta>): Promise<void> {
     const { clock, store, logger, base, due } = this.#parts;
     const begun = clock.monotonic();
     const applied = due.mark();
@@ -307,11 +308,11 @@ export class OwnSnapshots {
         logger.info('Snapshot cancelled; the log is kept');
         throw error;
       }
-      if (error instanceof UncommittedEnd) {
+      if (error instanceof UncommittedTailError) {
         logger.info('Final snapshot skipped: no quorum', { reason: error.message });
         throw error;
       }
-      if (error instanceof Superseded) {
+      if (error instanceof SupersededError) {
         logger.info('Snapshot skipped', { reason: error.message });
         throw error;
       }
@@ -354,22 +355,22 @@ export class OwnSnapshots {
     const { core, store, clock, base, integrity, schedule } = this.#parts;
     const { meta } = walk;
     const { generation } = base;
-    const isVoid = (): boolean => generation !== base.generation || base.closed;
+    const isObsolete = (): boolean => generation !== base.generation || base.closed;
     const begun = clock.monotonic();
     const dataBytes = this.#parts.machine.keyspace.bytes;
     const sink = await walk.write(() => store.createSnapshot());
-    if (compared && !this.#ending && !isVoid()) {
+    if (compared && !this.#ending && !isObsolete()) {
       const walkMs = clock.monotonic() - begun;
       const verdict = await integrity.compare(meta.index, walk.digest, walkMs);
       if (verdict === 'differs') {
         await sink.abort();
-        throw new Superseded('this data is in quarantine');
+        throw new SupersededError('this data is in quarantine');
       }
     }
     await base.change(async () => {
-      if (isVoid()) {
+      if (isObsolete()) {
         await sink.abort();
-        throw new Superseded();
+        throw new SupersededError();
       }
       assert(walk.digest !== '', 'a snapshot is verified before it replaces the log');
       await store.replaceBase(meta, sink);

@@ -43,7 +43,7 @@ export class ServedSnapshots {
   /** The last snapshot that each member accepted, with the time in monotonic ms. */
   readonly #taken = new Map<string, SnapshotPosition & { readonly at: number }>();
   /** The snapshot last verified after a failed transfer. */
-  #examined: SnapshotFile | null = null;
+  #verified: SnapshotFile | null = null;
   /** Earliest time for the next replacement snapshot, in monotonic ms. */
   #renewsFrom = Number.NEGATIVE_INFINITY;
 
@@ -115,7 +115,7 @@ export class ServedSnapshots {
       return true;
     }
     logger.warn('Snapshot not sent', { peer, reason: fault });
-    void this.#examine(file);
+    void this.#verify(file);
     return false;
   }
 
@@ -153,10 +153,10 @@ export class ServedSnapshots {
   }
 
   /** Verifies a snapshot once after a failed transfer, and replaces it if it is corrupt. */
-  async #examine(file: SnapshotFile): Promise<void> {
+  async #verify(file: SnapshotFile): Promise<void> {
     const { store, disk, clock, logger, base, own } = this.#parts;
-    if (this.#examined === file || base.closed) return;
-    this.#examined = file;
+    if (this.#verified === file || base.closed) return;
+    this.#verified = file;
     try {
       await verifyRdb(disk, file.path, new Pacer(clock, SLICE_MS, REST_MS));
     } catch (error) {

@@ -41,7 +41,7 @@ interface Incoming {
   readonly link: AcceptedLink;
   readonly part: Part;
   /** Monotonic ms of its last frame. */
-  movedAt: number;
+  progressAt: number;
   /** Writes frames to disk one after another. */
   work: Promise<void>;
 }
@@ -69,7 +69,7 @@ interface Loading {
 /** Keep-alive interval while a snapshot is loading. */
 const ALIVE_MS = 1000;
 /** A stream without frames for this long may be replaced by another sender's, ms. */
-const STANDSTILL_MS = 10_000;
+const STALLED_MS = 10_000;
 /** How long a partial file is kept for resuming. */
 const KEPT_MS_MAX = 120_000;
 
@@ -79,8 +79,8 @@ export class SnapshotReceiver {
   #opening: AcceptedLink | null = null;
   #loading: Loading | null = null;
   /** The partial file from an interrupted stream. */
-  #left: Part | null = null;
-  #leftLimit: Timer | null = null;
+  #resumable: Part | null = null;
+  #resumeTimer: Timer | null = null;
 
   constructor(port: ReceiverPort) {
     this.#port = port;
@@ -98,7 +98,7 @@ export class SnapshotReceiver {
       this.#refuse(link, 'snapshot frame without a beginning');
       return;
     }
-    incoming.movedAt = this.#port.clock.monotonic();
+    incoming.progressAt = this.#port.clock.monotonic();
     link.pause();
     const step = async (): Promise<void> => {
       await this.#take(incoming, kind, body);
@@ -112,13 +112,13 @@ export class SnapshotReceiver {
     this.#loading?.links.delete(link);
     const incoming = this.#incoming;
     if (incoming?.link !== link) return;
-    incoming.movedAt = Number.NEGATIVE_INFINITY;
+    incoming.progressAt = Number.NEGATIVE_INFINITY;
     incoming.work = incoming.work.then(() => this.#keep(incoming));
   }
 
   async #begin(link: AcceptedLink, body: Buffer): Promise<void> {
     const begin = decodeBegin(body);
-    const fault = typeof begin === 'string' ? begin : this.#judge(begin);
+    const fault = typeof begin === 'string' ? begin : this.#checkTerm(begin);
     if (fault !== null || typeof begin === 'string') {
       this.#refuse(link, fault ?? 'refused');
       return;
@@ -143,17 +143,17 @@ export class SnapshotReceiver {
     }
     const part = await this.#partFor(link.hello.nodeId, begin);
     if (this.#opening !== link) {
-      this.#leave(part);
+      this.#keepForResume(part);
       return;
     }
     this.#opening = null;
-    const movedAt = this.#port.clock.monotonic();
-    this.#incoming = { link, part, movedAt, work: Promise.resolve() };
+    const progressAt = this.#port.clock.monotonic();
+    this.#incoming = { link, part, progressAt, work: Promise.resolve() };
     link.send(encodeProgress(part.received));
     link.resume();
   }
 
-  #judge(begin: SnapshotBegin): string | null {
+  #checkTerm(begin: SnapshotBegin): string | null {
     const term = this.#port.term();
     return begin.term < term ? `snapshot of term ${begin.term}, this node is in ${term}` : null;
   }
@@ -164,13 +164,13 @@ export class SnapshotReceiver {
     if (present === null) return null;
     const { from, begin } = present.part;
     if (from === hello.nodeId || term > begin.term) return null;
-    const silentMs = this.#port.clock.monotonic() - present.movedAt;
-    return silentMs < STANDSTILL_MS ? from : null;
+    const silentMs = this.#port.clock.monotonic() - present.progressAt;
+    return silentMs < STALLED_MS ? from : null;
   }
 
   /** Returns the sender's resumable partial file, or creates a new file. */
   async #partFor(from: string, begin: SnapshotBegin): Promise<Part> {
-    const left = this.#takeLeft();
+    const left = this.#takeResumable();
     if (left !== null && left.from === from && isSameSnapshot(left.begin, begin)) {
       return { ...left, begin };
     }
@@ -231,22 +231,22 @@ export class SnapshotReceiver {
     const { part, link } = incoming;
     const reason = `connection lost after ${part.received} of ${part.begin.bytes} bytes`;
     this.#port.onFailed(link.hello.nodeId, reason);
-    this.#leave(part);
+    this.#keepForResume(part);
   }
 
-  #leave(part: Part): void {
-    void this.#takeLeft()?.sink.abort();
-    this.#left = part;
-    this.#leftLimit = this.#port.clock.after(KEPT_MS_MAX, () => {
-      void this.#takeLeft()?.sink.abort();
+  #keepForResume(part: Part): void {
+    void this.#takeResumable()?.sink.abort();
+    this.#resumable = part;
+    this.#resumeTimer = this.#port.clock.after(KEPT_MS_MAX, () => {
+      void this.#takeResumable()?.sink.abort();
     });
   }
 
-  #takeLeft(): Part | null {
-    const left = this.#left;
-    this.#left = null;
-    this.#leftLimit?.cancel();
-    this.#leftLimit = null;
+  #takeResumable(): Part | null {
+    const left = this.#resumable;
+    this.#resumable = null;
+    this.#resumeTimer?.cancel();
+    this.#resumeTimer = null;
     return left;
   }
 
@@ -264,7 +264,7 @@ export class SnapshotReceiver {
    */
   async close(): Promise<void> {
     await this.#incoming?.work;
-    await this.#takeLeft()?.sink.abort();
+    await this.#takeResumable()?.sink.abort();
   }
 
   #refuse(link: AcceptedLink, reason: string): void {

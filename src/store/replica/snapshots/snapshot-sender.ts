@@ -83,7 +83,7 @@ class Sender {
   #sent = 0;
   #reading = false;
   #ended = false;
-  #movedAt: number;
+  #progressAt: number;
 
   constructor(options: SendOptions, begin: SnapshotBegin, file: DiskFile) {
     const { to, self, net, check, clock, wanted } = options;
@@ -92,7 +92,7 @@ class Sender {
     this.#clock = clock;
     this.#begin = begin;
     this.#file = file;
-    this.#movedAt = clock.monotonic();
+    this.#progressAt = clock.monotonic();
     this.outcome = new Promise((resolve) => {
       this.#finish = resolve;
     });
@@ -104,7 +104,7 @@ class Sender {
       net,
       clock,
       events: {
-        onUp: () => this.#greeted(),
+        onUp: () => this.#onConnected(),
         onDown: () => {
           this.#connection = 0;
           this.#sent = UNKNOWN;
@@ -118,7 +118,7 @@ class Sender {
     this.#watch = clock.every(STALL_MS_MAX / 10, () => this.#checkProgress());
   }
 
-  #greeted(): void {
+  #onConnected(): void {
     this.#connection = ++this.#connections;
     this.#ended = false;
     this.#refused = 'the receiver is not responding';
@@ -144,7 +144,7 @@ class Sender {
     }
     if (first) this.#sent = offset;
     this.#acknowledged = offset;
-    this.#movedAt = this.#clock.monotonic();
+    this.#progressAt = this.#clock.monotonic();
     void this.#stream();
   }
 
@@ -179,7 +179,7 @@ class Sender {
 
   #checkProgress(): void {
     if (!this.#wanted()) this.#end('the snapshot is no longer needed');
-    if (this.#clock.monotonic() - this.#movedAt >= STALL_MS_MAX) this.#end(this.#refused);
+    if (this.#clock.monotonic() - this.#progressAt >= STALL_MS_MAX) this.#end(this.#refused);
   }
 
   #end(outcome: string): void {

@@ -3,19 +3,19 @@
 // allows more entries when the quorum is far away.
 
 /** A batch of this size is appended without waiting for the previous commit. */
-const WORTH_AN_ENTRY_BYTES = 256 * 1024;
+const FULL_BATCH_BYTES = 256 * 1024;
 const IN_FLIGHT_MAX = 4;
 /**
  * Below this average number of writes per entry, batching saves little and could double the
  * latency, so two entries may be in flight.
  */
-const WORTH_SHARING = 4;
+const BATCHING_THRESHOLD = 4;
 /** Window of the moving average, in entries. */
-const RECENT = 16;
+const AVERAGE_WINDOW = 16;
 /** Maximum time to delay an entry while writes keep arriving. */
 const GATHER_MS = 2;
 /** Applying this many bytes of cheap writes takes about as long as an fsync. */
-const BRIEF_BYTES = 16 * 1024;
+const CHEAP_ENTRY_BYTES = 16 * 1024;
 
 export class EntryPace {
   /** A moving average. */
@@ -24,11 +24,11 @@ export class EntryPace {
   #gatheredBytes = 0;
   #gathersSince = 0;
   /** Number of consecutive small entries with only cheap writes from the leader's clients. */
-  #brief = 0;
+  #cheapEntries = 0;
 
   /** Call for a slow or forwarded write, whose commit followers must learn without delay. */
-  urge(): void {
-    this.#brief = 0;
+  expediteCommits(): void {
+    this.#cheapEntries = 0;
   }
 
   /**
@@ -36,13 +36,13 @@ export class EntryPace {
    * follower, and lets followers apply entries while they sync the next.
    */
   get commitsMayWait(): boolean {
-    return this.#brief > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= WORTH_SHARING;
+    return this.#cheapEntries > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= BATCHING_THRESHOLD;
   }
 
   /** Records the size of a new entry. */
   made(writes: number, bytes: number): void {
-    this.#brief = bytes <= BRIEF_BYTES ? this.#brief + 1 : 0;
-    this.#writesPerEntry += (writes - this.#writesPerEntry) / RECENT;
+    this.#cheapEntries = bytes <= CHEAP_ENTRY_BYTES ? this.#cheapEntries + 1 : 0;
+    this.#writesPerEntry += (writes - this.#writesPerEntry) / AVERAGE_WINDOW;
     this.#gatheredBytes = 0;
   }
 
@@ -51,7 +51,7 @@ export class EntryPace {
    * writes together, so the entry waits while each turn adds writes.
    */
   awaitsMore(waitingBytes: number, now: number): boolean {
-    if (this.#writesPerEntry < WORTH_SHARING || waitingBytes >= WORTH_AN_ENTRY_BYTES) return false;
+    if (this.#writesPerEntry < BATCHING_THRESHOLD || waitingBytes >= FULL_BATCH_BYTES) return false;
     if (this.#gatheredBytes === 0) this.#gathersSince = now;
     const hasGrown = waitingBytes > this.#gatheredBytes;
     this.#gatheredBytes = waitingBytes;
@@ -61,7 +61,7 @@ export class EntryPace {
   /** True if another entry may be appended while `inFlight` entries are uncommitted. */
   allows(inFlight: number, waitingBytes: number): boolean {
     if (inFlight === 0) return true;
-    if (inFlight === 1 && this.#writesPerEntry < WORTH_SHARING) return true;
-    return inFlight < IN_FLIGHT_MAX && waitingBytes >= WORTH_AN_ENTRY_BYTES;
+    if (inFlight === 1 && this.#writesPerEntry < BATCHING_THRESHOLD) return true;
+    return inFlight < IN_FLIGHT_MAX && waitingBytes >= FULL_BATCH_BYTES;
   }
 }

@@ -74,7 +74,7 @@ export class WritePath {
   /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
-    if (write.isQuick !== true) this.#pace.urge();
+    if (write.isQuick !== true) this.#pace.expediteCommits();
     this.proposals.add(write, this.#now);
   }
 
@@ -89,7 +89,7 @@ export class WritePath {
     for (;;) {
       const batch = this.proposals.nextBatch();
       if (batch === null) return;
-      this.#hand(batch);
+      this.#submitBatch(batch);
     }
   }
 
@@ -102,7 +102,7 @@ export class WritePath {
   /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
   append(now: number): void {
     this.#releaseBuffers();
-    const gathers = this.#gathers(now);
+    const gathers = this.#shouldDelayEntry(now);
     this.holdsNotices = gathers && this.#pace.commitsMayWait;
     if (gathers || this.#parts.clocks.awaited) return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
@@ -154,7 +154,7 @@ export class WritePath {
       return;
     }
     this.timer.queued();
-    this.#pace.urge();
+    this.#pace.expediteCommits();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
     const bytes = payload.length;
@@ -171,7 +171,7 @@ export class WritePath {
   resend(fromSeq: number): void {
     this.#resentAt = this.#now;
     if (this.#core.role !== 'leader' && !this.#leaderIsUp()) return;
-    for (const batch of this.proposals.unapplied(fromSeq)) this.#hand(batch);
+    for (const batch of this.proposals.unapplied(fromSeq)) this.#submitBatch(batch);
   }
 
   /** This node's role, the leader or the term has changed. */
@@ -275,7 +275,7 @@ export class WritePath {
     return leader !== '' && this.#parts.links.isUp(leader);
   }
 
-  #hand({ runs, chunks, bytes }: ProposalBatch): void {
+  #submitBatch({ runs, chunks, bytes }: ProposalBatch): void {
     const { origin, incarnation, links } = this.#parts;
     if (this.#core.role === 'leader') {
       this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes });
@@ -288,7 +288,7 @@ export class WritePath {
    * True to wait for more writes. Clients answered in this turn are about to send some, and a
    * shared entry saves each member an fsync. A sole voter never waits.
    */
-  #gathers(now: number): boolean {
+  #shouldDelayEntry(now: number): boolean {
     const { membership, commitIndex, lastIndex } = this.#core;
     if (membership.voters.length <= 1) return false;
     if (this.#machine.appliedIndex < commitIndex) return true;

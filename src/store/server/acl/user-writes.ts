@@ -26,7 +26,7 @@ export function endLoginCommand(user: number, id: string, expires: number): read
 }
 
 /** Re-adds an existing password. The command fails if the password was removed meanwhile. */
-export function setAgainCommand(name: string, hash: string): readonly string[] {
+export function confirmPasswordCommand(name: string, hash: string): readonly string[] {
   return setUserCommand(name, [`!${hash}`, `#${hash}`]);
 }
 

@@ -8,13 +8,13 @@ import type { Rng } from '../../../base/rng.js';
 /** In ms. Long enough for a follower to see an element and propose a pop. */
 const DELAY_MAX = 4;
 /** Number of attempts to delay after seeing a competing attempt. */
-const SPAN = 32;
+const CONTENDED_ATTEMPTS = 32;
 /** Without contention, one in this many attempts is delayed. */
-const RARELY = 1024;
+const UNCONTENDED_DELAY_EVERY = 1024;
 
 export class FairTurns {
   readonly #rng: Rng;
-  #rivalled = 0;
+  #delaysLeft = 0;
   #attempts = 0;
 
   constructor(rng: Rng) {
@@ -23,14 +23,14 @@ export class FairTurns {
 
   /** Records a competing attempt from another node. */
   met(): void {
-    this.#rivalled = SPAN;
+    this.#delaysLeft = CONTENDED_ATTEMPTS;
   }
 
   /** How long to wait before the next attempt, ms. */
   delay(): number {
     this.#attempts += 1;
-    if (this.#rivalled > 0) this.#rivalled -= 1;
-    else if (this.#attempts % RARELY > 0) return 0;
+    if (this.#delaysLeft > 0) this.#delaysLeft -= 1;
+    else if (this.#attempts % UNCONTENDED_DELAY_EVERY > 0) return 0;
     return this.#rng.below(DELAY_MAX);
   }
 }

@@ -178,7 +178,7 @@ export class WaitQueues implements KeyspaceListener {
       if (queue.name === wait.queue) return queue;
     }
     const queue = new WaitQueue(db, key, wait.queue, first);
-    if (isOfGroup(queue) && !hasGroup(first)) this.groupKeys++;
+    if (isConsumerGroup(queue) && !hasGroup(first)) this.groupKeys++;
     byKey.set(key, queue);
     if (this.#size++ === 0) this.#keyspace.addListener(this);
     return queue;
@@ -196,7 +196,7 @@ export class WaitQueues implements KeyspaceListener {
       while (before.sibling !== queue) before = before.sibling!;
       before.sibling = sibling;
     }
-    if (isOfGroup(queue) && !hasGroup(byKey.get(key) ?? null)) this.groupKeys--;
+    if (isConsumerGroup(queue) && !hasGroup(byKey.get(key) ?? null)) this.groupKeys--;
     if (--this.#size === 0) this.#keyspace.removeListener(this);
   }
 
@@ -250,12 +250,13 @@ export class WaitQueues implements KeyspaceListener {
   }
 }
 
-function isOfGroup({ name }: WaitQueue): boolean {
+function isConsumerGroup({ name }: WaitQueue): boolean {
   return name.startsWith('group ');
 }
 
 /** True if `first` or one of its siblings belongs to a consumer group. */
 function hasGroup(first: WaitQueue | null): boolean {
-  for (let queue = first; queue !== null; queue = queue.sibling) if (isOfGroup(queue)) return true;
+  for (let queue = first; queue !== null; queue = queue.sibling)
+    if (isConsumerGroup(queue)) return true;
   return false;
 }

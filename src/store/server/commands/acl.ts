@@ -22,7 +22,7 @@ import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
 const row = rowsOf('server');
 
 /** Matches rules that are safe to log. Anything else may be a password, even without its `>`. */
-const RIGHT =
+const NON_SECRET_RULE =
   /^([-+~&%(].*|on|off|nopass|(all|reset)(keys|channels)|(all|no)commands|reset(pass)?)$/is;
 
 function list(_client: Client, _args: readonly string[], { access }: Server): Reply {
@@ -193,7 +193,7 @@ export const aclCommands: readonly ServerCommand[] = [
     run: ({ users, now }, args) => users?.set(args[2]!, args.slice(3), now) ?? NOT_FROM_SCRIPTS,
     hides: (at) => at >= 2,
     // The audit log shows the permissions, but not the passwords.
-    auditHides: (at, args) => at >= 3 && !RIGHT.test(args[at]!),
+    auditHides: (at, args) => at >= 3 && !NON_SECRET_RULE.test(args[at]!),
     docs: ['6.0.0', 'O(N) for N rules', 'Creates or modifies a user.'],
   }),
   row('acl|deluser', -3, ADMIN, delUser, {

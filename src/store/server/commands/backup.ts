@@ -16,7 +16,7 @@ const row = rowsOf('server');
 /** BEGIN returns nil if the snapshot takes longer than this, and the client retries. */
 const BEGIN_MS_MAX = 5_000;
 
-const NOT_EVERYTHING = new ErrorReply('NOPERM A backup needs a user who may do everything');
+const NEEDS_FULL_ACCESS = new ErrorReply('NOPERM A backup needs a user who may do everything');
 const NOT_BEGUN = refusal('BACKUP BEGIN comes first');
 
 interface OpenCopy {
@@ -51,7 +51,7 @@ function begin(client: Client, _args: readonly string[], server: Server): Server
   if (client.inMulti) return NOT_IN_MULTI;
   const refused = operatorRefusal(client);
   if (refused !== null) return refused;
-  if (client.user.permissions !== null) return NOT_EVERYTHING;
+  if (client.user.permissions !== null) return NEEDS_FULL_ACCESS;
   const open = copiesOf(server);
   const begun = open.get(client) ?? openCopy(server);
   open.set(client, begun);

@@ -159,10 +159,10 @@ function countFailureReports(server: Server, client: Client, args: readonly stri
 
 type Answer = (server: Server, client: Client, args: readonly string[]) => Reply;
 
-const ASKS: readonly CommandFlag[] = ['stale'];
-const ADMIN_ASKS: readonly CommandFlag[] = ['admin', 'stale'];
+const QUERY_FLAGS: readonly CommandFlag[] = ['stale'];
+const ADMIN_QUERY_FLAGS: readonly CommandFlag[] = ['admin', 'stale'];
 const CHANGES: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
-const VARIES: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
+const NONDETERMINISTIC: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
 
 function enabled(answer: Answer): Serve {
   return (client, args, server) =>
@@ -179,32 +179,32 @@ const answers: readonly ServerCommand[] = [
     audited: true,
     docs: ['3.0.0', 'O(1)', 'Tells this shard the new address of another shard.'],
   }),
-  row('cluster|info', 2, ASKS, enabled(info), {
-    ...VARIES,
+  row('cluster|info', 2, QUERY_FLAGS, enabled(info), {
+    ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(1)', 'Returns the state of the cluster.'],
   }),
   row(
     'cluster|nodes',
     2,
-    ASKS,
+    QUERY_FLAGS,
     enabled((server, client) => text(nodeLines(server, client).map((line) => `${line}\n`))),
     {
-      ...VARIES,
+      ...NONDETERMINISTIC,
       docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
     },
   ),
   row('cluster|slots', 2, ALWAYS, enabled(slots), {
-    ...VARIES,
+    ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
   }),
   row('cluster|shards', 2, ALWAYS, enabled(shards), {
-    ...VARIES,
+    ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
   }),
   row(
     'cluster|myid',
     2,
-    ASKS,
+    QUERY_FLAGS,
     enabled((server, client) => ownMembers(server, client).find(({ isSelf }) => isSelf)!.name),
     {
       docs: ['3.0.0', 'O(1)', 'Returns the id of this node.'],
@@ -213,17 +213,17 @@ const answers: readonly ServerCommand[] = [
   row(
     'cluster|myshardid',
     2,
-    ASKS,
+    QUERY_FLAGS,
     enabled(({ group }) => sha1Hex(group.membership().clusterId)),
     {
-      ...VARIES,
+      ...NONDETERMINISTIC,
       docs: ['7.2.0', 'O(1)', 'Returns the id of the shard of this node.'],
     },
   ),
   row(
     'cluster|keyslot',
     3,
-    ASKS,
+    QUERY_FLAGS,
     enabled((_server, _client, args) => keySlot(args[2]!)),
     {
       docs: ['3.0.0', 'O(N), N bytes', 'Returns the slot of a key.'],
@@ -232,22 +232,22 @@ const answers: readonly ServerCommand[] = [
   row(
     'cluster|countkeysinslot',
     3,
-    ASKS,
+    QUERY_FLAGS,
     enabled((server, _client, args) => keysInSlot(server, args[2]!).length),
     {
       docs: ['3.0.0', 'O(N), N keys in the database', 'Counts the keys of a slot.'],
     },
   ),
-  row('cluster|getkeysinslot', 4, ASKS, enabled(getKeysInSlot), {
-    ...VARIES,
+  row('cluster|getkeysinslot', 4, QUERY_FLAGS, enabled(getKeysInSlot), {
+    ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N keys in the database', 'Returns keys of a slot.'],
   }),
-  row('cluster|links', 2, ASKS, enabled(links), {
-    ...VARIES,
+  row('cluster|links', 2, QUERY_FLAGS, enabled(links), {
+    ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Lists the members that this node is connected to.'],
   }),
-  row('cluster|count-failure-reports', 3, ADMIN_ASKS, enabled(countFailureReports), {
-    ...VARIES,
+  row('cluster|count-failure-reports', 3, ADMIN_QUERY_FLAGS, enabled(countFailureReports), {
+    ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Returns 1 if this node is not connected to a member.'],
   }),
   row(
@@ -256,13 +256,13 @@ const answers: readonly ServerCommand[] = [
     CHANGES,
     enabled(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
     {
-      ...VARIES,
+      ...NONDETERMINISTIC,
       docs: ['3.0.0', 'O(1)', 'Returns the Raft term as the epoch, without changing it.'],
     },
   ),
   ...['replicas', 'slaves'].map((name) =>
-    row(`cluster|${name}`, 3, ADMIN_ASKS, enabled(replicas), {
-      ...VARIES,
+    row(`cluster|${name}`, 3, ADMIN_QUERY_FLAGS, enabled(replicas), {
+      ...NONDETERMINISTIC,
       docs: [name === 'slaves' ? '3.0.0' : '5.0.0', 'O(N), N members', 'Lists the replicas.'],
     }),
   ),

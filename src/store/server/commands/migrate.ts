@@ -22,7 +22,7 @@ const KEY_TWICE = refusal(
   'When using MIGRATE KEYS option, the key argument must be set to the empty string',
 );
 const CHANGED = refusal('a key was changed while it was sent, and stays: repeat it with REPLACE');
-const USUAL_TIMEOUT_MS = 1000;
+const DEFAULT_TIMEOUT_MS = 1000;
 const TIMEOUT_MS_MAX = 3_600_000;
 /** The first argument that may be an option. */
 const OPTIONS = 6;
@@ -85,7 +85,7 @@ class Migration {
         failure = (await this.#move(key)) ?? failure;
       } catch (error) {
         if (!(error instanceof Refused)) throw error;
-        failure ??= refusedThere(error);
+        failure ??= targetError(error);
       }
     }
     return failure ?? OK;
@@ -121,7 +121,7 @@ class Migration {
   }
 }
 
-function refusedThere(error: Refused): ErrorReply {
+function targetError(error: Refused): ErrorReply {
   return refusal(`Target instance replied with error: ${sentence(error)}`);
 }
 
@@ -136,7 +136,7 @@ function migrate(client: Client, args: readonly string[], server: Server): Serve
   const targetDb = String(integer(db));
   const refused = server.group.refusal();
   if (refused !== null) return refused;
-  const answerMs = wait <= 0 ? USUAL_TIMEOUT_MS : Math.min(wait, TIMEOUT_MS_MAX);
+  const answerMs = wait <= 0 ? DEFAULT_TIMEOUT_MS : Math.min(wait, TIMEOUT_MS_MAX);
   const onReadable = (): void => {
     const database = server.group.machine.keyspace.database(client.db);
     const now = server.group.now();
@@ -155,7 +155,7 @@ function migrate(client: Client, args: readonly string[], server: Server): Serve
       .run(keys, targetDb)
       .catch((error: unknown) =>
         error instanceof Refused
-          ? refusedThere(error)
+          ? targetError(error)
           : new ErrorReply(`IOERR error or timeout with the target instance: ${sentence(error)}`),
       )
       .then((reply) => {

@@ -111,7 +111,7 @@ function countEach(kind: SubscriptionKind): Serve {
 const row = rowsOf('pubsub');
 const FLAGS: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
 const NOT_IN_SCRIPTS = 'Scripts cannot call it, because subscribers are not replicated.';
-const ASKS: readonly CommandFlag[] = ['pubsub', 'loading', 'stale'];
+const QUERY_FLAGS: readonly CommandFlag[] = ['pubsub', 'loading', 'stale'];
 const WHILE_SUBSCRIBED = { whileSubscribed: true } as const;
 const ON_SHARDS = { ...WHILE_SUBSCRIBED, keys: [shardChannels(1, -1)] };
 
@@ -143,29 +143,29 @@ export const pubsubCommands: readonly ServerCommand[] = [
     ...ON_SHARDS,
     docs: ['7.0.0', 'O(N), N channels', 'Ends subscriptions to some or all shard channels.'],
   }),
-  row('pubsub|channels', -2, ASKS, listNames('channels'), {
+  row('pubsub|channels', -2, QUERY_FLAGS, listNames('channels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['2.8.0', 'O(N), N channels', 'Lists the channels with subscribers at any member.'],
   }),
   row(
     'pubsub|numpat',
     2,
-    ASKS,
+    QUERY_FLAGS,
     (_client, _args, server) => PubSub.of(server).namesOf('patterns').size,
     {
       differs: NOT_IN_SCRIPTS,
       docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
     },
   ),
-  row('pubsub|numsub', -2, ASKS, countEach('channels'), {
+  row('pubsub|numsub', -2, QUERY_FLAGS, countEach('channels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['2.8.0', 'O(N), N channels', 'Counts the subscribers of channels at all members.'],
   }),
-  row('pubsub|shardchannels', -2, ASKS, listNames('shardChannels'), {
+  row('pubsub|shardchannels', -2, QUERY_FLAGS, listNames('shardChannels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['7.0.0', 'O(N), N channels', 'Lists the shard channels with subscribers.'],
   }),
-  row('pubsub|shardnumsub', -2, ASKS, countEach('shardChannels'), {
+  row('pubsub|shardnumsub', -2, QUERY_FLAGS, countEach('shardChannels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['7.0.0', 'O(N), N channels', 'Counts the subscribers of shard channels.'],
   }),

@@ -85,7 +85,7 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
     if (name === 'listening-port') options.port = Number(value);
     else if (name === 'ip-address') options.address = value;
     else if (name === 'rdb-only') options.wantsFileOnly = value !== '0';
-    else if (name === 'capa') options.knowsIds ||= value.toLowerCase() === 'psync2';
+    else if (name === 'capa') options.supportsPsync2 ||= value.toLowerCase() === 'psync2';
     // Only Valkey reports its version.
     else if (name === 'version') options.isValkey = Number.parseInt(value, 10) >= 9;
     else return refusal(`Unrecognized REPLCONF option: ${args[at]}`);
@@ -109,7 +109,7 @@ function follow(
   client: Client,
   server: Server,
   from: { id: string; offset: number } | null,
-  tellsPlace: boolean,
+  usesPsync: boolean,
 ): ServerResult {
   const { quarantine } = server.group;
   if (quarantine !== null) return quarantine;
@@ -117,7 +117,7 @@ function follow(
   const replicas = RedisReplicas.of(server);
   const { contents, wantsFileOnly } = replicas.optionsOf(client);
   if (contents !== 'all' && !wantsFileOnly) return FILTER_NEEDS_RDB_ONLY;
-  replicas.add(client, from, tellsPlace);
+  replicas.add(client, from, usesPsync);
   return NOTHING;
 }
 

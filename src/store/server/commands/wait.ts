@@ -9,7 +9,7 @@ import { LATER, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { inScripts, refusal, rowsOf } from './row.js';
 
-interface Question {
+interface WaitCondition {
   readonly timeout: number;
   isEnough(holders: number): boolean;
   /** `holders`: other members that have the last write of the connection. */
@@ -19,24 +19,25 @@ interface Question {
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
 /** Replies once enough members have the write, or on timeout. Inside MULTI it does not wait. */
-function awaitHolders(client: Client, server: Server, question: Question): ServerResult {
+function awaitHolders(client: Client, server: Server, condition: WaitCondition): ServerResult {
   const { members, clock, clients, group } = server;
   const index = client.lastWriteIndex;
   let holders = members.holders(index);
   // Only the leader has current replication progress.
-  if (client.inMulti || (group.leads && question.isEnough(holders))) return question.reply(holders);
+  if (client.inMulti || (group.leads && condition.isEnough(holders)))
+    return condition.reply(holders);
   let isOver = false;
   const end = (reply: Reply): void => {
     isOver = true;
     timer?.cancel();
     client.resolve(reply);
   };
-  const { timeout } = question;
-  const timer = timeout === 0 ? null : clock.after(timeout, () => end(question.reply(holders)));
-  client.onUnblock = (how) => end(how === 'error' ? UNBLOCKED : question.reply(holders));
+  const { timeout } = condition;
+  const timer = timeout === 0 ? null : clock.after(timeout, () => end(condition.reply(holders)));
+  client.onUnblock = (how) => end(how === 'error' ? UNBLOCKED : condition.reply(holders));
   members.followHolders(index, (count) => {
     holders = count;
-    if (!isOver && question.isEnough(count)) end(question.reply(count));
+    if (!isOver && condition.isEnough(count)) end(condition.reply(count));
     const isGone = !clients.has(client.id);
     if (isGone) timer?.cancel();
     return isOver || isGone;

@@ -12,14 +12,14 @@ export interface Arrival {
 
 export class Arrivals {
   readonly #beforeRun: () => void;
-  readonly #askForEnd: () => void;
+  readonly #scheduleEndOfTurn: () => void;
   #waiting: Arrival[] = [];
   #isFirst = true;
 
-  /** `beforeRun` is called when input is about to run. `askForEnd` asks for a call of `endTurn`. */
-  constructor(beforeRun: () => void, askForEnd: () => void) {
+  /** `beforeRun` is called when input is about to run. `scheduleEndOfTurn` asks for a call of `endTurn`. */
+  constructor(beforeRun: () => void, scheduleEndOfTurn: () => void) {
     this.#beforeRun = beforeRun;
-    this.#askForEnd = askForEnd;
+    this.#scheduleEndOfTurn = scheduleEndOfTurn;
   }
 
   /** `bytes` is the size of the connection's unprocessed input. */
@@ -27,7 +27,7 @@ export class Arrivals {
     const waits = !this.#isFirst && bytes <= SHORT;
     this.#isFirst = false;
     this.#waiting.push(arrival);
-    if (waits) this.#askForEnd();
+    if (waits) this.#scheduleEndOfTurn();
     else this.run();
   }
 

@@ -7,7 +7,12 @@ import type { RequestDecoder } from '../../resp/decoder.js';
 import type { ErrorReply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD, type Hold } from './hold.js';
-import { LEFT, microsOfAll, type Sharer, type TimeSlices } from './time-slices.js';
+import {
+  HALF_CLOSED,
+  pipelineCost,
+  type SlicedConnection,
+  type TimeSlices,
+} from './time-slices.js';
 
 /** Receiving a command of more bytes than this counts against the time slice. */
 export const LONG_INPUT = 256 * 1024;
@@ -31,7 +36,7 @@ export interface BackpressureOwner {
   wakeUp(): void;
 }
 
-export class Backpressure implements Sharer {
+export class Backpressure implements SlicedConnection {
   /** If true, reads are refused instead of waiting for the next time slice. */
   readsRefused = false;
   /** The command just decoded has not been dispatched yet. */
@@ -85,7 +90,7 @@ export class Backpressure implements Sharer {
       return;
     }
     this.release(HOLD.ORDER);
-    this.release(HOLD.OWED);
+    this.release(HOLD.PENDING_REPLIES);
   }
 
   // Time slices.
@@ -106,7 +111,7 @@ export class Backpressure implements Sharer {
     const { decoder, replies } = this.#owner;
     const { buffered, start, end } = decoder;
     const commands = Math.max(1, replies.length) + buffered / Math.max(1, end - start);
-    const micros = microsOfAll(this.expectedMicros(entry), commands);
+    const micros = pipelineCost(this.expectedMicros(entry), commands);
     this.queueForSlice(micros, this.#owner.writes(entry));
   }
 
@@ -125,7 +130,7 @@ export class Backpressure implements Sharer {
 
   refuseReads(): void {
     this.readsRefused = true;
-    this.#owner.replies.unreadable(this.#owner.replies.pass, LEFT);
+    this.#owner.replies.unreadable(this.#owner.replies.pass, HALF_CLOSED);
     this.resume();
   }
 }

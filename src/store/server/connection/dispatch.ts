@@ -25,7 +25,7 @@ import { checkStaleness } from './local-reads.js';
 import { Proposal } from './proposal.js';
 import type { Session, SessionServer } from './session.js';
 import { noteCrossing, placeOf } from './slot-routing.js';
-import { LEFT, LONG_MICROS } from './time-slices.js';
+import { HALF_CLOSED, LONG_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
 import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
@@ -145,7 +145,7 @@ function hasTime(server: SessionServer, session: Session, entry: CommandEntry): 
   if (writes && slices.admitsWrite(session)) return true;
   if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
   if (session.backpressure.readsRefused && !writes) {
-    reject(server, session, entry, LEFT);
+    reject(server, session, entry, HALF_CLOSED);
   } else {
     session.backpressure.waitForSlice(entry);
     session.backpressure.postpone(HOLD.SLICE);
@@ -352,7 +352,7 @@ function queue(
   transaction: Transaction,
 ): void {
   session.lastCommand = entry.name;
-  const moved = timesMoved(server, entry, request);
+  const moved = withClusterTimes(server, entry, request);
   const { chunk, start, end } = moved ?? request;
   if (transaction.failed || transaction.queue(entry, chunk, start, end)) {
     session.replies.add(QUEUED);
@@ -422,7 +422,7 @@ function dispatchWrite(
     return;
   }
   const { db } = session;
-  const { chunk, start, end } = timesMoved(server, entry, request) ?? request;
+  const { chunk, start, end } = withClusterTimes(server, entry, request) ?? request;
   server.group.write(new Proposal(session, entry, chunk, start, end, db, db, 0, null));
 }
 
@@ -472,7 +472,7 @@ function runWithoutWrites(
 }
 
 /** The request with its Unix times converted to cluster time; null if nothing changes. */
-function timesMoved(
+function withClusterTimes(
   { group }: SessionServer,
   { times }: CommandEntry,
   request: RequestDecoder,

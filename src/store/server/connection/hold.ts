@@ -4,7 +4,7 @@ export const HOLD = {
   /** The next command must wait for all earlier replies. */
   ORDER: 1,
   /** Too many replies are pending. */
-  OWED: 2,
+  PENDING_REPLIES: 2,
   /** The client is not reading its replies. */
   OUTPUT: 4,
   /** The server's gate holds the next command back (CLIENT PAUSE). */

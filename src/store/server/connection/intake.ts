@@ -26,7 +26,7 @@ export class Intake {
   #paused = false;
   /** Unsent bytes at the last check, and the Unix time in ms when that number last changed. */
   #unsent = 0;
-  #movedAt = 0;
+  #progressAt = 0;
 
   constructor(owner: IntakeOwner, connection: Connection) {
     this.#owner = owner;
@@ -38,7 +38,7 @@ export class Intake {
   }
 
   /** Pauses or resumes the socket. Call whenever input is held back or may be released. */
-  steer(): void {
+  updateFlow(): void {
     const reads = this.#owner.backpressure.runs || this.#readsAhead;
     if (reads !== this.#paused) return;
     this.#paused = !reads;
@@ -54,12 +54,12 @@ export class Intake {
 
   /** To be called once a second. Returns whether the client is stuck. `now`: ms since 1970. */
   check(now: number): boolean {
-    if (this.#paused) this.steer();
+    if (this.#paused) this.updateFlow();
     const owner = this.#owner;
     const unsent = this.#connection.unsentBytes ?? this.#connection.pendingBytes;
     const isFull = this.#paused && owner.backpressure.isHeld(HOLD.OUTPUT);
-    if (!isFull || unsent !== this.#unsent) this.#movedAt = now;
+    if (!isFull || unsent !== this.#unsent) this.#progressAt = now;
     this.#unsent = unsent;
-    return now - this.#movedAt >= STUCK_MS;
+    return now - this.#progressAt >= STUCK_MS;
   }
 }

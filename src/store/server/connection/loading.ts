@@ -7,7 +7,7 @@ import { HOLD } from './hold.js';
 import type { Session, SessionServer } from './session.js';
 
 /** How long commands wait before they are refused. */
-const PATIENCE_MS = 5000;
+const WAIT_MS_MAX = 5000;
 
 export const LOADING = new ErrorReply(
   'LOADING This node is loading its data; the command was not executed',
@@ -27,8 +27,8 @@ export function waitsForData(
     return null;
   }
   const now = server.clock.monotonic();
-  session.dataWantedAt ??= now;
-  return now - session.dataWantedAt < PATIENCE_MS ? 'waits' : LOADING;
+  session.loadWaitStartedAt ??= now;
+  return now - session.loadWaitStartedAt < WAIT_MS_MAX ? 'waits' : LOADING;
 }
 
 /** Gated commands must wait too, because the feature level comes from the log. */
@@ -39,10 +39,11 @@ function needsNothingLoaded(server: SessionServer, entry: CommandEntry): boolean
 /** Resumes connections whose wait has timed out. Call periodically while loading. */
 export function releaseLate(server: SessionServer, sessions: Iterable<Session>): void {
   const { readiness, clock } = server;
-  const waits = readiness.isLoading ? PATIENCE_MS : Number.NEGATIVE_INFINITY;
+  const waits = readiness.isLoading ? WAIT_MS_MAX : Number.NEGATIVE_INFINITY;
   const before = clock.monotonic() - waits;
   for (const session of sessions) {
-    const { dataWantedAt } = session;
-    if (dataWantedAt !== null && dataWantedAt <= before) session.backpressure.release(HOLD.GATE);
+    const { loadWaitStartedAt } = session;
+    if (loadWaitStartedAt !== null && loadWaitStartedAt <= before)
+      session.backpressure.release(HOLD.GATE);
   }
 }

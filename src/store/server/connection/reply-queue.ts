@@ -249,7 +249,7 @@ export class ReplyQueue {
     this.#slots.push(slot);
     this.#bytes += held;
     if (this.#slots.length >= this.#slotsMax) this.#limitSlots();
-    if (this.#bytes >= BYTES_MAX) this.#backpressure.hold(HOLD.OWED);
+    if (this.#bytes >= BYTES_MAX) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
   #limitSlots(): void {
@@ -261,7 +261,7 @@ export class ReplyQueue {
       this.#measuredSlot = this.#first;
       this.#measuredBytes = this.#owner.sentBytes;
     }
-    if (this.#slots.length >= this.#slotsMax) this.#backpressure.hold(HOLD.OWED);
+    if (this.#slots.length >= this.#slotsMax) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
   #sendFirst(reply: Reply | typeof NOTHING, held: number): void {
@@ -286,7 +286,7 @@ export class ReplyQueue {
       this.#slotsMax = SLOTS_FIRST;
       this.#backpressure.onSettled();
     } else if (slots.length <= this.#slotsMax / 2 && this.#bytes <= BYTES_MAX / 2) {
-      this.#backpressure.release(HOLD.OWED);
+      this.#backpressure.release(HOLD.PENDING_REPLIES);
     }
   }
 

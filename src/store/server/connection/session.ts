@@ -97,7 +97,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   observer: ReadObserver | null = null;
   lastWriteIndex = 0;
   /** When a command first had to wait for the data to load (loading.ts), in monotonic ms. */
-  dataWantedAt: number | null = null;
+  loadWaitStartedAt: number | null = null;
   inExec = false;
   onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
   meanMicros = SMALL_MICROS;
@@ -232,7 +232,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   runInput(): void {
     this.lastActiveAt = this.server.executor.now;
     if (this.backpressure.runs) this.#process();
-    else if (!this.closed) this.#intake.steer();
+    else if (!this.closed) this.#intake.updateFlow();
   }
 
   #arrived(bytes: number): void {
@@ -245,7 +245,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     slices.chargeBytes(bytes);
     if (!slices.over) return;
     this.backpressure.queueForSlice(this.decoder.buffered, false);
-    this.#intake.steer();
+    this.#intake.updateFlow();
   }
 
   /**
@@ -306,7 +306,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closed) return;
     this.replies.wakeUp();
     if (this.backpressure.runs) this.#process();
-    if (this.#intake.paused) this.#intake.steer();
+    if (this.#intake.paused) this.#intake.updateFlow();
     if (this.inputEnded && this.backpressure.runs && this.replies.length === 0) this.close('soon');
   }
 
@@ -399,7 +399,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closed) return;
     this.lastActiveAt = this.server.executor.now;
     this.#output.flush();
-    if (!this.closesWhenAnswered || this.#isOwed || this.decoder.buffered > 0) return;
+    if (!this.closesWhenAnswered || this.#hasPendingReplies || this.decoder.buffered > 0) return;
     this.closesWhenAnswered = false;
     this.close('soon');
   }
@@ -414,8 +414,16 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** Restores the client's settings after `handOver`. */
   inheritFrom(previous: Session): void {
-    const { name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode } = previous;
-    Object.assign(this, { name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode });
+    const { name, libName, libVersion, protocol, db, loadWaitStartedAt, readOnlyMode } = previous;
+    Object.assign(this, {
+      name,
+      libName,
+      libVersion,
+      protocol,
+      db,
+      loadWaitStartedAt,
+      readOnlyMode,
+    });
   }
 
   /** Ends the connection as soon as everything is answered. */
@@ -424,7 +432,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.server.needsFlush(this);
   }
 
-  get #isOwed(): boolean {
+  get #hasPendingReplies(): boolean {
     return this.replies.length > 0 || this.blocked || this.backpressure.isHeld(HOLD.SLICE);
   }
 
@@ -434,7 +442,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    */
   check(now: number): void {
     const { timeout } = this.server.settings.values;
-    const waits = this.#isOwed || this.subscribed || this.monitoring || this.isReplica;
+    const waits = this.#hasPendingReplies || this.subscribed || this.monitoring || this.isReplica;
     if (timeout > 0 && !waits && now - this.lastActiveAt > timeout * 1000) {
       this.close('now');
       return;

@@ -8,7 +8,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 
 /** Sheds the reads of a half-closed connection under load. */
-export const LEFT = new ErrorReply(
+export const HALF_CLOSED = new ErrorReply(
   'ERR not executed: the client ended its output while the command waited for others',
 );
 
@@ -34,7 +34,7 @@ const IN_ORDER_EVERY = 4;
 /** Node accepts one connection per turn. A slice waits up to this many turns for the backlog. */
 const ACCEPTING_TURNS = 32;
 
-export interface Sharer {
+export interface SlicedConnection {
   readonly closed: boolean;
   /** True if the client has half-closed, and so may be gone. */
   readonly inputEnded: boolean;
@@ -45,7 +45,7 @@ export interface Sharer {
 }
 
 interface Waiting {
-  readonly session: Sharer;
+  readonly session: SlicedConnection;
   readonly micros: number;
   /** True if the waiting command is a write. */
   readonly writes: boolean;
@@ -130,7 +130,7 @@ export class TimeSlices {
   }
 
   /** Queues `session` for a later slice. A lower `micros` runs first. */
-  wait(session: Sharer, micros: number, writes: boolean): void {
+  wait(session: SlicedConnection, micros: number, writes: boolean): void {
     this.#waiting.push({ session, micros, writes, place: this.#nextPlace++ });
   }
 
@@ -180,7 +180,7 @@ export class TimeSlices {
     this.over = false;
     this.#smallOver = false;
     this.#used = 0;
-    const order = ++this.#slices % IN_ORDER_EVERY === 0 ? byPlace : byTime;
+    const order = ++this.#slices % IN_ORDER_EVERY === 0 ? byArrival : byTime;
     const waiting = this.#waiting.filter(({ session }) => !session.closed).sort(order);
     this.#waiting = [];
     this.#resuming = true;
@@ -194,20 +194,20 @@ export class TimeSlices {
 }
 
 /** Scheduling cost of a pipeline. It is capped, so many cheap commands precede a very slow one. */
-export function microsOfAll(each: number, commands: number): number {
+export function pipelineCost(each: number, commands: number): number {
   return each + Math.min(LONG_MICROS, each * (commands - 1));
 }
 
 /** Short work first. */
 function byTime(a: Waiting, b: Waiting): number {
-  return byPresence(a, b) || a.micros - b.micros;
+  return halfClosedLast(a, b) || a.micros - b.micros;
 }
 
-function byPlace(a: Waiting, b: Waiting): number {
-  return byPresence(a, b) || a.place - b.place;
+function byArrival(a: Waiting, b: Waiting): number {
+  return halfClosedLast(a, b) || a.place - b.place;
 }
 
 /** Half-closed clients go last. */
-function byPresence(a: Waiting, b: Waiting): number {
+function halfClosedLast(a: Waiting, b: Waiting): number {
   return Number(a.session.inputEnded) - Number(b.session.inputEnded);
 }

@@ -8,7 +8,7 @@ import { type Connected, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 
 /** After this time, clients get TRYAGAIN. */
-const PATIENCE_MS = 5000;
+const WAIT_MS_MAX = 5000;
 
 interface Waiting {
   readonly refused: Undecided;
@@ -21,26 +21,26 @@ export class UndecidedSlots {
   /** Monotonic ms; null while nothing is undecided. */
   #since: number | null = null;
   #timer: Timer | null = null;
-  #looksSoon = false;
+  #isCheckScheduled = false;
 
   constructor(server: Server) {
     this.#server = server;
     // Defer the check until the current entry has been applied.
     server.group.machine.slots.onChange(() => {
-      if (this.#looksSoon) return;
-      this.#looksSoon = true;
-      server.clock.endOfTurn(() => this.#look());
+      if (this.#isCheckScheduled) return;
+      this.#isCheckScheduled = true;
+      server.clock.endOfTurn(() => this.#recheck());
     });
   }
 
   get mayWait(): boolean {
-    return this.#since === null || this.#server.clock.monotonic() - this.#since < PATIENCE_MS;
+    return this.#since === null || this.#server.clock.monotonic() - this.#since < WAIT_MS_MAX;
   }
 
   /** Holds the reply to a refused write until the slot's owner is known. The write never runs. */
   answerLater(refused: Undecided, answer: (error: ErrorReply) => void): void {
     this.#waiting.push({ refused, answer });
-    if (!this.#server.group.machine.slots.isUndecided) this.#look();
+    if (!this.#server.group.machine.slots.isUndecided) this.#recheck();
   }
 
   /** Rewrites MOVED to name the host and port that this client can reach. */
@@ -58,8 +58,8 @@ export class UndecidedSlots {
     this.#timer?.cancel();
   }
 
-  #look(): void {
-    this.#looksSoon = false;
+  #recheck(): void {
+    this.#isCheckScheduled = false;
     const { clock, group, gate } = this.#server;
     const { slots } = group.machine;
     if (!slots.isUndecided) {
@@ -67,7 +67,7 @@ export class UndecidedSlots {
       this.#since = null;
     } else if (this.#since === null) {
       this.#since = clock.monotonic();
-      this.#timer = clock.after(PATIENCE_MS, () => this.#look());
+      this.#timer = clock.after(WAIT_MS_MAX, () => this.#recheck());
     }
     const isOver = !this.mayWait;
     const waiting = this.#waiting;

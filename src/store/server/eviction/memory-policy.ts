@@ -17,7 +17,7 @@ import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
-import { type Victim, VictimChoice } from './victims.js';
+import { type Victim, VictimSelector } from './victims.js';
 import { WriteBackpressure } from './write-backpressure.js';
 
 /** Eviction follows the write that needs it, so the data may exceed its limit by this share. */
@@ -28,11 +28,11 @@ export class MemoryPolicy {
   readonly #group: Group;
   readonly #settings: Settings;
   readonly #stamps: AccessStamps;
-  readonly #choice: VictimChoice;
+  readonly #choice: VictimSelector;
   readonly #pace: WriteBackpressure;
   readonly #garbage: GarbageLimit;
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
-  #leaving = 0;
+  #evictingBytes = 0;
   #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
   /** The last hard limit that the data fitted within. */
   #fittedUnder = 0;
@@ -42,7 +42,7 @@ export class MemoryPolicy {
     this.#group = server.group;
     this.#settings = server.settings;
     this.#stamps = new AccessStamps(rng);
-    this.#choice = new VictimChoice(rng);
+    this.#choice = new VictimSelector(rng);
     this.#pace = new WriteBackpressure(server);
     const { instruments, clock } = server;
     this.#garbage = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
@@ -96,7 +96,7 @@ export class MemoryPolicy {
     const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT));
     this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
     // Evictions enter the log ahead of the writes that backpressure releases.
-    if (databases.length > 0) this.#makeRoom(databases, excess - this.#leaving);
+    if (databases.length > 0) this.#makeRoom(databases, excess - this.#evictingBytes);
     this.#pace.update(excess, limit, databases.length > 0);
     this.#garbage.check(bytes, limit);
   }
@@ -144,9 +144,9 @@ export class MemoryPolicy {
   #evict({ index }: Database, victims: readonly Victim[]): void {
     const keys = victims.map(({ key }) => key);
     const bytes = victims.reduce((sum, victim) => sum + victim.bytes, 0);
-    this.#leaving += bytes;
+    this.#evictingBytes += bytes;
     const onEnd = (): void => {
-      this.#leaving -= bytes;
+      this.#evictingBytes -= bytes;
       this.#choice.release(victims);
     };
     this.#group.write(new InternalWrite([EVICT, ...keys], index, NODE, onEnd));

@@ -18,12 +18,12 @@ const TRIES_MAX = 16;
 /** Maximum number of slots scanned from one position. */
 const WALK_MAX = 10_000;
 /** Scan budget per call, in slots. It takes a few milliseconds. */
-const LOOKS_MAX = 200_000;
+const SCAN_BUDGET = 200_000;
 /** Recognizing a protected key takes as long as passing over this many slots. */
 const PROTECTED_COST = 20;
 /** Scan budgets for an unfinished sweep, and for rechecking a database with no evictable keys. */
-const SWEEP_LOOKS = 100_000;
-const RECHECK_LOOKS = 2_000;
+const SWEEP_BUDGET = 100_000;
+const RECHECK_BUDGET = 2_000;
 /** Maximum number of pending evictions. Applying them in one entry takes a few milliseconds. */
 const CHOSEN_MAX = 10_000;
 /** Maximum total length of the keys in one eviction command. */
@@ -63,7 +63,7 @@ interface Sweep {
 
 type SlotTest = (slot: number) => boolean;
 
-export class VictimChoice {
+export class VictimSelector {
   rules: VictimRules = { samples: 5, volatile: false, score: () => 0 };
   /** True for keys of other shards, which are never evicted. Null if there are none. */
   isElsewhere: ((key: string) => boolean) | null = null;
@@ -71,7 +71,7 @@ export class VictimChoice {
   /** Slots whose keys were chosen and not released yet. */
   readonly #chosen = new Set<number>();
   /** Remaining scan budget of the current call. */
-  #looks = 0;
+  #scanBudget = 0;
   readonly #sweeps = new WeakMap<KeyTable, Sweep>();
 
   constructor(rng: Rng) {
@@ -94,9 +94,9 @@ export class VictimChoice {
     const victims: Victim[] = [];
     let missing = bytes;
     let characters = 0;
-    this.#looks = LOOKS_MAX;
+    this.#scanBudget = SCAN_BUDGET;
     while (missing > 0 && this.#chosen.size < CHOSEN_MAX && characters < CHARACTERS_MAX) {
-      if (this.#looks <= 0) break;
+      if (this.#scanBudget <= 0) break;
       const best = this.#best(databases);
       if (best.length === 0) break;
       for (const { database, slot, id } of best) {
@@ -120,28 +120,28 @@ export class VictimChoice {
   #best(databases: readonly Database[]): readonly Candidate[] {
     const best: Candidate[] = [];
     for (let i = 0; i < ROUND; i++) {
-      this.#look(databases[this.#rng.below(databases.length)]!, best);
+      this.#sample(databases[this.#rng.below(databases.length)]!, best);
     }
     if (best.length > 0) return best;
     for (const database of databases) {
       const sweep = this.#sweeps.get(database.table);
-      if (sweep?.misses === 0) this.#look(database, best, sweep.slot);
+      if (sweep?.misses === 0) this.#sample(database, best, sweep.slot);
     }
     return best;
   }
 
   /** Samples the keys from a slot on, by default from a random one. */
-  #look(database: Database, best: Candidate[], from?: number): void {
+  #sample(database: Database, best: Candidate[], from?: number): void {
     const { samples, score } = this.rules;
     const { table } = database;
     const { slotCount } = table;
-    const mayGo = this.#testFor(table);
-    const end = this.#looks - WALK_MAX;
-    let slot = (from ?? this.#randomSlot(table, mayGo)) % slotCount;
+    const isEvictable = this.#testFor(table);
+    const end = this.#scanBudget - WALK_MAX;
+    let slot = (from ?? this.#randomSlot(table, isEvictable)) % slotCount;
     let found = 0;
-    for (let i = slotCount; i > 0 && found < samples && this.#looks > end; i--) {
-      this.#looks--;
-      if (mayGo(slot)) {
+    for (let i = slotCount; i > 0 && found < samples && this.#scanBudget > end; i--) {
+      this.#scanBudget--;
+      if (isEvictable(slot)) {
         found++;
         this.#offer(best, database, slot, score(table, slot));
       }
@@ -150,9 +150,9 @@ export class VictimChoice {
   }
 
   /** Prefers a slot with an evictable key. */
-  #randomSlot({ slotCount }: KeyTable, mayGo: SlotTest): number {
+  #randomSlot({ slotCount }: KeyTable, isEvictable: SlotTest): number {
     let slot = this.#rng.below(slotCount);
-    for (let i = 1; i < TRIES_MAX && !mayGo(slot); i++) slot = this.#rng.below(slotCount);
+    for (let i = 1; i < TRIES_MAX && !isEvictable(slot); i++) slot = this.#rng.below(slotCount);
     return slot;
   }
 
@@ -162,14 +162,14 @@ export class VictimChoice {
     if (table.size === 0) return false;
     const sweep = this.#sweeps.get(table) ?? { slot: 0, misses: 0 };
     this.#sweeps.set(table, sweep);
-    const mayGo = this.#testFor(table);
-    const probe = this.#randomSlot(table, mayGo);
-    if (mayGo(probe)) sweep.slot = probe;
-    this.#looks = Number.isFinite(sweep.misses) ? SWEEP_LOOKS : RECHECK_LOOKS;
-    for (let i = slotCount; i > 0 && this.#looks > 0; i--) {
-      this.#looks--;
+    const isEvictable = this.#testFor(table);
+    const probe = this.#randomSlot(table, isEvictable);
+    if (isEvictable(probe)) sweep.slot = probe;
+    this.#scanBudget = Number.isFinite(sweep.misses) ? SWEEP_BUDGET : RECHECK_BUDGET;
+    for (let i = slotCount; i > 0 && this.#scanBudget > 0; i--) {
+      this.#scanBudget--;
       if (sweep.slot >= slotCount) sweep.slot = 0;
-      if (mayGo(sweep.slot)) {
+      if (isEvictable(sweep.slot)) {
         sweep.misses = 0;
         return true;
       }
@@ -187,7 +187,7 @@ export class VictimChoice {
       if (this.rules.volatile ? table.expireAt(slot) === 0 : !table.isUsed(slot)) return false;
       const key = table.keyAt(slot)!;
       if (!this.isElsewhere?.(key) && !protectedKeys.has(key)) return true;
-      this.#looks -= PROTECTED_COST;
+      this.#scanBudget -= PROTECTED_COST;
       return false;
     };
   }

@@ -52,11 +52,11 @@ export function flagsOf(client: Client): string {
 }
 
 /** Characters that a parser might treat as field or line separators. */
-const DIVIDES = /[\s\p{C}\p{Z}\ufffd]/u;
+const SEPARATORS = /[\s\p{C}\p{Z}\ufffd]/u;
 
 /** Escapes a user name if necessary, because ACL SETUSER rejects only ASCII whitespace. */
 function word(name: string): string {
-  if (!DIVIDES.test(Buffer.from(name, 'latin1').toString())) return name;
+  if (!SEPARATORS.test(Buffer.from(name, 'latin1').toString())) return name;
   const escaped = (byte: string): string =>
     `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
   return name.replace(/[^!-~]/g, escaped);

@@ -12,7 +12,7 @@ export interface SectionTitle {
 }
 
 /** The text of the sections named, in the order of the list. Unknown names are ignored. */
-export function joined<T extends SectionTitle>(
+export function formatSections<T extends SectionTitle>(
   sections: readonly T[],
   asked: readonly string[],
   fieldsOf: (section: T) => readonly InfoField[],

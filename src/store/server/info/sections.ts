@@ -3,7 +3,7 @@
 
 import type { Connected } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
-import { type InfoField, joined, type SectionTitle } from './format.js';
+import { formatSections, type InfoField, type SectionTitle } from './format.js';
 import { keyspaceFields, persistenceFields, raftFields, replicationFields } from './group.js';
 import { clientFields, cpuFields, memoryFields, serverFields } from './process.js';
 
@@ -38,7 +38,7 @@ function clusterFields({ settings, group }: Server): InfoField[] {
 
 /** The sections named, in the order of the table. Unknown names are ignored. */
 export function infoText(server: Server, client: Connected, asked: readonly string[]): string {
-  return joined(SECTIONS, asked, ({ fields }) => fields(server, client));
+  return formatSections(SECTIONS, asked, ({ fields }) => fields(server, client));
 }
 
 /** The fields of the default sections, for metrics. */

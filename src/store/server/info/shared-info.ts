@@ -2,7 +2,7 @@
 
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
-import { humanBytes, type InfoField, joined, type SectionTitle } from './format.js';
+import { formatSections, humanBytes, type InfoField, type SectionTitle } from './format.js';
 
 interface SharedSection extends SectionTitle {
   readonly fields: (keyspace: Keyspace) => readonly InfoField[];
@@ -45,5 +45,5 @@ const SECTIONS: readonly SharedSection[] = [
 ];
 
 export function sharedInfo(keyspace: Keyspace, asked: readonly string[]): string {
-  return joined(SECTIONS, asked, ({ fields }) => fields(keyspace));
+  return formatSections(SECTIONS, asked, ({ fields }) => fields(keyspace));
 }

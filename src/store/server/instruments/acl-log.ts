@@ -2,7 +2,7 @@
 // entries and their length are bounded.
 
 import type { Settings } from '../settings/settings.js';
-import { beginningOf } from './slowlog.js';
+import { truncateArgument } from './slowlog.js';
 
 /** A denial, with the field values that Redis uses. */
 export interface AclViolation {
@@ -24,8 +24,8 @@ export interface AclLogEntry extends AclViolation {
 }
 
 /** Number of recent entries searched for a duplicate. */
-const COMPARED = 10;
-const TOGETHER_MS = 60_000;
+const DUPLICATE_SEARCH_DEPTH = 10;
+const MERGE_WINDOW_MS = 60_000;
 
 export class AclLog {
   readonly #settings: Settings;
@@ -39,7 +39,11 @@ export class AclLog {
 
   /** `now`: ms since 1970. */
   note({ object, userName, ...refused }: AclViolation, client: string, now: number): void {
-    const what = { ...refused, object: beginningOf(object), userName: beginningOf(userName) };
+    const what = {
+      ...refused,
+      object: truncateArgument(object),
+      userName: truncateArgument(userName),
+    };
     const entry = this.#takeSimilar(what, now) ?? {
       ...what,
       id: this.#nextId++,
@@ -57,7 +61,7 @@ export class AclLog {
 
   #takeSimilar(what: AclViolation, now: number): AclLogEntry | undefined {
     const entries = this.#entries;
-    const oldest = Math.max(0, entries.length - COMPARED);
+    const oldest = Math.max(0, entries.length - DUPLICATE_SEARCH_DEPTH);
     for (let at = entries.length - 1; at >= oldest; at--) {
       const entry = entries[at]!;
       const isSame =
@@ -65,7 +69,7 @@ export class AclLog {
         entry.context === what.context &&
         entry.object === what.object &&
         entry.userName === what.userName;
-      if (isSame && now - entry.updatedAt <= TOGETHER_MS) return entries.splice(at, 1)[0];
+      if (isSame && now - entry.updatedAt <= MERGE_WINDOW_MS) return entries.splice(at, 1)[0];
     }
     return undefined;
   }

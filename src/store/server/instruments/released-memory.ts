@@ -5,7 +5,7 @@
 import { type ProcessFacts, SMALL_HEAP } from '../../../platform/process.js';
 
 /** Minimum garbage, in bytes, that justifies a collection. */
-const WORTH = 32 * 2 ** 20;
+const GARBAGE_MIN = 32 * 2 ** 20;
 /** Maximum interval between repeated collections, in checks. */
 const PAUSE_MAX = 32;
 /** A node is idle if it uses at most this much CPU time between checks. A snapshot uses more. */
@@ -20,9 +20,9 @@ const QUIET_CHECKS = 6;
  * be idle for as long as it was busy, up to this many checks. If work resumes within this many
  * checks, the required idle time doubles.
  */
-const SOON_CHECKS = 300;
+const IDLE_CHECKS_MAX = 300;
 /** Maximum live heap for a forced collection, which blocks for about 1 ms per MB. */
-const LEFT_MAX = 128 * 2 ** 20;
+const LIVE_HEAP_MAX = 128 * 2 ** 20;
 /**
  * A busy node postpones the collection of this much garbage until it is quiet. A queue that has
  * just drained still needs its compiled code, and will soon need the memory again.
@@ -35,7 +35,7 @@ export class ReleasedMemory {
   readonly #process: Runtime;
   readonly #usedAtStart: number;
   /** Peak data size since the last release, in bytes. */
-  #most = 0;
+  #peakBytes = 0;
   /** At this size the data has grown back, and the release is cancelled. */
   #refilled = 0;
   /** Checks from the last collection to the next one; 0 if there is nothing to collect. */
@@ -44,11 +44,11 @@ export class ReleasedMemory {
   /** CPU seconds at the last check. */
   #seconds = 0;
   /** Number of consecutive idle checks. */
-  #quiet = Number.POSITIVE_INFINITY;
+  #idleChecks = Number.POSITIVE_INFINITY;
   /** Idle checks required before the first collection. */
-  #patience = QUIET_CHECKS;
+  #idleChecksNeeded = QUIET_CHECKS;
   /** Busy checks since the last idle collection. */
-  #worked = 0;
+  #busyChecks = 0;
   /** Initially null, because an earlier server in this process may have changed the V8 flag. */
   #keepsCode: boolean | null = null;
 
@@ -67,14 +67,21 @@ export class ReleasedMemory {
     const seconds = this.#cpuSeconds();
     const isBusy = seconds - this.#seconds > QUIET_SECONDS;
     this.#seconds = seconds;
-    if (isBusy && this.#quiet >= this.#patience) {
-      this.#patience = this.#quiet < SOON_CHECKS ? 2 * this.#quiet : QUIET_CHECKS;
-      this.#worked = 0;
+    if (isBusy && this.#idleChecks >= this.#idleChecksNeeded) {
+      this.#idleChecksNeeded =
+        this.#idleChecks < IDLE_CHECKS_MAX ? 2 * this.#idleChecks : QUIET_CHECKS;
+      this.#busyChecks = 0;
     }
-    if (isBusy) this.#patience = Math.max(this.#patience, Math.min(++this.#worked, SOON_CHECKS));
-    this.#quiet = isBusy ? 0 : this.#quiet + 1;
-    if (this.#quiet <= 1) this.#tellRuntime(bytes);
-    const isTime = this.#quiet === this.#patience || this.#quiet === this.#patience + QUIET_CHECKS;
+    if (isBusy)
+      this.#idleChecksNeeded = Math.max(
+        this.#idleChecksNeeded,
+        Math.min(++this.#busyChecks, IDLE_CHECKS_MAX),
+      );
+    this.#idleChecks = isBusy ? 0 : this.#idleChecks + 1;
+    if (this.#idleChecks <= 1) this.#configureMemoryReducer(bytes);
+    const isTime =
+      this.#idleChecks === this.#idleChecksNeeded ||
+      this.#idleChecks === this.#idleChecksNeeded + QUIET_CHECKS;
     if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();
   }
 
@@ -82,7 +89,7 @@ export class ReleasedMemory {
    * V8's own memory reducer drops compiled code after much shorter idle periods. It stays enabled
    * only for a large heap with a lot of data; with little data, a large heap is mostly garbage.
    */
-  #tellRuntime(bytes: number): void {
+  #configureMemoryReducer(bytes: number): void {
     const keeps = bytes < SMALL_HEAP / 2 || this.#process.memory().heapUsed < SMALL_HEAP;
     if (keeps !== this.#keepsCode) this.#process.keepCode?.(keeps);
     this.#keepsCode = keeps;
@@ -105,21 +112,21 @@ export class ReleasedMemory {
    * grows with it. Retries while something, such as a running snapshot, still references that data.
    */
   #afterDeletion(bytes: number): void {
-    this.#most = Math.max(this.#most, bytes);
-    if (this.#most - bytes >= Math.max(WORTH, bytes)) {
-      this.#refilled = (this.#most + bytes) / 2;
-      this.#most = bytes;
+    this.#peakBytes = Math.max(this.#peakBytes, bytes);
+    if (this.#peakBytes - bytes >= Math.max(GARBAGE_MIN, bytes)) {
+      this.#refilled = (this.#peakBytes + bytes) / 2;
+      this.#peakBytes = bytes;
       this.#pause = this.#wait = 1;
     }
     if (this.#pause === 0 || --this.#wait > 0) return;
-    const needed = this.#usedAtStart + 2 * bytes + WORTH;
+    const needed = this.#usedAtStart + 2 * bytes + GARBAGE_MIN;
     const { used, heapUsed } = this.#process.memory();
-    const isLong = Math.min(bytes, heapUsed) > LEFT_MAX;
+    const isLong = Math.min(bytes, heapUsed) > LIVE_HEAP_MAX;
     if (this.#pause > PAUSE_MAX || used < needed || isLong || bytes >= this.#refilled) {
       this.#pause = 0;
       return;
     }
-    if (this.#quiet === 0 && used < needed + BUSY_GARBAGE_MAX) return;
+    if (this.#idleChecks === 0 && used < needed + BUSY_GARBAGE_MAX) return;
     this.#collect();
     this.#pause *= 2;
     this.#wait = this.#pause;

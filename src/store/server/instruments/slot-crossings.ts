@@ -9,7 +9,7 @@ export interface SlotCrossing {
 }
 
 /** Maximum number of distinct commands and scripts recorded. */
-const MAX = 100;
+const NAMES_MAX = 100;
 
 export class SlotCrossings {
   /** By the name of the command, with the beginning of a script or its digest. */
@@ -18,6 +18,6 @@ export class SlotCrossings {
   note(name: string, keys: readonly [string, string], count: number): void {
     const known = this.found.get(name);
     if (known !== undefined) Object.assign(known, { keys, count: known.count + count });
-    else if (this.found.size < MAX) this.found.set(name, { keys, count });
+    else if (this.found.size < NAMES_MAX) this.found.set(name, { keys, count });
   }
 }

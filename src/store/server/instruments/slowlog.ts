@@ -73,13 +73,13 @@ export class Slowlog {
 
 function shorten(args: readonly string[]): readonly string[] {
   const kept = args.length > ARGS_MAX ? args.slice(0, ARGS_MAX - 1) : args;
-  const short = kept.map(beginningOf);
+  const short = kept.map(truncateArgument);
   if (kept !== args) short.push(`... (${args.length - ARGS_MAX + 1} more arguments)`);
   return short;
 }
 
 /** Truncates a long argument. It is copied, because a slice would retain the whole string. */
-export function beginningOf(arg: string): string {
+export function truncateArgument(arg: string): string {
   if (arg.length <= ARG_LENGTH_MAX) return arg;
   const text = `${arg.slice(0, ARG_LENGTH_MAX)}... (${arg.length - ARG_LENGTH_MAX} more bytes)`;
   return Buffer.from(text, 'latin1').toString('latin1');

@@ -52,7 +52,6 @@ export class PubSub implements SubscriptionCounts {
     });
   }
 
-
   get channels(): number {
     return this.#kinds.channels.byName.size;
   }
@@ -64,7 +63,6 @@ export class PubSub implements SubscriptionCounts {
   get shardChannels(): number {
     return this.#kinds.shardChannels.byName.size;
   }
-
 
   /** Yields one reply per name. */
   *subscribe(client: Client, kind: SubscriptionKind, names: readonly string[]): Generator<Reply> {
@@ -133,7 +131,6 @@ export class PubSub implements SubscriptionCounts {
       yield;
     }
   }
-
 
   /** Sends each subscriber on this node its own version of a message. */
   publishEach(channel: string, messageFor: (client: Client) => string): void {

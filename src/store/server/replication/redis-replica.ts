@@ -18,7 +18,7 @@ export interface ReplicaOptions {
   port: number;
   address: string;
   /** True with the psync2 capability, which allows a replication ID in +CONTINUE. */
-  knowsIds: boolean;
+  supportsPsync2: boolean;
   /** Valkey 9 or newer. */
   isValkey: boolean;
   /** Set by REPLCONF rdb-only: the replica wants no command stream. */
@@ -40,17 +40,17 @@ export class RedisReplica implements ReplicaStatus {
   heardAt: number;
   /** `client.receivedBytes` at the last liveness check. */
   #receivedBytes = 0;
-  readonly #tellsPlace: boolean;
+  readonly #usesPsync: boolean;
   /** Stream data buffered during the RDB transfer; null before and after it. */
   #held: Buffer[] | null = null;
   #heldBytes = 0;
 
   /** Only a PSYNC replica is told the offset at which its RDB file was taken. */
-  constructor(client: Client, options: ReplicaOptions, clock: Clock, tellsPlace: boolean) {
+  constructor(client: Client, options: ReplicaOptions, clock: Clock, usesPsync: boolean) {
     this.client = client;
     this.options = options;
     this.#clock = clock;
-    this.#tellsPlace = tellsPlace;
+    this.#usesPsync = usesPsync;
     this.heardAt = clock.monotonic();
   }
 
@@ -74,22 +74,22 @@ export class RedisReplica implements ReplicaStatus {
   hasTimedOut(now: number, timeoutMs: number): boolean {
     if (this.client.receivedBytes > this.#receivedBytes) this.heardAt = now;
     this.#receivedBytes = this.client.receivedBytes;
-    return this.state === 'online' && this.#tellsPlace && now - this.heardAt > timeoutMs;
+    return this.state === 'online' && this.#usesPsync && now - this.heardAt > timeoutMs;
   }
 
   /** Starts a full resync whose RDB file corresponds to `offset`. */
   begin(id: string, offset: number): void {
     this.offset = offset;
     this.#held = [];
-    if (this.#tellsPlace) this.client.push(new SimpleString(`FULLRESYNC ${id} ${offset}`));
+    if (this.#usesPsync) this.client.push(new SimpleString(`FULLRESYNC ${id} ${offset}`));
   }
 
   /** Performs a partial resync by sending the `missing` bytes after `offset`. */
-  goOn(id: string, offset: number, missing: readonly Buffer[]): void {
+  resume(id: string, offset: number, missing: readonly Buffer[]): void {
     const { client, options } = this;
     this.offset = offset;
     this.state = 'online';
-    client.push(new SimpleString(options.knowsIds ? `CONTINUE ${id}` : 'CONTINUE'));
+    client.push(new SimpleString(options.supportsPsync2 ? `CONTINUE ${id}` : 'CONTINUE'));
     client.sendBytes(missing);
   }
 
@@ -109,9 +109,9 @@ export class RedisReplica implements ReplicaStatus {
   }
 
   /**
-   * Sends the RDB file and the buffered stream. Disconnects after `silentMax` ms without progress.
+   * Sends the RDB file and the buffered stream. Disconnects after `timeoutMs` without progress.
    */
-  async copy(file: KeyFile, silentMax: number): Promise<void> {
+  async copy(file: KeyFile, timeoutMs: number): Promise<void> {
     const { client } = this;
     this.state = 'send_bulk';
     client.sendBytes([Buffer.from(`$${file.bytes}\r\n`)]);
@@ -122,7 +122,7 @@ export class RedisReplica implements ReplicaStatus {
       let unsent = client.outputBytes;
       while (unsent > UNSENT_MAX && !this.gone) {
         const before = unsent;
-        await waitUntil(this.#clock, silentMax, () => this.gone || client.outputBytes < before);
+        await waitUntil(this.#clock, timeoutMs, () => this.gone || client.outputBytes < before);
         unsent = client.outputBytes;
         if (unsent === before) client.disconnect('is a replica that is not reading its RDB file');
       }

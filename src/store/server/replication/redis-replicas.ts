@@ -13,7 +13,7 @@ const byServer = new WeakMap<Server, RedisReplicas>();
 
 const CHECK_MS = 1000;
 /** Keep-alive for replicas that are waiting for their RDB file. */
-const SIGN_OF_LIFE = [Buffer.from('\n')];
+const KEEPALIVE = [Buffer.from('\n')];
 
 export class RedisReplicas implements Replication {
   readonly #server: Server;
@@ -49,7 +49,6 @@ export class RedisReplicas implements Replication {
     server.onGap(() => this.#lost('this node may have missed writes'));
   }
 
-
   get id(): string {
     return this.#stream.id;
   }
@@ -66,14 +65,13 @@ export class RedisReplicas implements Replication {
     return [...this.#replicas.values()].filter(({ options }) => !options.wantsFileOnly);
   }
 
-
   optionsOf(client: Client): ReplicaOptions {
     const known = this.#options.get(client);
     if (known !== undefined) return known;
     const options: ReplicaOptions = {
       port: 0,
       address: '',
-      knowsIds: false,
+      supportsPsync2: false,
       isValkey: false,
       wantsFileOnly: false,
       contents: 'all',
@@ -91,9 +89,9 @@ export class RedisReplicas implements Replication {
   }
 
   /** Turns a client into a replica. `from` is its stream position, or null for a full resync. */
-  add(client: Client, from: { id: string; offset: number } | null, tellsPlace: boolean): void {
+  add(client: Client, from: { id: string; offset: number } | null, usesPsync: boolean): void {
     const options = this.optionsOf(client);
-    const replica = new RedisReplica(client, options, this.#server.clock, tellsPlace);
+    const replica = new RedisReplica(client, options, this.#server.clock, usesPsync);
     if (options.contents !== 'all') {
       this.#sendWithoutKeys(replica);
       return;
@@ -104,7 +102,7 @@ export class RedisReplicas implements Replication {
     this.#replicas.set(client, replica);
     const missing = from?.id === this.id ? this.#stream.after(from.offset) : null;
     if (missing === null) void this.#copyAll();
-    else replica.goOn(this.id, from!.offset, missing);
+    else replica.resume(this.id, from!.offset, missing);
   }
 
   /** Serves `redis-cli --functions-rdb`. The file is small enough to build in memory. */
@@ -129,7 +127,7 @@ export class RedisReplicas implements Replication {
         const file = await this.#server.group.writeKeys(isValkey, () => {
           waiting = this.#waiting.filter(({ options }) => options.isValkey === isValkey);
           this.#flush();
-          this.#stream.beginAnew();
+          this.#stream.forceSelect();
           for (const replica of waiting) replica.begin(this.id, this.offset);
         });
         const copies = waiting.map((each) => each.copy(file, this.#milliseconds('repl-timeout')));
@@ -147,7 +145,6 @@ export class RedisReplicas implements Replication {
       ({ state, gone }) => state === 'wait_bgsave' && !gone,
     );
   }
-
 
   #record(): void {
     const { clock, group } = this.#server;
@@ -199,11 +196,11 @@ export class RedisReplicas implements Replication {
 
   #check(): void {
     const now = this.#server.clock.monotonic();
-    const silentMax = this.#milliseconds('repl-timeout');
+    const timeoutMs = this.#milliseconds('repl-timeout');
     for (const replica of this.#replicas.values()) {
       const { client, state } = replica;
-      if (state === 'wait_bgsave') client.sendBytes(SIGN_OF_LIFE);
-      if (replica.hasTimedOut(now, silentMax)) {
+      if (state === 'wait_bgsave') client.sendBytes(KEEPALIVE);
+      if (replica.hasTimedOut(now, timeoutMs)) {
         client.disconnect('is a replica that has not answered for repl-timeout');
       }
     }

@@ -57,7 +57,7 @@ export class ReplicationStream implements EffectsListener {
   }
 
   /** Forces a SELECT before the next command, because a new replica starts here. */
-  beginAnew(): void {
+  forceSelect(): void {
     this.#db = -1;
   }
 

@@ -3,7 +3,7 @@
 
 import { KeyTable } from '../../keyspace/key-table.js';
 
-const NOBODY: readonly number[] = [];
+const NO_CLIENTS: readonly number[] = [];
 
 export class TrackedKeys {
   /** Each value is a space-delimited list of client numbers, such as ` 0 12 `. */
@@ -37,7 +37,7 @@ export class TrackedKeys {
   /** Forgets a key, and returns the clients that have read it. */
   take(key: string): readonly number[] {
     const slot = this.#table.find(key);
-    return slot < 0 ? NOBODY : this.#takeSlot(slot);
+    return slot < 0 ? NO_CLIENTS : this.#takeSlot(slot);
   }
 
   /** Evicts the next key in round-robin order. The table must not be empty. */

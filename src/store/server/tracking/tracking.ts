@@ -16,7 +16,7 @@ import { TrackedPrefixes } from './tracked-prefixes.js';
 /** Memory budget per key of tracking-table-max-keys, since entries vary in size. */
 const KEY_BYTES = 256;
 /** Over the limit, evict this many keys per turn, or 1/8 of the excess if that is more. */
-const FORGOTTEN_MIN = 1000;
+const EVICTIONS_PER_TURN_MIN = 1000;
 /** The channel on which RESP2 clients receive invalidations. */
 const CHANNEL = '__redis__:invalidate';
 
@@ -97,7 +97,6 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     return this.#prefixes.size;
   }
 
-
   /** Enables tracking or updates its options. New prefixes add to the existing ones. */
   start(client: Client, options: TrackingOptions): void {
     const old = this.#trackers.get(client);
@@ -135,7 +134,6 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     return number;
   }
 
-
   #remember(mark: string, command: Command, args: readonly string[]): void {
     // A script's reads are tracked through the commands that it calls.
     if (command.group === 'scripting') return;
@@ -157,14 +155,17 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
 
   #trim(): void {
     const excess = this.#keys.size - this.#server.settings.values.trackingTableMaxKeys;
-    for (let left = Math.max(FORGOTTEN_MIN, excess / 8); left > 0 && this.#hasTooMany; left--) {
+    for (
+      let left = Math.max(EVICTIONS_PER_TURN_MIN, excess / 8);
+      left > 0 && this.#hasTooMany;
+      left--
+    ) {
       const { key, clients } = this.#keys.takeAny();
-      this.#tell(this.#clientsOf(clients), [key]);
+      this.#invalidate(this.#clientsOf(clients), [key]);
     }
     this.#isTrimming = this.#hasTooMany;
     if (this.#isTrimming) this.#server.clock.endOfTurn(() => this.#trim());
   }
-
 
   keyChanged(_db: number, key: string, event: EventName): void {
     if (event === 'flushdb') return;
@@ -179,7 +180,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
       this.#keys.add(key, ` ${this.#trackers.get(writer!)!.number} `);
       clients.splice(own, 1);
     }
-    this.#tell(clients, [key]);
+    this.#invalidate(clients, [key]);
   }
 
   databaseChanged(_db: number, event: EventName | null): void {
@@ -189,7 +190,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   /** Invalidates all keys with one message, as Redis does. */
   flushing(): void {
     this.#keys = new TrackedKeys();
-    this.#tell([...this.#trackers.keys()], null);
+    this.#invalidate([...this.#trackers.keys()], null);
   }
 
   /** Sends pending invalidations before a read that could reflect other clients' changes. */
@@ -199,7 +200,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
 
   /** Sends this turn's invalidations to BCAST clients in one batch. */
   #broadcast(): void {
-    this.#prefixes.flush((clients, keys) => this.#tell(clients, keys));
+    this.#prefixes.flush((clients, keys) => this.#invalidate(clients, keys));
   }
 
   /** Skips clients that have disconnected or switched to BCAST. */
@@ -211,7 +212,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   }
 
   /** `keys` null: every key may have changed. */
-  #tell(clients: readonly Client[], keys: readonly string[] | null): void {
+  #invalidate(clients: readonly Client[], keys: readonly string[] | null): void {
     const push = new SharedPush(new PushReply(['invalidate', keys]));
     const message = new SharedPush(new PushReply(['message', CHANNEL, keys]));
     for (const client of clients) {
@@ -219,14 +220,14 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
       // An earlier push in this loop may have disconnected the client.
       if (redirect === undefined) continue;
       const receiver = redirect === 0 ? client : this.#server.clients.get(redirect);
-      if (receiver === undefined) tellOfBrokenRedirect(client, redirect);
+      if (receiver === undefined) notifyBrokenRedirect(client, redirect);
       else if (receiver.protocol === 3) receiver.pushShared(push);
       else if (redirect !== 0 && receiver.subscribed) receiver.pushShared(message);
     }
   }
 }
 
-function tellOfBrokenRedirect(client: Client, redirect: number): void {
+function notifyBrokenRedirect(client: Client, redirect: number): void {
   client.tracking!.redirectBroken = true;
   if (client.protocol === 3) client.push(new PushReply(['tracking-redir-broken', redirect]));
 }

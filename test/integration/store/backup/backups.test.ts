@@ -24,7 +24,7 @@ import {
 import type { Moment } from '../../../../src/store/backup/moment.js';
 import { openTarget } from '../../../../src/store/backup/open-target.js';
 import type { BackupTarget } from '../../../../src/store/backup/target.js';
-import { followLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
+import { archiveLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
 import { Machine } from '../../../../src/store/machine/machine.js';
 import { keyHistory } from '../../../../src/store/replica/boot/key-history.js';
 import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
@@ -51,7 +51,7 @@ const places = new Map<string, BackupTarget>();
 async function backUp(place: BackupTarget) {
   const copy = await group.nodes[0]!.parts.copies.begin();
   try {
-    return await writeBackup(place, copy, { now: Date.now, chance: randomBytes });
+    return await writeBackup(place, copy, { now: Date.now, random: randomBytes });
   } finally {
     copy.close();
   }
@@ -90,7 +90,7 @@ beforeAll(async () => {
   await client.set('a', 'new');
   // The log goes on with the first backup, and leads to the second one.
   const log = parts.copies.follow(Math.min(...[...begun.values()].map(({ last }) => last.index)));
-  for (const backup of begun.values()) await followLog(backup, log);
+  for (const backup of begun.values()) await archiveLog(backup, log);
   log.close();
   await client.save();
   for (const place of places.values()) await backUp(place);

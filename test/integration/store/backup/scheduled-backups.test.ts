@@ -127,7 +127,7 @@ it('a clock that has jumped back does not end the schedule', async () => {
   const [node] = group.nodes as [TestNode];
   const copy = await node.parts.copies.begin();
   const now = (): number => Date.now() + 3_600_000;
-  await writeBackup(to, copy, { now, chance: (length) => entropy.bytes(length) });
+  await writeBackup(to, copy, { now, random: (length) => entropy.bytes(length) });
   copy.close();
   const schedule = scheduleOf(node, to, 86_400_000);
   await until(() => schedule.status.madeAt > 0);

@@ -110,13 +110,13 @@ describe('another member', () => {
     const clocks = new TwoClocks();
     const time = new ClusterTime(clocks);
     expect(time.now()).toBe(NOW);
-    time.told(NOW - HOUR, NOW - HOUR, 10);
+    time.syncWithLeader(NOW - HOUR, NOW - HOUR, 10);
     expect(time.now()).toBe(NOW - HOUR + 5);
     clocks.passed += 100;
     clocks.wall += 5 * HOUR;
     expect(time.now()).toBe(NOW - HOUR + 105);
     // An answer that took long is less precise than what is known.
-    time.told(NOW - HOUR, NOW - HOUR, 300);
+    time.syncWithLeader(NOW - HOUR, NOW - HOUR, 300);
     expect(time.now()).toBe(NOW - HOUR + 105);
   });
 
@@ -131,7 +131,7 @@ describe('another member', () => {
   it('never has an earlier time than an entry', () => {
     const time = new ClusterTime(new TwoClocks());
     time.note(NOW);
-    time.told(NOW - 20, NOW - 20, 1);
+    time.syncWithLeader(NOW - 20, NOW - 20, 1);
     expect(time.forEntry()).toBe(NOW);
   });
 });

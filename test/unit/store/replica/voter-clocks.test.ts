@@ -29,7 +29,7 @@ class Leader {
   readonly warnings: string[] = [];
   readonly questions: string[] = [];
   /** The times of the log that it has told. */
-  readonly told: number[] = [];
+  readonly syncWithLeader: number[] = [];
   readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
   readonly clocks: VoterClocks;
 
@@ -41,7 +41,9 @@ class Leader {
       identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
       sendFrame: (to: string, frame: Buffer) => {
         if (frame[BODY_AT - 1] === FrameKind.clockAnswer) {
-          this.told.push((decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time);
+          this.syncWithLeader.push(
+            (decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time,
+          );
           return;
         }
         const askedAt = decodeClockProbe(frame.subarray(BODY_AT));
@@ -85,7 +87,7 @@ it('a leader tells nobody the time of the log before it knows it', () => {
   leader.answer('b', 0);
   leader.answer('c', 0);
   leader.clocks.onQuestion('b', 1000);
-  expect(leader.told).toEqual([-1, NOW]);
+  expect(leader.syncWithLeader).toEqual([-1, NOW]);
 });
 
 describe('the clocks that the log follows', () => {
@@ -168,7 +170,7 @@ describe('while a voter is missing', () => {
   /** A new leader that knows cluster time from its predecessor and never hears from `c`. */
   function leaderWith(ownAheadMs: number, otherAheadMs: number): Leader {
     const leader = new Leader({ b: 3, c: 3 });
-    leader.time.told(NOW, NOW, 0);
+    leader.time.syncWithLeader(NOW, NOW, 0);
     leader.clock.wall += ownAheadMs;
     leader.answer('b', otherAheadMs);
     return leader;

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import {
-  type Sharer,
+  type SlicedConnection,
   SMALL_MICROS,
   TimeSlices,
 } from '../../../../../src/store/server/connection/time-slices.js';
@@ -253,7 +253,7 @@ test('a write that takes longer than all others gets its turn', () => {
     { ...systemClock, endOfTurn: (run) => void due.push(run) },
     () => {},
   );
-  type Writer = Sharer & { meanMicros: number };
+  type Writer = SlicedConnection & { meanMicros: number };
   const log: { from: Writer; expected: number }[] = [];
   const write = (from: Writer): void => {
     if (slices.admitsWrite(from)) log.push({ from, expected: slices.beginWrite(from) });

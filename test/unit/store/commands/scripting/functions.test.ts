@@ -187,7 +187,7 @@ describe('a function that FUNCTION RESTORE moves to another library', () => {
   it('is kept when the append-only file of a Redis server is loaded', () => {
     const imported = new ImportedLibraries(member.machine.scripting!.functions);
     imported.run(restore);
-    expect(imported.leftOut).toEqual([]);
+    expect(imported.skipped).toEqual([]);
     expect(member.write('fcall', 'f', '0')).toBe('a.f');
   });
 });

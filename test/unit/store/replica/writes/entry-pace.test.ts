@@ -50,7 +50,7 @@ test('commits wait for the next entry only while many quick writes come', () => 
 
 test('the commit of an urgent write is told at once, however many entries are under way', () => {
   const pace = paceAfter(50);
-  pace.urge();
+  pace.expediteCommits();
   const waits = Array.from({ length: 6 }, () => {
     pace.made(50, 2000);
     return pace.commitsMayWait;

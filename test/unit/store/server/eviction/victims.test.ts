@@ -8,8 +8,8 @@ import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
 import { SetValue } from '../../../../../src/store/keyspace/set.js';
 import {
   type Victim,
-  VictimChoice,
   type VictimRules,
+  VictimSelector,
 } from '../../../../../src/store/server/eviction/victims.js';
 
 const OLDEST_FIRST: VictimRules = {
@@ -36,8 +36,8 @@ function keysByAge(count: number): Keyspace {
   return keyspace;
 }
 
-function choiceBy(rules: VictimRules): VictimChoice {
-  const choice = new VictimChoice(new Rng(1));
+function choiceBy(rules: VictimRules): VictimSelector {
+  const choice = new VictimSelector(new Rng(1));
   choice.rules = rules;
   return choice;
 }
