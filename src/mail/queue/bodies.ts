@@ -9,7 +9,7 @@ import { loadData, loadStates, readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
 
 export interface LargeBody {
-  /** Queue id of the message. */
+  /** The message's queue id, or the job's id if the body was detached at a deferral. */
   readonly id: string;
   readonly parts: number;
   /** How many jobs deliver the message. */
@@ -146,12 +146,14 @@ export class Bodies {
   async check(): Promise<void> {
     const lease = (): Promise<Job[]> => this.#queue.lease({ max: CHECKED_AT_ONCE });
     for (let due = await lease(); due.length > 0; due = await lease()) {
-      for (const job of due) {
-        const isNeeded = await this.#isNeeded(job.payload as LargeBody);
-        if (isNeeded) await this.#queue.nack(job, { reason: 'in use', delayMs: CHECK_MS });
-        else await this.#queue.ack(job);
-      }
+      await Promise.all(due.map((job) => this.#checkOne(job)));
     }
+  }
+
+  async #checkOne(job: Job): Promise<void> {
+    const isNeeded = await this.#isNeeded(job.payload as LargeBody);
+    if (isNeeded) await this.#queue.nack(job, { reason: 'in use', delayMs: CHECK_MS });
+    else await this.#queue.ack(job);
   }
 
   async #isNeeded({ id, jobs }: LargeBody): Promise<boolean> {

@@ -180,7 +180,8 @@ export class QueueControl {
   /** Frees large bodies at once: operators delete mail to make room. */
   async #delete(ids: readonly string[]): Promise<boolean[]> {
     const removed = await this.#jobs.admin.remove(ids);
-    await this.#bodies.releaseUnused(ids.filter((_, at) => removed[at]).map(messageIdOf));
+    const jobs = ids.filter((_, at) => removed[at]);
+    await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
     return removed;
   }
 

@@ -107,6 +107,8 @@ export type MailJob = NewJob & { readonly id: string; readonly payload: Content 
 export const ATTEMPTS_MAX = 1_000;
 /** How long recording a delivery's result is retried during a store outage. */
 const RECORD_MS = 86_400_000;
+/** Rewriting an inline body of up to this size costs less than storing it separately. */
+const REWRITTEN_BYTES_MAX = 1_024;
 
 /** A unique id that sorts by time: 9 characters of time, 13 random ones. */
 export function newQueueId(now: number): string {
@@ -275,9 +277,30 @@ export class MailQueue {
   /** Schedules another attempt after `delayMs`, for the recipients that `facts` has now. */
   async retry(job: Job, facts: MessageFacts, delayMs: number, failed: Failures): Promise<boolean> {
     const { reason, recipients: failures } = failed;
-    const payload: Content = { ...(job.payload as Content), facts, failures };
+    const payload: Content = { ...(await this.#detachBody(job)), facts, failures };
     const change = { data: { ...job, payload }, ...this.#followerOf(failed) };
     return (await this.jobs.nack(job, { reason, delayMs, ...change })) !== 'lost';
+  }
+
+  /**
+   * Moves an inline body out of the payload, which every deferral rewrites. The result has the form
+   * of a large message, because released nodes would deliver any other form with an empty body.
+   *
+   * The job keeps its inline copy until the nack, so a crash loses nothing. The new copy is never
+   * deleted on failure, since the job's next owner may rely on it. purge() collects it if unused.
+   */
+  async #detachBody(job: Job): Promise<Content> {
+    const content = job.payload as Content;
+    const { body, ...rest } = content;
+    if (body === undefined || body.length <= REWRITTEN_BYTES_MAX) return content;
+    const bytes = Buffer.from(body, 'base64');
+    try {
+      await this.putPart(job.id, 0, bytes);
+      return { ...rest, ...(await this.#store(job.id, 1, 1, bytes.length)) };
+    } catch {
+      // A full store refuses the copy, but still has to record the deferral.
+      return content;
+    }
   }
 
   /** Deletes the body. The rest of the message is kept for `failedRetentionMs`. */
