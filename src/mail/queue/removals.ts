@@ -29,6 +29,8 @@ export class Removals {
 
   /** Pops the oldest ids, so that only one node logs each. */
   async take(): Promise<readonly string[]> {
+    // LPOP would cost a log entry even if the list is empty.
+    if (Number(await this.#store.command('EXISTS', this.#key)) === 0) return [];
     const ids = await this.#store.command('LPOP', this.#key, AT_ONCE);
     return Array.isArray(ids) ? ids.map(String) : [];
   }

@@ -70,6 +70,9 @@ export class ProxyKey {
 
   /** Reads the key, and creates it if it is missing or invalid. */
   async refresh(): Promise<void> {
+    // Unlike the script, a read costs no log entry. The script repairs or reports any error.
+    const stored = await this.#store.command('get', this.#name).catch(() => null);
+    if (stored === this.#bytes?.toString('hex')) return;
     const own = this.#bytes ?? systemEntropy.bytes(KEY_BYTES);
     const reply = await this.#store.script(shareKey, [this.#name], [own.toString('hex')], 0);
     this.#bytes = Buffer.from(String(reply), 'hex');
