@@ -2,7 +2,7 @@
 
 import { constants } from 'node:crypto';
 import { connect, isIP } from 'node:net';
-import { type ConnectionOptions, DEFAULT_CIPHERS, rootCertificates } from 'node:tls';
+import { createSecureContext, DEFAULT_CIPHERS, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 import type { SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../../base/errors.js';
 import { type MxHost, type MxLookup, nameOf } from '../dns/mx-lookup.js';
@@ -36,7 +36,7 @@ export interface ConnectorParts {
 const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow plaintext)';
 
 /** Where plaintext is acceptable, an obsolete TLS version is still better (RFC 7435). */
-const LEGACY_TLS: ConnectionOptions = {
+const LEGACY_TLS: SecureContextOptions = {
   minVersion: 'TLSv1',
   ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=0`,
   secureOptions: constants.SSL_OP_LEGACY_SERVER_CONNECT,
@@ -49,6 +49,8 @@ export class DeliveryConnector {
   readonly #settings: NextHopSettings;
   readonly #parts: ConnectorParts;
   readonly #connecting = new Set<SmtpClient>();
+  /** Keyed by whether obsolete TLS versions are allowed. */
+  readonly #contexts = new Map<boolean, SecureContext>();
   #isClosed = false;
 
   constructor(settings: NextHopSettings, parts: ConnectorParts) {
@@ -143,7 +145,7 @@ export class DeliveryConnector {
   }
 
   #optionsOf(to: Destination, at: MxHost, demand: TlsDemand): SMTPConnectionOptions {
-    const { verify, ca, name: ownName } = this.#settings;
+    const { verify, name: ownName } = this.#settings;
     const { tls, sourceAddress } = to;
     const isChecked = verify && tls !== 'opportunistic' && !demand.hasTlsa;
     const isOptional = tls === 'opportunistic' && !demand.isRequired && to.login === null;
@@ -162,10 +164,20 @@ export class DeliveryConnector {
         // Opportunistic TLS only protects against passive attacks (RFC 7435), so an invalid
         // certificate is accepted: the alternative would be no encryption.
         rejectUnauthorized: isChecked || demand.isValid,
-        ...(isOptional && LEGACY_TLS),
-        ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
+        secureContext: this.#contextOf(isOptional),
       },
     };
+  }
+
+  /** Cached, because parsing the root certificates costs far more than a handshake. */
+  #contextOf(allowsLegacy: boolean): SecureContext {
+    const { ca } = this.#settings;
+    const context = this.#contexts.get(allowsLegacy) ?? createSecureContext({
+        ...(allowsLegacy && LEGACY_TLS),
+        ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
+    });
+    this.#contexts.set(allowsLegacy, context);
+    return context;
   }
 }
 
