@@ -166,6 +166,7 @@ export class RateLimits {
     outcome: MessageOutcome,
     charges: readonly Charge[],
     withinMs: number,
+    ttlMs = SETTLED_MS,
   ): Promise<MessageOutcome | null> {
     const { store, prefix, clock, log, limits, commandTimeoutMs } = this.#options;
     if (limits.length === 0 || store.downForMs > commandTimeoutMs) return null;
@@ -178,15 +179,13 @@ export class RateLimits {
       Math.ceil(limit.perMs),
       takenAt,
     ]);
-    const recorded = store
-      .script(refundUnits, keys, [outcome, SETTLED_MS, ...units], RETURN_MS)
-      .then(
-        (reply) => reply as MessageOutcome,
-        (error: unknown) => {
-          log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
-          return null;
-        },
-      );
+    const recorded = store.script(refundUnits, keys, [outcome, ttlMs, ...units], RETURN_MS).then(
+      (reply) => reply as MessageOutcome,
+      (error: unknown) => {
+        log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
+        return null;
+      },
+    );
     return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
   }
 

@@ -41,6 +41,9 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
+/** How long the store deduplicates a connection's refund. It only has to outlast the retries. */
+const REFUND_TTL_MS = 120_000;
+
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allow: AccessList;
@@ -75,14 +78,27 @@ export class ClientAdmission {
     }
     const taken = this.#take(['connections', 'open-connections'], { client });
     this.#connections.set(id, taken);
-    return this.#refusalOf(await taken);
+    const receipt = await taken;
+    // A connection that closes before its greeting is a health check, and does not count.
+    if (!this.#connections.has(id)) await this.#refund(id, receipt, 0);
+    return this.#refusalOf(receipt);
   }
 
   /** Removes an open connection from the rate limits that have counted it. */
   async refundConnection(id: string, withinMs: number): Promise<void> {
     const taken = await this.#connections.get(id);
-    if (taken === undefined || !('charges' in taken) || taken.charges.length === 0) return;
-    await this.#options.limits.settle(`connection:${id}`, 'abandoned', taken.charges, withinMs);
+    if (taken !== undefined && 'charges' in taken) await this.#refund(id, taken, withinMs);
+  }
+
+  async #refund(id: string, { charges }: Receipt, withinMs: number): Promise<void> {
+    if (charges.length === 0) return;
+    await this.#options.limits.settle(
+      `connection:${id}`,
+      'abandoned',
+      charges,
+      withinMs,
+      REFUND_TTL_MS,
+    );
   }
 
   disconnect(id: string): void {

@@ -82,6 +82,7 @@ export class SmtpCallbacks {
   readonly proxied = new ProxiedSessions();
   /** Sessions whose latest rejection has already been logged. */
   readonly #logged = new WeakSet<SMTPServerSession>();
+  readonly #closed = new WeakSet<SMTPServerSession>();
   /** Messages accepted since start-up. */
   accepted = 0;
   /** Refuses new connections and transactions. */
@@ -117,12 +118,18 @@ export class SmtpCallbacks {
       onRcptTo: (address, session, done) => void this.#rcptTo(address, session, done),
       onData: (stream, session, done) => void this.#data(stream, session, done),
       onClose: (session) => {
+        this.#closed.add(session);
         this.#authFailures.delete(session.id);
         this.proxied.delete(session.id);
         this.#options.admission.disconnect(session.id);
         this.#options.sessions.close(session.id);
       },
     };
+  }
+
+  /** True if this address may relay without a login. */
+  mayRelay(client: string): boolean {
+    return this.#options.admission.isOwn({ client, user: '' });
   }
 
   /** Called for every rejection sent. Logs those that smtp-server generated itself. */
@@ -137,13 +144,19 @@ export class SmtpCallbacks {
       done();
       return;
     }
-    metrics.connections.inc();
     if (this.draining) {
+      metrics.connections.inc();
       this.#refuse(done, step, STOPPING);
       return;
     }
     const isCounted = this.proxied.isCounted(session.id);
     const refusal = await admission.connect(session.id, session.remoteAddress, isCounted);
+    // onClose has already run, so nothing would ever remove this session from the registry.
+    if (this.#closed.has(session)) {
+      done(refusal);
+      return;
+    }
+    metrics.connections.inc();
     if (refusal !== null) {
       this.#refuse(done, step, refusal);
       return;

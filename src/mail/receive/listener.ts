@@ -140,6 +140,7 @@ export class SmtpListener {
       callbacks.optionsFor(purpose),
       this.#connections,
       (session, command, code, text) => callbacks.noteRefusal({ session, ...command }, code, text),
+      (client) => isSubmission(purpose) || callbacks.mayRelay(client),
     );
     this.#listenForErrors(server);
     return server;

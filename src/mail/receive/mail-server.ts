@@ -25,12 +25,22 @@ type Done = () => void;
 
 export class MailServer extends SMTPServer {
   readonly onRefused: OnRefused;
+  readonly #skipsDelay: (client: string) => boolean;
 
-  /** `connections` may be shared, so that `maxClients` counts those of several servers. */
-  constructor(options: SMTPServerOptions, connections: Set<SMTPConnection>, onRefused: OnRefused) {
+  /**
+   * `connections` may be shared, so that `maxClients` covers several servers. `skipsDelay` exempts
+   * a client address from the 100 ms greeting delay with which smtp-server detects early talkers.
+   */
+  constructor(
+    options: SMTPServerOptions,
+    connections: Set<SMTPConnection>,
+    onRefused: OnRefused,
+    skipsDelay: (client: string) => boolean,
+  ) {
     super(options);
     this.connections = connections;
     this.onRefused = onRefused;
+    this.#skipsDelay = skipsDelay;
   }
 
   override connect(socket: Socket, options?: SMTPConnectionOptions): void {
@@ -38,6 +48,13 @@ export class MailServer extends SMTPServer {
     this.connections.add(connection);
     connection.on('error', (error) => this.emit('error', error));
     connection.init();
+    if (!this.#skipsDelay(connection.remoteAddress)) return;
+    // Poll the socket once, so that a TCP health check that has already closed costs no store call.
+    setImmediate(() =>
+      setImmediate(() => {
+        if (socket.readable) connection.connectionReady();
+      }),
+    );
   }
 }
 
@@ -55,10 +72,18 @@ class MailConnection extends SMTPConnection {
   readonly #onRefused: OnRefused;
   /** The command that is awaiting its reply. */
   #command: RefusedCommand | null = { verb: 'CONNECT', address: '' };
+  #isGreeting = false;
 
   constructor(server: MailServer, socket: Socket, options?: SMTPConnectionOptions) {
     super(server, socket, options);
     this.#onRefused = server.onRefused;
+  }
+
+  /** smtp-server's timer calls this even if the delay was skipped. */
+  override connectionReady(): void {
+    if (this.#isGreeting) return;
+    this.#isGreeting = true;
+    super.connectionReady();
   }
 
   override send(code: number, data?: string | string[] | null, context?: string | false): void {

@@ -2,7 +2,13 @@
 
 import { constants } from 'node:crypto';
 import { connect, isIP } from 'node:net';
-import { createSecureContext, DEFAULT_CIPHERS, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
+import {
+  createSecureContext,
+  DEFAULT_CIPHERS,
+  rootCertificates,
+  type SecureContext,
+  type SecureContextOptions,
+} from 'node:tls';
 import type { SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../../base/errors.js';
 import { type MxHost, type MxLookup, nameOf } from '../dns/mx-lookup.js';
@@ -172,10 +178,12 @@ export class DeliveryConnector {
   /** Cached, because parsing the root certificates costs far more than a handshake. */
   #contextOf(allowsLegacy: boolean): SecureContext {
     const { ca } = this.#settings;
-    const context = this.#contexts.get(allowsLegacy) ?? createSecureContext({
+    const context =
+      this.#contexts.get(allowsLegacy) ??
+      createSecureContext({
         ...(allowsLegacy && LEGACY_TLS),
         ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
-    });
+      });
     this.#contexts.set(allowsLegacy, context);
     return context;
   }

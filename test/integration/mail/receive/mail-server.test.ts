@@ -20,6 +20,7 @@ const server = new MailServer(
   },
   new Set(),
   () => undefined,
+  () => false,
 );
 let client: SmtpClient;
 
