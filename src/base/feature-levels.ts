@@ -129,3 +129,9 @@ export const THROTTLE_SECONDS_LEVEL = 5;
 export const BOUNDED_STATE_LEVEL = 5;
 /** A Lua finalizer can no longer corrupt a string that a library function is returning. */
 export const SAFE_FINALIZERS_LEVEL = 5;
+/** A removed shard keeps redirecting clients, and the other shards remember its removal. */
+export const SHARD_REMOVAL_LEVEL = 5;
+/** A recovered shard keeps a complete incoming migration, and records the slots that it has lost. */
+export const SHARD_RECOVERY_LEVEL = 5;
+/** The log records stalled migrations, lagging read replicas and oversized queue moves. */
+export const SHARD_CONDITION_LEVEL = 5;

@@ -87,7 +87,7 @@ export class JobQueues {
     const { slots, keyspace } = server.group.machine;
     slots.onChange(() => {
       // A removed shard must stay empty, so that it can be added again.
-      if (slots.map === null && keyspace.size === 0) clock.endOfTurn(() => this.workers.close());
+      if (!slots.isJoined && keyspace.size === 0) clock.endOfTurn(() => this.workers.close());
     });
   }
 

@@ -3,6 +3,7 @@
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
+import { RECOVERY_MUTANTS } from './recovery-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
 
@@ -527,4 +528,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...ZONE_MUTANTS,
   ...SLOT_MUTANTS,
   ...REBALANCE_MUTANTS,
+  ...RECOVERY_MUTANTS,
 ];

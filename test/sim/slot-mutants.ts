@@ -114,9 +114,9 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'target-gives-up-without-an-answer',
-    file: 'store/server/sharding/shards.ts',
-    from: "(await this.ask(shard, 'FATE', String(number)))",
-    to: "(await this.ask(shard, 'FATE', String(number)).catch(() => 'void'))",
+    file: 'store/server/sharding/arrival-outcome.ts',
+    from: ".catch(() => 'unknown')",
+    to: ".catch(() => 'void')",
     profile,
   },
   {
@@ -178,7 +178,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-target-holds-the-freeze',
     file: 'store/server/sharding/slot-migration.ts',
-    from: 'this.#patience = FROZEN_PATIENCE_MS;',
+    from: 'this.#patience = Math.min(FROZEN_PATIENCE_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);',
     to: '',
     profile,
   },

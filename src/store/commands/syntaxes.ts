@@ -381,7 +381,7 @@ cluster|reset [HARD | SOFT]
 cluster|set-config-epoch config-epoch
 cluster|setslot slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>
 cluster|slaves node-id
-groups|add host:port [AUTH [username] password]
+groups|add host:port [FORCE] [AUTH [username] password]
 groups|balancer step [argument] ...
 groups|claim [slots] [FORCE] [WITH host:port] [AUTH [username] password]
 groups|fate move

@@ -74,7 +74,10 @@ it('a restored group gets the slots that its former one had in the end', async (
   );
 
   await first.kill();
-  expect((await at(next, 'groups', 'claim')).out).toContain('8,093 slots (0-99,200-8191,9000)');
+  const { out } = await at(next, 'groups', 'claim');
+  expect(out).toContain('8,092 slots (0-99,200-8191)');
+  expect(out).toContain('Slots 9000 are not served');
+  expect((await at(next, 'groups', 'claim', '9000', '--force')).code).toBe(0);
   expect(await valuesAt([next, second], LOW)).toEqual(['low', 'MOVED']);
   expect(await valuesAt([next, second], MIDDLE)).toEqual(['MOVED', 'middle']);
   await eventually('no old keys', async () => (await ask(next.port, 'GROUPS MOVES')) === '');

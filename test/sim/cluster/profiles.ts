@@ -2,7 +2,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import { drawSwarm, type Feature, type Options, pick, type WorkloadOptions } from './options.js';
-import { ZONE_LAYOUTS } from './zone-layouts.js';
+import { REPLICATED_LAYOUTS, ZONE_LAYOUTS } from './zone-layouts.js';
 
 type Narrowing = (options: Options, rng: Rng) => Partial<Options>;
 
@@ -39,6 +39,17 @@ const sharded: Narrowing = ({ net, workload }, rng) => ({
   nodes: pick(rng, 1, 3, 3),
   faults: [],
   writeTimeoutMs: pick(rng, 700, 3000),
+});
+
+/** For runs that choose their own faults (interrupted-migration.ts). */
+const scripted: Narrowing = ({ net, workload }) => ({
+  workload: { ...workload, scripts: false, limitsMemory: false },
+  net: { ...net, pieceMax: 0, lateOneIn: 0 },
+  faults: [],
+  electionMs: 1000,
+  heartbeatMs: 250,
+  readingCost: 1,
+  writeTimeoutMs: 3000,
 });
 
 const PROFILES = {
@@ -410,6 +421,13 @@ const PROFILES = {
     };
   },
   rebalance: sharded,
+  /** Shards lose their voters during a migration, and their read replicas are promoted. */
+  recovery: (options, rng) => {
+    const layout = REPLICATED_LAYOUTS[rng.below(4) === 0 ? 1 : 0];
+    return { ...scripted(options, rng), layout, nodes: layout.nodes.length };
+  },
+  /** A running or stopped shard is removed during a migration. */
+  removal: (options, rng) => ({ ...scripted(options, rng), nodes: pick(rng, 1, 1, 3) }),
 } satisfies Record<string, Narrowing>;
 
 export type ProfileName = keyof typeof PROFILES;

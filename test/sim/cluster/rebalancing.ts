@@ -10,9 +10,9 @@ import {
 } from '../../../src/store/machine/sharding/rebalance-state.js';
 import type { Slots } from '../../../src/store/machine/sharding/slots.js';
 import type { Shards } from '../../../src/store/server/sharding/shards.js';
+import { SETTLE_MS } from './episode.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import { RebalanceChecks } from './rebalance-checks.js';
-import { SETTLE_MS } from './slot-episodes.js';
 import { SLOTS, type SlotGroup } from './slot-groups.js';
 import { extendListener } from './slot-handover.js';
 

@@ -8,7 +8,10 @@ import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
 import type { ProfileName } from './profiles.js';
 import { RebalancingRun } from './rebalancing.js';
+import { RecoveryRun } from './recovery.js';
+import { RemovalRun } from './removal.js';
 import { Simulation } from './simulation.js';
+import type { Stage } from './stage.js';
 
 interface Job {
   readonly seeds: readonly number[];
@@ -29,14 +32,12 @@ function profileOf(seed: number, { profiles }: Job): ProfileName {
   return profiles[seed % profiles.length]!;
 }
 
-function make(
-  profile: ProfileName,
-  seed: number,
-  durationMs: number,
-): FormationRun | MovingSlotsRun | Simulation {
+function make(profile: ProfileName, seed: number, durationMs: number): Stage | Simulation {
   if (profile === 'formation') return new FormationRun(seed, durationMs);
   if (profile === 'slots') return new MovingSlotsRun(seed, durationMs);
   if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
+  if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
+  if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 

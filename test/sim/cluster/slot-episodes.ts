@@ -3,17 +3,13 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
-import { encodeCommand } from '../../../src/store/resp/request.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
-import type { Actor, Events, SimEvent } from './events.js';
+import { Caller, cut, expect, failureOf, OK, type Setting, until } from './episode.js';
 import type { SimHost } from './host.js';
-import type { SimNet } from './net.js';
-import { configOf, DATA_DIRECTORY, PASSWORDS, RESP_PORT } from './node-config.js';
+import { configOf, DATA_DIRECTORY, PASSWORDS } from './node-config.js';
 import type { Options } from './options.js';
-import { ReplyReader } from './reply-reader.js';
 import { type SlotGroup, slotOf } from './slot-groups.js';
 
-export const SETTLE_MS = 60_000;
 /** In which a source without faults of its own ends a freeze and answers. */
 const THAW_MS = 4500;
 /** Longer than one group waits for the answer of another. */
@@ -23,30 +19,20 @@ const BRIEF_MS = 3000;
 /** The slots of `{e}` and `{f}` are those of the source so far. */
 const MOVING = slotOf('e');
 const RESTORED = '/restored';
-const OK = '+OK\r\n';
 
-export interface Scene {
-  readonly events: Events;
-  readonly net: SimNet;
+export interface Scene extends Setting {
   readonly options: Options;
   readonly rng: Rng;
   readonly source: SlotGroup;
   readonly target: SlotGroup;
-  runFor(ms: number, done: () => boolean): Promise<void>;
 }
 
-class Unexpected extends Error {}
-
 /** Returns what went wrong; empty if nothing did. */
-export async function playEpisodes(scene: Scene): Promise<string> {
-  try {
+export function playEpisodes(scene: Scene): Promise<string> {
+  return failureOf(async () => {
     await moveAwayAndBack(scene);
     await restoreSource(scene);
-    return '';
-  } catch (error) {
-    if (error instanceof Unexpected) return error.message;
-    throw error;
-  }
+  });
 }
 
 async function moveAwayAndBack(scene: Scene): Promise<void> {
@@ -115,15 +101,6 @@ async function cutAfterDecision(scene: Scene, from: SlotGroup, to: SlotGroup): P
   net.heal();
 }
 
-function cut(net: SimNet, some: readonly SimHost[], others: readonly SimHost[]): void {
-  for (const { address: a } of some) {
-    for (const { address: b } of others) {
-      net.cut(a, b);
-      net.cut(b, a);
-    }
-  }
-}
-
 function settle(scene: Scene, owner: SlotGroup): Promise<void> {
   const { source, target } = scene;
   return until(scene, 'a move without faults does not end', () => {
@@ -171,63 +148,4 @@ async function restoreSource(scene: Scene): Promise<void> {
   const claimed = await operator.call(`GROUPS CLAIM AUTH ${PASSWORDS[0]}`);
   expect(owns(slotOf('f')) && !owns(MOVING), `a claim takes other slots: ${claimed}`);
   expect((await operator.call('GET {f}free')) === '$1\r\nx\r\n', 'a restored key is lost');
-}
-
-function expect(holds: boolean, otherwise: string): void {
-  if (!holds) throw new Unexpected(otherwise);
-}
-
-async function until(scene: Scene, otherwise: string, done: () => boolean): Promise<void> {
-  await scene.runFor(SETTLE_MS, done);
-  expect(done(), otherwise);
-}
-
-/** One connection to a node. */
-class Caller implements Actor {
-  readonly number = 250;
-  readonly alive = true;
-  readonly paused = false;
-  readonly backlog: SimEvent[] = [];
-  /** Replies and messages since the last command. */
-  heard: string[] = [];
-  readonly #scene: Scene;
-  readonly #write: (bytes: Buffer) => void;
-  #isKnown = false;
-
-  constructor(scene: Scene, { address: host }: SimHost) {
-    this.#scene = scene;
-    const reader = new ReplyReader();
-    const connection = scene.net
-      .of(`10.1.0.${this.number}`, this)
-      .connect({ host, port: RESP_PORT }, () =>
-        this.#write(encodeCommand(['AUTH', PASSWORDS[0]!])),
-      );
-    this.#write = (bytes) => connection.write(bytes);
-    connection.onData((chunk) => {
-      for (const reply of reader.push(chunk)) {
-        if (this.#isKnown) this.heard.push(reply);
-        this.#isKnown = true;
-      }
-    });
-  }
-
-  hasHeard(text: string): boolean {
-    return this.heard.some((reply) => reply.includes(text));
-  }
-
-  async send(line: string): Promise<void> {
-    if (!this.#isKnown) await until(this.#scene, 'no reply to AUTH', () => this.#isKnown);
-    this.heard = [];
-    this.#write(encodeCommand(line.split(' ')));
-  }
-
-  /** An error reply is unexpected, unless it says to try again, as on a slow network. */
-  async call(line: string, tries = 5): Promise<string> {
-    await this.send(line);
-    await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0);
-    const reply = this.heard[0]!;
-    if (tries > 1 && reply.includes('these slots: try again')) return this.call(line, tries - 1);
-    expect(!reply.startsWith('-'), `${line}: ${reply}`);
-    return reply;
-  }
 }

@@ -35,6 +35,9 @@ export const ZONE_LAYOUTS: readonly ZoneLayout[] = [
   layout(7, 'a2 b0 c0 c1r'),
 ];
 
+/** The shards of the profile `recovery`. The last node is a read replica. */
+export const REPLICATED_LAYOUTS = [layout(0, 'a1 b1r'), layout(0, 'a1 a1 a1 b1r')] as const;
+
 export function placementFlags({ replication, nodes }: ZoneLayout, number: number): string[] {
   const { zone, priority, isReplica } = nodes[number - 1]!;
   return [

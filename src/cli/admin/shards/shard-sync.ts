@@ -23,6 +23,13 @@ const CHECK_LINK =
   'rotate-secret". If a shard is permanently lost, restore or remove it.';
 const STALE_ACCESS = `Deleted users and old passwords may still work. ${CHECK_LINK}`;
 
+export const REMOVED_ADVICE =
+  'It only redirects clients. Shut it down, or run "shards add" at the cluster to use it again.';
+
+export function lossAdvice(slots: string): string {
+  return `Restore a backup that has these slots, or accept the loss: "shards claim ${slots} --force".`;
+}
+
 export const SHARD_USER = {
   flags: '--shard-user <name>',
   help: 'the user at the other shards, if it differs (password: HELIOS_SHARD_PASSWORD)',
@@ -75,14 +82,23 @@ export async function shardSyncFindings(session: CliSession, view: StoreView): P
 }
 
 /** Empty for a shard that is unavailable or too old to know the command. */
-function statusOf(reply: Promise<unknown>): Promise<readonly Fields[]> {
+export function statusOf(reply: Promise<unknown>): Promise<readonly Fields[]> {
   return reply.then(
     (text) => String(text).split('\n').map(peerFields),
     () => [],
   );
 }
 
-function findingOf({ secret, failing, shard = '', error }: Fields): Finding | null {
+function findingOf({ secret, failing, shard = '', error, lost, removed }: Fields): Finding | null {
+  if (removed !== undefined)
+    return finding('problem', 'this shard was removed from its cluster', REMOVED_ADVICE);
+  if (lost !== undefined) {
+    return finding(
+      'problem',
+      `slots ${lost} are not served because their keys are lost`,
+      lossAdvice(lost),
+    );
+  }
   const cause = `shard ${shard.slice(0, 8)}: ${error}`;
   switch (failing ?? secret) {
     case 'users':

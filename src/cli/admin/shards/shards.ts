@@ -26,7 +26,14 @@ import {
   statusIfSupported,
   transferText,
 } from './rebalancer.js';
-import { rotateSecret, SHARD_USER, shardLogin } from './shard-sync.js';
+import {
+  lossAdvice,
+  REMOVED_ADVICE,
+  rotateSecret,
+  SHARD_USER,
+  shardLogin,
+  statusOf,
+} from './shard-sync.js';
 import {
   type MigrationStatus,
   nameOf,
@@ -63,7 +70,13 @@ const UNCONSTRAINED: PlanConstraints = { draining: [], pinned: [] };
 
 const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
   subcommand('list', '', 'list the shards with their slots, keys and migrations', list),
-  subcommand('add', '<addr>', 'add an empty cluster as a shard, given one member (host:port)', add),
+  subcommand(
+    'add',
+    '<addr>',
+    'add an empty cluster as a shard, given one member (host:port)',
+    add,
+    [{ flags: '--force', help: 'ignore lagging read replicas, or take back a recovered shard' }],
+  ),
   subcommand('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
     {
       flags: '--by <measure>',
@@ -83,7 +96,10 @@ const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
   subcommand('stop', '', 'stop rebalancing and cancel the running slot migrations', stop),
   subcommand('remove', '<shard>', 'remove a drained shard', remove),
   subcommand('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
-    { flags: '--force', help: 'treat unreachable shards as permanently lost' },
+    {
+      flags: '--force',
+      help: 'treat unreachable shards, and missing keys of the given slots, as lost',
+    },
     { flags: '--with <addr>', help: 'a member of another restored shard (host:port)' },
     SHARD_USER,
   ]),
@@ -168,6 +184,11 @@ async function list({ session, clients, all }: Known): Promise<Answer> {
 
 /** Lists the client commands that would fail with CROSSSLOT after sharding. */
 async function alone(session: CliSession, clients: ShardClients): Promise<Answer> {
+  const [status] = await statusOf(session.ask(['GROUPS', 'STATUS']));
+  if (status?.removed !== undefined) {
+    const line = `This shard was removed from its cluster. ${REMOVED_ADVICE}`;
+    return { lines: [line], data: [{ slots: '', removed: true }] };
+  }
   const lines = ['The cluster is not sharded.'];
   const crossings = await clients.crossings(session);
   const data = [{ slots: `0-${SLOTS - 1}`, crossings }];
@@ -203,8 +224,12 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
   return `${count} ${state}${other ?? ''}`;
 }
 
-async function add({ session, all }: Known, [address = '']: readonly string[]): Promise<Answer> {
-  const id = await addShard(session, address);
+async function add(
+  { session, all }: Known,
+  [address = '']: readonly string[],
+  given: Given,
+): Promise<Answer> {
+  const id = await addShard(session, address, given.force === true);
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
     return { lines: [`Shard ${nameOf(id)} is now at ${address}.`], data: { id } };
   }
@@ -213,14 +238,19 @@ async function add({ session, all }: Known, [address = '']: readonly string[]): 
     status?.auto === true || isRebalancing(status)
       ? 'It receives slots in the background: see "shards status".'
       : 'It has no slots yet: run "shards rebalance".';
-  return { lines: [`Shard ${nameOf(id)} was added. ${next}`], data: { id } };
+  const lines = [`Shard ${nameOf(id)} was added. ${next}`];
+  if (given.force === true)
+    lines.push('If it is a recovered shard, run "shards claim" there first.');
+  return { lines, data: { id } };
 }
 
 /** Logs in to the new shard with the session's credentials. Resolves with its ID. */
-async function addShard(session: CliSession, address: string): Promise<string> {
+async function addShard(session: CliSession, address: string, force = false): Promise<string> {
   const { username, password } = session.access;
   const login = password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
-  return String(await session.ask(['GROUPS', 'ADD', address, ...login]));
+  return String(
+    await session.ask(['GROUPS', 'ADD', address, ...(force ? ['FORCE'] : []), ...login]),
+  );
 }
 
 /** Each shard has to forget it. */
@@ -250,9 +280,17 @@ async function claim({ session }: Known, args: readonly string[], given: Given):
   const status = await session.ask(['GROUPS', 'STATUS']).catch(() => null);
   if (status !== null) words.push(...shardLogin(session, given));
   const slots = String(await session.ask(words, SILENCE_MS));
-  const count = amountText(parseSlots(slots)!.length, 'slot');
-  const line = `Claimed ${count} (${slots}). Remove lost shards with "shards remove".`;
-  return { lines: [line], data: { slots } };
+  const claimed =
+    slots === '' ? 'no slots' : `${amountText(parseSlots(slots)!.length, 'slot')} (${slots})`;
+  const line = `Claimed ${claimed}. Remove lost shards with "shards remove".`;
+  const [lost] = (await statusOf(session.ask(['GROUPS', 'STATUS']))).flatMap(
+    (each) => each.lost ?? [],
+  );
+  const problems =
+    lost === undefined
+      ? []
+      : [`Slots ${lost} are not served because their keys are lost. ${lossAdvice(lost)}`];
+  return withProblems({ lines: [line], data: { slots, lost } }, problems);
 }
 
 function rotate(
@@ -383,6 +421,9 @@ async function carryOut(
     });
     return { lines, data };
   }
+  for (const to of new Set(planned.map((each) => each.to))) {
+    await warnOfReplicas(session, clients, clients.find(all, to));
+  }
   let done = 0;
   for (const { from, to, slots } of planned) {
     const source = clients.find(all, from);
@@ -395,6 +436,20 @@ async function carryOut(
   }
   for (const { from } of planned) await oldKeysGone(clients, clients.find(all, from));
   return { lines: [`${amountText(total, 'slot')} moved.`], data };
+}
+
+async function warnOfReplicas(
+  session: CliSession,
+  clients: ShardClients,
+  target: ShardView,
+): Promise<void> {
+  const status = await statusOf(clients.ask(target, ['GROUPS', 'STATUS']));
+  const replicas = status.flatMap(({ lagging }) => lagging ?? []);
+  if (replicas.length === 0) return;
+  session.terminal.error(
+    `Warning: read replicas of ${nameOf(target.id)} are unreachable or behind (${replicas.join(', ')}). ` +
+      'If one is promoted before it catches up, all keys of the migrated slots are lost.',
+  );
 }
 
 /** Waits until the source has deleted the migrated keys. Only then can the slots migrate back. */

@@ -2,9 +2,10 @@
 // server/sharding/slot-migration.ts drives it.
 
 import { assert } from '../../../base/assert.js';
+import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import { parseSlots } from '../../../base/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
-import { GONE, refusal, type SlotState } from './slot-state.js';
+import { GONE, HISTORY_MAX, refusal, type SlotState } from './slot-state.js';
 
 /** Returns the number of the migration attempt. */
 export function startMigration(state: SlotState, shard: string, text: string): Reply {
@@ -39,7 +40,7 @@ export function freezeSlots(state: SlotState, number: number): Reply {
 }
 
 /** The commit point: the target has every key, and owns the slots from this entry on. */
-export function giveSlots(state: SlotState, number: number): Reply {
+export function giveSlots(state: SlotState, number: number, level: number): Reply {
   const { leaving } = state;
   if (leaving?.number !== number || !leaving.frozen) return GONE;
   const map = state.map!;
@@ -52,6 +53,9 @@ export function giveSlots(state: SlotState, number: number): Reply {
   const epoch = 1 + Math.max(...[...slots].map((slot) => map.epochOf(slot)));
   for (const slot of slots) map.set(slot, shard, epoch);
   state.given = [...state.given, { number, group: shard, slots, epoch }];
+  if (level >= SHARD_RECOVERY_LEVEL) {
+    state.decisions = [...state.decisions.slice(1 - HISTORY_MAX), [state.self, number, epoch]];
+  }
   state.old = new Set([...state.old, ...slots]);
   state.leaving = null;
   state.keyspace.ownersChanged();

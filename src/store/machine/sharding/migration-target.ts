@@ -2,7 +2,7 @@
 // Requests come from another shard and may be late or repeated, so a wrong step gets an error.
 
 import { assert } from '../../../base/assert.js';
-import { STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
+import { SHARD_RECOVERY_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
@@ -12,6 +12,7 @@ import { type Arriving, GONE, refusal, type SlotState } from './slot-state.js';
 const UNKNOWN_FATE =
   'only the other group knows whether the slots belong here by now: start it, or claim them if ' +
   'it has ended for good (GROUPS CLAIM)';
+export const UNCLAIMED = refusal('the target was restored and has not claimed its slots yet');
 export const AWAITS_DECISION = new ErrorReply(
   'BUSY the previous migration still awaits its decision',
 );
@@ -24,6 +25,7 @@ export function beginArrival(
   level: number,
 ): Reply {
   const slots = parseSlots(text) ?? [];
+  if (level >= SHARD_RECOVERY_LEVEL && state.self === '') return UNCLAIMED;
   // A delayed request can arrive after its attempt has ended.
   if (number <= (state.seen.get(shard) ?? 0)) return GONE;
   if (state.arriving !== null && state.arriving.group !== shard) {
@@ -121,6 +123,7 @@ export function takeSlots(
   shard: string,
   epoch: number,
   text: string,
+  level: number,
 ): Reply {
   const map = state.map!;
   const arriving = findArrival(state, number, shard);
@@ -130,7 +133,14 @@ export function takeSlots(
   }
   if (!arriving.complete) return GONE;
   assert(state.seen.get(shard) === number, 'a target takes only the latest attempt of its source');
-  for (const slot of arriving.slots) map.set(slot, state.self, epoch);
+  // The source knows inherited slots under this shard's former id, so they need a claim.
+  const owner = arriving.inherited ? '' : state.self;
+  const superseded: number[] = [];
+  for (const slot of arriving.slots) {
+    if (level >= SHARD_RECOVERY_LEVEL && map.epochOf(slot) > epoch) superseded.push(slot);
+    else map.set(slot, owner, epoch);
+  }
+  if (superseded.length > 0) state.old = new Set([...state.old, ...superseded]);
   state.arriving = null;
   return OK;
 }

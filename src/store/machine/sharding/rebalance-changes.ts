@@ -4,11 +4,11 @@
 // under the source's current version, and a new version cancels it. A deposed leader or a delayed
 // message therefore cannot move slots against an operator's later decision.
 
-import { REBALANCER_LEVEL } from '../../../base/feature-levels.js';
+import { REBALANCER_LEVEL, SHARD_CONDITION_LEVEL } from '../../../base/feature-levels.js';
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { startMigration } from './migration-source.js';
-import type { RebalancePolicy } from './rebalance-state.js';
+import type { FullTarget, RebalancePolicy } from './rebalance-state.js';
 import { isCount, isText, jsonOf, listOf, objectOf } from './slot-arguments.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
@@ -44,7 +44,7 @@ export function changeRebalance(state: SlotState, [step, ...args]: Args, level: 
   if (state.map === null && step !== 'auto') return UNSHARDED;
   if (step === 'adopt') return adoptPolicy(state, args);
   if (step === 'migrate') return startPlannedMigration(state, args);
-  if (step === 'full') return recordFullTarget(state, args);
+  if (step === 'full') return recordFullTarget(state, args, level);
   if (!ownsPolicy(state)) return NOT_THE_OWNER;
   const edit = step === 'progress' ? progressEdit(state, args) : operatorEdit(state, step, args);
   if (edit instanceof ErrorReply) return edit;
@@ -53,7 +53,7 @@ export function changeRebalance(state: SlotState, [step, ...args]: Args, level: 
 }
 
 /**
- * A shard that was removed while it was down reappears through gossip if it is restarted. It stays
+ * A removed shard reappears through gossip if it still owns slots or runs an older version. It stays
  * marked for removal, so it receives no slots until an operator adds or undrains it.
  */
 export function markRemoved(state: SlotState, shard: string): void {
@@ -191,10 +191,19 @@ function startPlannedMigration(state: SlotState, args: Args): Reply {
 function recordFullTarget(
   { rebalance, leaving }: SlotState,
   [shard = '', needed, at]: Args,
+  level: number,
 ): Reply {
   const target = { shard, count: leaving?.slots.size ?? 0, needed: Number(needed), at: Number(at) };
   if (!isCount(target.needed) || !isCount(target.at)) return MALFORMED;
-  rebalance.fullTargets = [...rebalance.fullTargets.filter((each) => each.shard !== shard), target];
+  const move = rebalance.policy.placements.find(
+    ({ slot }) => target.count === 1 && leaving!.slots.has(slot),
+  );
+  const record: FullTarget =
+    level >= SHARD_CONDITION_LEVEL ? { ...target, placement: move?.slot ?? null } : target;
+  const others = rebalance.fullTargets.filter(
+    (each) => each.shard !== shard || each.placement !== record.placement,
+  );
+  rebalance.fullTargets = [...others, record];
   return OK;
 }
 

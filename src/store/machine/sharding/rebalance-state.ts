@@ -34,6 +34,8 @@ export interface FullTarget {
   readonly needed: number;
   /** This shard's cluster time, in ms. */
   readonly at: number;
+  /** The slot if this was a queue move, otherwise null. Missing below feature level 5. */
+  readonly placement?: number | null;
 }
 
 export const DEFAULT_POLICY: RebalancePolicy = {

@@ -86,7 +86,7 @@ export class SlotGuard {
     if (this.#state.owns(slot))
       return writes && this.#state.isFrozen(slot) ? new Undecided(slot) : null;
     const member = map.shards.get(map.ownerOf(slot))?.members[0];
-    return member === undefined ? NO_OWNER : movedTo(slot, member);
+    return member === undefined || this.#state.lost.has(slot) ? NO_OWNER : movedTo(slot, member);
   }
 }
 

@@ -29,6 +29,8 @@ export interface ShardLocation {
   readonly level?: number;
   /** True if it does not answer the gossip of the shard that holds this record. */
   readonly isUnreachable?: boolean;
+  /** Changes each time the shard is added, so that an earlier removal no longer applies to it. */
+  readonly joinId?: string | undefined;
 }
 
 /** An inclusive slot range, its owner (empty for none) and its epoch. */

@@ -20,6 +20,11 @@ export const COMMON_SLOT = 0;
 
 export const GONE = new ErrorReply('GONE there is no such move: it has ended, or another began');
 
+export const REMOVED = new ErrorReply('CLUSTERDOWN This shard was removed from its cluster');
+
+/** The number of past decisions, and of removed shards, that a shard remembers. */
+export const HISTORY_MAX = 100;
+
 interface Migration {
   /** Identifies the attempt among those of its source. */
   readonly number: number;
@@ -41,11 +46,26 @@ export interface Arriving extends Migration {
   readonly begun: ArrivingValue | null;
   /** The target has every key and awaits the source's decision. */
   readonly complete: boolean;
+  /** Set if the keys were sent to this shard's former id, before a recovery or a restore. */
+  readonly inherited?: true;
 }
 
 /** A decision that the target may not know yet. */
 export interface Handover extends Migration {
   readonly epoch: number;
+}
+
+/** A migration that its source has committed. */
+export type PastDecision = readonly [source: string, migration: number, epoch: number];
+
+type Tombstone = readonly [shard: string, joinId: string];
+
+/** What only the leader can observe. It goes through the log, so that any member can report it. */
+export interface ShardCondition {
+  /** Why an outgoing migration makes no progress; empty if it does. */
+  readonly stall: string;
+  /** The read replicas that are unreachable or far behind. */
+  readonly laggingReplicas: readonly string[];
 }
 
 export interface SlotsDump {
@@ -63,6 +83,14 @@ export interface SlotsDump {
   readonly common: number;
   readonly commonProgress?: CommonProgress;
   readonly secrets?: ShardSecretsDump;
+  // Since feature level 5. Default values are left out, so that digests match those of 0.4.0.
+  readonly joinId?: string;
+  readonly isRemoved?: boolean;
+  readonly tombstones?: readonly Tombstone[];
+  readonly decisions?: readonly PastDecision[];
+  readonly lost?: string;
+  readonly stall?: string;
+  readonly laggingReplicas?: readonly string[];
 }
 
 /** The form in a snapshot, with the slots as text. */
@@ -83,8 +111,19 @@ export class SlotState implements Part {
   map: SlotMap | null = null;
   /** The id of this shard; empty after a restore, until the shard claims slots. */
   self = '';
-  /** The id of the shard whose backup was restored here. */
+  /** The id that this shard had before a recovery or a restore. */
   former = '';
+  /** See ShardLocation. */
+  joinId = '';
+  /** A removed shard keeps its last slot map, only to redirect clients. */
+  isRemoved = false;
+  /** Recently removed shards, whose gossip must not add them again. */
+  tombstones: readonly Tombstone[] = [];
+  /** Recent handovers from this shard, for a target that is recovered from an older log. */
+  decisions: readonly PastDecision[] = [];
+  /** Unserved slots of the former id, whose current keys are missing here. */
+  lost: ReadonlySet<number> = new Set();
+  condition: ShardCondition = { stall: '', laggingReplicas: [] };
   /** The founding secret: see shard-secrets.ts. */
   secret = '';
   readonly secrets = new ShardSecrets();
@@ -115,6 +154,15 @@ export class SlotState implements Part {
 
   owns(slot: number): boolean {
     return this.self !== '' && this.map?.ownerOf(slot) === this.self;
+  }
+
+  /** True if this shard is part of a sharded cluster. */
+  get isJoined(): boolean {
+    return this.map !== null && !this.isRemoved;
+  }
+
+  hasTombstone({ id, joinId = '' }: ShardLocation): boolean {
+    return this.tombstones.some((each) => each[0] === id && each[1] === joinId);
   }
 
   /** All shards including this one, sorted. Empty if the cluster is unsharded. */
@@ -168,6 +216,7 @@ export class SlotState implements Part {
   dump(): SlotsDump | null {
     const { map, self, secret, leaving, arriving, given, old } = this;
     if (map === null) return null;
+    const { stall, laggingReplicas } = this.condition;
     return {
       self,
       former: this.former,
@@ -183,6 +232,13 @@ export class SlotState implements Part {
       given: given.map(stored),
       ...this.common.dumpProgress(),
       ...this.secrets.dump(),
+      ...(this.joinId !== '' && { joinId: this.joinId }),
+      ...(this.isRemoved && { isRemoved: true }),
+      ...(this.tombstones.length > 0 && { tombstones: this.tombstones }),
+      ...(this.decisions.length > 0 && { decisions: this.decisions }),
+      ...(this.lost.size > 0 && { lost: formatSlots(this.lost) }),
+      ...(stall !== '' && { stall }),
+      ...(laggingReplicas.length > 0 && { laggingReplicas }),
     };
   }
 
@@ -201,6 +257,12 @@ export class SlotState implements Part {
     this.common.loadProgress(dump?.common ?? 1, dump?.commonProgress);
     this.secrets.load(dump?.secrets);
     this.seen = new Map(dump?.seen);
+    this.joinId = dump?.joinId ?? '';
+    this.isRemoved = dump?.isRemoved ?? false;
+    this.tombstones = dump?.tombstones ?? [];
+    this.decisions = dump?.decisions ?? [];
+    this.lost = new Set(dump?.lost ? parseSlots(dump.lost) : []);
+    this.condition = { stall: dump?.stall ?? '', laggingReplicas: dump?.laggingReplicas ?? [] };
     this.changed();
   }
 

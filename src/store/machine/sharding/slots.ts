@@ -9,7 +9,12 @@
 // 4. `give`: the source decides. Until this entry, it can cancel on its own.
 // 5. `take`: the target records the decision and serves the slots.
 
-import { SHARD_HEALTH_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
+import {
+  SHARD_CONDITION_LEVEL,
+  SHARD_HEALTH_LEVEL,
+  SHARD_RECOVERY_LEVEL,
+  STEP_GUARDS_LEVEL,
+} from '../../../base/feature-levels.js';
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
 import type { Command, CommandContext } from '../../commands/spec.js';
 import { type ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -30,6 +35,7 @@ import {
   dropArrival,
   storePiece,
   takeSlots,
+  UNCLAIMED,
 } from './migration-target.js';
 import { changeRebalance } from './rebalance-changes.js';
 import {
@@ -39,12 +45,14 @@ import {
   learnOwners,
   leaveCluster,
   recordClaim,
+  recordLost,
   recordShard,
+  rejoinCluster,
 } from './shard-membership.js';
 import { isWellFormed, type SlotChange } from './slot-arguments.js';
 import { changesAll, SlotGuard } from './slot-guard.js';
 import type { Owned, ShardLocation } from './slot-map.js';
-import { COMMON_SLOT, GONE, refusal, SlotState, type SlotsDump } from './slot-state.js';
+import { COMMON_SLOT, GONE, REMOVED, refusal, SlotState, type SlotsDump } from './slot-state.js';
 
 /** The command that changes this part. It has no row: only nodes write it to the log. */
 export const SLOTS_COMMAND = 'SLOTS';
@@ -53,9 +61,23 @@ const MALFORMED = refusal('malformed message between shards');
 const ALONE = refusal('there is only one group');
 
 /** Changes that do not affect slot ownership, so listeners are not notified. */
-const QUIET: ReadonlySet<string> = new Set(['piece', 'delete', 'adopt', 'common', 'publish']);
+const QUIET: ReadonlySet<string> = new Set([
+  'piece',
+  'delete',
+  'adopt',
+  'common',
+  'publish',
+  'condition',
+]);
 
-const WHILE_UNSHARDED: ReadonlySet<string> = new Set(['found', 'join', 'rebalance']);
+const WHILE_UNSHARDED: ReadonlySet<string> = new Set(['found', 'join', 'rejoin', 'rebalance']);
+
+/** Changes that members below these feature levels do not know. */
+const LEVELS: Readonly<Partial<Record<SlotChange, number>>> = {
+  lost: SHARD_RECOVERY_LEVEL,
+  rejoin: SHARD_RECOVERY_LEVEL,
+  condition: SHARD_CONDITION_LEVEL,
+};
 
 type Change = (args: readonly string[], context: CommandContext) => Reply;
 
@@ -69,17 +91,25 @@ export class Slots extends SlotState {
     found: ([self, secret]) => foundCluster(this, self!, secret!),
     join: ([invitation, ...secretIds], { level }) =>
       joinCluster(this, JSON.parse(invitation!) as SlotsDump, secretIds, level),
-    leave: () => leaveCluster(this),
-    group: ([location], { level }) =>
-      recordShard(this, JSON.parse(location!) as ShardLocation, level),
+    rejoin: ([invitation, former]) =>
+      rejoinCluster(this, JSON.parse(invitation!) as SlotsDump, former!),
+    leave: ([joinId], { level }) => leaveCluster(this, joinId, level),
+    group: ([location, option], { level }) =>
+      recordShard(this, JSON.parse(location!) as ShardLocation, level, option === 'revive'),
     reachable: ([shard, answer], { level }) => this.#setReachable(shard!, answer === 'yes', level),
     forget: ([shard], { level }) => forgetShard(this, shard!, level),
-    claim: ([self, epoch, slots]) => recordClaim(this, self!, Number(epoch), slots!),
+    claim: ([self, epoch, slots], { level }) =>
+      recordClaim(this, self!, Number(epoch), slots!, level),
+    lost: ([self, slots]) => recordLost(this, self!, slots!),
+    condition: ([stall = '', ...laggingReplicas]) => {
+      this.condition = { stall, laggingReplicas };
+      return OK;
+    },
     learn: ([owned]) => learnOwners(this, JSON.parse(owned!) as readonly Owned[]),
     move: ([shard, slots]) => startMigration(this, shard!, slots!),
     renew: ([number]) => restartMigration(this, Number(number)),
     freeze: ([number]) => freezeSlots(this, Number(number)),
-    give: ([number]) => giveSlots(this, Number(number)),
+    give: ([number], { level }) => giveSlots(this, Number(number), level),
     cancel: ([number]) => cancelMigration(this, Number(number)),
     told: ([number]) => forgetDecision(this, Number(number)),
     begin: ([number, shard, slots], { level }) => {
@@ -90,8 +120,8 @@ export class Slots extends SlotState {
     },
     complete: ([number, shard, next]) =>
       completeArrival(this, Number(number), shard!, Number(next)),
-    take: ([number, shard, epoch, slots]) => {
-      return takeSlots(this, Number(number), shard!, Number(epoch), slots!);
+    take: ([number, shard, epoch, slots], { level }) => {
+      return takeSlots(this, Number(number), shard!, Number(epoch), slots!, level);
     },
     drop: ([number, shard]) => dropArrival(this, Number(number), shard!),
     abandon: ([number, shard]) => abandonArrival(this, Number(number), shard!),
@@ -121,6 +151,7 @@ export class Slots extends SlotState {
    */
   refusalToPropose(name: string, args: readonly string[]): ErrorReply | null {
     if (!isWellFormed(name, args)) return MALFORMED;
+    if (name === 'begin' && this.isJoined && this.self === '') return UNCLAIMED;
     const isEarly = name === 'begin' && awaitsDecision(this, parseSlots(args[2]!)!);
     return isEarly ? AWAITS_DECISION : null;
   }
@@ -128,7 +159,8 @@ export class Slots extends SlotState {
   /** Applies a SLOTS command from the log. */
   change(args: readonly string[], context: CommandContext): Reply {
     const [, name = '', ...rest] = args;
-    if (!isWellFormed(name, rest)) return MALFORMED;
+    if (!isWellFormed(name, rest) || context.level < (LEVELS[name] ?? 0)) return MALFORMED;
+    if (this.isRemoved && name !== 'join') return name === 'leave' ? OK : REMOVED;
     if (this.map === null && !WHILE_UNSHARDED.has(name)) return ALONE;
     const reply = this.#changes[name](rest, context);
     if (!QUIET.has(name)) this.changed();
@@ -180,7 +212,13 @@ export class Slots extends SlotState {
     const { map, self } = this;
     if (map === null) return;
     for (const slot of map.slotsOf(self)) map.set(slot, '', map.epochOf(slot));
-    if (this.arriving !== null) dropArrival(this, this.arriving.number, this.arriving.group);
+    const { arriving } = this;
+    // If the source has committed the migration, this is the only copy of its keys.
+    if (arriving?.complete && this.guard.level >= SHARD_RECOVERY_LEVEL) {
+      this.arriving = { ...arriving, inherited: true };
+    } else if (arriving !== null) {
+      dropArrival(this, arriving.number, arriving.group);
+    }
     Object.assign(this, { self: '', former: self || this.former, leaving: null, given: [] });
   }
 
@@ -194,6 +232,7 @@ export class Slots extends SlotState {
 
   /** Turns a restored shard into an unsharded cluster with the keys that the shard served. */
   standAlone(): void {
+    if (this.arriving !== null) dropArrival(this, this.arriving.number, this.arriving.group);
     this.disown();
     for (const database of this.old.size === 0 ? [] : this.keyspace.databases) {
       const keys = [...database.table.slots()].map((at) => database.table.keyAt(at)!);

@@ -62,7 +62,7 @@ async function plan(shards: Shards, args: Args): Promise<Reply> {
 async function serveShard({ rebalancer, slots }: Shards, step: Args): Promise<Reply> {
   if (step[0] !== 'report') return rebalancer.apply(step);
   const report = await rebalancer.reporter.report();
-  if (slots.map === null) throw new Error('it has left the cluster');
+  if (!slots.isJoined) throw new Error('it has left the cluster');
   return JSON.stringify(report);
 }
 

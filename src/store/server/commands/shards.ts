@@ -5,6 +5,7 @@ import { reasonOf } from '../../../base/errors.js';
 import {
   FORWARDING_LEVEL,
   SEALED_SECRETS_LEVEL,
+  SHARD_REMOVAL_LEVEL,
   SHARDING_LEVEL,
 } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
@@ -15,6 +16,7 @@ import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { JOINED } from '../../machine/sharding/shard-membership.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
+import { REMOVED } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -23,12 +25,20 @@ import { hostOf, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { locatedAt } from '../sharding/addresses.js';
+import { areServed } from '../sharding/arrival-outcome.js';
 import { type Claim, claimSlots } from '../sharding/claim.js';
+import { awaitReadReplicas, stallOf } from '../sharding/condition.js';
 import { acceptChange } from '../sharding/forwarding.js';
-import { type Gossip, ownedBy } from '../sharding/host.js';
-import { acceptInvitation, isShardSecret, secretsForInvitation } from '../sharding/invitation.js';
+import { type Gossip, gatherNews } from '../sharding/host.js';
+import {
+  acceptInvitation,
+  isShardSecret,
+  mayRejoin,
+  secretsForInvitation,
+} from '../sharding/invitation.js';
 import { proofOf, Refused, type ShardLink, sentence } from '../sharding/link.js';
 import { awaitCommonState, reconnectShards } from '../sharding/reconnect.js';
+import { removeShard, TOO_OLD_TO_LEAVE } from '../sharding/removal.js';
 import { Shards } from '../sharding/shards.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
@@ -38,6 +48,9 @@ const BAD_SLOTS = refusal(`expected slots such as 0-99,200, from 0 to ${SLOTS - 
 const NO_MIGRATION = refusal('no slots are being moved');
 const IMPORTS = refusal('the data of another server is taken over: end or cancel that first');
 const EXPECTED = 'Expected: the port for clients of a Helios node';
+const REJOIN_HINT =
+  'If it was a shard of this cluster before its recovery, add FORCE (helios-cli: --force), which ' +
+  'deletes its keys in the slots of other shards';
 const UNSHARDED = refusal('there is only one group');
 const NOT_A_SHARD = new ErrorReply(
   'NOPERM this is for other groups, which prove who they are first',
@@ -66,6 +79,7 @@ export function forOperators(work: Work): ServerCommand['serve'] {
     const refused = operatorRefusal(client);
     if (refused !== null) return refused;
     const shards = Shards.of(server);
+    if (shards?.slots.isRemoved && work !== beAdded) return REMOVED;
     return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
   };
 }
@@ -95,7 +109,7 @@ function followsAuth(at: number, args: Args): boolean {
 function list(client: Client, _args: Args, server: Server): Reply {
   const { slots } = server.group.machine;
   const shards = Shards.of(server);
-  if (slots.map === null || shards === null) return [];
+  if (slots.map === null || slots.isRemoved || shards === null) return [];
   const { map } = slots;
   const { place } = shards;
   return [place, ...map.shards.values()].map(({ id, members }) => {
@@ -109,7 +123,8 @@ function list(client: Client, _args: Args, server: Server): Reply {
 
 function listMigrations(_client: Client, _args: Args, server: Server): Reply {
   const { leaving, arriving, given, old } = server.group.machine.slots;
-  const problem = Shards.of(server)?.problem ?? '';
+  const shards = Shards.of(server);
+  const problem = shards === null ? '' : stallOf(shards);
   const about = problem === '' ? '' : ` problem=${problem}`;
   const line = (
     state: string,
@@ -130,7 +145,8 @@ function listMigrations(_client: Client, _args: Args, server: Server): Reply {
 function status(_client: Client, _args: Args, server: Server): Reply {
   const shards = Shards.of(server);
   if (shards === null || shards.slots.map === null) return '';
-  const { secrets, common } = shards.slots;
+  const { secrets, common, isRemoved, lost, condition } = shards.slots;
+  if (isRemoved) return 'removed=yes';
   const { users, functions } = common.versions;
   const { cancelled } = shards;
   return [
@@ -138,6 +154,8 @@ function status(_client: Client, _args: Args, server: Server): Reply {
     ...shards.tasks.failing.map(
       ({ kind, shard, error }) => `failing=${kind} shard=${shard} error=${error}`,
     ),
+    ...(lost.size === 0 ? [] : [`lost=${formatSlots(lost)}`]),
+    ...condition.laggingReplicas.map((id) => `lagging=${id}`),
     ...(cancelled === null ? [] : [`cancelled=${cancelled.number} reason=${cancelled.reason}`]),
   ].join('\n');
 }
@@ -166,11 +184,12 @@ function crossings(_client: Client, _args: Args, server: Server): Reply {
   return all.map(([name, { count, keys }]) => [name, count, ...keys]);
 }
 
-/** `host:port [AUTH [username] password]`, where the address is a member of an empty shard. */
-async function add(shards: Shards, [address, ...auth]: Args): Promise<Reply> {
+/** `host:port [FORCE] [AUTH [username] password]`, where the address is a member of an empty shard. */
+async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
   if (at instanceof InvalidValue) return refusal(`the address ${at.what}`);
-  const login = loginIn(auth);
+  const force = options[0]?.toLowerCase() === 'force';
+  const login = loginIn(options.slice(Number(force)));
   if (login === null) return SYNTAX;
   const link = shards.connect(at);
   /** Prefixes remote errors with the address, so that they are not mistaken for local ones. */
@@ -189,10 +208,13 @@ async function add(shards: Shards, [address, ...auth]: Args): Promise<Reply> {
       await askThere('GROUPS', 'JOIN', shards.place.id);
     } catch (error) {
       const moved = link.closed ? null : await relocated(shards, at);
-      if (moved === null) throw error;
-      return moved;
+      if (moved !== null) return moved;
+      // The real request repeats the checks that FORCE does not override.
+      if (!force || !reasonOf(error).includes('add FORCE')) throw error;
     }
-    return await join(shards, at, link, (invitation) => askThere('GROUPS', 'JOIN', invitation));
+    return await join(shards, { at, link, force }, (invitation) =>
+      askThere('GROUPS', 'JOIN', invitation),
+    );
   } finally {
     link.close();
   }
@@ -227,18 +249,27 @@ export const meetShard = forOperators(async (shards, [host = '', port = '', ...r
 
 async function join(
   shards: Shards,
-  at: Endpoint,
-  link: ShardLink,
+  { at, link, force }: { at: Endpoint; link: ShardLink; force: boolean },
   ask: (invitation: string) => Promise<string>,
 ): Promise<Reply> {
   const { slots, place } = shards;
   const canSeal = await supportsSealing(link);
   const wasAlone = slots.map === null;
+  const needsReplicas = wasAlone && !force;
+  if (needsReplicas) await awaitReadReplicas(shards.server);
   if (wasAlone) await shards.write('found', place.id, shards.randomText());
   try {
+    // The replicas must also have the entry that makes this cluster a shard.
+    if (needsReplicas) await awaitReadReplicas(shards.server);
     const secrets = await secretsForInvitation(shards, canSeal);
     const known = [place, ...slots.map!.shards.values()];
-    const invitation = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
+    const invitation = {
+      secret: slots.secret,
+      secrets,
+      force,
+      groups: known,
+      owned: slots.map!.dump(),
+    };
     const added = JSON.parse(await ask(JSON.stringify(invitation))) as ShardLocation;
     await shards.recordAdded(locatedAt(added, at.host));
     // A rotation may have completed before the new shard was recorded here.
@@ -270,13 +301,18 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
 async function beAdded(shards: Shards, [invitation = '']: Args, client: Client): Promise<Reply> {
   const { place, slots, server } = shards;
   if (invitation === place.id) return refusal('it is a node of this group itself');
-  const { size } = server.group.machine.keyspace;
-  if (size > 0) return refusal(`it has ${size} keys: only an empty group can be added`);
-  if (!invitation.startsWith('{')) {
-    return slots.map === null || slots.canJoinAgain(invitation) ? OK : refusal(JOINED);
+  if (invitation.startsWith('{')) {
+    await acceptInvitation(shards, invitation, hostOf(client.remote));
+    return JSON.stringify(shards.place);
   }
-  await acceptInvitation(shards, invitation, hostOf(client.remote));
-  return JSON.stringify(place);
+  const { size } = server.group.machine.keyspace;
+  if (size > 0) {
+    const hint = mayRejoin(shards) ? `. ${REJOIN_HINT}` : '';
+    return refusal(`it has ${size} keys: only an empty group can be added${hint}`);
+  }
+  if (slots.isJoined) return slots.canJoinAgain(invitation) ? OK : refusal(JOINED);
+  await awaitReadReplicas(server);
+  return OK;
 }
 
 /** The only shard whose id begins with `text`, or that has a member at this address. */
@@ -315,10 +351,10 @@ async function claim(shards: Shards, args: Args): Promise<Reply> {
   }
   if (login === null) return SYNTAX;
   await awaitCommonState(shards, await reconnectShards(shards, login, request.with));
-  const claimed = await claimSlots(shards, request);
+  const { claimed } = await claimSlots(shards, request);
   // No other shard has answered. Shards that are added later need a secret.
   if (secretState(shards) === 'missing') await shards.keyring.create();
-  return claimed;
+  return formatSlots(claimed);
 }
 
 async function migrate(shards: Shards, [slots, target]: Args): Promise<Reply> {
@@ -346,37 +382,13 @@ async function cancelIncoming(
   { group: shard, number, slots }: NonNullable<Slots['arriving']>,
 ): Promise<Reply> {
   // If other shards serve the slots, the keys here are safe to discard.
-  const change = (await areServed(shards, slots, shard)) ? 'drop' : 'abandon';
+  const change = areServed(shards, slots, await gatherNews(shards, shard)) ? 'drop' : 'abandon';
   return shards.write(change, String(number), shard);
 }
 
-/** True if reachable shards other than `lost` own all of the slots. */
-async function areServed(
-  shards: Shards,
-  slots: ReadonlySet<number>,
-  lost: string,
-): Promise<boolean> {
-  const others = [...shards.slots.map!.shards.keys()].filter((id) => id !== lost);
-  const news = await Promise.all(others.map((id) => shards.exchangeNews(id).catch(() => null)));
-  const owned = news.flatMap((each) => (each === null ? [] : ownedBy(each)));
-  return [...slots].every((slot) => owned.some(([from, to]) => slot >= from && slot <= to));
-}
-
-/** The removed shard must own no slots. It becomes an independent cluster. */
 async function remove(shards: Shards, [name]: Args): Promise<Reply> {
-  const { slots } = shards;
-  if (slots.map === null) return UNSHARDED;
-  const shard = findShard(slots, name!);
-  if (slots.map.slotsOf(shard).length > 0) {
-    // The local slot map may not show a recent migration yet.
-    await Promise.allSettled([...slots.map.shards.keys()].map((id) => shards.exchangeNews(id)));
-  }
-  await shards.tell(shard, 'leave').catch((error: unknown) => {
-    // A shard without slots is forgotten even if it is unreachable or has already left.
-    if (error instanceof Refused && error.message !== UNSHARDED.text) throw error;
-  });
-  await shards.write('forget', shard);
-  if (slots.map.shards.size === 0) await shards.write('leave');
+  if (shards.slots.map === null) return UNSHARDED;
+  await removeShard(shards, findShard(shards.slots, name!));
   return OK;
 }
 
@@ -393,6 +405,7 @@ function hello(client: Client, [, , shard, theirs]: Args, server: Server): Reply
   const shards = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
   if (shards === null || map === null) return UNSHARDED;
+  if (shards.slots.isRemoved) return REMOVED;
   const { id } = shards.place;
   const ours = shards.randomText();
   handshakes.set(client, { shard: shard!, nonces: [theirs!, ours] });
@@ -441,6 +454,7 @@ function readBarrier({ server }: Shards): Promise<void> {
 async function news(shards: Shards, [theirs]: Args, client: Client): Promise<Reply> {
   await readBarrier(shards);
   if (shards.slots.map === null) return UNSHARDED;
+  if (shards.slots.isRemoved) return REMOVED;
   const asked = JSON.parse(theirs!) as Gossip;
   await shards.learn(asked, hostOf(client.remote));
   return JSON.stringify(shards.news(asked));
@@ -466,6 +480,9 @@ const TOLD: ReadonlySet<string> = new Set([
 async function tell(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await readBarrier(shards);
+  if (change === 'leave' && shards.server.group.machine.level < SHARD_REMOVAL_LEVEL) {
+    throw new Refused(TOO_OLD_TO_LEAVE);
+  }
   return TOLD.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }
 

@@ -6,6 +6,7 @@ import { keySlot, SlotsInBytes } from '../../../base/key-slot.js';
 import { keyPositions } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import { changesAll, Undecided } from '../../machine/sharding/slot-guard.js';
+import { REMOVED } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -19,6 +20,9 @@ const CROSS_SLOT = new ErrorReply("CROSSSLOT Keys in request don't hash to the s
 const FORWARD_IN_MULTI = new ErrorReply(
   'ERR functions can be changed in MULTI only on the shard that owns slot 0',
 );
+
+/** A removed shard exchanges no messages with the cluster. */
+const CLUSTER_WIDE: ReadonlySet<string> = new Set(['publish', 'subscribe', 'psubscribe']);
 
 /** What a request, or all commands of a transaction, use. */
 class Use {
@@ -120,6 +124,7 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const isUndecided = !isQueued && waits(slots, use, writes);
   if (isUndecided && server.undecided.mayWait) return 'waits';
   if (use.slot >= 0) return slots.guard.refusalOf(use.slot, writes);
+  if (slots.isRemoved && (use.changesAll || CLUSTER_WIDE.has(entry.name))) return REMOVED;
   return isUndecided ? new Undecided(-1) : null;
 }
 

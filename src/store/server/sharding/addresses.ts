@@ -11,7 +11,8 @@ export function ownLocation({ group, topology }: Server): ShardLocation {
   const { slots, level } = group.machine;
   // A recovered shard takes a new id, as a restored shard does.
   const id = slots.self || group.membership().timeline?.id || group.membership().clusterId;
-  return { id, members: leaderFirst(topology.leader, topology.members).map(locationOf), level };
+  const members = leaderFirst(topology.leader, topology.members).map(locationOf);
+  return { id, members, level, joinId: slots.joinId || undefined };
 }
 
 /** The order that every node uses, because some clients compare the replies of several nodes. */

@@ -1,28 +1,41 @@
 // GROUPS CLAIM: assigns unserved slots to this shard, after a restore or the permanent loss of
 // another shard. It first collects the slot maps of all reachable shards.
 
+import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import { pause } from '../../../platform/deadline.js';
 import { SlotMap } from '../../machine/sharding/slot-map.js';
+import { settleArrival } from './arrival-outcome.js';
 import type { Gossip, ShardsHost } from './host.js';
 import { Refused } from './link.js';
 
 /** Added to the epoch, to supersede ownership changes that only the lost shard knew about. */
 const MISSED_MAX = 1000;
+/** How long a claim waits for the source of an inherited migration to decide. */
+const DECISION_MS = 4000;
+const POLL_MS = 100;
 
 export interface Claim {
-  /** Null for all slots of the shard whose backup was restored here. */
+  /** Null for the slots of this shard's former id whose keys are here. */
   readonly slots: readonly number[] | null;
-  /** Treat unreachable shards as permanently lost. */
+  /** Treat unreachable shards as permanently lost, and accept that named slots lack keys. */
   readonly force: boolean;
   /** A node of a shard that may be unknown here, such as another restored shard. */
   readonly with: Endpoint | null;
 }
 
-/** Resolves with the slots. Rejects with a sentence for the operator. */
-export async function claimSlots(host: ShardsHost, claim: Claim): Promise<string> {
+export interface ClaimResult {
+  readonly claimed: readonly number[];
+  /** Slots that migrated to this shard's former id after the last entry of this log. */
+  readonly lost: readonly number[];
+}
+
+/** Rejects with a sentence for the operator. */
+export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimResult> {
   if (claim.with !== null) await host.meet(claim.with);
   const refusals = new Map<string, Refused>();
+  await awaitDecision(host);
   const answers = await askAll(host, refusals);
   const { slots, place } = host;
   const addressOf = (id: string): string => formatEndpoint(slots.map!.shards.get(id)!.members[0]!);
@@ -47,22 +60,78 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<string
     );
   }
   const latest = latestOf(slots.map!, answers.values());
-  const isFormer = (slot: number): boolean => ['', slots.former].includes(latest.ownerOf(slot));
-  const wanted = claim.slots ?? Array.from({ length: SLOTS }, (_, slot) => slot).filter(isFormer);
-  if (wanted.length === 0) throw new Refused('ERR all slots have an owner: see GROUPS LIST');
-  const served = wanted.find((slot) => answers.get(latest.ownerOf(slot)));
+  const { held, lacking } = formerSlots(host, latest);
+  const wanted = claim.slots ?? held;
+  const recordsLoss = host.server.group.machine.level >= SHARD_RECOVERY_LEVEL;
+  if (wanted.length === 0 && !(recordsLoss && slots.self === '')) {
+    const reason =
+      lacking.size > 0 ? lossText(lacking) : 'all slots have an owner: see GROUPS LIST';
+    throw new Refused(`ERR ${reason}`);
+  }
+  const served = (claim.slots ?? [...held, ...lacking]).find((slot) =>
+    answers.get(latest.ownerOf(slot)),
+  );
   if (served !== undefined) {
     throw new Refused(
       `ERR the group at ${addressOf(latest.ownerOf(served))} serves some of these slots: end it ` +
         'first, or let it keep them',
     );
   }
-  const text = formatSlots(wanted);
-  await host.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), text);
-  host.logger.info('Slots claimed', { slots: wanted.length });
+  const abandoned = wanted.filter((slot) => lacking.has(slot));
+  if (abandoned.length > 0 && !claim.force) throw new Refused(`ERR ${lossText(abandoned)}`);
+  if (recordsLoss) await host.write('lost', place.id, formatSlots(lacking));
+  if (wanted.length > 0) {
+    await host.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), formatSlots(wanted));
+    host.logger.info('Slots claimed', { slots: wanted.length });
+  }
+  const lost = [...lacking].filter((slot) => !slots.owns(slot));
+  if (lost.length > 0) {
+    host.logger.warn('Slots stay unserved because their keys are missing', {
+      slots: formatSlots(lost),
+    });
+  }
   const living = [...answers.keys()].filter((id) => answers.get(id));
   await Promise.allSettled(living.map((id) => host.exchangeNews(id)));
-  return text;
+  return { claimed: wanted, lost };
+}
+
+export function lossText(slots: Iterable<number>): string {
+  const text = formatSlots(slots);
+  return (
+    `slots ${text} migrated to this shard after its last entry, so their keys are lost and they ` +
+    `are not served. Restore them, or accept the loss: helios-cli shards claim ${text} --force`
+  );
+}
+
+/** Splits the slots of the former id by whether this log has their keys as of the latest epoch. */
+function formerSlots(
+  { slots }: ShardsHost,
+  latest: SlotMap,
+): { held: readonly number[]; lacking: ReadonlySet<number> } {
+  const own = slots.map!;
+  const held: number[] = [];
+  const lacking = new Set<number>();
+  for (let slot = 0; slot < SLOTS; slot++) {
+    if (!['', slots.former].includes(latest.ownerOf(slot))) continue;
+    const isCurrent = own.ownerOf(slot) === '' && own.epochOf(slot) === latest.epochOf(slot);
+    if (isCurrent) held.push(slot);
+    else lacking.add(slot);
+  }
+  return { held, lacking };
+}
+
+/** Settles a migration whose keys had all arrived before the recovery or the backup. */
+async function awaitDecision(host: ShardsHost): Promise<void> {
+  for (let waited = 0; host.slots.arriving?.inherited; waited += POLL_MS) {
+    const isOpen = await settleArrival(host, host.slots.arriving).catch((error: unknown) => {
+      // The leader's own polling may have settled the migration first.
+      if (host.slots.arriving !== null) throw error;
+    });
+    if (!isOpen) return;
+    if (waited >= DECISION_MS)
+      throw new Refused('ERR a migration to this shard is undecided: try again');
+    await pause(host.server.clock, POLL_MS);
+  }
 }
 
 /** Includes shards that only other shards know. Null for a shard that fails to answer. */
@@ -110,7 +179,7 @@ function missingBackup(
  * The latest known owner of each slot. A restored shard counts as the owner of the slots in its
  * backup even before it claims them, so the newer copy of a slot wins in any order of claims.
  */
-function latestOf(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
+export function latestOf(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
   const latest = new SlotMap(own.dump());
   for (const news of answers) {
     if (news === null) continue;

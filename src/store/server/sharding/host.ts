@@ -4,6 +4,7 @@ import type { Endpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { SectionVersions } from '../../machine/sharding/common-state.js';
 import type { Owned, ShardLocation } from '../../machine/sharding/slot-map.js';
+import type { PastDecision } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
@@ -29,6 +30,24 @@ export interface Gossip {
   readonly secretGeneration?: number;
   /** The sender's cluster time, by which its keys expire, as Unix time in ms. */
   readonly now: number;
+  // Since 0.5.0.
+  readonly laggingReplicas?: readonly string[];
+  /** The incoming migration whose decision the sender lacks. */
+  readonly awaits?: readonly [source: string, migration: number] | undefined;
+  /** In a reply: the decision that the request `awaits`, if the sender's log has it. */
+  readonly decision?: PastDecision | undefined;
+  /** In a reply: the join id under which the requesting shard was removed. */
+  readonly removedJoin?: string | undefined;
+}
+
+/** The earlier attempts of the migration that has restarted as `number`. */
+export interface FailedAttempts {
+  readonly number: number;
+  readonly count: number;
+  /** How many of them failed during the freeze. */
+  readonly frozen: number;
+  /** The most pieces that one of them sent. */
+  readonly pieces: number;
 }
 
 export interface ShardsHost {
@@ -39,8 +58,7 @@ export interface ShardsHost {
   readonly place: ShardLocation;
   /** Why the outgoing migration is stalled; empty if it is making progress. */
   problem: string;
-  /** How often the migration that has restarted as `number` failed during its freeze. */
-  failedHandovers?: { readonly number: number; readonly count: number };
+  failedAttempts?: FailedAttempts;
   /** The last migration that this node cancelled by itself. */
   cancelled: { readonly number: number; readonly reason: string } | null;
   /** True while this node is the leader of a shard and has not been stopped. */
@@ -63,4 +81,14 @@ export interface ShardsHost {
 /** The slots that the sender owns. */
 export function ownedBy({ map, place }: Gossip): readonly Owned[] {
   return map.filter(([, , shard]) => shard === place.id);
+}
+
+/** The gossip of the other shards that answer. Shards in `skipped` are not asked. */
+export async function gatherNews(
+  host: ShardsHost,
+  ...skipped: readonly string[]
+): Promise<readonly Gossip[]> {
+  const others = [...host.slots.map!.shards.keys()].filter((id) => !skipped.includes(id));
+  const answers = await Promise.all(others.map((id) => host.exchangeNews(id).catch(() => null)));
+  return answers.flatMap((news) => news ?? []);
 }

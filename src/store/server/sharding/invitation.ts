@@ -1,5 +1,6 @@
 // Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
 
+import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { isShard } from '../../machine/sharding/slot-arguments.js';
@@ -53,7 +54,7 @@ export async function acceptInvitation(
   invitation: string,
   host: string,
 ): Promise<void> {
-  const { secrets, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
+  const { secrets, force, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
   if (secrets !== undefined && !(areSecrets(secrets) && shards.keyring.isSupported)) {
     throw new Refused('ERR this shard cannot use the secrets of the invitation');
   }
@@ -61,7 +62,14 @@ export async function acceptInvitation(
     facts.groups = facts.groups.map((shard: ShardLocation) => locatedAt(shard, host));
   }
   const secretIds = secrets?.valid.map(({ text }) => sha256(text)) ?? [];
-  await shards.write('join', JSON.stringify({ ...facts, self: shards.place.id }), ...secretIds);
+  const entry = JSON.stringify({
+    ...facts,
+    self: shards.place.id,
+    joinId: shards.randomText().slice(0, 16),
+  });
+  const former = force === true ? formerIdAmong(shards, facts.groups) : undefined;
+  if (former === undefined) await shards.write('join', entry, ...secretIds);
+  else await shards.write('rejoin', entry, former);
   if (secrets === undefined) return;
   if (!secrets.acceptsFounding) await shards.write('secret', 'retire-founding');
   for (const secret of secrets.valid) {
@@ -72,4 +80,23 @@ export async function acceptInvitation(
       if (!(error instanceof Refused && error.code === 'GONE')) throw error;
     }
   }
+}
+
+/** True for a recovered cluster without a shard id. It may have been a shard without knowing it. */
+export function mayRejoin({ server: { group }, slots }: Shards): boolean {
+  const isRecovered = Boolean(group.membership().timeline?.id);
+  return (
+    isRecovered &&
+    slots.self === '' &&
+    !slots.isRemoved &&
+    group.machine.level >= SHARD_RECOVERY_LEVEL
+  );
+}
+
+/** The id under which the inviting cluster knew this shard before its recovery. */
+function formerIdAmong(shards: Shards, known: unknown): string | undefined {
+  if (!mayRejoin(shards) || !Array.isArray(known) || !known.every(isShard)) return undefined;
+  const { clusterId, timeline } = shards.server.group.membership();
+  const earlierIds = [...(timeline?.ancestors ?? []), clusterId];
+  return earlierIds.find((id) => known.some((shard: ShardLocation) => shard.id === id));
 }

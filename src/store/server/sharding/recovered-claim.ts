@@ -3,7 +3,7 @@
 
 import { within } from '../../../platform/deadline.js';
 import type { Server } from '../server.js';
-import { claimSlots } from './claim.js';
+import { type ClaimResult, claimSlots, lossText } from './claim.js';
 import { sentence } from './link.js';
 import { awaitCommonState, reconnectShards } from './reconnect.js';
 import { Shards } from './shards.js';
@@ -14,10 +14,12 @@ const CLAIM_MS = 5000;
 /** Resolves with a sentence for the operator; empty if no slots were given up. Never rejects. */
 export async function claimAfterRecovery(server: Server): Promise<string> {
   const shards = Shards.of(server);
-  if (shards === null || shards.slots.map === null || shards.slots.self !== '') return '';
+  if (shards === null || !shards.slots.isJoined || shards.slots.self !== '') return '';
   try {
     const late = (): Error => new Error('another shard has not answered');
-    await within(server.clock, claim(shards), CLAIM_MS, late);
+    const { lost } = await within(server.clock, claim(shards), CLAIM_MS, late);
+    if (lost.length > 0)
+      return `This shard has claimed the slots whose keys it has, but ${lossText(lost)}`;
     return `This shard has claimed its slots. Next: helios-cli shards remove ${shards.slots.former}`;
   } catch (error) {
     const reason = sentence(error).replace(/^ERR /, '');
@@ -25,7 +27,7 @@ export async function claimAfterRecovery(server: Server): Promise<string> {
   }
 }
 
-async function claim(shards: Shards): Promise<void> {
+async function claim(shards: Shards): Promise<ClaimResult> {
   await awaitCommonState(shards, await reconnectShards(shards, [], null));
-  await claimSlots(shards, { slots: null, force: false, with: null });
+  return claimSlots(shards, { slots: null, force: false, with: null });
 }

@@ -12,13 +12,15 @@ import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
+import { type Arriving, COMMON_SLOT, REMOVED } from '../../machine/sharding/slot-state.js';
 import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { locatedAt, newAddresses, ownLocation, recordedHost } from './addresses.js';
+import { settleArrival } from './arrival-outcome.js';
 import { CommonSync } from './common-sync.js';
+import { ConditionRecorder } from './condition.js';
 import { ShardFailureDetector } from './failure-detector.js';
 import { type Gossip, ownedBy, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
@@ -26,6 +28,7 @@ import { Keyring } from './keyring.js';
 import { type Connector, Refused, ShardLink, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
 import { Rebalancer } from './rebalance/rebalancer.js';
+import { acceptRemoval } from './removal.js';
 import { SecretRotation } from './secret-rotation.js';
 import { SlotMigration } from './slot-migration.js';
 import { roomForMigration } from './target-memory.js';
@@ -65,6 +68,7 @@ export class Shards implements ShardsHost {
   problem = '';
   cancelled: ShardsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
+  readonly #condition = new ConditionRecorder(this);
   readonly #parts: ShardsParts;
   /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
@@ -117,7 +121,7 @@ export class Shards implements ShardsHost {
     this.#toldAt.clear();
     this.#detector.retain((shard) => this.slots.map?.shards.has(shard) === true);
     if (!this.#stopped) this.#followSecrets();
-    const runs = this.slots.map !== null && !this.#stopped;
+    const runs = this.slots.isJoined && !this.#stopped;
     if (runs && this.#timer === null) {
       this.#timer = this.server.clock.every(TICK_MS, () => this.#tick());
     } else if (!runs && this.#timer !== null) {
@@ -125,6 +129,17 @@ export class Shards implements ShardsHost {
       this.#timer = null;
       for (const link of this.#links.values()) void link.then((open) => open.close()).catch(ignore);
       this.#links.clear();
+      this.#heard.clear();
+      if (this.slots.isRemoved) this.server.clock.endOfTurn(() => this.#announceRemoval());
+    }
+  }
+
+  /** Subscribers are disconnected, because no message reaches this shard any more. */
+  #announceRemoval(): void {
+    if (!this.slots.isRemoved || this.#stopped) return;
+    this.logger.warn('This shard was removed from its cluster and only redirects clients');
+    for (const client of [...this.server.clients.values()]) {
+      if (client.subscribed) client.close('now');
     }
   }
 
@@ -176,6 +191,7 @@ export class Shards implements ShardsHost {
     }
     this.commonSync.tick(now);
     if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
+    this.#do('condition', () => this.#condition.update(now));
     this.rebalancer.tick();
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
@@ -242,21 +258,23 @@ export class Shards implements ShardsHost {
     const { given, self } = this.slots;
     for (const { number, group: shard, epoch, slots } of given) {
       this.#do(`decision ${number}`, async () => {
-        await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
+        try {
+          await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
+        } catch (error) {
+          this.#condition.undelivered = { number, reason: sentence(error) };
+          throw error;
+        }
         await this.write('told', String(number));
       });
     }
   }
 
   /** Polls the source in case its decision was lost. Any of its members can answer. */
-  #askForDecision({ number, group: shard, slots }: NonNullable<Slots['arriving']>): void {
+  #askForDecision({ number, group: shard }: Arriving): void {
     this.#do(`fate of ${shard} ${number}`, async () => {
       await pause(this.server.clock, NEWS_MS);
-      if (this.slots.arriving?.number !== number) return;
-      const [fate, epoch] = (await this.ask(shard, 'FATE', String(number))).split(' ');
-      if (fate === 'void') await this.write('drop', String(number), shard);
-      const decision = [String(number), shard, epoch!, formatSlots(slots)];
-      if (fate === 'given') await this.write('take', ...decision);
+      const { arriving } = this.slots;
+      if (arriving?.number === number) await settleArrival(this, arriving);
     });
   }
 
@@ -283,13 +301,15 @@ export class Shards implements ShardsHost {
   /** `asked`: the news that it answers. */
   news(asked?: Gossip): Gossip {
     this.messages.sent += 1;
-    const { map, common } = this.slots;
+    const { map, common, arriving, decisions, condition } = this.slots;
     const { place, server } = this;
     const { versions, functionsDigest, completeVersion: version } = common;
     const hasSections = server.group.machine.level >= COMMON_SECTIONS_LEVEL;
     // A restored shard of 0.3.0 relies on this answer to catch up before it claims slot 0.
     const isLegacy = asked !== undefined && asked.sections === undefined;
     const isLacking = isLegacy && asked.common[0] < version && version === common.version;
+    const wasRemoved = asked !== undefined && this.slots.hasTombstone(asked.place);
+    const awaited = asked?.awaits;
     return {
       place,
       isSure: server.group.leads,
@@ -301,6 +321,10 @@ export class Shards implements ShardsHost {
       ...(hasSections ? { sections: { versions, functionsDigest } } : {}),
       secretGeneration: this.slots.secrets.generation,
       now: server.group.now(),
+      laggingReplicas: condition.laggingReplicas,
+      awaits: arriving?.complete ? [arriving.group, arriving.number] : undefined,
+      decision: decisions.find(([id, number]) => id === awaited?.[0] && number === awaited[1]),
+      removedJoin: wasRemoved ? (asked.place.joinId ?? '') : undefined,
     };
   }
 
@@ -346,7 +370,7 @@ export class Shards implements ShardsHost {
   async recordAdded(location: ShardLocation): Promise<void> {
     this.#adding.add(location.id);
     try {
-      await this.write('group', JSON.stringify(location));
+      await this.write('group', JSON.stringify(location), 'revive');
     } finally {
       this.#adding.delete(location.id);
     }
@@ -376,6 +400,7 @@ export class Shards implements ShardsHost {
       await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news())),
     ) as Gossip;
     await this.learn(news, link.host, isIntroduction);
+    await acceptRemoval(this, news);
     return news;
   }
 
@@ -391,20 +416,24 @@ export class Shards implements ShardsHost {
     if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
     const owned = ownedBy(news);
     const map = this.slots.map!;
-    const known = isIntroduction ? undefined : map.shards.get(place.id);
-    const location = JSON.stringify({
-      ...locatedAt(place, recordedHost(known) ?? host),
-      isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
-    });
-    const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
-    if (differs && !this.#adding.has(place.id)) await this.write('group', location);
-    for (const reported of [place, ...news.others]) this.#lookFor(reported, host);
     const isNew = owned.some(([from, to, , epoch]) => {
       for (let slot = from; slot <= to; slot++) {
         if (map.epochOf(slot) < epoch) return true;
       }
       return false;
     });
+    // A removed shard returns only if it has received slots that nobody here knew about.
+    if (this.slots.hasTombstone(place) && !isNew) return;
+    const known = isIntroduction ? undefined : map.shards.get(place.id);
+    const location = JSON.stringify({
+      ...locatedAt(place, recordedHost(known) ?? host),
+      isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
+    });
+    const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
+    if (differs && !this.#adding.has(place.id)) {
+      await this.write('group', location, isNew ? 'revive' : '');
+    }
+    for (const reported of [place, ...news.others]) this.#lookFor(reported, host);
     if (isNew) await this.write('learn', JSON.stringify(owned));
     const [version, dump] = news.common;
     this.#heard.set(place.id, { ...news, common: [version] });
@@ -439,6 +468,7 @@ export class Shards implements ShardsHost {
 
   /** The first member that answers. */
   async openLink(shard: string): Promise<ShardLink> {
+    if (this.slots.isRemoved) throw new Refused(REMOVED.text);
     const { map } = this.slots;
     let failure = new Error('no member of the group is known');
     for (const member of map?.shards.get(shard)?.members ?? []) {

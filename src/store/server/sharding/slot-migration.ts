@@ -13,8 +13,8 @@ import { MORE } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
-import type { ShardsHost } from './host.js';
-import { Refused, sentence } from './link.js';
+import type { FailedAttempts, ShardsHost } from './host.js';
+import { ANSWER_MS_MAX, Refused, sentence } from './link.js';
 import { NoRoom } from './target-memory.js';
 
 /** The size of one piece: the number of keys, and the bytes of keys and values. */
@@ -30,7 +30,7 @@ const FEW_KEYS = 500;
 /** Timeouts for a reply of the target: before the freeze, and while writes are blocked. */
 const PATIENCE_MS = 20_000;
 const FROZEN_PATIENCE_MS = 1000;
-/** After this many failures during the freeze, the migration counts as stalled until it ends. */
+/** After this many failed attempts, the migration counts as stalled until it gets further. */
 const STALLED_AFTER = 2;
 const RETRY_MS = 50;
 /** The delay before a failed migration restarts. */
@@ -69,15 +69,19 @@ export class SlotMigration {
   /** True if a whole database has changed, so the set of dirty keys is incomplete. */
   #lost = false;
   #patience = PATIENCE_MS;
-  readonly #failedHandovers: number;
+  readonly #failed: FailedAttempts;
+  /** As of the target's last gossip. */
+  #laggingReplicas: readonly string[] = [];
 
   constructor(host: ShardsHost) {
     assert(host.slots.leaving !== null, 'a migration runs only after the log has recorded it');
     const { number, slots, group: target } = host.slots.leaving;
     this.#host = host;
     this.#number = number;
-    this.#failedHandovers =
-      host.failedHandovers?.number === number ? host.failedHandovers.count : 0;
+    this.#failed =
+      host.failedAttempts?.number === number
+        ? host.failedAttempts
+        : { number, count: 0, frozen: 0, pieces: 0 };
     this.#slots = slots;
     this.#target = target;
     this.#offset = new ClockOffset(() => host.server.clock.monotonic());
@@ -102,9 +106,14 @@ export class SlotMigration {
       this.#host.problem = sentence(error);
       const fields = { number: this.#number, to: this.#target, reason: sentence(error) };
       logger.warn('Slot migration failed; restarting it', fields);
-      const count = this.#failedHandovers + Number(slots.leaving.frozen);
+      const frozen = this.#failed.frozen + Number(slots.leaving.frozen);
       await this.#renew();
-      this.#host.failedHandovers = { number: this.#number, count };
+      this.#host.failedAttempts = {
+        number: this.#number,
+        count: this.#failed.count + 1,
+        frozen,
+        pieces: Math.max(this.#failed.pieces, this.#next),
+      };
       await pause(server.clock, FAILED_MS);
     } finally {
       stopTracking();
@@ -182,7 +191,9 @@ export class SlotMigration {
       await this.#sendChanged();
     }
     await this.#compareClocks();
-    this.#patience = FROZEN_PATIENCE_MS;
+    if (!(await this.#checkReplicas())) return;
+    // A slow target gets more time with each failed handover.
+    this.#patience = Math.min(FROZEN_PATIENCE_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);
     await host.write('freeze', number);
     // Keys can still expire or be evicted during the freeze.
     while (this.#changed.size > 0) await this.#sendChanged();
@@ -198,6 +209,23 @@ export class SlotMigration {
       to: this.#target,
       slots: this.#slots.size,
     });
+  }
+
+  /** Resolves with false if the migration was cancelled because of the target's read replicas. */
+  async #checkReplicas(): Promise<boolean> {
+    const replicas = this.#laggingReplicas.join(', ');
+    if (replicas === '') return true;
+    const { slots, logger } = this.#host;
+    if (slots.leaving?.planned !== true) {
+      logger.warn('Migrating slots to a shard whose read replicas are unreachable or behind', {
+        to: this.#target,
+        replicas,
+      });
+      return true;
+    }
+    await this.#cancel(`read replicas of the target are unreachable or behind (${replicas})`);
+    await this.#drop();
+    return false;
   }
 
   /** Sends the state that belongs to the owner of slot 0. It cannot change during the freeze. */
@@ -231,7 +259,8 @@ export class SlotMigration {
     const { group } = this.#host.server;
     const sample = async (): Promise<ClockSample> => {
       const sentAt = group.now();
-      const { now: remote } = await this.#host.exchangeNews(this.#target);
+      const { now: remote, laggingReplicas = [] } = await this.#host.exchangeNews(this.#target);
+      this.#laggingReplicas = laggingReplicas;
       return { sentAt, receivedAt: group.now(), remote };
     };
     return this.#offset.measure(() => this.#retry(sample));
@@ -361,6 +390,11 @@ export class SlotMigration {
     });
   }
 
+  get #isStalled(): boolean {
+    const { count, frozen, pieces } = this.#failed;
+    return frozen >= STALLED_AFTER || (count >= STALLED_AFTER && this.#next <= pieces);
+  }
+
   /** Retries a request after transient errors, such as a failover of the target. */
   async #retry<T>(ask: () => Promise<T>): Promise<T> {
     const { clock } = this.#host.server;
@@ -370,7 +404,7 @@ export class SlotMigration {
     for (;;) {
       try {
         const answer = await within(clock, ask(), until - clock.monotonic());
-        if (this.#failedHandovers < STALLED_AFTER) this.#host.problem = '';
+        if (!this.#isStalled) this.#host.problem = '';
         return answer;
       } catch (error) {
         this.#host.problem = sentence(error);

@@ -101,7 +101,8 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   const { common } = machine.slots;
   const steps = `found A s; common overtake 5; group SHARD; reachable B no; rebalance pin 5 B
     rebalance progress 1 placed 5; rebalance drain B; rebalance full B 1 1; rebalance adopt POLICY
-    rebalance migrate 9 0 B 5; rebalance stop; forget B; leave; join FACTS
+    rebalance migrate 9 0 B 5; rebalance stop; forget B; leave; rejoin FACTS F; lost A 4
+    condition slow n; leave; join FACTS
     adopt 2 COMMON; common users 3 d 0 LENGTH COMMON; common functions 3 d 0 LENGTH COMMON
     common same-functions 4 DIGEST; common users 5 d 0 9 [; secret recipient n HEX
     secret add 1 HEX HEX x; secret retire-founding; secret retire-before HEX; secret recipient n

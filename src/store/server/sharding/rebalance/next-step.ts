@@ -56,8 +56,12 @@ export function nextStep(survey: Survey): RebalanceStep {
   const placed = policy.placements.map(({ slot }) => slot).filter((slot) => !unplaced.has(slot));
   if (placed.length > 0) return { kind: 'placed', slots: placed };
   const byId = new Map(shards.map((shard) => [shard.id, shard]));
-  const obstacleTo = ({ from, to }: PlannedMigration): string =>
-    obstacle(byId.get(from)!, byId.get(to)!);
+  const shortageOf = ({ from, to, slots }: PlannedMigration): FullTarget | undefined => {
+    const placement = slots.length === 1 && unplaced.has(slots[0]!) ? slots[0]! : null;
+    return shortage(byId.get(from)!, byId.get(to)!, placement);
+  };
+  const obstacleTo = (migration: PlannedMigration): string =>
+    obstacle(byId.get(migration.from)!, byId.get(migration.to)!, shortageOf(migration));
   const plan = pendingPlan(survey);
   const staying = shards.filter(({ id }) => !policy.draining.includes(id));
   if (staying.length === 0) {
@@ -72,15 +76,22 @@ export function nextStep(survey: Survey): RebalanceStep {
   const next = [...plan, ...detours].find((migration) => obstacleTo(migration) === '');
   if (next === undefined) return { kind: 'blocked', problem: obstacleTo(plan[0]!) };
   // A batch that does not fit is halved until it does.
-  const failed = shortage(byId.get(next.from)!, byId.get(next.to)!);
+  const failed = shortageOf(next);
   const size = failed === undefined ? BATCH_SLOTS : Math.floor(failed.count / 2);
   return { kind: 'migrate', migration: { ...next, slots: next.slots.slice(-size) } };
 }
 
-/** The last batch that did not fit into the target, unless the target has room for it now. */
-function shortage(source: SurveyedShard, target: SurveyedShard): FullTarget | undefined {
-  return source.report!.fullTargets.find(({ shard, needed }) => {
-    return shard === target.id && (needed === 0 || needed > target.report!.room);
+/**
+ * The last migration that did not fit into the target, unless the target has room for it now. Each
+ * queue move (`slot`) has its own record, so that an oversized queue blocks nothing else.
+ */
+function shortage(
+  source: SurveyedShard,
+  { id, report }: SurveyedShard,
+  slot: number | null,
+): FullTarget | undefined {
+  return source.report?.fullTargets.find(({ shard, needed, placement = slot }) => {
+    return shard === id && placement === slot && (needed === 0 || needed > (report?.room ?? 0));
   });
 }
 
@@ -101,12 +112,20 @@ function awaitMigrations(shards: readonly SurveyedShard[]): RebalanceStep | null
 }
 
 /** Why slots cannot migrate between these shards now; empty if they can. */
-function obstacle(source: SurveyedShard, target: SurveyedShard): string {
+function obstacle(
+  source: SurveyedShard,
+  target: SurveyedShard,
+  failed: FullTarget | undefined,
+): string {
   if (source.report === null) return unavailable(source);
   if (target.report === null) return unavailable(target);
-  const { room, hasSharedState } = target.report;
+  if (source.report.isImporting) return `${nameOf(source.id)} is running an import`;
+  const { room, hasSharedState, laggingReplicas = [] } = target.report;
   if (!hasSharedState) return `${nameOf(target.id)} has not received the users and functions yet`;
-  const failed = shortage(source, target);
+  if (laggingReplicas.length > 0) {
+    const replicas = laggingReplicas.join(', ');
+    return `${nameOf(target.id)} has read replicas that are unreachable or behind (${replicas})`;
+  }
   const isShort = `${nameOf(target.id)} does not have enough memory`;
   // Even empty slots stay away from a full shard, which would refuse writes to them.
   if (room === 0 || failed?.needed === 0) return isShort;

@@ -13,6 +13,7 @@ import type { Handover, Leaving } from '../../../machine/sharding/slot-state.js'
 import { effectiveMaxmemory } from '../../info/memory-limit.js';
 import type { MemberReport } from '../../info/report.js';
 import type { Server } from '../../server.js';
+import { stallOf } from '../condition.js';
 import type { ShardsHost } from '../host.js';
 import { Refused } from '../link.js';
 import { roomForMigration } from '../target-memory.js';
@@ -41,6 +42,9 @@ export interface BalanceReport {
   readonly fullTargets: readonly FullTarget[];
   readonly nodes: readonly ShardNode[];
   readonly usage: ShardResources;
+  // Since 0.5.0.
+  readonly laggingReplicas?: readonly string[];
+  readonly isImporting?: boolean;
 }
 
 export class ShardReporter {
@@ -78,6 +82,8 @@ export class ShardReporter {
       hasSharedState: slots.common.completeVersion > 0,
       room: roomForMigration(server),
       fullTargets: fullTargets.filter(({ at }) => Math.abs(group.now() - at) < FULL_TARGET_MS),
+      laggingReplicas: slots.condition.laggingReplicas,
+      isImporting: group.machine.imports.status !== null,
       nodes: localNodes(server),
       usage: {
         keys: slots.keyspace.size,
@@ -123,7 +129,7 @@ function outgoingOf(host: ShardsHost): readonly RunningTransfer[] {
     count: slots.size,
     slots: formatSlots(slots),
     state,
-    problem: host.leads && state !== 'given' ? host.problem : '',
+    problem: stallOf(host),
   });
   const transfers = given.map((each) => describe(each, 'given'));
   if (leaving !== null) transfers.push(describe(leaving, leaving.frozen ? 'deciding' : 'copying'));

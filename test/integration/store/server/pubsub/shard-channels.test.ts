@@ -20,6 +20,7 @@ beforeEach(() => {
   const { slots } = node.group.machine;
   slots.self = 'A';
   slots.map = new SlotMap([[0, 16_383, 'A', 1]], [{ id: 'B', members: [member] }]);
+  slots.load(slots.dump());
 });
 afterEach(() => node.server.close());
 
@@ -49,6 +50,19 @@ it('ends only the shard subscriptions of a slot that has migrated', async () => 
   expect(await repliesOf(wire, 2)).toEqual(['sunsubscribe,news,2', 'sunsubscribe,{news}2,1']);
   expect(node.server.subscriptions).toMatchObject({ channels: 1, shardChannels: 1 });
 });
+
+it.each(['log entries', 'a snapshot'])(
+  'ends the subscriptions of a slot that leaves and returns through %s',
+  async (way) => {
+    const wire = send('SSUBSCRIBE news');
+    await repliesOf(wire, 1);
+    if (way === 'log entries') migrateNews();
+    const { slots } = node.group.machine;
+    slots.map!.set(keySlot('news'), 'A', 3);
+    slots.load(slots.dump());
+    expect(await repliesOf(wire, 1)).toEqual(['sunsubscribe,news,0']);
+  },
+);
 
 it('redirects, without brackets around an IPv6 address', async () => {
   migrateNews();

@@ -5,6 +5,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
+import { pause } from '../../../../../src/platform/deadline.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
@@ -156,19 +157,51 @@ it('cancels the migration if the target runs out of memory during the copy', asy
   expect(source.read('GET', 'key')).toBe('value');
 });
 
-it('keeps reporting a handover that fails repeatedly, until it succeeds', async () => {
-  const reported: string[] = [];
-  const host = hostOf(source, target, (step) => {
-    if (step === 'complete' && reported.push(host.problem) < 3) throw new Refused('ERR too slow');
-  });
-  await host.write('move', 'B', '5');
-  for (const number of ['1', '2']) {
+it.each(['piece', 'complete'])(
+  'keeps reporting repeated failures of the step %s',
+  async (failing) => {
+    source.write('SET', 'key', 'value');
+    const reported: string[] = [];
+    const host = hostOf(source, target, (step) => {
+      if (step === failing && reported.push(host.problem) < 3) throw new Refused('ERR too slow');
+    });
+    await host.write('move', 'B', String(keySlot('key')));
+    for (const number of ['1', '2']) {
+      await new SlotMigration(host).run();
+      await host.tell('B', 'drop', number, 'A');
+      while (target.machine.slots.old.size > 0)
+        await deleteOldKeys(hostOf(target, source, () => {}));
+    }
     await new SlotMigration(host).run();
-    await host.tell('B', 'drop', number, 'A');
-    await deleteOldKeys(hostOf(target, source, () => {}));
-  }
+    expect(host.slots.owns(keySlot('key'))).toBe(false);
+    expect(reported).toEqual(['', '', expect.stringContaining('too slow')]);
+    expect(host.problem).toBe('');
+  },
+);
+
+it('gives a slow target more time after a failed handover', async () => {
+  const host = hostOf(source, target, () => {});
+  const { tell } = host;
+  host.tell = async (shard, step, ...args) => {
+    if (step === 'complete') await pause(systemClock, 1100);
+    return tell(shard, step, ...args);
+  };
+  await host.write('move', 'B', '5');
+  host.failedAttempts = { number: 1, count: 2, frozen: 2, pieces: 0 };
   await new SlotMigration(host).run();
   expect(host.slots.owns(5)).toBe(false);
-  expect(reported).toEqual(['', '', expect.stringContaining('too slow')]);
-  expect(host.problem).toBe('');
+});
+
+it('cancels a planned migration if a read replica of the target falls behind', async () => {
+  [source, target] = twoShards(4);
+  const host = hostOf(source, target, () => {});
+  const { exchangeNews } = host;
+  host.exchangeNews = async (shard) => ({
+    ...(await exchangeNews(shard)),
+    laggingReplicas: ['dr'],
+  });
+  await host.write('rebalance', 'migrate', '0', '0', 'B', '5');
+  await new SlotMigration(host).run();
+  expect(host.cancelled?.reason).toContain('behind (dr)');
+  expect(host.slots.owns(5)).toBe(true);
 });

@@ -1,15 +1,18 @@
 // The rebalancer's decisions when shards are full, unavailable or busy.
 
 import { expect, it } from 'vitest';
+import { SHARD_CONDITION_LEVEL } from '../../../../../../src/base/feature-levels.js';
 import { formatSlots, parseSlots } from '../../../../../../src/base/key-slot.js';
 import {
   DEFAULT_POLICY,
   type RebalancePolicy,
 } from '../../../../../../src/store/machine/sharding/rebalance-state.js';
+import { SLOTS_COMMAND } from '../../../../../../src/store/machine/sharding/slots.js';
 import { nextStep } from '../../../../../../src/store/server/sharding/rebalance/next-step.js';
 import type { BalanceReport } from '../../../../../../src/store/server/sharding/rebalance/shard-report.js';
 import { statusOf } from '../../../../../../src/store/server/sharding/rebalance/status.js';
 import type { SurveyedShard } from '../../../../../../src/store/server/sharding/rebalance/survey.js';
+import { twoShards } from '../two-shards.js';
 
 const ALL = '0-16383';
 const IDLE: BalanceReport = {
@@ -46,6 +49,7 @@ it.each([
   ['is unavailable', null],
   ['does not have enough memory', { room: 0 }],
   ['has not received the users', { hasSharedState: false }],
+  ['has read replicas that are unreachable', { laggingReplicas: ['dr'] }],
 ])('skips a target that %s, and reports it when nothing else is left', (problem, facts) => {
   const target = shard('b', '', facts);
   expect(decide([shard('a', ALL), target, shard('c', '')])).toBe('a to c: 8875-10922');
@@ -102,4 +106,27 @@ it('halves a batch that does not fit, down to one slot', () => {
   expect(after(2048)).toBe('a to b: 15360-16383');
   expect(after(3)).toBe('a to b: 16383');
   expect(after(1)).toContain('does not have enough memory');
+});
+
+it('moves other queues and slots past a queue that does not fit', () => {
+  const [source] = twoShards(SHARD_CONDITION_LEVEL);
+  const { rebalance } = source.machine.slots;
+  const apply = (...steps: string[]): void => {
+    for (const step of steps) source.writeOwn(0, SLOTS_COMMAND, ...step.split(' '));
+  };
+  const next = (running: boolean): string =>
+    decide([shard('A', ALL, { fullTargets: rebalance.fullTargets }), shard('B', '')], {
+      ...rebalance.policy,
+      running,
+    });
+  apply('rebalance pin 7 B', 'rebalance pin 8 B');
+  apply('move B 7', 'rebalance full B 1001 0', 'cancel 1');
+  expect(next(false)).toBe('A to B: 8');
+  apply('move B 8', 'rebalance full B 1001 0', 'cancel 2');
+  expect(next(false)).toContain('does not have enough memory');
+  expect(next(true)).toBe('A to B: 14336-16383');
+});
+
+it('reports a source that cannot migrate because of an import', () => {
+  expect(decide([shard('a', ALL, { isImporting: true }), shard('b', '')])).toContain('import');
 });

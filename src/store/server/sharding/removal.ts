@@ -1,0 +1,44 @@
+// GROUPS REMOVE, on both sides. A removed shard redirects clients until it is added again. A shard
+// that was unreachable learns of its removal from the reply to its next gossip.
+
+import { SHARD_REMOVAL_LEVEL } from '../../../base/feature-levels.js';
+import { formatSlots } from '../../../base/key-slot.js';
+import { latestOf } from './claim.js';
+import { type Gossip, gatherNews, type ShardsHost } from './host.js';
+import { Refused } from './link.js';
+
+export const TOO_OLD_TO_LEAVE =
+  'ERR the shard would keep accepting writes after its removal: stop it first, or upgrade all of ' +
+  'its members';
+
+export async function removeShard(host: ShardsHost, shard: string): Promise<void> {
+  const { slots } = host;
+  // Only the source of a migration may know that an unreachable shard has received slots.
+  const answers = await gatherNews(host);
+  const owned = latestOf(slots.map!, answers).slotsOf(shard);
+  const running = answers.find(({ place }) => place.id === shard);
+  if (owned.length > 0) {
+    const remedy = running
+      ? 'move them first'
+      : `start or restore it, or abandon their keys with GROUPS CLAIM ${formatSlots(owned)} FORCE`;
+    throw new Refused(`ERR the group owns ${owned.length} slots: ${remedy}`);
+  }
+  if (running !== undefined) {
+    if ((running.place.level ?? 0) < SHARD_REMOVAL_LEVEL) throw new Refused(TOO_OLD_TO_LEAVE);
+    await host.tell(shard, 'leave', running.place.joinId ?? '');
+  }
+  await host.write('forget', shard);
+  if (slots.map?.shards.size === 0) await host.write('leave');
+}
+
+/** Acts on a reply which says that this shard was removed. */
+export async function acceptRemoval(host: ShardsHost, news: Gossip): Promise<void> {
+  const { slots, server } = host;
+  if (news.removedJoin !== slots.joinId || server.group.machine.level < SHARD_REMOVAL_LEVEL) return;
+  // The shard that has claimed this shard's slots may be unknown here, and no longer gossips with it.
+  for (const other of news.others) {
+    if (!slots.map!.shards.has(other.id)) await host.write('group', JSON.stringify(other));
+  }
+  const isEmpty = slots.keyspace.size === 0 && slots.map!.slotsOf(slots.self).length === 0;
+  if (isEmpty && !slots.isMigrating) await host.write('leave', news.removedJoin);
+}
