@@ -15,6 +15,7 @@ import {
   STEP_COUNT,
 } from './interrupted-migration.js';
 import { slotOf, TAGS } from './slot-groups.js';
+import { REMOVED } from './suspicions.js';
 
 interface Victim {
   readonly shard: SimShard;
@@ -122,6 +123,7 @@ export class RecoveryRun extends InterruptedMigration {
   /** The old voters return, meet the new timeline, and restart where they cannot reach it. */
   async #checkFence({ voters, replica, resident }: Victim): Promise<void> {
     const others = this.shards.flatMap(({ hosts }) => hosts).filter((host) => host !== replica);
+    this.expectedErrors.add(REMOVED);
     this.net.heal();
     cut(this.net, voters, others);
     for (const voter of voters) voter.start();

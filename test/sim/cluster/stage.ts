@@ -31,6 +31,8 @@ export abstract class Stage {
   protected readonly net: SimNet;
   protected readonly counts = new Map<string, number>();
   protected failure = '';
+  /** Any other error in a node's log fails the run. */
+  protected readonly expectedErrors = new Set<string>();
   readonly #seed: number;
 
   constructor(seed: number, profile: ProfileName, durationMs: number) {
@@ -81,7 +83,8 @@ export abstract class Stage {
         onStopped: () => {},
         onLog: (_process, level, event, fields) => {
           this.count(`log ${event}`);
-          if (level === 'error') this.fail(`${name} ${event} ${JSON.stringify(fields ?? {})}`);
+          if (level === 'error' && !this.expectedErrors.has(event))
+            this.fail(`${name} ${event} ${JSON.stringify(fields ?? {})}`);
           this.line(`${name} ${level} ${event} ${JSON.stringify(fields ?? {})}`);
         },
       },

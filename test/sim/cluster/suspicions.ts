@@ -28,7 +28,7 @@ const DISK_EVENTS: ReadonlySet<string> = new Set([
 /** Reasons why the transfer of a snapshot failed that no link can cause. */
 const STREAM_ERRORS = /^chunk at |^progress to |^ended at |^snapshot frame without/;
 /** Always allowed. */
-const REMOVED = 'This node was removed from the cluster and refuses clients';
+export const REMOVED = 'This node was removed from the cluster and refuses clients';
 
 /**
  * Damage done in this run: `damaged` to this host's disk, `corrupt` to the memory of any member.
