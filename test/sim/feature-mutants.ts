@@ -55,7 +55,7 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledged-entries-stay-pending',
     file: 'store/keyspace/consumer-group.ts',
-    from: 'pending.remove(pending.find(id));\n    this.#pending.remove(place);',
+    from: 'pending.remove(pending.find(id));\n    this.#pending.remove(position);',
     to: '',
     profile: 'groups',
   },

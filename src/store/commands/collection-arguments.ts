@@ -137,7 +137,7 @@ function sizeOf(value: ValueWithSize): number {
 }
 
 /** Saves a collection after a removal, or deletes its key if the collection is now empty. */
-export function settle(
+export function updateOrDelete(
   { db }: CommandContext,
   key: string,
   value: CollectionValue,

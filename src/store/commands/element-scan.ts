@@ -58,7 +58,7 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
   return { pattern, count, namesOnly };
 }
 
-export function scanAdmits(scan: ElementScan, element: string): boolean {
+export function matchesScanPattern(scan: ElementScan, element: string): boolean {
   return scan.pattern === null || matches(scan.pattern, element);
 }
 

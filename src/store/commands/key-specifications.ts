@@ -25,7 +25,7 @@ export type KeyUse =
   | 'not_key';
 
 /** Key positions as COMMAND INFO describes them. Argument 0 is the command name. */
-export type KeyLocation =
+export type KeySearch =
   /** `lastKey` is a distance from the first key, or if negative from the end of the arguments. */
   | Readonly<{ type: 'range'; begin: number; lastKey: number; step: number }>
   /** Argument `begin` is the number of the keys that follow it. */
@@ -35,7 +35,7 @@ export type KeyLocation =
   | Readonly<{ type: 'unknown' }>;
 
 export interface KeySpecification {
-  readonly place: KeyLocation;
+  readonly place: KeySearch;
   /** What is done to the keys; `variable_flags` means that it depends on the arguments. */
   readonly use: KeyUse;
   readonly useIn: (args: Args) => KeyUse;
@@ -49,18 +49,18 @@ export function key(
   use: KeyUse,
   useIn: KeySpecification['useIn'] = () => use,
 ): KeySpecification {
-  const place: KeyLocation = { type: 'range', begin: at, lastKey: 0, step: 1 };
+  const place: KeySearch = { type: 'range', begin: at, lastKey: 0, step: 1 };
   const found = [at];
   return { place, use, useIn, find: () => found };
 }
 
-/** Keys from argument `begin` onwards. See KeyLocation for `lastKey` and `step`. */
+/** Keys from argument `begin` onwards. See KeySearch for `lastKey` and `step`. */
 export function keysFrom(
   begin: number,
   use: KeyUse,
   { lastKey = -1, step = 1 } = {},
 ): KeySpecification {
-  const place: KeyLocation = { type: 'range', begin, lastKey, step };
+  const place: KeySearch = { type: 'range', begin, lastKey, step };
   const find = (args: Args): readonly number[] => {
     const last = lastKey < 0 ? args.length + lastKey : begin + lastKey;
     return positions(begin, last, step);
@@ -68,9 +68,9 @@ export function keysFrom(
   return { place, use, useIn: () => use, find };
 }
 
-/** Shard channels, which map to slots as keys do. See KeyLocation for the parameters. */
+/** Shard channels, which map to slots as keys do. See KeySearch for the parameters. */
 export function shardChannels(begin: number, lastKey: number): KeySpecification {
-  const place: KeyLocation = { type: 'range', begin, lastKey, step: 1 };
+  const place: KeySearch = { type: 'range', begin, lastKey, step: 1 };
   return { place, use: 'not_key', useIn: () => 'not_key', find: () => [] };
 }
 

@@ -9,7 +9,7 @@ import { type Command, type CommandContext, rowsOf } from './spec.js';
 function publisher(toShard: boolean) {
   return (context: CommandContext, [, channel, message]: readonly string[]): Reply => {
     const receivers = context.publish(channel!, message!, toShard);
-    // Members know different numbers, and a script must do the same on all of them.
+    // Subscriber counts differ between members, and scripts must be deterministic.
     return context.inScript ? 0 : receivers;
   };
 }

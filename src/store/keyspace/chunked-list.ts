@@ -37,7 +37,7 @@ export class ChunkedList {
   set(at: number, value: string): string {
     assert(at >= 0 && at < this.#length, 'list position in range');
     this.#locate(at);
-    const chunk = this.#own(this.#chunk);
+    const chunk = this.#writableChunk(this.#chunk);
     const old = chunk[this.#offset]!;
     chunk[this.#offset] = value;
     return old;
@@ -47,7 +47,7 @@ export class ChunkedList {
     const first = this.#chunks[0];
     if (first === undefined) this.#chunks = [[value]];
     else if (first.length >= CHUNK_MAX) this.#chunks.unshift([value]);
-    else this.#own(0).unshift(value);
+    else this.#writableChunk(0).unshift(value);
     this.#length++;
   }
 
@@ -55,13 +55,13 @@ export class ChunkedList {
     const last = this.#chunks[this.#chunks.length - 1];
     if (last === undefined) this.#chunks = [[value]];
     else if (last.length >= CHUNK_MAX) this.#chunks.push([value]);
-    else this.#own(this.#chunks.length - 1).push(value);
+    else this.#writableChunk(this.#chunks.length - 1).push(value);
     this.#length++;
   }
 
   popHead(): string | undefined {
     if (this.#length === 0) return undefined;
-    const first = this.#own(0);
+    const first = this.#writableChunk(0);
     const value = first.shift();
     if (first.length === 0) this.#chunks.shift();
     this.#length--;
@@ -70,7 +70,7 @@ export class ChunkedList {
 
   popTail(): string | undefined {
     if (this.#length === 0) return undefined;
-    const last = this.#own(this.#chunks.length - 1);
+    const last = this.#writableChunk(this.#chunks.length - 1);
     const value = last.pop();
     if (last.length === 0) this.#chunks.pop();
     this.#length--;
@@ -87,7 +87,7 @@ export class ChunkedList {
 
   #insertInside(at: number, value: string): void {
     this.#locate(at);
-    const chunk = this.#own(this.#chunk);
+    const chunk = this.#writableChunk(this.#chunk);
     chunk.splice(this.#offset, 0, value);
     if (chunk.length > CHUNK_MAX) {
       this.#chunks.splice(this.#chunk + 1, 0, chunk.splice(CHUNK_MAX >> 1));
@@ -101,7 +101,7 @@ export class ChunkedList {
     if (at === 0) return this.popHead()!;
     if (at === this.#length - 1) return this.popTail()!;
     this.#locate(at);
-    const chunk = this.#own(this.#chunk);
+    const chunk = this.#writableChunk(this.#chunk);
     const [removed] = chunk.splice(this.#offset, 1);
     if (chunk.length < CHUNK_MAX >> 2) this.#join(this.#chunk);
     this.#length--;
@@ -122,7 +122,7 @@ export class ChunkedList {
         read += chunks[number]!.length;
         continue;
       }
-      const chunk = this.#own(number);
+      const chunk = this.#writableChunk(number);
       const { length } = chunk;
       const reach = removeFromChunk(chunk, value, limit - removed, fromTail);
       removed += length - chunk.length;
@@ -146,11 +146,11 @@ export class ChunkedList {
     }
     this.#locate(end - 1);
     const last = this.#chunk;
-    this.#own(last).length = this.#offset + 1;
+    this.#writableChunk(last).length = this.#offset + 1;
     this.#chunks.length = last + 1;
     this.#length = end;
     this.#locate(start);
-    this.#own(this.#chunk).splice(0, this.#offset);
+    this.#writableChunk(this.#chunk).splice(0, this.#offset);
     this.#chunks.splice(0, this.#chunk);
     this.#length = end - start;
   }
@@ -196,8 +196,7 @@ export class ChunkedList {
     return copy;
   }
 
-  /** A chunk that may be changed. */
-  #own(number: number): string[] {
+  #writableChunk(number: number): string[] {
     return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
   }
 
@@ -221,7 +220,7 @@ export class ChunkedList {
 
   /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
   #join(at: number): void {
-    const chunk = this.#own(at);
+    const chunk = this.#writableChunk(at);
     if (chunk.length === 0) {
       this.#chunks.splice(at, 1);
       return;
@@ -233,10 +232,7 @@ export class ChunkedList {
   }
 }
 
-/**
- * Removes up to `limit` elements equal to `value` from an array. Returns how many it had to read,
- * from the end where it began.
- */
+/** Removes up to `limit` elements equal to `value`. Returns how many elements it scanned. */
 function removeFromChunk(chunk: string[], value: string, limit: number, fromTail: boolean): number {
   let skipped = 0;
   if (fromTail) {

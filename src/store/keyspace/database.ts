@@ -45,7 +45,7 @@ export interface DatabaseOwner {
   noteAccess(table: KeyTable, slot: number): void;
   /** Records a change and notifies the listeners. */
   changed(db: number, key: string, event: EventName): void;
-  /** Notifies the listeners of another event of a change already recorded. */
+  /** Sends listeners an additional event for a change that is already recorded. */
   notify(db: number, key: string, event: EventName): void;
 }
 
@@ -118,7 +118,7 @@ export class Database {
     return this.#liveSlot(key, now) >= 0;
   }
 
-  /** The same for a command that reads: counts a hit or miss (EXISTS, TYPE, TTL). */
+  /** Like `has`, but counts a hit or miss (EXISTS, TYPE, TTL). */
   exists(key: string, now: number): boolean {
     const exists = this.has(key, now);
     if (exists) this.#keyspace.stats.hits++;
@@ -278,8 +278,8 @@ export class Database {
    */
   expireFields(key: string, hash: HashValue, now: number, budget?: number): number {
     const { onFieldExpired } = this.#keyspace;
-    const tell = onFieldExpired && ((field: string) => onFieldExpired(this.index, key, field));
-    const removed = hash.deleteExpired(now, budget, tell);
+    const onDelete = onFieldExpired && ((field: string) => onFieldExpired(this.index, key, field));
+    const removed = hash.deleteExpired(now, budget, onDelete);
     this.#keyspace.stats.expiredFields += removed;
     this.update(key, hash, 'hexpired');
     if (hash.size === 0) this.delete(key);
@@ -311,7 +311,7 @@ export class Database {
     const stored: StoredKey = { kind: KIND.text, key: none, value: { ...none } };
     for (let slot = 0; slot < table.slotCount; slot++) {
       const at = table.expireAt(slot);
-      if (!table.isUsed(slot) || this.#isOver(at, now)) continue;
+      if (!table.isUsed(slot) || this.#isExpired(at, now)) continue;
       if (this.#keyspace.isElsewhere?.(table.keyAt(slot)!)) continue;
       table.read(slot, stored);
       visit(stored.key);
@@ -365,7 +365,7 @@ export class Database {
     return this.#loaded(slot, expireAt);
   }
 
-  /** As `load`, for a text or a packed collection that is still bytes. */
+  /** Like `load`, but takes a string or packed collection as raw bytes. */
   loadRecord(key: Span, kind: ByteKind, value: Span, expireAt: number): boolean {
     return this.#loaded(this.#table.insertRecord(key, kind, value), expireAt);
   }
@@ -381,7 +381,7 @@ export class Database {
     const slot = this.#table.find(key);
     if (slot < 0) return -1;
     const at = this.#table.expireAt(slot);
-    if (this.#isOver(at, now)) {
+    if (this.#isExpired(at, now)) {
       this.#expire(slot);
       return -1;
     }
@@ -395,19 +395,18 @@ export class Database {
     const slot = this.#table.find(key);
     if (slot < 0) return -1;
     const at = this.#table.expireAt(slot);
-    return this.#isOver(at, now) ? -1 : slot;
+    return this.#isExpired(at, now) ? -1 : slot;
   }
 
   /** The key in a slot, unless it has expired or belongs to another shard. */
   liveKeyAt(slot: number, now: number): string | undefined {
     const at = this.#table.expireAt(slot);
-    const key = this.#isOver(at, now) ? undefined : this.#table.keyAt(slot);
+    const key = this.#isExpired(at, now) ? undefined : this.#table.keyAt(slot);
     const { isElsewhere } = this.#keyspace;
     return isElsewhere !== null && key !== undefined && isElsewhere(key) ? undefined : key;
   }
 
-  /** `at`: an expiry, 0 for none. */
-  #isOver(at: number, now: number): boolean {
+  #isExpired(at: number, now: number): boolean {
     return at !== 0 && at <= now && !this.takesImport;
   }
 
@@ -441,7 +440,7 @@ export class Database {
     this.#table.remove(slot);
   }
 
-  /** `at` 0: removes the expiry. */
+  /** An `at` of 0 removes the expiry. */
   #changeExpiry(slot: number, at: number): void {
     if (at !== 0) {
       this.#table.setExpireAt(slot, at);

@@ -4,11 +4,11 @@
 
 import { assert } from '../../base/assert.js';
 
-/** Where the slots are: a database with keys, or a hash with fields. */
+/** The table that the slots belong to: a database's keys, or a hash's fields. */
 export interface DeadlineOwner {
   readonly slotCount: number;
   expireAt(slot: number): number;
-  /** Whether the name at a slot comes before that at another. */
+  /** Compares the names in two slots, to break ties. */
   isBefore(slot: number, other: number): boolean;
 }
 
@@ -17,7 +17,7 @@ export class DeadlineQueue {
   /** The heap, in [0, size). */
   #slots: Int32Array = new Int32Array(0);
   /** For each slot, its index in the heap plus one; 0 when it is not in the heap. */
-  #places: Int32Array = new Int32Array(0);
+  #heapIndexes: Int32Array = new Int32Array(0);
   #size = 0;
 
   constructor(table: DeadlineOwner) {
@@ -33,11 +33,11 @@ export class DeadlineQueue {
     return this.#size === 0 ? -1 : this.#slots[0]!;
   }
 
-  /** The same queue for a copy of its owner. */
+  /** Copies the queue for a copy of its table. */
   copy(table: DeadlineOwner): DeadlineQueue {
     const copy = new DeadlineQueue(table);
     copy.#slots = this.#slots.slice(0, this.#size);
-    copy.#places = this.#places.slice();
+    copy.#heapIndexes = this.#heapIndexes.slice();
     copy.#size = this.#size;
     return copy;
   }
@@ -47,8 +47,9 @@ export class DeadlineQueue {
    * table.
    */
   update(slot: number): void {
-    if (slot >= this.#places.length) this.#places = grown(this.#places, this.#table.slotCount);
-    let at = this.#places[slot]! - 1;
+    if (slot >= this.#heapIndexes.length)
+      this.#heapIndexes = grown(this.#heapIndexes, this.#table.slotCount);
+    let at = this.#heapIndexes[slot]! - 1;
     if (at < 0) {
       at = this.#size++;
       if (at === this.#slots.length) this.#slots = grown(this.#slots, this.#size);
@@ -59,9 +60,9 @@ export class DeadlineQueue {
 
   /** Removes a slot. Call it before removing the key from the table. */
   remove(slot: number): void {
-    const at = this.#places[slot]! - 1;
+    const at = this.#heapIndexes[slot]! - 1;
     assert(at >= 0, 'a slot with an expiry is in the queue');
-    this.#places[slot] = 0;
+    this.#heapIndexes[slot] = 0;
     const last = this.#slots[--this.#size]!;
     if (last !== slot) this.#sift(at, last);
   }
@@ -69,17 +70,17 @@ export class DeadlineQueue {
   /** Call it after the owner has renumbered its slots. `newSlots` is indexed by old slot. */
   renumber(newSlots: Int32Array): void {
     if (this.#size === 0) return;
-    this.#places = new Int32Array(this.#table.slotCount);
+    this.#heapIndexes = new Int32Array(this.#table.slotCount);
     for (let at = 0; at < this.#size; at++) this.#place(at, newSlots[this.#slots[at]!]!);
   }
 
   /** Moves the slot at `at` up or down to its position. */
   #sift(at: number, slot: number): void {
-    const risen = this.#rise(at, slot);
-    if (risen === at) this.#sink(at, slot);
+    const risen = this.#siftUp(at, slot);
+    if (risen === at) this.#siftDown(at, slot);
   }
 
-  #rise(start: number, slot: number): number {
+  #siftUp(start: number, slot: number): number {
     let at = start;
     while (at > 0) {
       const parent = (at - 1) >> 1;
@@ -91,7 +92,7 @@ export class DeadlineQueue {
     return at;
   }
 
-  #sink(start: number, slot: number): void {
+  #siftDown(start: number, slot: number): void {
     const size = this.#size;
     let at = start;
     for (let child = 2 * at + 1; child < size; child = 2 * at + 1) {
@@ -106,7 +107,7 @@ export class DeadlineQueue {
 
   #place(at: number, slot: number): void {
     this.#slots[at] = slot;
-    this.#places[slot] = at + 1;
+    this.#heapIndexes[slot] = at + 1;
   }
 
   #before(a: number, b: number): boolean {

@@ -94,7 +94,9 @@ export class IdTable {
   }
 
   set(position: number, column: number, value: number): void {
-    this.#own(position >> CHUNK_BITS).words[this.#offsetOf(position) + ID_WORDS + column] = value;
+    this.#writableChunk(position >> CHUNK_BITS).words[
+      this.#offsetOf(position) + ID_WORDS + column
+    ] = value;
   }
 
   /** Reads a safe integer that spans two columns. */
@@ -123,14 +125,14 @@ export class IdTable {
         row -= kept;
       }
     }
-    this.#makeRow(this.#own(number), row);
+    this.#makeRow(this.#writableChunk(number), row);
     this.#size++;
     return (number << CHUNK_BITS) + row;
   }
 
   remove(position: number): void {
     const number = position >> CHUNK_BITS;
-    const chunk = this.#own(number);
+    const chunk = this.#writableChunk(number);
     const at = this.#offsetOf(position);
     chunk.words.copyWithin(at, at + this.#width, chunk.rows * this.#width);
     chunk.rows--;
@@ -171,7 +173,7 @@ export class IdTable {
     return table;
   }
 
-  #own(number: number): Chunk {
+  #writableChunk(number: number): Chunk {
     return copyOnWrite(this.#chunks, number, this.#shared, copyOf);
   }
 
@@ -233,7 +235,7 @@ export class IdTable {
 
   /** Moves the rows from `kept` on into a new chunk. */
   #split(number: number, kept: number): void {
-    const chunk = this.#own(number);
+    const chunk = this.#writableChunk(number);
     const next = this.#newChunk();
     this.#append(next, chunk.words.subarray(kept * this.#width), chunk.rows - kept);
     chunk.rows = kept;
@@ -244,7 +246,7 @@ export class IdTable {
     const chunk = this.#chunks[number]!;
     const next = this.#chunks[number + 1];
     if (next === undefined || chunk.rows + next.rows > CHUNK_ROWS / 2) return;
-    this.#append(this.#own(number), next.words, next.rows);
+    this.#append(this.#writableChunk(number), next.words, next.rows);
     this.#chunks.splice(number + 1, 1);
   }
 

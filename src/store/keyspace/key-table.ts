@@ -3,8 +3,8 @@
 // slot numbers. The slot freed last is reused first, so members with the same history have the same
 // layout. Only `canonicalize` moves keys to other slots.
 // Keys, short strings and small collections are bytes in pages (record-pages.ts). Other values are
-// objects, to which the record refers. A value read from a record is made for the reader: after a
-// change it has to be stored again, and a packed one is valid until its key changes.
+// objects that the record references. Reading a record creates a temporary value: store it again
+// after a change. A packed value is valid only until its key changes.
 
 import { assert } from '../../base/assert.js';
 import { copyBytes, copyPiece, latin1, putLatin1, type Span } from '../../base/latin1.js';
@@ -23,7 +23,7 @@ import {
   wordOf,
 } from './record-pages.js';
 import { SlotIndex } from './slot-index.js';
-import { SoughtKey } from './sought-key.js';
+import { LookupKey } from './sought-key.js';
 import { kindOf, openPacked, type Value, valueBytes } from './value.js';
 
 /** Longer strings are kept as JavaScript strings. */
@@ -58,13 +58,13 @@ export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.refe
 /** Equals no key, since keys are latin1. With null instead, V8 would compare more slowly. */
 const NO_KEY = '\u0100';
 
-const sought = new SoughtKey();
+const lookupKey = new LookupKey();
 
 export class KeyTable implements RecordOwner {
   readonly #limits: Readonly<PackingLimits>;
   readonly #records = new RecordPages();
   readonly #index = new SlotIndex();
-  /** Two for each slot: the position of its record, 0 if it is free, and the access stamp. */
+  /** Two words per slot: its record's position (0 if the slot is free) and its access stamp. */
   #slots = new Column(Uint32Array);
   /** In ms since 1970, 0 for none. */
   #expires = new Column(Float64Array);
@@ -77,7 +77,7 @@ export class KeyTable implements RecordOwner {
   readonly #freeObjects: number[] = [];
   #bytes = 0;
   #total: ByteTotal = { bytes: 0 };
-  /** What `find` found last; NO_KEY if it has been removed. */
+  /** Caches the last successful `find`. NO_KEY if that key was removed. */
   #lastKey = NO_KEY;
   #lastSlot = -1;
   #lastHash = 0;
@@ -116,22 +116,22 @@ export class KeyTable implements RecordOwner {
   find(key: string): number {
     // A command that changes a value looks for its key twice.
     if (key === this.#lastKey) return this.#lastSlot;
-    sought.setText(key);
-    const slot = this.#index.find(sought.hash, this);
+    lookupKey.setText(key);
+    const slot = this.#index.find(lookupKey.hash, this);
     if (slot >= 0) {
       this.#lastKey = key;
       this.#lastSlot = slot;
-      this.#lastHash = sought.hash;
+      this.#lastHash = lookupKey.hash;
     }
     return slot;
   }
 
-  /** Whether a slot has the key that is being looked for. */
+  /** Whether a slot holds the current lookup key. */
   holds(slot: number): boolean {
     const position = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(position);
-    if (words[wordOf(position) + 1]! >>> 3 !== sought.length) return false;
-    return sought.matches(words, keyWordOf(position));
+    if (words[wordOf(position) + 1]! >>> 3 !== lookupKey.length) return false;
+    return lookupKey.matches(words, keyWordOf(position));
   }
 
   /** The slots in use, in no defined order. Free slots take no time. */
@@ -245,22 +245,22 @@ export class KeyTable implements RecordOwner {
 
   /** Adds a key that does not exist yet and returns its slot. */
   insert(key: string, value: Value): number {
-    sought.setText(key);
-    return this.#insertSought(value);
+    lookupKey.setText(key);
+    return this.#insertLookupKey(value);
   }
 
-  /** As `insert`, for a key that is still bytes; -1 if it exists. */
+  /** Like `insert`, but takes the key as bytes. Returns -1 if the key exists. */
   insertBytes(key: Span, value: Value): number {
-    return this.#seek(key) ? -1 : this.#insertSought(value);
+    return this.#seek(key) ? -1 : this.#insertLookupKey(value);
   }
 
-  /** As insertBytes, for a value that is bytes too: a text, or a packed collection. */
+  /** Like `insertBytes`, but also takes the string or packed collection as bytes. */
   insertRecord(key: Span, kind: ByteKind, value: Span): number {
     if (this.#seek(key)) return -1;
     const { bytes, start, end } = value;
     const length = end - start;
     if (length > (kind === KIND.text ? TEXT_BYTES_MAX : PACKED_BYTES_MAX)) {
-      return this.#insertSought(
+      return this.#insertLookupKey(
         kind === KIND.text
           ? latin1(bytes, start, end)
           : openPacked(kind, this.#limits, bytes, start, length),
@@ -270,8 +270,8 @@ export class KeyTable implements RecordOwner {
     const position = this.#place(slot, kind, length);
     const { bytes: target, words } = this.#records.pageOf(position);
     if (kind !== KIND.text) words[wordOf(position) + 2] = length | (length << 16);
-    this.#account(KEY_BYTES + sought.length + length);
-    copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + sought.length);
+    this.#account(KEY_BYTES + lookupKey.length + length);
+    copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + lookupKey.length);
     this.#compactIfDue();
     return slot;
   }
@@ -306,9 +306,9 @@ export class KeyTable implements RecordOwner {
     const isLast = this.#lastKey !== NO_KEY && slot === this.#lastSlot;
     if (!isLast) {
       const start = 4 * keyWordOf(position);
-      sought.setBytes(bytes, start, start + keyLength);
+      lookupKey.setBytes(bytes, start, start + keyLength);
     }
-    this.#index.remove(isLast ? this.#lastHash : sought.hash, slot);
+    this.#index.remove(isLast ? this.#lastHash : lookupKey.hash, slot);
     this.#account(-this.bytesAt(slot));
     if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
     this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
@@ -376,17 +376,17 @@ export class KeyTable implements RecordOwner {
   }
 
   #seek({ bytes, start, end }: Span): boolean {
-    sought.setBytes(bytes, start, end);
-    return this.#index.find(sought.hash, this) >= 0;
+    lookupKey.setBytes(bytes, start, end);
+    return this.#index.find(lookupKey.hash, this) >= 0;
   }
 
-  #insertSought(value: Value): number {
+  #insertLookupKey(value: Value): number {
     const kind = storedKind(value);
     const slot = this.#takeSlot();
     const room = roomFor(kind, value, 0);
     const position = this.#place(slot, kind, room);
-    this.#account(KEY_BYTES + sought.length);
-    this.#writeValue(position, kind, sought.length, value, room);
+    this.#account(KEY_BYTES + lookupKey.length);
+    this.#writeValue(position, kind, lookupKey.length, value, room);
     this.#compactIfDue();
     return slot;
   }
@@ -404,19 +404,19 @@ export class KeyTable implements RecordOwner {
     this.#free[this.#freeCount++] = slot;
   }
 
-  /** Makes a record with the key that is being looked for, and enters it in the index. */
+  /** Creates a record for the current lookup key, and indexes it. */
   #place(slot: number, kind: RecordKind, size: number): number {
-    const { length } = sought;
+    const { length } = lookupKey;
     const position = this.#records.reserve(unitsOf(length, size));
     const { words } = this.#records.pageOf(position);
     const word = wordOf(position);
     words[word] = slot;
     words[word + 1] = (length << 3) | kind;
     words[word + 2] = size;
-    sought.writeTo(words, keyWordOf(position));
+    lookupKey.writeTo(words, keyWordOf(position));
     this.#slots.set(2 * slot, position);
     this.#slots.set(2 * slot + 1, 0);
-    this.#index.add(sought.hash, slot);
+    this.#index.add(lookupKey.hash, slot);
     return position;
   }
 
@@ -487,7 +487,7 @@ function integerAt(bytes: Buffer, start: number, end: number): number {
   return isNegative ? -value : value;
 }
 
-/** Bytes to reserve for a value in a record that has `room` for one. */
+/** Returns the capacity to reserve for a value, given the record's current capacity `room`. */
 function roomFor(kind: RecordKind, value: Value, room: number): number {
   if (kind === KIND.reference) return 0;
   const length = valueBytes(value);
@@ -496,7 +496,7 @@ function roomFor(kind: RecordKind, value: Value, room: number): number {
   return length <= room && 2 * length >= room ? room : length + (length >> 3);
 }
 
-/** Small collections are packed, long strings and other values are referred to. */
+/** Short strings and small collections are stored inline, and other values by reference. */
 function storedKind(value: Value): RecordKind {
   if (typeof value === 'string') {
     return value.length <= TEXT_BYTES_MAX ? KIND.text : KIND.reference;

@@ -32,7 +32,7 @@ export type AccessReading =
   | { readonly kind: 'frequency'; readonly count: number };
 
 export class Keyspace implements DatabaseOwner {
-  /** When collections are packed. The object of the machine, whose settings change it. */
+  /** Shared with the state machine, which updates the limits when settings change. */
   readonly limits: Readonly<PackingLimits>;
   readonly databases: readonly Database[];
   /** See `bytes`. */
@@ -42,7 +42,7 @@ export class Keyspace implements DatabaseOwner {
   readonly stats = { hits: 0, misses: 0, expired: 0, expiredFields: 0, evicted: 0 };
   /** Number of changes since the last snapshot (rdb_changes_since_last_save). */
   dirty = 0;
-  /** Called with each field of a hash that expires, if somebody needs its name. */
+  /** Optional observer of each hash field that expires. */
   onFieldExpired: DatabaseOwner['onFieldExpired'] = null;
   /**
    * Set during a slot migration. Called for every key that is changed or looked up for writing,
@@ -64,12 +64,12 @@ export class Keyspace implements DatabaseOwner {
    */
   placeAccess: (stamp: number, idleSeconds: number, frequency: number) => number = (stamp) => stamp;
 
-  /** Several groups share the keys. */
+  /** Whether the cluster is sharded. */
   isShared = false;
-  /** Whether another group owns a key, which then exists for no command; null: none is. */
+  /** Tests whether another shard owns a key, which hides it. Null if no key is hidden. */
   isElsewhere: DatabaseOwner['isElsewhere'] = null;
 
-  /** Called when a command that reads has not found a key; null while nobody asks. */
+  /** Optional observer of reads that miss. */
   onMiss: ((db: number, key: string) => void) | null = null;
 
   /** Replaced instead of changed, so that a listener can remove itself during a call. */
@@ -97,7 +97,7 @@ export class Keyspace implements DatabaseOwner {
     return this.databases.reduce((sum, database) => sum + database.size, 0);
   }
 
-  /** Whether a database can take no more keys and short values: they have up to 28 GB there. */
+  /** Whether a database has reached its limit of 28 GB for keys and inline values. */
   get isFull(): boolean {
     return this.databases.some(({ table }) => table.isFull);
   }
@@ -162,7 +162,7 @@ export class Keyspace implements DatabaseOwner {
     }
   }
 
-  /** Other groups own some of the keys from now on, and change them without notice here. */
+  /** Invalidates watches and caches, since other shards may now change keys unseen. */
   ownersChanged(): void {
     this.touches.recordAll(this.#applyingIndex);
     for (const { index } of this.databases) this.#notifyAll(index, null);
@@ -191,7 +191,7 @@ export class Keyspace implements DatabaseOwner {
     return removed;
   }
 
-  /** `keys` null: every possible key. */
+  /** Null `keys` stands for every possible key. */
   #changedAll(
     databases: readonly Database[],
     keys: readonly string[] | null,

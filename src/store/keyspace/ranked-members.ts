@@ -33,7 +33,7 @@ export class RankedMembers {
   /** Adds a pair that does not exist yet. */
   insert(member: string, score: number): void {
     const at = this.#chunkFor(member, score);
-    const chunk = this.#own(at);
+    const chunk = this.#writableChunk(at);
     const offset = lowerBound(chunk, member, score);
     chunk.members.splice(offset, 0, member);
     chunk.scores.splice(offset, 0, score);
@@ -46,7 +46,7 @@ export class RankedMembers {
   /** Removes an existing pair. */
   remove(member: string, score: number): void {
     const at = this.#chunkFor(member, score);
-    const chunk = this.#own(at);
+    const chunk = this.#writableChunk(at);
     const offset = lowerBound(chunk, member, score);
     assert(chunk.members[offset] === member, 'the removed pair is present');
     chunk.members.splice(offset, 1);
@@ -70,7 +70,7 @@ export class RankedMembers {
         left -= length;
         continue;
       }
-      const { members, scores } = this.#own(to);
+      const { members, scores } = this.#writableChunk(to);
       const removed = Math.min(length - offset, left);
       members.splice(offset, removed);
       scores.splice(offset, removed);
@@ -155,7 +155,7 @@ export class RankedMembers {
     return copy;
   }
 
-  #own(at: number): Chunk {
+  #writableChunk(at: number): Chunk {
     return copyOnWrite(this.#chunks, at, this.#shared, ({ members, scores }) => ({
       members: members.slice(),
       scores: scores.slice(),
@@ -258,7 +258,7 @@ export class RankedMembers {
    * added at the end.
    */
   #split(at: number): void {
-    const { members, scores } = this.#own(at);
+    const { members, scores } = this.#writableChunk(at);
     const last = at === this.#chunks.length - 1;
     const cut = last ? CHUNK_MAX - (CHUNK_MAX >> 3) : CHUNK_MAX >> 1;
     this.#insertChunk(at + 1, { members: members.splice(cut), scores: scores.splice(cut) });
@@ -266,7 +266,7 @@ export class RankedMembers {
 
   /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
   #join(at: number): void {
-    const chunk = this.#own(at);
+    const chunk = this.#writableChunk(at);
     const next = this.#chunks[at + 1];
     if (chunk.members.length === 0 && this.#chunks.length > 1) {
       this.#removeChunk(at);

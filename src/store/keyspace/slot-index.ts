@@ -1,64 +1,63 @@
-// Finds the slot of a key by its hash. The first bits of a hash choose a segment, an open hash
-// table of at most a few thousand places; a full one is divided in two (extendible hashing). So an
-// insertion never moves more than one segment, however many keys there are.
+// Maps key hashes to slots with extendible hashing. The hash prefix selects a segment, which is an
+// open-addressing table of a few thousand buckets. A full segment is split in two, so an insertion
+// never rehashes more than one segment.
 
-/** The places of a segment before it is divided. */
-const PLACES_MAX = 4096;
-const PLACES_MIN = 16;
-/** Keys in a segment that is made for them. Not all get the same number. */
+/** The bucket count at which a segment is split instead of enlarged. */
+const BUCKETS_MAX = 4096;
+const BUCKETS_MIN = 16;
+/** Keys per preallocated segment, leaving headroom for an uneven distribution. */
 const KEYS_RESERVED = 3200;
-/** Only keys with equal hashes, which nobody can choose, need more bits to be divided. */
+/** Only colliding hashes would need a deeper split, and the keyed hash prevents forging them. */
 const DEPTH_MAX = 22;
 
-/** Knows the keys. */
 export interface KeyHolder {
-  /** Whether a slot has the key that is being looked for. */
+  /** Whether a slot holds the current lookup key. */
   holds(slot: number): boolean;
 }
 
 class Segment {
-  /** For each place a hash, and a slot plus one; 0 if the place is free. */
-  places: Int32Array;
+  /** Two words per bucket: the hash, and the slot plus one (0 if the bucket is empty). */
+  buckets: Int32Array;
   count = 0;
-  /** The number of first bits that the hashes here have in common. */
+  /** Length of the hash prefix that all keys of this segment share, in bits. */
   readonly depth: number;
 
-  constructor(places: number, depth: number) {
-    this.places = new Int32Array(2 * places);
+  constructor(buckets: number, depth: number) {
+    this.buckets = new Int32Array(2 * buckets);
     this.depth = depth;
   }
 
   get mask(): number {
-    return (this.places.length >> 1) - 1;
+    return (this.buckets.length >> 1) - 1;
   }
 
   add(hash: number, entry: number): void {
-    const { places, mask } = this;
+    const { buckets, mask } = this;
     let at = hash & mask;
-    while (places[2 * at + 1] !== 0) at = (at + 1) & mask;
-    places[2 * at] = hash;
-    places[2 * at + 1] = entry;
+    while (buckets[2 * at + 1] !== 0) at = (at + 1) & mask;
+    buckets[2 * at] = hash;
+    buckets[2 * at + 1] = entry;
     this.count++;
   }
 
-  /** Moves the entries behind the free place back, so that none is behind a gap. */
-  remove(place: number): void {
-    const { places, mask } = this;
-    let free = place;
-    for (let at = (free + 1) & mask; places[2 * at + 1] !== 0; at = (at + 1) & mask) {
-      const home = places[2 * at]! & mask;
+  /** Deletes by shifting later entries back, so that no probe sequence has a gap. */
+  remove(bucket: number): void {
+    const { buckets, mask } = this;
+    let free = bucket;
+    for (let at = (free + 1) & mask; buckets[2 * at + 1] !== 0; at = (at + 1) & mask) {
+      const home = buckets[2 * at]! & mask;
       if (((at - home) & mask) < ((at - free) & mask)) continue;
-      places[2 * free] = places[2 * at]!;
-      places[2 * free + 1] = places[2 * at + 1]!;
+      buckets[2 * free] = buckets[2 * at]!;
+      buckets[2 * free + 1] = buckets[2 * at + 1]!;
       free = at;
     }
-    places[2 * free + 1] = 0;
+    buckets[2 * free + 1] = 0;
     this.count--;
   }
 
-  resize(places: number): void {
-    const old = this.places;
-    this.places = new Int32Array(2 * places);
+  resize(buckets: number): void {
+    const old = this.buckets;
+    this.buckets = new Int32Array(2 * buckets);
     this.count = 0;
     for (let at = 0; at < old.length; at += 2) {
       if (old[at + 1] !== 0) this.add(old[at]!, old[at + 1]!);
@@ -67,32 +66,32 @@ class Segment {
 }
 
 export class SlotIndex {
-  /** A segment for each combination of the first bits; several can have the same one. */
+  /** Indexed by hash prefix. Several prefixes can share a segment. */
   #segments: Segment[];
-  /** 32 minus the number of these bits, of which there is at least one. */
+  /** The shift that extracts a hash's prefix, which has at least one bit. */
   #shift = 31;
 
   constructor() {
-    const first = new Segment(PLACES_MIN, 0);
+    const first = new Segment(BUCKETS_MIN, 0);
     this.#segments = [first, first];
   }
 
-  /** Makes room for so many keys in an empty index, which then need not be moved. */
+  /** Preallocates an empty index for this many keys, to avoid rehashing. */
   reserve(keys: number): void {
     const depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(keys / KEYS_RESERVED)));
     if (depth < 1) return;
-    this.#segments = Array.from({ length: 2 ** depth }, () => new Segment(PLACES_MAX, depth));
+    this.#segments = Array.from({ length: 2 ** depth }, () => new Segment(BUCKETS_MAX, depth));
     this.#shift = 32 - depth;
   }
 
   /** The slot with this hash that holds the key, or -1. */
   find(hash: number, keys: KeyHolder): number {
-    const { places } = this.#segments[hash >>> this.#shift]!;
-    const mask = (places.length >> 1) - 1;
+    const { buckets } = this.#segments[hash >>> this.#shift]!;
+    const mask = (buckets.length >> 1) - 1;
     for (let at = hash & mask; ; at = (at + 1) & mask) {
-      const entry = places[2 * at + 1]!;
+      const entry = buckets[2 * at + 1]!;
       if (entry === 0) return -1;
-      if (places[2 * at] === hash && keys.holds(entry - 1)) return entry - 1;
+      if (buckets[2 * at] === hash && keys.holds(entry - 1)) return entry - 1;
     }
   }
 
@@ -105,59 +104,59 @@ export class SlotIndex {
     segment.add(hash, slot + 1);
   }
 
-  /** Removes an entry that is there. */
+  /** The entry must exist. */
   remove(hash: number, slot: number): void {
     const segment = this.#segments[hash >>> this.#shift]!;
-    const { places, mask } = segment;
+    const { buckets, mask } = segment;
     let at = hash & mask;
-    while (places[2 * at + 1] !== slot + 1) at = (at + 1) & mask;
+    while (buckets[2 * at + 1] !== slot + 1) at = (at + 1) & mask;
     segment.remove(at);
     const size = mask + 1;
-    if (size > PLACES_MIN && 8 * segment.count < size) segment.resize(size / 2);
+    if (size > BUCKETS_MIN && 8 * segment.count < size) segment.resize(size / 2);
   }
 
-  /** All slots, in no defined order. It takes time for each slot, not for removed ones. */
+  /** Iterates over the used slots in no defined order. Removed slots take no time. */
   *slots(): IterableIterator<number> {
     let previous: Segment | null = null;
     for (const segment of this.#segments) {
       if (segment === previous) continue;
       previous = segment;
-      const { places } = segment;
-      for (let at = 1; at < places.length; at += 2) if (places[at] !== 0) yield places[at]! - 1;
+      const { buckets } = segment;
+      for (let at = 1; at < buckets.length; at += 2) if (buckets[at] !== 0) yield buckets[at]! - 1;
     }
   }
 
   /** `newSlots` is indexed by old slot. */
   renumber(newSlots: Int32Array): void {
-    for (const { places } of new Set(this.#segments)) {
-      for (let at = 1; at < places.length; at += 2) {
-        if (places[at] !== 0) places[at] = newSlots[places[at]! - 1]! + 1;
+    for (const { buckets } of new Set(this.#segments)) {
+      for (let at = 1; at < buckets.length; at += 2) {
+        if (buckets[at] !== 0) buckets[at] = newSlots[buckets[at]! - 1]! + 1;
       }
     }
   }
 
   #extend(segment: Segment, hash: number): void {
-    const places = segment.mask + 1;
-    if (places < PLACES_MAX || segment.depth >= DEPTH_MAX) segment.resize(2 * places);
-    else this.#divide(segment, hash);
+    const buckets = segment.mask + 1;
+    if (buckets < BUCKETS_MAX || segment.depth >= DEPTH_MAX) segment.resize(2 * buckets);
+    else this.#split(segment, hash);
   }
 
-  #divide(segment: Segment, hash: number): void {
+  #split(segment: Segment, hash: number): void {
     if (segment.depth === 32 - this.#shift) {
       this.#segments = this.#segments.flatMap((each) => [each, each]);
       this.#shift--;
     }
     const depth = segment.depth + 1;
-    const halves = [new Segment(PLACES_MAX, depth), new Segment(PLACES_MAX, depth)] as const;
-    const { places } = segment;
-    for (let at = 0; at < places.length; at += 2) {
-      if (places[at + 1] === 0) continue;
-      halves[(places[at]! >>> (32 - depth)) & 1]!.add(places[at]!, places[at + 1]!);
+    const halves = [new Segment(BUCKETS_MAX, depth), new Segment(BUCKETS_MAX, depth)] as const;
+    const { buckets } = segment;
+    for (let at = 0; at < buckets.length; at += 2) {
+      if (buckets[at + 1] === 0) continue;
+      halves[(buckets[at]! >>> (32 - depth)) & 1]!.add(buckets[at]!, buckets[at + 1]!);
     }
-    // The segment has a run of combinations. Its first half has 0 as the next bit.
+    // The segment covers a run of prefixes. The next bit is 0 in the first half of that run.
     const run = 2 ** (32 - this.#shift - depth);
-    const combination = hash >>> this.#shift;
-    const first = combination - (combination % (2 * run));
+    const prefix = hash >>> this.#shift;
+    const first = prefix - (prefix % (2 * run));
     this.#segments.fill(halves[0], first, first + run);
     this.#segments.fill(halves[1], first + run, first + 2 * run);
   }

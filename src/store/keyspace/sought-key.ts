@@ -17,7 +17,7 @@ export function setHashSecret(a: number, b: number): void {
   secretB = b | 0;
 }
 
-export class SoughtKey {
+export class LookupKey {
   length = 0;
   hash = 0;
   /** The key, followed by zeros up to the end of its last word. */

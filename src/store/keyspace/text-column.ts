@@ -1,5 +1,5 @@
-// Texts by position. They are in chunks, so that a table of millions grows without copying them and
-// can share them (copy-on-write.ts).
+// A growable array of strings. It is stored in chunks, so growing never copies millions of them,
+// and copies can share the chunks (copy-on-write.ts).
 
 import { preallocateArray } from '../../base/long-array.js';
 import { copyOnWrite } from './copy-on-write.js';
@@ -27,19 +27,19 @@ export class TextColumn {
   }
 
   set(at: number, text: string): void {
-    this.#own(at >>> CHUNK_BITS)[at & (CHUNK - 1)] = text;
+    this.#writableChunk(at >>> CHUNK_BITS)[at & (CHUNK - 1)] = text;
   }
 
   push(text: string): void {
     const number = this.#length++ >>> CHUNK_BITS;
     if (number === this.#chunks.length) this.#chunks.push([text]);
-    else this.#own(number).push(text);
+    else this.#writableChunk(number).push(text);
   }
 
-  /** Removes the last of the texts and returns it. There must be one. */
+  /** The column must not be empty. */
   pop(): string {
     const number = --this.#length >>> CHUNK_BITS;
-    const text = this.#own(number).pop()!;
+    const text = this.#writableChunk(number).pop()!;
     if (this.#chunks[number]!.length === 0) this.#chunks.pop();
     return text;
   }
@@ -64,7 +64,7 @@ export class TextColumn {
     return copy;
   }
 
-  #own(number: number): string[] {
+  #writableChunk(number: number): string[] {
     return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
   }
 }

@@ -6,35 +6,35 @@
 /** Units that take about one millisecond: a unit is a step of the Lua interpreter. */
 export const WORK_PER_MS = 80_000;
 
-/** The counter of the process, a whole number. Only differences have a meaning. */
+/** A process-wide counter. Only differences are meaningful. */
 export const work = { units: 0 };
 
-/** Elements were read one after another and compared with a text. */
+/** Charges for scanning elements and comparing each with `text`. */
 export function countReads(elements: number, text = ''): void {
   work.units += elements + Math.floor((elements * text.length) / 512);
 }
 
-/** Elements were looked up by their text. */
+/** Charges for lookups by name. */
 export function countLookups(elements: number): void {
   work.units += 25 * elements;
 }
 
-/** Elements were added to a set, hash or sorted set, or removed. */
+/** Charges for insertions or deletions in a set, hash or sorted set. */
 export function countEdits(elements: number): void {
   work.units += 70 * elements;
 }
 
-/** Elements that have `bytes` together were sorted. */
+/** Charges for sorting elements with a total size of `bytes`. */
 export function countSort(elements: number, bytes: number): void {
   work.units += (2 * elements + Math.floor(bytes / 32)) * (32 - Math.clz32(elements));
 }
 
-/** Bytes were copied. */
+/** Charges for a bulk copy. */
 export function countCopy(bytes: number): void {
   work.units += Math.floor(bytes / 32);
 }
 
-/** Bytes were examined or changed one by one. */
+/** Charges for processing bytes one at a time. */
 export function countBytes(bytes: number): void {
   work.units += Math.floor(bytes / 4);
 }

@@ -6,7 +6,7 @@ import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { type ClientTimes, timeAt } from '../client-times.js';
-import { settle } from '../collection-arguments.js';
+import { updateOrDelete } from '../collection-arguments.js';
 import { deadline, type TimeUnit } from '../deadlines.js';
 import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -58,7 +58,7 @@ function expire(name: string, unit: TimeUnit, relative: boolean) {
       return at <= now ? 2 : 1;
     });
     if (replies.includes(1)) db.update(args[1]!, hash, 'hexpire');
-    else if (replies.includes(2)) settle(context, args[1]!, hash, 'hdel');
+    else if (replies.includes(2)) updateOrDelete(context, args[1]!, hash, 'hdel');
     return replies;
   };
 }
@@ -177,7 +177,7 @@ function hsetex(context: CommandContext, args: Args): Reply {
     return 1;
   }
   for (let i = 0; i < pairs.length; i += 2) hash.delete(pairs[i]!);
-  settle(context, args[1]!, hash, 'hdel');
+  updateOrDelete(context, args[1]!, hash, 'hdel');
   return 1;
 }
 
@@ -204,7 +204,7 @@ function hgetex(context: CommandContext, args: Args): Reply {
   if (!changed) return values;
   if (options.expiry === 'PERSIST') db.update(args[1]!, hash, 'hpersist');
   else if (options.at > now) db.update(args[1]!, hash, 'hexpire');
-  else settle(context, args[1]!, hash, 'hdel');
+  else updateOrDelete(context, args[1]!, hash, 'hdel');
   return values;
 }
 
@@ -217,7 +217,7 @@ function hgetdel(context: CommandContext, args: Args): Reply {
     if (value !== null) hash.delete(field);
     return value;
   });
-  if (values.some((value) => value !== null)) settle(context, args[1]!, hash, 'hdel');
+  if (values.some((value) => value !== null)) updateOrDelete(context, args[1]!, hash, 'hdel');
   return values;
 }
 

@@ -5,8 +5,8 @@ import { addInt64, parseInt64 } from '../../../base/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, MapReply, OK, PairsReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
-import { randomCount, randomPositions, settle } from '../collection-arguments.js';
-import { EMPTY_SCAN, scanAdmits, scanOptions, scanWindow } from '../element-scan.js';
+import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
+import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -82,7 +82,7 @@ function hdel(context: CommandContext, args: Args): Reply {
   if (hash === undefined) return 0;
   let removed = 0;
   for (let i = 2; i < args.length; i++) if (hash.delete(args[i]!)) removed++;
-  if (removed > 0) settle(context, args[1]!, hash, 'hdel');
+  if (removed > 0) updateOrDelete(context, args[1]!, hash, 'hdel');
   return removed;
 }
 
@@ -151,7 +151,7 @@ function hscan(context: CommandContext, args: Args): Reply {
   const scan = scanOptions(args, context.level);
   const items: string[] = [];
   const add = ([field, value]: readonly [string, string]): void => {
-    if (!scanAdmits(scan, field)) return;
+    if (!matchesScanPattern(scan, field)) return;
     items.push(field);
     if (!scan.namesOnly) items.push(value);
   };

@@ -109,7 +109,7 @@ function sortedKeys(context: CommandContext): string[] {
   return sorted([...context.db.unorderedKeys(context.now)]);
 }
 
-/** In the order of their bytes. */
+/** Sorts in place, in byte order. */
 function sorted(keys: string[]): string[] {
   let bytes = 0;
   for (const key of keys) bytes += key.length;
@@ -117,7 +117,7 @@ function sorted(keys: string[]): string[] {
   return keys.sort();
 }
 
-/** Each key is read from the table of the database. */
+/** The work charged for reading one key from the key table. */
 const READS_PER_KEY = 40;
 
 function keys(context: CommandContext, args: Args): Reply {

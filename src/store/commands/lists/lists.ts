@@ -5,7 +5,12 @@ import { ListValue } from '../../keyspace/list.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
-import { indexRange, negatableInteger, nonNegative, settle } from '../collection-arguments.js';
+import {
+  indexRange,
+  negatableInteger,
+  nonNegative,
+  updateOrDelete,
+} from '../collection-arguments.js';
 import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -41,7 +46,7 @@ function pop(end: ListEnd): Run {
     if (list === undefined) return hasCount ? NULL_ARRAY : null;
     if (hasCount) return count === 0 ? [] : popMany(context, args[1]!, list, { end, count });
     const value = end === 'left' ? list.popHead() : list.popTail();
-    settle(context, args[1]!, list, POPPED[end]);
+    updateOrDelete(context, args[1]!, list, POPPED[end]);
     return value!;
   };
 }
@@ -84,7 +89,7 @@ function ltrim(context: CommandContext, args: Args): Reply {
   if (list === undefined) return OK;
   const { start, end } = indexRange(first, last, list.length);
   list.keep(start, end);
-  settle(context, args[1]!, list, 'ltrim');
+  updateOrDelete(context, args[1]!, list, 'ltrim');
   return OK;
 }
 
@@ -94,7 +99,7 @@ function lrem(context: CommandContext, args: Args): Reply {
   if (list === undefined) return 0;
   const limit = count === 0 ? Number.POSITIVE_INFINITY : Math.abs(count);
   const removed = list.removeEqual(args[3]!, limit, count < 0);
-  if (removed > 0) settle(context, args[1]!, list, 'lrem');
+  if (removed > 0) updateOrDelete(context, args[1]!, list, 'lrem');
   return removed;
 }
 

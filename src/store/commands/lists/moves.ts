@@ -2,7 +2,7 @@
 
 import { ListValue } from '../../keyspace/list.js';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
-import { type PopRequest, parsePop, settle } from '../collection-arguments.js';
+import { type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, LIST_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
@@ -33,7 +33,7 @@ export function popMany(
   for (let left = Math.min(options.count, list.length); left > 0; left--) {
     values.push((options.end === 'left' ? list.popHead() : list.popTail())!);
   }
-  settle(context, key, list, POPPED[options.end]);
+  updateOrDelete(context, key, list, POPPED[options.end]);
   return values;
 }
 
@@ -52,7 +52,7 @@ function move(
   else destination.pushTail(value);
   context.db.update(keys.destination, destination, PUSHED[ends.to]);
   if (isSame) context.db.notify(keys.source, POPPED[ends.from]);
-  else settle(context, keys.source, source, POPPED[ends.from]);
+  else updateOrDelete(context, keys.source, source, POPPED[ends.from]);
   // A move counts as one change (rdb_changes_since_last_save), as in Redis.
   if (!isSame) context.keyspace.dirty--;
   return value;

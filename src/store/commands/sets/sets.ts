@@ -6,9 +6,14 @@ import type { Rng } from '../../../base/rng.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { type Reply, SetReply } from '../../resp/reply.js';
-import { nonNegative, randomCount, randomPositions, settle } from '../collection-arguments.js';
+import {
+  nonNegative,
+  randomCount,
+  randomPositions,
+  updateOrDelete,
+} from '../collection-arguments.js';
 import { withReply } from '../effects.js';
-import { EMPTY_SCAN, scanAdmits, scanOptions, scanWindow } from '../element-scan.js';
+import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -50,7 +55,7 @@ function srem(context: CommandContext, args: Args): Reply {
   if (set === undefined) return 0;
   let removed = 0;
   for (let i = 2; i < args.length; i++) if (set.delete(args[i]!)) removed++;
-  if (removed > 0) settle(context, args[1]!, set, 'srem');
+  if (removed > 0) updateOrDelete(context, args[1]!, set, 'srem');
   return removed;
 }
 
@@ -61,7 +66,7 @@ function smove(context: CommandContext, args: Args): Reply {
   if (args[1] === args[2]) return source.has(member) ? 1 : 0;
   const found = editSet(context, args[2]!);
   if (!source.delete(member)) return 0;
-  settle(context, args[1]!, source, 'srem');
+  updateOrDelete(context, args[1]!, source, 'srem');
   const destination = found ?? newSet(context.keyspace.limits, member, 1);
   if (destination.add(member)) context.db.update(args[2]!, destination, 'sadd');
   return 1;
@@ -93,7 +98,7 @@ function spop(context: CommandContext, args: Args): Reply {
   const set = editSet(context, args[1]!);
   if (set === undefined) return null;
   const member = takeRandom(set, context.rng);
-  settle(context, args[1]!, set, 'spop');
+  updateOrDelete(context, args[1]!, set, 'spop');
   return member;
 }
 
@@ -152,12 +157,13 @@ function sscan(context: CommandContext, args: Args): Reply {
   const set = readSet(context, args[1]!);
   if (set === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
-  if (set.packed !== null) return ['0', set.toArray().filter((each) => scanAdmits(scan, each))];
+  if (set.packed !== null)
+    return ['0', set.toArray().filter((each) => matchesScanPattern(scan, each))];
   const { from, to } = scanWindow(cursor, set.size, scan);
   const members: string[] = [];
   for (let i = from; i < to; i++) {
     const member = set.at(i);
-    if (scanAdmits(scan, member)) members.push(member);
+    if (matchesScanPattern(scan, member)) members.push(member);
   }
   return [String(from), members];
 }

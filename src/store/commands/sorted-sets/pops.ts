@@ -2,7 +2,7 @@
 
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { DoubleReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
-import { nonNegative, type PopRequest, parsePop, settle } from '../collection-arguments.js';
+import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, SCORE_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
@@ -31,7 +31,7 @@ export function popMembers(
     const at = options.end === 'min' ? i : count - 1 - i;
     items.push(members[at]!, new DoubleReply(scores[at]!));
   }
-  settle(context, key, sortedSet, options.end === 'min' ? 'zpopmin' : 'zpopmax');
+  updateOrDelete(context, key, sortedSet, options.end === 'min' ? 'zpopmin' : 'zpopmax');
   return items;
 }
 

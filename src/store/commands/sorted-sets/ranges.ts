@@ -4,7 +4,7 @@ import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
-import { indexRange, settle, store } from '../collection-arguments.js';
+import { indexRange, store, updateOrDelete } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -175,7 +175,7 @@ function removeRange(kind: RangeKind): Run {
     const { start, end } = find(sortedSet);
     const removed = sortedSet.removeRange(start, end);
     countLookups(removed);
-    if (removed > 0) settle(context, args[1]!, sortedSet, REMOVAL_EVENTS[kind]);
+    if (removed > 0) updateOrDelete(context, args[1]!, sortedSet, REMOVAL_EVENTS[kind]);
     return removed;
   };
 }

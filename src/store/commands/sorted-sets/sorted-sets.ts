@@ -1,13 +1,13 @@
-// Sorted set commands on members. Removing the last one deletes the key. Ranges are in sorted-set-
-// ranges.ts, unions and the like in algebra.ts, pops in pops.ts.
+// Sorted set commands on individual members. Removing the last member deletes the key. See also
+// ranges.ts, algebra.ts and pops.ts.
 
 import { formatDouble } from '../../../base/numbers.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
-import { randomCount, randomPositions, settle } from '../collection-arguments.js';
-import { EMPTY_SCAN, scanAdmits, scanOptions } from '../element-scan.js';
+import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
+import { EMPTY_SCAN, matchesScanPattern, scanOptions } from '../element-scan.js';
 import { SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -25,7 +25,7 @@ const NX_GT_LT = new ErrorReply(
 const ONE_INCREMENT = new ErrorReply('ERR INCR option supports a single increment-element pair');
 const SCORE_NAN = new ErrorReply('ERR resulting score is not a number (NaN)');
 
-/** Most scores begin with a character below this one, and no option does. */
+/** Options start with a letter and most scores do not, which ends option parsing early. */
 const FIRST_LETTER = 'A'.charCodeAt(0);
 
 type Args = readonly string[];
@@ -81,7 +81,7 @@ function addMember(
   return old === undefined ? 'added' : 'updated';
 }
 
-/** ZADD, and ZINCRBY. GEOADD adds its members with it. */
+/** Implements ZADD and ZINCRBY. GEOADD uses it too. */
 export function zaddWith(incr: boolean): Run {
   return (context, args) => {
     const options = { nx: false, xx: false, gt: false, lt: false, ch: false, incr };
@@ -130,7 +130,7 @@ function zrem(context: CommandContext, args: Args): Reply {
   if (sortedSet === undefined) return 0;
   let removed = 0;
   for (let i = 2; i < args.length; i++) if (sortedSet.delete(args[i]!)) removed++;
-  if (removed > 0) settle(context, args[1]!, sortedSet, 'zrem');
+  if (removed > 0) updateOrDelete(context, args[1]!, sortedSet, 'zrem');
   return removed;
 }
 
@@ -192,7 +192,7 @@ function zscan(context: CommandContext, args: Args): Reply {
   if (sortedSet === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
   const isSmall = sortedSet.encoding === 'listpack';
-  // Only here Redis prints the scores of a large sorted set with 17 digits.
+  // ZSCAN is the only command in which Redis prints a large set's scores with 17 digits.
   const print = isSmall ? formatDouble : formatPrecise;
   // The order of `scan` depends on when its index was built, which differs between members. In a
   // script, whose writes must be the same, all members are returned at once.
@@ -203,7 +203,7 @@ function zscan(context: CommandContext, args: Args): Reply {
   countLookups(part.members.length);
   const items: string[] = [];
   for (const member of part.members) {
-    if (!scanAdmits(scan, member)) continue;
+    if (!matchesScanPattern(scan, member)) continue;
     items.push(member);
     if (!scan.namesOnly) items.push(print(sortedSet.score(member)!));
   }

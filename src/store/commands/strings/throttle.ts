@@ -19,7 +19,7 @@ import { editString, textOf } from '../typed-lookup.js';
 
 const MILLISECOND = 1_000_000n;
 const SECOND = 1000n * MILLISECOND;
-/** Expiries have a limit too (deadlines.ts). */
+/** Keeps the key's expiry within the range that deadlines.ts supports. */
 const RESET_YEARS_MAX = 100_000n;
 const RESET_MAX = RESET_YEARS_MAX * 365n * 86_400n * SECOND;
 const INT64_MAX = 2n ** 63n - 1n;

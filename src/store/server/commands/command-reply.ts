@@ -2,7 +2,7 @@
 
 import { categoriesOf } from '../../commands/catalogue.js';
 import {
-  type KeyLocation,
+  type KeySearch,
   type KeySpecification,
   keyRange,
 } from '../../commands/key-specifications.js';
@@ -45,7 +45,7 @@ function specificationReply({ use, place }: KeySpecification): Reply {
   });
 }
 
-function beginSearch(place: KeyLocation): Reply {
+function beginSearch(place: KeySearch): Reply {
   if (place.type === 'unknown') return mapOf({ type: 'unknown', spec: mapOf({}) });
   if (place.type !== 'keyword') {
     return mapOf({ type: 'index', spec: mapOf({ index: place.begin }) });
@@ -54,7 +54,7 @@ function beginSearch(place: KeyLocation): Reply {
   return mapOf({ type: 'keyword', spec });
 }
 
-function findKeys(place: KeyLocation): Record<string, number> {
+function findKeys(place: KeySearch): Record<string, number> {
   if (place.type === 'unknown') return {};
   if (place.type === 'keynum') return { keynumidx: 0, firstkey: 1, keystep: place.step };
   if (place.type === 'keyword') {

@@ -1,10 +1,10 @@
 // The key that a table looks for: only the memory for usual keys is kept.
 
 import { expect, it } from 'vitest';
-import { SoughtKey } from '../../../../src/store/keyspace/sought-key.js';
+import { LookupKey } from '../../../../src/store/keyspace/sought-key.js';
 
 it('does not keep the memory for a very long key', () => {
-  const sought = new SoughtKey();
+  const sought = new LookupKey();
   sought.setText('short');
   const { hash } = sought;
   sought.setText('x'.repeat(5_000_000));
