@@ -28,7 +28,7 @@ import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-co
 import { estimateCapacity } from './replica/capacity.js';
 import type { Group } from './replica/group.js';
 import { GroupMember, type RestartOrder } from './replica/group-member.js';
-import { LoadingGroup } from './replica/loading-group.js';
+import { loadingGroup } from './replica/loading-group.js';
 import { placementProfile } from './replica/membership/declared-placement.js';
 import { formatAddress } from './replica/membership/member-addresses.js';
 import { buildUsers, ConfiguredUsers } from './server/acl/configured-users.js';
@@ -213,10 +213,7 @@ export class NodeLifecycle {
   async #openLoadingServer(): Promise<void> {
     const { config, platform, logger } = this.#options;
     const { clock, disk, net } = platform;
-    const loadingServer = this.#newServer(
-      new LoadingGroup(config.raftNodeId, allCommands, clock),
-      '',
-    );
+    const loadingServer = this.#newServer(loadingGroup(config.raftNodeId, allCommands, clock), '');
     loadingServer.readiness.loading = true;
     loadingServer.readiness.opening = true;
     await new KnownUsers(disk, config.raftDataDir, logger, loadingServer).recall();

@@ -99,8 +99,8 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   {
     name: 'users-of-before-a-restart',
     file: 'store/server/shared-settings.ts',
-    from: 'group.onCurrent = () => this.#becomeCurrent();',
-    to: 'group.onCurrent = () => this.#server.clock.after(500, () => this.#becomeCurrent());',
+    from: 'group.services.whenCurrent(() => this.#becomeCurrent());',
+    to: 'group.services.whenCurrent(() => this.#server.clock.after(500, () => this.#becomeCurrent()));',
     profile: 'users',
   },
 ];

@@ -52,7 +52,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
     ({ server }) => server.group.capacities.hardLimit,
   ),
   gauge('helios_memory_full', '1 while writes that add data are refused', ({ server }) =>
-    Number(server.group.outOfMemory),
+    Number(server.group.entries.outOfMemory),
   ),
   gauge(
     'helios_dataset_bytes',

@@ -211,84 +211,99 @@ export interface Reports {
   ask(what?: string): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface Group {
-  readonly machine: Machine;
-  /** The time by which keys expire, ms since 1970 (cluster-time.ts). */
-  now(): number;
-  /**
-   * Keys that have expired by this time stay gone for all clients, although no entry has it yet; 0
-   * if there are other members. `now`: from `now()`, which has just been called.
-   */
-  certainTime(now: number): number;
-  readonly subscribers: SubscribersElsewhere;
-  readonly reports: Reports;
-  readonly appliedIndex: number;
-  /** The error for commands that need room on the disk; null if there is room. */
+/** Submits reads and writes, and says whether they would be accepted. */
+export interface GroupRequests {
+  write(write: PendingWrite): void;
+  read(read: PendingRead): void;
+  /** A linearizable read may run at once: this is a group of one, or the lease is valid. */
+  readonly canReadNow: boolean;
+  /** Bytes of this node's writes that are not applied yet. */
+  readonly waitingBytes: number;
+  /** The error for every write; null if writes are accepted. */
+  refusal(): ErrorReply | null;
+  /** The error for commands that need disk space; null if there is enough. */
   readonly growthRefusal: ErrorReply | null;
+  /** The error for a local read beyond `read_max_staleness`; `waits` while that is unknown. */
+  readonly staleRefusal: ErrorReply | 'waits' | null;
   /**
-   * Memory is exhausted: commands flagged `denyoom` are refused, here and in the entries that this
-   * node makes as the leader. The server sets it.
+   * The error for every data command while this node's data is wrong, or another node may own the
+   * data (own-cluster.ts); otherwise null.
    */
-  outOfMemory: boolean;
-  /** Sets the limits for the entries that this node makes as the leader. */
-  limitMemory(limits: MemoryLimits): void;
-  /** Bytes of data that fit on this node, and on every voter (capacity.ts). */
-  readonly capacities: { readonly own: number; readonly hardLimit: number };
-  /**
-   * As the leader this node lets keys expire in time. Without it they expire with the next write,
-   * or with `expireNow`. For tests.
-   */
-  expiresInTime: boolean;
-  expireNow(): void;
-  /** This node is the leader. */
+  readonly quarantine: ErrorReply | null;
+}
+
+/** This node's view of the group. */
+export interface GroupView {
   readonly leads: boolean;
   /** This node was removed from its cluster. */
   readonly removed: boolean;
   /** Empty if no leader is known. */
   readonly leaderId: string;
-  /** Called once, before the first linearizable read: this node knows the state of the cluster. */
-  onCurrent: () => void;
-  /** A linearizable read may run at once: this is a group of one, or the lease is valid. */
-  readonly canReadNow: boolean;
-  /** The error for a local read beyond `read_max_staleness`; `waits` while that is unknown. */
-  readonly staleRefusal: ErrorReply | 'waits' | null;
-  /** Bytes of this node's writes that are not applied yet. */
-  readonly waitingBytes: number;
-  write(write: PendingWrite): void;
-  read(read: PendingRead): void;
-  /**
-   * The error for every command that uses data, while this node's data is wrong, or another
-   * node may have the data (own-cluster.ts); else null.
-   */
-  readonly quarantine: ErrorReply | null;
-  /** The error for every write; null if writes are accepted. */
-  refusal(): ErrorReply | null;
+  /** Bytes of data that fit on this node, and on every voter (capacity.ts). */
+  readonly capacities: { readonly own: number; readonly hardLimit: number };
+  readonly reports: Reports;
   status(): GroupStatus;
-  /** Sorts thousands of samples. */
-  latencies(): Latencies;
   membership(): MembershipStatus;
-  /** Executes an operator's request (administration.ts). Never rejects. */
-  administer(words: readonly string[]): Promise<AdminOutcome>;
-  /**
-   * Takes a snapshot on this node, at full speed if `hurried`. Rejects if one is running or it
-   * fails.
-   */
-  snapshot(hurried: boolean): Promise<void>;
-  /** A copy of this node's data for a backup. Rejects if that is being replaced. */
-  copy(): Promise<DataCopy>;
-  /** The log after an entry that a backup has already. */
-  copyLog(stored: number): LogCopy;
+  persistence(): PersistenceStatus;
+  /** Expensive: sorts thousands of samples. */
+  latencies(): Latencies;
+}
 
-  /** Null unless a snapshot is being written. */
-  readonly snapshotBacklog: SnapshotBacklog | null;
+/** The server's settings for the entries that this node appends as the leader. */
+export interface EntryPolicy {
+  /** If true, commands flagged `denyoom` are refused, on this node and in its entries. */
+  outOfMemory: boolean;
+  memoryLimits?: MemoryLimits | undefined;
+  /** If false, keys expire only with the next write or with `expireNow`. */
+  expiresInTime: boolean;
+  expireNow(): void;
+}
+
+export interface LocalSnapshots {
+  /** Takes a snapshot, at full speed if `hurried`. Rejects if one is running or it fails. */
+  take(hurried: boolean): Promise<void>;
   /** Stops the snapshot that is being written; false if there is none. */
-  cancelSnapshot(): boolean;
+  cancel(): boolean;
+  /** Null unless a snapshot is being written. */
+  readonly backlog: SnapshotBacklog | null;
   /**
-   * Writes this node's keys to a file, for Redis or for Valkey 9. `begun` is called at the moment
-   * whose state it has. Waits for a snapshot that runs; rejects if it fails.
+   * Writes this node's keys to a file for Redis or Valkey 9, after any running snapshot. The file
+   * holds the state at the moment when `begun` is called.
    */
   writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile>;
-  persistence(): PersistenceStatus;
+}
+
+export interface BackupCopies {
+  /** A copy of this node's data. Rejects while the data is being replaced. */
+  begin(): Promise<DataCopy>;
+  /** The log after the last entry that a backup has stored. */
+  follow(stored: number): LogCopy;
+}
+
+/** The parts of a group that exist only once the node has loaded its data. */
+export interface GroupServices {
+  readonly snapshots: LocalSnapshots;
+  readonly copies: BackupCopies;
+  readonly subscribers: SubscribersElsewhere;
+  /** Executes an operator's request (administration.ts). Never rejects. */
+  administer(words: readonly string[]): Promise<AdminOutcome>;
+  /** Calls `run` once this node has the cluster's state, before the first linearizable read. */
+  whenCurrent(run: () => void): void;
+}
+
+export interface Group extends GroupRequests, GroupView {
+  readonly machine: Machine;
+  readonly appliedIndex: number;
+  /** The Unix time in ms by which keys expire (cluster-time.ts). */
+  now(): number;
+  /**
+   * Keys that have expired by this time stay gone for all clients, although no entry has that time
+   * yet; 0 if there are other members. `now`: the current result of `now()`.
+   */
+  certainTime(now: number): number;
+  readonly entries: EntryPolicy;
+  /** Commands flagged `withoutGroup` must not use this. */
+  readonly services: GroupServices;
 }
 
 /** What writes have piled up since a snapshot began. */

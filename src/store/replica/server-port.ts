@@ -1,11 +1,8 @@
 // Implements Group (group.ts) for the server: accepts or refuses reads and writes, and reports the
 // group's status.
 
-import type { MemoryLimits } from '../../base/log-entry.js';
 import { waitUntil } from '../../platform/wait-until.js';
-import type { DataCopy, LogCopy } from '../backup/copy.js';
 import type { Machine } from '../machine/machine.js';
-import type { AdminOutcome } from '../peer/admin-codec.js';
 import type { RaftStatus } from '../raft/types.js';
 import type { ErrorReply } from '../resp/reply.js';
 import type { GroupParts } from './assemble.js';
@@ -22,17 +19,16 @@ import {
   TOO_STALE,
 } from './errors.js';
 import type {
+  EntryPolicy,
   Group,
+  GroupServices,
   GroupStatus,
-  KeyFile,
   Latencies,
   MembershipStatus,
   PendingRead,
   PendingWrite,
   PersistenceStatus,
   Reports,
-  SnapshotBacklog,
-  SubscribersElsewhere,
 } from './group.js';
 import type { Members } from './membership/members.js';
 import type { Reads } from './reads.js';
@@ -47,7 +43,8 @@ const ELECTION_MS_MAX = 500;
 
 export class ServerPort implements Group {
   readonly machine: Machine;
-  readonly subscribers: SubscribersElsewhere;
+  readonly entries: EntryPolicy;
+  readonly services: GroupServices;
   readonly reports: Reports;
   readonly capacities: Group['capacities'];
   readonly #parts: GroupParts;
@@ -59,7 +56,14 @@ export class ServerPort implements Group {
 
   constructor(parts: GroupParts) {
     this.machine = parts.machine;
-    this.subscribers = parts.subscribers;
+    this.entries = parts.writes;
+    this.services = {
+      snapshots: parts.own,
+      copies: parts.copies,
+      subscribers: parts.subscribers,
+      administer: (words) => parts.administration.run(words),
+      whenCurrent: (run) => this.#whenCurrent(run),
+    };
     this.reports = parts.administration.reports;
     this.capacities = parts.capacities;
     this.#parts = parts;
@@ -91,30 +95,6 @@ export class ServerPort implements Group {
     return this.#parts.diskMonitor.groupFull ? DISK_FULL : null;
   }
 
-  get outOfMemory(): boolean {
-    return this.#writes.outOfMemory;
-  }
-
-  set outOfMemory(exhausted: boolean) {
-    this.#writes.outOfMemory = exhausted;
-  }
-
-  limitMemory(limits: MemoryLimits): void {
-    this.#writes.memoryLimits = limits;
-  }
-
-  get expiresInTime(): boolean {
-    return this.#writes.expiresInTime;
-  }
-
-  set expiresInTime(inTime: boolean) {
-    this.#writes.expiresInTime = inTime;
-  }
-
-  expireNow(): void {
-    this.#writes.expireNow();
-  }
-
   get leads(): boolean {
     return this.#parts.core.role === 'leader';
   }
@@ -127,7 +107,7 @@ export class ServerPort implements Group {
     return this.#parts.core.leader;
   }
 
-  set onCurrent(run: () => void) {
+  #whenCurrent(run: () => void): void {
     // A read may have finished while the server was still starting.
     if (this.#reads.isCurrent) run();
     else this.#reads.onCurrent = run;
@@ -225,34 +205,6 @@ export class ServerPort implements Group {
 
   membership(): MembershipStatus {
     return this.#members.status();
-  }
-
-  administer(words: readonly string[]): Promise<AdminOutcome> {
-    return this.#parts.administration.run(words);
-  }
-
-  snapshot(hurried: boolean): Promise<void> {
-    return this.#parts.own.take(hurried);
-  }
-
-  copy(): Promise<DataCopy> {
-    return this.#parts.copies.begin();
-  }
-
-  copyLog(stored: number): LogCopy {
-    return this.#parts.copies.follow(stored);
-  }
-
-  get snapshotBacklog(): SnapshotBacklog | null {
-    return this.#parts.own.backlog;
-  }
-
-  cancelSnapshot(): boolean {
-    return this.#parts.own.cancel();
-  }
-
-  writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
-    return this.#parts.own.writeKeys(isForValkey, begun);
   }
 
   persistence(): PersistenceStatus {

@@ -194,7 +194,7 @@ export class ScheduledBackups {
       if ((current.backup.about.timeline ?? '') !== (group.membership().timeline?.id ?? '')) {
         throw new OperationalError('E_LOG_GAP', 'the cluster was recovered after the last backup');
       }
-      current.log ??= group.copyLog(current.backup.last.index);
+      current.log ??= group.services.copies.follow(current.backup.last.index);
       current.backup = await archiveLog(current.backup, current.log, this.#throwIfStopped);
       this.status.loggedAt = clock.now();
     } catch (error) {
@@ -217,7 +217,7 @@ export class ScheduledBackups {
     const { server, entropy, logger } = this.#options;
     const { clock, group } = server;
     const begun = clock.monotonic();
-    const copy = await group.copy();
+    const copy = await group.services.copies.begin();
     try {
       // Extend the previous backup up to the new snapshot, so that no restore point is lost.
       await this.#archiveLog(current);
@@ -227,7 +227,7 @@ export class ScheduledBackups {
         progress: this.#throwIfStopped,
       });
       current.log?.close();
-      current.log = group.copyLog(backup.last.index);
+      current.log = group.services.copies.follow(backup.last.index);
       current.backup = backup;
       this.status.madeAt = backup.about.made;
       this.status.loggedAt = clock.now();

@@ -36,7 +36,7 @@ export class SharedSettings {
     this.#onCurrent = onCurrent;
     const { group } = server;
     group.machine.settings.onChange = () => this.#follow();
-    group.onCurrent = () => this.#becomeCurrent();
+    group.services.whenCurrent(() => this.#becomeCurrent());
     // Before its first entry a cluster has no settings.
     if (group.appliedIndex > 0) this.#follow();
   }

@@ -186,7 +186,7 @@ export class OwnSnapshots {
     return true;
   }
 
-  /** See Group.writeKeys. */
+  /** See LocalSnapshots. */
   async writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
     const { base, clock, store, space } = this.#parts;
     const isOver = (): boolean => base.closed || this.#ending;

@@ -76,7 +76,7 @@ async function openCopy({ group }: Server): Promise<OpenCopy> {
   const isCurrent = await new Promise<boolean>((resolve) => {
     group.read({ onReadable: () => resolve(true), onFailed: () => resolve(false) });
   });
-  const copy = await group.copy();
+  const copy = await group.services.copies.begin();
   return { copy, isCurrent, chunks: copy.snapshot()[Symbol.asyncIterator]() };
 }
 

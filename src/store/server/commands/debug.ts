@@ -70,7 +70,7 @@ function sleepInScript({ stop }: CommandContext, args: readonly string[]): Reply
 /** Any number but 0 turns it on, as in Redis. */
 function setActiveExpire(_client: Client, args: readonly string[], server: Server): Reply {
   const isOn = Number.parseInt(args[2]!, 10) !== 0;
-  server.group.expiresInTime = isOn;
+  server.group.entries.expiresInTime = isOn;
   server.expiresOnRead = !isOn;
   return OK;
 }
@@ -89,7 +89,7 @@ function reload(client: Client, args: readonly string[], { clock, group }: Serve
   const clashes = words.has('noflush') && !words.has('merge') && !isEmpty;
   const isFree = (): boolean => !group.persistence().snapshotRunning;
   waitUntil(clock, Number.POSITIVE_INFINITY, isFree)
-    .then(() => group.snapshot(true))
+    .then(() => group.services.snapshots.take(true))
     .then(
       () => client.resolve(clashes ? EXISTS_ALREADY : OK),
       (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),

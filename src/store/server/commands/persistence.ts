@@ -27,7 +27,7 @@ const REWRITE_TEXTS = [
 function save(client: Client, _args: readonly string[], server: Server): ServerResult {
   if (server.group.persistence().snapshotRunning) return SAVING;
   if (client.inMulti) return NOT_IN_MULTI;
-  server.group.snapshot(true).then(
+  server.group.services.snapshots.take(true).then(
     () => client.resolve(OK),
     (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),
   );
@@ -49,7 +49,7 @@ function startSnapshot(
 ): Reply {
   if (server.group.persistence().snapshotRunning) return running;
   // The outcome is in INFO persistence (rdb_last_bgsave_status) and in the log file.
-  server.group.snapshot(false).catch(() => {});
+  server.group.services.snapshots.take(false).catch(() => {});
   return texts[client.inMulti ? 1 : 0];
 }
 
@@ -62,7 +62,7 @@ function schedule(server: Server): void {
   const timer = server.clock.every(SCHEDULE_POLL_MS, () => {
     if (server.group.persistence().snapshotRunning) return;
     unschedule(server);
-    server.group.snapshot(false).catch(() => {});
+    server.group.services.snapshots.take(false).catch(() => {});
   });
   scheduled.set(server, timer);
 }
@@ -75,7 +75,7 @@ function unschedule(server: Server): boolean {
 function bgsave(client: Client, args: readonly string[], server: Server): Reply {
   if (args.length === 2 && args[1]!.toLowerCase() === 'cancel') {
     const wasScheduled = unschedule(server);
-    return server.group.cancelSnapshot() || wasScheduled ? CANCELLED : NOT_SAVING;
+    return server.group.services.snapshots.cancel() || wasScheduled ? CANCELLED : NOT_SAVING;
   }
   if (args.length > 2 || (args.length === 2 && args[1]!.toLowerCase() !== 'schedule'))
     return SYNTAX;

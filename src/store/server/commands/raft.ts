@@ -16,7 +16,7 @@ import { claimAfterRecovery } from '../sharding/recovered-claim.js';
 import { helpReply } from './help.js';
 import { ADMIN, ALWAYS, refusal, rowsOf } from './row.js';
 
-type Outcome = Awaited<ReturnType<Server['group']['administer']>>;
+type Outcome = Awaited<ReturnType<Server['group']['services']['administer']>>;
 type Member = ReturnType<Server['group']['membership']>['members'][number];
 
 /** Texts may quote what the client sent; an error reply is one line. */
@@ -44,7 +44,7 @@ export function ask(client: Client, request: readonly string[], server: Server):
 }
 
 async function execute(request: readonly string[], server: Server): Promise<Outcome> {
-  const result = await server.group.administer(request);
+  const result = await server.group.services.administer(request);
   if (request[0] !== 'recover' || result.outcome !== 'done') return result;
   return { ...result, text: `${result.text} ${await claimAfterRecovery(server)}`.trimEnd() };
 }

@@ -196,7 +196,7 @@ function refusalOf(
     if (redirection !== null) return redirection;
   }
   const { group } = server;
-  const { machine, quarantine, outOfMemory, growthRefusal } = group;
+  const { machine, quarantine, entries, growthRefusal } = group;
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (machine.level < UNGUARDED_LEVEL) {
@@ -204,7 +204,7 @@ function refusalOf(
     if (unsafe !== null) return unsafe;
   }
   if (quarantine !== null && usesData(entry)) return quarantine;
-  if (outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
+  if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
   if (growthRefusal !== null && deniedWithoutRoom(session, entry)) return growthRefusal;
   if (!entry.whileSubscribed && session.protocol === 2 && session.subscribed) {
     return notWhileSubscribed(entry.name);

@@ -132,7 +132,7 @@ export class Executor {
     const { expiresOnRead } = this.#server;
     const { now } = this;
     const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#certain;
-    if (expiresOnRead) this.#group.expireNow();
+    if (expiresOnRead) this.#group.entries.expireNow();
     if (permissions === null) return machine.read(command, args, db, now, seed, null, goneBy);
     this.reader = client;
     const reply = machine.read(command, args, db, now, seed, permissions, goneBy);

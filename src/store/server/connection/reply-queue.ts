@@ -15,7 +15,7 @@
 // client never sees the state go backwards.
 
 import { RingBuffer } from '../../../base/ring-buffer.js';
-import type { Group, PendingRead } from '../../replica/group.js';
+import type { GroupRequests, PendingRead } from '../../replica/group.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
 import { NOTHING } from '../command.js';
 import type { Backpressure } from './backpressure.js';
@@ -123,7 +123,7 @@ class ReadTicket implements PendingRead {
 export class ReplyQueue {
   readonly #owner: QueueOwner;
   readonly #backpressure: Backpressure;
-  readonly #group: Group;
+  readonly #group: GroupRequests;
   readonly #slots = new RingBuffer<Slot>();
   /** Number of the first slot; they are numbered in order and never reused. */
   #first = 0;
@@ -145,7 +145,7 @@ export class ReplyQueue {
   #passReads = false;
   #passWrites = false;
 
-  constructor(owner: QueueOwner, backpressure: Backpressure, group: Group) {
+  constructor(owner: QueueOwner, backpressure: Backpressure, group: GroupRequests) {
     this.#owner = owner;
     this.#backpressure = backpressure;
     this.#group = group;

@@ -310,9 +310,9 @@ export class RespServer implements SessionServer {
   #stopExpiry(stops: boolean): void {
     const { group, expiresOnRead } = this;
     const inTime = !expiresOnRead && !(stops && group.membership().members.length === 1);
-    if (group.expiresInTime === inTime) return;
-    group.expiresInTime = inTime;
-    if (inTime) group.expireNow();
+    if (group.entries.expiresInTime === inTime) return;
+    group.entries.expiresInTime = inTime;
+    if (inTime) group.entries.expireNow();
   }
 
   #sample(): void {

@@ -92,7 +92,7 @@ export class MemoryPolicy {
     const excess = bytes + KEY_BYTES - limit;
     const mayEvict = this.#mayEvict(bytes);
     const databases = mayEvict && excess > 0 ? this.#evictable() : [];
-    this.#group.outOfMemory = (excess > 0 && databases.length === 0) || keyspace.isFull;
+    this.#group.entries.outOfMemory = (excess > 0 && databases.length === 0) || keyspace.isFull;
     const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT));
     this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
     // Evictions enter the log ahead of the writes that backpressure releases.
@@ -113,7 +113,7 @@ export class MemoryPolicy {
   #setLimits(refuseAbove: number, hard: number): void {
     if (refuseAbove === this.#limits.refuseAbove && hard === this.#limits.hard) return;
     this.#limits = { refuseAbove, hard };
-    this.#group.limitMemory(this.#limits);
+    this.#group.entries.memoryLimits = this.#limits;
     this.#group.machine.limitReads(this.#limits);
   }
 

@@ -45,7 +45,7 @@ export class MemoryWarnings {
     const evicts = maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
     const remedy = limit === maxmemory ? 'raise maxmemory' : 'give the smallest voter more memory';
     const fields = { bytes, limit, next: `delete keys, or ${remedy}` };
-    if (group.outOfMemory) {
+    if (group.entries.outOfMemory) {
       if (this.#reported === 'full') return;
       this.#logger.warn('Memory is full; writes that add data are refused', fields);
       this.#reported = 'full';

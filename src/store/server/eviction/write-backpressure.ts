@@ -71,7 +71,7 @@ export class WriteBackpressure implements Gate {
 
   #isBacklogged(limit: number): boolean {
     const { group, clock } = this.#server;
-    const backlog = group.snapshotBacklog;
+    const backlog = group.services.snapshots.backlog;
     if (backlog === null) {
       this.#backloggedAt = null;
       return false;

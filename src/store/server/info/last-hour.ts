@@ -1,7 +1,7 @@
 // One hour of this node's metrics at 10-second resolution, for charts. It takes 9 KB.
 
 import type { Clock } from '../../../platform/clock.js';
-import type { Group } from '../../replica/group.js';
+import type { GroupView } from '../../replica/group.js';
 import type { ServerStats } from '../instruments/stats.js';
 
 export const STEP_SECONDS = 10;
@@ -19,7 +19,7 @@ export type HourReport = Readonly<Record<Line, readonly (number | null)[]>> & {
 
 export class LastHour {
   readonly #clock: Clock;
-  readonly #group: Group;
+  readonly #group: GroupView;
   readonly #stats: ServerStats;
   /** Ring buffers, indexed by step modulo STEPS. */
   readonly #values = new Map(LINES.map((name) => [name, new Float32Array(STEPS)]));
@@ -29,7 +29,7 @@ export class LastHour {
   /** Monotonic ms. */
   #since: number;
 
-  constructor(clock: Clock, group: Group, stats: ServerStats) {
+  constructor(clock: Clock, group: GroupView, stats: ServerStats) {
     this.#clock = clock;
     this.#group = group;
     this.#stats = stats;

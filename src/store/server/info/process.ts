@@ -155,7 +155,7 @@ export function memoryFields(server: Server): InfoField[] {
     ['effective_maxmemory', effectiveMaxmemory(server)],
     ['memory_capacity', group.capacities.own],
     ['memory_hard_limit', group.capacities.hardLimit],
-    ['memory_full', group.outOfMemory ? 1 : 0],
+    ['memory_full', group.entries.outOfMemory ? 1 : 0],
     ['allocator_frag_ratio', ratioOf(active, allocated)],
     ['allocator_frag_bytes', Math.max(0, active - allocated)],
     ['allocator_rss_ratio', ratioOf(rss, active)],

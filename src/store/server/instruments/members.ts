@@ -22,7 +22,7 @@ export class MemberWatch {
 
   /** Returns the leader's member list, or the local list if there is no leader. */
   async list(): Promise<readonly MemberInfo[]> {
-    const { outcome, text } = await this.#group.administer(['listpeers']);
+    const { outcome, text } = await this.#group.services.administer(['listpeers']);
     const listed = outcome === 'done' ? membersIn(text) : null;
     return listed ?? this.#group.membership().members;
   }

@@ -2,7 +2,7 @@
 // helios-cluster use.
 
 import type { Clock } from '../../../platform/clock.js';
-import type { Group } from '../../replica/group.js';
+import type { GroupRequests, GroupView } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
 
 /** Shorter than the time limits of most health checks. */
@@ -20,12 +20,12 @@ export class Readiness {
   /** True until the Raft group has started. */
   opening = false;
   onLoaded: () => void = () => {};
-  readonly #group: Group;
+  readonly #group: GroupRequests & GroupView;
   readonly #clock: Clock;
   /** The read in progress, which concurrent checks share. */
   #running: Promise<ErrorReply | null> | null = null;
 
-  constructor(group: Group, clock: Clock) {
+  constructor(group: GroupRequests & GroupView, clock: Clock) {
     this.#group = group;
     this.#clock = clock;
   }

@@ -4,7 +4,7 @@
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
-import type { Group, PeerInfo } from '../../replica/group.js';
+import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
 import { type Connected, isLocalhost, reachedBy } from './client-port.js';
 
@@ -34,7 +34,7 @@ const PERIOD_MS_MAX = 100;
 type Listener = (leader: TopologyMember | null, before: TopologyMember | null) => void;
 
 export class Topology {
-  readonly #group: Group;
+  readonly #group: GroupRequests & GroupView;
   readonly #clock: Clock;
   readonly #settings: Settings;
   readonly #listeners: Listener[] = [];
@@ -47,7 +47,7 @@ export class Topology {
   /** Null while this node does not ask: it does not lead. */
   #timer: Timer | null = null;
 
-  constructor(group: Group, clock: Clock, settings: Settings) {
+  constructor(group: GroupRequests & GroupView, clock: Clock, settings: Settings) {
     this.#group = group;
     this.#clock = clock;
     this.#settings = settings;

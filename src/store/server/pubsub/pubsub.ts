@@ -37,7 +37,8 @@ export class PubSub implements SubscriptionCounts {
 
   constructor(server: Server) {
     byServer.set(server, this);
-    const { machine, subscribers } = server.group;
+    const { machine, services } = server.group;
+    const { subscribers } = services;
     this.#elsewhere = subscribers;
     subscribers.own = (kind) => this.#kinds[kind].byName.entries();
     server.subscriptions = this;

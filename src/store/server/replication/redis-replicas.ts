@@ -124,7 +124,7 @@ export class RedisReplicas implements Replication {
     for (let waiting = this.#waiting; waiting.length > 0; waiting = this.#waiting) {
       try {
         const { isValkey } = waiting[0]!.options;
-        const file = await this.#server.group.writeKeys(isValkey, () => {
+        const file = await this.#server.group.services.snapshots.writeKeys(isValkey, () => {
           waiting = this.#waiting.filter(({ options }) => options.isValkey === isValkey);
           this.#flush();
           this.#stream.forceSelect();

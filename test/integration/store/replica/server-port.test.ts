@@ -11,7 +11,7 @@ it('tells a late subscriber that the node is current', async () => {
     const { client, parts } = group.nodes[0]!;
     await client.get('a');
     const onCurrent = vi.fn();
-    new ServerPort(parts).onCurrent = onCurrent;
+    new ServerPort(parts).services.whenCurrent(onCurrent);
     expect(onCurrent).toHaveBeenCalledOnce();
   } finally {
     await group.stop();

@@ -16,14 +16,15 @@ import { PeerRefusals } from '../../../../src/store/peer/refusals.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import type {
   Group,
+  GroupServices,
   GroupStatus,
-  KeyFile,
   Latencies,
   MembershipStatus,
   PendingRead,
   PendingWrite,
   PersistenceStatus,
   Reports,
+  SnapshotBacklog,
 } from '../../../../src/store/replica/group.js';
 import { SubscriberCounts } from '../../../../src/store/replica/subscriber-counts.js';
 import type { ErrorReply } from '../../../../src/store/resp/reply.js';
@@ -136,12 +137,15 @@ export const MEMBERSHIP: MembershipStatus = {
 
 const DISCARDS: ResultSink = { beforeApply() {}, applied() {} };
 
+function unsupported(): never {
+  throw new Error('the fake group has no files');
+}
+
 export class FakeGroup implements Group {
   growthRefusal: ErrorReply | null = null;
   outOfMemory = false;
-  snapshotBacklog: Group['snapshotBacklog'] = null;
   readonly capacities = { own: 2 ** 32, hardLimit: 2 ** 32 };
-  #memoryLimits: MemoryLimits | undefined;
+  memoryLimits: MemoryLimits | undefined;
   expiresInTime = true;
   /** Calls of `expireNow`. */
   ticks = 0;
@@ -155,6 +159,21 @@ export class FakeGroup implements Group {
     own: () => '',
     ask: async () => new Map([['node-1', this.reports.own('')]]),
   };
+  readonly entries = this;
+  readonly services = {
+    snapshots: {
+      backlog: null as SnapshotBacklog | null,
+      take: () => this.snapshot(),
+      cancel: (): boolean => false,
+      writeKeys: async () => unsupported(),
+    },
+    copies: { begin: async () => unsupported(), follow: unsupported },
+    subscribers: this.subscribers,
+    administer: (words) => this.administer(words),
+    whenCurrent: (run) => {
+      this.onCurrent = run;
+    },
+  } satisfies GroupServices;
   automatic: boolean;
   leads = true;
   waitingBytes = 0;
@@ -232,10 +251,6 @@ export class FakeGroup implements Group {
     return this.machine.appliedIndex + this.#committed.length;
   }
 
-  limitMemory(limits: MemoryLimits): void {
-    this.#memoryLimits = limits;
-  }
-
   expireNow(): void {
     this.ticks++;
   }
@@ -289,7 +304,7 @@ export class FakeGroup implements Group {
         time: this.now(),
         seed: index,
         outOfMemory: this.outOfMemory,
-        memoryLimits: this.#memoryLimits,
+        memoryLimits: this.memoryLimits,
         runs: entry.runs,
         payload: entry.payload,
       },
@@ -352,28 +367,12 @@ export class FakeGroup implements Group {
     return Promise.resolve(this.outcome);
   }
 
-  cancelSnapshot(): boolean {
-    return false;
-  }
-
   snapshot(): Promise<void> {
     this.snapshots++;
     if (this.automatic) return Promise.resolve();
     return new Promise((resolve, reject) => {
       this.finishSnapshot = (error) => (error === undefined ? resolve() : reject(error));
     });
-  }
-
-  copy(): Promise<never> {
-    return Promise.reject(new Error('not here'));
-  }
-
-  copyLog(): never {
-    throw new Error('not here');
-  }
-
-  async writeKeys(): Promise<KeyFile> {
-    throw new Error('not in this test');
   }
 
   persistence(): PersistenceStatus {

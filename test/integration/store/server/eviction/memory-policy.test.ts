@@ -87,12 +87,12 @@ describe('at the hard limit', () => {
 });
 
 test('writes wait while they outrun a snapshot, and reads do not', async () => {
-  it.group.snapshotBacklog = { copiedBytes: 2 ** 32, logBytes: 0 };
+  it.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0 };
   policy.check();
   client.lines('SET a 1');
   await until(() => it.server.stats.bytesIn > 0);
   await connect().lines('EXISTS a').expect(':0\r\n');
-  it.group.snapshotBacklog = null;
+  it.group.services.snapshots.backlog = null;
   policy.check();
   await client.expect('+OK\r\n');
 });

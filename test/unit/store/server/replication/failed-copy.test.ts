@@ -7,7 +7,7 @@ import { FakeServer } from '../fake-server.js';
 it('a copy that fails at once is not tried again for the same replica', async () => {
   const server = new FakeServer();
   let tries = 0;
-  server.group.writeKeys = () => {
+  server.group.services.snapshots.writeKeys = () => {
     tries += 1;
     return Promise.reject(new Error('the disk is full'));
   };
