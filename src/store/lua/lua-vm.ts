@@ -102,6 +102,10 @@ export class LuaVm {
   #firstFunction = 0;
   /** Fuel charged but not subtracted yet. */
   #owed = 0;
+  /** Length of the string in the scratch area that Lua has yet to copy. */
+  #pendingBytes = 0;
+  /** True from SAFE_FINALIZERS_LEVEL on. */
+  protectsScratch = false;
   #copiedBytes = 0;
   #copyBytesMax = Number.POSITIVE_INFINITY;
 
@@ -118,7 +122,8 @@ export class LuaVm {
     this.#errorFuel = errorFuel;
     this.#functions = makeFunctions(this).map((run) => (state) => {
       this.resetCopies();
-      return run(state);
+      const isInFinalizer = this.#pendingBytes > 0;
+return isInFinalizer && this.protectsScratch ? this.#runInFinalizer(run, state) : run(state);
     });
     this.#instance = this.#instantiate();
     this.#constants = new Uint8Array(this.memory.bytes.subarray(CONSTANTS_START, DATA_START));
@@ -168,6 +173,7 @@ export class LuaVm {
     this.#instance.fuel.set(fuel);
     this.#instance.depth.set(0);
     this.#owed = 0;
+this.#pendingBytes = 0;
     this.#copyBytesMax = copyBytesMax;
     this.resetCopies();
   }
@@ -224,7 +230,7 @@ export class LuaVm {
       return;
     }
     putLatin1(this.memory.bytes, this.#scratch, text);
-    this.lua.lua_pushlstring(state, this.#scratch, length);
+    this.#pushScratch(state, length);
   }
 
   /** Like pushString, and at the same cost, for source[start, end). */
@@ -234,7 +240,29 @@ export class LuaVm {
       return;
     }
     copyBytes(source, start, end, this.memory.bytes, this.#scratch);
-    this.lua.lua_pushlstring(state, this.#scratch, end - start);
+    this.#pushScratch(state, end - start);
+  }
+
+  #pushScratch(state: number, length: number): void {
+    this.#pendingBytes = length;
+    this.lua.lua_pushlstring(state, this.#scratch, length);
+    this.#pendingBytes = 0;
+  }
+
+  /**
+   * lua_pushlstring collects garbage before it copies its string. A `__gc` finalizer can then call
+   * a host function, which needs the scratch area too.
+   */
+  #runInFinalizer(run: HostFunction, state: number): number {
+    const length = this.#pendingBytes;
+    const saved = this.memory.bytes.latin1Slice(this.#scratch, this.#scratch + length);
+    this.charge(Math.ceil(length / BYTES_PER_FUEL));
+    try {
+      return run(state);
+    } finally {
+      putLatin1(this.memory.bytes, this.#scratch, saved);
+      this.#pendingBytes = length;
+    }
   }
 
   /** Returns a string or number as text, null for other types. */

@@ -2,7 +2,7 @@
 // earlier writes remain if it fails or is stopped. Every member stops it at the same step.
 
 import { assert } from '../../../base/assert.js';
-import { ACL_LOOKUP_LEVEL } from '../../../base/feature-levels.js';
+import { ACL_LOOKUP_LEVEL, SAFE_FINALIZERS_LEVEL } from '../../../base/feature-levels.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js';
 import { type LuaVm, OutOfMemory } from '../../lua/lua-vm.js';
@@ -104,6 +104,7 @@ export class ScriptRun implements ScriptCalls {
     memory.allowFor(keys);
     memory.allowFor(args);
     engine.copyBytesMax = memory.scriptCopyBytesMax;
+    vm.protectsScratch = context.level >= SAFE_FINALIZERS_LEVEL;
     this.#vm = vm;
     this.#context = context;
     this.#readOnly = readOnly || rights.noWrites;
