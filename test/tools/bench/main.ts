@@ -1,6 +1,7 @@
 // `npm run bench`: Helios beside redis-server, in turn in the same run. Options: --only NAME for
 // one of ROWS, or NAME/PART; --rounds N for how often each server is measured.
 
+import { tokenExpiry } from './token-expiry.js';
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { cpus, loadavg, totalmem } from 'node:os';
@@ -48,6 +49,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
   workloads: { about: 'scripts and large values on three servers', run: workloads },
+  'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
   platform: {
     about: 'the most synced writes that a server in Node can reach',

@@ -15,6 +15,8 @@ const { values } = parseArgs({ options: { only: { type: 'string', default: '' } 
 
 const SIZE = 200_000;
 const MEASURED_MS = 150;
+/** Keeps a statement that is much faster than its work within the budget. */
+const MEASURED_WORK = 1000 * WORK_PER_MS;
 const TOLERANCE = 3;
 
 /** The data: scripts that make a collection of SIZE elements in parts. */
@@ -187,7 +189,7 @@ function measured(member: LoneMachine, statement: string): Run {
     const empty = timed(member, script(0));
     const run = timed(member, script(count));
     const ms = run.ms - empty.ms;
-    if (ms >= MEASURED_MS) return { ms: ms / count, work: (run.work - empty.work) / count };
+    if (ms >= MEASURED_MS || run.work >= MEASURED_WORK) return { ms: ms / count, work: (run.work - empty.work) / count };
     count = Math.ceil(count * Math.min(20, Math.max(2, (1.5 * MEASURED_MS) / Math.max(ms, 0.01))));
   }
 }
