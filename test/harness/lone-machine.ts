@@ -60,13 +60,16 @@ export class LoneMachine {
     return this.#process('skip', args);
   }
 
+  get snapshotMeta() {
+    const { appliedIndex: index, appliedTerm: term } = this.machine;
+    return { index, term, membership: membershipOf(['a'], []) };
+  }
+
   /** Starts a snapshot. The returned function completes it. */
   beginSnapshot(): () => { file: Buffer; digest: string } {
-    const { appliedIndex: index, appliedTerm: term, keyspace } = this.machine;
-    const meta = { index, term, membership: membershipOf(['a'], []) };
-    const aux = auxOf(meta, this.machine.dumpState());
-    const writer = new SnapshotWriter(keyspace, aux);
-    writer.step(10);
+    const aux = auxOf(this.snapshotMeta, this.machine.dumpState());
+    const writer = new SnapshotWriter(this.machine.keyspace, aux);
+    writer.step(80);
     return () => {
       while (!writer.step(1000));
       return { file: Buffer.concat(writer.drain()), digest: withState(writer, aux) };

@@ -24,6 +24,8 @@ const SYNC_MS_MAX = 20;
 const SYNC_SAMPLES_MIN = 100;
 const FULL = 0.9;
 const NEAR_HARD_LIMIT = 0.8;
+const LEGACY_SCRIPT_BYTES_MAX = 16 * 2 ** 20;
+const LEGACY_SCRIPTS_MAX = 10_000;
 const CERTIFICATE_DAYS = 30;
 
 const CHECKS: readonly Check[] = [
@@ -40,6 +42,7 @@ const CHECKS: readonly Check[] = [
   hardLimit,
   perMember(memory),
   eviction,
+  scriptCache,
   perMember(connections),
   perMember(certificate),
   perMember(snapshots),
@@ -323,6 +326,23 @@ function eviction({ members }: StoreView): Finding[] {
   const what = `maxmemory_policy ${policy} may delete queued mail and jobs`;
   const advice = 'redis-cli CONFIG SET maxmemory-policy noeviction, unless all keys are a cache.';
   return [{ level: 'warning', member: '', what, advice }];
+}
+
+function scriptCache({ members }: StoreView): Finding[] {
+  const largest = (field: string): number =>
+    Math.max(...members.map(({ info }) => numberIn(info, field)));
+  const count = largest('number_of_legacy_scripts');
+  const bytes = largest('used_memory_legacy_scripts');
+  const percent = largest('loaded_scripts_limit_perc');
+  const warnings: string[] = [];
+  if (bytes > LEGACY_SCRIPT_BYTES_MAX || count > LEGACY_SCRIPTS_MAX) {
+    warnings.push(
+      `${countText(count)} scripts from before 0.5.0 take ${bytesText(bytes)} and are never evicted`,
+    );
+  }
+  if (percent >= 100 * FULL) warnings.push(`SCRIPT LOAD has used ${percent}% of its limit`);
+  const advice = 'Run redis-cli SCRIPT FLUSH. Clients must then load their scripts again.';
+  return warnings.map((what) => ({ level: 'warning', member: '', what, advice }));
 }
 
 function connections(info: Info): Found {

@@ -12,6 +12,7 @@ import type { ClientTimes } from './client-times.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
 import type { Waits } from './key-wait.js';
 import type { MemoryBudget } from './memory-budget.js';
+import type { ScriptCache } from './scripting/script-cache.js';
 import type { CachedScript, ScriptRights } from './scripting/shebang.js';
 
 /** Redis' names, in the order in which COMMAND INFO prints them. */
@@ -249,7 +250,7 @@ export interface CommandContext {
   readonly clocksAhead: number;
   /** Seeded from the entry for a write, from this node's entropy for a read. */
   readonly rng: Rng;
-  /** True in a script: what has no defined order (KEYS, SCAN, RANDOMKEY) must then be sorted. */
+  /** True in a script: a reply must then be the same on every member. */
   inScript: boolean;
   /** Memory is exhausted: commands flagged `denyoom` are refused. False in a read. */
   readonly outOfMemory: boolean;
@@ -371,10 +372,8 @@ export interface ScriptHost {
   /** All commands visible to scripts, including those that they may not call. */
   readonly commands: CommandLookup;
   readonly functions: FunctionHost;
-  find(sha: string): CachedScript | undefined;
-  has(sha: string): boolean;
+  readonly cache: ScriptCache;
   prepare(body: string): CachedScript;
-  keep(script: CachedScript): void;
   flush(): void;
   run(
     context: CommandContext,

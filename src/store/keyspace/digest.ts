@@ -133,6 +133,30 @@ export class Digest {
     this.#sum();
   }
 
+  /** Like `addText` for the concatenated pieces, in steps. */
+  *addPieces(name: string, pieces: Iterable<string>): Steps {
+    begin(TEXT_TAG, 0);
+    absorb(name);
+    let length = 0;
+    let rest = '';
+    yield* inSteps(pieces, (piece) => {
+      const text = rest + piece;
+      const whole = text.length - (text.length % 8);
+      absorbUnterminated(text.slice(0, whole));
+      rest = text.slice(whole);
+      length += piece.length;
+    });
+    absorbUnterminated(rest);
+    word(length);
+    this.#sum();
+  }
+
+  /** Adds everything that another digest covers. */
+  merge(other: Digest): void {
+    this.#low = (this.#low + other.#low) | 0;
+    this.#high = (this.#high + other.#high) | 0;
+  }
+
   /** Adds the position of a key in its table. */
   addSlot(db: number, slot: number, key: Span): void {
     begin(SLOT_TAG, db);
@@ -416,6 +440,11 @@ function absorbDouble(score: number): void {
  * are four times as fast to read.
  */
 function absorb(text: string): void {
+  absorbUnterminated(text);
+  word(text.length);
+}
+
+function absorbUnterminated(text: string): void {
   const { length } = text;
   absorbed += length;
   if (length < COPIED_MIN) {
@@ -427,7 +456,6 @@ function absorb(text: string): void {
       absorbBytes(scratch, 0, part.length);
     }
   }
-  word(length);
 }
 
 /** Like `absorb`, for bytes. */

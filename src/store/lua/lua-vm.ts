@@ -123,7 +123,7 @@ export class LuaVm {
     this.#functions = makeFunctions(this).map((run) => (state) => {
       this.resetCopies();
       const isInFinalizer = this.#pendingBytes > 0;
-return isInFinalizer && this.protectsScratch ? this.#runInFinalizer(run, state) : run(state);
+      return isInFinalizer && this.protectsScratch ? this.#runInFinalizer(run, state) : run(state);
     });
     this.#instance = this.#instantiate();
     this.#constants = new Uint8Array(this.memory.bytes.subarray(CONSTANTS_START, DATA_START));
@@ -173,7 +173,7 @@ return isInFinalizer && this.protectsScratch ? this.#runInFinalizer(run, state) 
     this.#instance.fuel.set(fuel);
     this.#instance.depth.set(0);
     this.#owed = 0;
-this.#pendingBytes = 0;
+    this.#pendingBytes = 0;
     this.#copyBytesMax = copyBytesMax;
     this.resetCopies();
   }

@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js';
 import { OperationalError } from '../../base/errors.js';
 import {
   BASE_LEVEL,
+  BOUNDED_STATE_LEVEL,
   CHECKED_IMPORT_LEVEL,
   FORWARDING_LEVEL,
   FUNCTIONS_LEVEL,
@@ -81,6 +82,7 @@ const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
 /** The scripts and functions of a machine without an interpreter. */
 const NO_SCRIPTS: readonly Part[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
+  { name: 'script-groups', since: BOUNDED_STATE_LEVEL, dump: () => [0, 0], load: () => {} },
   { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
 ];
 
@@ -190,7 +192,10 @@ export class Machine {
     };
     Object.assign(this.#writeContext, { stop });
     Object.assign(this.#readContext, { stop });
-    const scripts = scripting === null ? NO_SCRIPTS : [scripting, scripting.functions];
+    const scripts =
+      scripting === null
+        ? NO_SCRIPTS
+        : [scripting, scripting.cache.groupSizes, scripting.functions];
     this.slots = new Slots(
       keyspace,
       new CommonState(settings, users, scripting?.functions ?? null),

@@ -8,6 +8,7 @@
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
+import type { AuxFields } from './rdb/format.js';
 import { encodeRecord } from './record.js';
 
 interface Fields {
@@ -52,12 +53,12 @@ function membershipToFormat4(json: Uint8Array | string): Buffer {
 }
 
 /** The AUX fields of a snapshot. */
-export function auxToFormat4(aux: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+export function auxToFormat4(aux: AuxFields): AuxFields {
   const converted = new Map(aux);
   converted.set('helios-format', '4');
   const membership = aux.get('helios-membership');
   if (membership !== undefined) {
-    converted.set('helios-membership', membershipToFormat4(membership).toString());
+    converted.set('helios-membership', membershipToFormat4(String(membership)).toString());
   }
   for (const name of ['origins', 'touches', 'scripts']) {
     converted.delete(`helios-${name}`);

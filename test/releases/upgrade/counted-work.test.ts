@@ -1,17 +1,19 @@
 // Members of different versions must stop a script at the same step. These tests run the same
-// scripts on the state machine of 0.3.0 and on this one, and compare replies and counted work.
+// scripts on the state machine of a release and on this one, and compare replies and counted work.
 
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { hasRelease } from '../../harness/releases.js';
+import { releasedMember, releasedModule, type ScriptingRelease } from './released-member.js';
 
-const RELEASE = '0.3.0';
-const RELEASED_LEVEL = 3;
+/** The last of `levels` is the release's own. */
+const RELEASES = [
+  { release: '0.3.0', levels: [2, 3] },
+  { release: '0.4.0', levels: [4] },
+] as const;
 const CALLS_PER_COMMAND = 8;
 
 /** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
@@ -43,6 +45,10 @@ const PROGRAMS = [
   "return {tostring({}), collectgarbage('count'), string.format('%5.2f %q', 1 / 3, 'a\\n')}",
   "return {pcall(error, {1}), pcall(redis.call, 'nope'), pcall(redis.call, {})}",
   'return nothing.here',
+  `local all = {}; for i = 1, 500 do
+    getmetatable(newproxy(true)).__gc = function() cjson.encode(1) end
+    all[i] = cjson.encode(('a'):rep(i))
+  end; return redis.sha1hex(table.concat(all))`,
   "return ('ab'):rep(50000):gsub('b', 'cc')",
   "return #redis.call('ECHO', ('x'):rep(2 ^ 10):rep(2 ^ 13))",
   "return cmsgpack.unpack(cmsgpack.pack({1, 'a', {b = 2}})), struct.pack('>i2', bit.bxor(1, 2))",
@@ -70,16 +76,8 @@ const JSON_PIECES = [
 ];
 
 /** Returns a function that runs a command on both versions, compares them and returns the reply. */
-function bothVersions(level: number) {
-  const load = createRequire(join(releaseDirectory(RELEASE), 'dist/main.js'));
-  const { Machine } = load('./machine/machine.js');
-  const { LuaInterpreter } = load('./lua/lua-vm.js');
-  const { readLuaBinary } = load('./platform/lua-binary.js');
-  const { allCommands } = load('./server/commands/registry.js');
-  const released = new LoneMachine();
-  const self = { node: 'node-1', incarnation: 1 };
-  released.machine = new Machine(self, LuaInterpreter.of(readLuaBinary()), allCommands);
-  const members = [released, new LoneMachine()];
+function comparer(release: ScriptingRelease, level: number) {
+  const members = [releasedMember(release), new LoneMachine()];
   for (const member of members) member.raise(level);
   return (...args: string[]) => {
     const [expected, actual] = members.map((member) => {
@@ -91,55 +89,60 @@ function bothVersions(level: number) {
   };
 }
 
-describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0.3.0', () => {
-  it('for every data command that a script can call, on small and large values', () => {
-    const run = bothVersions(RELEASED_LEVEL);
-    const rng = new Rng(1);
-    const commands = dataRows.filter(
-      ({ flags, level }) => level <= RELEASED_LEVEL && !flags.includes('noscript'),
-    );
-    expect(commands.length).toBeGreaterThan(180);
-    for (const command of commands) {
-      for (let round = 0; round < CALLS_PER_COMMAND; round++) {
-        run('FLUSHDB');
-        const fixture = fixtureFor(command, 't');
-        for (const args of fixture) run(...args);
-        const grow = GROW[command.group];
-        if (round % 4 === 0 && grow !== undefined) {
-          const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
-          run('EVAL', script, '1', fixture[0]![1]!);
+describe.each(RELEASES)(
+  'replies and counted work equal those of $release',
+  ({ release, levels }) => {
+    const it = test.skipIf(!hasRelease(release));
+    const releasedLevel = levels.at(-1)!;
+    const bothVersions = (level: number) => comparer(release, level);
+
+    it('for every data command that a script can call, on small and large values', () => {
+      const run = bothVersions(releasedLevel);
+      const rng = new Rng(1);
+      const commands = dataRows.filter(
+        ({ flags, level }) => level <= releasedLevel && !flags.includes('noscript'),
+      );
+      expect(commands.length).toBeGreaterThan(180);
+      for (const command of commands) {
+        for (let round = 0; round < CALLS_PER_COMMAND; round++) {
+          run('FLUSHDB');
+          const fixture = fixtureFor(command, 't');
+          for (const args of fixture) run(...args);
+          const grow = GROW[command.group];
+          if (round % 4 === 0 && grow !== undefined) {
+            const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
+            run('EVAL', script, '1', fixture[0]![1]!);
+          }
+          const call = randomCall(command, 't', rng);
+          if (releasedLevel >= 4 || !call.some((word) => NEWER_WORD.test(word)))
+            run('EVAL', CALL, '0', ...call);
         }
-        const call = randomCall(command, 't', rng);
-        if (!call.some((word) => NEWER_WORD.test(word))) run('EVAL', CALL, '0', ...call);
       }
-    }
-  });
+    });
 
-  it.each([2, RELEASED_LEVEL])('for the interpreter and its libraries at level %i', (level) => {
-    const run = bothVersions(level);
-    for (const program of PROGRAMS) {
-      const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
-      const first = run('EVAL', script, '0');
-      expect(first.work).toBeGreaterThan(0);
-      expect(run('EVAL', script, '0')).toEqual(first);
-    }
-  });
+    it.each(levels)('for the interpreter and its libraries at level %i', (level) => {
+      const run = bothVersions(level);
+      for (const program of PROGRAMS) {
+        const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
+        const first = run('EVAL', script, '0');
+        expect(first.work).toBeGreaterThan(0);
+        expect(run('EVAL', script, '0')).toEqual(first);
+      }
+    });
 
-  it.each(['', "redis.call('INCR', 'n')", 'pcall(error)', 'cjson.encode({{}})'])(
-    'for an endless loop with the body "%s"',
-    (body) => {
-      const run = bothVersions(2);
-      run('CONFIG', 'SET', 'busy-reply-threshold', '1');
-      const { reply } = run('EVAL', `while true do ${body} end`, '0');
-      expect(JSON.stringify(reply)).toContain('was stopped');
-      run('GET', 'n');
-    },
-  );
+    it.each(['', "redis.call('INCR', 'n')", 'pcall(error)', 'cjson.encode({{}})'])(
+      'for an endless loop with the body "%s"',
+      (body) => {
+        const run = bothVersions(2);
+        run('CONFIG', 'SET', 'busy-reply-threshold', '1');
+        const { reply } = run('EVAL', `while true do ${body} end`, '0');
+        expect(JSON.stringify(reply)).toContain('was stopped');
+        run('GET', 'n');
+      },
+    );
 
-  // Lua's collector also marks what a library function has left above the top of the stack.
-  it.each([2, RELEASED_LEVEL])(
-    'when garbage is collected after library calls at level %i',
-    (level) => {
+    // Lua's collector also marks what a library function has left above the top of the stack.
+    it.each(levels)('when garbage is collected after library calls at level %i', (level) => {
       const run = bothVersions(level);
       for (const call of CALLS_WITH_GARBAGE) {
         for (const count of [100, 300, 1000]) {
@@ -150,27 +153,63 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
           expect(run('EVAL', script, '0').reply).toMatch(/^table/);
         }
       }
-    },
-  );
+    });
 
-  it('for functions', () => {
-    const run = bothVersions(RELEASED_LEVEL);
-    for (const program of PROGRAMS) {
-      const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
-      expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
-      run('FCALL', 'f', '1', 'key', 'argument');
-    }
-  });
+    it('for searches in a long list', () => {
+      const run = bothVersions(releasedLevel);
+      const rng = new Rng(3);
+      const number = (below: number): string => String(rng.below(below));
+      run('EVAL', "for i = 1, 5000 do redis.call('RPUSH', 'list', i % 900) end", '0');
+      for (let round = 0; round < 100; round++) {
+        const rank = String(rng.below(7) - 3);
+        const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(6000)];
+        run('EVAL', CALL, '0', 'LPOS', 'list', number(1000), ...options);
+        run('EVAL', CALL, '0', 'LINSERT', 'list', 'AFTER', number(1000), '');
+        run('EVAL', CALL, '0', 'LREM', 'list', rank, number(1000));
+      }
+    });
 
-  it('for valid and invalid JSON', () => {
-    const run = bothVersions(RELEASED_LEVEL);
-    const rng = new Rng(2);
-    const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
+    it('for functions', () => {
+      const run = bothVersions(releasedLevel);
+      for (const program of PROGRAMS) {
+        const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
+        expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
+        run('FCALL', 'f', '1', 'key', 'argument');
+      }
+    });
+
+    it('for valid and invalid JSON', () => {
+      const run = bothVersions(releasedLevel);
+      const rng = new Rng(2);
+      const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
       return {cjson.encode(value), ok and value}`;
-    const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
-    for (let round = 0; round < 300; round++) {
-      const text = Array.from({ length: 1 + rng.below(4) }, piece).join('');
-      for (const json of [text, `[${text}]`, `{"${text}":1}`]) run('EVAL', script, '0', json);
-    }
-  });
+      const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
+      for (let round = 0; round < 300; round++) {
+        const text = Array.from({ length: 1 + rng.below(4) }, piece).join('');
+        for (const json of [text, `[${text}]`, `{"${text}":1}`]) run('EVAL', script, '0', json);
+      }
+    });
+  },
+);
+
+test.skipIf(!hasRelease('0.4.0'))('snapshots and digests at level 4 equal those of 0.4.0', () => {
+  const [released, current] = [releasedMember('0.4.0'), new LoneMachine()] as const;
+  for (const member of [released, current]) {
+    member.raise(4);
+    for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);
+    member.write('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
+    member.write('EVAL', PROGRAMS[0]!, '0');
+    member.write('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)");
+    member.write('DEL', '1');
+  }
+  const code = {
+    ...releasedModule('0.4.0', 'replica/snapshots/snapshot-aux.js'),
+    ...releasedModule('0.4.0', 'storage/rdb/snapshot-writer.js'),
+  };
+  const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
+  const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
+  while (!writer.step(1000));
+  const { file, digest } = current.beginSnapshot()();
+  expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
+  expect(digest).toBe(code.withState(writer.digest, aux));
 });

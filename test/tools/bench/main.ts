@@ -1,7 +1,6 @@
 // `npm run bench`: Helios beside redis-server, in turn in the same run. Options: --only NAME for
 // one of ROWS, or NAME/PART; --rounds N for how often each server is measured.
 
-import { tokenExpiry } from './token-expiry.js';
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { cpus, loadavg, totalmem } from 'node:os';
@@ -25,6 +24,7 @@ import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
 import { platform, reads, throttle, writes } from './throughput.js';
+import { tokenExpiry } from './token-expiry.js';
 import { workloads } from './workloads.js';
 
 interface Row {

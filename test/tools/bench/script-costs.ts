@@ -189,7 +189,8 @@ function measured(member: LoneMachine, statement: string): Run {
     const empty = timed(member, script(0));
     const run = timed(member, script(count));
     const ms = run.ms - empty.ms;
-    if (ms >= MEASURED_MS || run.work >= MEASURED_WORK) return { ms: ms / count, work: (run.work - empty.work) / count };
+    if (ms >= MEASURED_MS || run.work >= MEASURED_WORK)
+      return { ms: ms / count, work: (run.work - empty.work) / count };
     count = Math.ceil(count * Math.min(20, Math.max(2, (1.5 * MEASURED_MS) / Math.max(ms, 0.01))));
   }
 }

@@ -10,6 +10,9 @@ it('refuses a binary that differs in one bit', () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, 'lua.wasm');
-  writeFileSync(path, readLuaBinary().map((byte, at) => (at === 1000 ? byte ^ 1 : byte)));
+  writeFileSync(
+    path,
+    readLuaBinary().map((byte, at) => (at === 1000 ? byte ^ 1 : byte)),
+  );
   expect(() => readVerifiedBinary(path)).toThrow(/lua\.wasm has SHA-256 .* Reinstall/);
 });

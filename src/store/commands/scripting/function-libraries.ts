@@ -2,7 +2,11 @@
 // functions are registered again. Every change is atomic.
 
 import { assert } from '../../../base/assert.js';
-import { FUNCTION_INDEX_LEVEL, FUNCTIONS_LEVEL } from '../../../base/feature-levels.js';
+import {
+  BOUNDED_STATE_LEVEL,
+  FUNCTION_INDEX_LEVEL,
+  FUNCTIONS_LEVEL,
+} from '../../../base/feature-levels.js';
 import { splitQuoted } from '../../../base/quoted-words.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { LibraryEngine, type RegisteredFunction } from '../../lua/library-engine.js';
@@ -27,6 +31,13 @@ interface Callable {
   readonly rights: ScriptRights;
 }
 
+/** Limits for all libraries together, each with what one library contributes. */
+const LIMITS: readonly { text: string; max: number; of: (library: Library) => number }[] = [
+  { text: '5000 libraries', max: 5000, of: () => 1 },
+  { text: '50000 functions', max: 50_000, of: ({ functions }) => functions.length },
+  { text: '32 MB of functions', max: 32 * 2 ** 20, of: bytesOf },
+];
+
 export class FunctionLibraries implements FunctionHost {
   /** The name of this part of the replicated state. */
   readonly name = 'functions';
@@ -39,6 +50,7 @@ export class FunctionLibraries implements FunctionHost {
   readonly #run: ScriptRun;
   #engine: LibraryEngine | null = null;
   #hasExactIndex = false;
+  #isBounded = false;
   /** True if a function name is registered twice. The library that was loaded last provides it. */
   #hasDuplicates = false;
 
@@ -49,6 +61,7 @@ export class FunctionLibraries implements FunctionHost {
 
   /** The feature level of the cluster. Reaching FUNCTION_INDEX_LEVEL recovers dropped functions. */
   set level(level: number) {
+    this.#isBounded = level >= BOUNDED_STATE_LEVEL;
     this.#hasExactIndex = level >= FUNCTION_INDEX_LEVEL;
     if (this.#hasExactIndex) this.#rebuildIndex();
   }
@@ -108,12 +121,14 @@ export class FunctionLibraries implements FunctionHost {
     const { name, body } = headerOf(code);
     if (!replace && this.#libraries.has(name)) throw failure(`Library '${name}' already exists`);
     const library = this.#make(name, code, body);
+    this.#checkLimits([library], 'replace');
     this.#join([library]);
     return name;
   }
 
   restore(codes: readonly string[], policy: RestorePolicy): void {
     const libraries = this.#compileAll(codes);
+    this.#checkLimits(libraries, policy);
     if (policy === 'flush') this.#clear();
     if (policy === 'append') {
       const known = libraries.find(({ name }) => this.#libraries.has(name));
@@ -209,6 +224,20 @@ export class FunctionLibraries implements FunctionHost {
     );
   }
 
+  /** Libraries from an earlier version may exceed a limit. They can change, but not grow. */
+  #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
+    if (!this.#isBounded) return;
+    const before = [...this.#libraries.values()];
+    const names = new Set(added.map(({ name }) => name));
+    const kept = policy === 'flush' ? [] : before.filter(({ name }) => !names.has(name));
+    for (const { text, max, of } of LIMITS) {
+      const total = (libraries: readonly Library[]): number =>
+        libraries.reduce((sum, library) => sum + of(library), 0);
+      if (total(kept) + total(added) <= Math.max(max, total(before))) continue;
+      throw new ErrorReply(`OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`);
+    }
+  }
+
   #clear(): void {
     this.#libraries.clear();
     this.#functions.clear();
@@ -262,6 +291,13 @@ export class FunctionLibraries implements FunctionHost {
     }
     if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
   }
+}
+
+/** Names and descriptions count too, because a short library can generate long ones. */
+function bytesOf({ code, functions }: Library): number {
+  let bytes = code.length;
+  for (const { name, description } of functions) bytes += name.length + (description?.length ?? 0);
+  return bytes;
 }
 
 function callableOf(library: Library, { name, flags }: RegisteredFunction): [string, Callable] {

@@ -1,7 +1,6 @@
-// The script cache, which is the same on every member and part of snapshots.
+// Compiles and runs scripts, and owns the script cache and the function libraries.
 
-import { assert } from '../../../base/assert.js';
-import { BASE_LEVEL } from '../../../base/feature-levels.js';
+import { BASE_LEVEL, BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
@@ -12,6 +11,7 @@ import { errorText } from './conversion.js';
 import { FunctionLibraries } from './function-libraries.js';
 import { evalFunctions, redisLibrary } from './redis-api.js';
 import type { ScriptLimits } from './script-budget.js';
+import { ScriptCache } from './script-cache.js';
 import { checkRights, type Execute, ScriptRun } from './script-run.js';
 import { type CachedScript, parseHeader, type ScriptRights } from './shebang.js';
 
@@ -20,8 +20,7 @@ const COMPILE_FAILED = 'ERR Error compiling script (new function): ';
 export class Scripting implements ScriptHost {
   /** The name of this part of the replicated state. */
   readonly name = 'scripts';
-  readonly #scripts = new Map<string, CachedScript>();
-  readonly #byBody = new Map<string, CachedScript>();
+  readonly cache = new ScriptCache();
   readonly #interpreter: LuaInterpreter;
   readonly commands: Catalogue;
   /** The state of the current script or function call. Only one runs at a time. */
@@ -29,8 +28,6 @@ export class Scripting implements ScriptHost {
   readonly functions: FunctionLibraries;
   #engine: ScriptEngine | null = null;
   #level = BASE_LEVEL;
-  /** The size of all cached scripts. */
-  bytes = 0;
 
   constructor(
     interpreter: LuaInterpreter,
@@ -58,6 +55,7 @@ export class Scripting implements ScriptHost {
   set level(level: number) {
     if (level !== this.#level) this.#engine = null;
     this.#level = level;
+    this.cache.isBounded = level >= BOUNDED_STATE_LEVEL;
     this.functions.level = level;
   }
 
@@ -68,25 +66,12 @@ export class Scripting implements ScriptHost {
 
   /** Memory used by source code and compiled images. */
   get codeBytes(): number {
-    return this.bytes + (this.#engine?.imageBytes ?? 0);
-  }
-
-  get count(): number {
-    return this.#scripts.size;
-  }
-
-  find(sha: string): CachedScript | undefined {
-    if (sha.length !== 40) return undefined;
-    return this.#scripts.get(sha) ?? this.#scripts.get(sha.toLowerCase());
-  }
-
-  has(sha: string): boolean {
-    return this.#scripts.has(sha);
+    return this.cache.bytes + (this.#engine?.imageBytes ?? 0);
   }
 
   /** Compiles a script without caching it. Throws if it does not compile. */
   prepare(body: string): CachedScript {
-    const known = this.#byBody.get(body);
+    const known = this.cache.findBody(body);
     if (known !== undefined) return known;
     const header = parseHeader(body);
     if (typeof header === 'string') throw new ErrorReply(errorText(`ERR ${header}`));
@@ -96,33 +81,18 @@ export class Scripting implements ScriptHost {
     throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
   }
 
-  /** Caches a script that `prepare` returned. */
-  keep(script: CachedScript): void {
-    if (this.#scripts.has(script.sha)) return;
-    this.#scripts.set(script.sha, script);
-    this.#byBody.set(script.body, script);
-    this.bytes += script.body.length;
-  }
-
   flush(): void {
-    this.#scripts.clear();
-    this.#byBody.clear();
-    this.bytes = 0;
+    this.cache.clear();
     this.#engine?.forgetImages();
   }
 
-  /** The bodies in the order in which they were added; latin1. */
   dump(): readonly string[] {
-    return [...this.#byBody.keys()];
+    return this.cache.dump();
   }
 
   load(bodies: readonly string[]): void {
     this.flush();
-    for (const body of bodies) {
-      const header = parseHeader(body);
-      assert(typeof header !== 'string', 'a kept script has a valid header');
-      this.keep({ sha: sha1Hex(body), body, header });
-    }
+    this.cache.load(bodies);
     // Start the engine now, while no client is waiting.
     if (bodies.length > 0) this.#start();
   }
@@ -142,7 +112,7 @@ export class Scripting implements ScriptHost {
   rightsOf([name, script = '']: readonly string[]): ScriptRights | null {
     const word = name!.toLowerCase();
     if (word === 'fcall') return this.functions.rightsOf(script);
-    if (word === 'evalsha') return this.find(script)?.header ?? null;
+    if (word === 'evalsha') return this.cache.find(script)?.header ?? null;
     const header = word === 'eval' ? parseHeader(script) : '';
     return typeof header === 'string' ? null : header;
   }

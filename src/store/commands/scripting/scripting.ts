@@ -33,14 +33,8 @@ type ScriptFinder = (scripting: ScriptHost, argument: string) => CachedScript;
 
 const byBody: ScriptFinder = (scripting, body) => scripting.prepare(body);
 
-const byBodyKept: ScriptFinder = (scripting, body) => {
-  const script = scripting.prepare(body);
-  scripting.keep(script);
-  return script;
-};
-
 const bySha: ScriptFinder = (scripting, sha) => {
-  const script = sha.length === 40 ? scripting.find(sha) : undefined;
+  const script = scripting.cache.find(sha);
   if (script === undefined) throw NO_SCRIPT;
   return script;
 };
@@ -51,6 +45,7 @@ function evaluation(find: ScriptFinder, readOnly: boolean): Run {
     if (find === bySha && args[1]!.length !== 40) throw NO_SCRIPT;
     const behindKeys = FIRST_KEY + keyCount(args);
     const script = find(scripting, args[1]!);
+    if (!readOnly) scripting.cache.use(script);
     const keys = partOf(args, FIRST_KEY, behindKeys);
     return scripting.run(context, script, keys, partOf(args, behindKeys, args.length), readOnly);
   };
@@ -66,17 +61,17 @@ function partOf(args: readonly string[], start: number, end: number): string[] {
 function scriptLoad(context: CommandContext, args: readonly string[]): Reply {
   const scripting = scriptingOf(context);
   const script = scripting.prepare(args[2]!);
-  scripting.keep(script);
+  scripting.cache.pin(script);
   return script.sha;
 }
 
 function scriptExists(context: CommandContext, args: readonly string[]): Reply {
   const scripting = scriptingOf(context);
-  return args.slice(2).map((sha) => (scripting.has(sha) ? 1 : 0));
+  return args.slice(2).map((sha) => (scripting.cache.has(sha) ? 1 : 0));
 }
 
 function scriptShow(context: CommandContext, args: readonly string[]): Reply {
-  const script = scriptingOf(context).find(args[2]!);
+  const script = scriptingOf(context).cache.find(args[2]!);
   if (script === undefined) throw NOT_CACHED;
   return script.body;
 }
@@ -96,7 +91,7 @@ const EVAL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as
 const row = rowsOf('scripting');
 
 export const scriptCommands: readonly Command[] = [
-  row('eval', -3, EVAL_FLAGS, evaluation(byBodyKept, false), {
+  row('eval', -3, EVAL_FLAGS, evaluation(byBody, false), {
     differs:
       'A script is stopped after [the work of `busy-reply-threshold`](../use/compatibility.md#scripts).',
     keys: [countedKeys(2, 'RW access update')],
@@ -119,6 +114,7 @@ export const scriptCommands: readonly Command[] = [
     docs: ['7.0.0', SCRIPT, 'Runs a cached Lua script that does not write, on this node only.'],
   }),
   row('script|load', 3, ['noscript', 'stale'], scriptLoad, {
+    differs: 'It is refused above [a limit](../use/compatibility.md#script-cache).',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     logged: true,
     docs: ['2.6.0', 'O(N) for N bytes', 'Adds a Lua script to the cache and returns its SHA1.'],

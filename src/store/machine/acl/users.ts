@@ -1,7 +1,11 @@
 // The users as of this place in the log. A write names its user by number, which no later user
 // gets: so a write of a user who was deleted is not taken for one of a new user with the same name.
 
-import { BASE_LEVEL, RESERVED_KEYS_LEVEL } from '../../../base/feature-levels.js';
+import {
+  BASE_LEVEL,
+  BOUNDED_STATE_LEVEL,
+  RESERVED_KEYS_LEVEL,
+} from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
@@ -19,6 +23,8 @@ const FIRST_NUMBER = 2;
 const RULES_BYTES_MAX = 16 * 1024;
 /** Of the rules of all users: they are one value in a snapshot. */
 const ALL_BYTES_MAX = 16 * 1024 * 1024;
+/** Each user has at least one selector, which takes kilobytes of memory however short its text is. */
+const SELECTORS_MAX = 10_000;
 
 /**
  * As the first rule: the others have no effect if the user's password was ever set. Redis ignores
@@ -37,6 +43,9 @@ const NOT_DEFAULT = new ErrorReply("ERR The 'default' user cannot be removed");
 const TOO_LONG = new ErrorReply(
   `ERR the rules of one user have at most ${RULES_BYTES_MAX} bytes, and those of all users ` +
     `${ALL_BYTES_MAX}`,
+);
+const TOO_MANY = new ErrorReply(
+  `ERR a cluster holds at most ${SELECTORS_MAX} users and selectors; use ACL DELUSER to make room`,
 );
 
 const COMMAND_DENIED: Denial = { reason: 'command', at: 0 };
@@ -119,6 +128,7 @@ export class Users implements UsersHost {
   readonly #nobody: User;
   #next = FIRST_NUMBER;
   #bytes = 0;
+  #selectors = 0;
   /** The feature level of the cluster. */
   level = BASE_LEVEL;
 
@@ -169,6 +179,9 @@ export class Users implements UsersHost {
     const { length } = String(rules);
     const others = this.#bytes - (user?.bytes ?? 0);
     if (length > RULES_BYTES_MAX || others + name.length + length > ALL_BYTES_MAX) return TOO_LONG;
+    const added = rules.selectors.length - (user?.rules.selectors.length ?? 0);
+    const exceedsLimit = added > 0 && this.#selectors + added > SELECTORS_MAX;
+    if (exceedsLimit && this.level >= BOUNDED_STATE_LEVEL) return TOO_MANY;
     this.#replace(user ?? this.#create(name), rules, now);
     this.#changed();
     return OK;
@@ -192,9 +205,9 @@ export class Users implements UsersHost {
 
   #replace(user: User, rules: UserRules, now: number): void {
     if (rules.setsPassword) user.passwordSince = now;
-    this.#bytes -= user.bytes;
+    this.#count(user, -1);
     user.setRules(rules);
-    this.#bytes += user.bytes;
+    this.#count(user, 1);
   }
 
   /** ACL DELUSER: the number of users deleted. `now`: replicated time, ms. */
@@ -230,6 +243,7 @@ export class Users implements UsersHost {
     this.#byNumber.clear();
     this.#byName.clear();
     this.#bytes = 0;
+    this.#selectors = 0;
     this.#next = next;
     for (const { number, name, passwordSince, rules: dump, endedLogins } of users) {
       const rules = new UserRules(this.#catalogue, dump);
@@ -249,14 +263,19 @@ export class Users implements UsersHost {
   #add(user: User): void {
     this.#byNumber.set(user.number, user);
     this.#byName.set(user.name, user);
-    this.#bytes += user.bytes;
+    this.#count(user, 1);
   }
 
   #remove(user: User): void {
     this.#byNumber.delete(user.number);
     this.#byName.delete(user.name);
-    this.#bytes -= user.bytes;
+    this.#count(user, -1);
     user.remove();
+  }
+
+  #count(user: User, sign: 1 | -1): void {
+    this.#bytes += sign * user.bytes;
+    this.#selectors += sign * user.rules.selectors.length;
   }
 
   #changed(): void {

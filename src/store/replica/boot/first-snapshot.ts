@@ -6,6 +6,7 @@ import { membershipOf } from '../../raft/membership.js';
 import { NO_ROSTER } from '../../raft/roster.js';
 import { Adoption } from '../../storage/foreign-data.js';
 import type { LogStoreOptions } from '../../storage/log-store.js';
+import type { AuxFields } from '../../storage/rdb/format.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { StableStore } from '../../storage/stable-store.js';
@@ -53,7 +54,7 @@ export async function writeFirstSnapshot(
 /** Writes the file without pacing, because no clients are being served. */
 export async function writeSnapshot(
   keyspace: Keyspace,
-  aux: ReadonlyMap<string, string>,
+  aux: AuxFields,
   sink: SnapshotSink,
 ): Promise<void> {
   const writer = new SnapshotWriter(keyspace, aux);

@@ -17,6 +17,7 @@ import { Machine } from '../../machine/machine.js';
 import { PayloadReader } from '../../machine/payload.js';
 import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
+import type { AuxFields } from '../../storage/rdb/format.js';
 import { recordsIn } from '../../storage/read-records.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
@@ -25,7 +26,7 @@ import { luaOf } from './own-data.js';
 /** Log segments, oldest first, and the AUX fields of their snapshot. */
 interface LogFiles {
   readonly files: AsyncIterable<{ readonly name: string; readonly bytes: Buffer }>;
-  readonly aux: ReadonlyMap<string, string>;
+  readonly aux: AuxFields;
 }
 
 export interface KeyHistoryOptions {
@@ -64,8 +65,12 @@ export async function keyHistory(
   if (aux.size > 0) machine.loadState({ ...parseAux(aux, machine).state, time: 0 });
   machine.imports.load(null);
   machine.beginCluster();
+  // The replay skips most uses of scripts, so it cannot know which ones the cluster evicted.
+  if (machine.scripting !== null) machine.scripting.cache.isBounded = false;
   return new KeyReplay(machine, key, times).run(steps);
 }
+
+const WITH_CODE = { withCode: true };
 
 async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
   const { backups } = await catalogueOf(place);
@@ -83,7 +88,7 @@ async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise
       }
     }
   }
-  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`);
+  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`, WITH_CODE);
   return { files: files(), aux };
 }
 
@@ -107,12 +112,14 @@ async function ownLog(disk: Disk, from: string): Promise<LogFiles> {
   }
   const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);
   const path = `${directory}/${base}`;
-  const { aux } = names.includes(base) ? await readAux(disk, path) : { aux: new Map() };
+  const { aux } = names.includes(base) ? await readAux(disk, path, WITH_CODE) : { aux: new Map() };
   return { files: files(), aux };
 }
 
-function usersIn(aux: ReadonlyMap<string, string>): ReadonlyMap<number, string> {
-  const { users } = JSON.parse(aux.get('helios-part-users') ?? '{"users":[]}') as UsersDump;
+function usersIn(aux: AuxFields): ReadonlyMap<number, string> {
+  const { users } = JSON.parse(
+    aux.get('helios-part-users')?.toString() ?? '{"users":[]}',
+  ) as UsersDump;
   return new Map(users.map(({ number, name }) => [number, name]));
 }
 

@@ -27,8 +27,7 @@ export async function writeKeyFile(
   begun: () => void,
   onSlice: () => void,
 ): Promise<KeyFile> {
-  const libraries = machine.scripting?.functions.libraries ?? [];
-  const functions = JSON.stringify(libraries.map(({ code }) => code));
+  const functions = machine.scripting?.functions.dump() ?? [];
   const aux = [
     ['redis-ver', '7.2.4'],
     ['redis-bits', '64'],

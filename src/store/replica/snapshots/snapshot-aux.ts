@@ -10,14 +10,15 @@ import { membershipFrom } from '../../raft/membership-json.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import { DATA_FORMAT, FIRST_FORMAT, unknownFormat } from '../../storage/data-format.js';
 import { auxToFormat4 } from '../../storage/format-1.js';
+import { type AuxFields, type AuxValue, FUNCTIONS, SCRIPTS } from '../../storage/rdb/format.js';
 import type { LoadReport } from '../../storage/rdb/reader.js';
 import type { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 
 /** The part that says which others there are. */
 const LEVEL = 'helios-part-level';
 
-export function auxOf(meta: SnapshotMeta, state: MachineState): ReadonlyMap<string, string> {
-  const aux = new Map([
+export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
+  const aux = new Map<string, AuxValue>([
     ['redis-ver', '7.2.4'],
     ['redis-bits', '64'],
     ['ctime', String(Math.floor(state.time / 1000))],
@@ -28,7 +29,10 @@ export function auxOf(meta: SnapshotMeta, state: MachineState): ReadonlyMap<stri
     ['helios-time', String(state.time)],
     ['helios-membership', JSON.stringify(meta.membership)],
   ]);
-  for (const [field, part] of Object.entries(state.parts)) aux.set(field, JSON.stringify(part));
+  for (const [field, part] of Object.entries(state.parts)) {
+    const isList = field === SCRIPTS || field === FUNCTIONS;
+    aux.set(field, isList ? (part as readonly string[]) : JSON.stringify(part));
+  }
   return aux;
 }
 
@@ -38,7 +42,7 @@ export function auxOf(meta: SnapshotMeta, state: MachineState): ReadonlyMap<stri
  * message.
  */
 export function parseAux(
-  found: ReadonlyMap<string, string>,
+  found: AuxFields,
   machine: Pick<Machine, 'fieldsAt'>,
   what = 'the snapshot',
 ): { meta: SnapshotMeta; state: MachineState } {
@@ -56,18 +60,15 @@ export function parseAux(
 }
 
 /** Throws as parseAux does. */
-export function membershipOfSnapshot(
-  found: ReadonlyMap<string, string>,
-  what: string,
-): SnapshotMeta['membership'] {
+export function membershipOfSnapshot(found: AuxFields, what: string): SnapshotMeta['membership'] {
   return parseMeta(inPresentFormat(found), what).membership;
 }
 
-function inPresentFormat(found: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+function inPresentFormat(found: AuxFields): AuxFields {
   return found.get('helios-format') === String(FIRST_FORMAT) ? auxToFormat4(found) : found;
 }
 
-function parseMeta(aux: ReadonlyMap<string, string>, what: string): SnapshotMeta {
+function parseMeta(aux: AuxFields, what: string): SnapshotMeta {
   const format = numberField(aux, 'helios-format');
   if (format !== DATA_FORMAT) throw unknownFormat(what, format);
   const index = numberField(aux, 'helios-index');
@@ -89,10 +90,12 @@ function otherParts(what: string, field: string, problem: string): OperationalEr
 const POSITION: readonly string[] = ['helios-index', 'helios-term', 'helios-time'];
 
 /** The digest of the whole state. Call it once, when `writer` has finished. */
-export function withState(writer: SnapshotWriter, aux: ReadonlyMap<string, string>): string {
-  const { digest, layoutDigest } = writer;
-  if (Number(aux.get(LEVEL)) >= KEY_LAYOUT_LEVEL) digest.addText('layout', String(layoutDigest));
+export function withState(writer: SnapshotWriter, aux: AuxFields): string {
+  const { digest, layoutDigest, listsDigest } = writer;
+  digest.merge(listsDigest);
+  if (Number(aux.get(LEVEL)) >= KEY_LAYOUT_LEVEL) digest.merge(layoutDigest);
   for (const [name, text] of aux) {
+    if (typeof text !== 'string') continue;
     if (POSITION.includes(name) || isPartField(name)) digest.addText(name, text);
   }
   return digest.toString();
@@ -113,15 +116,16 @@ export function checkWritten(report: LoadReport, meta: SnapshotMeta, digest: Dig
   differs('the digest', report.digest, digest);
 }
 
-function numberField(aux: ReadonlyMap<string, string>, name: string): number {
+function numberField(aux: AuxFields, name: string): number {
   const value = Number(aux.get(name) ?? Number.NaN);
   if (Number.isSafeInteger(value) && value >= 0) return value;
   throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not a number`);
 }
 
-function jsonField(aux: ReadonlyMap<string, string>, name: string): unknown {
+function jsonField(aux: AuxFields, name: string): unknown {
+  const value = aux.get(name) ?? '';
   try {
-    return JSON.parse(aux.get(name) ?? '');
+    return typeof value === 'string' ? JSON.parse(value) : value;
   } catch {
     throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not JSON`);
   }

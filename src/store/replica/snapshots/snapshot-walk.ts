@@ -7,6 +7,7 @@ import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
 import type { Machine } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
+import type { AuxFields } from '../../storage/rdb/format.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
@@ -50,7 +51,7 @@ export interface WalkPorts {
 export class SnapshotWalk {
   readonly meta: SnapshotMeta;
   readonly #ports: WalkPorts;
-  readonly #aux: ReadonlyMap<string, string>;
+  readonly #aux: AuxFields;
   readonly #writer: SnapshotWriter;
   readonly #pacer: Pacer;
   readonly #logBytesAtStart: number;

@@ -193,7 +193,10 @@ function scriptFields({ group }: Server): InfoField[] {
     ['used_memory_functions', code[1]],
     ['used_memory_scripts', codeTotal],
     ['used_memory_scripts_human', humanBytes(codeTotal)],
-    ['number_of_cached_scripts', scripting?.count ?? 0],
+    ['number_of_cached_scripts', scripting?.cache.size ?? 0],
+    ['number_of_legacy_scripts', scripting?.cache.legacy.size ?? 0],
+    ['used_memory_legacy_scripts', scripting?.cache.legacy.bytes ?? 0],
+    ['loaded_scripts_limit_perc', Math.floor(100 * (scripting?.cache.loadedShare ?? 0))],
     ['number_of_functions', functions?.functionCount ?? 0],
     ['number_of_libraries', functions?.libraries.length ?? 0],
   ];

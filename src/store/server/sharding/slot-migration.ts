@@ -294,8 +294,8 @@ export class SlotMigration {
   async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
     for (const db of this.#host.server.group.machine.keyspace.databases) {
       const { table } = db;
-      // A key keeps its position in the table, and keys that are added meanwhile are dirty.
-      for (let at = 0; at < table.slotCount; at++) {
+      // Keys that are added meanwhile are dirty.
+      for (const at of table.walk()) {
         if (this.#isOver) await this.#rest();
         const key = table.keyAt(at);
         if (key === undefined || !this.#slots.has(keySlot(key))) continue;

@@ -3,8 +3,9 @@
 
 import type { FilesToRead } from '../../../platform/disk.js';
 import { damagedSnapshot } from '../storage-errors.js';
-import { FUNCTIONS, OPCODE, RdbError } from './format.js';
+import { type AuxFields, type AuxValue, FUNCTIONS, OPCODE, RdbError, SCRIPTS } from './format.js';
 import type { RdbInput } from './input.js';
+import { JsonListReader } from './json-list.js';
 import { RdbSource } from './source.js';
 
 const MAGIC_BYTES = 9;
@@ -24,35 +25,40 @@ export function readMagic(input: RdbInput): number {
 
 /**
  * Returns the AUX fields before the first key and the size of the file. Rejects with E_RDB, naming
- * the file, or DiskError.
+ * the file, or DiskError. Scripts and libraries are empty unless `withCode` is set.
  */
 export async function readAux(
   disk: FilesToRead,
   path: string,
-): Promise<{ aux: Map<string, string>; bytes: number }> {
+  { withCode = false } = {},
+): Promise<{ aux: AuxFields; bytes: number }> {
   const source = await RdbSource.open(disk, path);
   try {
-    const aux = new Map<string, string>();
+    const aux = new Map<string, AuxValue>();
     const libraries: string[] = [];
     const { input } = source;
     let began = false;
+    let scripts: JsonListReader | null = null;
     await source.run(() => {
       if (!began) {
         readMagic(input);
         began = true;
         return true;
       }
+      if (scripts?.step()) return true;
       const opcode = input.remaining === 0 ? OPCODE.eof : input.byte();
       if (opcode === OPCODE.function2) {
-        libraries.push(input.string());
+        const code = input.string();
+        if (withCode) libraries.push(code);
         return true;
       }
       if (opcode !== OPCODE.aux) return false;
       const name = input.string();
-      aux.set(name, input.string());
+      scripts = name === SCRIPTS ? new JsonListReader(input, withCode) : null;
+      aux.set(name, scripts?.items ?? input.string());
       return true;
     });
-    if (aux.has(FUNCTIONS)) aux.set(FUNCTIONS, JSON.stringify(libraries));
+    if (aux.has(FUNCTIONS)) aux.set(FUNCTIONS, libraries);
     return { aux, bytes: source.size };
   } catch (error) {
     throw error instanceof RdbError ? damagedSnapshot(path, error) : error;

@@ -98,10 +98,17 @@ export interface ValueOrigin {
 }
 
 /**
- * AUX field with the libraries of functions as JSON. In a file its value is empty, and they follow
+ * AUX field with the libraries of functions. In a file its value is empty, and they follow
  * the fields as Redis writes them, with OPCODE.function2.
  */
 export const FUNCTIONS = 'helios-level-3-functions';
+
+/** AUX field with the cached scripts. In a file its value is a JSON array. */
+export const SCRIPTS = 'helios-part-scripts';
+
+/** SCRIPTS and FUNCTIONS can be large, so in memory they are lists that share the cached strings. */
+export type AuxValue = string | readonly string[];
+export type AuxFields = ReadonlyMap<string, AuxValue>;
 
 /**
  * AUX field after SELECTDB: slot count and free slots of the database's table, each as u32 little

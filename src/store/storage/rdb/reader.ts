@@ -13,6 +13,8 @@ import { isLarge, type Value } from '../../keyspace/value.js';
 import { damagedSnapshot } from '../storage-errors.js';
 import { readMagic } from './aux-fields.js';
 import {
+  type AuxFields,
+  type AuxValue,
   CHECKSUM,
   DIGEST,
   ENCODING_HINT,
@@ -20,18 +22,21 @@ import {
   LAYOUT,
   OPCODE,
   RdbError,
+  SCRIPTS,
   TYPE,
   typeOf,
   type ValueOrigin,
 } from './format.js';
 import { NEED_MORE, type RdbInput, type Reading } from './input.js';
+import { JsonListReader } from './json-list.js';
 import { RdbSource } from './source.js';
 import { keyName, readModuleData, Unsupported, UnsupportedValue } from './unsupported.js';
 import { checkValue } from './value-check.js';
 import { readRecord, readValue } from './value-reader.js';
 
 export interface LoadReport {
-  readonly aux: ReadonlyMap<string, string>;
+  /** Scripts and libraries are empty if the file was only verified. */
+  readonly aux: AuxFields;
   readonly keys: number;
   /** Digest of the keys, if the file was only verified: a load relies on the checksum. */
   readonly digest: Digest | null;
@@ -110,7 +115,7 @@ const PASSED_BYTES = 64 * 1024;
 const OWN_FIELD = 'helios-index';
 
 class Loader {
-  readonly aux = new Map<string, string>();
+  readonly aux = new Map<string, AuxValue>();
   readonly digest: Digest | null;
   keys = 0;
   readonly libraries: string[] = [];
@@ -130,6 +135,7 @@ class Loader {
   readonly #valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
   /** The value of the key if only a part of it has been read. */
   #unfinished: Reading<Value | null> | null = null;
+  #scripts: JsonListReader | null = null;
 
   constructor(input: RdbInput, keyspace: Keyspace | null, now: number) {
     this.#input = input;
@@ -148,6 +154,7 @@ class Loader {
       this.#version = readMagic(input);
       return true;
     }
+    if (this.#scripts?.step()) return true;
     if (this.#unfinished !== null) {
       this.#readOn(this.#unfinished);
       return true;
@@ -187,6 +194,11 @@ class Loader {
       this.#readLayout(this.#input.blob());
       return;
     }
+    if (name === SCRIPTS) {
+      this.#scripts = new JsonListReader(this.#input, this.#keyspace !== null);
+      this.aux.set(name, this.#scripts.items);
+      return;
+    }
     if (name === DIGEST) this.#checkSum();
     const value = this.#input.string();
     if (name === CHECKSUM && this.#keyspace !== null) this.#input.omitCrc64();
@@ -207,7 +219,8 @@ class Loader {
   }
 
   readLibrary(): void {
-    this.libraries.push(this.#input.string());
+    const code = this.#input.string();
+    if (this.#keyspace !== null) this.libraries.push(code);
   }
 
   /**
@@ -256,8 +269,8 @@ class Loader {
    */
   #finish(): void {
     const input = this.#input;
-    if (this.aux.has(FUNCTIONS)) this.aux.set(FUNCTIONS, JSON.stringify(this.libraries));
-    const [digest, keys = String(this.keys)] = this.aux.get(DIGEST)?.split(' ') ?? [];
+    if (this.aux.has(FUNCTIONS)) this.aux.set(FUNCTIONS, this.libraries);
+    const [digest, keys = String(this.keys)] = this.aux.get(DIGEST)?.toString().split(' ') ?? [];
     if (keys !== String(this.keys)) {
       throw input.fail(`it holds ${this.keys} keys, but should have ${keys}`);
     }

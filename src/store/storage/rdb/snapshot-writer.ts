@@ -20,6 +20,8 @@ import { frozen, isLarge, type LargeValue } from '../../keyspace/value.js';
 import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import {
+  type AuxFields,
+  type AuxValue,
   CHECKSUM,
   DIGEST,
   FUNCTIONS,
@@ -29,7 +31,8 @@ import {
   RDB_VERSION_EXPIRING,
   RDB_VERSION_VALKEY,
 } from './format.js';
-import { RdbOutput } from './output.js';
+import { jsonPieces, writeJsonList } from './json-list.js';
+import { RdbOutput, writeEach } from './output.js';
 import { writeKey, writeLarge, writeLibrary, writeText, writeValue } from './value-writer.js';
 
 /** A large value as it was when the snapshot started, with its key. */
@@ -70,6 +73,8 @@ function noSpan(): Span {
 export class SnapshotWriter implements ChangeObserver {
   /** Digest of the slots of the keys, and of the free slots. The file does not store it. */
   readonly layoutDigest = new Digest();
+  /** Digest of the AUX fields that are lists. */
+  readonly listsDigest = new Digest();
   readonly #keyspace: Keyspace;
   readonly #walks = new Map<KeyTable, Walk>();
   readonly #queue: Walk[];
@@ -80,7 +85,7 @@ export class SnapshotWriter implements ChangeObserver {
   readonly #crc32 = new Crc32();
   readonly #digest = new Digest();
   readonly #stored: StoredKey = { kind: KIND.text, key: noSpan(), value: noSpan() };
-  /** The steps left of the value that is being written. */
+  /** The steps left of the header or value that is being written. */
   #steps: Steps | null = null;
   #ready: Buffer[] = [];
   #position = 0;
@@ -94,7 +99,7 @@ export class SnapshotWriter implements ChangeObserver {
    */
   constructor(
     keyspace: Keyspace,
-    aux: Iterable<readonly [name: string, value: string]>,
+    aux: Iterable<readonly [name: string, value: AuxValue]>,
     isForValkey = false,
   ) {
     assert(keyspace.observer === null, 'one snapshot at a time');
@@ -121,14 +126,7 @@ export class SnapshotWriter implements ChangeObserver {
       this.#out.raw(
         isForValkey ? `VALKEY0${RDB_VERSION_VALKEY}` : `REDIS00${RDB_VERSION_EXPIRING}`,
       );
-    let libraries: readonly string[] = [];
-    for (const [name, value] of [[CHECKSUM, 'crc32'] as const, ...aux]) {
-      this.#out.byte(OPCODE.aux);
-      this.#out.string(name);
-      this.#out.string(name === FUNCTIONS ? '' : value);
-      if (name === FUNCTIONS) libraries = JSON.parse(value) as string[];
-    }
-    for (const code of libraries) writeLibrary(this.#out, code);
+    this.#steps = this.#writeHeader(new Map([[CHECKSUM, 'crc32'], ...aux]));
     keyspace.observer = this;
   }
 
@@ -155,6 +153,10 @@ export class SnapshotWriter implements ChangeObserver {
     if (this.#done) return true;
     const limit = this.#out.bytes + maxBytes;
     let budget = maxKeys;
+    while (this.#steps !== null) {
+      if (budget <= 0 || this.#out.bytes >= limit) return false;
+      budget -= this.#goOn(this.#steps);
+    }
     while (this.#position < this.#queue.length) {
       const walk = this.#queue[this.#position]!;
       if (!walk.begun) this.#beginDatabase(walk);
@@ -220,6 +222,22 @@ export class SnapshotWriter implements ChangeObserver {
     if (walk === undefined) return;
     assert(walk.renumbering === null, 'a table is renumbered at most once');
     walk.renumbering = renumbering;
+  }
+
+  *#writeHeader(aux: AuxFields): Steps {
+    const out = this.#out;
+    for (const [name, value] of aux) {
+      out.byte(OPCODE.aux);
+      out.string(name);
+      if (typeof value === 'string') {
+        out.string(value);
+        continue;
+      }
+      if (name === FUNCTIONS) out.string('');
+      else yield* writeJsonList(out, value);
+      yield* this.listsDigest.addPieces(name, jsonPieces(value));
+    }
+    yield* writeEach(out, aux.get(FUNCTIONS) ?? [], (code) => writeLibrary(out, code));
   }
 
   #beginDatabase(walk: Walk): void {

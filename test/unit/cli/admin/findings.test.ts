@@ -50,6 +50,11 @@ describe('findingsIn', () => {
       'warning b: its disk has 1.0 MB free, and its log and snapshot use 2.0 MB',
     ],
     [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
+    [
+      { number_of_legacy_scripts: 400, used_memory_legacy_scripts: 200 * 2 ** 20 },
+      'warning : 400 scripts from before 0.5.0 take 200 MB and are never evicted',
+    ],
+    [{ loaded_scripts_limit_perc: 95 }, 'warning : SCRIPT LOAD has used 95% of its limit'],
     [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
     [{ tls_certificate_days_left: 3 }, 'warning b: its certificate expires in 3 days'],
     [{ tls_certificate_days_left: -1 }, 'problem b: its certificate has expired'],

@@ -11,7 +11,7 @@ function corruptedResults(level: number, roundTrip: string, finalizer: string): 
     local corrupted = 0
     for i = 1, 500 do
       getmetatable(newproxy(true)).__gc = finalize
-      local text = ('a'):rep(200) .. i
+      local text = ('a'):rep(i)
       local ok, result = pcall(function() return ${roundTrip} end)
       if result ~= text then corrupted = corrupted + 1 end
     end

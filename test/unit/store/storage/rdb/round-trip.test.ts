@@ -18,6 +18,7 @@ import { StreamValue } from '../../../../../src/store/keyspace/stream.js';
 import { ID_MIN, idAfter } from '../../../../../src/store/keyspace/stream-id.js';
 import type { CollectionValue, Value } from '../../../../../src/store/keyspace/value.js';
 import { dumpValue, restoreValue } from '../../../../../src/store/storage/rdb/dump.js';
+import type { AuxFields } from '../../../../../src/store/storage/rdb/format.js';
 import { ArrivingValue, movedParts } from '../../../../../src/store/storage/rdb/migrated-value.js';
 import { loadRdb, verifyRdb } from '../../../../../src/store/storage/rdb/reader.js';
 import { tries } from '../../../../harness/scale.js';
@@ -30,9 +31,7 @@ beforeAll(() => {
 });
 afterAll(removeTemporaryDirectories);
 
-async function load(
-  bytes: Buffer,
-): Promise<{ keyspace: Keyspace; aux: ReadonlyMap<string, string> }> {
+async function load(bytes: Buffer): Promise<{ keyspace: Keyspace; aux: AuxFields }> {
   const path = `${directory}/load.rdb`;
   writeFileSync(path, bytes);
   const keyspace = new Keyspace();

@@ -1,0 +1,171 @@
+// The scripts that EVALSHA can run. The cache is replicated state, so only the log changes its
+// contents and its eviction order.
+
+import { assert } from '../../../base/assert.js';
+import { BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
+import { sha1Hex } from '../../../base/sha1.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { type CachedScript, parseHeader } from './shebang.js';
+
+/** Generous, because a client cannot recover from NOSCRIPT inside a transaction. */
+const EVICTABLE_MAX = 10_000;
+const EVICTABLE_BYTES_MAX = 16 * 2 ** 20;
+const LOADED_MAX = 50_000;
+const LOADED_MB_MAX = 32;
+/** V8 hashes longer strings by their length alone, so a Map would compare them one by one. */
+const HASHED_LENGTH_MAX = 16_383;
+
+const FULL = new ErrorReply(
+  `OOM SCRIPT LOAD keeps at most ${LOADED_MAX} scripts and ${LOADED_MB_MAX} MB; ` +
+    'use EVAL, or free the cache with SCRIPT FLUSH',
+);
+
+/** Scripts in insertion order, with their total size. */
+class ScriptGroup {
+  readonly scripts = new Set<CachedScript>();
+  bytes = 0;
+
+  get size(): number {
+    return this.scripts.size;
+  }
+
+  add(script: CachedScript): void {
+    this.scripts.add(script);
+    this.bytes += script.body.length;
+  }
+
+  delete(script: CachedScript): boolean {
+    const existed = this.scripts.delete(script);
+    if (existed) this.bytes -= script.body.length;
+    return existed;
+  }
+}
+
+export class ScriptCache {
+  /** False below BOUNDED_STATE_LEVEL. */
+  isBounded = false;
+  /** Evictions by this process, for INFO. */
+  evictions = 0;
+  readonly #bySha = new Map<string, CachedScript>();
+  /** Saves EVAL from hashing the same body again. */
+  readonly #byBody = new Map<string, CachedScript>();
+  /** Cached while there were no bounds. Any of them may be from SCRIPT LOAD, so all stay. */
+  #legacy = new ScriptGroup();
+  /** From SCRIPT LOAD. */
+  #loaded = new ScriptGroup();
+  /** From EVAL, least recently used first. */
+  #evictable = new ScriptGroup();
+  #lastUsed: CachedScript | null = null;
+
+  /** The part of the machine's state that divides the list of `dump` into its groups. */
+  readonly groupSizes = {
+    name: 'script-groups',
+    since: BOUNDED_STATE_LEVEL,
+    dump: () => [this.#loaded.size, this.#evictable.size],
+    load: ([loaded = 0, evictable = 0]: readonly number[] = []): void => {
+      const bounded = [...this.#legacy.scripts].slice(this.#legacy.size - loaded - evictable);
+      for (const [index, script] of bounded.entries()) {
+        this.#legacy.delete(script);
+        (index < loaded ? this.#loaded : this.#evictable).add(script);
+      }
+    },
+  };
+
+  get size(): number {
+    return this.#bySha.size;
+  }
+
+  get bytes(): number {
+    return this.#legacy.bytes + this.#loaded.bytes + this.#evictable.bytes;
+  }
+
+  get legacy(): { readonly size: number; readonly bytes: number } {
+    return this.#legacy;
+  }
+
+  /** The share of its limits that SCRIPT LOAD has used, from 0 to 1. */
+  get loadedShare(): number {
+    const { size, bytes } = this.#loaded;
+    return Math.max(size / LOADED_MAX, bytes / 2 ** 20 / LOADED_MB_MAX);
+  }
+
+  has(sha: string): boolean {
+    return this.#bySha.has(sha);
+  }
+
+  find(sha: string): CachedScript | undefined {
+    if (sha.length !== 40) return undefined;
+    return this.#bySha.get(sha) ?? this.#bySha.get(sha.toLowerCase());
+  }
+
+  findBody(body: string): CachedScript | undefined {
+    if (body.length <= HASHED_LENGTH_MAX) return this.#byBody.get(body);
+    const script = this.#bySha.get(sha1Hex(body));
+    return script?.body === body ? script : undefined;
+  }
+
+  /** Records a use by EVAL or EVALSHA, and caches the script if it is new. */
+  use(script: CachedScript): void {
+    if (script === this.#lastUsed) return;
+    this.#lastUsed = script;
+    if (this.#evictable.delete(script)) {
+      this.#evictable.add(script);
+    } else if (!this.has(script.sha)) {
+      this.#add(script, this.isBounded ? this.#evictable : this.#legacy);
+      this.#evict();
+    }
+  }
+
+  /** SCRIPT LOAD: caches the script until the next flush. Throws if there is no room. */
+  pin(script: CachedScript): void {
+    if (this.has(script.sha) && !this.#evictable.scripts.has(script)) return;
+    const { size, bytes } = this.#loaded;
+    const fits = size < LOADED_MAX && bytes + script.body.length <= LOADED_MB_MAX * 2 ** 20;
+    if (this.isBounded && !fits) throw FULL;
+    this.#evictable.delete(script);
+    this.#add(script, this.isBounded ? this.#loaded : this.#legacy);
+  }
+
+  clear(): void {
+    this.#bySha.clear();
+    this.#byBody.clear();
+    this.#legacy = new ScriptGroup();
+    this.#loaded = new ScriptGroup();
+    this.#evictable = new ScriptGroup();
+    this.#lastUsed = null;
+  }
+
+  /** The bodies of all scripts, group by group. */
+  dump(): readonly string[] {
+    const groups = [this.#legacy, this.#loaded, this.#evictable];
+    return groups.flatMap(({ scripts }) => Array.from(scripts, ({ body }) => body));
+  }
+
+  /** Fills an empty cache. Load `groupSizes` next. */
+  load(bodies: readonly string[]): void {
+    for (const body of bodies) {
+      const header = parseHeader(body);
+      assert(typeof header !== 'string', 'a cached script has a valid header');
+      this.#add({ sha: sha1Hex(body), body, header }, this.#legacy);
+    }
+  }
+
+  #add(script: CachedScript, group: ScriptGroup): void {
+    group.add(script);
+    this.#bySha.set(script.sha, script);
+    if (script.body.length <= HASHED_LENGTH_MAX) this.#byBody.set(script.body, script);
+  }
+
+  /** The newest script stays, whatever its size. */
+  #evict(): void {
+    const group = this.#evictable;
+    for (const oldest of group.scripts) {
+      const fits = group.size <= EVICTABLE_MAX && group.bytes <= EVICTABLE_BYTES_MAX;
+      if (fits || group.size === 1) return;
+      group.delete(oldest);
+      this.#bySha.delete(oldest.sha);
+      this.#byBody.delete(oldest.body);
+      this.evictions++;
+    }
+  }
+}
