@@ -28,7 +28,6 @@ export interface OutgoingBatch extends Omit<ForwardedBatch, 'payload'> {
  * writes of the sender.
  */
 export const NackReason = { notLeader: 1, busy: 2, gap: 3 } as const;
-export type NackReasonCode = (typeof NackReason)[keyof typeof NackReason];
 
 export interface ProposeNack {
   readonly reason: number;

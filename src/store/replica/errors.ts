@@ -39,8 +39,8 @@ export const QUARANTINED = new ErrorReply(
 );
 /** See own-cluster.ts. */
 export const PEERS_UNKNOWN = new ErrorReply(
-  'LOADING This node was alone and waits until its new peers have said whether they have data; the ' +
-    'command was not executed. Its log names those that are missing',
+  'LOADING This node is waiting for its new peers to report whether they have data; the ' +
+    'command was not executed. The log names the missing peers',
 );
 /** MISCONF is what Redis replies when it cannot write its append-only file. */
 export const DISK_FULL = new ErrorReply(

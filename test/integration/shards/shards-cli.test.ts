@@ -133,7 +133,7 @@ it('says what it does not know', async () => {
 it('lists the groups and ends their moves while one is away', async () => {
   const address = `127.0.0.1:${second.port}`;
   const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
-  expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: it is a node of this group/);
+  expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: that node belongs to this shard/);
   expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
   const [, { id }] = (await shown()) as [Shown, Shown];
   await second.kill();

@@ -38,7 +38,7 @@ it('groups that are added get the users from before', async () => {
 
 it('a wrong address adds nothing', async () => {
   const nobody = await at(first, 'groups', 'add', `127.0.0.1:${await freePort()}`);
-  expect(nobody.error).toContain('Expected: the port for clients of a Helios node');
+  expect(nobody.error).toContain('Expected: the client port of a Helios node');
   expect(await jsonAt(first, 'groups')).toHaveLength(3);
 });
 

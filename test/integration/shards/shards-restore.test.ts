@@ -70,7 +70,7 @@ it('a restored group gets the slots that its former one had in the end', async (
   const next = await restored('next', backups[0]!);
   expect(await valuesAt([next], LOW)).toEqual(['CLUSTERDOWN']);
   expect((await at(next, 'groups', 'claim')).error).toContain(
-    `the group at ${addressOf(first)} serves some of these slots: end it first`,
+    `the shard at ${addressOf(first)} serves some of these slots: stop it first`,
   );
 
   await first.kill();
@@ -99,7 +99,7 @@ it('all groups come back from their backups', async () => {
     restored('other', backups[1]!),
   ]);
   expect((await at(one, 'groups', 'claim')).error).toContain(
-    `the group at ${addressOf(second)} does not answer`,
+    `the shard at ${addressOf(second)} does not answer`,
   );
   const claimed = await at(one, 'groups', 'claim', '--force', '--with', addressOf(other));
   expect(claimed.out).toContain('(0-8191)');

@@ -339,7 +339,7 @@ function missingIdentityError({ dataDir, raftDataDir }: Config): OperationalErro
     'E_FOREIGN_DATA',
     `${raftDataDir} is new, and ${dataDir} has the log of a node. To begin a new cluster with this ` +
       `data: helios-cli restore --from ${dataDir} --data-dir NEW, and start with NEW. To let a ` +
-      `cluster that has the data take this node in, remove ${dataDir}/${AOF_DIRECTORY} too.`,
+      `cluster that has the data add this node, remove ${dataDir}/${AOF_DIRECTORY} too.`,
   );
 }
 

@@ -178,7 +178,7 @@ const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, s
   'leader has not committed in its term yet':
     'the leader is new and has not committed anything yet; retry shortly',
   'no voters would remain': 'no voters would remain',
-  'nothing to change': 'the membership is already like that',
+  'nothing to change': 'the membership already matches the request',
 };
 
 export class Administration {

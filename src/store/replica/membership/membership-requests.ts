@@ -196,7 +196,7 @@ export function planDemote(
   if (notSpare !== null) return notSpare;
   const stays = withRole(row, role);
   if (learners.includes(id)) {
-    if (wantedRole(row) === role) return `${id} is a learner already and stays one`;
+    if (wantedRole(row) === role) return `${id} is already a learner with that role`;
     const what = stays.spare ? 'Learner becomes a spare replica' : 'Learner will not be promoted';
     return { ...same(membership, stays), what };
   }

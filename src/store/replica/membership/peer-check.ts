@@ -287,10 +287,10 @@ function unproven(
   { key }: RosterMember,
   seenAt: string,
 ): HandshakeRefusal {
-  const why = key === '' ? 'has never been here' : 'does not have the key of that member';
+  const why = key === '' ? 'has never joined' : 'does not have the key of that member';
   const other = seenAt === '' ? '' : `If ${id} runs at ${seenAt}, this one needs another id. `;
   return refusalOf(
-    `a node that says it is ${id} ${why}. ${other}If its disk is new, RAFT.READMIT ${id} at a ` +
+    `a node that claims to be ${id} ${why}. ${other}If its disk is new, RAFT.READMIT ${id} at a ` +
       'member readmits it (helios-cli readmit), or start it with the secret of the cluster',
     'again',
     'key',

@@ -95,7 +95,7 @@ export class SnapshotReceiver {
     if (this.#loading?.links.has(link)) return;
     const incoming = this.#incoming;
     if (incoming === null || incoming.link !== link) {
-      this.#refuse(link, 'snapshot frame without a beginning');
+      this.#refuse(link, 'snapshot frame without a header');
       return;
     }
     incoming.progressAt = this.#port.clock.monotonic();

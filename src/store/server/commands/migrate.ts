@@ -21,7 +21,7 @@ const NO_KEY = new SimpleString('NOKEY');
 const KEY_TWICE = refusal(
   'When using MIGRATE KEYS option, the key argument must be set to the empty string',
 );
-const CHANGED = refusal('a key was changed while it was sent, and stays: repeat it with REPLACE');
+const CHANGED = refusal('a key changed during the transfer and was kept: retry with REPLACE');
 const DEFAULT_TIMEOUT_MS = 1000;
 const TIMEOUT_MS_MAX = 3_600_000;
 /** The first argument that may be an option. */

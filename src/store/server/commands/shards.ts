@@ -46,14 +46,14 @@ const row = rowsOf('cluster');
 
 const BAD_SLOTS = refusal(`expected slots such as 0-99,200, from 0 to ${SLOTS - 1}`);
 const NO_MIGRATION = refusal('no slots are being moved');
-const IMPORTS = refusal('the data of another server is taken over: end or cancel that first');
-const EXPECTED = 'Expected: the port for clients of a Helios node';
+const IMPORTS = refusal('an import is in progress: finish or cancel it first');
+const EXPECTED = 'Expected: the client port of a Helios node';
 const REJOIN_HINT =
   'If it was a shard of this cluster before its recovery, add FORCE (helios-cli: --force), which ' +
   'deletes its keys in the slots of other shards';
 const UNSHARDED = refusal('there is only one group');
 const NOT_A_SHARD = new ErrorReply(
-  'NOPERM this is for other groups, which prove who they are first',
+  'NOPERM only an authenticated shard may run this command',
 );
 const NOT_AN_ADMINISTRATOR = new ErrorReply(
   'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
@@ -220,7 +220,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
   }
 }
 
-/** The id of the shard that has moved to this address; null if none has. */
+/** Returns the ID of the shard that has moved to this address, or null. */
 async function relocated(shards: Shards, at: Endpoint): Promise<string | null> {
   const { map, self } = shards.slots;
   if (map === null) return null;
@@ -300,7 +300,7 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
 /** GROUPS JOIN, at the new shard. A shard id instead of an invitation requests a dry run. */
 async function beAdded(shards: Shards, [invitation = '']: Args, client: Client): Promise<Reply> {
   const { place, slots, server } = shards;
-  if (invitation === place.id) return refusal('it is a node of this group itself');
+  if (invitation === place.id) return refusal('that node belongs to this shard');
   if (invitation.startsWith('{')) {
     await acceptInvitation(shards, invitation, hostOf(client.remote));
     return JSON.stringify(shards.place);
@@ -322,7 +322,7 @@ function findShard({ map }: Slots, text: string): string {
       [port, tlsPort].some((each) => formatEndpoint({ host, port: each }) === text);
     return id.startsWith(text) || members.some(isAt);
   });
-  if (found.length !== 1) throw new Refused(`ERR there is no such group: see GROUPS LIST`);
+  if (found.length !== 1) throw new Refused(`ERR there is no such shard: see GROUPS LIST`);
   return found[0]!.id;
 }
 

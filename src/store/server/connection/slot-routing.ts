@@ -24,7 +24,7 @@ const FORWARD_IN_MULTI = new ErrorReply(
 /** A removed shard exchanges no messages with the cluster. */
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(['publish', 'subscribe', 'psubscribe']);
 
-/** What a request, or all commands of a transaction, use. */
+/** The slot that a request or transaction touches. */
 class Use {
   /** -1 for none. */
   slot = -1;
@@ -48,7 +48,7 @@ class Use {
     transaction.visitAll(({ row }, chunk, start) => this.add(row, nextCommand(chunk, start).args));
   }
 
-  /** The only command. Its keys and values stay bytes: decoding takes longer than all else here. */
+  /** Inspects a single command in its raw bytes, because decoding it would dominate the cost. */
   set(row: Command, request: RequestDecoder): void {
     this.changesAll = changesAll(row);
     const slots = new SlotsInBytes(request.chunk);
@@ -72,7 +72,7 @@ function routedPositions({ name, keys }: Command, args: readonly string[]): read
   return name === 'spublish' ? [1] : positions;
 }
 
-/** The arguments that say where the keys are. The others may be missing. */
+/** Decodes only the arguments needed to locate the keys. */
 function placingWords({ keys }: Command, request: RequestDecoder): readonly string[] {
   const words = new Array<string>(request.count);
   for (const { place } of keys) {

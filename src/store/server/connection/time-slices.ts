@@ -9,7 +9,7 @@ import type { Client } from '../client.js';
 
 /** Sheds the reads of a half-closed connection under load. */
 export const HALF_CLOSED = new ErrorReply(
-  'ERR not executed: the client ended its output while the command waited for others',
+  'ERR not executed: the client half-closed the connection while the command was queued',
 );
 
 const SLICE_MICROS = 8000;

@@ -47,8 +47,8 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
         ? ['does not answer', 'start it']
         : [`runs but answers ${refusal.code}`, 'try again'];
     throw new Refused(
-      `ERR the group at ${addressOf(silent[0])} ${state}, and may serve these slots: ` +
-        `${remedy}, or add FORCE (helios-cli: --force) if it has ended for good`,
+      `ERR the shard at ${addressOf(silent[0])} ${state}, and may serve these slots: ` +
+        `${remedy}, or add FORCE (helios-cli: --force) if it is permanently lost`,
     );
   }
   const missing = claim.with === null ? undefined : missingBackup(slots.former, answers);
@@ -73,7 +73,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   );
   if (served !== undefined) {
     throw new Refused(
-      `ERR the group at ${addressOf(latest.ownerOf(served))} serves some of these slots: end it ` +
+      `ERR the shard at ${addressOf(latest.ownerOf(served))} serves some of these slots: stop it ` +
         'first, or let it keep them',
     );
   }

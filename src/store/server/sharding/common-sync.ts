@@ -13,7 +13,7 @@ import type { ShardTasks } from './tasks.js';
 const CHUNK_BYTES = 256 * 1024;
 /** The head start of the owner of slot 0. */
 const RELAY_AFTER_MS = 1000;
-/** A shard that has not been level with the owner for this long asks the owner why. */
+/** A shard that lags behind the owner for this long reports a problem. */
 const CHECK_AFTER_MS = 3000;
 
 export function versionIn({ sections, common }: Gossip, section: Section): number {
@@ -24,7 +24,7 @@ export class CommonSync {
   readonly #host: ShardsHost;
   readonly #tasks: ShardTasks;
   readonly #heard: ReadonlyMap<string, Gossip>;
-  /** By shard: since when it has been behind this one, in monotonic ms. */
+  /** When each shard fell behind this shard, in monotonic ms. */
   readonly #behindSince = new Map<string, number>();
   /** The transfers in progress, by section and shard. */
   readonly #sending = new Map<string, Promise<void>>();
@@ -38,7 +38,7 @@ export class CommonSync {
     this.#heard = heard;
   }
 
-  /** The leader calls it regularly. */
+  /** Called periodically on the leader. */
   tick(now: number): void {
     const { slots } = this.#host;
     const owner = slots.commonElsewhere;

@@ -1,7 +1,7 @@
 // Decides from the leader's gossip attempts whether another shard is reachable. A shard answers
 // gossip only while it has a quorum.
 
-/** A failover takes less time. */
+/** Longer than a normal failover. */
 const UNREACHABLE_AFTER_MS = 3000;
 /** A single timeout may be the fault of one member. */
 const FAILURES_MIN = 2;

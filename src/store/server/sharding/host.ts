@@ -16,7 +16,7 @@ export interface Gossip {
   readonly isSure: boolean;
   /** The shard from whose backup it was restored; empty if none. 0.3.0 does not send this. */
   readonly former?: string;
-  /** Bytes that a migration may add to it. 0.3.0 does not send this. */
+  /** Bytes that the sender can accept in a migration. 0.3.0 does not send this. */
   readonly room?: number;
   /** The sender's slot map. It is authoritative only for the sender's own slots. */
   readonly map: readonly Owned[];

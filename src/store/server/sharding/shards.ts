@@ -74,11 +74,11 @@ export class Shards implements ShardsHost {
   readonly #links = new Map<string, Promise<ShardLink>>();
   readonly #toldAt = new Map<string, number>();
   readonly #detector = new ShardFailureDetector();
-  /** Names of the work that is under way. */
+  /** Names of the running background tasks. */
   readonly #running = new Set<string>();
   /** The shards whose `recordAdded` has not been applied yet. */
   readonly #adding = new Set<string>();
-  /** By shard: its latest news. */
+  /** The latest gossip from each shard. */
   readonly #heard = new Map<string, Gossip>();
   /** ShardSecrets.oldestId when the links were opened. */
   #oldestSecret = '';
@@ -89,7 +89,7 @@ export class Shards implements ShardsHost {
   #timer: Timer | null = null;
   #stopped = false;
 
-  /** Null where there is no network: in tests of single commands. */
+  /** Null if the server has no network, as in command tests. */
   static of(server: Server): Shards | null {
     return byServer.get(server) ?? null;
   }
@@ -117,7 +117,7 @@ export class Shards implements ShardsHost {
   }
 
   #follow(): void {
-    // The others hear of a change at the next tick.
+    // Gossip the change at the next tick.
     this.#toldAt.clear();
     this.#detector.retain((shard) => this.slots.map?.shards.has(shard) === true);
     if (!this.#stopped) this.#followSecrets();
@@ -292,13 +292,12 @@ export class Shards implements ShardsHost {
       .finally(() => this.#running.delete(name));
   }
 
-  // This shard.
 
   get place(): ShardLocation {
     return ownLocation(this.server);
   }
 
-  /** `asked`: the news that it answers. */
+  /** Builds this shard's gossip. `asked` is the incoming gossip, if this is a reply. */
   news(asked?: Gossip): Gossip {
     this.messages.sent += 1;
     const { map, common, arriving, decisions, condition } = this.slots;
@@ -345,7 +344,6 @@ export class Shards implements ShardsHost {
     });
   }
 
-  // Other shards.
 
   async ask(shard: string, ...words: readonly string[]): Promise<string> {
     const link = await this.#linkTo(shard);
@@ -363,7 +361,7 @@ export class Shards implements ShardsHost {
   async meet(at: Endpoint): Promise<void> {
     const shard = await this.#introduce(at, () => true);
     if (shard !== this.place.id) return;
-    throw new Error(`${formatEndpoint(at)}: it is a node of this group itself`);
+    throw new Error(`${formatEndpoint(at)}: that node belongs to this shard`);
   }
 
   /** Records a new shard. Its first gossip must not replace the address that the operator gave. */
@@ -411,9 +409,9 @@ export class Shards implements ShardsHost {
   async learn(news: Gossip, host: string, isIntroduction = false): Promise<void> {
     this.messages.received += 1;
     const { place, isSure } = news;
-    if (place.id === this.place.id) throw new Error('it is a node of this group itself');
+    if (place.id === this.place.id) throw new Error('that node belongs to this shard');
     const { sections } = news;
-    if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
+    if (sections !== undefined && !sections?.versions) throw new Error('malformed gossip message');
     const owned = ownedBy(news);
     const map = this.slots.map!;
     const isNew = owned.some(([from, to, , epoch]) => {
@@ -466,11 +464,11 @@ export class Shards implements ShardsHost {
     return link;
   }
 
-  /** The first member that answers. */
+  /** Connects to the first member of the shard that answers. */
   async openLink(shard: string): Promise<ShardLink> {
     if (this.slots.isRemoved) throw new Refused(REMOVED.text);
     const { map } = this.slots;
-    let failure = new Error('no member of the group is known');
+    let failure = new Error('no member of the shard is known');
     for (const member of map?.shards.get(shard)?.members ?? []) {
       const link = this.connect(this.endpointOf(member));
       try {
@@ -494,7 +492,7 @@ export class Shards implements ShardsHost {
     return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
-  /** `answerMs`: how long an answer may take. */
+  /** `answerMs` is the reply timeout. */
   connect(to: { host: string; port: number }, answerMs?: number): ShardLink {
     return new ShardLink(this.#parts.net, this.server.clock, to, answerMs);
   }

@@ -252,7 +252,7 @@ describe('a receiver refuses', () => {
   const damaged = Buffer.concat(encodeChunk(0, TEN));
   damaged[damaged.length - 1] = damaged[damaged.length - 1]! ^ 1;
   const bad: [what: string, frames: (Buffer | Buffer[])[], told: RegExp][] = [
-    ['a chunk before the beginning', [encodeChunk(0, TEN)], /without a beginning/],
+    ['a chunk before the beginning', [encodeChunk(0, TEN)], /without a header/],
     ['a chunk that leaves a gap', [encodeBegin(BEGIN), encodeChunk(10, TEN)], /at 10, expected 0/],
     [
       'a chunk that comes twice',

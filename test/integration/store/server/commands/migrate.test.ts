@@ -106,7 +106,7 @@ it('keeps a key that changes while it is sent', async () => {
   const { port } = listener.address() as { port: number };
   allow(port);
   const answer = here.call(['MIGRATE', HOST, String(port), 'k', '0', '1000']);
-  await expect(answer).rejects.toThrow(/was changed while it was sent/);
+  await expect(answer).rejects.toThrow(/changed during the transfer/);
   expect(await here.call(['GET', 'k'])).toBe('new');
   other.close();
   listener.close();

@@ -140,7 +140,7 @@ describe('PROMOTE and DEMOTE', () => {
       /not caught up/,
     ],
     ['an unknown id', planPromote(group('ab'), without(), 'z'), /z is not a member/],
-    ['a learner for good', planDemote(group('a', 'b', true), without(), 'b'), /stays one/],
+    ['a learner for good', planDemote(group('a', 'b', true), without(), 'b'), /already a learner/],
     ['the last voter', planDemote(group('a', 'b'), without(), 'a'), /a is the last voter/],
     ['what the rest needs', planDemote(group('abc'), without('b'), 'c'), /with c as a learner/],
   ])('refuse %s', (_, plan, reason) => {

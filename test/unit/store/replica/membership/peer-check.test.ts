@@ -99,7 +99,7 @@ describe('a member of a cluster', () => {
     [
       'a member never seen before that proves nothing',
       hello('c', 'c-1', { standing: 'new' }),
-      'has never been here',
+      'has never joined',
       'again',
       'key',
     ],
