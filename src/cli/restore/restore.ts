@@ -3,7 +3,7 @@
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
-import type { Moment } from '../../store/backup/moment.js';
+import type { RestorePoint } from '../../store/backup/moment.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
@@ -15,7 +15,7 @@ export interface RestoreRequest {
   /** Environment variables, for a bucket. */
   readonly env: Variables;
   /** The recovery point. Later writes are not restored. */
-  readonly moment: Moment | null;
+  readonly moment: RestorePoint | null;
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;

@@ -3,7 +3,7 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { type Description, parseDescription } from './description.js';
-import { isWithin, type Moment, type TimedIndex } from './moment.js';
+import { isWithin, type RestorePoint, type TimedIndex } from './moment.js';
 import { DESCRIPTION, parseSegmentFiles, SNAPSHOT, type StoredSegment, startOf } from './names.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
 
@@ -140,7 +140,7 @@ export async function noBackupsError(place: BackupTarget): Promise<OperationalEr
  */
 export async function findBackupCovering(
   place: BackupTarget,
-  moment: Moment | null,
+  moment: RestorePoint | null,
   onSkipped: (problem: string) => void = () => {},
 ): Promise<StoredBackup> {
   const { backups, broken } = await catalogueOf(place);

@@ -3,7 +3,7 @@
 import { parseIsoTime } from '../../platform/iso-time.js';
 
 /** A log index, or Unix time in ms. Both are inclusive. */
-export type Moment = { readonly index: number } | { readonly time: number };
+export type RestorePoint = { readonly index: number } | { readonly time: number };
 
 export interface Position {
   readonly index: number;
@@ -15,7 +15,7 @@ export interface TimedIndex {
   readonly time: number;
 }
 
-export function isWithin({ index, time }: TimedIndex, moment: Moment | null): boolean {
+export function isWithin({ index, time }: TimedIndex, moment: RestorePoint | null): boolean {
   if (moment === null) return true;
   return 'index' in moment ? index <= moment.index : time <= moment.time;
 }
@@ -24,7 +24,7 @@ const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,6}))?)? ?(Z|[+-]\d\d:?\d\d)?$/i;
 
 /** Parses a log index or an ISO 8601 time, which defaults to the local zone. Null if invalid. */
-export function parseRestorePoint(text: string): Moment | null {
+export function parseRestorePoint(text: string): RestorePoint | null {
   if (/^\d{1,15}$/.test(text)) return { index: Number(text) };
   const match = TIME.exec(text.trim());
   if (match === null) return null;

@@ -3,7 +3,7 @@
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
-import { isWithin, type Moment, type TimedIndex } from '../../backup/moment.js';
+import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
@@ -40,7 +40,7 @@ export async function loadOwnData(
   { platform: { disk }, skipEntry, logger }: OwnDataOptions,
   { directory, files }: OwnBackup,
   machine: Machine,
-  moment: Moment | null = null,
+  moment: RestorePoint | null = null,
 ): Promise<OwnDataReport> {
   const { snapshot, records, cut } = await readLog(disk, directory, files, null);
   if (snapshot !== null) {
@@ -59,7 +59,7 @@ export async function loadOwnData(
 }
 
 /** True if the log's last entry precedes the restore point. */
-export function endsEarly(last: TimedIndex, moment: Moment | null): boolean {
+export function endsEarly(last: TimedIndex, moment: RestorePoint | null): boolean {
   if (moment === null) return false;
   return 'index' in moment ? last.index < moment.index : last.time < moment.time;
 }

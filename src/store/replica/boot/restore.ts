@@ -6,7 +6,7 @@ import { OperationalError } from '../../../base/errors.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Variables } from '../../backup/bucket.js';
 import { findBackupCovering, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
-import type { Moment } from '../../backup/moment.js';
+import type { RestorePoint } from '../../backup/moment.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
@@ -29,7 +29,7 @@ export interface RestoreOptions extends OwnDataOptions {
   /** Supplies the S3 settings and credentials. */
   readonly env: Variables;
   /** Later writes are skipped. Null restores everything. */
-  readonly moment: Moment | null;
+  readonly moment: RestorePoint | null;
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;

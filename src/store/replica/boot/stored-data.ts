@@ -3,7 +3,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { StoredBackup } from '../../backup/catalogue.js';
-import { isWithin, type Moment, type TimedIndex } from '../../backup/moment.js';
+import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { pathIn, readWhole } from '../../backup/target.js';
 import type { Machine } from '../../machine/machine.js';
@@ -28,7 +28,7 @@ export async function loadStoredData(
   { skipEntry, logger }: Pick<OwnDataOptions, 'skipEntry' | 'logger'>,
   { place, folder, title, about, pieces }: StoredBackup,
   machine: Machine,
-  moment: Moment | null,
+  moment: RestorePoint | null,
   known: readonly KnownDigest[] = [],
 ): Promise<ReplayEnd> {
   const path = `${title}/${SNAPSHOT}`;

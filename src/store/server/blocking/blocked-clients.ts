@@ -18,7 +18,7 @@ import type { Client } from '../client.js';
 import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
-import { FairTurns } from './fairness.js';
+import { FairnessDelay } from './fairness.js';
 import {
   BlockedClient,
   ReadHold,
@@ -36,19 +36,19 @@ export class BlockedClients {
   readonly #server: Server;
   readonly #queues: WaitQueues;
   readonly #waiters = new Map<Client, BlockedClient>();
-  readonly #turns: FairTurns;
+  readonly #turns: FairnessDelay;
   readonly #work: LongWork;
   /** `serve` will be called at the end of the turn. */
   #servesSoon = false;
 
   constructor(server: Server, rng: Rng) {
     this.#server = server;
-    this.#turns = new FairTurns(rng);
+    this.#turns = new FairnessDelay(rng);
     this.#work = LongWork.of(server);
     this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#cause);
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#begin(client, command, args);
-    server.group.machine.on('remotePop', () => this.#turns.met());
+    server.group.machine.on('remotePop', () => this.#turns.noteContention());
     // Defer this until the current entry has been applied.
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
     server.onClientClosed((client) => {
@@ -122,7 +122,7 @@ export class BlockedClients {
   #serve(queue: WaitQueue): void {
     const { first } = queue;
     if (first === null || queue.turn === 'later') return;
-    const supply = this.#supply(queue, first.waiter);
+    const supply = this.#available(queue, first.waiter);
     let free = typeof supply === 'number' ? supply - queue.attempts : 0;
     if (queue.turn === 'now') queue.turn = 'open';
     else if (free > 0 && !first.waiter.reads && this.#yields(queue)) return;
@@ -155,7 +155,7 @@ export class BlockedClients {
     return true;
   }
 
-  #supply({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
+  #available({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
     const { keyspace, time } = this.#server.group.machine;
     return wait.supply(key, keyspace.database(db), time);
   }
@@ -166,7 +166,7 @@ export class BlockedClients {
     const waiter = new BlockedClient(client, command, args, this.#waitOf(client, command, args));
     this.#waiters.set(client, waiter);
     client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
-    this.#work.do(this.#queues.add(waiter), () => this.#lookFirst(waiter));
+    this.#work.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
   }
 
   #waitOf({ db }: Client, command: Command, args: readonly string[]): KeyWait {
@@ -174,11 +174,11 @@ export class BlockedClients {
     return command.waits!(args, keyspace.database(db), time)!;
   }
 
-  #lookFirst(waiter: BlockedClient): void {
+  #initialCheck(waiter: BlockedClient): void {
     const { client, reads } = waiter;
     const { group } = this.#server;
     const nothing = (): void => this.#foundNothing(waiter);
-    const lookAgain = (): void => {
+    const recheck = (): void => {
       const onReadable = (): void => {
         if (waiter.ended) return;
         waiter.wait = this.#waitOf(client, waiter.command, waiter.args);
@@ -187,23 +187,23 @@ export class BlockedClients {
       group.read({ onReadable, onFailed: (error) => this.#answer(waiter, error) });
     };
     if (group.canReadNow || (reads && client.readOnlyMode)) this.#tryFirst(waiter, nothing);
-    else if (reads) lookAgain();
-    else this.#tryFirst(waiter, lookAgain);
+    else if (reads) recheck();
+    else this.#tryFirst(waiter, recheck);
   }
 
   /** Makes the first attempt if any key has data or the wrong type; else calls `otherwise`. */
   #tryFirst(waiter: BlockedClient, otherwise: () => void): void {
-    this.#work.do(this.#findSupply(waiter), (queue) => {
+    this.#work.do(this.#findReadyQueue(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
       else this.#attempt(waiter, queue, waiter.args);
     });
   }
 
-  *#findSupply(waiter: BlockedClient): Generator<void, WaitQueue | null> {
+  *#findReadyQueue(waiter: BlockedClient): Generator<void, WaitQueue | null> {
     for (const { queue } of waiter.places) {
       if (waiter.ended) return null;
-      const supply = this.#supply(queue, waiter);
+      const supply = this.#available(queue, waiter);
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
       // Earlier waiters are served first.
       if (supply > 0) waiter.missed.add(queue);
@@ -230,7 +230,7 @@ export class BlockedClients {
       this.#endHold(waiter);
       if (waiter.ended) return;
       if (applied) client.lastWriteIndex = group.appliedIndex;
-      if (!this.#goesOn(waiter, queue, reply, applied)) {
+      if (!this.#staysBlocked(waiter, queue, reply, applied)) {
         this.#answer(waiter, reply);
         return;
       }
@@ -247,11 +247,11 @@ export class BlockedClients {
   }
 
   /** True if the client stays blocked after this attempt. */
-  #goesOn(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
+  #staysBlocked(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
     if (isNothing(reply) || reply instanceof Undecided) return true;
     if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
     if (!applied) return reply.code !== 'UNKNOWN';
-    return this.#supply(queue, waiter) instanceof ErrorReply;
+    return this.#available(queue, waiter) instanceof ErrorReply;
   }
 
   #foundNothing(waiter: BlockedClient): void {
@@ -332,7 +332,7 @@ function holdFor(queue: WaitQueue): ReadHold | null {
   const { cause } = queue;
   queue.cause = null;
   if (!(cause instanceof ReadHold)) return cause && new ReadHold(cause);
-  return cause.goesOn() ? cause : null;
+  return cause.tryExtend() ? cause : null;
 }
 
 function isNothing(reply: Reply): boolean {

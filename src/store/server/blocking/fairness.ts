@@ -12,7 +12,7 @@ const CONTENDED_ATTEMPTS = 32;
 /** Without contention, one in this many attempts is delayed. */
 const UNCONTENDED_DELAY_EVERY = 1024;
 
-export class FairTurns {
+export class FairnessDelay {
   readonly #rng: Rng;
   #delaysLeft = 0;
   #attempts = 0;
@@ -22,7 +22,7 @@ export class FairTurns {
   }
 
   /** Records a competing attempt from another node. */
-  met(): void {
+  noteContention(): void {
     this.#delaysLeft = CONTENDED_ATTEMPTS;
   }
 

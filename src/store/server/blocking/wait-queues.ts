@@ -21,7 +21,7 @@ export class ReadHold {
     this.release = client.holdReads();
   }
 
-  goesOn(): boolean {
+  tryExtend(): boolean {
     return this.#left-- > 0;
   }
 

@@ -52,9 +52,7 @@ const REJOIN_HINT =
   'If it was a shard of this cluster before its recovery, add FORCE (helios-cli: --force), which ' +
   'deletes its keys in the slots of other shards';
 const UNSHARDED = refusal('there is only one group');
-const NOT_A_SHARD = new ErrorReply(
-  'NOPERM only an authenticated shard may run this command',
-);
+const NOT_A_SHARD = new ErrorReply('NOPERM only an authenticated shard may run this command');
 const NOT_AN_ADMINISTRATOR = new ErrorReply(
   'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
 );
@@ -79,7 +77,7 @@ export function forOperators(work: Work): ServerCommand['serve'] {
     const refused = operatorRefusal(client);
     if (refused !== null) return refused;
     const shards = Shards.of(server);
-    if (shards?.slots.isRemoved && work !== beAdded) return REMOVED;
+    if (shards?.slots.isRemoved && work !== acceptJoin) return REMOVED;
     return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
   };
 }
@@ -193,7 +191,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
   if (login === null) return SYNTAX;
   const link = shards.connect(at);
   /** Prefixes remote errors with the address, so that they are not mistaken for local ones. */
-  const askThere = (...words: readonly string[]): Promise<string> =>
+  const askNewShard = (...words: readonly string[]): Promise<string> =>
     link.ask(...words).catch((error: unknown) => {
       const reason = reasonOf(error).replace(/^ERR /, '');
       const isOther = reason.startsWith('unknown command');
@@ -202,10 +200,10 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
       throw new Error(`${formatEndpoint(at)}: ${why}${hint}`);
     });
   try {
-    if (login.length > 0) await askThere('AUTH', ...login);
+    if (login.length > 0) await askNewShard('AUTH', ...login);
     // A dry run, before anything changes here.
     try {
-      await askThere('GROUPS', 'JOIN', shards.place.id);
+      await askNewShard('GROUPS', 'JOIN', shards.place.id);
     } catch (error) {
       const moved = link.closed ? null : await relocated(shards, at);
       if (moved !== null) return moved;
@@ -213,7 +211,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
       if (!force || !reasonOf(error).includes('add FORCE')) throw error;
     }
     return await join(shards, { at, link, force }, (invitation) =>
-      askThere('GROUPS', 'JOIN', invitation),
+      askNewShard('GROUPS', 'JOIN', invitation),
     );
   } finally {
     link.close();
@@ -298,7 +296,7 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
 }
 
 /** GROUPS JOIN, at the new shard. A shard id instead of an invitation requests a dry run. */
-async function beAdded(shards: Shards, [invitation = '']: Args, client: Client): Promise<Reply> {
+async function acceptJoin(shards: Shards, [invitation = '']: Args, client: Client): Promise<Reply> {
   const { place, slots, server } = shards;
   if (invitation === place.id) return refusal('that node belongs to this shard');
   if (invitation.startsWith('{')) {
@@ -466,7 +464,7 @@ async function fate(shards: Shards, [number]: Args): Promise<Reply> {
 }
 
 /** The changes that another shard may write to this shard's log. */
-const TOLD: ReadonlySet<string> = new Set([
+const REMOTE_CHANGES: ReadonlySet<string> = new Set([
   'begin',
   'complete',
   'take',
@@ -483,7 +481,7 @@ async function tell(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   if (change === 'leave' && shards.server.group.machine.level < SHARD_REMOVAL_LEVEL) {
     throw new Refused(TOO_OLD_TO_LEAVE);
   }
-  return TOLD.has(change!) ? shards.write(change!, ...args) : SYNTAX;
+  return REMOTE_CHANGES.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }
 
 async function storeSecret(shards: Shards, [generation, text]: Args): Promise<Reply> {
@@ -553,7 +551,7 @@ export const shardCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Removes a shard that owns no slots.'],
   }),
-  row('groups|join', 3, ADMIN, forAdministrators(beAdded), {
+  row('groups|join', 3, ADMIN, forAdministrators(acceptJoin), {
     level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 1,

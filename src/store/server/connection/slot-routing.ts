@@ -25,7 +25,7 @@ const FORWARD_IN_MULTI = new ErrorReply(
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(['publish', 'subscribe', 'psubscribe']);
 
 /** The slot that a request or transaction touches. */
-class Use {
+class SlotUsage {
   /** -1 for none. */
   slot = -1;
   #key = '';
@@ -53,7 +53,7 @@ class Use {
     this.changesAll = changesAll(row);
     const slots = new SlotsInBytes(request.chunk);
     let before = 0;
-    for (const at of routedPositions(row, placingWords(row, request))) {
+    for (const at of routedPositions(row, keyLocatorArgs(row, request))) {
       const slot = slots.slotOf(request.argumentStart(at), request.argumentEnd(at));
       if (this.slot >= 0 && this.slot !== slot) {
         this.crossing ??= [request.argument(before), request.argument(at)];
@@ -73,7 +73,7 @@ function routedPositions({ name, keys }: Command, args: readonly string[]): read
 }
 
 /** Decodes only the arguments needed to locate the keys. */
-function placingWords({ keys }: Command, request: RequestDecoder): readonly string[] {
+function keyLocatorArgs({ keys }: Command, request: RequestDecoder): readonly string[] {
   const words = new Array<string>(request.count);
   for (const { place } of keys) {
     if (place.type === 'keynum') words[place.begin] = request.argument(place.begin);
@@ -82,29 +82,29 @@ function placingWords({ keys }: Command, request: RequestDecoder): readonly stri
   return words;
 }
 
-function useOf({ multi: { transaction }, decoder }: Session, entry: CommandEntry): Use {
-  const use = new Use();
+function slotUsageOf({ multi: { transaction }, decoder }: Session, entry: CommandEntry): SlotUsage {
+  const use = new SlotUsage();
   if (entry.route !== 'exec') use.set(entry.row, decoder);
   else if (transaction !== null) use.addAll(transaction);
   return use;
 }
 
-/** Sampling: the first requests of each command are all inspected, then one in EACH. */
-const ALL = 1000;
-const EACH = 13;
+/** Sampling: the first requests of each command are all inspected, then one in SAMPLE_EVERY. */
+const UNSAMPLED_CALLS = 1000;
+const SAMPLE_EVERY = 13;
 const SCRIPT_LENGTH = 60;
 
 /** Called for commands with `mayCrossSlots` while the cluster is unsharded. */
 export function noteCrossing(session: Session, entry: CommandEntry): void {
-  const isFrequent = ++entry.severalKeys > ALL;
-  if (isFrequent && entry.severalKeys % EACH !== 0) return;
-  const { crossing } = useOf(session, entry);
+  const isFrequent = ++entry.severalKeys > UNSAMPLED_CALLS;
+  if (isFrequent && entry.severalKeys % SAMPLE_EVERY !== 0) return;
+  const { crossing } = slotUsageOf(session, entry);
   if (crossing === null) return;
   const script = entry.runsScript
     ? ` ${session.decoder.argument(1).slice(0, SCRIPT_LENGTH).replace(/\s+/g, ' ')}`
     : '';
   const { slotCrossings } = session.server.instruments;
-  slotCrossings.note(entry.name + script, crossing, isFrequent ? EACH : 1);
+  slotCrossings.note(entry.name + script, crossing, isFrequent ? SAMPLE_EVERY : 1);
 }
 
 /**
@@ -115,7 +115,7 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const { server } = session;
   const { transaction } = session.multi;
   const { slots } = server.group.machine;
-  const use = useOf(session, entry);
+  const use = slotUsageOf(session, entry);
   if (use.crossing !== null) return CROSS_SLOT;
   const isQueued = transaction !== null && entry.route !== 'exec';
   const needsOwner = isQueued && entry.changesFunctions && slots.commonElsewhere !== '';
@@ -134,12 +134,12 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
  */
 export function redirectionOf(transaction: Transaction, slots: Slots): ErrorReply | null {
   if (slots.map === null) return null;
-  const use = new Use();
+  const use = new SlotUsage();
   use.addAll(transaction);
   return use.slot < 0 ? null : slots.guard.refusalOf(use.slot, false);
 }
 
-function waits(slots: Slots, { slot, changesAll }: Use, writes: boolean): boolean {
+function waits(slots: Slots, { slot, changesAll }: SlotUsage, writes: boolean): boolean {
   if (slot < 0) return changesAll && slots.isUndecided;
   return slots.owns(slot) ? writes && slots.isFrozen(slot) : slots.isArriving(slot);
 }

@@ -23,7 +23,7 @@ export function versionIn({ sections, common }: Gossip, section: Section): numbe
 export class CommonSync {
   readonly #host: ShardsHost;
   readonly #tasks: ShardTasks;
-  readonly #heard: ReadonlyMap<string, Gossip>;
+  readonly #latestGossip: ReadonlyMap<string, Gossip>;
   /** When each shard fell behind this shard, in monotonic ms. */
   readonly #behindSince = new Map<string, number>();
   /** The transfers in progress, by section and shard. */
@@ -35,7 +35,7 @@ export class CommonSync {
   constructor(host: ShardsHost, tasks: ShardTasks, heard: ReadonlyMap<string, Gossip>) {
     this.#host = host;
     this.#tasks = tasks;
-    this.#heard = heard;
+    this.#latestGossip = heard;
   }
 
   /** Called periodically on the leader. */
@@ -74,7 +74,7 @@ export class CommonSync {
   #update(shard: string, now: number): void {
     const { slots } = this.#host;
     const isOwner = slots.owns(COMMON_SLOT);
-    const news = this.#heard.get(shard);
+    const news = this.#latestGossip.get(shard);
     if (isOwner && news?.sections !== undefined && !this.hasReached(news)) this.#overtake(news);
     // A shard of 0.3.0 gets everything in one message, and fetches it itself if the owner is lost.
     const legacy: readonly Section[] = isOwner ? ['users'] : [];
@@ -136,7 +136,7 @@ export class CommonSync {
   }
 
   #watchOwner(owner: string, now: number): void {
-    const news = this.#heard.get(owner);
+    const news = this.#latestGossip.get(owner);
     this.#goal ??= { news, at: now };
     const goal = this.#goal.news;
     const isMet = news !== undefined && (this.hasReached(goal ?? news) || this.hasReached(news));

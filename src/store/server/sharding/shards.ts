@@ -48,7 +48,7 @@ export interface ShardsParts {
 
 const TICK_MS = 50;
 /** The gossip interval for each shard. */
-const NEWS_MS = 1000;
+const GOSSIP_MS = 1000;
 /** The most pub/sub messages in flight to other shards. Further messages are dropped. */
 const RELAYED_MAX = 10_000;
 
@@ -72,14 +72,14 @@ export class Shards implements ShardsHost {
   readonly #parts: ShardsParts;
   /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
-  readonly #toldAt = new Map<string, number>();
+  readonly #gossipedAt = new Map<string, number>();
   readonly #detector = new ShardFailureDetector();
   /** Names of the running background tasks. */
   readonly #running = new Set<string>();
   /** The shards whose `recordAdded` has not been applied yet. */
   readonly #adding = new Set<string>();
   /** The latest gossip from each shard. */
-  readonly #heard = new Map<string, Gossip>();
+  readonly #latestGossip = new Map<string, Gossip>();
   /** ShardSecrets.oldestId when the links were opened. */
   #oldestSecret = '';
   /** When the keyring is checked next, in monotonic ms. */
@@ -102,7 +102,7 @@ export class Shards implements ShardsHost {
     this.keyring = new Keyring(this, parts.entropy, parts.loadKey);
     this.inbound = new InboundLinks(this.server, this.keyring);
     this.tasks = new ShardTasks(this.server.clock, this.logger);
-    this.commonSync = new CommonSync(this, this.tasks, this.#heard);
+    this.commonSync = new CommonSync(this, this.tasks, this.#latestGossip);
     this.#rotation = new SecretRotation(this, this.keyring, this.tasks);
     this.rebalancer = new Rebalancer(this, this.tasks);
     byServer.set(parts.server, this);
@@ -118,7 +118,7 @@ export class Shards implements ShardsHost {
 
   #follow(): void {
     // Gossip the change at the next tick.
-    this.#toldAt.clear();
+    this.#gossipedAt.clear();
     this.#detector.retain((shard) => this.slots.map?.shards.has(shard) === true);
     if (!this.#stopped) this.#followSecrets();
     const runs = this.slots.isJoined && !this.#stopped;
@@ -129,7 +129,7 @@ export class Shards implements ShardsHost {
       this.#timer = null;
       for (const link of this.#links.values()) void link.then((open) => open.close()).catch(ignore);
       this.#links.clear();
-      this.#heard.clear();
+      this.#latestGossip.clear();
       if (this.slots.isRemoved) this.server.clock.endOfTurn(() => this.#announceRemoval());
     }
   }
@@ -169,7 +169,7 @@ export class Shards implements ShardsHost {
 
   #maintainKeyring(now: number): void {
     this.tasks.attempt('keyring', this.slots.self, async () => {
-      this.#keyringDueAt = now + NEWS_MS;
+      this.#keyringDueAt = now + GOSSIP_MS;
       try {
         await this.keyring.maintain();
       } catch (error) {
@@ -183,20 +183,20 @@ export class Shards implements ShardsHost {
     const { slots } = this;
     for (const id of slots.map!.shards.keys()) {
       this.#recordHealth(id, now);
-      if (now - (this.#toldAt.get(id) ?? Number.NEGATIVE_INFINITY) < NEWS_MS) continue;
-      this.#do(`news for ${id}`, async () => {
-        this.#toldAt.set(id, now);
+      if (now - (this.#gossipedAt.get(id) ?? Number.NEGATIVE_INFINITY) < GOSSIP_MS) continue;
+      this.#startOnce(`news for ${id}`, async () => {
+        this.#gossipedAt.set(id, now);
         await this.#gossip(id, now);
       });
     }
     this.commonSync.tick(now);
-    if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
-    this.#do('condition', () => this.#condition.update(now));
+    if (this.keyring.isSupported) this.#rotation.tick(this.#latestGossip);
+    this.#startOnce('condition', () => this.#condition.update(now));
     this.rebalancer.tick();
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
-    if (slots.leaving !== null) this.#do('migration', () => new SlotMigration(this).run());
-    if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
+    if (slots.leaving !== null) this.#startOnce('migration', () => new SlotMigration(this).run());
+    if (slots.old.size > 0) this.#startOnce('old keys', () => deleteOldKeys(this));
   }
 
   async #gossip(shard: string, now: number): Promise<void> {
@@ -222,7 +222,7 @@ export class Shards implements ShardsHost {
     const isReachable = this.#detector.isReachable(shard, now);
     const wasReachable = !this.slots.map!.shards.get(shard)!.isUnreachable;
     if (isReachable === null || isReachable === wasReachable || !this.#recordsHealth) return;
-    this.#do(`health of ${shard}`, async () => {
+    this.#startOnce(`health of ${shard}`, async () => {
       await this.write('reachable', shard, isReachable ? 'yes' : 'no');
       if (isReachable) this.logger.info('Another shard is reachable again', { shard });
       else this.logger.warn('Another shard is unreachable', { shard });
@@ -257,7 +257,7 @@ export class Shards implements ShardsHost {
   tellDecisions(): void {
     const { given, self } = this.slots;
     for (const { number, group: shard, epoch, slots } of given) {
-      this.#do(`decision ${number}`, async () => {
+      this.#startOnce(`decision ${number}`, async () => {
         try {
           await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
         } catch (error) {
@@ -271,15 +271,15 @@ export class Shards implements ShardsHost {
 
   /** Polls the source in case its decision was lost. Any of its members can answer. */
   #askForDecision({ number, group: shard }: Arriving): void {
-    this.#do(`fate of ${shard} ${number}`, async () => {
-      await pause(this.server.clock, NEWS_MS);
+    this.#startOnce(`fate of ${shard} ${number}`, async () => {
+      await pause(this.server.clock, GOSSIP_MS);
       const { arriving } = this.slots;
       if (arriving?.number === number) await settleArrival(this, arriving);
     });
   }
 
   /** Starts `work` unless a task of this name is still running. */
-  #do(name: string, work: () => Promise<void>): void {
+  #startOnce(name: string, work: () => Promise<void>): void {
     if (this.#running.has(name)) return;
     this.#running.add(name);
     work()
@@ -291,7 +291,6 @@ export class Shards implements ShardsHost {
       })
       .finally(() => this.#running.delete(name));
   }
-
 
   get place(): ShardLocation {
     return ownLocation(this.server);
@@ -343,7 +342,6 @@ export class Shards implements ShardsHost {
       else this.server.group.write(new InternalWrite(command, 0, NODE, onEnd));
     });
   }
-
 
   async ask(shard: string, ...words: readonly string[]): Promise<string> {
     const link = await this.#linkTo(shard);
@@ -431,21 +429,21 @@ export class Shards implements ShardsHost {
     if (differs && !this.#adding.has(place.id)) {
       await this.write('group', location, isNew ? 'revive' : '');
     }
-    for (const reported of [place, ...news.others]) this.#lookFor(reported, host);
+    for (const reported of [place, ...news.others]) this.#tryReportedAddresses(reported, host);
     if (isNew) await this.write('learn', JSON.stringify(owned));
     const [version, dump] = news.common;
-    this.#heard.set(place.id, { ...news, common: [version] });
+    this.#latestGossip.set(place.id, { ...news, common: [version] });
     if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
     await this.write('adopt', String(version), dump);
   }
 
   /** Tries the addresses that gossip reports for an unreachable shard. */
-  #lookFor(reported: ShardLocation, from: string): void {
+  #tryReportedAddresses(reported: ShardLocation, from: string): void {
     const known = this.slots.map?.shards.get(reported.id);
     if (!known?.isUnreachable || reported.isUnreachable) return;
     const candidates = newAddresses(known, locatedAt(reported, from));
     if (candidates.length === 0) return;
-    this.#do(`address of ${known.id}`, async () => {
+    this.#startOnce(`address of ${known.id}`, async () => {
       // A shard that has returned at its recorded address keeps it.
       if (await this.exchangeNews(known.id).catch(ignore)) return;
       await Promise.any(candidates.map((member) => this.relocate(this.endpointOf(member))));

@@ -21,7 +21,7 @@ import {
   findBackupCovering,
   type StoredBackup,
 } from '../../../../src/store/backup/catalogue.js';
-import type { Moment } from '../../../../src/store/backup/moment.js';
+import type { RestorePoint } from '../../../../src/store/backup/moment.js';
 import { openTarget } from '../../../../src/store/backup/open-target.js';
 import type { BackupTarget } from '../../../../src/store/backup/target.js';
 import { archiveLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
@@ -45,7 +45,7 @@ let directory: string;
 let store: ObjectStore;
 let group: NodeGroup;
 /** When the keys were whole, ms since 1970. */
-let before: Moment;
+let before: RestorePoint;
 const places = new Map<string, BackupTarget>();
 
 async function backUp(place: BackupTarget) {
@@ -57,7 +57,7 @@ async function backUp(place: BackupTarget) {
   }
 }
 
-async function valuesAt(backup: StoredBackup, moment: Moment | null): Promise<string[]> {
+async function valuesAt(backup: StoredBackup, moment: RestorePoint | null): Promise<string[]> {
   const machine = new Machine({ node: '', incarnation: 0 }, null, allCommands);
   const options = { skipEntry: [], logger: silentLogger };
   await loadStoredData(options, backup, machine, moment);

@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
-import { FairTurns } from '../../../../../src/store/server/blocking/fairness.js';
+import { FairnessDelay } from '../../../../../src/store/server/blocking/fairness.js';
 
 /** How many of a thousand attempts are delayed. */
-function delayed(turns: FairTurns, before: () => void = () => {}): number {
+function delayed(turns: FairnessDelay, before: () => void = () => {}): number {
   let count = 0;
   for (let i = 0; i < 1000; i++) {
     before();
@@ -15,9 +15,9 @@ function delayed(turns: FairTurns, before: () => void = () => {}): number {
 }
 
 test('attempts are delayed after those of other nodes, and very seldom otherwise', () => {
-  const turns = new FairTurns(new Rng(1));
+  const turns = new FairnessDelay(new Rng(1));
   expect(delayed(turns)).toBe(0);
-  expect(delayed(turns, () => turns.met())).toBeGreaterThan(600);
+  expect(delayed(turns, () => turns.noteContention())).toBeGreaterThan(600);
   const seldom = delayed(turns, () => turns.delay());
   expect(seldom).toBeLessThan(50);
 });
