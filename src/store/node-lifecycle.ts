@@ -46,7 +46,7 @@ import { MemoryWarnings } from './server/eviction/memory-warnings.js';
 import { Instruments } from './server/instruments/instruments.js';
 import { announceLeaders } from './server/pubsub/failover-notifications.js';
 import { KeyspaceNotifications } from './server/pubsub/keyspace-notifications.js';
-import { MaintenanceNews } from './server/pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from './server/pubsub/maintenance-notifications.js';
 import { PubSub } from './server/pubsub/pubsub.js';
 import { followReplicas } from './server/replication/min-replicas.js';
 import type { ScheduledBackups } from './server/scheduled-backups.js';
@@ -118,7 +118,7 @@ export class NodeLifecycle {
   #metrics: Metrics | null = null;
   #memoryPolicy: MemoryPolicy | null = null;
   #blocked: BlockedClients | null = null;
-  #maintenance: MaintenanceNews | null = null;
+  #maintenance: MaintenanceNotifications | null = null;
   #shards: Shards | null = null;
   #timer: Timer | null = null;
   #shared: SharedSettings | null = null;
@@ -431,7 +431,7 @@ export class NodeLifecycle {
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
     announceLeaders(server);
-    this.#maintenance = new MaintenanceNews(server);
+    this.#maintenance = new MaintenanceNotifications(server);
     this.#shards = new Shards({
       server,
       entropy,

@@ -178,7 +178,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-target-holds-the-freeze',
     file: 'store/server/sharding/slot-migration.ts',
-    from: 'this.#patience = Math.min(FROZEN_PATIENCE_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);',
+    from: 'this.#timeoutMs = Math.min(FROZEN_TIMEOUT_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);',
     to: '',
     profile,
   },

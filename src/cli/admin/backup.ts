@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
-import { catalogueOf, noBackupsError } from '../../store/backup/catalogue.js';
+import { listBackups, noBackupsError } from '../../store/backup/catalogue.js';
 import { openTarget } from '../../store/backup/open-target.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
@@ -105,7 +105,7 @@ async function create(session: CliSession, to: string): Promise<Answer> {
 
 async function list(session: CliSession, from: string): Promise<Answer> {
   const place = await openTarget(from, systemDisk, session.variable);
-  const { backups, broken } = await catalogueOf(place);
+  const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const data = backups.map(({ title, about, last, bytes }) => {
     const [begins, ends] = [about.time, last.time].map(isoTime);

@@ -4,7 +4,7 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
-import { catalogueOf, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
+import { listBackups, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
 import { openTarget } from '../../store/backup/open-target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
@@ -28,7 +28,7 @@ export async function verify(
   warn: Warn,
 ): Promise<readonly Verified[]> {
   const place = await openTarget(from, systemPlatform.disk, env);
-  const { backups, broken } = await catalogueOf(place);
+  const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const results: Verified[] = broken.map(({ folder, problem }) => {
     return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...NOTHING };

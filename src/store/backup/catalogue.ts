@@ -47,7 +47,7 @@ function isBackupMarker({ name }: StoredFile): boolean {
   return name === DESCRIPTION || name === SNAPSHOT;
 }
 
-export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue> {
+export async function listBackups(place: BackupTarget): Promise<BackupCatalogue> {
   const own = await place.files('');
   const isBackup = own.some(isBackupMarker);
   const folders = isBackup ? [''] : [...(await place.folders())].sort();
@@ -143,7 +143,7 @@ export async function findBackupCovering(
   moment: RestorePoint | null,
   onSkipped: (problem: string) => void = () => {},
 ): Promise<StoredBackup> {
-  const { backups, broken } = await catalogueOf(place);
+  const { backups, broken } = await listBackups(place);
   if (backups.length === 0) {
     const problem = broken.at(-1)?.problem;
     throw problem === undefined

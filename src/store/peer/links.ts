@@ -61,7 +61,7 @@ export interface LinkEvents {
   onSnapshotWanted(from: string, index: number): void;
   onDiskState(from: string, state: DiskState): void;
   onSubscribers(from: string, note: SubscriberNote): void;
-  onClockQuestion(from: string, askedAt: number): void;
+  onClockProbe(from: string, askedAt: number): void;
   onClockAnswer(from: string, answer: ClockAnswer): void;
   /** The member is alive and in this term, but too busy to send messages. */
   onLiveness(from: string, term: number): void;
@@ -410,7 +410,7 @@ export class PeerLinks {
         return deliverDecoded(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
       case FrameKind.clockProbe:
         return deliverDecoded(decodeClockProbe(body), (askedAt) =>
-          events.onClockQuestion(from, askedAt),
+          events.onClockProbe(from, askedAt),
         );
       case FrameKind.clockAnswer:
         return deliverDecoded(decodeClockAnswer(body), (answer) =>

@@ -98,7 +98,7 @@ export class PeerNet {
   }
 
   /** True if a cluster secret or a CA is configured. */
-  get demandsTrust(): boolean {
+  get requiresCredentials(): boolean {
     return this.#trust.secrets.length > 0 || this.#trust.authorities !== '';
   }
 

@@ -105,7 +105,7 @@ export class GroupMember {
   constructor(options: GroupMemberOptions) {
     const { config, platform, logger, restart } = options;
     const { clock } = platform;
-    const demandsTrust = (): boolean => this.#net?.demandsTrust ?? true;
+    const requiresCredentials = (): boolean => this.#net?.requiresCredentials ?? true;
     const nodeId = config.raftNodeId;
     this.#options = options;
     this.#outOfRoom = new Promise((resolve) => {
@@ -136,7 +136,7 @@ export class GroupMember {
       timelines: this.#timelines,
       membership: () => this.parts?.core.membership ?? NO_MEMBERS,
       committed: () => this.parts?.core.committedMembership ?? NO_MEMBERS,
-      demandsTrust,
+      requiresCredentials,
       now: () => clock.monotonic(),
     });
     this.#peers = new PeerPort({
@@ -145,7 +145,7 @@ export class GroupMember {
       peerCheck: this.#peerCheck,
       timelines: this.#timelines,
       fence: this.#fence,
-      demandsTrust,
+      requiresCredentials,
       logger: logger.child('peer'),
       leaveCluster: () => {
         const reason = 'a cluster lists this node as a member, and its own cluster is empty';

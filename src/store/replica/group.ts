@@ -1,5 +1,5 @@
-// What the server can ask of the replicated group (server-port.ts implements it). Callbacks come in
-// the order of the calls, and never inside a call.
+// The server's interface to the Raft group, implemented by server-port.ts. Callbacks run in call
+// order, and never synchronously.
 
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
@@ -16,39 +16,39 @@ import type { FenceCause } from '../storage/stable-state.js';
 
 /** A client's write. */
 export interface PendingWrite extends WriteBytes {
-  /** It has no time limit once it was sent, as long as there is a leader. */
+  /** If true, the write does not time out once it is sent, as long as there is a leader. */
   readonly patient?: boolean;
-  /** Applying it takes no time to speak of, whatever the data are. */
+  /** True if applying the write takes negligible time, regardless of the data. */
   readonly isQuick?: boolean;
   /** Called right before this write is applied here: reads queued before it can run. */
   beforeApply(): void;
-  /** Exactly one of the two is called. */
+  /** Exactly one of onApplied and onFailed is called. */
   onApplied(reply: Reply): void;
   onFailed(error: ErrorReply): void;
 }
 
 export interface PendingRead {
-  /** There is time to read the present state, which may turn out to be too old. */
+  /** Runs the read speculatively while the read index request is in flight. */
   runEarly?(): void;
   /**
-   * A read of the machine's present state is linearizable. `earlyCounts`: so is what runEarly has
-   * read.
+   * Called when reading the local state is linearizable. If `earlyCounts`, the speculative result
+   * is valid too.
    */
   onReadable(earlyCounts: boolean): void;
   onFailed(error: ErrorReply): void;
 }
 
-/** The profile is empty for a member that this node has not met. */
+/** The profile fields are empty until the member has connected. */
 export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 'tlsPort' | 'zone'> {
   readonly id: string;
   /** Raft address, `host:port`. */
   readonly address: string;
-  /** Where clients reach it, `host:port`; empty if this node has not met it. */
+  /** Client address, `host:port`; empty until the member has connected. */
   readonly respAddress: string;
   readonly connected: boolean;
-  /** ms since this node last heard from it; null for never. */
+  /** Milliseconds since the member was last heard from; null if never. */
   readonly silentMs: number | null;
-  /** How the leader sends to it; `unknown` at the others. */
+  /** The replication state on the leader; `unknown` on other nodes. */
   readonly state: string;
   readonly match: number;
   /** Entries behind the leader's last one; 0 if unknown. */
@@ -74,17 +74,17 @@ export interface GroupStatus {
   readonly firstIndex: number;
   /** This node is catching up and refuses clients (lag-monitor.ts). */
   readonly behind: boolean;
-  /** It has not found out yet whether it is behind; writes wait. */
+  /** True while this node does not know whether it is lagging. Writes wait meanwhile. */
   readonly unsure: boolean;
   readonly voters: number;
   readonly peers: readonly PeerInfo[];
-  /** Writes of clients of this node that other members got as leaders. */
+  /** Number of client writes forwarded to each leader. */
   readonly forwarded: ReadonlyMap<string, number>;
   readonly elections: number;
   readonly lease: LeaseStatus;
   /** Connections and messages that this node refused, by cause. */
   readonly peerRefusals: RefusalCounts;
-  /** Nodes that ask to join, and that an operator has to add; with their Raft addresses. */
+  /** Nodes that are waiting for an operator to add them, with their Raft addresses. */
   readonly applicants: readonly Pick<PeerInfo, 'id' | 'address'>[];
   /** Members that refuse this node, with their reasons. */
   readonly refusedBy: ReadonlyMap<string, string>;
@@ -93,13 +93,13 @@ export interface GroupStatus {
   readonly disk: DiskStatus;
 }
 
-/** How long writes are at each stage of their way. */
+/** Write latency by stage. */
 export interface WriteStages {
-  /** Until they are in the log of the leader. */
+  /** From arrival to the leader's log. */
   readonly queue: LatencySummary;
-  /** Until the entry is on the disks of a majority. */
+  /** From the leader's log to the disks of a quorum. */
   readonly commit: LatencySummary;
-  /** Until the leader has executed it. */
+  /** From commit to execution on the leader. */
   readonly apply: LatencySummary;
 }
 
@@ -124,13 +124,13 @@ export interface IntegrityStatus {
 }
 
 export interface DiskStatus {
-  /** Less room is free than disk_free_min. */
+  /** Free space is below disk_free_min. */
   readonly full: boolean;
   /** This node cannot make anything durable now. */
   readonly stalled: boolean;
-  /** How often that was so since the start. */
+  /** Number of stalls since start-up. */
   readonly stalls: number;
-  /** This node refuses writes that need room. */
+  /** This node refuses writes that need disk space. */
   readonly refusing: boolean;
   /** Infinity if unknown. */
   readonly freeBytes: number;
@@ -138,20 +138,20 @@ export interface DiskStatus {
 
 /** One member as an operator sees it. */
 export interface MemberInfo extends PeerInfo {
-  /** Of its data directory; empty if no leader has seen it. */
+  /** UUID of the member's data directory; empty if no leader has seen the member. */
   readonly uuid: string;
   /** Fingerprint of its public key; empty if no leader has seen it. */
   readonly key: string;
   /** `leaving`: a voter until the joint membership ends. */
   readonly role: 'voter' | 'learner' | 'leaving';
   readonly leader: boolean;
-  /** A learner becomes a voter by itself when it has caught up. */
+  /** If true, a learner is promoted automatically once it has caught up. */
   readonly promote: boolean;
   /** A read replica that can replace a voter. Missing in the list of a leader before 0.4.0. */
   readonly spare?: boolean;
   /** Missing in the list of a leader before 0.4.0. */
   readonly priority?: number;
-  /** It is not connected since somebody has stopped it, as for maintenance. */
+  /** True if the member is disconnected after a graceful shutdown. */
   readonly stopped: boolean;
 }
 
@@ -170,7 +170,7 @@ export interface MembershipStatus {
   readonly fence?: FenceCause | undefined;
   /** See Fence.claimedBy. */
   readonly claimedBy?: string;
-  /** Of this node's data directory. */
+  /** UUID of this node's data directory. */
   readonly uuid: string;
   /** Whether this node is a full member; see Admission of the core. */
   readonly standing: 'new' | 'joining' | 'admitted' | 'removed';
@@ -185,29 +185,29 @@ export interface MembershipStatus {
   readonly members: readonly MemberInfo[];
 }
 
-/** This node's names of one kind, each with its subscribers. */
+/** Lists this node's channels or patterns, each with its subscribers. */
 export type OwnSubscribers = (
   kind: CountedSubscription,
 ) => Iterable<readonly [name: string, subscribers: { readonly size: number }]>;
 
-/** How many clients of the other members subscribe to what; it changes a moment after theirs do. */
-export interface SubscribersElsewhere {
-  /** Set by the server, for members that connect. */
+/** Subscriber counts on the other members. They are eventually consistent. */
+export interface RemoteSubscribers {
+  /** Set by the server. Supplies the local counts for newly connected members. */
   own: OwnSubscribers;
-  /** This node has so many subscribers to `name` now. */
+  /** Reports a new local subscriber count for `name`. */
   changed(kind: CountedSubscription, name: string, count: number): void;
   countOf(kind: CountedSubscription, name: string): number;
   /** Subscriptions to patterns that match the channel. */
   countMatching(channel: string): number;
-  /** A name may come several times. */
+  /** May yield duplicates. */
   names(kind: CountedSubscription): Iterable<string>;
 }
 
-/** What each member says of itself. */
+/** Collects status reports from the members. */
 export interface Reports {
-  /** Set by the server: what this node says when it is asked for `what`. */
+  /** Set by the server. Produces this node's report on the topic `what`. */
   own: (what: string) => string;
-  /** By member. Those that cannot be reached, or do not answer soon, are missing. Never rejects. */
+  /** Returns the reports by member ID, omitting unreachable or slow members. Never rejects. */
   ask(what?: string): Promise<ReadonlyMap<string, string>>;
 }
 
@@ -255,7 +255,7 @@ export interface EntryPolicy {
   outOfMemory: boolean;
   memoryLimits?: MemoryLimits | undefined;
   /** If false, keys expire only with the next write or with `expireNow`. */
-  expiresInTime: boolean;
+  activeExpiry: boolean;
   expireNow(): void;
 }
 
@@ -284,7 +284,7 @@ export interface BackupCopies {
 export interface GroupServices {
   readonly snapshots: LocalSnapshots;
   readonly copies: BackupCopies;
-  readonly subscribers: SubscribersElsewhere;
+  readonly subscribers: RemoteSubscribers;
   /** Executes an operator's request (administration.ts). Never rejects. */
   administer(words: readonly string[]): Promise<AdminOutcome>;
   /** Calls `run` once this node has the cluster's state, before the first linearizable read. */
@@ -300,20 +300,20 @@ export interface Group extends GroupRequests, GroupView {
    * Keys that have expired by this time stay gone for all clients, although no entry has that time
    * yet; 0 if there are other members. `now`: the current result of `now()`.
    */
-  certainTime(now: number): number;
+  safeExpiryTime(now: number): number;
   readonly entries: EntryPolicy;
   /** Commands flagged `withoutGroup` must not use this. */
   readonly services: GroupServices;
 }
 
-/** What writes have piled up since a snapshot began. */
+/** The overhead that writes have accumulated since a snapshot began. */
 export interface SnapshotBacklog {
   /** Old values of changed keys, kept until the snapshot reaches them. */
   readonly copiedBytes: number;
   readonly logBytes: number;
 }
 
-/** In RDB format. */
+/** A temporary RDB export. */
 export interface KeyFile {
   readonly bytes: number;
   read(position: number, length: number): Promise<Buffer>;

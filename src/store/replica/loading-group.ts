@@ -17,7 +17,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
     machine: new Machine({ node: nodeId, incarnation: 0 }, null, commands),
     appliedIndex: 0,
     now: () => clock.now(),
-    certainTime: () => 0,
+    safeExpiryTime: () => 0,
     write: (write) => clock.endOfTurn(() => write.onFailed(SHUTTING_DOWN)),
     read: (read) => clock.endOfTurn(() => read.onFailed(SHUTTING_DOWN)),
     canReadNow: false,
@@ -26,7 +26,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
     growthRefusal: null,
     staleRefusal: null,
     quarantine: null,
-    entries: { outOfMemory: false, expiresInTime: true, expireNow: () => {} },
+    entries: { outOfMemory: false, activeExpiry: true, expireNow: () => {} },
     get services(): never {
       throw new AssertionError('commands that need the group wait until the data is loaded');
     },

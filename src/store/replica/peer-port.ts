@@ -23,8 +23,8 @@ import type { GroupParts } from './assemble.js';
 import type { Contact } from './boot/contact.js';
 import type { Fence } from './membership/fence.js';
 import {
-  answerCounted,
   answerJoin,
+  answerLatePeer,
   isClaim,
   type JoinAnswer,
   type OwnStanding,
@@ -42,14 +42,14 @@ export interface PeerPortParts {
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
   /** See PeerNet. */
-  readonly demandsTrust: () => boolean;
+  readonly requiresCredentials: () => boolean;
   readonly logger: Logger;
-  /** Leaves this node's own empty cluster of one, to join another cluster. */
+  /** Discards this node's empty single-node cluster, so that it can join another. */
   readonly leaveCluster: () => void;
 }
 
 export class PeerPort implements LinkEvents {
-  /** While this node waits for a member to contact it. */
+  /** Set while this node waits for an invitation. */
   contact: Contact | null = null;
   /** Null until this node runs a group. */
   running: GroupParts | null = null;
@@ -63,17 +63,17 @@ export class PeerPort implements LinkEvents {
     const { running } = this;
     if (running === null || running.capacities.outgrown) return;
     const { timelines, fence } = this.#parts;
-    // A fenced node must not help the rest of the lost site to a quorum.
+    // A fenced node must not help the other lost members to form a quorum.
     if (fence.isUp) return;
     // Until the recovery is in its log, this node would count votes by the old membership.
     const isVote = message.type === 'preVoteResponse' || message.type === 'voteResponse';
     if (isVote && timelines.isPending) return;
     const { replica, core } = running;
-    replica.tellTime();
+    replica.updateLeaseClock();
     core.step(message);
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
-    if (isForReads) replica.answerAtOnce();
+    if (isForReads) replica.flushImmediately();
     else replica.schedule();
   }
 
@@ -106,7 +106,7 @@ export class PeerPort implements LinkEvents {
     this.running?.subscribers.onPeer(from, note);
   }
 
-  onClockQuestion(from: string, askedAt: number): void {
+  onClockProbe(from: string, askedAt: number): void {
     this.running?.clocks.onQuestion(from, askedAt);
     this.running?.replica.schedule();
   }
@@ -153,7 +153,7 @@ export class PeerPort implements LinkEvents {
   onDown(nodeId: string, way: 'in' | 'out'): void {
     const { running } = this;
     if (running === null) return;
-    // The member tells these again only when it opens a new link.
+    // The peer resends this state only when it reconnects, so keep it while the inbound link is up.
     if (way === 'in') {
       running.diskMonitor.onLinkDown(nodeId);
       running.subscribers.onLinkDown(nodeId);
@@ -190,7 +190,7 @@ export class PeerPort implements LinkEvents {
 
   checkHello(hello: Hello): HandshakeRefusal | null {
     const { running } = this;
-    const mayLeave = hello.trusted || !this.#parts.demandsTrust();
+    const mayLeave = hello.trusted || !this.#parts.requiresCredentials();
     if (hello.kind === 'join' && !mayLeave) return untrusted(hello.nodeId, this.#parts.nodeId);
     // An older leader would make this node a voter.
     if (hello.kind === 'join' && this.#parts.isReplica && hello.level < ZONES_LEVEL) {
@@ -198,26 +198,28 @@ export class PeerPort implements LinkEvents {
     }
     if (hello.kind === 'join' && running !== null) {
       const answer = answerJoin(hello, this.#standing(running));
-      if (answer.refusal !== null) return this.#carryOut(answer);
+      if (answer.refusal !== null) return this.#applyJoinAnswer(answer);
       const rival = running.formation.invite(hello.clusterId);
-      return rival === '' ? null : refusalOf(`cluster ${rival} is taking this node in`, 'again');
+      return rival === ''
+        ? null
+        : refusalOf(`cluster ${rival} is already adding this node`, 'again');
     }
     const refusal = this.#parts.peerCheck.checkHello(hello);
     if (refusal === null) this.contact?.offer(hello);
     if (refusal === null || running === null) return refusal;
     const standing = this.#standing(running);
-    const answer = mayLeave ? answerCounted(hello, standing) : null;
+    const answer = mayLeave ? answerLatePeer(hello, standing) : null;
     if (!answer?.leave && isClaim(hello, standing)) {
       // An operator who recovered this node has chosen its data.
       const isRecovered = this.#parts.timelines.current !== undefined;
       this.#parts.fence.noteClaim(hello, standing.alone && !isRecovered);
     }
-    if (answer?.refusal?.code === 'again') return this.#carryOut(answer);
+    if (answer?.refusal?.code === 'again') return this.#applyJoinAnswer(answer);
     const applied = mayLeave ? running.applicants.refused(hello) : null;
     return answer?.refusal ?? applied ?? refusal;
   }
 
-  #carryOut({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {
+  #applyJoinAnswer({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {
     if (leave) this.#parts.leaveCluster();
     return refusal;
   }

@@ -40,7 +40,7 @@ export class ReadPace {
    * Call once per turn. Returns true to send a request for the `waiting` clients now. `isAsking`
    * means that the previous request is still in flight.
    */
-  asksNow(waiting: number, isAsking: boolean, now: number): boolean {
+  shouldRequest(waiting: number, isAsking: boolean, now: number): boolean {
     if (isAsking) {
       this.needsTurn &&= now < this.#spinUntil;
       return false;

@@ -39,7 +39,7 @@ import type { WritePath } from './writes/write-path.js';
 
 /** The replica's dependencies; see assemble.ts. */
 export interface ReplicaParts extends GroupContext {
-  /** Ms of one tick of the core. */
+  /** Duration of one Raft tick. */
   readonly tickMs: number;
   /** See Replica.requestTimeoutMs. */
   readonly requestTimeoutMs: number;
@@ -124,7 +124,7 @@ export class Replica {
     this.#polledAt = this.#leaderSeenAt;
   }
 
-  /** Links and storage are ready. */
+  /** Call once the links and the storage are ready. */
   start(): void {
     this.#keepTicking();
     this.#poller = this.#clock.every(POLL_MS, () => this.#poll());
@@ -140,7 +140,7 @@ export class Replica {
     this.#turnScheduled = true;
   }
 
-  /** Runs a turn soon: the core, the links or a queue has something new. */
+  /** Schedules a turn. Call it after giving the core, the links or a queue new work. */
   schedule(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
@@ -151,14 +151,14 @@ export class Replica {
    * Sends the core's messages immediately, because another member's reads are waiting for them. If
    * a turn is running or scheduled, the turn sends them instead.
    */
-  answerAtOnce(): void {
+  flushImmediately(): void {
     if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
       this.schedule();
       return;
     }
     this.#inTurn = true;
     try {
-      this.#carryOut();
+      this.#processReady();
       this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
@@ -174,7 +174,7 @@ export class Replica {
   }
 
   /** Updates the core's clock. Call this before each use of the read lease. */
-  tellTime(): void {
+  updateLeaseClock(): void {
     if (this.#parts.leaseReads) this.#core.advance(this.#clock.monotonic());
   }
 
@@ -189,10 +189,10 @@ export class Replica {
       lag.turn(now);
       if (!lag.unsure) this.#writes.forward();
       this.#writes.append(now);
-      this.#carryOut();
-      if (this.#readPace.asksNow(this.#reads.waiting, this.#reads.isAsking, now)) {
+      this.#processReady();
+      if (this.#readPace.shouldRequest(this.#reads.waiting, this.#reads.isAsking, now)) {
         this.#reads.dispatch(this.#awakeMs);
-        this.#carryOut();
+        this.#processReady();
       }
       if (this.#readPace.needsTurn) this.schedule();
       this.#transfer.dropUnwanted();
@@ -209,8 +209,8 @@ export class Replica {
   }
 
   /** Executes each Ready until the core has none left. */
-  #carryOut(): void {
-    this.tellTime();
+  #processReady(): void {
+    this.updateLeaseClock();
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
       if (ready.fault !== '') throw lostLog(ready.fault, this.#parts.nodeId);
       if (ready.change !== null) this.#roleChanged(ready.change);
@@ -298,7 +298,7 @@ export class Replica {
 
   #tick(ticks: number): void {
     if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
-    this.tellTime();
+    this.updateLeaseClock();
     // A removed leader keeps ticking, so that it notices the loss of its quorum. A fenced sole
     // member must elect itself to replay its log, which has the users who may lift the fence.
     const rests = this.#members.gone && this.#core.role !== 'leader' && !this.#core.isAlone;

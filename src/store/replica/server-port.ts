@@ -77,7 +77,7 @@ export class ServerPort implements Group {
     return this.#parts.time.now();
   }
 
-  certainTime(now: number): number {
+  safeExpiryTime(now: number): number {
     const { core } = this.#parts;
     const { appliedIndex } = this.machine;
     if (!core.isAlone) return 0;
@@ -115,7 +115,7 @@ export class ServerPort implements Group {
 
   get canReadNow(): boolean {
     if (!this.#reads.isCurrent || this.#members.gone) return false;
-    this.#replica.tellTime();
+    this.#replica.updateLeaseClock();
     return this.#parts.core.canReadNow;
   }
 
@@ -167,7 +167,7 @@ export class ServerPort implements Group {
   }
 
   status(): GroupStatus {
-    this.#replica.tellTime();
+    this.#replica.updateLeaseClock();
     const { core, nodeId, respAddress, links, members } = this.#parts;
     const { diskMonitor, space, integrity, lag, applicants } = this.#parts;
     const status = core.status();

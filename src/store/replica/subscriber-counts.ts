@@ -14,7 +14,7 @@ import {
 } from '../peer/subscribers-codec.js';
 import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
-import type { OwnSubscribers, SubscribersElsewhere } from './group.js';
+import type { OwnSubscribers, RemoteSubscribers } from './group.js';
 
 export interface SubscriberCountsParts {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'membership'>;
@@ -38,7 +38,7 @@ class MemberCounts {
   }
 }
 
-export class SubscriberCounts implements SubscribersElsewhere {
+export class SubscriberCounts implements RemoteSubscribers {
   own: OwnSubscribers = () => [];
   readonly #parts: SubscriberCountsParts;
   readonly #members = new Map<string, MemberCounts>();

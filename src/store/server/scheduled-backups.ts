@@ -10,7 +10,7 @@ import type { Logger } from '../../observe/logger.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
-import { catalogueOf, type StoredBackup } from '../backup/catalogue.js';
+import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
 import { backupName, SNAPSHOT } from '../backup/names.js';
 import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
@@ -179,7 +179,7 @@ export class ScheduledBackups {
   /** The complete backups of this cluster, the oldest first. */
   async #ownBackups(place: BackupTarget): Promise<readonly StoredBackup[]> {
     const { clusterId } = this.#options.server.group.membership();
-    const { backups } = await catalogueOf(place);
+    const { backups } = await listBackups(place);
     return backups.filter(({ about }) => about.cluster === clusterId);
   }
 
@@ -255,7 +255,7 @@ export class ScheduledBackups {
     }
     const now = server.clock.now();
     const oldestKept = own.at(-keep)?.folder ?? '';
-    for (const backup of (await catalogueOf(place)).broken) {
+    for (const backup of (await listBackups(place)).broken) {
       const { folder, files, isComplete, problem } = backup;
       if (isComplete) logger.warn('Retention skips an unusable backup', { problem });
       if (folder < oldestKept && isAbandoned(backup, now)) await place.remove(folder, files);

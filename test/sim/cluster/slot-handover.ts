@@ -65,7 +65,7 @@ async function withFault<T>({ server }: Shards, step: string, run: () => Promise
   return reply;
 }
 
-const { ask, exchangeNews, write } = Shards.prototype;
+const { ask, exchangeGossip, write } = Shards.prototype;
 Shards.prototype.ask = function (this: Shards, target, ...words) {
   const [verb = '', ...args] = words;
   const change = verb === 'TELL' ? args : [verb.toLowerCase(), ...args];
@@ -75,8 +75,8 @@ Shards.prototype.ask = function (this: Shards, target, ...words) {
   });
 };
 
-Shards.prototype.exchangeNews = function (this: Shards, ...args) {
-  return withFault(this, 'news', () => exchangeNews.apply(this, args));
+Shards.prototype.exchangeGossip = function (this: Shards, ...args) {
+  return withFault(this, 'news', () => exchangeGossip.apply(this, args));
 };
 
 Shards.prototype.write = function (this: Shards, step, ...args) {

@@ -100,7 +100,7 @@ function afterEach(step: Step, pace: ReadPace | null): (received: Received) => v
   };
   const next = (): void => {
     isScheduled = false;
-    const mayBegin = pace?.asksNow(waiting.length, isBusy, performance.now()) ?? !isBusy;
+    const mayBegin = pace?.shouldRequest(waiting.length, isBusy, performance.now()) ?? !isBusy;
     if (pace?.needsTurn) schedule();
     if (!mayBegin || waiting.length === 0) return;
     const turn = waiting;

@@ -6,7 +6,7 @@ import type { LogRecord, OriginRun } from '../../../base/log-entry.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import type { Variables } from '../../backup/bucket.js';
-import { catalogueOf, hasBackups } from '../../backup/catalogue.js';
+import { hasBackups, listBackups } from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import { pathIn, readWhole } from '../../backup/target.js';
@@ -73,7 +73,7 @@ export async function keyHistory(
 const WITH_CODE = { withCode: true };
 
 async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
-  const { backups } = await catalogueOf(place);
+  const { backups } = await listBackups(place);
   const newest = backups.at(-1);
   if (newest === undefined) {
     throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
@@ -98,9 +98,7 @@ async function ownLog(disk: Disk, from: string): Promise<LogFiles> {
   const names = (await disk.exists(directory)) ? await disk.list(directory) : [];
   const segments = names.filter((name) => seqOfIncr(name) !== null);
   if (segments.length === 0) {
-    const why = (await disk.exists(from))
-      ? 'has no log of Helios, and no backup'
-      : 'does not exist';
+    const why = (await disk.exists(from)) ? 'contains no Helios log or backup' : 'does not exist';
     throw new OperationalError('E_BACKUP', `${from} ${why}`);
   }
   segments.sort((a, b) => seqOfIncr(a)! - seqOfIncr(b)!);

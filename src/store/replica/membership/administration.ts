@@ -384,7 +384,7 @@ export class Administration {
   async #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
     const { members, net, clock, nodeId, capacities } = this.#parts;
     const check = (node: GreetedMember): HandshakeRefusal | null =>
-      node.trusted || !net.demandsTrust ? null : untrusted(node.nodeId, nodeId);
+      node.trusted || !net.requiresCredentials ? null : untrusted(node.nodeId, nodeId);
     const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
     if (typeof answer === 'string') return answer;
     return capacities.refusal(to.id, reportedCapacity(answer)) ?? answer;

@@ -46,7 +46,7 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
  * Answers a refused peer that lists this node as a member. This happens if the peers started late
  * and this node formed a single-node cluster meanwhile. Returns null in other cases.
  */
-export function answerCounted(hello: Hello, self: OwnStanding): JoinAnswer | null {
+export function answerLatePeer(hello: Hello, self: OwnStanding): JoinAnswer | null {
   const { nodeId, clusterId } = self;
   if (hello.to !== nodeId || hello.clusterId === clusterId) return null;
   if (!lists(hello, nodeId) || !self.alone) return null;

@@ -40,7 +40,7 @@ export interface PeerCheckParts {
   readonly committed: () => Membership;
   readonly timelines: Pick<TimelineGuard, 'compare' | 'meet'>;
   /** A cluster secret or a CA is configured; see PeerNet. */
-  readonly demandsTrust: () => boolean;
+  readonly requiresCredentials: () => boolean;
   /** Monotonic ms. */
   readonly now: () => number;
 }
@@ -88,7 +88,7 @@ export class PeerCheck {
     const refusal = this.check(hello);
     const isStranger = refusal?.cause === 'stranger' && refusal.code === 'again';
     // The node cannot be added without the cluster secret or a trusted certificate.
-    if (isStranger && this.#parts.demandsTrust() && !hello.trusted) {
+    if (isStranger && this.#parts.requiresCredentials() && !hello.trusted) {
       return { ...untrusted(hello.nodeId, nodeId), cause: 'stranger' };
     }
     return refusal;
@@ -208,7 +208,7 @@ export class PeerCheck {
         'identity',
       );
     }
-    if (own === '' && this.#parts.demandsTrust() && !member.trusted)
+    if (own === '' && this.#parts.requiresCredentials() && !member.trusted)
       return untrusted(id, this.#parts.nodeId);
     // This node has no cluster, and the other one is in a cluster with this node. Its members need
     // not be those in this node's configuration.
@@ -241,7 +241,7 @@ export class PeerCheck {
    */
   #holdsMemberKey({ key, uuid, vouchedBy }: GreetedMember, row: RosterMember): boolean {
     if (row.key !== '') return row.key === key || row.key === vouchedBy[0];
-    return row.uuid !== '' && row.uuid === uuid && !this.#parts.demandsTrust();
+    return row.uuid !== '' && row.uuid === uuid && !this.#parts.requiresCredentials();
   }
 
   #orStored({ roster }: Membership): Roster {

@@ -1,5 +1,5 @@
-// What a snapshot carries in AUX fields besides the keys: its place in the log, the membership as
-// of then, and the parts of the machine's state, each as JSON. Redis skips fields it does not know.
+// A snapshot's AUX fields: its log position, its membership, and the state machine's parts as JSON.
+// Redis skips unknown fields.
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
@@ -14,7 +14,7 @@ import { type AuxFields, type AuxValue, FUNCTIONS, SCRIPTS } from '../../storage
 import type { LoadReport } from '../../storage/rdb/reader.js';
 import type { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 
-/** The part that says which others there are. */
+/** The feature level determines which other parts exist. */
 const LEVEL = 'helios-part-level';
 
 export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
@@ -37,9 +37,8 @@ export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
 }
 
 /**
- * Throws E_FORMAT_VERSION for a snapshot of an unknown format, or one that has other parts than
- * `machine` has at its level; E_RDB when a field is missing or malformed. `what`: the file, for the
- * message.
+ * Throws E_FORMAT_VERSION for an unknown format or an unexpected set of parts, and E_RDB for a
+ * missing or malformed field. `what` names the file in error messages.
  */
 export function parseAux(
   found: AuxFields,
@@ -51,9 +50,10 @@ export function parseAux(
   const time = numberField(aux, 'helios-time');
   const fields = machine.fieldsAt(aux.has(LEVEL) ? Number(jsonField(aux, LEVEL)) : BASE_LEVEL);
   const unknown = [...aux.keys()].find((field) => mustBeKnown(field) && !fields.includes(field));
-  if (unknown !== undefined) throw otherParts(what, unknown, 'a part that this program lacks');
+  if (unknown !== undefined)
+    throw partsMismatchError(what, unknown, 'a part that this program lacks');
   const missing = fields.find((field) => !aux.has(field));
-  if (missing !== undefined) throw otherParts(what, missing, 'missing');
+  if (missing !== undefined) throw partsMismatchError(what, missing, 'missing');
   const parts = fields.map((field) => [field, jsonField(aux, field)]);
   const { index, term } = meta;
   return { meta, state: { index, term, time, parts: Object.fromEntries(parts) } };
@@ -78,11 +78,11 @@ function parseMeta(aux: AuxFields, what: string): SnapshotMeta {
   throw new OperationalError('E_RDB', 'snapshot field helios-membership is not a membership');
 }
 
-/** Another version of the program wrote it: damage would have changed the checksum. */
-function otherParts(what: string, field: string, problem: string): OperationalError {
+/** The checksum was valid, so unexpected parts mean a different version, not corruption. */
+function partsMismatchError(what: string, field: string, problem: string): OperationalError {
   return new OperationalError(
     'E_FORMAT_VERSION',
-    `${what} is of another version of the program: ${field} is ${problem}. Start that version.`,
+    `${what} was written by another version of the program: ${field} is ${problem}. Start that version.`,
   );
 }
 
@@ -101,9 +101,7 @@ export function withState(writer: SnapshotWriter, aux: AuxFields): string {
   return digest.toString();
 }
 
-/**
- * Whether the file that was read back is the one that was meant: throws E_RDB, naming what differs.
- */
+/** Throws E_RDB if the snapshot that was read back differs from what was written. */
 export function checkWritten(report: LoadReport, meta: SnapshotMeta, digest: Digest): void {
   const found = parseMeta(report.aux, 'the written snapshot');
   const differs = (what: string, is: unknown, meant: unknown): void => {

@@ -1,5 +1,5 @@
-// Writes one snapshot of the machine's state to a file while the machine goes on working, and reads
-// the file back to verify it.
+// Writes a snapshot in time slices while the state machine keeps running, then reads it back to
+// verify it.
 
 import { assert } from '../../../base/assert.js';
 import type { Clock } from '../../../platform/clock.js';
@@ -14,14 +14,13 @@ import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { SnapshotBacklog } from '../group.js';
 import { auxOf, checkWritten, withState } from './snapshot-aux.js';
 
-/** Keys written between two looks at the clock: some tens of microseconds. */
+/** Keys written between clock checks, which takes tens of microseconds. */
 const KEYS_PER_STEP = 16;
 /** How long a snapshot works without a pause, ms. A command may have to wait this long. */
 export const SLICE_MS = 0.3;
 /**
- * The pause between two slices if no client waits for the snapshot, ms: it takes a twentieth of a
- * core. Measured with three members on two cores, it makes the p99 of requests one and a half times
- * as long; without pauses it was four to six times.
+ * The pause between slices of a background snapshot, which limits it to 5% of a core. With three
+ * members on two cores, p99 latency rose 1.5 times with pauses, and 4 to 6 times without.
  */
 export const REST_MS = 6;
 /** Bytes of a file written in one call. */
@@ -34,7 +33,7 @@ const SLICE_BYTES_MAX = 2 * 2 ** 20;
  */
 const SAVED_BYTES_MAX = 12 * 2 ** 20;
 const LOG_SHARE_MAX = 1 / 4;
-/** The slice from then on, in ms. Shorter slices would fall behind a busy event loop. */
+/** Slice length once the pauses have ended. Shorter slices would fall behind a busy event loop. */
 const LATE_SLICE_MS = 4;
 
 export interface WalkPorts {
@@ -70,7 +69,7 @@ export class SnapshotWalk {
     machine.keyspace.dirty = 0;
   }
 
-  /** Of the whole state: sixteen hexadecimal digits, empty before write() has ended. */
+  /** Digest of the whole state, as 16 hex digits; empty until write() completes. */
   get digest(): string {
     return this.#digest;
   }

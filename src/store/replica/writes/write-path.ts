@@ -207,11 +207,11 @@ export class WritePath {
     this.#ticker.expect(this.#machine.keyspace.nextDeadline());
   }
 
-  get expiresInTime(): boolean {
+  get activeExpiry(): boolean {
     return this.#expiresInTime;
   }
 
-  set expiresInTime(inTime: boolean) {
+  set activeExpiry(inTime: boolean) {
     this.#expiresInTime = inTime;
     if (inTime) this.#expectTick();
     else this.#ticker.stop();

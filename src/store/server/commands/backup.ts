@@ -16,8 +16,8 @@ const row = rowsOf('server');
 /** BEGIN returns nil if the snapshot takes longer than this, and the client retries. */
 const BEGIN_MS_MAX = 5_000;
 
-const NEEDS_FULL_ACCESS = new ErrorReply('NOPERM A backup needs a user who may do everything');
-const NOT_BEGUN = refusal('BACKUP BEGIN comes first');
+const NEEDS_FULL_ACCESS = new ErrorReply('NOPERM A backup needs a user with full permissions');
+const NOT_BEGUN = refusal('BACKUP BEGIN must be called first');
 
 interface OpenCopy {
   readonly copy: DataCopy;

@@ -8,7 +8,7 @@ import type { Client } from '../client.js';
 import { LATER, NOTHING, type ServerCommand, type ServerResult } from '../command.js';
 import { clientLine } from '../info/client-line.js';
 import { pauseClients } from '../pause.js';
-import { MaintenanceNews } from '../pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import type { Server } from '../server.js';
 import { filtered, readFilter } from './client-filter.js';
 import { ADMIN, NO_SCRIPT, refusal, rowsOf } from './row.js';
@@ -103,7 +103,7 @@ function maintenance(client: Client, args: readonly string[], server: Server): R
   const [, , , option, endpoint] = args;
   const isKnown = option === undefined || option.toLowerCase() === 'moving-endpoint-type';
   if (!isKnown || (args.length !== 3 && args.length !== 5)) return SYNTAX;
-  const news = MaintenanceNews.of(server);
+  const news = MaintenanceNotifications.of(server);
   if (isOn(args[2]!)) news.tell(client, endpoint?.toLowerCase() !== 'none');
   else news.forget(client);
   return OK;

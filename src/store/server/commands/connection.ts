@@ -12,7 +12,7 @@ import { isChallenge, replyToChallenge } from '../discovery-challenge.js';
 import { modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
 import { LongWork } from '../long-work.js';
-import { MaintenanceNews } from '../pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import { PubSub } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 import { hashOf } from '../settings/access.js';
@@ -175,7 +175,7 @@ function* stepsOfReset(client: Client, server: Server): Generator<void, Reply> {
   client.readOnlyMode = server.settings.values.readLevel === 'local';
   stopMonitoring(client, server);
   Tracking.of(server).stop(client);
-  MaintenanceNews.of(server).forget(client);
+  MaintenanceNotifications.of(server).forget(client);
   return RESET;
 }
 

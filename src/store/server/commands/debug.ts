@@ -30,7 +30,7 @@ import { ADMIN, ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 const row = rowsOf('server');
 
 const EXISTS_ALREADY = refusal(
-  'Error trying to load the RDB dump: what is in it exists already. Use MERGE',
+  'Error trying to load the RDB dump: its keys already exist. Use MERGE',
 );
 
 /** A day; longer is a mistake. */
@@ -70,7 +70,7 @@ function sleepInScript({ stop }: CommandContext, args: readonly string[]): Reply
 /** Any number but 0 turns it on, as in Redis. */
 function setActiveExpire(_client: Client, args: readonly string[], server: Server): Reply {
   const isOn = Number.parseInt(args[2]!, 10) !== 0;
-  server.group.entries.expiresInTime = isOn;
+  server.group.entries.activeExpiry = isOn;
   server.expiresOnRead = !isOn;
   return OK;
 }

@@ -30,7 +30,7 @@ export class Executor {
   readonly #settings: Settings;
   readonly #slices: TimeSlices;
   readonly #rng: Rng;
-  /** See Group.certainTime; as of this turn. */
+  /** See Group.safeExpiryTime; as of this turn. */
   #certain = 0;
   /** The restricted client whose read is running, so that ACL denials can be attributed. */
   reader: Client | null = null;
@@ -54,7 +54,7 @@ export class Executor {
   /** Call it before commands run in a new turn; returns the time. */
   beginTurn(): number {
     this.now = this.#group.now();
-    this.#certain = this.#group.certainTime(this.now);
+    this.#certain = this.#group.safeExpiryTime(this.now);
     this.#lastReadEnd = 0;
     return this.now;
   }
@@ -71,8 +71,8 @@ export class Executor {
     follows = false,
   ): Reply {
     const command = entry.data!;
-    const goesOn = follows && this.#lastReadEnd !== 0;
-    const started = goesOn ? this.#lastReadEnd : this.#clock.monotonic();
+    const reusesTime = follows && this.#lastReadEnd !== 0;
+    const started = reusesTime ? this.#lastReadEnd : this.#clock.monotonic();
     const reply = client.noTouch
       ? this.#readUntouched(client, command, args, db)
       : this.#readFor(client, command, args, db);

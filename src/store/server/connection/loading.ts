@@ -37,7 +37,7 @@ function needsNothingLoaded(server: SessionServer, entry: CommandEntry): boolean
 }
 
 /** Resumes connections whose wait has timed out. Call periodically while loading. */
-export function releaseLate(server: SessionServer, sessions: Iterable<Session>): void {
+export function releaseTimedOut(server: SessionServer, sessions: Iterable<Session>): void {
   const { readiness, clock } = server;
   const waits = readiness.isLoading ? WAIT_MS_MAX : Number.NEGATIVE_INFINITY;
   const before = clock.monotonic() - waits;

@@ -27,7 +27,7 @@ import { CommandTable } from './command-table.js';
 import { dispatch } from './dispatch.js';
 import { Executor } from './executor.js';
 import { HOLD } from './hold.js';
-import { releaseLate } from './loading.js';
+import { releaseTimedOut } from './loading.js';
 import type { MovedConnection } from './moved-connection.js';
 import { Session, type SessionServer } from './session.js';
 import { TimeSlices } from './time-slices.js';
@@ -47,9 +47,9 @@ export interface RespServerOptions {
   readonly warn: (message: string) => void;
 }
 
-/** Samples between checks of idle connections: a second. */
+/** Connections are checked once in this many samples, which is once per second. */
 const CHECK_EVERY = Math.ceil(1000 / SAMPLE_INTERVAL_MS);
-/** ms a refused connection has to take its error and leave. */
+/** How long a refused client has to read its error before the socket is destroyed. */
 const REFUSAL_LINGER_MS = 1000;
 const TOO_MANY = new ErrorReply('ERR max number of clients reached');
 
@@ -140,11 +140,7 @@ export class RespServer implements SessionServer {
     this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample());
   }
 
-  // Connections.
-
-  /**
-   * Takes over a connection just accepted. `login`: who has authenticated already; null: nobody.
-   */
+  /** Starts a session. `login` is set if the client has already authenticated. */
   accept(connection: Connection, login: Login | null = null): void {
     this.stats.connectionsReceived++;
     this.slices.noteConnection();
@@ -167,7 +163,7 @@ export class RespServer implements SessionServer {
     this.clients.set(session.id, session);
   }
 
-  /** Goes on with the connections that `before` has accepted while there was no group. */
+  /** Takes over the connections that `before` accepted while the data was loading. */
   takeOver(before: RespServer): void {
     for (const old of [...before.clients.values()]) {
       if (old.answersLater) {
@@ -192,8 +188,8 @@ export class RespServer implements SessionServer {
   }
 
   /**
-   * Closes the oldest connection without the password that it needs: such connections must not keep
-   * out others. False if there is none.
+   * Closes the oldest unauthenticated connection, so that such clients cannot lock others out.
+   * Returns false if there is none.
    */
   #makeRoom(): boolean {
     for (const session of this.clients.values()) {
@@ -216,7 +212,7 @@ export class RespServer implements SessionServer {
     return this.#memory.hasRoomFor(session);
   }
 
-  /** The same object as long as the settings do not change. */
+  /** Cached until the settings change. */
   get requestLimits(): RequestLimits {
     const bulkMax = Math.min(this.settings.values.protoMaxBulkLen, LONGEST_BULK);
     const { clientQueryBufferLimit } = this.settings.values;
@@ -246,7 +242,7 @@ export class RespServer implements SessionServer {
     for (const listener of this.#closeListeners) listener(session);
   }
 
-  /** Ends all connections after what they were answered; the listener is closed by its owner. */
+  /** Flushes and closes all connections. The caller closes the listeners. */
   close(): void {
     this.#sampler.cancel();
     this.topology.stop();
@@ -254,8 +250,6 @@ export class RespServer implements SessionServer {
     this.flushOutputs();
     for (const session of [...this.clients.values()]) session.close('soon');
   }
-
-  // The turn.
 
   dispatch(session: Session): void {
     dispatch(this, session);
@@ -271,7 +265,7 @@ export class RespServer implements SessionServer {
     this.#scheduleTurn();
   }
 
-  /** Happens at the end of each turn in any case. */
+  /** Runs deferred input and writes the replies. It also runs automatically after each turn. */
   flushOutputs(): void {
     this.arrivals.endTurn();
     if (this.#woken.length > 0) {
@@ -301,23 +295,23 @@ export class RespServer implements SessionServer {
     const waiting = [...this.clients.values()].filter((session) =>
       session.backpressure.isHeld(HOLD.GATE),
     );
-    // The first ones may close the gate again, so who has not written for longest goes first.
+    // The gate may close again, so release the clients with the oldest last write first.
     waiting.sort((a, b) => a.lastWriteIndex - b.lastWriteIndex);
     for (const session of waiting) session.backpressure.release(HOLD.GATE);
   }
 
-  /** Only without other members: they would read keys that have expired. */
+  /** Pauses expiry only on a single node, because other members would serve expired keys. */
   #stopExpiry(stops: boolean): void {
     const { group, expiresOnRead } = this;
     const inTime = !expiresOnRead && !(stops && group.membership().members.length === 1);
-    if (group.entries.expiresInTime === inTime) return;
-    group.entries.expiresInTime = inTime;
+    if (group.entries.activeExpiry === inTime) return;
+    group.entries.activeExpiry = inTime;
     if (inTime) group.entries.expireNow();
   }
 
   #sample(): void {
     const now = this.executor.beginTurn();
-    if (this.readiness.loading) releaseLate(this, this.clients.values());
+    if (this.readiness.loading) releaseTimedOut(this, this.clients.values());
     const { bytes } = this.group.machine.keyspace;
     this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
     if (this.gate !== null && this.gate.until <= this.clock.monotonic()) this.setGate(null);

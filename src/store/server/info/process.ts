@@ -11,7 +11,7 @@ import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
 
 const DAY_SECONDS = 86_400;
 
-/** Until the certificate for clients expires; NaN without one. */
+/** Days until the client port's certificate expires; NaN without TLS. */
 export function daysLeft({ clock, instruments }: Server): number {
   const { certificateExpiresAt: end } = instruments;
   return end === 0 ? Number.NaN : Math.floor((end - clock.now()) / (1000 * DAY_SECONDS));
@@ -98,7 +98,7 @@ export interface MemoryReport {
   readonly dataset: number;
   readonly overhead: number;
   readonly clients: number;
-  /** Reserved for the heap, and in use outside of it. */
+  /** The reserved heap plus off-heap memory in use. */
   readonly active: number;
 }
 
@@ -121,9 +121,8 @@ export function memoryReport(server: Server): MemoryReport {
 }
 
 /**
- * `used_memory` is what maxmemory limits, so that their ratio is 1 when the memory is full, as in
- * Redis. Keys and values have no part that was used before them. What V8 uses is in
- * `allocator_...`.
+ * `used_memory` is the data size that maxmemory limits, so their ratio is 1 when memory is full, as
+ * in Redis. It has no start-up overhead. V8's usage is in the `allocator_*` fields.
  */
 export function memoryFields(server: Server): InfoField[] {
   const report = memoryReport(server);

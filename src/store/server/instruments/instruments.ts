@@ -1,5 +1,5 @@
-// What the server measures about itself beside plain counters: rates over the last seconds, the
-// peak of memory, the slow log and latencies. Also what identifies it.
+// The server's identity and its measurements other than counters: recent rates, peak memory, the
+// slow log and latencies.
 
 import type { ProvenIdentity } from '../../../platform/discovery-proof.js';
 import type { ProcessFacts } from '../../../platform/process.js';
@@ -21,7 +21,7 @@ export interface Identity {
   readonly configFile: string;
 }
 
-/** The version of Redis that Helios behaves as; clients read it. */
+/** The Redis version that Helios reports to clients. */
 export const REDIS_VERSION = '7.2.4';
 
 /** ms between calls of `Instruments.sample`. */
@@ -60,16 +60,16 @@ export class Instruments {
   readonly writeRate = new Rate();
   readonly inputRate = new Rate();
   readonly outputRate = new Rate();
-  /** Bytes in use when the server was made, and the most of all samples. */
+  /** Memory use at start-up, and the sampled peak, in bytes. */
   readonly memoryAtStart: number;
   memoryPeak: number;
-  /** Bytes of keys and values: the most of all samples. */
+  /** Sampled peak size of the data set, in bytes. */
   dataPeak = 0;
-  /** Of the certificate for clients, ms since 1970; 0 without one. */
+  /** Expiry of the client port's certificate, as Unix time in ms; 0 without TLS. */
   certificateExpiresAt = 0;
   /** The fingerprint of that certificate's key. */
   tlsKey = '';
-  /** What the answer to a discovery challenge says about this node. */
+  /** Supplies this node's identity for discovery challenges. */
   discoveryIdentity: (() => ProvenIdentity) | null = null;
   #sampledAt = 0;
 
@@ -83,7 +83,7 @@ export class Instruments {
     this.memoryPeak = this.memoryAtStart;
   }
 
-  /** `now`: monotonic ms. `dataBytes`: of keys and values. */
+  /** `now` is monotonic ms. `dataBytes` is the size of the data set. */
   sample(stats: ServerStats, now: number, dataBytes: number): void {
     const elapsed = this.#sampledAt === 0 ? 0 : now - this.#sampledAt;
     this.#sampledAt = now;

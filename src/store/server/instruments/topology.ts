@@ -1,5 +1,5 @@
-// Who leads, and where clients reach the members. ROLE, INFO replication, HELLO, SENTINEL and
-// CLUSTER are printed from it, so that they never contradict each other.
+// The leader and the members' client addresses. ROLE, INFO replication, HELLO, SENTINEL and CLUSTER
+// all use this view, so they never contradict each other.
 
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -8,11 +8,11 @@ import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js'
 import type { Settings } from '../settings/settings.js';
 import { type Connected, isLocalhost, reachedBy } from './client-port.js';
 
-/** A member, and where clients reach it. */
+/** A member with its client address. */
 export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connected' | 'match'> {
-  /** Where the other members reach it. */
+  /** The Raft port. */
   readonly peerPort: number;
-  /** Where clients with TLS reach it; 0 for none. */
+  /** The TLS port for clients; 0 for none. */
   readonly tlsPort: number;
   readonly isSelf: boolean;
   /** Its availability zone; empty for none. */
@@ -21,16 +21,16 @@ export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connect
   readonly usesReachedHost: boolean;
 }
 
-interface Places {
+interface TopologyView {
   readonly leader: TopologyMember;
   readonly members: readonly TopologyMember[];
 }
 
-/** Questions to the other members within one election timeout. */
+/** Leadership checks per election timeout. */
 const ROUNDS = 5;
 const PERIOD_MS_MAX = 100;
 
-/** `leader` is null once none is known; `before` until one has been known. */
+/** `leader` is null if the leader was lost. `before` is the previous leader, if any. */
 type Listener = (leader: TopologyMember | null, before: TopologyMember | null) => void;
 
 export class Topology {
@@ -38,13 +38,13 @@ export class Topology {
   readonly #clock: Clock;
   readonly #settings: Settings;
   readonly #listeners: Listener[] = [];
-  /** The leader that the listeners know of; empty for none. */
-  #toldId = '';
-  /** Null until a leader was known whose address is known. */
+  /** The leader last reported to the listeners; empty for none. */
+  #notifiedLeaderId = '';
+  /** The most recent leader with a known address. */
   #lastLeader: TopologyMember | null = null;
-  /** Monotonic ms at which a majority still followed this node; counts while it leads. */
-  #followedAt = Number.NEGATIVE_INFINITY;
-  /** Null while this node does not ask: it does not lead. */
+  /** When a quorum last confirmed this node's leadership, in monotonic ms. */
+  #confirmedAt = Number.NEGATIVE_INFINITY;
+  /** Schedules the leadership checks; null unless this node is the leader. */
   #timer: Timer | null = null;
 
   constructor(group: GroupRequests & GroupView, clock: Clock, settings: Settings) {
@@ -56,18 +56,18 @@ export class Topology {
   /** To be called at the end of each turn. */
   endTurn(): void {
     const { leaderId, leads } = this.#group;
-    if (leads && this.#timer === null) this.#ask();
-    if (leaderId === this.#toldId) return;
+    if (leads && this.#timer === null) this.#confirmLeadership();
+    if (leaderId === this.#notifiedLeaderId) return;
     const leader = leaderId === '' ? null : this.leader;
-    // Its address comes with the connection to it.
+    // The leader's address is unknown until its link is up.
     if (leader !== null && leader.id !== leaderId) return;
-    this.#toldId = leaderId;
+    this.#notifiedLeaderId = leaderId;
     const before = this.#lastLeader;
     this.#lastLeader = leader ?? before;
     for (const run of this.#listeners) run(leader, before);
   }
 
-  /** `run` is called when there is no leader any more, and when there is one again. */
+  /** Calls `run` whenever the leader is lost or changes. */
   onLeader(run: Listener): void {
     this.#listeners.push(run);
   }
@@ -77,13 +77,14 @@ export class Topology {
   }
 
   /**
-   * This node says that it is the master. At most one member does: no other is elected until an
-   * election timeout after a majority has answered this one. A leader that hands over is none.
+   * True if this node reports itself as master. At most one member does, because no other leader
+   * can be elected within an election timeout of a quorum's confirmation. False during a leadership
+   * transfer.
    */
   get isMaster(): boolean {
     const { role, voters } = this.#group.status();
     if (role !== 'Leader' || this.#group.membership().transferee !== '') return false;
-    const age = this.#clock.monotonic() - this.#followedAt;
+    const age = this.#clock.monotonic() - this.#confirmedAt;
     const { raftElectionTimeout } = this.#settings.values;
     return voters === 1 || this.#group.canReadNow || age < raftElectionTimeout;
   }
@@ -98,7 +99,7 @@ export class Topology {
   }
 
   /** The primary and the members, with the addresses that this client can reach. */
-  seenBy(client: Connected): Places {
+  seenBy(client: Connected): TopologyView {
     const seen = (member: TopologyMember): TopologyMember =>
       reachedBy(client, this.#settings, member);
     return { leader: seen(this.primary), members: this.members.map(seen) };
@@ -143,7 +144,7 @@ export class Topology {
     }));
   }
 
-  /** The last one known, or this node, which takes writes too. */
+  /** The current or last known leader. Falls back to this node, which also accepts writes. */
   get leader(): TopologyMember {
     const { members } = this;
     const { leaderId } = this.#group;
@@ -152,20 +153,19 @@ export class Topology {
   }
 
   /**
-   * A linearizable read proves that a majority follows, from when it was asked for. The next one is
-   * asked for after a moment, as long as this node leads.
+   * Periodically confirms leadership with a linearizable read, valid as of the time it was sent.
    */
-  #ask(): void {
+  #confirmLeadership(): void {
     const { raftElectionTimeout } = this.#settings.values;
     const askedAt = this.#clock.monotonic();
     const pause = Math.min(PERIOD_MS_MAX, raftElectionTimeout / ROUNDS);
     this.#timer = this.#clock.after(pause, () => {
       this.#timer = null;
-      if (this.#group.leads) this.#ask();
+      if (this.#group.leads) this.#confirmLeadership();
     });
     this.#group.read({
       onReadable: () => {
-        this.#followedAt = Math.max(this.#followedAt, askedAt);
+        this.#confirmedAt = Math.max(this.#confirmedAt, askedAt);
       },
       onFailed: () => {},
     });

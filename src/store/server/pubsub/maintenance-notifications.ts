@@ -17,16 +17,16 @@ const RETURN_MS = 1000;
 /** The failover duration announced to clients. A failover usually takes one second. */
 const FAILOVER_SECONDS = 5;
 
-const byServer = new WeakMap<Server, MaintenanceNews>();
+const byServer = new WeakMap<Server, MaintenanceNotifications>();
 
-export class MaintenanceNews {
+export class MaintenanceNotifications {
   readonly #server: Server;
   /** Maps each subscribed client to whether it wants a new endpoint. */
   readonly #clients = new Map<Client, boolean>();
   #sequence = 0;
   #failingOver = false;
 
-  static of(server: Server): MaintenanceNews {
+  static of(server: Server): MaintenanceNotifications {
     return byServer.get(server)!;
   }
 

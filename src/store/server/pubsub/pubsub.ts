@@ -3,7 +3,7 @@
 // that may have missed messages disconnects its subscribers.
 
 import { GlobIndex } from '../../../base/glob-index.js';
-import type { SubscribersElsewhere } from '../../replica/group.js';
+import type { RemoteSubscribers } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
 import type { Client, SubscriptionCounts } from '../client.js';
@@ -29,7 +29,7 @@ export class PubSub implements SubscriptionCounts {
     patterns: new Subscriptions(new GlobIndex<Set<Client>>()),
     shardChannels: new Subscriptions(new Map<string, Set<Client>>()),
   } as const;
-  readonly #elsewhere: SubscribersElsewhere;
+  readonly #elsewhere: RemoteSubscribers;
 
   static of(server: Server): PubSub {
     return byServer.get(server)!;

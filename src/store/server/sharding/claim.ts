@@ -91,7 +91,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
     });
   }
   const living = [...answers.keys()].filter((id) => answers.get(id));
-  await Promise.allSettled(living.map((id) => host.exchangeNews(id)));
+  await Promise.allSettled(living.map((id) => host.exchangeGossip(id)));
   return { claimed: wanted, lost };
 }
 
@@ -140,7 +140,7 @@ async function askAll(
   refusals: Map<string, Refused>,
 ): Promise<ReadonlyMap<string, Gossip | null>> {
   const ask = (id: string): Promise<Gossip | null> =>
-    host.exchangeNews(id).catch((error: Error) => {
+    host.exchangeGossip(id).catch((error: Error) => {
       const reason = error.cause ?? error;
       if (reason instanceof Refused) refusals.set(id, reason);
       return null;

@@ -96,7 +96,7 @@ export class CommonSync {
   async #send(shard: string, section: Section): Promise<void> {
     const host = this.#host;
     const { common } = host.slots;
-    const news = await host.exchangeNews(shard);
+    const news = await host.exchangeGossip(shard);
     if (versionIn(news, section) >= common.versions[section]) return;
     const version = String(common.versions[section]);
     if (news.sections === undefined) {
@@ -143,7 +143,7 @@ export class CommonSync {
     if (isMet && news !== goal) this.#goal = { news, at: now };
     if (now - this.#goal.at < CHECK_AFTER_MS) return;
     this.#tasks.attempt('receive', owner, async () => {
-      if (this.hasReached(await this.#host.exchangeNews(owner))) return;
+      if (this.hasReached(await this.#host.exchangeGossip(owner))) return;
       throw new Error('its latest changes have not arrived');
     });
   }

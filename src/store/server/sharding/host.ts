@@ -70,12 +70,12 @@ export interface ShardsHost {
   /** Asks a shard to write a change to its log. */
   tell(shard: string, change: string, ...args: readonly string[]): Promise<string>;
   /** Sends users, functions and settings. */
-  tellCommon(shard: string): Promise<void>;
-  exchangeNews(shard: string): Promise<Gossip>;
+  sendSharedState(shard: string): Promise<void>;
+  exchangeGossip(shard: string): Promise<Gossip>;
   /** Exchanges news with the node at this address, and records its shard. */
   meet(at: Endpoint): Promise<void>;
   /** Delivers pending migration decisions, so that their targets start serving the slots. */
-  tellDecisions(): void;
+  sendDecisions(): void;
 }
 
 /** The slots that the sender owns. */
@@ -89,6 +89,6 @@ export async function gatherNews(
   ...skipped: readonly string[]
 ): Promise<readonly Gossip[]> {
   const others = [...host.slots.map!.shards.keys()].filter((id) => !skipped.includes(id));
-  const answers = await Promise.all(others.map((id) => host.exchangeNews(id).catch(() => null)));
+  const answers = await Promise.all(others.map((id) => host.exchangeGossip(id).catch(() => null)));
   return answers.flatMap((news) => news ?? []);
 }

@@ -16,7 +16,7 @@ export async function awaitOwnershipSpread(host: ShardsHost, slot: number): Prom
   const deadline = clock.monotonic() + WAIT_MS_MAX;
   const poll = async (shard: string): Promise<void> => {
     while (clock.monotonic() < deadline) {
-      const news = await host.exchangeNews(shard);
+      const news = await host.exchangeGossip(shard);
       if (news.map.some(([from, to, , at]) => from <= slot && slot <= to && at >= epoch)) return;
       await pause(clock, POLL_MS);
     }

@@ -193,7 +193,7 @@ export class Shards implements ShardsHost {
     if (this.keyring.isSupported) this.#rotation.tick(this.#latestGossip);
     this.#startOnce('condition', () => this.#condition.update(now));
     this.rebalancer.tick();
-    this.tellDecisions();
+    this.sendDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
     if (slots.leaving !== null) this.#startOnce('migration', () => new SlotMigration(this).run());
     if (slots.old.size > 0) this.#startOnce('old keys', () => deleteOldKeys(this));
@@ -201,7 +201,7 @@ export class Shards implements ShardsHost {
 
   async #gossip(shard: string, now: number): Promise<void> {
     try {
-      await this.exchangeNews(shard);
+      await this.exchangeGossip(shard);
       this.#detector.succeeded(shard);
     } catch (error) {
       // A shard whose disk is full, or that is overloaded, still serves its slots.
@@ -233,7 +233,7 @@ export class Shards implements ShardsHost {
     return this.server.group.machine.level >= SHARD_HEALTH_LEVEL;
   }
 
-  tellCommon(shard: string): Promise<void> {
+  sendSharedState(shard: string): Promise<void> {
     return this.commonSync.sendAll(shard);
   }
 
@@ -254,7 +254,7 @@ export class Shards implements ShardsHost {
     }
   }
 
-  tellDecisions(): void {
+  sendDecisions(): void {
     const { given, self } = this.slots;
     for (const { number, group: shard, epoch, slots } of given) {
       this.#startOnce(`decision ${number}`, async () => {
@@ -352,7 +352,7 @@ export class Shards implements ShardsHost {
     return this.ask(shard, 'TELL', change, ...args);
   }
 
-  async exchangeNews(shard: string): Promise<Gossip> {
+  async exchangeGossip(shard: string): Promise<Gossip> {
     return this.exchangeOn(await this.#linkTo(shard));
   }
 
@@ -445,7 +445,7 @@ export class Shards implements ShardsHost {
     if (candidates.length === 0) return;
     this.#startOnce(`address of ${known.id}`, async () => {
       // A shard that has returned at its recorded address keeps it.
-      if (await this.exchangeNews(known.id).catch(ignore)) return;
+      if (await this.exchangeGossip(known.id).catch(ignore)) return;
       await Promise.any(candidates.map((member) => this.relocate(this.endpointOf(member))));
     });
   }

@@ -15,7 +15,7 @@ import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { FailedAttempts, ShardsHost } from './host.js';
 import { ANSWER_MS_MAX, Refused, sentence } from './link.js';
-import { NoRoom } from './target-memory.js';
+import { TargetFullError } from './target-memory.js';
 
 /** The size of one piece: the number of keys, and the bytes of keys and values. */
 const PIECE_KEYS = 200;
@@ -28,8 +28,8 @@ const REST_MS = 1;
 /** The slots are frozen once at most this many keys are dirty, or the number stops shrinking. */
 const FEW_KEYS = 500;
 /** Timeouts for a reply of the target: before the freeze, and while writes are blocked. */
-const PATIENCE_MS = 20_000;
-const FROZEN_PATIENCE_MS = 1000;
+const TIMEOUT_MS = 20_000;
+const FROZEN_TIMEOUT_MS = 1000;
 /** After this many failed attempts, the migration counts as stalled until it gets further. */
 const STALLED_AFTER = 2;
 const RETRY_MS = 50;
@@ -68,7 +68,7 @@ export class SlotMigration {
   #changed = new Map<string, ChangedKey>();
   /** True if a whole database has changed, so the set of dirty keys is incomplete. */
   #lost = false;
-  #patience = PATIENCE_MS;
+  #timeoutMs = TIMEOUT_MS;
   readonly #failed: FailedAttempts;
   /** As of the target's last gossip. */
   #laggingReplicas: readonly string[] = [];
@@ -148,11 +148,11 @@ export class SlotMigration {
     await this.#host.tell(this.#target, 'drop', String(this.#number), self);
   }
 
-  /** Retrying would keep the target full. */
+  /** Cancels the migration, because retrying would keep the target full. */
   async #cancelForMemory(error: Refused): Promise<void> {
     const host = this.#host;
     if (host.slots.leaving?.planned === true) {
-      const needed = error instanceof NoRoom ? Math.ceil(error.needed) : 0;
+      const needed = error instanceof TargetFullError ? Math.ceil(error.needed) : 0;
       const now = Math.floor(host.server.group.now());
       await host.write('rebalance', 'full', this.#target, String(needed), String(now));
     }
@@ -177,7 +177,7 @@ export class SlotMigration {
     const host = this.#host;
     const number = String(this.#number);
     if (this.#slots.has(COMMON_SLOT) && host.slots.rebalance.policy.version > 0) {
-      const { sections } = await this.#retry(() => host.exchangeNews(this.#target));
+      const { sections } = await this.#retry(() => host.exchangeGossip(this.#target));
       if (sections === undefined) return this.#cancel(TARGET_TOO_OLD);
     }
     await this.#deliverDecisions();
@@ -193,7 +193,7 @@ export class SlotMigration {
     await this.#compareClocks();
     if (!(await this.#checkReplicas())) return;
     // A slow target gets more time with each failed handover.
-    this.#patience = Math.min(FROZEN_PATIENCE_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);
+    this.#timeoutMs = Math.min(FROZEN_TIMEOUT_MS * (1 + this.#failed.frozen), ANSWER_MS_MAX);
     await host.write('freeze', number);
     // Keys can still expire or be evicted during the freeze.
     while (this.#changed.size > 0) await this.#sendChanged();
@@ -203,7 +203,7 @@ export class SlotMigration {
     this.#check();
     await host.write('give', number);
     host.problem = '';
-    host.tellDecisions();
+    host.sendDecisions();
     host.logger.info('Slot migration completed', {
       number,
       to: this.#target,
@@ -231,7 +231,7 @@ export class SlotMigration {
   /** Sends the state that belongs to the owner of slot 0. It cannot change during the freeze. */
   async #sendSharedState(): Promise<void> {
     const host = this.#host;
-    await this.#retry(() => host.tellCommon(this.#target));
+    await this.#retry(() => host.sendSharedState(this.#target));
     const { policy } = host.slots.rebalance;
     if (policy.version === 0) return;
     await this.#retry(() => host.ask(this.#target, 'BALANCER', 'adopt', JSON.stringify(policy)));
@@ -259,7 +259,7 @@ export class SlotMigration {
     const { group } = this.#host.server;
     const sample = async (): Promise<ClockSample> => {
       const sentAt = group.now();
-      const { now: remote, laggingReplicas = [] } = await this.#host.exchangeNews(this.#target);
+      const { now: remote, laggingReplicas = [] } = await this.#host.exchangeGossip(this.#target);
       this.#laggingReplicas = laggingReplicas;
       return { sentAt, receivedAt: group.now(), remote };
     };
@@ -276,14 +276,14 @@ export class SlotMigration {
 
   /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
   async #checkRoom(): Promise<void> {
-    const { room } = await this.#retry(() => this.#host.exchangeNews(this.#target));
+    const { room } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
     if (room === undefined || room >= this.#host.server.group.machine.keyspace.bytes) return;
     let needed = 0;
     await this.#visitKeys((_key, bytes) => {
       needed += bytes;
       return null;
     });
-    if (needed > room) throw new NoRoom(needed, room);
+    if (needed > room) throw new TargetFullError(needed, room);
   }
 
   async #sendAll(): Promise<void> {
@@ -327,7 +327,7 @@ export class SlotMigration {
     this.#check();
   }
 
-  /** Adds the key as it is now to the piece. Null if there is nothing to wait for. */
+  /** Adds the key's current value to the piece. Returns a promise only if it must be awaited. */
   #send({ db, key }: ChangedKey): Promise<void> | null {
     const head = [String(db.index), key];
     const value = db.peek(key, this.#host.server.group.machine.time);
@@ -398,7 +398,7 @@ export class SlotMigration {
   /** Retries a request after transient errors, such as a failover of the target. */
   async #retry<T>(ask: () => Promise<T>): Promise<T> {
     const { clock } = this.#host.server;
-    const until = clock.monotonic() + this.#patience;
+    const until = clock.monotonic() + this.#timeoutMs;
     /** The last error reply, which is more informative than a timeout. */
     let refusal: unknown;
     for (;;) {

@@ -17,7 +17,7 @@ export function roomForMigration(server: Server): number {
 }
 
 /** The keys of a migration do not fit into its target. */
-export class NoRoom extends Refused {
+export class TargetFullError extends Refused {
   /** Bytes. */
   readonly needed: number;
 

@@ -17,8 +17,8 @@ import type { Disk } from '../../../../src/platform/disk.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
 import type { Variables } from '../../../../src/store/backup/bucket.js';
 import {
-  catalogueOf,
   findBackupCovering,
+  listBackups,
   type StoredBackup,
 } from '../../../../src/store/backup/catalogue.js';
 import type { RestorePoint } from '../../../../src/store/backup/moment.js';
@@ -109,7 +109,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
   });
 
   it('lead from one to the next with the digests that the member had', async () => {
-    const { backups, broken } = await catalogueOf(places.get(kind)!);
+    const { backups, broken } = await listBackups(places.get(kind)!);
     expect([backups.length, broken]).toEqual([2, []]);
     const [first, second] = backups as [StoredBackup, StoredBackup];
     expect(first.last.index).toBeGreaterThanOrEqual(second.about.index);
@@ -137,7 +137,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
     const place = places.get(kind)!;
     const key = readFileSync(join(group.nodes[0]!.dataDir, 'raft/member.key'), 'latin1');
     const secret = (JSON.parse(key) as { pem: string }).pem.split('\n')[1]!;
-    const { backups } = await catalogueOf(place);
+    const { backups } = await listBackups(place);
     for (const { folder } of backups) {
       for (const { name, bytes } of await place.files(folder)) {
         const room = Buffer.alloc(bytes);
@@ -264,7 +264,7 @@ describe('a place', () => {
       bytes[bytes.length - 3]! ^= 1;
       writeFileSync(file, bytes);
     });
-    const { backups } = await catalogueOf(place);
+    const { backups } = await listBackups(place);
     await expect(check(backups[0]!, [])).rejects.toThrow(
       /log-\d+-\d+-.*: payload checksum does not match/,
     );
@@ -297,7 +297,7 @@ describe('an object store', () => {
 
   it('with one unreadable backup.json still offers the other backups, and says so', async () => {
     const place = places.get('a bucket')!;
-    const [older, newer] = (await catalogueOf(place)).backups as [StoredBackup, StoredBackup];
+    const [older, newer] = (await listBackups(place)).backups as [StoredBackup, StoredBackup];
     store.intercept = ({ url }, response) => {
       if (url!.endsWith(`${newer.folder}/backup.json`)) response.writeHead(403).end();
       return response.writableEnded;

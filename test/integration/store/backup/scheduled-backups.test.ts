@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import type { Disk } from '../../../../src/platform/disk.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
-import { catalogueOf, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
+import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
 import { backupName } from '../../../../src/store/backup/names.js';
 import { writeWhole } from '../../../../src/store/backup/target.js';
@@ -58,7 +58,7 @@ function diskOf(id: string): Disk {
 function newest(by: (node: string) => boolean): Promise<StoredBackup> {
   const { appliedIndex } = group.nodes[0]!.parts.machine;
   return eventually('a backup with all entries', async () => {
-    const { backups } = await catalogueOf(place).catch(() => ({ backups: [] }));
+    const { backups } = await listBackups(place).catch(() => ({ backups: [] }));
     const last = backups.at(-1);
     return last !== undefined && by(last.about.node) && last.last.index >= appliedIndex
       ? last
@@ -68,7 +68,7 @@ function newest(by: (node: string) => boolean): Promise<StoredBackup> {
 
 /** Loads all backups and compares the digests where one leads to the next. */
 async function areWhole(from: Directory): Promise<number> {
-  const { backups } = await catalogueOf(from);
+  const { backups } = await listBackups(from);
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   const known = backups.map(({ about }) => about);
   for (const backup of backups) {

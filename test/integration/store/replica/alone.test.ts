@@ -15,7 +15,7 @@ it.each([1, 3])('hides an expired key before the log does only if alone: %i', as
   group = await NodeGroup.start(size);
   for (const { client, parts } of group.nodes) {
     await client.get('k');
-    expect(new ServerPort(parts).certainTime(parts.time.now()) > 0).toBe(size === 1);
+    expect(new ServerPort(parts).safeExpiryTime(parts.time.now()) > 0).toBe(size === 1);
   }
 });
 

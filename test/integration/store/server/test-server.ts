@@ -16,7 +16,7 @@ import { listen } from '../../../../src/store/server/connection/listener.js';
 import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
 import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keyspace-notifications.js';
-import { MaintenanceNews } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
 import type { Settings } from '../../../../src/store/server/settings/settings.js';
 import { SharedSettings } from '../../../../src/store/server/shared-settings.js';
@@ -63,7 +63,7 @@ export function makeServer(
   const blocked = new BlockedClients(server, new Rng(1));
   new Tracking(server);
   followUsers(server);
-  new MaintenanceNews(server);
+  new MaintenanceNotifications(server);
   group.onBatch = () => {
     blocked.serve();
     server.flushOutputs();

@@ -6,8 +6,8 @@ import { ReadPace } from '../../../../src/store/replica/read-pace.js';
 /** After many requests for so many clients, each answered in `answerMs`. The time is 1000 ms. */
 function paceAfter(clients: number, answerMs: number, pace = new ReadPace()): ReadPace {
   for (let now = 900; now < 1000; now += 2) {
-    while (!pace.asksNow(clients, false, now));
-    pace.asksNow(0, false, now + answerMs);
+    while (!pace.shouldRequest(clients, false, now));
+    pace.shouldRequest(0, false, now + answerMs);
   }
   return pace;
 }
@@ -15,7 +15,7 @@ function paceAfter(clients: number, answerMs: number, pace = new ReadPace()): Re
 /** Whether it asks in turns with so many waiting clients, `ms` apart. */
 function turns(pace: ReadPace, waiting: readonly number[], ms = 0): boolean[] {
   return waiting.map((clients, at) => {
-    const asks = pace.asksNow(clients, false, 1000 + at * ms);
+    const asks = pace.shouldRequest(clients, false, 1000 + at * ms);
     // Nothing else would bring the next turn.
     if (!asks) expect(pace.needsTurn).toBe(true);
     return asks;
@@ -42,8 +42,11 @@ describe('a request', () => {
 
   it('does not leave without clients, nor while another one is under way', () => {
     const pace = paceAfter(50, 0.1);
-    expect([pace.asksNow(0, false, 1000), pace.needsTurn]).toEqual([false, false]);
-    expect([pace.asksNow(50, false, 1000), pace.asksNow(50, true, 1000)]).toEqual([true, false]);
+    expect([pace.shouldRequest(0, false, 1000), pace.needsTurn]).toEqual([false, false]);
+    expect([pace.shouldRequest(50, false, 1000), pace.shouldRequest(50, true, 1000)]).toEqual([
+      true,
+      false,
+    ]);
   });
 });
 
@@ -51,7 +54,7 @@ describe('the node', () => {
   /** At 0, 0.2 and 0.4 ms after a request without an answer. */
   function isAwake(pace: ReadPace, clients: number): boolean[] {
     return [0, 0.2, 0.4].map((ms) => {
-      pace.asksNow(clients, ms > 0, 1000 + ms);
+      pace.shouldRequest(clients, ms > 0, 1000 + ms);
       return pace.needsTurn;
     });
   }
@@ -69,8 +72,8 @@ describe('the node', () => {
 
   it('sleeps after the answer', () => {
     const pace = paceAfter(50, 0.1);
-    pace.asksNow(50, false, 1000);
-    pace.asksNow(0, false, 1000.1);
+    pace.shouldRequest(50, false, 1000);
+    pace.shouldRequest(0, false, 1000.1);
     expect(pace.needsTurn).toBe(false);
   });
 });

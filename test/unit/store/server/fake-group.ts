@@ -146,7 +146,7 @@ export class FakeGroup implements Group {
   outOfMemory = false;
   readonly capacities = { own: 2 ** 32, hardLimit: 2 ** 32 };
   memoryLimits: MemoryLimits | undefined;
-  expiresInTime = true;
+  activeExpiry = true;
   /** Calls of `expireNow`. */
   ticks = 0;
   readonly machine: Machine;
@@ -203,7 +203,7 @@ export class FakeGroup implements Group {
   finishSnapshot: (error?: Error) => void = () => {};
   /** The time of the next entry. */
   now: () => number = Date.now;
-  certainTime: (now: number) => number = () => 0;
+  safeExpiryTime: (now: number) => number = () => 0;
   /** Called after entries were applied. */
   onBatch: () => void = () => {};
   onWrite: () => void = () => {};

@@ -12,7 +12,7 @@ import { MemberWatch } from '../../../../src/store/server/instruments/members.js
 import { Readiness } from '../../../../src/store/server/instruments/readiness.js';
 import { ServerStats } from '../../../../src/store/server/instruments/stats.js';
 import { Topology } from '../../../../src/store/server/instruments/topology.js';
-import { MaintenanceNews } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
 import type { Gate, Server, TrackingCounts } from '../../../../src/store/server/server.js';
 import { Access } from '../../../../src/store/server/settings/access.js';
@@ -229,7 +229,7 @@ export class FakeServer implements Server {
     this.group.now = () => this.clock.now();
     this.stats.errors.set('ERR', 2);
     new PubSub(this);
-    new MaintenanceNews(this);
+    new MaintenanceNotifications(this);
     this.subscriptions = { channels: 3, patterns: 1, shardChannels: 0 };
   }
 

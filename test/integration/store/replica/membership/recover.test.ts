@@ -6,7 +6,7 @@ import { keySlot } from '../../../../../src/base/key-slot.js';
 import type { StoreView } from '../../../../../src/cli/admin/cluster-view.js';
 import { recoveryFindings } from '../../../../../src/cli/admin/recovery-findings.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
-import { catalogueOf } from '../../../../../src/store/backup/catalogue.js';
+import { listBackups } from '../../../../../src/store/backup/catalogue.js';
 import { openTarget } from '../../../../../src/store/backup/open-target.js';
 import { fieldsOf } from '../../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
@@ -184,7 +184,7 @@ it('starts a new scheduled backup instead of continuing the log of the lost site
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const nodes = await start(1, 1, [`-backup-to=${directory}`, '-backup-log-interval=200ms']);
   const target = await openTarget(directory, systemPlatform.disk, () => undefined);
-  const newest = async () => (await catalogueOf(target)).backups.at(-1) ?? null;
+  const newest = async () => (await listBackups(target)).backups.at(-1) ?? null;
   await eventually('there is a backup', newest);
   await nodes.group.end('node-1');
   await nodes.ask(2, 'RAFT.RECOVER node-2');

@@ -64,10 +64,10 @@ test('CLIENT PAUSE keeps expired keys unless other members would read them', asy
     it.group.membership = () => ({ ...MEMBERSHIP, members });
     client.lines('CLIENT PAUSE 60000 WRITE');
     await client.expect('+OK\r\n');
-    expect(it.group.expiresInTime).toBe(!alone);
+    expect(it.group.activeExpiry).toBe(!alone);
     client.lines('CLIENT UNPAUSE');
     await client.expect('+OK\r\n');
-    expect(it.group.expiresInTime).toBe(true);
+    expect(it.group.activeExpiry).toBe(true);
   }
   expect(it.group.ticks).toBe(1);
 });

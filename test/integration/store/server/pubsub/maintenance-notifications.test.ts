@@ -1,7 +1,7 @@
 // What clients are told that sent CLIENT MAINT_NOTIFICATIONS ON.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { MaintenanceNews } from '../../../../../src/store/server/pubsub/maintenance-notifications.js';
+import { MaintenanceNotifications } from '../../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { settingsOf } from '../../../../harness/settings.js';
 import { LEADER } from '../../../../unit/store/server/fake-group.js';
@@ -26,7 +26,7 @@ afterEach(async () => {
 it('a node that stops sends them to another member, and waits until they have gone', async () => {
   client.send(resp(...ON, 'internal-ip'));
   await client.answer(/\+OK\r\n$/);
-  const moved = MaintenanceNews.of(server.server).moveClients();
+  const moved = MaintenanceNotifications.of(server.server).moveClients();
   const place = '10.0.0.2:7000';
   const message = `>4\r\n$6\r\nMOVING\r\n:1\r\n:2\r\n$${place.length}\r\n${place}\r\n`;
   expect(await client.answer(/7000\r\n$/)).toContain(message);
@@ -37,12 +37,12 @@ it('a node that stops sends them to another member, and waits until they have go
 it('without a type of address they choose where to go', async () => {
   client.send(resp(...ON, 'none'));
   await client.answer(/\+OK\r\n$/);
-  void MaintenanceNews.of(server.server).moveClients();
+  void MaintenanceNotifications.of(server.server).moveClients();
   expect(await client.answer(/_\r\n$/)).toMatch(/MOVING\r\n:1\r\n:2\r\n_\r\n$/);
 });
 
 it('disconnects clients that cannot be told, behind the reply to all they have sent', async () => {
-  const moved = MaintenanceNews.of(server.server).moveClients();
+  const moved = MaintenanceNotifications.of(server.server).moveClients();
   client.send(resp('SET', 'a', '1') + resp('ECHO', 'one') + resp('ECHO', 'two'));
   expect(await client.closes()).toBe(true);
   expect(client.received).toMatch(/\+OK\r\n\$3\r\none\r\n\$3\r\ntwo\r\n$/);
@@ -53,7 +53,7 @@ it('redirects clients in Cluster mode that come back', async () => {
   const { group, server: running } = server;
   running.settings.values = settingsOf('-cluster-enabled=yes').values;
   group.current = { ...LEADER, leaderId: 'node-2' };
-  const moved = MaintenanceNews.of(running).moveClients();
+  const moved = MaintenanceNotifications.of(running).moveClients();
   const again = new RawClient(server.port);
   const told = await again.send(resp('GET', 'foo') + resp('PING')).answer(/PONG\r\n$/);
   expect(told).toBe('-MOVED 12182 10.0.0.2:7000\r\n+PONG\r\n');

@@ -4,8 +4,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Hello } from '../../../../../src/store/peer/handshake.js';
 import {
-  answerCounted,
   answerJoin,
+  answerLatePeer,
   type OwnStanding,
 } from '../../../../../src/store/replica/membership/join-answer.js';
 
@@ -63,12 +63,12 @@ describe('a node that is asked to join', () => {
 
 describe('a node alone that another node lists as a member', () => {
   it('leaves its empty cluster: it lost its disk, or the others started late', () => {
-    expect(answerCounted(HELLO, ALONE)?.leave).toBe(true);
-    expect(answerCounted({ ...HELLO, clusterId: '' }, ALONE)?.leave).toBe(true);
+    expect(answerLatePeer(HELLO, ALONE)?.leave).toBe(true);
+    expect(answerLatePeer({ ...HELLO, clusterId: '' }, ALONE)?.leave).toBe(true);
   });
 
   it('keeps its data, and says what to do', () => {
-    const answer = answerCounted(HELLO, { ...ALONE, hasData: true });
+    const answer = answerLatePeer(HELLO, { ...ALONE, hasData: true });
     expect(answer?.leave).toBe(false);
     expect(answer?.refusal?.reason).toMatch(
       /serves alone and has data.*RAFT\.ADDPEER a a:1 at d.*RAFT\.RESET d/,
@@ -80,6 +80,6 @@ describe('a node alone that another node lists as a member', () => {
     ['has members', {}, { alone: false }],
     ['is of the same cluster', { clusterId: 'D' }, {}],
   ])('gives no answer if it %s', (_, hello, standing) => {
-    expect(answerCounted({ ...HELLO, ...hello }, { ...ALONE, ...standing })).toBeNull();
+    expect(answerLatePeer({ ...HELLO, ...hello }, { ...ALONE, ...standing })).toBeNull();
   });
 });

@@ -24,14 +24,14 @@ function checkBy(
   membership: Membership,
   clusterId: string,
   committed = membership,
-  demandsTrust = false,
+  requiresCredentials = false,
 ): PeerCheck {
   const check = new PeerCheck({
     timelines: { compare: () => null, meet: () => null },
     nodeId: 'a',
     membership: () => membership,
     committed: () => committed,
-    demandsTrust: () => demandsTrust,
+    requiresCredentials: () => requiresCredentials,
     now: () => 5,
   });
   check.clusterId = clusterId;
@@ -192,8 +192,9 @@ describe('a member of a cluster', () => {
 it('a stranger without the secret is not told to have itself added', () => {
   const committed = membershipOf(['a', 'b'], [], ROSTER);
   const greeting = hello('y', 'y-1', { standing: 'new', clusterId: '' });
-  const reasonOf = (demandsTrust: boolean, trusted: boolean) =>
-    checkBy(MEMBERS, 'C', committed, demandsTrust).checkHello({ ...greeting, trusted })?.reason;
+  const reasonOf = (requiresCredentials: boolean, trusted: boolean) =>
+    checkBy(MEMBERS, 'C', committed, requiresCredentials).checkHello({ ...greeting, trusted })
+      ?.reason;
   expect(reasonOf(true, false)).toContain('y and a do not have the same secret');
   expect(reasonOf(true, true)).toContain('helios-cli addpeer y');
   expect(reasonOf(false, false)).toContain('helios-cli addpeer y');

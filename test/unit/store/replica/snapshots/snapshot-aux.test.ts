@@ -19,7 +19,7 @@ describe('the parts of a state in a snapshot', () => {
     const aux = new Map(auxOf(meta, machine.dumpState()));
     aux.delete(field);
     expect(() => parseAux(aux, machine, 'F')).toThrow(
-      new RegExp(`^F is of another version.*: ${field} is missing`),
+      new RegExp(`^F was written by another version.*: ${field} is missing`),
     );
   });
 

@@ -239,9 +239,9 @@ describe('DEBUG, ACL', () => {
   it('DEBUG SET-ACTIVE-EXPIRE lets keys expire when something is read', () => {
     const { group } = server;
     expect(run('debug', 'set-active-expire', '0')).toBe(OK);
-    expect([group.expiresInTime, server.expiresOnRead]).toEqual([false, true]);
+    expect([group.activeExpiry, server.expiresOnRead]).toEqual([false, true]);
     expect(run('debug', 'set-active-expire', '1')).toBe(OK);
-    expect([group.expiresInTime, server.expiresOnRead]).toEqual([true, false]);
+    expect([group.activeExpiry, server.expiresOnRead]).toEqual([true, false]);
   });
 
   it('DEBUG RELOAD answers when a snapshot has been read back', async () => {

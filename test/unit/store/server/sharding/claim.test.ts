@@ -13,7 +13,7 @@ it.each([
 ])('%s', async (error, told) => {
   const member = { id: 'node-1', host: '10.0.0.2', port: 6379, tlsPort: 0, peerPort: 7000 };
   const map = new SlotMap([], [{ id: 'B', members: [member] }]);
-  const host = { slots: { map, former: '' }, exchangeNews: () => Promise.reject(error) };
+  const host = { slots: { map, former: '' }, exchangeGossip: () => Promise.reject(error) };
   const claim = { slots: null, force: false, with: null };
   await expect(claimSlots(host as unknown as ShardsHost, claim)).rejects.toThrow(told);
 });

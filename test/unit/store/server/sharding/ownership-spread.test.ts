@@ -16,7 +16,7 @@ it('polls a shard until it knows the owner, and skips shards that fail', async (
   map.shards.set('failing', { id: 'failing', members: [] });
   map.shards.set('down', { id: 'down', members: [], isUnreachable: true });
   const asked: string[] = [];
-  host.exchangeNews = async (shard) => {
+  host.exchangeGossip = async (shard) => {
     asked.push(shard);
     if (shard !== 'B') throw new Error('connection refused');
     return { map: answers.shift() } as Gossip;

@@ -195,9 +195,9 @@ it('gives a slow target more time after a failed handover', async () => {
 it('cancels a planned migration if a read replica of the target falls behind', async () => {
   [source, target] = twoShards(4);
   const host = hostOf(source, target, () => {});
-  const { exchangeNews } = host;
-  host.exchangeNews = async (shard) => ({
-    ...(await exchangeNews(shard)),
+  const { exchangeGossip } = host;
+  host.exchangeGossip = async (shard) => ({
+    ...(await exchangeGossip(shard)),
     laggingReplicas: ['dr'],
   });
   await host.write('rebalance', 'migrate', '0', '0', 'B', '5');

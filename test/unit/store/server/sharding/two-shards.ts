@@ -41,9 +41,9 @@ export function hostOf(
     write: (...args: string[]) => change(source, args),
     ask: (_group: string, _verb: string, ...args: string[]) => change(target, ['piece', ...args]),
     tell: (_group: string, ...args: string[]) => change(target, args),
-    exchangeNews: async () => ({ now: target.time }),
-    tellDecisions: () => {},
-    tellCommon: async () => {},
+    exchangeGossip: async () => ({ now: target.time }),
+    sendDecisions: () => {},
+    sendSharedState: async () => {},
   };
   return host as unknown as ShardsHost;
 }
