@@ -30,6 +30,8 @@ COPY docs ./docs
 RUN mkdir /data && chown node:node /data && ln -s /data data \
   && ln -s /app/bin/helios-atlasd /usr/bin/redis-server && ln -s redis-server /usr/bin/valkey-server
 # The programs start as root and switch to the owner of the volume; see bin/container.mjs.
+# The group lets them tell this default from an explicit --user 0.
+USER root:node
 # /dev/shm is writable even if the root file system is read-only.
 ENV HOME=/home/node HELIOS_IMAGE_VOLUME=/data HELIOS_IMAGE_PROBE=/dev/shm/helios-probe.json
 VOLUME /data

@@ -24,9 +24,10 @@ function limitFiles(line: string): string[] {
   const isV2 = controllers === '';
   if (!isV2 && !controllers.split(',').includes('memory')) return [];
   const mount = isV2 ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
-  const file = isV2 ? 'memory.max' : 'memory.limit_in_bytes';
+  // Above memory.high, the kernel throttles the process heavily.
+  const files = isV2 ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
   const names = path.split('/');
-  return names.map((_, depth) => `${mount}${names.slice(0, depth + 1).join('/')}/${file}`);
+  return names.flatMap((_, depth) => files.map((file) => `${mount}${names.slice(0, depth + 1).join('/')}/${file}`));
 }
 
 function readOrEmpty(path: string): string {

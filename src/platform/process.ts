@@ -71,10 +71,10 @@ export const systemProcess: ProcessFacts = {
   os: `${type()} ${release()} ${ARCH_NAMES[arch()] ?? arch()}`,
   archBits: arch() === 'ia32' || arch() === 'arm' ? 32 : 64,
   runtime: `node ${process.versions.node}`,
+  // Not process.constrainedMemory(), which mistakes a cgroup v1 reservation for a limit.
   totalMemory: Math.min(
     totalmem(),
     cgroupMemoryLimit(),
-    process.constrainedMemory() || Number.POSITIVE_INFINITY,
   ),
   heapLimit: getHeapStatistics().heap_size_limit,
   memory() {

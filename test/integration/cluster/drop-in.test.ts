@@ -196,19 +196,29 @@ it('closes both directions after QUIT', async () => {
   });
 });
 
-it.skipIf(process.getuid!() !== 0).each([
-  [999, 999],
-  [0, 1000],
-])('in the image, a volume of uid %i is used as uid %i', async (owner, expected) => {
+it.skipIf(process.getuid!() !== 0).each<[string, number, Record<string, number>, number]>([
+  ['a volume of the Redis image', 999, { '.': 999 }, 1000],
+  ['an empty bind mount', 1000, { '.': 0 }, 1000],
+  ['a log that root wrote', 0, { '.': 1000, appendonlydir: 0 }, 1000],
+  ['a subdirectory of root', 0, { '.': 0, node1: 0 }, 1000],
+  ['a subdirectory of the user node', 1000, { '.': 0, node1: 1000 }, 1000],
+  ['a new volume with --user 0', 0, { '.': 1000 }, 0],
+  ['existing data with --user 0', 999, { '.': 0, appendonlydir: 999 }, 0],
+])('the image opens %s as uid %i', async (_, expected, owners, initialGroup) => {
   const volume = join(directory, 'volume');
-  mkdirSync(volume, 0o755);
-  chownSync(volume, owner, owner);
+  for (const [name, owner] of Object.entries(owners)) {
+    mkdirSync(join(volume, name), 0o755);
+    chownSync(join(volume, name), owner, owner);
+  }
   const script =
+    `process.setgid(${initialGroup});` +
     "import('./bin/built.mjs').then(() => console.log([process.getuid(), ...process.getgroups()].join()))";
   const { output } = await run(process.execPath, ['-e', script], {
     env: { HELIOS_IMAGE_VOLUME: volume },
   });
   const [uid, ...groups] = output.split(',').map(Number);
-  expect([uid, statSync(volume).uid]).toEqual([expected, expected]);
+  expect(uid).toBe(expected);
+  if (expected === 0) return;
+  expect(statSync(join(volume, Object.keys(owners).at(-1)!)).uid).toBe(expected);
   expect(groups).not.toContain(0);
 });

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { cgroupMemoryLimit } from '../../../src/platform/memory-limit.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -48,6 +48,19 @@ test.each([
   });
   expect(Math.min(PHYSICAL_MB, cgroupMemoryLimit(root) / MB)).toBe(megabytes);
   expect(nodeFlags(root)).toContain(`--max-old-space-size=${megabytes * 0.75} `);
+});
+
+test('a cgroup v1 reservation, which Node reports as a constraint, is not a limit', async () => {
+  const constraint = vi.spyOn(process, 'constrainedMemory').mockReturnValue(MB);
+  onTestFinished(() => constraint.mockRestore());
+  vi.resetModules();
+  const { systemProcess } = await import('../../../src/platform/process.js');
+  expect(systemProcess.totalMemory).toBeGreaterThan(MB);
+});
+
+test('the throttling threshold of cgroup v2 is a limit', () => {
+  const root = hostWith({ 'proc/self/cgroup': '0::/', 'sys/fs/cgroup/memory.high': MB });
+  expect(cgroupMemoryLimit(root)).toBe(MB);
 });
 
 test('macOS', () => {
