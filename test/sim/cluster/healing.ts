@@ -2,6 +2,7 @@
 // stays broken among the others.
 
 import { majority } from '../../../src/store/raft/quorum.js';
+import { rosterMember } from '../../../src/store/raft/roster.js';
 import { type Atlas, isQuorum } from './atlas.js';
 import type { SimHost } from './host.js';
 import type { Simulation } from './simulation.js';
@@ -23,9 +24,23 @@ export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
   const core = (): SimHost[] => order.slice(0, size).map(({ host }) => host);
   const isCore = (id: string): boolean => core().some((host) => host.id === id);
   // A membership that is in force but not committed may need more voters.
-  while (size < order.length && !isQuorum(isCore, atlas)) size++;
-  if (!isQuorum(isCore, atlas)) return [...hosts];
+  const possible = withPromotions(atlas);
+  while (size < order.length && !isQuorum(isCore, possible)) size++;
+  if (!isQuorum(isCore, possible)) return [...hosts];
   return cutsForGood(simulation, atlas) ? withoutLeader(simulation, core(), from) : core();
+}
+
+/**
+ * Adds the memberships in which the learners have become voters. A leader may still promote a
+ * learner that was just cut off, because it takes an election timeout to notice the cut.
+ */
+function withPromotions(atlas: Atlas): Atlas {
+  const promoted = atlas.inForce.map((membership) => {
+    const { voters, learners, roster } = membership;
+    const pending = learners.filter((id) => rosterMember(roster, id)?.promote);
+    return { ...membership, voters: [...voters, ...pending] };
+  });
+  return { ...atlas, inForce: [...atlas.inForce, ...promoted] };
 }
 
 /**
