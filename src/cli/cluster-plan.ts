@@ -80,6 +80,8 @@ export function addressOf(host: string, port: number): string {
 interface PortRequest {
   readonly who: string;
   readonly option: string;
+  /** Any free port will do if this one is taken. */
+  readonly isMovable?: boolean;
   readonly port: number;
 }
 
@@ -88,9 +90,14 @@ interface PortRequest {
  * it and the option to change.
  */
 export async function planCluster(options: LocalClusterOptions): Promise<ClusterPlan> {
+  // Only the nodes use the Raft ports, and macOS occupies port 7000.
+  const isMovable = options.origins.raftPorts.source === 'default';
   const wanted = [
     ...each(options.ports, 'node-', clusterSettings.ports),
-    ...each(options.raftPorts, 'node-', clusterSettings.raftPorts),
+    ...each(options.raftPorts, 'node-', clusterSettings.raftPorts).map((port) => ({
+      ...port,
+      isMovable,
+    })),
     ...each(options.metricsPorts, 'node-', clusterSettings.metricsPorts),
     ...each(options.httpPorts, 'node-', clusterSettings.httpPorts),
     ...each(options.smtpPorts, 'smtp-', clusterSettings.smtpPorts),
@@ -144,8 +151,9 @@ async function reservePorts(host: string, wanted: readonly PortRequest[]): Promi
   const ports: number[] = [];
   const taken: string[] = [];
   try {
-    for (const { who, option, port } of wanted) {
-      const result = await bindPort(host, port);
+    for (const { who, option, port, isMovable } of wanted) {
+      let result = await bindPort(host, port);
+      if (typeof result === 'string' && isMovable) result = await bindPort(host, 0);
       if (typeof result === 'string') {
         const change = `use --${option} to choose another, or --ports-from=0 for any free ones`;
         taken.push(`${who}: port ${port} cannot be used (${result}); ${change}`);

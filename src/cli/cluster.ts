@@ -24,7 +24,14 @@ import {
   smtpSpec,
 } from './cluster-plan.js';
 import { dashboardAddress } from './dashboard-address.js';
-import { logTail, prepareDataDirectory, resetDataDirectory } from './data-directory.js';
+import {
+  checkLayout,
+  lockDataDirectory,
+  logTail,
+  prepareDataDirectory,
+  recordLayout,
+  resetDataDirectory,
+} from './data-directory.js';
 import { joinPlannedShards } from './join-shards.js';
 import { type Mailbox, openMailbox } from './mailbox.js';
 import { leaderOf, probeSmtp, probeStore } from './probe.js';
@@ -169,6 +176,10 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
   try {
     const leaders = await cluster.start();
     const { plan, pids } = cluster;
+    recordLayout(plan.dataDir, {
+      nodes: plan.atlas.length / leaders.length,
+      shards: leaders.length,
+    });
     print(readyScreen({ plan, leaders, dashboard: await dashboardAddress(plan), pids }));
   } catch (error) {
     await cluster.stop();
@@ -181,9 +192,11 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
 }
 
 async function prepare(options: LocalClusterOptions, print: PrintLine): Promise<LocalCluster> {
+  prepareDataDirectory(options.dataDir);
+  await lockDataDirectory(options);
+  if (!options.reset) checkLayout(options.dataDir, options);
   const plan = await planCluster(options);
   if (options.reset) resetDataDirectory(options.dataDir);
-  prepareDataDirectory(options.dataDir);
   const { smtp } = options;
   print(
     `starting ${plan.atlas.length} atlasd and ${smtp} SMTP nodes, data in ${options.dataDir} ...`,

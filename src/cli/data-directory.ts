@@ -5,9 +5,14 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { OperationalError } from '../base/errors.js';
+import { lockFile, lockHolder } from '../platform/lock-file.js';
 import { makeDirectory } from '../platform/make-directory.js';
+import type { LocalClusterOptions } from './cluster-options.js';
 
 const MARKER = '.helios-cluster';
+const LOCK = 'cluster.lock';
+const NODE_LOCK = 'helios.lock';
+const LAYOUT = 'cluster.layout';
 const SECRET = 'cluster.secret';
 
 /** Creates the directory, and the marker if it is empty. */
@@ -25,9 +30,8 @@ export function secretFile(directory: string): string {
   return path;
 }
 
-/** Deletes the directory. Throws E_NOT_OURS if it is not empty and has no marker. */
+/** Empties the directory. Throws E_NOT_OURS if it has no marker. */
 export function resetDataDirectory(directory: string): void {
-  if (!existsSync(directory) || readdirSync(directory).length === 0) return;
   if (!existsSync(join(directory, MARKER))) {
     throw new OperationalError(
       'E_NOT_OURS',
@@ -35,7 +39,73 @@ export function resetDataDirectory(directory: string): void {
         'delete it yourself, or choose another with --data-dir',
     );
   }
-  rmSync(directory, { recursive: true });
+  for (const name of readdirSync(directory)) {
+    if (name !== MARKER && name !== LOCK) rmSync(join(directory, name), { recursive: true });
+  }
+}
+
+/**
+ * Locks the directory until this process exits. Rejects with E_LOCKED if another launcher or one of
+ * its nodes is running. A reset also has to respect nodes that were started by hand.
+ */
+export async function lockDataDirectory({
+  dataDir,
+  reset,
+  ports,
+}: Pick<LocalClusterOptions, 'dataDir' | 'reset' | 'ports'>): Promise<void> {
+  const nodeLocks = reset
+    ? readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((path) =>
+        path.endsWith(NODE_LOCK),
+      )
+    : ports.map((_, at) => join(`node${at + 1}`, NODE_LOCK));
+  for (const lock of [LOCK, ...nodeLocks]) {
+    const pid = await lockHolder(join(dataDir, lock));
+    if (pid === null) continue;
+    throw new OperationalError(
+      'E_LOCKED',
+      `Helios is already running in ${dataDir} (pid ${pid}); stop it first, or choose another --data-dir`,
+    );
+  }
+  await lockFile(join(dataDir, LOCK));
+  process.once('exit', () => rmSync(join(dataDir, LOCK), { force: true }));
+}
+
+type Layout = Pick<LocalClusterOptions, 'nodes' | 'shards'>;
+
+function flagsOf({ nodes, shards }: Layout): string {
+  return `--nodes=${nodes} --shards=${shards}`;
+}
+
+function storedLayout(directory: string): Layout | null {
+  const path = join(directory, LAYOUT);
+  const found =
+    existsSync(path) && /^--nodes=(\d+) --shards=(\d+)/.exec(readFileSync(path, 'utf8'));
+  return found ? { nodes: Number(found[1]), shards: Number(found[2]) } : null;
+}
+
+/** Call this once the cluster is up. Nodes that were left out are still members. */
+export function recordLayout(directory: string, { nodes, shards }: Layout): void {
+  const members = Math.max(nodes, storedLayout(directory)?.nodes ?? 0);
+  writeFileSync(join(directory, LAYOUT), `${flagsOf({ nodes: members, shards })}\n`);
+}
+
+/** Throws E_START if the existing data cannot run with this layout. */
+export function checkLayout(directory: string, wanted: Layout): void {
+  const stored = storedLayout(directory);
+  if (stored === null || canBecome(stored, wanted)) return;
+  throw new OperationalError(
+    'E_START',
+    `the data in ${directory} has another layout; start with ${flagsOf(stored)}, delete it with ` +
+      '--reset, or choose another --data-dir',
+  );
+}
+
+function canBecome(stored: Layout, wanted: Layout): boolean {
+  if (wanted.nodes === stored.nodes) return wanted.shards >= stored.shards;
+  if (stored.shards > 1) return false;
+  // A single node adds any number of peers. A cluster needs its quorum, and adds one at a time.
+  if (stored.nodes === 1 || wanted.nodes === stored.nodes + 1) return true;
+  return wanted.shards === 1 && wanted.nodes < stored.nodes && wanted.nodes > stored.nodes / 2;
 }
 
 /** The last lines of a log. */

@@ -3,6 +3,7 @@
 // no longer exists, the file is stale and gets replaced. It is first renamed and checked again, so
 // that only one of several starting processes can replace it.
 
+import { execFile } from 'node:child_process';
 import { promises as fsp } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
@@ -89,10 +90,10 @@ function heldLock(path: string): { release(): Promise<void> } {
   };
 }
 
-/** `pid starttime bootid`; the last two are empty without /proc. */
+/** `pid starttime bootid`; the boot id is empty without /proc. */
 async function describe(pid: number): Promise<string> {
   const boot = (await readOrEmpty('/proc/sys/kernel/random/boot_id')).trim();
-  return `${pid} ${await startTime(pid)} ${boot}`;
+  return `${pid} ${await (boot === '' ? startTimeFromPs(pid) : startTime(pid))} ${boot}`;
 }
 
 async function isAlive(description: string): Promise<boolean> {
@@ -103,7 +104,26 @@ async function isAlive(description: string): Promise<boolean> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  return (await describe(pid)) === description;
+  const current = await describe(pid);
+  // If a start time is unknown, only the pid can be compared.
+  if ([current, description].includes(`${pid}  `)) return pid !== process.pid;
+  return current === description;
+}
+
+/** The pid of the running process that holds a lock; null if there is none. */
+export async function lockHolder(path: string): Promise<number | null> {
+  const description = await readOrEmpty(path);
+  return (await isAlive(description)) ? Number.parseInt(description, 10) : null;
+}
+
+/** For systems without /proc, such as macOS. Empty if `ps` fails. */
+async function startTimeFromPs(pid: number): Promise<string> {
+  const env = { PATH: '/bin:/usr/bin', LC_ALL: 'C', TZ: 'UTC' };
+  return new Promise((resolve) => {
+    execFile('ps', ['-o', 'lstart=', '-p', String(pid)], { env }, (_, output) => {
+      resolve(output.trim().replace(/\s+/g, '-'));
+    });
+  });
 }
 
 /**

@@ -27,7 +27,9 @@ function limitFiles(line: string): string[] {
   // Above memory.high, the kernel throttles the process heavily.
   const files = isV2 ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
   const names = path.split('/');
-  return names.flatMap((_, depth) => files.map((file) => `${mount}${names.slice(0, depth + 1).join('/')}/${file}`));
+  return names.flatMap((_, depth) =>
+    files.map((file) => `${mount}${names.slice(0, depth + 1).join('/')}/${file}`),
+  );
 }
 
 function readOrEmpty(path: string): string {

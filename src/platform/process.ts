@@ -72,10 +72,7 @@ export const systemProcess: ProcessFacts = {
   archBits: arch() === 'ia32' || arch() === 'arm' ? 32 : 64,
   runtime: `node ${process.versions.node}`,
   // Not process.constrainedMemory(), which mistakes a cgroup v1 reservation for a limit.
-  totalMemory: Math.min(
-    totalmem(),
-    cgroupMemoryLimit(),
-  ),
+  totalMemory: Math.min(totalmem(), cgroupMemoryLimit()),
   heapLimit: getHeapStatistics().heap_size_limit,
   memory() {
     const { rss, heapUsed, heapTotal, external } = process.memoryUsage();

@@ -75,7 +75,7 @@ describe('options', () => {
 });
 
 describe('plan', () => {
-  it('names each port in use, the process that needs it and the option to change', async () => {
+  it('moves a default Raft port that is in use, and reports any other', async () => {
     const holder = createServer();
     await new Promise<void>((done) => holder.listen(0, '127.0.0.1', done));
     const address = holder.address();
@@ -84,6 +84,10 @@ describe('plan', () => {
     await expect(planCluster(options)).rejects.toThrow(
       `node-2: port ${port} cannot be used (it is taken); use --base-port to choose another`,
     );
+    const byDefault = { ...parse(['--ports-from=0', '--nodes=1']), raftPorts: [port] };
+    expect((await planCluster(byDefault)).atlas[0]!.raftPort).not.toBe(port);
+    const chosen = parse(['--ports-from=0', '--nodes=1', `--raft-base-port=${port}`]);
+    await expect(planCluster(chosen)).rejects.toThrow('use --raft-base-port');
     await new Promise((done) => holder.close(done));
   });
 
@@ -144,7 +148,7 @@ describe('the data directory', () => {
     writeFileSync(join(ours, 'x'), '');
     prepareDataDirectory(ours);
     resetDataDirectory(ours);
-    expect(existsSync(ours)).toBe(false);
+    expect(existsSync(join(ours, 'x'))).toBe(false);
     resetDataDirectory(ours);
 
     const foreign = join(root, 'foreign');

@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  existsSync,
   promises as fsp,
   mkdtempSync,
   readdirSync,
@@ -16,6 +17,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { DiskError } from '../../../src/platform/disk-fault.js';
+import { lockHolder } from '../../../src/platform/lock-file.js';
 import { append, diskConformance } from '../../harness/disk-conformance.js';
 
 const directories: string[] = [];
@@ -104,6 +106,26 @@ describe('the lock file', () => {
     });
     const lock = await systemDisk.lock(path);
     expect(readFileSync(path, 'latin1').split(' ')[0]).toBe(String(process.pid));
+    await lock.release();
+  });
+
+  it.skipIf(!existsSync('/bin/ps'))('detects a reused pid without /proc', async () => {
+    const path = `${temporary()}/lock`;
+    const { readFile } = fsp;
+    const spy = vi
+      .spyOn(fsp, 'readFile')
+      .mockImplementation((file, options) =>
+        readFile(String(file).replace(/^\/proc/, `${path}.none`), options),
+      );
+    onTestFinished(() => spy.mockRestore());
+    const lock = await systemDisk.lock(path);
+    expect(readFileSync(path, 'latin1')).toMatch(/^\d+ \S+ $/);
+    expect(await lockHolder(path)).toBe(process.pid);
+    writeFileSync(path, `${process.ppid} Thu-Jan-1-00:00:00-1970 `);
+    expect(await lockHolder(path)).toBeNull();
+    // Released versions record no start time.
+    writeFileSync(path, `${process.ppid}  `);
+    expect(await lockHolder(path)).toBe(process.ppid);
     await lock.release();
   });
 
