@@ -1,6 +1,7 @@
 // A RESP connection to the client port of another shard's member. Both sides prove that they know
 // the shard secret without sending it.
 
+import RedisParser from 'redis-parser';
 import { reasonOf } from '../../../base/errors.js';
 import { hmac, sameText } from '../../../platform/checksum.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
@@ -52,14 +53,20 @@ export class ShardLink {
   answerMs: number;
   closed = false;
   #onEnd: () => void = () => {};
-  #take = (chunk: Buffer): void => {
-    this.#received = Buffer.concat([this.#received, chunk]);
-    this.#read();
-  };
+  #take = (chunk: Buffer): void => this.#parse(chunk);
+  readonly #parser = new RedisParser({
+    returnBuffers: true,
+    stringNumbers: true,
+    returnReply: (reply: unknown) =>
+      this.#nextRequest()?.resolve(Buffer.isBuffer(reply) ? reply.latin1Slice() : String(reply)),
+    returnError: ({ message }: Error) => this.#nextRequest()?.reject(new Refused(message)),
+    returnFatalError: (error: Error) => {
+      throw error;
+    },
+  });
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #pending: PendingRequest[] = [];
-  #received = Buffer.alloc(0);
   /** Until the connection is open. */
   #unsent: Buffer[] | null = [];
 
@@ -158,23 +165,18 @@ export class ShardLink {
     this.#onEnd();
   }
 
-  /** Parses replies, which are single lines or bulk strings. */
-  #read(): void {
-    for (;;) {
-      const bytes = this.#received;
-      const end = bytes.indexOf('\r\n');
-      if (end < 0) return;
-      const line = bytes.latin1Slice(0, end);
-      const length = line.startsWith('$') ? Number(line.slice(1)) : -1;
-      const next = end + 2 + (length < 0 ? 0 : length + 2);
-      if (bytes.length < next) return;
-      this.#received = bytes.subarray(next);
-      const request = this.#pending.shift();
-      request?.timer.cancel();
-      const text = length < 0 ? line.slice(1) : bytes.latin1Slice(end + 2, next - 2);
-      if (line.startsWith('-')) request?.reject(new Refused(text));
-      else request?.resolve(text);
+  #parse(chunk: Buffer): void {
+    try {
+      this.#parser.execute(chunk);
+    } catch {
+      this.#end(new Error('the reply is not valid RESP'));
     }
+  }
+
+  #nextRequest(): PendingRequest | undefined {
+    const request = this.#pending.shift();
+    request?.timer.cancel();
+    return request;
   }
 }
 
