@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
+import { nextBackoffMs } from '../base/backoff.js';
 import { makeDirectory } from '../platform/make-directory.js';
 
 export interface ChildSpec {
@@ -39,6 +40,7 @@ export class Child {
   #process: ChildProcess | null = null;
   #restart: NodeJS.Timeout | null = null;
   #startedAt = 0;
+  #pauseMs = 0;
   #stopping = false;
 
   constructor(spec: ChildSpec, events: ChildEvents) {
@@ -76,13 +78,14 @@ export class Child {
     this.#process = null;
     if (this.#stopping) return;
     if (performance.now() - this.#startedAt > HEALTHY_MS) this.deaths = 0;
-    const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.deaths);
+    const previousMs = this.deaths === 0 ? 0 : this.#pauseMs;
+    this.#pauseMs = nextBackoffMs(previousMs, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
     this.deaths++;
     this.#restart = setTimeout(() => {
       this.start();
       this.#events.onRestart(this);
-    }, pauseMs);
-    this.#events.onDeath(this, reason, pauseMs);
+    }, this.#pauseMs);
+    this.#events.onDeath(this, reason, this.#pauseMs);
   }
 
   /**

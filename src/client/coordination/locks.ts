@@ -1,6 +1,7 @@
 // Distributed locks with fencing tokens.
 
 import { setMaxListeners } from 'node:events';
+import { nextBackoffMs } from '../../base/backoff.js';
 import { OperationalError } from '../../base/errors.js';
 import { aSignal, checkOptions, numberFrom, type OptionKinds } from '../../base/options.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
@@ -80,7 +81,11 @@ export class Locks {
     { waitMs = 0, signal }: Partial<WaitOptions>,
   ): Promise<AcquiredLock | null> {
     const deadline = this.#clock.monotonic() + waitMs;
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (
+      let pauseMs = PAUSE_MS_MIN;
+      ;
+      pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)
+    ) {
       if (signal?.aborted) return null;
       const until = this.#clock.monotonic() + ms;
       const taken = await this.#tryAcquire(resource, ms);

@@ -457,12 +457,11 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.events.close();
   }
 
-  #idOf({ id }: PreparedJob, checkIdentifier: string): string {
-    if (checkIdentifier === '+') return id;
-    if (checkIdentifier === '?') throw partMissing(id);
-    if (checkIdentifier.startsWith('!'))
-      throw new EnqueueLimitedError(this.name, Number(checkIdentifier.slice(1)));
-    return checkIdentifier;
+  #idOf({ id }: PreparedJob, reply: string): string {
+    if (reply === '+') return id;
+    if (reply === '?') throw partMissing(id);
+    if (reply.startsWith('!')) throw new EnqueueLimitedError(this.name, Number(reply.slice(1)));
+    return reply;
   }
 
   /** With `isAtomic`, either all jobs are added or none. */

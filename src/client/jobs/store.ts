@@ -1,5 +1,6 @@
 // The store interface that queues use, and its implementation for ioredis.
 
+import { nextBackoffMs } from '../../base/backoff.js';
 import { OperationalError } from '../../base/errors.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import { pause, within } from '../../platform/deadline.js';
@@ -71,7 +72,8 @@ export interface RedisClient {
 /** Error replies after which a step may be repeated: not executed, or outcome unknown. */
 const TEMPORARY =
   /^(LOADING|CLUSTERDOWN|READONLY|MASTERDOWN|TRYAGAIN|UNKNOWN|CLOSED|BUSY|NOREPLICAS) /;
-const PAUSES_MS = [20, 50, 100, 200] as const;
+const RETRY_MS_MIN = 25;
+const RETRY_MS_MAX = 200;
 /** Extra time for a blocking command's reply before the connection is considered dead. */
 const GRACE_MS = 2_000;
 
@@ -113,11 +115,11 @@ export async function retryTemporary<T>(
   mayRetry: (leftMs: number) => Promise<boolean> = () => Promise.resolve(true),
 ): Promise<T> {
   const deadline = clock.monotonic() + withinMs;
-  for (let attempt = 0; ; attempt += 1) {
+  for (let wait = 0; ; ) {
     try {
       return await step();
     } catch (error) {
-      const wait = PAUSES_MS[Math.min(attempt, PAUSES_MS.length - 1)] ?? 0;
+      wait = nextBackoffMs(wait, RETRY_MS_MIN, RETRY_MS_MAX);
       const left = deadline - clock.monotonic() - wait;
       if (!isTemporary(error) || left <= 0) throw error;
       await pause(clock, wait);

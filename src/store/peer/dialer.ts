@@ -2,6 +2,7 @@
 // capped exponential backoff. Frames are dropped while it is disconnected, which Raft tolerates.
 // keep-alive.ts detects dead `raft` connections.
 
+import { nextBackoffMs } from '../../base/backoff.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { LinkProof } from '../../platform/member-net.js';
 import type { Connection } from '../../platform/net.js';
@@ -261,6 +262,6 @@ export class Dialer {
     if (wasUp) this.#events.onDown();
     if (this.#closed) return;
     this.#retry = this.#clock.after(this.#retryMs, () => this.#dial());
-    this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX);
+    this.#retryMs = nextBackoffMs(this.#retryMs, RETRY_MS_MIN, RETRY_MS_MAX);
   }
 }

@@ -5,6 +5,7 @@
 // Usually that index is already applied when the request is sent. Reads may therefore run
 // speculatively, and their results are used if the answer confirms them.
 
+import { nextBackoffMs } from '../../base/backoff.js';
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { ErrorReply } from '../resp/reply.js';
 import { READ_TIMEOUT } from './errors.js';
@@ -102,7 +103,7 @@ export class Reads {
     const batch = this.#asked.get(id);
     if (batch === undefined) return;
     this.#asked.delete(id);
-    if (index >= 0) this.#retryAfter(2 * (this.#polledAt - batch.askedAt));
+    if (index >= 0) this.#backOffFrom(this.#polledAt - batch.askedAt);
     this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
     if (index < 0) {
       this.#refused.push(batch);
@@ -127,7 +128,7 @@ export class Reads {
     this.#polledAt = now;
     for (const [id, batch] of this.#asked) {
       if (now - batch.askedAt < this.#retryMs && batch.arrivedAt >= before) continue;
-      this.#retryAfter(2 * this.#retryMs);
+      this.#backOffFrom(this.#retryMs);
       this.#asked.delete(id);
       this.#refused.push(batch);
     }
@@ -169,8 +170,8 @@ export class Reads {
     for (const read of reads) read.onReadable(earlyCounts);
   }
 
-  #retryAfter(ms: number): void {
-    this.#retryMs = Math.min(Math.max(ms, RETRY_MS_MIN), RETRY_MS_MAX);
+  #backOffFrom(ms: number): void {
+    this.#retryMs = nextBackoffMs(ms, RETRY_MS_MIN, RETRY_MS_MAX);
   }
 
   #send(batch: ReadBatch, now: number): void {

@@ -2,6 +2,7 @@
 // empty. Otherwise two nodes that lost their disks could form a quorum, and start a second cluster
 // beside the node that still has the data.
 
+import { nextBackoffMs } from '../../../base/backoff.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
@@ -82,7 +83,7 @@ export class Formation {
     if (now < this.#logAt && this.#lastLogged === said) return;
     this.#pauseMs =
       this.#lastLogged === said
-        ? Math.min(2 * this.#pauseMs, LOG_INTERVAL_MS_MAX)
+        ? nextBackoffMs(this.#pauseMs, LOG_INTERVAL_MS, LOG_INTERVAL_MS_MAX)
         : LOG_INTERVAL_MS;
     this.#logAt = now + this.#pauseMs;
     this.#lastLogged = said;

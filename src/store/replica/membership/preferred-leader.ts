@@ -4,6 +4,7 @@
 // A voter that fails to take over, or loses leadership soon afterwards, must stay healthy twice as
 // long before the next attempt. Every node counts these failures, since any voter may lead next.
 
+import { nextBackoffMs } from '../../../base/backoff.js';
 import { priorityOf } from '../../raft/placement.js';
 import type { GroupContext } from '../group-context.js';
 import type { MemberLookup } from './member-facts.js';
@@ -84,7 +85,8 @@ export class PreferredLeader {
 
   #backOff(member: string): void {
     const { core, clock, logger } = this.#context;
-    const waitMs = Math.min(2 * (this.#backoffs.get(member)?.waitMs ?? STEADY_MS), BACKOFF_MS_MAX);
+    const previousMs = this.#backoffs.get(member)?.waitMs ?? 0;
+    const waitMs = nextBackoffMs(previousMs, 2 * STEADY_MS, BACKOFF_MS_MAX);
     this.#backoffs.set(member, { waitMs, at: clock.monotonic() });
     if (core.role !== 'leader') return;
     logger.warn('The preferred leader is unstable; delaying the next transfer', { member, waitMs });
