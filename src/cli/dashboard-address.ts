@@ -1,8 +1,9 @@
 // Builds the dashboard URL that helios-cluster prints.
 
+import { httpRequest } from '../platform/http-client.js';
 import { addressOf } from './cluster-plan.js';
 
-const ANSWER_MS_MAX = 10_000;
+const TIMEOUT_MS = 10_000;
 
 export interface DashboardPlan {
   readonly host: string;
@@ -17,14 +18,14 @@ export async function dashboardAddress({ host, atlas, password }: DashboardPlan)
   if (password === '') return page;
   const login = Buffer.from(`default:${password}`).toString('base64');
   try {
-    const answer = await fetch(`${page}api/v1/auth/code`, {
+    const { status, body } = await httpRequest(new URL('api/v1/auth/code', page), {
       method: 'POST',
       headers: { authorization: `Basic ${login}` },
-      signal: AbortSignal.timeout(ANSWER_MS_MAX),
+      timeoutMs: TIMEOUT_MS,
     });
     // An existing data directory may have a different password. The page then prompts for it.
-    if (!answer.ok) return page;
-    const { code } = (await answer.json()) as { code: string };
+    if (status >= 300) return page;
+    const { code } = JSON.parse(body.toString()) as { code: string };
     return `${page}#code=${code}`;
   } catch {
     return page;

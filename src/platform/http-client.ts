@@ -1,71 +1,112 @@
-// A small HTTP client for what one node asks of another, and the addresses behind a name.
+// The HTTP client of all programs. It bounds the duration and size of every response, and follows
+// no redirects. Unlike `fetch`, it can set a CA and a TLS server name per request.
 
 import dns from 'node:dns/promises';
-import { type IncomingMessage, request as overHttp } from 'node:http';
-import { request as overHttps } from 'node:https';
+import http from 'node:http';
+import https from 'node:https';
 import { isIP } from 'node:net';
+import { Readable } from 'node:stream';
+import { urlToHttpOptions } from 'node:url';
 
 export interface HttpTarget {
   readonly host: string;
   readonly port: number;
-  /** What its certificate has to be for. */
+  /** The host name that the server's certificate must match. */
   readonly name: string;
 }
 
-export interface HttpCall extends HttpTarget {
-  readonly method: 'GET' | 'POST';
+/** A resource on a host that the caller has already resolved. */
+interface ResolvedUrl extends HttpTarget {
+  readonly protocol: 'http:' | 'https:';
   readonly path: string;
-  /** JSON, unless `headers` has another content-type; empty for none. */
-  readonly body: string;
-  readonly headers: Readonly<Record<string, string>>;
-  /** Null without TLS. `ca`: the authority of the certificate, PEM; empty: those of the system. */
-  readonly tls: { readonly ca: string } | null;
+}
+
+export interface HttpCall {
+  /** Default: GET */
+  readonly method?: string;
+  readonly headers?: http.OutgoingHttpHeaders;
+  readonly body?: string | Uint8Array | AsyncIterable<Uint8Array> | undefined;
+  /** The deadline for the whole exchange. */
   readonly timeoutMs: number;
+  /** Size limit of the response body. Default: 64 KiB */
+  readonly bytesMax?: number;
+  /** Trusted CA certificates in PEM. Default: the public root CAs */
+  readonly ca?: string | undefined;
+  /** Reuses connections. Only for callers that retry, because an idle connection may be dead. */
+  readonly keepAlive?: boolean;
 }
 
 export interface HttpReply {
   readonly status: number;
-  readonly text: string;
-  /** The header Content-Type; empty if there is none. */
-  readonly type: string;
-  /** The header Authentication-Info; empty if there is none. */
-  readonly proof: string;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly body: Buffer;
 }
 
-const REPLY_MAX = 64 * 1024;
+const BYTES_MAX = 64 * 1024;
+/** An unreachable host should not use up a deadline that is sized for a large transfer. */
+const CONNECT_MS = 10_000;
 
-/** Rejects if there is no complete reply in time. */
-export function askHttp({ host, port, name, tls, body, ...call }: HttpCall): Promise<HttpReply> {
-  const { method, path } = call;
-  const headers = { 'content-type': 'application/json', ...call.headers };
-  const signal = AbortSignal.timeout(call.timeoutMs);
-  // A connection of its own: one that was open before may be gone.
-  const options = { host, port, method, path, headers, signal, agent: false };
-  const servername = isIP(name) === 0 ? name : '';
-  return new Promise((resolve, reject) => {
-    const receive = (reply: IncomingMessage): void => {
-      let text = '';
-      reply.setEncoding('utf8').on('error', reject);
-      reply.on('data', (chunk: string) => {
-        text = (text + chunk).slice(0, REPLY_MAX);
-      });
-      reply.on('end', () => {
-        const proof = String(reply.headers['authentication-info'] ?? '');
-        const type = reply.headers['content-type'] ?? '';
-        resolve({ status: reply.statusCode ?? 0, text, type, proof });
-      });
-    };
-    const sent =
-      tls === null
-        ? overHttp(options, receive)
-        : overHttps({ ...options, servername, ...(tls.ca === '' ? {} : { ca: tls.ca }) }, receive);
-    sent.on('error', reject).end(body);
+/** Resolves for any status. Rejects if the response is incomplete, too large or too late. */
+export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promise<HttpReply> {
+  const { method, headers, body, timeoutMs, bytesMax = BYTES_MAX, ca, keepAlive } = call;
+  const request = (url.protocol === 'https:' ? https : http).request({
+    ...connectionOptions(url),
+    method,
+    headers,
+    ca,
+    agent: keepAlive ? undefined : false,
   });
+  const timers: NodeJS.Timeout[] = [];
+  try {
+    return await new Promise<HttpReply>((resolve, reject) => {
+      const onTimeout = (): void => reject(new Error(`no answer within ${timeoutMs} ms`));
+      const onConnectTimeout = (): void => {
+        if (request.socket?.connecting) reject(new Error(`no connection within ${CONNECT_MS} ms`));
+      };
+      timers.push(setTimeout(onTimeout, timeoutMs), setTimeout(onConnectTimeout, CONNECT_MS));
+      // If every address of a host fails, Node reports an AggregateError without a message.
+      request.on('error', (error) =>
+        reject(error instanceof AggregateError ? error.errors[0] : error),
+      );
+      request.on('response', (response) => readReply(response, bytesMax).then(resolve, reject));
+      if (typeof body === 'object' && Symbol.asyncIterator in body) {
+        const source = Readable.from(body, { objectMode: false }).on('error', reject);
+        source.pipe(request).on('close', () => source.destroy());
+      } else {
+        request.end(body);
+      }
+    });
+  } catch (error) {
+    request.destroy();
+    throw error;
+  } finally {
+    for (const timer of timers) clearTimeout(timer);
+    // A server may respond before it has read the whole body.
+    if (!request.writableFinished) request.destroy();
+  }
+}
+
+function connectionOptions(url: URL | ResolvedUrl): https.RequestOptions {
+  if (url instanceof URL) return urlToHttpOptions(url);
+  const { host, port, path, name } = url;
+  return { host, port, path, servername: isIP(name) === 0 ? name : '' };
+}
+
+async function readReply(response: http.IncomingMessage, bytesMax: number): Promise<HttpReply> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  const { statusCode: status = 0, headers } = response;
+  return { status, headers, body: Buffer.concat(chunks) };
 }
 
 /**
- * All addresses that DNS has for a name: one of a service (`_http._tcp.helios.example`) by its SRV
- * records, whose ports count; any other by its A and AAAA records.
+ * Resolves a name to all its addresses. A service name such as `_http._tcp.helios.example` uses its
+ * SRV records, whose ports replace `port`.
  */
 export async function placesOf(host: string, port: number): Promise<readonly HttpTarget[]> {
   if (host.startsWith('_')) {

@@ -1,11 +1,9 @@
 // Scans each message with rspamd over HTTP before it is accepted. While rspamd is unavailable, mail
 // is deferred, unless the filter is configured to fail open.
 
-import { type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
+import { httpRequest } from '../../platform/http-client.js';
 import type { MessageFacts } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Verdict, verdictOf } from './verdict.js';
@@ -53,7 +51,7 @@ export class Rspamd {
     if (url === null || message.bytes > filterMaxBytes) return PASSED;
     const { id } = message;
     try {
-      const verdict = verdictOf(await this.#ask(url, message));
+      const verdict = verdictOf(await this.#scan(url, message));
       const { action, score } = verdict;
       this.#log.info('Checked', { id, action, score });
       return verdict;
@@ -66,24 +64,19 @@ export class Rspamd {
     }
   }
 
-  async #ask(url: string, message: ScanRequest): Promise<string> {
-    const signal = AbortSignal.timeout(this.#config.filterTimeoutMs);
-    const sent = request(new URL('checkv2', url), { method: 'POST', agent: false, signal });
-    this.#describe(sent, message);
-    const answered = replyTo(sent);
-    // rspamd may reply before reading the whole message. Its reply explains the write error.
-    const written = pipeline(Readable.from(message.body(), { objectMode: false }), sent);
-    written.catch(() => undefined);
-    try {
-      return await answered;
-    } catch (error) {
-      throw signal.aborted
-        ? new Error(`no answer within ${this.#config.filterTimeoutMs} ms`)
-        : error;
-    }
+  async #scan(url: string, message: ScanRequest): Promise<string> {
+    const { status, body } = await httpRequest(new URL('checkv2', url), {
+      method: 'POST',
+      headers: this.#headersFor(message),
+      body: message.body(),
+      timeoutMs: this.#config.filterTimeoutMs,
+      bytesMax: REPLY_BYTES_MAX,
+    });
+    if (status === 200) return body.toString();
+    throw new Error(`HTTP ${status}: ${body.toString('utf8', 0, 200)}`);
   }
 
-  #describe(sent: ClientRequest, { id, clientName, facts, bytes }: ScanRequest): void {
+  #headersFor({ id, clientName, facts, bytes }: ScanRequest): Record<string, string[]> {
     const { envelope, clientIp, helo, user } = facts;
     const headers: Readonly<Record<string, string | readonly string[]>> = {
       'Content-Length': String(bytes),
@@ -96,36 +89,15 @@ export class Rspamd {
       User: user,
       'MTA-Name': this.#config.hostname,
     };
-    for (const [name, value] of Object.entries(headers)) {
-      const values = [value].flat().map(asBytes);
-      if (values.some((one) => one !== '')) sent.setHeader(name, values);
-    }
+    return Object.fromEntries(
+      Object.entries(headers)
+        .map(([name, value]) => [name, [value].flat().map(asBytes)] as const)
+        .filter(([, values]) => values.some((value) => value !== '')),
+    );
   }
 }
 
 /** Encodes text for an HTTP header: UTF-8 bytes as latin1, without control characters. */
 function asBytes(text: string): string {
   return Buffer.from(text.replace(/\p{Cc}/gu, '')).toString('latin1');
-}
-
-function replyTo(sent: ClientRequest): Promise<string> {
-  return new Promise((resolve, reject) => {
-    sent.on('error', reject);
-    sent.on('response', (reply: IncomingMessage) => {
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      reply.on('error', reject);
-      reply.on('data', (chunk: Buffer) => {
-        chunks.push(chunk);
-        bytes += chunk.length;
-        if (bytes > REPLY_BYTES_MAX) reply.destroy(new Error('the answer is too long'));
-      });
-      reply.on('end', () => {
-        const text = Buffer.concat(chunks).toString();
-        const status = reply.statusCode ?? 0;
-        if (status === 200) resolve(text);
-        else reject(new Error(`HTTP ${status} ${reply.statusMessage}: ${text.slice(0, 200)}`));
-      });
-    });
-  });
 }

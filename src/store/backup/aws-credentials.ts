@@ -6,14 +6,7 @@ import { asciiText, linesOf } from '../../base/text-encoding.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
 import { parseIsoTime } from '../../platform/iso-time.js';
-import {
-  bucketError,
-  customEndpoint,
-  exchange,
-  networkReason,
-  regionOf,
-  type Variables,
-} from './aws-http.js';
+import { awsRequest, bucketError, customEndpoint, regionOf, type Variables } from './aws-http.js';
 import { textOf } from './xml.js';
 
 export interface Credentials {
@@ -124,9 +117,11 @@ async function assumeRole(role: string, env: Variables, disk: Disk): Promise<Rol
     WebIdentityToken: (await readText(disk, env('AWS_WEB_IDENTITY_TOKEN_FILE')!)).trim(),
   });
   const failure = `cannot assume role ${role} at ${endpoint}`;
-  const { status, body } = await exchange(`${endpoint}/`, { method: 'POST', body: form }).catch(
-    (error) => Promise.reject(new Error(`${failure}: ${networkReason(error)}`)),
-  );
+  const { status, body } = await awsRequest(new URL(`${endpoint}/`), {
+    method: 'POST',
+    headers: { 'content-type': 'application/x-www-form-urlencoded' },
+    body: String(form),
+  }).catch((error) => Promise.reject(new Error(`${failure}: ${reasonOf(error)}`)));
   const xml = body.toString();
   const field = (name: string): string => textOf(xml, name).trim();
   const credentials = {

@@ -1,15 +1,10 @@
 // HTTP helpers for S3 and STS: endpoint URLs, and reading a reply with size and time limits.
 
 import { OperationalError } from '../../base/errors.js';
+import { type HttpCall, type HttpReply, httpRequest } from '../../platform/http-client.js';
 
 /** The value of an environment variable. */
 export type Variables = (name: string) => string | undefined;
-
-export interface AwsReply {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Buffer;
-}
 
 const REQUEST_MS = 120_000;
 /** Far more than a listing of 1,000 keys needs. */
@@ -19,28 +14,18 @@ const XML_BYTES_MAX = 16 * 2 ** 20;
  * Rejects if the connection fails at any point before the last byte. `objectBytes` is the size of
  * the object that is being downloaded, if any.
  */
-export async function exchange(
-  url: URL | string,
-  init: RequestInit,
+export function awsRequest(
+  url: URL,
+  call: Pick<HttpCall, 'method' | 'headers' | 'body'>,
   objectBytes = 0,
-): Promise<AwsReply> {
-  const signal = AbortSignal.timeout(REQUEST_MS);
-  const { status, headers, body } = await fetch(url, { ...init, signal, redirect: 'manual' });
-  const bytesMax = Math.max(objectBytes, XML_BYTES_MAX);
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the reply is larger than ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return { status, headers, body: Buffer.concat(chunks) };
-}
-
-/** `fetch` hides the reason for a network error in its `cause`. */
-export function networkReason(error: unknown): string {
-  const { message, cause } = error as Error;
-  return cause instanceof Error ? cause.message || String(cause) : message;
+): Promise<HttpReply> {
+  return httpRequest(url, {
+    ...call,
+    headers: { 'user-agent': 'helios', ...call.headers },
+    timeoutMs: REQUEST_MS,
+    bytesMax: Math.max(objectBytes, XML_BYTES_MAX),
+    keepAlive: true,
+  });
 }
 
 export function regionOf(env: Variables): string {

@@ -2,19 +2,13 @@
 // replies are retried with exponential backoff.
 
 import { AwsV4Signer } from 'aws4fetch';
-import { OperationalError } from '../../base/errors.js';
+import { nextBackoffMs } from '../../base/backoff.js';
+import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import type { HttpReply } from '../../platform/http-client.js';
 import type { CredentialSource } from './aws-credentials.js';
-import {
-  type AwsReply,
-  bucketError,
-  customEndpoint,
-  exchange,
-  networkReason,
-  regionOf,
-  type Variables,
-} from './aws-http.js';
+import { awsRequest, bucketError, customEndpoint, regionOf, type Variables } from './aws-http.js';
 import { rootOf, textOf } from './xml.js';
 
 export interface S3Options {
@@ -38,7 +32,8 @@ export interface S3Request {
 }
 
 const ATTEMPTS = 5;
-const BACKOFF_MS = 200;
+const BACKOFF_MS_MIN = 400;
+const BACKOFF_MS_MAX = 3_200;
 
 /** BadDigest and IncompleteBody mean that the request was damaged in transit. */
 const TRANSIENT =
@@ -61,9 +56,10 @@ export class S3Client {
    * `parse` receives a successful reply, and throws if it is malformed. Rejects with an
    * OperationalError that names the cause.
    */
-  async send<T>(request: S3Request, parse: (reply: AwsReply) => T): Promise<T> {
+  async send<T>(request: S3Request, parse: (reply: HttpReply) => T): Promise<T> {
     const { clock, title, credentials } = this.#options;
     let hasRefreshed = false;
+    let backoffMs = 0;
     for (let attempt = 1; ; attempt++) {
       const isLast = attempt === ATTEMPTS;
       try {
@@ -81,16 +77,17 @@ export class S3Client {
         if (isLast) {
           const { host } = new URL(this.#base);
           throw bucketError(
-            `a request to ${host} for ${title} failed ${ATTEMPTS} times: ${networkReason(error)}`,
+            `a request to ${host} for ${title} failed ${ATTEMPTS} times: ${reasonOf(error)}`,
           );
         }
       }
-      await pause(clock, BACKOFF_MS * 2 ** attempt);
+      backoffMs = nextBackoffMs(backoffMs, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+      await pause(clock, backoffMs);
     }
   }
 
-  async #sendOnce(request: S3Request): Promise<AwsReply> {
-    const { method, key, query = {}, headers = {}, body = null, objectBytes } = request;
+  async #sendOnce(request: S3Request): Promise<HttpReply> {
+    const { method, key, query = {}, headers = {}, body, objectBytes } = request;
     const path = key.split('/').map(encodeURIComponent).join('/');
     const words = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join('='));
     const signed = await new AwsV4Signer({
@@ -101,10 +98,14 @@ export class S3Client {
       region: this.#region,
       service: 's3',
     }).sign();
-    return exchange(signed.url, { method, headers: signed.headers, body }, objectBytes);
+    return awsRequest(
+      signed.url,
+      { method, headers: Object.fromEntries(signed.headers), body },
+      objectBytes,
+    );
   }
 
-  #refusal(reply: AwsReply, code: string): OperationalError {
+  #refusal(reply: HttpReply, code: string): OperationalError {
     const isFull = reply.status === 507 || FULL.test(code);
     const why = isFull ? 'it is full, or the quota is used up' : this.#explain(reply, code);
     return new OperationalError(
@@ -113,10 +114,10 @@ export class S3Client {
     );
   }
 
-  #explain({ status, headers, body }: AwsReply, code: string): string {
+  #explain({ status, headers, body }: HttpReply, code: string): string {
     const { bucket, credentials } = this.#options;
     const xml = body.toString();
-    const region = headers.get('x-amz-bucket-region') ?? textOf(xml, 'Region');
+    const region = headers['x-amz-bucket-region'] ?? textOf(xml, 'Region');
     if (status <= 400 && region !== '' && region !== this.#region) {
       return `the bucket is in region ${region}, not ${this.#region}; set AWS_REGION=${region}`;
     }
@@ -147,7 +148,7 @@ export class S3Client {
 }
 
 /** S3 reports an error that occurs after it has sent the status line in the body of a 200. */
-function isSuccess({ objectBytes }: S3Request, { status, body }: AwsReply): boolean {
+function isSuccess({ objectBytes }: S3Request, { status, body }: HttpReply): boolean {
   return status < 300 && (objectBytes !== undefined || rootOf(body.toString()) !== 'Error');
 }
 

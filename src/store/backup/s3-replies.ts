@@ -1,8 +1,8 @@
 // Parses successful S3 replies. A proxy or a misconfigured endpoint can answer anything with status
 // 200, so each function throws unless the reply is what its request calls for.
 
+import type { HttpReply } from '../../platform/http-client.js';
 import { parseIsoTime } from '../../platform/iso-time.js';
-import type { AwsReply } from './aws-http.js';
 import type { StoredFile } from './target.js';
 import { elementsOf, rootOf, textOf } from './xml.js';
 
@@ -21,56 +21,56 @@ export interface OpenUpload {
   readonly initiated: number;
 }
 
-function notS3({ status, headers }: AwsReply): Error {
-  const type = headers.get('content-type') ?? 'no content type';
+function notS3({ status, headers }: HttpReply): Error {
+  const type = headers['content-type'] ?? 'no content type';
   return new Error(
     `the reply (${status}, ${type}) is not a valid S3 reply; check the endpoint and any proxy`,
   );
 }
 
-function xmlOf(reply: AwsReply): string {
+function xmlOf(reply: HttpReply): string {
   const xml = reply.body.toString();
   if (rootOf(xml) === '') throw notS3(reply);
   return xml;
 }
 
-export function expectNoBody(reply: AwsReply): void {
+export function expectNoBody(reply: HttpReply): void {
   if (reply.body.toString().trim() !== '') throw notS3(reply);
 }
 
-export function expectCompleted(reply: AwsReply): void {
+export function expectCompleted(reply: HttpReply): void {
   if (!rootOf(reply.body.toString()).startsWith('CompleteMultipartUpload')) throw notS3(reply);
 }
 
-export function etagOf(reply: AwsReply): string {
+export function etagOf(reply: HttpReply): string {
   expectNoBody(reply);
-  const etag = reply.headers.get('etag');
-  if (etag === null) throw notS3(reply);
+  const etag = reply.headers.etag;
+  if (etag === undefined) throw notS3(reply);
   return etag;
 }
 
-export function uploadIdOf(reply: AwsReply): string {
+export function uploadIdOf(reply: HttpReply): string {
   const uploadId = textOf(xmlOf(reply), 'UploadId');
   if (uploadId === '') throw notS3(reply);
   return uploadId;
 }
 
-export function sizeOf(reply: AwsReply): number {
-  const length = reply.headers.get('content-length');
-  if (length === null || reply.headers.get('content-type')?.startsWith('text/html'))
+export function sizeOf(reply: HttpReply): number {
+  const length = reply.headers['content-length'];
+  if (length === undefined || reply.headers['content-type']?.startsWith('text/html'))
     throw notS3(reply);
   return Number(length);
 }
 
 /** The bytes [from, to) of an object of `size` bytes. */
-export function rangeOf({ body }: AwsReply, from: number, to: number, size: number): Buffer {
+export function rangeOf({ body }: HttpReply, from: number, to: number, size: number): Buffer {
   if (body.length === to - from) return body;
   // A store without range support sends the whole object.
   if (body.length === size) return body.subarray(from, to);
   throw new Error(`the reply has ${body.length} bytes instead of ${to - from}`);
 }
 
-export function listingPageOf(reply: AwsReply): ListingPage {
+export function listingPageOf(reply: HttpReply): ListingPage {
   const xml = reply.body.toString();
   if (!rootOf(xml).startsWith('List')) throw notS3(reply);
   const truncated = textOf(xml, 'IsTruncated');
@@ -86,7 +86,7 @@ export function listingPageOf(reply: AwsReply): ListingPage {
   return { objects, prefixes, token };
 }
 
-export function openUploadsOf(reply: AwsReply): readonly OpenUpload[] {
+export function openUploadsOf(reply: HttpReply): readonly OpenUpload[] {
   return elementsOf(xmlOf(reply), 'Upload').map((upload) => ({
     key: textOf(upload, 'Key'),
     uploadId: textOf(upload, 'UploadId'),

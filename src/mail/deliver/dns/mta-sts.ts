@@ -7,7 +7,7 @@ import { reasonOf } from '../../../base/errors.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
-import { askHttp } from '../../../platform/http-client.js';
+import { httpRequest } from '../../../platform/http-client.js';
 
 export interface StsPolicy {
   readonly mode: 'enforce' | 'testing' | 'none';
@@ -109,21 +109,20 @@ export class MtaSts {
     const { ca, port } = this.#options;
     const name = `mta-sts.${domain}`;
     const host = await this.#addressOf(name);
-    const reply = await askHttp({
-      host,
-      port,
-      name,
-      method: 'GET',
-      path: '/.well-known/mta-sts.txt',
-      body: '',
-      headers: { host: name },
-      tls: { ca: ca === undefined ? '' : [...rootCertificates, ca].join('\n') },
-      timeoutMs: FETCH_MS,
-    });
+    const path = '/.well-known/mta-sts.txt';
+    const reply = await httpRequest(
+      { protocol: 'https:', host, port, name, path },
+      {
+        headers: { host: name },
+        ca: ca && [...rootCertificates, ca].join('\n'),
+        timeoutMs: FETCH_MS,
+      },
+    );
+    const type = reply.headers['content-type'] ?? '';
     if (reply.status !== 200) throw new Error(`${name} answers with ${reply.status}`);
-    if (!/^text\/plain\b/i.test(reply.type))
-      throw new Error(`${name} has the content type ${reply.type}; expected text/plain`);
-    const policy = parsePolicy(reply.text);
+    if (!/^text\/plain\b/i.test(type))
+      throw new Error(`${name} has the content type ${type}; expected text/plain`);
+    const policy = parsePolicy(reply.body.toString());
     if (policy === null) throw new Error(`${name} has no valid policy`);
     return policy;
   }

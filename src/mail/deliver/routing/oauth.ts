@@ -5,7 +5,7 @@ import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../../base/errors.js';
 import type { Clock } from '../../../platform/clock.js';
-import { askHttp, type HttpReply } from '../../../platform/http-client.js';
+import { type HttpReply, httpRequest } from '../../../platform/http-client.js';
 import { redact } from './redaction.js';
 
 export interface OAuthClient {
@@ -84,8 +84,8 @@ export class OAuthTokens {
   async #renew(client: OAuthClient, state: TokenState, ca: string | undefined): Promise<string> {
     const askedAt = this.#clock.monotonic();
     const url = new URL(client.tokenUrl);
-    const { status, text } = await post(url, formOf(client, state.refreshToken), ca);
-    const body = parseJson(text);
+    const { status, body: bytes } = await post(url, formOf(client, state.refreshToken), ca);
+    const body = parseJson(bytes.toString());
     const { data: grant } = GRANT.safeParse(body);
     if (status !== 200 || grant === undefined) {
       const { data: refusal } = REFUSAL.safeParse(body);
@@ -118,23 +118,16 @@ function formOf(client: OAuthClient, refreshToken: string | undefined): string {
 
 /** Follows no redirects, which would carry the secrets elsewhere. */
 async function post(url: URL, body: string, ca: string | undefined): Promise<HttpReply> {
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  const isTls = url.protocol === 'https:';
   try {
-    return await askHttp({
-      host,
-      port: Number(url.port || (isTls ? 443 : 80)),
-      name: host,
+    return await httpRequest(url, {
       method: 'POST',
-      path: url.pathname + url.search,
       body,
       headers: { accept: 'application/json', 'content-type': 'application/x-www-form-urlencoded' },
-      tls: isTls ? { ca: ca === undefined ? '' : [...rootCertificates, ca].join('\n') } : null,
+      ca: ca && [...rootCertificates, ca].join('\n'),
       timeoutMs: REQUEST_MS,
     });
   } catch (error) {
-    const isLate = (error as Error).name === 'AbortError';
-    throw new Error(`${url.host}: ${isLate ? 'the request timed out' : reasonOf(error)}`);
+    throw new Error(`${url.host}: ${reasonOf(error)}`);
   }
 }
 

@@ -4,7 +4,7 @@
 import { asciiText } from '../../../base/text-encoding.js';
 import { sameText } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';
-import { askHttp, type HttpReply, type HttpTarget } from '../../../platform/http-client.js';
+import { type HttpReply, type HttpTarget, httpRequest } from '../../../platform/http-client.js';
 import {
   type Challenge,
   type PasswordKeys,
@@ -38,14 +38,16 @@ export class SeedNode {
   /** Resolves with the response body. Rejects on an HTTP error or an invalid proof. */
   async ask(...request: Request): Promise<string> {
     const { requirepass: password } = this.#config;
-    if (password === '') return (await this.#send(request)).text;
+    if (password === '') return (await this.#send(request)).body.toString();
     const challenge = await this.#send(['GET', '/api/v1/auth/challenge', '']);
-    const { salt, nonce: given } = JSON.parse(challenge.text) as Challenge;
+    const { salt, nonce: given } = JSON.parse(challenge.body.toString()) as Challenge;
     const key = await this.#keys.keyOf(password, String(salt));
     const nonce = `${given}.${this.#entropy.bytes(18).toString('base64url')}`;
     const [method, path, body] = request;
     const proof = proofOfRequest(key, { nonce, method, path, body });
-    const { text, proof: found } = await this.#send(request, `Proof ${nonce}:${proof}`);
+    const reply = await this.#send(request, `Proof ${nonce}:${proof}`);
+    const text = reply.body.toString();
+    const found = String(reply.headers['authentication-info'] ?? '');
     if (sameText(found, proofOfAnswer(key, proof, text))) return text;
     throw new Error('the node that answers does not know the password');
   }
@@ -53,17 +55,18 @@ export class SeedNode {
   async #send([method, path, body]: Request, authorization = ''): Promise<HttpReply> {
     const { tlsCertFile, tlsCaCertFile } = this.#config;
     const file = tlsCaCertFile === '' ? null : readSmallFile(tlsCaCertFile, CA_BYTES_MAX);
-    const ca = file === null ? '' : asciiText(file);
-    const reply = await askHttp({
-      ...this.#place,
-      method,
-      path,
-      body,
-      timeoutMs: method === 'GET' ? READ_MS_MAX : ANSWER_MS_MAX,
-      headers: authorization === '' ? {} : { authorization },
-      tls: tlsCertFile === '' ? null : { ca },
-    });
+    const protocol = tlsCertFile === '' ? 'http:' : 'https:';
+    const reply = await httpRequest(
+      { ...this.#place, protocol, path },
+      {
+        method,
+        body,
+        timeoutMs: method === 'GET' ? READ_MS_MAX : ANSWER_MS_MAX,
+        headers: { 'content-type': 'application/json', ...(authorization && { authorization }) },
+        ca: file === null ? undefined : asciiText(file),
+      },
+    );
     if (reply.status === 200) return reply;
-    throw new Error(`${reply.status} ${reply.text.trim()}`);
+    throw new Error(`${reply.status} ${reply.body.toString().trim()}`);
   }
 }
