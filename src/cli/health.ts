@@ -7,12 +7,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { asciiText } from '../base/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
-import { isOfService } from '../config/service-variables.js';
+import { isKubernetesServiceVariable } from '../config/service-variables.js';
 import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
 import { type ProbeTarget, probeStore } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
-const tlsPort = isOfService('HELIOS_TLS_PORT', tls) ? '' : tls;
+const tlsPort = isKubernetesServiceVariable('HELIOS_TLS_PORT', tls) ? '' : tls;
 const probePath = process.env[PROBE_FILE] ?? '';
 const published = existsSync(probePath)
   ? (JSON.parse(readFileSync(probePath, 'utf8')) as ProbeFile)

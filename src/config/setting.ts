@@ -1,53 +1,51 @@
-// What one setting of a program is, and the settings of a program found by each of their names.
-// Flags, variables, YAML keys, --help, --check-config, the tables in
-// docs/reference/configuration.md, CONFIG GET and SET and the options taken over from redis-server
-// all follow from these rows.
+// Setting definitions and their lookup tables. Flags, environment variables, YAML keys, CONFIG,
+// --help and docs/reference/configuration.md are all derived from these rows.
 
 import { type Kind, text } from './kinds.js';
 
 export interface Setting<T = unknown> {
-  /** In the YAML file, with dots; flag and variable follow from it. Empty: only CONFIG knows it. */
+  /** The dotted YAML path, which also names the flag and variable. Empty if CONFIG-only. */
   readonly path: string;
   readonly kind: Kind<T>;
-  /** Text form of the default; in angle brackets: what the default follows from. */
+  /** The default as text. Angle brackets describe a default derived from other settings. */
   readonly fallback: string;
   readonly help: string;
-  /** Flag where the rule's would not be the one people know. */
+  /** Overrides the flag name derived from `path`. */
   readonly flag?: string;
   /**
    * Makes the setting a parameter of CONFIG, and says what CONFIG SET does: `live` changes it,
    * `start` and `protected` refuse as Redis does (immutable, protected).
    */
   readonly set?: 'live' | 'start' | 'protected';
-  /** Name in CONFIG and as an option of redis-server, where it is not the flag. */
+  /** The name in CONFIG and redis-server options, if it differs from the flag. */
   readonly redis?: string;
-  /** Another name for the same, such as an older one. */
+  /** An alternative name in CONFIG and redis-server options. */
   readonly alias?: string;
   /**
-   * `cluster`: all members have the same value at the same entry of the log, since it influences
-   * what applying an entry results in, or who may connect. Otherwise each node has its own.
+   * `cluster` replicates the setting through the log, because it affects `apply` or access control.
+   * Other settings are local to each node.
    */
   readonly scope?: 'cluster';
-  /** Its path in the files of RivetQ, which are read too. */
+  /** The equivalent path in RivetQ configuration files, which are also accepted. */
   readonly rivetq?: string;
-  /** Only the value it has is accepted; says why. */
+  /** If set, only the default is accepted. The text explains why. */
   readonly fixed?: string;
-  /** Any value is accepted and has no effect; says why. */
+  /** If set, any value is accepted and ignored. The text explains why. */
   readonly noEffect?: string;
   /**
    * For a limit whose range is wider in Redis. At start-up and on reload, a value that only
    * `accepted` allows is replaced by `max`, with a warning.
    */
   readonly cap?: { readonly accepted: Kind<number>; readonly max: string };
-  /** Never shown. The value may also be in a file, which `-NAME-file` names. */
+  /** Redacts the value, and adds a `-NAME-file` option that reads it from a file. */
   readonly secret?: boolean;
-  /** A file with it may have any bytes: only members compare them. */
+  /** Allows binary content in the secret's file. Only members compare such secrets. */
   readonly hasAnyBytes?: boolean;
-  /** The secret whose value is in the file that this setting names. */
+  /** For a `-NAME-file` setting: the secret that the file contains. */
   readonly fileOf?: Setting;
   /** CONFIG GET finds it by its full name only. */
   readonly hidden?: boolean;
-  /** Of an earlier version: no message advertises it. */
+  /** Accepted for compatibility, but never suggested in messages. */
   readonly isLegacy?: boolean;
 }
 
@@ -70,29 +68,29 @@ export type Values<R extends Rows> = {
   readonly [K in keyof R]: R[K] extends Setting<infer T> ? T : never;
 };
 
-/** `-data-dir` without the dash: the path with dashes, without `atlas.` and `observability.`. */
+/** The flag name without its leading dash: `atlas.data_dir` becomes `data-dir`. */
 export function flagOf(row: Setting): string {
   return row.flag ?? row.path.replace(/^(?:atlas|observability)\./, '').replaceAll(/[._]/g, '-');
 }
 
-/** Its names in CONFIG and as an option of redis-server. */
+/** A setting's names in CONFIG and redis-server options. */
 export function namesOf(row: Setting): readonly string[] {
   const name = row.redis ?? flagOf(row);
   return row.alias === undefined ? [name] : [name, row.alias];
 }
 
 interface ProgramFacts<R extends Rows> {
-  /** `helios-atlasd`. */
+  /** The executable's name, such as `helios-atlasd`. */
   readonly name: string;
   readonly summary: string;
   readonly rows: R;
-  /** Parameters of Redis that are known by name only. */
+  /** Redis parameters that have no YAML key or environment variable. */
   readonly redisRows: readonly Setting[];
-  /** Known in the YAML file only. */
+  /** Settings accepted only in the YAML file. */
   readonly fileRows?: readonly Setting[];
-  /** Names of earlier versions, without effect or refused. */
+  /** Settings of earlier versions, now ignored or rejected. */
   readonly legacy?: readonly Setting[];
-  /** What its variables begin with. */
+  /** Prefix of the program's environment variables. */
   readonly prefix: string;
   /** The variable that names the YAML file. */
   readonly fileVariable: string;
@@ -130,7 +128,7 @@ function fileOf(secret: Setting): Setting {
   return setting(`${secret.path}_file`, fileName, '', '', { flag, fileOf: secret });
 }
 
-/** `HELIOS_DATA_DIR`. */
+/** A setting's environment variable, such as `HELIOS_DATA_DIR`. */
 export function variableOf(prefix: string, row: Setting): string {
   return prefix + flagOf(row).replaceAll('-', '_').toUpperCase();
 }

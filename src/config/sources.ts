@@ -1,7 +1,6 @@
-// Gives every setting of a program its value: a flag wins over a variable, a variable over the YAML
-// file, the file over the default. Every text is checked, also one that is overridden, and every
-// problem is reported at once, before anything is created, opened or listened on. Reading the named
-// file is the only effect.
+// Resolves settings in order of precedence: flags, environment variables, the YAML file, defaults.
+// Every value is validated, even if it is overridden, and all problems are reported together.
+// Loading has no side effects other than reading files.
 
 import { readFileSync } from 'node:fs';
 import { reasonOf } from '../base/errors.js';
@@ -10,12 +9,12 @@ import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { readArguments, type Takes } from './arguments.js';
 import { InvalidValue, Problems, shown } from './problem.js';
 import { readSecret } from './secret-file.js';
-import { isOfService } from './service-variables.js';
+import { isKubernetesServiceVariable } from './service-variables.js';
 import { flagOf, type Program, type Rows, type Setting, type Values } from './setting.js';
 import { readYaml } from './yaml-file.js';
 
 export interface Invocation {
-  /** Without node and script. */
+  /** The arguments after the script name. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
 }
@@ -23,31 +22,31 @@ export interface Invocation {
 /** The text of a setting and where it came from. */
 export interface SettingSource {
   readonly source: 'flag' | 'env' | 'file' | 'default';
-  /** What a problem with it starts with. */
+  /** Identifies the source in error messages. */
   readonly label: string;
   readonly text: string;
   /** The file that a secret was read from. */
   readonly file?: string;
-  /** In a file, under its name in RivetQ. */
+  /** True if the YAML file used the setting's RivetQ name. */
   readonly isRivetq?: boolean;
 }
 
-/** The settings of a program with what is known about each. */
+/** A program's parsed settings and their sources. */
 export interface Loaded<R extends Rows> {
   readonly values: Values<R>;
   readonly origins: { readonly [K in keyof R]: SettingSource };
   readonly problems: Problems;
-  /** What the operator should know about settings that were accepted. */
+  /** Warnings about accepted settings. */
   readonly notes: readonly string[];
 }
 
-/** What must hold between settings. Skipped when one of them was already reported. */
+/** A constraint between settings. Skipped if a setting in `about` is already invalid. */
 export interface Rule<R extends Rows> {
   readonly about: ReadonlyArray<keyof R>;
   readonly check: (loaded: Loaded<R>) => void;
 }
 
-/** The texts of defaults that follow from other settings, in the order in which they follow. */
+/** Defaults computed from other settings, evaluated in declaration order. */
 export type Derived<R extends Rows> = {
   readonly [K in keyof R]?: (loaded: Loaded<R>) => string;
 };
@@ -58,10 +57,7 @@ export type ParsedInvocation<T> =
   | { readonly do: 'version' }
   | { readonly do: 'check' | 'run'; readonly config: T };
 
-/**
- * Reads everything a program was told, and `finish` makes its configuration of it. Throws
- * ConfigError with all problems.
- */
+/** Reads all sources, and calls `finish` to build the configuration. Throws ConfigError. */
 export function readCommand<R extends Rows, T>(
   program: Program<R>,
   { argv, env }: Invocation,
@@ -84,17 +80,17 @@ const COMMON: ReadonlyMap<string, Takes> = new Map([
 
 export class Sources<R extends Rows> {
   readonly problems = new Problems();
-  /** What the operator should know about settings that were accepted. */
+  /** Warnings about accepted settings. */
   readonly notes: string[] = [];
   readonly #program: Program<R>;
   readonly #given = new Map<Setting, SettingSource>();
-  readonly #bad = new Set<Setting>();
+  readonly #invalid = new Set<Setting>();
 
   constructor(program: Program<R>) {
     this.#program = program;
   }
 
-  /** The texts on the command line by option, those of `COMMON` included. */
+  /** Parses the command line into raw values by option name. */
   readOptions(argv: readonly string[]): Map<string, string> {
     const takes = (row: Setting): Takes => {
       if (row.kind.name === 'true|false') return 'boolean';
@@ -106,26 +102,26 @@ export class Sources<R extends Rows> {
     return readArguments(words, new Map([...own, ...COMMON]), this.problems);
   }
 
-  /** The file and the variables; `options` may name the file. Returns its name, or ''. */
+  /** Reads the YAML file and the environment. Returns the file's path, or '' if there is none. */
   readFileAndVariables(options: ReadonlyMap<string, string>, env: Invocation['env']): string {
     const { fileVariable, byVariable } = this.#program;
     const file = options.get('config') ?? env[fileVariable] ?? '';
     if (file !== '') this.#readFile(file, options.has('config') ? '-config' : fileVariable);
-    const ofServices: string[] = [];
+    const serviceVariables: string[] = [];
     for (const [name, given = ''] of Object.entries(env)) {
-      // A file of variables with CRLF line ends leaves a CR in each.
+      // An env file with CRLF line endings leaves a CR at the end of each value.
       const text = given.replace(/\r$/, '');
       const row = byVariable.get(name);
-      if (isOfService(name, text)) {
-        if (row !== undefined) ofServices.push(name);
+      if (isKubernetesServiceVariable(name, text)) {
+        if (row !== undefined) serviceVariables.push(name);
         continue;
       }
-      // An empty variable is one that is not set: compose files cannot leave one out.
+      // Treat empty as unset, because Compose files cannot omit a variable conditionally.
       if (row !== undefined && text !== '') this.give(row, { source: 'env', label: name, text });
-      else if (row === undefined && name !== fileVariable) this.#suspect(name);
+      else if (row === undefined && name !== fileVariable) this.#checkForTypo(name);
     }
-    if (ofServices.length > 0) {
-      const names = ofServices.join(', ');
+    if (serviceVariables.length > 0) {
+      const names = serviceVariables.join(', ');
       this.notes.push(`${names}: ignored, since Kubernetes sets it for a service of that name`);
     }
     return file;
@@ -147,7 +143,7 @@ export class Sources<R extends Rows> {
     this.readText(file, source);
   }
 
-  /** `file` names the text in problems; empty: they name only the settings. */
+  /** Parses YAML text. `file` labels error messages and may be empty. */
   readText(file: string, source: string): void {
     readYaml(file, source, {
       problems: this.problems,
@@ -159,8 +155,8 @@ export class Sources<R extends Rows> {
     });
   }
 
-  /** Others may use the prefix too: only a likely slip is refused. */
-  #suspect(name: string): void {
+  /** Rejects only likely typos, because other software may use the same prefix. */
+  #checkForTypo(name: string): void {
     const { prefix, byVariable } = this.#program;
     if (prefix === '' || !name.startsWith(prefix) || name === `${prefix}PORT`) return;
     const known = [...byVariable.keys()].map((each) => each.slice(prefix.length));
@@ -176,7 +172,7 @@ export class Sources<R extends Rows> {
       const label = row.path !== '' && name === flagOf(row) ? `-${name}` : `--${name}`;
       const before = this.#given.get(row);
       if (before?.source === 'flag' && before.text !== text) {
-        this.problems.add(label, `says the same as ${before.label}; expected only one of them`);
+        this.problems.add(label, `conflicts with ${before.label}; expected only one of them`);
       } else this.give(row, { source: 'flag', label, text });
     }
   }
@@ -188,11 +184,11 @@ export class Sources<R extends Rows> {
     }
     const before = this.#given.get(row);
     if (before?.source === given.source && before.file !== given.file) {
-      this.problems.add(given.label, `says the same as ${before.label}; expected only one of them`);
+      this.problems.add(given.label, `conflicts with ${before.label}; expected only one of them`);
     }
     const text = this.#capped(row, given);
     const value = this.#check(row, text, given.label);
-    if (value === undefined) this.#bad.add(row);
+    if (value === undefined) this.#invalid.add(row);
     else this.#noteEffect(row, value, given.label);
     this.#given.set(row, { ...given, text });
   }
@@ -204,12 +200,12 @@ export class Sources<R extends Rows> {
     return cap.max;
   }
 
-  /** `text` names the file of a secret. */
+  /** Sets a secret from the file that the source names. */
   #giveFile(secret: Setting, { source, label, text: file }: SettingSource): void {
     const text = readSecret(file, secret.hasAnyBytes);
     if (text instanceof InvalidValue) {
       this.problems.add(label, text.what);
-      this.#bad.add(secret);
+      this.#invalid.add(secret);
     } else {
       if (text !== text.trim())
         this.notes.push(`${label}: the surrounding white space is part of the value`);
@@ -217,7 +213,7 @@ export class Sources<R extends Rows> {
     }
   }
 
-  /** The value, or undefined when it was reported. */
+  /** Parses a value. If it is invalid, records the problem and returns undefined. */
   #check(row: Setting, text: string, label: string): unknown {
     const value = row.kind.parse(text);
     if (!(value instanceof InvalidValue)) return value;
@@ -228,8 +224,8 @@ export class Sources<R extends Rows> {
 
   #noteEffect(row: Setting, value: unknown, label: string): void {
     if (row.fixed === undefined && row.noEffect === undefined) return;
-    const usual = row.kind.parse(row.fallback);
-    if (row.kind.formatRedis(value) === row.kind.formatRedis(usual)) return;
+    const defaultValue = row.kind.parse(row.fallback);
+    if (row.kind.formatRedis(value) === row.kind.formatRedis(defaultValue)) return;
     if (row.noEffect !== undefined) this.notes.push(`${label}: has no effect: ${row.noEffect}`);
     else {
       const expected = row.fallback === '' ? '' : `; expected ${row.fallback}`;
@@ -237,12 +233,12 @@ export class Sources<R extends Rows> {
     }
   }
 
-  /** What a setting was given so far; undefined if only its default counts. */
+  /** The setting's explicit source so far, or undefined if it has none. */
   givenTo(row: Setting): SettingSource | undefined {
     return this.#given.get(row);
   }
 
-  /** The text of a setting as given so far. */
+  /** The setting's raw value so far, or its default. */
   textOf(row: Setting): string {
     return this.givenTo(row)?.text ?? row.fallback;
   }
@@ -251,11 +247,15 @@ export class Sources<R extends Rows> {
   finish(rules: readonly Rule<R>[], derived: Derived<R>): Loaded<R> {
     const values: Record<string, unknown> = {};
     const origins: Record<string, SettingSource> = {};
-    const isBad = (key: PropertyKey): boolean => this.#bad.has(this.#program.rows[String(key)]!);
-    /** `usual`: the text when none was given, or a bad one. */
-    const resolve = (key: string, row: Setting, usual: string): void => {
-      origins[key] = this.#given.get(row) ?? { source: 'default', label: row.path, text: usual };
-      values[key] = row.kind.parse(isBad(key) ? usual : origins[key].text);
+    const isBad = (key: PropertyKey): boolean =>
+      this.#invalid.has(this.#program.rows[String(key)]!);
+    const resolve = (key: string, row: Setting, defaultValue: string): void => {
+      origins[key] = this.#given.get(row) ?? {
+        source: 'default',
+        label: row.path,
+        text: defaultValue,
+      };
+      values[key] = row.kind.parse(isBad(key) ? defaultValue : origins[key].text);
     };
     const { rows } = this.#program;
     for (const [key, row] of Object.entries<Setting>(rows)) resolve(key, row, row.fallback);
@@ -270,7 +270,7 @@ export class Sources<R extends Rows> {
   }
 }
 
-/** The words of the command line that must not be seen, such as passwords. */
+/** Command-line arguments to hide from the process list, such as passwords. */
 export function secretWords<R extends Rows>(rows: R, origins: Loaded<R>['origins']): string[] {
   const given = Object.entries<Setting>(rows).flatMap(([key, row]) => {
     const { source, file, text } = origins[key]!;

@@ -53,7 +53,7 @@ type RpcDefinition = MethodDefinition<object, object>;
 /** Concurrent calls per connection. Clients queue further calls. */
 const STREAMS_MAX = 100;
 
-/** By HTTP status. */
+/** Maps HTTP status codes to gRPC status codes. */
 const CODES: Readonly<Record<number, status>> = {
   400: status.INVALID_ARGUMENT,
   401: status.UNAUTHENTICATED,

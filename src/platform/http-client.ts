@@ -108,7 +108,7 @@ async function readReply(response: http.IncomingMessage, bytesMax: number): Prom
  * Resolves a name to all its addresses. A service name such as `_http._tcp.helios.example` uses its
  * SRV records, whose ports replace `port`.
  */
-export async function placesOf(host: string, port: number): Promise<readonly HttpTarget[]> {
+export async function resolveTargets(host: string, port: number): Promise<readonly HttpTarget[]> {
   if (host.startsWith('_')) {
     const records = await dns.resolveSrv(host);
     return records.map(({ name, port: at }) => ({ host: name, port: at, name }));

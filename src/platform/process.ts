@@ -21,7 +21,7 @@ export interface MemoryUse {
   readonly external: number;
 }
 
-/** Seconds since the process started. */
+/** CPU seconds used since the process started. */
 export interface CpuUse {
   readonly user: number;
   readonly system: number;
@@ -37,7 +37,7 @@ export interface ProcessFacts {
   readonly os: string;
   readonly archBits: 32 | 64;
   readonly runtime: string;
-  /** What the machine, or the container, has for this process, in bytes. */
+  /** The machine's memory or the container's limit, whichever is lower, in bytes. */
   readonly totalMemory: number;
   /** The size at which V8's heap overflows, in bytes. */
   readonly heapLimit?: number;
@@ -49,18 +49,15 @@ export interface ProcessFacts {
   collectGarbage(): boolean;
   /** A single full collection that keeps compiled code, for use under load. */
   collectOnce?(): void;
-  /** Whether V8 starts a collection as soon as its heap has grown by a quarter. */
+  /** If enabled, V8 collects garbage whenever the heap has grown by 25%. */
   limitHeapGrowth?(limits: boolean): void;
-  /**
-   * Whether the collections that V8 makes by itself in a pause keep compiled code, instead of
-   * giving memory back. Only Node 24 is known to have this choice.
-   */
+  /** If enabled, idle-time GC keeps compiled code instead of freeing memory. Node 24 only. */
   keepCode?(keeps: boolean): void;
 }
 
 const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
 
-/** A collection of a heap up to this size takes some tens of ms, bytes. */
+/** Up to this heap size, a full GC takes only tens of milliseconds. */
 export const SMALL_HEAP = 64 * 2 ** 20;
 const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
 
@@ -86,7 +83,7 @@ export const systemProcess: ProcessFacts = {
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
     globalThis.gc();
-    // Node 24 keeps the free pages otherwise. This takes several collections, so not of much.
+    // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
     if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT);
     return true;
   },
@@ -98,12 +95,12 @@ export const systemProcess: ProcessFacts = {
   },
 };
 
-/** An address at which other machines may reach this one; `otherwise` if it has none. */
-export function outsideAddress(otherwise = hostname()): string {
+/** Returns an external IP address of this machine, preferring IPv4, or else `fallback`. */
+export function outsideAddress(fallback = hostname()): string {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   const outside = all.filter(({ internal, scopeid }) => !internal && !scopeid);
   const first = outside.find(({ family }) => family === 'IPv4') ?? outside[0];
-  return first?.address ?? otherwise;
+  return first?.address ?? fallback;
 }
 
 export type SignalName = 'SIGTERM' | 'SIGINT' | 'SIGHUP' | 'SIGUSR1' | 'SIGUSR2';
@@ -130,10 +127,7 @@ export function commandLine(): readonly string[] {
   return process.argv.slice(2);
 }
 
-/**
- * Replaces `secrets` in what other users of the machine see of this process (`ps`). They saw the
- * original command line until now.
- */
+/** Redacts `secrets` from the command line in `ps`. They are visible until this call. */
 export function hideInProcessList(secrets: readonly string[], replacement: string): void {
   const words = process.argv.slice(1);
   const shown = words.map((word) => {
@@ -141,19 +135,16 @@ export function hideInProcessList(secrets: readonly string[], replacement: strin
     return secret === undefined ? word : word.slice(0, -secret.length) + replacement;
   });
   if (shown.every((word, at) => word === words[at])) return;
-  // There is only as much room as the original command line took.
+  // The title is truncated to the length of the original command line.
   process.title = [basename(words[0]!), ...shown.slice(1)].join(' ');
 }
 
-/** Ends the process normally. Everything must be flushed and closed. */
+/** Exits normally. The caller must flush and close everything first. */
 export function exit(code = 0): never {
   process.exit(code);
 }
 
-/**
- * Ends the process because of an error, which was logged. The exit code is 1 for an error that an
- * operator can correct, and 70 (EX_SOFTWARE of sysexits) for a bug.
- */
+/** Exits with status 1 for an OperationalError, or 70 (EX_SOFTWARE) for a bug. Logs nothing. */
 export function exitFatal(error: unknown): never {
   process.exit(error instanceof OperationalError ? 1 : 70);
 }

@@ -18,7 +18,7 @@ const BATCH_KEYS = 25;
 /** Writers wait during the comparison, so large values are skipped. */
 const VALUE_BYTES_MAX = 64 * 1024;
 
-export interface KeyLocation {
+export interface DatabaseKey {
   readonly db: number;
   /** The key's bytes as a latin1 string. */
   readonly key: string;
@@ -28,9 +28,9 @@ export interface KeyLocation {
 export async function findDifference(
   source: Source,
   target: NodeClient,
-  places: readonly KeyLocation[],
+  places: readonly DatabaseKey[],
   budgetMs: number,
-): Promise<KeyLocation | null> {
+): Promise<DatabaseKey | null> {
   const until = Date.now() + budgetMs;
   for (let at = 0; at < places.length; at += BATCH_KEYS) {
     const batch = places.slice(at, at + BATCH_KEYS);

@@ -4,7 +4,7 @@
 import { keysOf } from '../../store/commands/key-specifications.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
-import type { KeyLocation } from './comparison.js';
+import type { DatabaseKey } from './comparison.js';
 import { ReplicaLink, type SyncStart } from './replica-link.js';
 import type { Source } from './source.js';
 import { Spool } from './spool.js';
@@ -25,7 +25,7 @@ export class Feed {
   readonly #spool: Spool;
   #parser = new StreamParser(0, 0);
   /** Oldest first. */
-  readonly #recent = new Map<string, KeyLocation>();
+  readonly #recent = new Map<string, DatabaseKey>();
 
   private constructor(
     source: Source,
@@ -64,7 +64,7 @@ export class Feed {
   }
 
   /** Newest first. */
-  get recentKeys(): readonly KeyLocation[] {
+  get recentKeys(): readonly DatabaseKey[] {
     return [...this.#recent.values()].reverse();
   }
 

@@ -3,7 +3,7 @@
 import { getServers, setServers } from 'node:dns/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { type HttpHandler, listenHttp } from '../../../src/platform/http.js';
-import { httpRequest, placesOf } from '../../../src/platform/http-client.js';
+import { httpRequest, resolveTargets } from '../../../src/platform/http-client.js';
 import { DnsServer } from '../../harness/dns-server.js';
 
 it('the name of a service stands for all places in its SRV records', async () => {
@@ -19,7 +19,7 @@ it('the name of a service stands for all places in its SRV records', async () =>
   const before = getServers();
   setServers([dns.address]);
   try {
-    const places = (await placesOf(service, 0)).map(({ host, port }) => `${host}:${port}`);
+    const places = (await resolveTargets(service, 0)).map(({ host, port }) => `${host}:${port}`);
     expect(places.sort()).toEqual(['a.example:8443', 'b.example:8444']);
   } finally {
     setServers(before);

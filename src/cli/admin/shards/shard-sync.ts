@@ -1,5 +1,4 @@
-// What shards share: findings about users, functions and the shard secret, and rotating that
-// secret.
+// Rotates the shard secret, and checks that users, functions and secrets reach every shard.
 
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
@@ -13,7 +12,7 @@ import { addressOf, type ShardClients, type ShardView } from './shard-view.js';
 type Fields = Readonly<Record<string, string>>;
 type Given = Readonly<Record<string, unknown>>;
 
-/** A shard waits for each member of another shard that does not answer. */
+/** A long timeout, because the shard tries each unreachable member of the other shards. */
 const START_MS = 60_000;
 const CONFIRM_MS = 10_000;
 const POLL_MS = 100;

@@ -44,21 +44,21 @@ import {
 
 type Given = Readonly<Record<string, unknown>>;
 
-interface Known {
+interface ShardContext {
   readonly session: CliSession;
   readonly clients: ShardClients;
   /** Empty if the cluster is unsharded. */
   readonly all: readonly ShardView[];
 }
 
-type Work = (known: Known, args: readonly string[], given: Given) => Promise<Answer>;
+type Work = (known: ShardContext, args: readonly string[], given: Given) => Promise<Answer>;
 
 const MEASURES = ['slots', 'memory', 'load'] as const;
 type Measure = (typeof MEASURES)[number];
 
 /** How long `--by load` samples CPU time. */
 const LOAD_MS = 10_000;
-const LOOK_MS = 25;
+const POLL_MS = 25;
 /** A migration that is stuck for this long is reported. */
 const PROBLEM_MS = 3000;
 /** Timeout for commands in which the server tries every member of an unreachable shard. */
@@ -155,8 +155,8 @@ function subcommand(
   return { name: `shards ${name}`, args, help, options, run };
 }
 
-async function list({ session, clients, all }: Known): Promise<Answer> {
-  if (all.length === 0) return alone(session, clients);
+async function list({ session, clients, all }: ShardContext): Promise<Answer> {
+  if (all.length === 0) return listUnsharded(session, clients);
   const shown = await Promise.all(
     all.map(async (shard) => {
       const moves = await ifReached(clients.migrationsOf(shard));
@@ -183,7 +183,7 @@ async function list({ session, clients, all }: Known): Promise<Answer> {
 }
 
 /** Lists the client commands that would fail with CROSSSLOT after sharding. */
-async function alone(session: CliSession, clients: ShardClients): Promise<Answer> {
+async function listUnsharded(session: CliSession, clients: ShardClients): Promise<Answer> {
   const [status] = await statusOf(session.ask(['GROUPS', 'STATUS']));
   if (status?.removed !== undefined) {
     const line = `This shard was removed from its cluster. ${REMOVED_ADVICE}`;
@@ -218,14 +218,14 @@ function withProblems(answer: Answer, problems: readonly string[]): Answer {
   return { ...answer, lines: [...answer.lines, '', ...problems], status: STATUS.failed };
 }
 
-/** As `512 copying to 1f2e3d4c`. */
+/** Formats a migration, such as `512 copying to 1f2e3d4c`. */
 function migrationText({ state, to, from, count }: MigrationStatus): string {
   const other = to === undefined ? from && ` from ${nameOf(from)}` : ` to ${nameOf(to)}`;
   return `${count} ${state}${other ?? ''}`;
 }
 
 async function add(
-  { session, all }: Known,
+  { session, all }: ShardContext,
   [address = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -253,8 +253,11 @@ async function addShard(session: CliSession, address: string, force = false): Pr
   );
 }
 
-/** Each shard has to forget it. */
-async function remove({ clients, all }: Known, [name = '']: readonly string[]): Promise<Answer> {
+/** Removes a drained shard from every other shard's topology. */
+async function remove(
+  { clients, all }: ShardContext,
+  [name = '']: readonly string[],
+): Promise<Answer> {
   const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
     const has = `${nameOf(id)} has ${amountText(slots.length, 'slot')}`;
@@ -272,7 +275,11 @@ async function remove({ clients, all }: Known, [name = '']: readonly string[]): 
   return withProblems({ lines: [`Shard ${nameOf(id)} was removed.`], data: 'OK' }, problems);
 }
 
-async function claim({ session }: Known, args: readonly string[], given: Given): Promise<Answer> {
+async function claim(
+  { session }: ShardContext,
+  args: readonly string[],
+  given: Given,
+): Promise<Answer> {
   const words = ['GROUPS', 'CLAIM', ...args];
   if (given.force === true) words.push('FORCE');
   if (given.with !== undefined) words.push('WITH', String(given.with));
@@ -294,7 +301,7 @@ async function claim({ session }: Known, args: readonly string[], given: Given):
 }
 
 function rotate(
-  { session, clients, all }: Known,
+  { session, clients, all }: ShardContext,
   _args: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -302,7 +309,7 @@ function rotate(
 }
 
 /** Stops the rebalancer first, because it would restart a cancelled migration. */
-async function stop(known: Known): Promise<Answer> {
+async function stop(known: ShardContext): Promise<Answer> {
   const status = await statusIfSupported(known.session);
   const hasWork = isRebalancing(status) || (status?.remaining_slots ?? 0) > 0;
   if (!hasWork) return cancelMigrations(known);
@@ -315,7 +322,7 @@ async function stop(known: Known): Promise<Answer> {
   return { ...answer, lines: ['Rebalancing was stopped.', ...answer.lines] };
 }
 
-async function cancelMigrations({ clients, all }: Known): Promise<Answer> {
+async function cancelMigrations({ clients, all }: ShardContext): Promise<Answer> {
   const ended = await Promise.all(
     all.map(async (shard) => {
       const moves = await ifReached(clients.migrationsOf(shard));
@@ -336,7 +343,10 @@ async function cancelMigrations({ clients, all }: Known): Promise<Answer> {
 // Slot migrations.
 
 /** Throws if the cluster is rebalancing, because the two plans would interfere. */
-async function manualConstraints({ session }: Known, given: Given): Promise<PlanConstraints> {
+async function manualConstraints(
+  { session }: ShardContext,
+  given: Given,
+): Promise<PlanConstraints> {
   const status = await statusIfSupported(session);
   if (status === null) return UNCONSTRAINED;
   if (isRebalancing(status) && status.remaining_slots > 0 && given.preview !== true) {
@@ -347,7 +357,7 @@ async function manualConstraints({ session }: Known, given: Given): Promise<Plan
 }
 
 async function move(
-  known: Known,
+  known: ShardContext,
   [text = '', name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -364,10 +374,14 @@ async function move(
   const moves = all
     .filter(({ id }) => id !== to)
     .map(({ id, slots }) => ({ from: id, to, slots: slots.filter((slot) => wanted.has(slot)) }));
-  return carryOut(known, moves, given);
+  return executePlan(known, moves, given);
 }
 
-async function drain(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
+async function drain(
+  known: ShardContext,
+  [name = '']: readonly string[],
+  given: Given,
+): Promise<Answer> {
   const { session, clients, all } = known;
   const drained = clients.find(all, name).id;
   if (given.background === true) return startInBackground(session, drained, given.preview === true);
@@ -375,26 +389,30 @@ async function drain(known: Known, [name = '']: readonly string[], given: Given)
   const involved = all.filter(({ id }) => id === drained || !draining.includes(id));
   if (involved.length === 1) throw new CliError('no other shard could take its slots');
   if (given.preview !== true) await markIfRefillable(session, drained);
-  return carryOut(known, drainPlan(involved, drained), given);
+  return executePlan(known, drainPlan(involved, drained), given);
 }
 
-async function rebalance(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
+async function rebalance(
+  known: ShardContext,
+  _args: readonly string[],
+  given: Given,
+): Promise<Answer> {
   const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
   if (given.background === true) {
     if (by !== 'slots') throw new CliError('--background balances by slots only');
     return startInBackground(known.session, null, given.preview === true);
   }
   const constraints = await manualConstraints(known, given);
-  if (by === 'slots') return carryOut(known, evenSlotsPlan(known.all, constraints), given);
+  if (by === 'slots') return executePlan(known, evenSlotsPlan(known.all, constraints), given);
   const pinned = new Set(constraints.pinned);
   const loads = (await loadsOf(known, by))
     .filter(({ id }) => !constraints.draining.includes(id))
     .map((shard) => ({ ...shard, slots: shard.slots.filter((slot) => !pinned.has(slot)) }));
-  return carryOut(known, rebalancePlan(loads), given);
+  return executePlan(known, rebalancePlan(loads), given);
 }
 
 async function loadsOf(
-  { clients, all }: Known,
+  { clients, all }: ShardContext,
   by: Exclude<Measure, 'slots'>,
 ): Promise<readonly ShardLoad[]> {
   const uses = (): Promise<readonly ShardUsage[]> =>
@@ -406,8 +424,8 @@ async function loadsOf(
   return all.map((shard, at) => ({ ...shard, load: after[at]!.cpu - before[at]!.cpu }));
 }
 
-async function carryOut(
-  { session, clients, all }: Known,
+async function executePlan(
+  { session, clients, all }: ShardContext,
   moves: readonly PlannedMigration[],
   { preview }: Given,
 ): Promise<Answer> {
@@ -434,7 +452,7 @@ async function carryOut(
       session.progress(`${countText(done)} of ${amountText(total, 'slot')} moved`);
     }
   }
-  for (const { from } of planned) await oldKeysGone(clients, clients.find(all, from));
+  for (const { from } of planned) await waitForKeyCleanup(clients, clients.find(all, from));
   return { lines: [`${amountText(total, 'slot')} moved.`], data };
 }
 
@@ -453,9 +471,9 @@ async function warnOfReplicas(
 }
 
 /** Waits until the source has deleted the migrated keys. Only then can the slots migrate back. */
-async function oldKeysGone(clients: ShardClients, source: ShardView): Promise<void> {
+async function waitForKeyCleanup(clients: ShardClients, source: ShardView): Promise<void> {
   while ((await clients.migrationsOf(source)).some(({ state }) => state === 'deleting')) {
-    await pause(systemClock, LOOK_MS);
+    await pause(systemClock, POLL_MS);
   }
 }
 
@@ -468,18 +486,18 @@ async function migrateBatch(
 ): Promise<void> {
   const text = formatSlots(slots);
   const number = Number(await clients.ask(source, ['GROUPS', 'MOVE', text, to]));
-  for (let isTold = false, since = Date.now(); ; ) {
+  for (let hasWarned = false, since = Date.now(); ; ) {
     // The migration has succeeded only when the target has confirmed the decision.
     const moves = await clients.migrationsOf(source);
     const move = moves.find((each) => each.to === to && each.slots === text);
     if (move === undefined) break;
     const warning = warningAbout(move);
     if (warning === '') since = Date.now();
-    if (!isTold && Date.now() - since > PROBLEM_MS) {
-      isTold = true;
+    if (!hasWarned && Date.now() - since > PROBLEM_MS) {
+      hasWarned = true;
       session.terminal.error(`The migration to ${nameOf(to)} is stuck: ${warning}`);
     }
-    await pause(systemClock, LOOK_MS);
+    await pause(systemClock, POLL_MS);
   }
   if (!(await clients.slotsOf(source)).includes(slots[0]!)) return;
   const reason = await clients.cancelReason(source, number);

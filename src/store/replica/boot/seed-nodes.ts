@@ -6,7 +6,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Entropy } from '../../../platform/entropy.js';
-import { type HttpTarget, placesOf } from '../../../platform/http-client.js';
+import { type HttpTarget, resolveTargets } from '../../../platform/http-client.js';
 import { PasswordKeys } from '../../../platform/password-proof.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { Config } from '../../settings/load.js';
@@ -74,7 +74,7 @@ export class SeedNodes {
     for (const seed of this.#parts.config.raftSeedNodes) {
       const name = formatEndpoint(seed);
       try {
-        for (const place of await placesOf(seed.host, seed.port)) {
+        for (const place of await resolveTargets(seed.host, seed.port)) {
           if (this.#stopped) return;
           const problem = await this.#askAt(place).then(() => '', String);
           if (problem === '') return;
