@@ -266,7 +266,7 @@ describe('options of redis-server', () => {
     [['-listen=:1', '--port', '2'], '--port: conflicts with -listen; expected only one of them'],
     [
       ['-aof-fsync=every', '--appendfsync', 'no'],
-      '--appendfsync: says the same as -aof-fsync; expected only one of them',
+      '--appendfsync: conflicts with -aof-fsync; expected only one of them',
     ],
     [
       ['--port', '70000'],
@@ -361,7 +361,7 @@ describe('wrong flags and variables', () => {
     }
     const twice = { HELIOS_REQUIREPASS: 'a', HELIOS_REQUIREPASS_FILE: file };
     expect(problems([], twice)).toEqual([
-      'HELIOS_REQUIREPASS_FILE: says the same as HELIOS_REQUIREPASS; expected only one of them',
+      'HELIOS_REQUIREPASS_FILE: conflicts with HELIOS_REQUIREPASS; expected only one of them',
     ]);
     expect(problems([`-requirepass-file=${file}`, '-requirepass=b'])).toHaveLength(1);
   });
