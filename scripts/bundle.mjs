@@ -32,7 +32,7 @@ const nativeModule = {
 await build([
   {
     input: {
-      atlasd: 'dist/store/atlasd.js',
+      atlasd: 'dist/atlasd/program.js',
       smtp: 'dist/mail/node/main.js',
       proxy: 'dist/mail/proxy/main.js',
       policy: 'dist/mail/policy/main.js',

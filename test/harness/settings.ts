@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { configure } from '../../src/cli/atlasd.js';
+import { configure } from '../../src/atlasd/configure.js';
 import type { Rows, Values } from '../../src/config/setting.js';
 import type { Loaded, ParsedInvocation } from '../../src/config/sources.js';
 import { loadPolicyConfig } from '../../src/mail/policy/config.js';

@@ -1,15 +1,15 @@
 // One simulated host: its disk, its key-value store, the faults of its clock, and the processes
-// that run on it one after another. Each process is a whole node (src/store/node.ts) on a platform
+// that run on it one after another. Each process is a whole node (src/atlasd/node.ts) on a platform
 // of its own. Once a process has ended, its code has no effect, even if it still runs in that
 // event.
 
+import { Node } from '../../../src/atlasd/node.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import type { MemberKeys } from '../../../src/platform/member-keys.js';
 import type { Platform } from '../../../src/platform/platform.js';
 import type { ProcessFacts } from '../../../src/platform/process.js';
-import { Node } from '../../../src/store/node.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { Config } from '../../../src/store/settings/load.js';

@@ -32,8 +32,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
-  // The files directly in store/ assemble helios-atlasd.
-  store: `store/ gateway cli client/ service ${SHARED}`,
+  atlasd: `store/ gateway client/ service ${SHARED}`,
   'client/jobs': 'base platform',
   'client/coordination': 'base platform client/jobs/store client/jobs/lua',
   'client/connection': 'base platform observe client/jobs/store client/jobs/lua',

@@ -3,8 +3,8 @@
 // (scripts/bundle.mjs).
 
 export { AssertionError } from '../base/assert.js';
-export { configure } from '../cli/atlasd.js';
 export { DiskError } from '../platform/disk-fault.js';
 export { systemPlatform } from '../platform/platform.js';
+export { allCommands } from '../store/server/commands/registry.js';
+export { configure } from './configure.js';
 export { main, validateUsers } from './main.js';
-export { allCommands } from './server/commands/registry.js';

@@ -4,12 +4,12 @@
 
 import { AUDIT_LOG_LEVEL } from '../base/feature-levels.js';
 import { systemPlatform } from '../platform/platform.js';
-import { FEATURE_LEVEL } from './commands/spec.js';
+import { FEATURE_LEVEL } from '../store/commands/spec.js';
+import type { GroupParts } from '../store/replica/assemble.js';
+import { REPLICATION_LIMITS } from '../store/replica/boot/start-core.js';
+import type { RestartOrder } from '../store/replica/group-member.js';
+import { type ReloadReport, reloadConfig } from '../store/settings/reload.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
-import type { GroupParts } from './replica/assemble.js';
-import { REPLICATION_LIMITS } from './replica/boot/start-core.js';
-import type { RestartOrder } from './replica/group-member.js';
-import { type ReloadReport, reloadConfig } from './settings/reload.js';
 
 type Given = 'config' | 'version' | 'logger' | 'fatal';
 type NodeOptions = Pick<LifecycleOptions, Given> &

@@ -7,13 +7,13 @@ import { type Platform, systemPlatform } from '../platform/platform.js';
 import { environment, exitFatal, onUncaught, packageVersion } from '../platform/process.js';
 import { startDaemon } from '../service/daemon.js';
 import { exitAfter } from '../service/signals.js';
-import { setHashSecret } from './keyspace/sought-key.js';
+import { setHashSecret } from '../store/keyspace/sought-key.js';
+import { buildUsers } from '../store/server/acl/configured-users.js';
+import { allCommands } from '../store/server/commands/registry.js';
+import { atlasSettings } from '../store/settings/atlas-settings.js';
+import type { Config } from '../store/settings/load.js';
+import { PROBE_FILE, probeFileOf } from '../store/settings/probe-file.js';
 import { Node } from './node.js';
-import { buildUsers } from './server/acl/configured-users.js';
-import { allCommands } from './server/commands/registry.js';
-import { atlasSettings } from './settings/atlas-settings.js';
-import type { Config } from './settings/load.js';
-import { PROBE_FILE, probeFileOf } from './settings/probe-file.js';
 
 /** Tests pass their own `platform` to inject faults, such as clock jumps, into a real process. */
 export async function main(config: Config, platform: Platform = systemPlatform): Promise<void> {

@@ -17,50 +17,50 @@ import { environment } from '../platform/process.js';
 import { tlsConnector } from '../platform/tls-connector.js';
 import { listenUnix } from '../platform/unix-listener.js';
 import { waitUntil } from '../platform/wait-until.js';
-import type { NodeDiscovery } from './discovery/node-discovery.js';
-import { identityOf } from './discovery/own-identity.js';
-import { listenMetrics, Metrics } from './metrics/metrics.js';
-import { DEFLATE } from './peer/block-codec.js';
-import type { MemberProfile } from './peer/handshake.js';
-import type { GroupParts } from './replica/assemble.js';
-import { loadSealingKey } from './replica/boot/sealing-key.js';
-import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-core.js';
-import { estimateCapacity } from './replica/capacity.js';
-import type { Group } from './replica/group.js';
-import { GroupMember, type RestartOrder } from './replica/group-member.js';
-import { loadingGroup } from './replica/loading-group.js';
-import { placementProfile } from './replica/membership/declared-placement.js';
-import { formatAddress } from './replica/membership/member-addresses.js';
-import { buildUsers, ConfiguredUsers } from './server/acl/configured-users.js';
-import { KnownUsers } from './server/acl/known-users.js';
-import { followUsers } from './server/acl/user-connections.js';
-import { BlockedClients } from './server/blocking/blocked-clients.js';
-import { ClientTls } from './server/client-tls.js';
-import { allCommands } from './server/commands/registry.js';
-import { listenOnAll } from './server/connection/listener.js';
-import { limitStaleness } from './server/connection/local-reads.js';
-import { MovedConnection } from './server/connection/moved-connection.js';
-import { RespServer } from './server/connection/resp-server.js';
-import { MemoryPolicy } from './server/eviction/memory-policy.js';
-import { MemoryWarnings } from './server/eviction/memory-warnings.js';
-import { Instruments } from './server/instruments/instruments.js';
-import { announceLeaders } from './server/pubsub/failover-notifications.js';
-import { KeyspaceNotifications } from './server/pubsub/keyspace-notifications.js';
-import { MaintenanceNotifications } from './server/pubsub/maintenance-notifications.js';
-import { PubSub } from './server/pubsub/pubsub.js';
-import { followReplicas } from './server/replication/min-replicas.js';
-import type { ScheduledBackups } from './server/scheduled-backups.js';
-import { observeScriptCalls } from './server/script-stats.js';
-import { Settings } from './server/settings/settings.js';
-import { Shards } from './server/sharding/shards.js';
-import { SharedSettings } from './server/shared-settings.js';
-import { Tracking } from './server/tracking/tracking.js';
-import { atlasSettings } from './settings/atlas-settings.js';
-import { checkElectionTimeout } from './settings/check.js';
-import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from './settings/client-ports.js';
-import type { Config } from './settings/load.js';
-import type { Reload, ReloadReport } from './settings/reload.js';
-import { removeLegacyData } from './storage/legacy-data.js';
+import type { NodeDiscovery } from '../store/discovery/node-discovery.js';
+import { identityOf } from '../store/discovery/own-identity.js';
+import { listenMetrics, Metrics } from '../store/metrics/metrics.js';
+import { DEFLATE } from '../store/peer/block-codec.js';
+import type { MemberProfile } from '../store/peer/handshake.js';
+import type { GroupParts } from '../store/replica/assemble.js';
+import { loadSealingKey } from '../store/replica/boot/sealing-key.js';
+import { electionTicksOf, type ReplicationLimits } from '../store/replica/boot/start-core.js';
+import { estimateCapacity } from '../store/replica/capacity.js';
+import type { Group } from '../store/replica/group.js';
+import { GroupMember, type RestartOrder } from '../store/replica/group-member.js';
+import { loadingGroup } from '../store/replica/loading-group.js';
+import { placementProfile } from '../store/replica/membership/declared-placement.js';
+import { formatAddress } from '../store/replica/membership/member-addresses.js';
+import { buildUsers, ConfiguredUsers } from '../store/server/acl/configured-users.js';
+import { KnownUsers } from '../store/server/acl/known-users.js';
+import { followUsers } from '../store/server/acl/user-connections.js';
+import { BlockedClients } from '../store/server/blocking/blocked-clients.js';
+import { ClientTls } from '../store/server/client-tls.js';
+import { allCommands } from '../store/server/commands/registry.js';
+import { listenOnAll } from '../store/server/connection/listener.js';
+import { limitStaleness } from '../store/server/connection/local-reads.js';
+import { MovedConnection } from '../store/server/connection/moved-connection.js';
+import { RespServer } from '../store/server/connection/resp-server.js';
+import { MemoryPolicy } from '../store/server/eviction/memory-policy.js';
+import { MemoryWarnings } from '../store/server/eviction/memory-warnings.js';
+import { Instruments } from '../store/server/instruments/instruments.js';
+import { announceLeaders } from '../store/server/pubsub/failover-notifications.js';
+import { KeyspaceNotifications } from '../store/server/pubsub/keyspace-notifications.js';
+import { MaintenanceNotifications } from '../store/server/pubsub/maintenance-notifications.js';
+import { PubSub } from '../store/server/pubsub/pubsub.js';
+import { followReplicas } from '../store/server/replication/min-replicas.js';
+import type { ScheduledBackups } from '../store/server/scheduled-backups.js';
+import { observeScriptCalls } from '../store/server/script-stats.js';
+import { Settings } from '../store/server/settings/settings.js';
+import { Shards } from '../store/server/sharding/shards.js';
+import { SharedSettings } from '../store/server/shared-settings.js';
+import { Tracking } from '../store/server/tracking/tracking.js';
+import { atlasSettings } from '../store/settings/atlas-settings.js';
+import { checkElectionTimeout } from '../store/settings/check.js';
+import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from '../store/settings/client-ports.js';
+import type { Config } from '../store/settings/load.js';
+import type { Reload, ReloadReport } from '../store/settings/reload.js';
+import { removeLegacyData } from '../store/storage/legacy-data.js';
 
 export interface LifecycleOptions {
   readonly config: Config;
@@ -245,7 +245,7 @@ export class NodeLifecycle {
 
   async #startDiscovery(): Promise<void> {
     const { config, logger, platform } = this.#options;
-    const { NodeDiscovery } = await import('./discovery/node-discovery.js');
+    const { NodeDiscovery } = await import('../store/discovery/node-discovery.js');
     if (this.#stopping) return;
     this.#discovery = new NodeDiscovery({
       config,
@@ -299,8 +299,8 @@ export class NodeLifecycle {
     const { config, logger, platform } = this.#options;
     // Load the backup code lazily, to save start-up time and memory.
     const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
-      import('./server/scheduled-backups.js'),
-      import('./backup/open-target.js'),
+      import('../store/server/scheduled-backups.js'),
+      import('../store/backup/open-target.js'),
     ]);
     this.#backups = new ScheduledBackups({
       server,
