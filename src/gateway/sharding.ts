@@ -5,7 +5,7 @@ import type { RebalanceStatus, ShardNode, ShardSummary } from '../base/rebalance
 import { formatEndpoint } from '../config/endpoint.js';
 import { HttpError } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
-import { Refused } from '../store/server/sharding/link.js';
+import { RefusedError } from '../store/server/sharding/link.js';
 import { resolveShard } from '../store/server/sharding/rebalance/find-shard.js';
 import { localNodes } from '../store/server/sharding/rebalance/shard-report.js';
 import { statusOf } from '../store/server/sharding/rebalance/status.js';
@@ -21,7 +21,7 @@ export async function rebalanceStatus(server: Server, drained?: string): Promise
     const id = drained === undefined ? undefined : resolveShard(shards, drained);
     return statusOf(await shards.rebalancer.survey(), id);
   } catch (error) {
-    if (!(error instanceof Refused)) throw error;
+    if (!(error instanceof RefusedError)) throw error;
     throw new HttpError(409, error.message.replace(/^ERR /, ''));
   }
 }

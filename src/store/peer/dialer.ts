@@ -10,10 +10,10 @@ import { isCompressed } from './block-codec.js';
 import { BlockWriter } from './block-writer.js';
 import { FrameDecoder, FrameKind } from './frame.js';
 import {
+  type AuthenticatedPeer,
   decodeRefusal,
   decodeWelcome,
   encodeHello,
-  type GreetedMember,
   type HandshakeRefusal,
   type LinkKind,
   type MemberIdentity,
@@ -34,7 +34,7 @@ const HANDSHAKE_TIMEOUT_MS = 2000;
 const PENDING_BYTES_MAX = 256 * 2 ** 20;
 
 export interface DialerEvents {
-  onUp(member: GreetedMember): void;
+  onUp(member: AuthenticatedPeer): void;
   onDown(): void;
   /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
   onRefused(refusal: HandshakeRefusal, key: string): void;
@@ -64,7 +64,7 @@ export class Dialer {
   readonly #net: PeerNet;
   readonly #clock: Clock;
   readonly #events: DialerEvents;
-  readonly #check: (member: GreetedMember) => HandshakeRefusal | null;
+  readonly #check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   #connection: Connection | null = null;
   /** Null unless the present connection is compressed. */
   #blocks: BlockWriter | null = null;
@@ -90,7 +90,7 @@ export class Dialer {
     clock: Clock;
     events: DialerEvents;
     /** Returns a refusal, or null if the expected member answered. */
-    check: (member: GreetedMember) => HandshakeRefusal | null;
+    check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   }) {
     this.target = options.target;
     this.#endpoint = options.target;
@@ -237,7 +237,7 @@ export class Dialer {
     this.#events.onUp(member);
   }
 
-  #checkPeer(member: GreetedMember): HandshakeRefusal | null {
+  #checkPeer(member: AuthenticatedPeer): HandshakeRefusal | null {
     const { nodeId } = this.target;
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);

@@ -68,7 +68,7 @@ export interface MemberIdentity extends Partial<MemberProfile> {
 }
 
 /** A peer after the handshake: its claimed identity and its verified credentials. */
-export interface GreetedMember extends MemberIdentity, VerifiedCredentials {}
+export interface AuthenticatedPeer extends MemberIdentity, VerifiedCredentials {}
 
 /** The fields that another node sent. */
 export type Greeting = MemberIdentity & Evidence;
@@ -80,7 +80,7 @@ export interface HelloFields extends Greeting {
   readonly to: string;
 }
 
-export type Hello = GreetedMember & Pick<HelloFields, 'kind' | 'to'>;
+export type Hello = AuthenticatedPeer & Pick<HelloFields, 'kind' | 'to'>;
 
 export function encodeJson(kind: FrameKindCode, value: object): Buffer {
   const json = Buffer.from(JSON.stringify(value), 'utf8');

@@ -24,7 +24,7 @@ import { type DiskState, decodeDiskState, encodeDiskState } from './disk-codec.j
 import type { EntryBuffers } from './entry-buffers.js';
 import { FrameKind } from './frame.js';
 import {
-  type GreetedMember,
+  type AuthenticatedPeer,
   type HandshakeRefusal,
   type Hello,
   type MemberIdentity,
@@ -68,16 +68,16 @@ export interface LinkEvents {
   onAdminRequest(from: string, request: AdminRequest): void;
   onAdminResponse(response: AdminResponse): void;
   /** Messages can now be sent to this member. */
-  onUp(member: GreetedMember): void;
+  onUp(member: AuthenticatedPeer): void;
   /** A connection was lost: `in` is the one this node receives on, `out` the one it sends on. */
   onDown(nodeId: string, way: 'in' | 'out'): void;
   onUnreachable(nodeId: string): void;
   /** Returns a refusal, or null to accept the connection. */
   checkHello(hello: Hello): HandshakeRefusal | null;
   /** Returns a refusal, or null if the expected member answered. */
-  checkMember(member: GreetedMember): HandshakeRefusal | null;
+  checkMember(member: AuthenticatedPeer): HandshakeRefusal | null;
   /** Whether the roster has the sender's id with the sender's UUID. */
-  isKnown(member: GreetedMember): boolean;
+  isKnown(member: AuthenticatedPeer): boolean;
   /**
    * The node at the member's address refused the connection. `key` is that node's fingerprint, or
    * empty if the host name did not resolve.
@@ -122,7 +122,7 @@ export class PeerLinks {
   readonly #acceptor: Acceptor;
   readonly #dialers = new Map<string, Dialer>();
   /** The last identity that each member sent. */
-  readonly #identities = new Map<string, GreetedMember>();
+  readonly #identities = new Map<string, AuthenticatedPeer>();
   /** Frames to each member in this turn, written at once by flush(). */
   readonly #outbox = new Map<string, Buffer[]>();
   #hasUrgentFrames = false;
@@ -180,7 +180,7 @@ export class PeerLinks {
   }
 
   /** Closes connections to members that are no longer accepted. They are dialed again. */
-  recheck(isAccepted: (member: GreetedMember) => boolean): void {
+  recheck(isAccepted: (member: AuthenticatedPeer) => boolean): void {
     this.#acceptor.recheck(isAccepted);
     for (const [id, dialer] of this.#dialers) {
       const identity = this.#identities.get(id);
@@ -224,7 +224,7 @@ export class PeerLinks {
     return dialer?.up ? dialer.endpoint : null;
   }
 
-  identityOf(nodeId: string): GreetedMember | null {
+  identityOf(nodeId: string): AuthenticatedPeer | null {
     return this.#identities.get(nodeId) ?? null;
   }
 

@@ -9,7 +9,7 @@ import type { ClockAnswer } from '../peer/clock-codec.js';
 import type { DigestNote } from '../peer/digest-codec.js';
 import type { DiskState } from '../peer/disk-codec.js';
 import {
-  type GreetedMember,
+  type AuthenticatedPeer,
   type HandshakeRefusal,
   type Hello,
   refusalOf,
@@ -137,7 +137,7 @@ export class PeerPort implements LinkEvents {
     this.running?.transfer.receiver.onClose(link);
   }
 
-  onUp({ nodeId }: GreetedMember): void {
+  onUp({ nodeId }: AuthenticatedPeer): void {
     const { running } = this;
     this.#parts.peerCheck.refusals.delete(nodeId);
     if (running === null) return;
@@ -180,11 +180,11 @@ export class PeerPort implements LinkEvents {
     this.#parts.logger.warn(text);
   }
 
-  isKnown(member: GreetedMember): boolean {
+  isKnown(member: AuthenticatedPeer): boolean {
     return this.#parts.peerCheck.isKnown(member);
   }
 
-  checkMember(member: GreetedMember): HandshakeRefusal | null {
+  checkMember(member: AuthenticatedPeer): HandshakeRefusal | null {
     return this.#parts.peerCheck.check(member);
   }
 

@@ -6,7 +6,7 @@ import { pause } from '../../../src/platform/deadline.js';
 import type { Keyspace } from '../../../src/store/keyspace/keyspace.js';
 import type { Value } from '../../../src/store/keyspace/value.js';
 import { Slots } from '../../../src/store/machine/sharding/slots.js';
-import { Refused } from '../../../src/store/server/sharding/link.js';
+import { RefusedError } from '../../../src/store/server/sharding/link.js';
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { RdbOutput } from '../../../src/store/storage/rdb/output.js';
 import { writeValue } from '../../../src/store/storage/rdb/value-writer.js';
@@ -57,7 +57,7 @@ async function withFault<T>({ server }: Shards, step: string, run: () => Promise
   const fault = listener?.faultOf(step) ?? null;
   const strike = async ({ delayMs, drops }: StepFault): Promise<void> => {
     await pause(server.clock, delayMs);
-    if (drops) throw new Refused(`UNKNOWN the simulator dropped ${step}`);
+    if (drops) throw new RefusedError(`UNKNOWN the simulator dropped ${step}`);
   };
   if (fault?.hits === 'request') await strike(fault);
   const reply = await run();

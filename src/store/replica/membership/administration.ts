@@ -13,7 +13,7 @@ import {
   encodeAdminResponse,
   validateAdminArgs,
 } from '../../peer/admin-codec.js';
-import type { GreetedMember, HandshakeRefusal } from '../../peer/handshake.js';
+import type { AuthenticatedPeer, HandshakeRefusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
 import { type WantedRole, wantedRole } from '../../raft/placement.js';
@@ -381,9 +381,9 @@ export class Administration {
   }
 
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
-  async #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
+  async #askToJoin(to: MemberAddress): Promise<AuthenticatedPeer | string> {
     const { members, net, clock, nodeId, capacities } = this.#parts;
-    const check = (node: GreetedMember): HandshakeRefusal | null =>
+    const check = (node: AuthenticatedPeer): HandshakeRefusal | null =>
       node.trusted || !net.requiresCredentials ? null : untrusted(node.nodeId, nodeId);
     const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
     if (typeof answer === 'string') return answer;

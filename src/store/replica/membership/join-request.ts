@@ -4,7 +4,7 @@
 import type { Clock } from '../../../platform/clock.js';
 import { Dialer } from '../../peer/dialer.js';
 import {
-  type GreetedMember,
+  type AuthenticatedPeer,
   type HandshakeRefusal,
   type MemberIdentity,
   unknownHost,
@@ -22,18 +22,18 @@ export interface JoinRequest {
   /** This node's greeting, with the new node among the members. */
   readonly self: () => MemberIdentity;
   /** Returns a refusal, or null if the responding node may join. */
-  readonly check: (member: GreetedMember) => HandshakeRefusal | null;
+  readonly check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   readonly net: PeerNet;
   readonly clock: Clock;
 }
 
 /** Resolves with the node's identity or an error message. Never rejects. */
-export function askToJoin(request: JoinRequest): Promise<GreetedMember | string> {
+export function askToJoin(request: JoinRequest): Promise<AuthenticatedPeer | string> {
   const { to, self, check, net, clock } = request;
   return new Promise((resolve) => {
     let refused = '';
     const where = `${to.host}:${to.port}`;
-    const end = (answer: GreetedMember | string): void => {
+    const end = (answer: AuthenticatedPeer | string): void => {
       silence.cancel();
       limit.cancel();
       dialer.close();

@@ -6,7 +6,7 @@
 // and acknowledgements are not (isKnown). Each member's last greeting is kept, because the leader
 // plans membership changes from it.
 
-import type { GreetedMember, HandshakeRefusal, Hello } from '../../peer/handshake.js';
+import type { AuthenticatedPeer, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
@@ -95,7 +95,7 @@ export class PeerCheck {
   }
 
   /** Records the handshake. Returns a refusal, or null if the peer is accepted. */
-  check(member: GreetedMember): HandshakeRefusal | null {
+  check(member: AuthenticatedPeer): HandshakeRefusal | null {
     const byRoster = this.#refusalFor(member);
     if (this.#isFullMember(member, byRoster)) {
       // This comes first, because the rosters of two timelines each list the other's as removed.
@@ -135,7 +135,7 @@ export class PeerCheck {
   }
 
   /** Whether an existing link would still be accepted. Its key was right when it was opened. */
-  isAccepted(member: GreetedMember): boolean {
+  isAccepted(member: AuthenticatedPeer): boolean {
     const refusal = this.#refusalFor(member);
     return refusal === null || refusal.cause === 'key';
   }
@@ -144,7 +144,7 @@ export class PeerCheck {
    * False if the roster has a different UUID for this ID. Non-members pass, because the core
    * ignores their responses anyway.
    */
-  isKnown({ nodeId, uuid }: GreetedMember): boolean {
+  isKnown({ nodeId, uuid }: AuthenticatedPeer): boolean {
     const row = rosterMember(this.#parts.membership().roster, nodeId);
     return row === null || row.uuid === uuid;
   }
@@ -154,7 +154,7 @@ export class PeerCheck {
     return rosterMember(this.#orStored(this.#parts.membership()), id)?.key === key;
   }
 
-  #refusalFor(member: GreetedMember): HandshakeRefusal | null {
+  #refusalFor(member: AuthenticatedPeer): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const roster = this.#orStored(this.#parts.membership());
     const committed = this.#orStored(this.#parts.committed());
@@ -177,18 +177,18 @@ export class PeerCheck {
   }
 
   /** True if the peer is an authenticated, admitted member of this cluster, on any timeline. */
-  #isFullMember(member: GreetedMember, byRoster: HandshakeRefusal | null): boolean {
+  #isFullMember(member: AuthenticatedPeer, byRoster: HandshakeRefusal | null): boolean {
     if (byRoster === null) return member.standing === 'admitted';
     const row = rosterMember(this.#orStored(this.#parts.membership()), member.nodeId);
     return this.#isFellowMember(member, row, this.#orStored(this.#parts.committed()));
   }
 
-  #isInvited({ key, trusted }: GreetedMember): boolean {
+  #isInvited({ key, trusted }: AuthenticatedPeer): boolean {
     return this.invitedBy === null || trusted || this.invitedBy.includes(key);
   }
 
   /** Checks the data directory of a node that is already authenticated. */
-  #refusalByData(member: GreetedMember, row: RosterMember | null): HandshakeRefusal | null {
+  #refusalByData(member: AuthenticatedPeer, row: RosterMember | null): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const own = this.clusterId;
     if (own !== '' && member.clusterId !== '' && member.clusterId !== own) {
@@ -225,7 +225,7 @@ export class PeerCheck {
     return refusalOf(`${id} ${what}: helios-cli addpeer ${id} ${at}`, 'again');
   }
 
-  #isFellowMember(member: GreetedMember, row: RosterMember | null, committed: Roster): boolean {
+  #isFellowMember(member: AuthenticatedPeer, row: RosterMember | null, committed: Roster): boolean {
     const { clusterId, standing, trusted } = member;
     if (clusterId === '' || clusterId !== this.clusterId || standing !== 'admitted') return false;
     return (
@@ -239,7 +239,7 @@ export class PeerCheck {
    * True if the peer has the member's key, or a key that it signed. Rosters from 0.1.0 have no
    * keys, so the UUID identifies the member until the leader records its key.
    */
-  #holdsMemberKey({ key, uuid, vouchedBy }: GreetedMember, row: RosterMember): boolean {
+  #holdsMemberKey({ key, uuid, vouchedBy }: AuthenticatedPeer, row: RosterMember): boolean {
     if (row.key !== '') return row.key === key || row.key === vouchedBy[0];
     return row.uuid !== '' && row.uuid === uuid && !this.#parts.requiresCredentials();
   }
@@ -253,7 +253,7 @@ export class PeerCheck {
  * Whether a chain of vouchers leads from a member of this roster to the key. Keys of former members
  * are excluded.
  */
-function isVouchedFor({ key, vouchedBy }: GreetedMember, roster: Roster): boolean {
+function isVouchedFor({ key, vouchedBy }: AuthenticatedPeer, roster: Roster): boolean {
   const { members, removedKeys } = roster;
   // The first roster after an import or a restore has one member, and no key yet.
   if (members.length === 1 && members[0]!.key === '') return true;
@@ -283,7 +283,7 @@ function uninvited(id: string): HandshakeRefusal {
  * disk, or a node with a duplicate id. `seenAt`: another address where the member was seen.
  */
 function unproven(
-  { nodeId: id }: GreetedMember,
+  { nodeId: id }: AuthenticatedPeer,
   { key }: RosterMember,
   seenAt: string,
 ): HandshakeRefusal {

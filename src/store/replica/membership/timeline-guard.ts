@@ -4,7 +4,7 @@
 // running: only the operator can decide whose writes to discard.
 
 import type { Logger } from '../../../observe/logger.js';
-import { type GreetedMember, type HandshakeRefusal, refusalOf } from '../../peer/handshake.js';
+import { type AuthenticatedPeer, type HandshakeRefusal, refusalOf } from '../../peer/handshake.js';
 import { type LogEnd, precedesFork, supersedes, type Timeline } from '../../raft/timeline.js';
 import type { Roster } from '../../raft/types.js';
 
@@ -30,7 +30,7 @@ export interface TimelineGuardParts {
   readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
 
-type Peer = Pick<GreetedMember, 'nodeId' | 'clusterId' | 'timeline'>;
+type Peer = Pick<AuthenticatedPeer, 'nodeId' | 'clusterId' | 'timeline'>;
 
 /** Refused peers redial twice per second, so a rival that is silent for this long has stopped. */
 const RIVAL_MS = 5000;

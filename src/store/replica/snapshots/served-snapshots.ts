@@ -4,7 +4,7 @@
 
 import { Pacer } from '../../../platform/pacer.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import type { GreetedMember, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
+import type { AuthenticatedPeer, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { SnapshotFile, SnapshotPosition } from '../../storage/log-store.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
@@ -28,7 +28,7 @@ export interface ServedSnapshotParts extends SnapshotParts {
   readonly self: () => MemberIdentity;
   readonly addressOf: (id: string) => MemberAddress | null;
   /** Returns a refusal, or null if the peer is authenticated. */
-  readonly checkMember: (member: GreetedMember) => HandshakeRefusal | null;
+  readonly checkMember: (member: AuthenticatedPeer) => HandshakeRefusal | null;
 }
 
 export class ServedSnapshots {

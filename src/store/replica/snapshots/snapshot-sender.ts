@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../../platform/clock.js';
 import { type Disk, type DiskFile, readBytes } from '../../../platform/disk.js';
 import { Dialer } from '../../peer/dialer.js';
 import { FrameKind } from '../../peer/frame.js';
-import type { GreetedMember, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
+import type { AuthenticatedPeer, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
 import {
@@ -37,7 +37,7 @@ export interface SendOptions {
   readonly disk: Disk;
   readonly net: PeerNet;
   /** Returns a refusal, or null if the expected member answered. */
-  readonly check: (member: GreetedMember) => HandshakeRefusal | null;
+  readonly check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   readonly clock: Clock;
   /** Polled about once per second. Returning false cancels the transfer. */
   readonly wanted: () => boolean;

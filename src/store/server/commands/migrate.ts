@@ -13,7 +13,7 @@ import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import { Refused, type ShardLink, sentence } from '../sharding/link.js';
+import { RefusedError, type ShardLink, sanitizeErrorMessage } from '../sharding/link.js';
 import { Shards } from '../sharding/shards.js';
 import { refusal, rowsOf } from './row.js';
 
@@ -84,7 +84,7 @@ class Migration {
       try {
         failure = (await this.#move(key)) ?? failure;
       } catch (error) {
-        if (!(error instanceof Refused)) throw error;
+        if (!(error instanceof RefusedError)) throw error;
         failure ??= targetError(error);
       }
     }
@@ -121,8 +121,8 @@ class Migration {
   }
 }
 
-function targetError(error: Refused): ErrorReply {
-  return refusal(`Target instance replied with error: ${sentence(error)}`);
+function targetError(error: RefusedError): ErrorReply {
+  return refusal(`Target instance replied with error: ${sanitizeErrorMessage(error)}`);
 }
 
 function migrate(client: Client, args: readonly string[], server: Server): ServerResult {
@@ -154,9 +154,11 @@ function migrate(client: Client, args: readonly string[], server: Server): Serve
     new Migration(server, client, options, link)
       .run(keys, targetDb)
       .catch((error: unknown) =>
-        error instanceof Refused
+        error instanceof RefusedError
           ? targetError(error)
-          : new ErrorReply(`IOERR error or timeout with the target instance: ${sentence(error)}`),
+          : new ErrorReply(
+              `IOERR error or timeout with the target instance: ${sanitizeErrorMessage(error)}`,
+            ),
       )
       .then((reply) => {
         link.close();

@@ -5,7 +5,7 @@ import { SLOTS } from '../../../base/key-slot.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
-import { Refused } from '../sharding/link.js';
+import { RefusedError } from '../sharding/link.js';
 import { resolveShard } from '../sharding/rebalance/find-shard.js';
 import { statusOf } from '../sharding/rebalance/status.js';
 import type { Shards } from '../sharding/shards.js';
@@ -15,17 +15,17 @@ import { forOperators, forShards } from './shards.js';
 const row = rowsOf('cluster');
 
 type Args = readonly string[];
-/** Normalizes an argument. Throws Refused. */
+/** Normalizes an argument. Throws RefusedError. */
 type Parser = (shards: Shards, text: string) => string;
 
 function parseSwitch(_shards: Shards, text: string): string {
   if (/^(?:on|off)$/i.test(text)) return text.toLowerCase();
-  throw new Refused('ERR expected ON or OFF');
+  throw new RefusedError('ERR expected ON or OFF');
 }
 
 function parseSlot(_shards: Shards, text: string): string {
   if (/^\d+$/.test(text) && Number(text) < SLOTS) return text;
-  throw new Refused(`ERR expected a slot from 0 to ${SLOTS - 1}`);
+  throw new RefusedError(`ERR expected a slot from 0 to ${SLOTS - 1}`);
 }
 
 /** The arguments of each action. */

@@ -36,7 +36,7 @@ import {
   mayRejoin,
   secretsForInvitation,
 } from '../sharding/invitation.js';
-import { proofOf, Refused, type ShardLink, sentence } from '../sharding/link.js';
+import { proofOf, RefusedError, type ShardLink, sanitizeErrorMessage } from '../sharding/link.js';
 import { awaitCommonState, reconnectShards } from '../sharding/reconnect.js';
 import { removeShard, TOO_OLD_TO_LEAVE } from '../sharding/removal.js';
 import { Shards } from '../sharding/shards.js';
@@ -67,7 +67,9 @@ function later(client: Client, work: Promise<Reply>): ServerResult {
 }
 
 function errorOf(error: unknown): ErrorReply {
-  return error instanceof Refused ? new ErrorReply(sentence(error)) : refusal(sentence(error));
+  return error instanceof RefusedError
+    ? new ErrorReply(sanitizeErrorMessage(error))
+    : refusal(sanitizeErrorMessage(error));
 }
 
 /** Wraps an operator's subcommand. `work` gets the arguments after the subcommand name. */
@@ -196,7 +198,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
       const reason = reasonOf(error).replace(/^ERR /, '');
       const isOther = reason.startsWith('unknown command');
       const why = isOther ? 'it does not know GROUPS' : reason;
-      const hint = isOther || !(error instanceof Refused) ? `. ${EXPECTED}` : '';
+      const hint = isOther || !(error instanceof RefusedError) ? `. ${EXPECTED}` : '';
       throw new Error(`${formatEndpoint(at)}: ${why}${hint}`);
     });
   try {
@@ -240,7 +242,7 @@ export const meetShard = forOperators(async (shards, [host = '', port = '', ...r
     return OK;
   } catch (error) {
     return refusal(
-      `${sentence(error)}. MEET finds a shard that has moved; GROUPS ADD adds a new one`,
+      `${sanitizeErrorMessage(error)}. MEET finds a shard that has moved; GROUPS ADD adds a new one`,
     );
   }
 });
@@ -320,7 +322,7 @@ function findShard({ map }: Slots, text: string): string {
       [port, tlsPort].some((each) => formatEndpoint({ host, port: each }) === text);
     return id.startsWith(text) || members.some(isAt);
   });
-  if (found.length !== 1) throw new Refused(`ERR there is no such shard: see GROUPS LIST`);
+  if (found.length !== 1) throw new RefusedError(`ERR there is no such shard: see GROUPS LIST`);
   return found[0]!.id;
 }
 
@@ -444,7 +446,7 @@ export function forShards(work: Work): ServerCommand['serve'] {
 /** Resolves once this node has applied every entry committed before the call. */
 function readBarrier({ server }: Shards): Promise<void> {
   return new Promise((resolve, reject) => {
-    const onFailed = (error: ErrorReply): void => reject(new Refused(error.text));
+    const onFailed = (error: ErrorReply): void => reject(new RefusedError(error.text));
     server.group.read({ onReadable: () => resolve(), onFailed });
   });
 }
@@ -479,7 +481,7 @@ async function tell(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await readBarrier(shards);
   if (change === 'leave' && shards.server.group.machine.level < SHARD_REMOVAL_LEVEL) {
-    throw new Refused(TOO_OLD_TO_LEAVE);
+    throw new RefusedError(TOO_OLD_TO_LEAVE);
   }
   return REMOTE_CHANGES.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }

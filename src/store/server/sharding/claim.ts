@@ -8,7 +8,7 @@ import { pause } from '../../../platform/deadline.js';
 import { SlotMap } from '../../machine/sharding/slot-map.js';
 import { settleArrival } from './arrival-outcome.js';
 import type { Gossip, ShardsHost } from './host.js';
-import { Refused } from './link.js';
+import { RefusedError } from './link.js';
 
 /** Added to the epoch, to supersede ownership changes that only the lost shard knew about. */
 const MISSED_MAX = 1000;
@@ -34,7 +34,7 @@ export interface ClaimResult {
 /** Rejects with a sentence for the operator. */
 export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimResult> {
   if (claim.with !== null) await host.meet(claim.with);
-  const refusals = new Map<string, Refused>();
+  const refusals = new Map<string, RefusedError>();
   await awaitDecision(host);
   const answers = await askAll(host, refusals);
   const { slots, place } = host;
@@ -46,14 +46,14 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
       refusal === undefined
         ? ['does not answer', 'start it']
         : [`runs but answers ${refusal.code}`, 'try again'];
-    throw new Refused(
+    throw new RefusedError(
       `ERR the shard at ${addressOf(silent[0])} ${state}, and may serve these slots: ` +
         `${remedy}, or add FORCE (helios-cli: --force) if it is permanently lost`,
     );
   }
   const missing = claim.with === null ? undefined : missingBackup(slots.former, answers);
   if (missing !== undefined && claim.slots === null) {
-    throw new Refused(
+    throw new RefusedError(
       `ERR the backup of the shard at ${addressOf(missing)} may have newer keys of these slots: ` +
         'restore it and repeat the claim WITH its new address (helios-cli: --with). If it has no ' +
         'backup, repeat the claim without WITH',
@@ -66,19 +66,19 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   if (wanted.length === 0 && !(recordsLoss && slots.self === '')) {
     const reason =
       lacking.size > 0 ? lossText(lacking) : 'all slots have an owner: see GROUPS LIST';
-    throw new Refused(`ERR ${reason}`);
+    throw new RefusedError(`ERR ${reason}`);
   }
   const served = (claim.slots ?? [...held, ...lacking]).find((slot) =>
     answers.get(latest.ownerOf(slot)),
   );
   if (served !== undefined) {
-    throw new Refused(
+    throw new RefusedError(
       `ERR the shard at ${addressOf(latest.ownerOf(served))} serves some of these slots: stop it ` +
         'first, or let it keep them',
     );
   }
   const abandoned = wanted.filter((slot) => lacking.has(slot));
-  if (abandoned.length > 0 && !claim.force) throw new Refused(`ERR ${lossText(abandoned)}`);
+  if (abandoned.length > 0 && !claim.force) throw new RefusedError(`ERR ${lossText(abandoned)}`);
   if (recordsLoss) await host.write('lost', place.id, formatSlots(lacking));
   if (wanted.length > 0) {
     await host.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), formatSlots(wanted));
@@ -129,7 +129,7 @@ async function awaitDecision(host: ShardsHost): Promise<void> {
     });
     if (!isOpen) return;
     if (waited >= DECISION_MS)
-      throw new Refused('ERR a migration to this shard is undecided: try again');
+      throw new RefusedError('ERR a migration to this shard is undecided: try again');
     await pause(host.server.clock, POLL_MS);
   }
 }
@@ -137,12 +137,12 @@ async function awaitDecision(host: ShardsHost): Promise<void> {
 /** Includes shards that only other shards know. Null for a shard that fails to answer. */
 async function askAll(
   host: ShardsHost,
-  refusals: Map<string, Refused>,
+  refusals: Map<string, RefusedError>,
 ): Promise<ReadonlyMap<string, Gossip | null>> {
   const ask = (id: string): Promise<Gossip | null> =>
     host.exchangeGossip(id).catch((error: Error) => {
       const reason = error.cause ?? error;
-      if (reason instanceof Refused) refusals.set(id, reason);
+      if (reason instanceof RefusedError) refusals.set(id, reason);
       return null;
     });
   const answers = new Map<string, Gossip | null>();

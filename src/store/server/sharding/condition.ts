@@ -6,7 +6,7 @@ import { pause } from '../../../platform/deadline.js';
 import type { MemberInfo } from '../../replica/group.js';
 import type { Server } from '../server.js';
 import type { ShardsHost } from './host.js';
-import { Refused } from './link.js';
+import { RefusedError } from './link.js';
 
 const CHECK_MS = 250;
 /** A read replica with more lag is far behind. */
@@ -32,7 +32,7 @@ export async function awaitReadReplicas({ clock, group, members }: Server): Prom
       .map(({ id }) => id);
     if (behind.length === 0) return;
     if (clock.monotonic() > deadline) {
-      throw new Refused(
+      throw new RefusedError(
         `ERR read replicas are unreachable or behind (${behind.join(', ')}) and would serve all ` +
           'slots if promoted: start or remove them, or add FORCE (helios-cli: --force)',
       );

@@ -20,7 +20,7 @@ import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Server } from '../server.js';
-import { Refused, type ShardLink, sentence } from './link.js';
+import { RefusedError, type ShardLink, sanitizeErrorMessage } from './link.js';
 import { Shards } from './shards.js';
 
 type Commands = ForwardedChange['commands'];
@@ -73,10 +73,10 @@ export async function acceptChange(
 ): Promise<string> {
   const { group, clock, commands: catalogue } = shards.server;
   const change = decodeChange(words, catalogue);
-  if (change === null || !/^\d{1,4}$/.test(waitMs)) throw new Refused(SYNTAX.text);
+  if (change === null || !/^\d{1,4}$/.test(waitMs)) throw new RefusedError(SYNTAX.text);
   const grows = change.commands.some((args) => catalogue.find(args)!.flags.includes('denyoom'));
   const refusal = group.refusal() ?? (grows ? group.growthRefusal : null);
-  if (refusal !== null) throw new Refused(refusal.text);
+  if (refusal !== null) throw new RefusedError(refusal.text);
   const answer = String(await shards.writeToLog([FORWARDED_COMMAND, ...words]));
   if ((JSON.parse(answer) as ChangeOutcome).isError) return answer;
   const deliveries = [...(shards.slots.map?.shards.values() ?? [])]
@@ -129,7 +129,7 @@ class Forwarding {
     } catch (error) {
       this.#hasEnded = true;
       if (this.#inDoubt !== null) return UNCONFIRMED;
-      if (error instanceof Refused) return new ErrorReply(sentence(error));
+      if (error instanceof RefusedError) return new ErrorReply(sanitizeErrorMessage(error));
       return new ErrorReply(
         `CLUSTERDOWN The shard that owns slot 0 is unavailable (${this.#problem}); the command was not executed`,
       );
@@ -141,11 +141,11 @@ class Forwarding {
       try {
         return JSON.parse(await this.#attempt()) as ChangeOutcome;
       } catch (error) {
-        const hasMoved = error instanceof Refused && error.message === OWNER_CHANGED.text;
+        const hasMoved = error instanceof RefusedError && error.message === OWNER_CHANGED.text;
         if (hasMoved) this.#inDoubt = null;
-        const isFinal = error instanceof Refused && !hasMoved && !TRANSIENT.test(error.code);
+        const isFinal = error instanceof RefusedError && !hasMoved && !TRANSIENT.test(error.code);
         if (this.#hasEnded || (isFinal && this.#inDoubt === null)) throw error;
-        this.#problem = sentence(error);
+        this.#problem = sanitizeErrorMessage(error);
       }
       await pause(this.#shards.server.clock, RETRY_MS);
     }
@@ -162,7 +162,7 @@ class Forwarding {
     const link = await shards.openLink(owner);
     try {
       const { now } = await shards.exchangeOn(link).catch((error: unknown) => {
-        throw new Error(sentence(error));
+        throw new Error(sanitizeErrorMessage(error));
       });
       return await this.#send(owner, now, link);
     } finally {
@@ -186,7 +186,7 @@ class Forwarding {
       link.answerMs += waitMs;
       return await link.ask('GROUPS', 'FORWARD', ...args);
     } catch (error) {
-      if (error instanceof Refused && error.code !== 'UNKNOWN') this.#inDoubt = earlier;
+      if (error instanceof RefusedError && error.code !== 'UNKNOWN') this.#inDoubt = earlier;
       throw error;
     }
   }

@@ -7,7 +7,7 @@ import { isShard } from '../../machine/sharding/slot-arguments.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
 import { locatedAt } from './addresses.js';
 import type { ShardSecret } from './keyring.js';
-import { Refused } from './link.js';
+import { RefusedError } from './link.js';
 import type { Shards } from './shards.js';
 
 /** Sent along with GROUPS JOIN. It must never enter a log. */
@@ -30,9 +30,9 @@ export async function secretsForInvitation(
     await keyring.create();
   }
   if (secrets.acceptsFounding && secrets.valid.length === 0) return undefined;
-  if (!canSeal) throw new Refused('ERR the new shard runs an older version: upgrade it first');
+  if (!canSeal) throw new RefusedError('ERR the new shard runs an older version: upgrade it first');
   if (keyring.newest === null) {
-    throw new Refused('ERR this node does not have the shard secret: see helios-cli doctor');
+    throw new RefusedError('ERR this node does not have the shard secret: see helios-cli doctor');
   }
   return { acceptsFounding: secrets.acceptsFounding, valid: keyring.held };
 }
@@ -56,7 +56,7 @@ export async function acceptInvitation(
 ): Promise<void> {
   const { secrets, force, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
   if (secrets !== undefined && !(areSecrets(secrets) && shards.keyring.isSupported)) {
-    throw new Refused('ERR this shard cannot use the secrets of the invitation');
+    throw new RefusedError('ERR this shard cannot use the secrets of the invitation');
   }
   if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {
     facts.groups = facts.groups.map((shard: ShardLocation) => locatedAt(shard, host));
@@ -77,7 +77,7 @@ export async function acceptInvitation(
       await shards.keyring.store(secret);
     } catch (error) {
       // GONE: the shard has joined before, and is further along in a rotation.
-      if (!(error instanceof Refused && error.code === 'GONE')) throw error;
+      if (!(error instanceof RefusedError && error.code === 'GONE')) throw error;
     }
   }
 }

@@ -14,8 +14,8 @@ export type Connector = Pick<Net, 'connect'>;
 export const ANSWER_MS_MAX = 3000;
 
 /** An error reply from the other side. The message is the text of the reply. */
-export class Refused extends Error {
-  /** The first word. */
+export class RefusedError extends Error {
+  /** The error code, which is the first word of the reply. */
   get code(): string {
     return this.message.split(' ', 1)[0]!;
   }
@@ -29,7 +29,7 @@ export interface LinkSecrets {
 }
 
 /** The other side belongs to this cluster, but no secret is valid on both sides. */
-export class NoSharedSecret extends Error {
+export class NoSharedSecretError extends Error {
   readonly shard: string;
   /** The generation of its newest secret. */
   readonly generation: number;
@@ -59,7 +59,7 @@ export class ShardLink {
     stringNumbers: true,
     returnReply: (reply: unknown) =>
       this.#nextRequest()?.resolve(Buffer.isBuffer(reply) ? reply.latin1Slice() : String(reply)),
-    returnError: ({ message }: Error) => this.#nextRequest()?.reject(new Refused(message)),
+    returnError: ({ message }: Error) => this.#nextRequest()?.reject(new RefusedError(message)),
     returnFatalError: (error: Error) => {
       throw error;
     },
@@ -67,7 +67,7 @@ export class ShardLink {
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #pending: PendingRequest[] = [];
-  /** Until the connection is open. */
+  /** Requests buffered until the connection opens; null afterwards. */
   #unsent: Buffer[] | null = [];
 
   constructor(
@@ -87,7 +87,7 @@ export class ShardLink {
     this.#connection.onClose((error) => this.#end(error ?? new Error('the connection ended')));
   }
 
-  /** Resolves with the text of the reply. Rejects with Refused, or if the connection ends. */
+  /** Resolves with the text of the reply. Rejects with RefusedError, or if the connection ends. */
   ask(...words: readonly string[]): Promise<string> {
     return new Promise((resolve, reject) => {
       if (this.closed) {
@@ -104,7 +104,7 @@ export class ShardLink {
     });
   }
 
-  /** From now on `take` gets what the other side sends, and write() replaces ask(). */
+  /** Switches to raw mode: `take` receives all input, and write() replaces ask(). */
   pass(take: (chunk: Buffer) => void): void {
     this.#take = take;
   }
@@ -133,7 +133,7 @@ export class ShardLink {
       const expected = answerFor(each);
       return offered.some((answer) => sameText(answer, expected));
     });
-    if (secret === undefined) throw new NoSharedSecret(id, Number(generation ?? 0));
+    if (secret === undefined) throw new NoSharedSecretError(id, Number(generation ?? 0));
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));
     return id;
   }
@@ -185,7 +185,7 @@ export function proofOf(secret: string, ...parts: readonly string[]): string {
 }
 
 /** Makes an error safe to use in a log line or an error reply. */
-export function sentence(error: unknown): string {
+export function sanitizeErrorMessage(error: unknown): string {
   return reasonOf(error)
     .replace(/[^\x20-\x7e]/g, '?')
     .slice(0, 500);

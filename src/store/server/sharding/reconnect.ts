@@ -7,7 +7,7 @@ import { waitUntil } from '../../../platform/wait-until.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip } from './host.js';
-import { NoSharedSecret, Refused, type ShardLink, sentence } from './link.js';
+import { NoSharedSecretError, RefusedError, type ShardLink, sanitizeErrorMessage } from './link.js';
 import type { Shards } from './shards.js';
 
 const CATCH_UP_MS = 30_000;
@@ -49,7 +49,7 @@ export async function awaitCommonState(shards: Shards, answers: readonly Gossip[
   const isCurrent = (): boolean =>
     shards.slots.owns(COMMON_SLOT) || answers.every((news) => shards.commonSync.hasReached(news));
   if (await waitUntil(shards.server.clock, CATCH_UP_MS, isCurrent)) return;
-  throw new Refused(
+  throw new RefusedError(
     'ERR the latest users and functions have not arrived yet: check that the other shards can ' +
       'reach this one, and try again',
   );
@@ -67,7 +67,7 @@ async function findMember(
       await shards.prove(link, id);
       return at;
     } catch (error) {
-      if (error instanceof NoSharedSecret) needsLogin ??= at;
+      if (error instanceof NoSharedSecretError) needsLogin ??= at;
     } finally {
       link.close();
     }
@@ -87,17 +87,18 @@ async function visit(
     try {
       await shards.prove(link, shard);
     } catch (error) {
-      if (!(error instanceof NoSharedSecret) || error.shard === shards.place.id) return null;
+      if (!(error instanceof NoSharedSecretError) || error.shard === shards.place.id) return null;
       await shareSecret(shards, link, error, login);
     }
     return await shards.exchangeOn(link).catch(() => null);
   } catch (error) {
-    const isDenied = error instanceof Refused && /^(?:NOAUTH|WRONGPASS|NOPERM)$/.test(error.code);
+    const isDenied =
+      error instanceof RefusedError && /^(?:NOAUTH|WRONGPASS|NOPERM)$/.test(error.code);
     const reason = isDenied
       ? `needs the credentials of an administrator (${error.code}): add AUTH [username] password ` +
         '(helios-cli: --shard-user, HELIOS_SHARD_PASSWORD)'
-      : `did not accept a new shard secret: ${sentence(error)}`;
-    throw new Refused(`ERR the shard at ${formatEndpoint(at)} ${reason}`);
+      : `did not accept a new shard secret: ${sanitizeErrorMessage(error)}`;
+    throw new RefusedError(`ERR the shard at ${formatEndpoint(at)} ${reason}`);
   } finally {
     link.close();
   }
@@ -106,7 +107,7 @@ async function visit(
 async function shareSecret(
   shards: Shards,
   link: ShardLink,
-  peer: NoSharedSecret,
+  peer: NoSharedSecretError,
   login: Login,
 ): Promise<void> {
   const { keyring, slots } = shards;

@@ -4,7 +4,7 @@
 import { within } from '../../../platform/deadline.js';
 import type { Server } from '../server.js';
 import { type ClaimResult, claimSlots, lossText } from './claim.js';
-import { sentence } from './link.js';
+import { sanitizeErrorMessage } from './link.js';
 import { awaitCommonState, reconnectShards } from './reconnect.js';
 import { Shards } from './shards.js';
 
@@ -22,7 +22,7 @@ export async function claimAfterRecovery(server: Server): Promise<string> {
       return `This shard has claimed the slots whose keys it has, but ${lossText(lost)}`;
     return `This shard has claimed its slots. Next: helios-cli shards remove ${shards.slots.former}`;
   } catch (error) {
-    const reason = sentence(error).replace(/^ERR /, '');
+    const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
     return `This shard serves no slots until helios-cli shards claim succeeds: ${reason}`;
   }
 }

@@ -5,7 +5,7 @@ import { SHARD_REMOVAL_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { latestOf } from './claim.js';
 import { type Gossip, gatherNews, type ShardsHost } from './host.js';
-import { Refused } from './link.js';
+import { RefusedError } from './link.js';
 
 export const TOO_OLD_TO_LEAVE =
   'ERR the shard would keep accepting writes after its removal: stop it first, or upgrade all of ' +
@@ -21,10 +21,10 @@ export async function removeShard(host: ShardsHost, shard: string): Promise<void
     const remedy = running
       ? 'move them first'
       : `start or restore it, or abandon their keys with GROUPS CLAIM ${formatSlots(owned)} FORCE`;
-    throw new Refused(`ERR the group owns ${owned.length} slots: ${remedy}`);
+    throw new RefusedError(`ERR the group owns ${owned.length} slots: ${remedy}`);
   }
   if (running !== undefined) {
-    if ((running.place.level ?? 0) < SHARD_REMOVAL_LEVEL) throw new Refused(TOO_OLD_TO_LEAVE);
+    if ((running.place.level ?? 0) < SHARD_REMOVAL_LEVEL) throw new RefusedError(TOO_OLD_TO_LEAVE);
     await host.tell(shard, 'leave', running.place.joinId ?? '');
   }
   await host.write('forget', shard);
@@ -35,7 +35,7 @@ export async function removeShard(host: ShardsHost, shard: string): Promise<void
 export async function acceptRemoval(host: ShardsHost, news: Gossip): Promise<void> {
   const { slots, server } = host;
   if (news.removedJoin !== slots.joinId || server.group.machine.level < SHARD_REMOVAL_LEVEL) return;
-  // The shard that has claimed this shard's slots may be unknown here, and no longer gossips with it.
+  // The shard that claimed this shard's slots may be unknown here, and no longer gossips with it.
   for (const other of news.others) {
     if (!slots.map!.shards.has(other.id)) await host.write('group', JSON.stringify(other));
   }

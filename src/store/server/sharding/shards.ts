@@ -25,7 +25,7 @@ import { ShardFailureDetector } from './failure-detector.js';
 import { type Gossip, ownedBy, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
-import { type Connector, Refused, ShardLink, sentence } from './link.js';
+import { type Connector, RefusedError, ShardLink, sanitizeErrorMessage } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
 import { Rebalancer } from './rebalance/rebalancer.js';
 import { acceptRemoval } from './removal.js';
@@ -205,7 +205,7 @@ export class Shards implements ShardsHost {
       this.#detector.succeeded(shard);
     } catch (error) {
       // A shard whose disk is full, or that is overloaded, still serves its slots.
-      if (error instanceof Refused && /^(?:MISCONF|BUSY)$/.test(error.code)) {
+      if (error instanceof RefusedError && /^(?:MISCONF|BUSY)$/.test(error.code)) {
         this.#detector.succeeded(shard);
       } else {
         this.#detector.failed(shard, now);
@@ -261,7 +261,7 @@ export class Shards implements ShardsHost {
         try {
           await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
         } catch (error) {
-          this.#condition.undelivered = { number, reason: sentence(error) };
+          this.#condition.undelivered = { number, reason: sanitizeErrorMessage(error) };
           throw error;
         }
         await this.write('told', String(number));
@@ -286,7 +286,7 @@ export class Shards implements ShardsHost {
       .catch((error: unknown) => {
         this.logger.debug('Background task for another shard failed', {
           name,
-          error: sentence(error),
+          error: sanitizeErrorMessage(error),
         });
       })
       .finally(() => this.#running.delete(name));
@@ -333,7 +333,7 @@ export class Shards implements ShardsHost {
   writeToLog(command: readonly string[]): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const onEnd = (reply: Reply): void => {
-        if (reply instanceof ErrorReply) reject(new Refused(reply.text));
+        if (reply instanceof ErrorReply) reject(new RefusedError(reply.text));
         else resolve(reply);
       };
       const [name, change = '', ...args] = command;
@@ -385,7 +385,7 @@ export class Shards implements ShardsHost {
       if (shard !== this.place.id) await this.exchangeOn(link, true);
       return shard;
     } catch (error) {
-      throw new Error(`${formatEndpoint(at)}: ${sentence(error).replace(/^ERR /, '')}`);
+      throw new Error(`${formatEndpoint(at)}: ${sanitizeErrorMessage(error).replace(/^ERR /, '')}`);
     } finally {
       link.close();
     }
@@ -464,7 +464,7 @@ export class Shards implements ShardsHost {
 
   /** Connects to the first member of the shard that answers. */
   async openLink(shard: string): Promise<ShardLink> {
-    if (this.slots.isRemoved) throw new Refused(REMOVED.text);
+    if (this.slots.isRemoved) throw new RefusedError(REMOVED.text);
     const { map } = this.slots;
     let failure = new Error('no member of the shard is known');
     for (const member of map?.shards.get(shard)?.members ?? []) {
@@ -474,7 +474,9 @@ export class Shards implements ShardsHost {
         return link;
       } catch (error) {
         link.close();
-        failure = new Error(`${member.host}:${member.port}: ${sentence(error)}`, { cause: error });
+        failure = new Error(`${member.host}:${member.port}: ${sanitizeErrorMessage(error)}`, {
+          cause: error,
+        });
       }
     }
     throw failure;

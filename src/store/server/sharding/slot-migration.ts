@@ -14,7 +14,7 @@ import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { FailedAttempts, ShardsHost } from './host.js';
-import { ANSWER_MS_MAX, Refused, sentence } from './link.js';
+import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from './link.js';
 import { TargetFullError } from './target-memory.js';
 
 /** The size of one piece: the number of keys, and the bytes of keys and values. */
@@ -101,10 +101,14 @@ export class SlotMigration {
         if (slots.fateOf(this.#number) === 'void') await this.#drop();
         return;
       }
-      if (error instanceof Refused && error.code === 'OOM')
+      if (error instanceof RefusedError && error.code === 'OOM')
         return await this.#cancelForMemory(error);
-      this.#host.problem = sentence(error);
-      const fields = { number: this.#number, to: this.#target, reason: sentence(error) };
+      this.#host.problem = sanitizeErrorMessage(error);
+      const fields = {
+        number: this.#number,
+        to: this.#target,
+        reason: sanitizeErrorMessage(error),
+      };
       logger.warn('Slot migration failed; restarting it', fields);
       const frozen = this.#failed.frozen + Number(slots.leaving.frozen);
       await this.#renew();
@@ -149,14 +153,14 @@ export class SlotMigration {
   }
 
   /** Cancels the migration, because retrying would keep the target full. */
-  async #cancelForMemory(error: Refused): Promise<void> {
+  async #cancelForMemory(error: RefusedError): Promise<void> {
     const host = this.#host;
     if (host.slots.leaving?.planned === true) {
       const needed = error instanceof TargetFullError ? Math.ceil(error.needed) : 0;
       const now = Math.floor(host.server.group.now());
       await host.write('rebalance', 'full', this.#target, String(needed), String(now));
     }
-    await this.#cancel(`not enough memory at the target (${sentence(error)})`);
+    await this.#cancel(`not enough memory at the target (${sanitizeErrorMessage(error)})`);
     await this.#drop();
   }
 
@@ -250,7 +254,7 @@ export class SlotMigration {
         await this.#retry(() => this.#host.tell(shard, 'take', ...decision));
       } catch (error) {
         // GONE: the target has no keys of that migration to lose. `doctor` reports the slots.
-        if (!(error instanceof Refused && error.code === 'GONE')) throw error;
+        if (!(error instanceof RefusedError && error.code === 'GONE')) throw error;
       }
     }
   }
@@ -407,9 +411,9 @@ export class SlotMigration {
         if (!this.#isStalled) this.#host.problem = '';
         return answer;
       } catch (error) {
-        this.#host.problem = sentence(error);
-        if (error instanceof Refused) refusal = error;
-        const isFinal = error instanceof Refused && !TRANSIENT_ERRORS.has(error.code);
+        this.#host.problem = sanitizeErrorMessage(error);
+        if (error instanceof RefusedError) refusal = error;
+        const isFinal = error instanceof RefusedError && !TRANSIENT_ERRORS.has(error.code);
         if (isFinal || clock.monotonic() > until) throw refusal ?? error;
       }
       await pause(clock, RETRY_MS);

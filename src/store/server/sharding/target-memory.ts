@@ -2,7 +2,7 @@
 
 import { effectiveMaxmemory } from '../info/memory-limit.js';
 import type { Server } from '../server.js';
-import { Refused } from './link.js';
+import { RefusedError } from './link.js';
 
 /** A migration leaves this share of the target's memory limit to the target's clients. */
 const HEADROOM = 0.05;
@@ -17,7 +17,7 @@ export function roomForMigration(server: Server): number {
 }
 
 /** The keys of a migration do not fit into its target. */
-export class TargetFullError extends Refused {
+export class TargetFullError extends RefusedError {
   /** Bytes. */
   readonly needed: number;
 

@@ -3,7 +3,7 @@
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
-import { sentence } from './link.js';
+import { sanitizeErrorMessage } from './link.js';
 
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
@@ -61,7 +61,7 @@ export class ShardTasks {
     const onFailure = (cause: unknown): void => {
       const now = this.#clock.monotonic();
       const since = previous?.since ?? startedAt;
-      const error = sentence(cause);
+      const error = sanitizeErrorMessage(cause);
       const isReported = now - since >= REPORT_AFTER_MS;
       if (isReported && !previous?.isReported) this.#logger.warn(WARNINGS[kind], { shard, error });
       const retryAt = now + Math.min(Math.max(now - since, RETRY_MS_MIN), RETRY_MS_MAX);

@@ -3,9 +3,9 @@
 import { formatEndpoint } from '../../../../config/endpoint.js';
 import type { MemberLocation } from '../../../machine/sharding/slot-map.js';
 import type { ShardsHost } from '../host.js';
-import { Refused, sentence } from '../link.js';
+import { RefusedError, sanitizeErrorMessage } from '../link.js';
 
-/** `name` is an id prefix or a member's address, and may name this shard. Throws Refused. */
+/** `name` is an id prefix or a member's address, and may name this shard. Throws RefusedError. */
 export function resolveShard({ place, slots }: ShardsHost, name: string): string {
   const isAt = ({ host, port, tlsPort }: MemberLocation): boolean =>
     [port, tlsPort].some((each) => formatEndpoint({ host, port: each }) === name);
@@ -14,5 +14,5 @@ export function resolveShard({ place, slots }: ShardsHost, name: string): string
   );
   if (found.length === 1) return found[0]!.id;
   const why = found.length === 0 ? 'there is no shard' : 'more than one shard matches';
-  throw new Refused(`ERR ${why} "${sentence(name)}"`);
+  throw new RefusedError(`ERR ${why} "${sanitizeErrorMessage(name)}"`);
 }

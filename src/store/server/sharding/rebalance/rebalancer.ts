@@ -9,7 +9,7 @@ import { hasWork, wantsBalance } from '../../../machine/sharding/rebalance-state
 import { COMMON_SLOT } from '../../../machine/sharding/slot-state.js';
 import { OK, type Reply } from '../../../resp/reply.js';
 import type { ShardsHost } from '../host.js';
-import { ANSWER_MS_MAX, Refused, sentence } from '../link.js';
+import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from '../link.js';
 import type { ShardTasks } from '../tasks.js';
 import { nextStep, unavailable } from './next-step.js';
 import { ShardReporter } from './shard-report.js';
@@ -68,7 +68,7 @@ export class Rebalancer {
     });
     if (obstacle !== undefined) {
       const code = obstacle.problem === OUTDATED ? 'ERR' : 'CLUSTERDOWN';
-      throw new Refused(`${code} ${unavailable(obstacle)}`);
+      throw new RefusedError(`${code} ${unavailable(obstacle)}`);
     }
     const policy = await this.#changeAtOwner(change);
     const available = shards.filter(({ report }) => report !== null);
@@ -81,14 +81,17 @@ export class Rebalancer {
     const { slots, logger } = this.#host;
     if (!slots.rebalance.policy.draining.includes(shard)) return;
     await this.request(['undrain', shard]).catch((error: unknown) => {
-      logger.warn('The added shard is still marked for removal', { shard, error: sentence(error) });
+      logger.warn('The added shard is still marked for removal', {
+        shard,
+        error: sanitizeErrorMessage(error),
+      });
     });
   }
 
   /** Writes a step of machine/sharding/rebalance-changes.ts to this shard's log. */
   async apply(step: readonly string[]): Promise<Reply> {
     if (step[0] === 'migrate' && this.#host.server.group.machine.imports.status !== null) {
-      throw new Refused('ERR an import is in progress');
+      throw new RefusedError('ERR an import is in progress');
     }
     return this.#host.write('rebalance', ...step);
   }
@@ -98,12 +101,14 @@ export class Rebalancer {
     const { slots, server } = this.#host;
     for (let attempt = 1; ; attempt++) {
       const owner = slots.map?.ownerOf(COMMON_SLOT) ?? '';
-      if (owner === '') throw new Refused('CLUSTERDOWN slot 0 has no owner');
+      if (owner === '') throw new RefusedError('CLUSTERDOWN slot 0 has no owner');
       try {
         return String(await this.#send(owner, ...change));
       } catch (error) {
-        if (!(error instanceof Refused)) {
-          throw new Refused(`UNKNOWN the owner of slot 0 did not reply: ${sentence(error)}`);
+        if (!(error instanceof RefusedError)) {
+          throw new RefusedError(
+            `UNKNOWN the owner of slot 0 did not reply: ${sanitizeErrorMessage(error)}`,
+          );
         }
         if (error.code !== 'TRYAGAIN' || attempt === RETRIES) throw error;
       }

@@ -15,7 +15,7 @@ import type { MemberReport } from '../../info/report.js';
 import type { Server } from '../../server.js';
 import { stallOf } from '../condition.js';
 import type { ShardsHost } from '../host.js';
-import { Refused } from '../link.js';
+import { RefusedError } from '../link.js';
 import { roomForMigration } from '../target-memory.js';
 
 /** After this time, a migration that did not fit is tried again: its keys may have shrunk. */
@@ -64,7 +64,7 @@ export class ShardReporter {
     await new Promise<void>((resolve, reject) => {
       group.read({
         onReadable: () => resolve(),
-        onFailed: ({ text }) => reject(new Refused(text)),
+        onFailed: ({ text }) => reject(new RefusedError(text)),
       });
     });
     if (slots.map !== null && slots.self === '') {

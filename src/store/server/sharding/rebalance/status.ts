@@ -5,16 +5,16 @@ import type { RebalanceStatus, ShardSummary } from '../../../../base/rebalance-s
 import { drainEdit } from '../../../machine/sharding/rebalance-changes.js';
 import { hasWork } from '../../../machine/sharding/rebalance-state.js';
 import { ErrorReply } from '../../../resp/reply.js';
-import { Refused } from '../link.js';
+import { RefusedError } from '../link.js';
 import { fullPlan, nextStep, pendingPlan, unavailable } from './next-step.js';
 import type { Survey, SurveyedShard } from './survey.js';
 
-/** With `drained`, the plan assumes that this shard is marked for removal too. Throws Refused. */
+/** Plans as if the shard `drained` were marked for removal too. Throws RefusedError. */
 export function statusOf(survey: Survey, drained?: string): RebalanceStatus {
   const { policy, shards } = survey;
   const ids = shards.map(({ id }) => id);
   const edit = drained === undefined ? {} : drainEdit(policy, ids, drained);
-  if (edit instanceof ErrorReply) throw new Refused(edit.text);
+  if (edit instanceof ErrorReply) throw new RefusedError(edit.text);
   const plan = fullPlan({ shards, policy: { ...policy, ...edit } });
   return {
     ...stateOf(survey, ids),

@@ -7,7 +7,7 @@ import { within } from '../../../../platform/deadline.js';
 import type { RebalancePolicy } from '../../../machine/sharding/rebalance-state.js';
 import type { MemberLocation } from '../../../machine/sharding/slot-map.js';
 import type { ShardsHost } from '../host.js';
-import { ANSWER_MS_MAX, sentence } from '../link.js';
+import { ANSWER_MS_MAX, sanitizeErrorMessage } from '../link.js';
 import type { BalanceReport, ShardReporter } from './shard-report.js';
 
 export const OUTDATED = 'it runs an older version; upgrade all of its members';
@@ -65,6 +65,6 @@ function withRecordedAddress(node: ShardNode, members: readonly MemberLocation[]
 }
 
 function problemOf(error: unknown): string {
-  const reason = sentence(error).replace(/^ERR /, '');
+  const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
   return /unknown subcommand|needs feature level/.test(reason) ? OUTDATED : reason;
 }

@@ -5,7 +5,7 @@ import { FORWARDING_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { FORWARDED_COMMAND } from '../../../../../src/store/machine/sharding/forwarded-change.js';
 import { ErrorReply, OK, type Reply } from '../../../../../src/store/resp/reply.js';
 import { forwardChange } from '../../../../../src/store/server/sharding/forwarding.js';
-import { Refused } from '../../../../../src/store/server/sharding/link.js';
+import { RefusedError } from '../../../../../src/store/server/sharding/link.js';
 import { Shards } from '../../../../../src/store/server/sharding/shards.js';
 import { FakeServer } from '../fake-server.js';
 import { twoShards } from './two-shards.js';
@@ -22,7 +22,7 @@ async function forward(fates: readonly string[]): Promise<[reply: Reply, applied
   let attempts = 0;
   const ask = async (...words: string[]): Promise<Reply> => {
     const fate = fates[attempts++] ?? fates.at(-1)!;
-    if (/^[A-Z]/.test(fate)) throw new Refused(fate);
+    if (/^[A-Z]/.test(fate)) throw new RefusedError(fate);
     const answer = owner.writeOwn(0, FORWARDED_COMMAND, ...words.slice(3));
     if (fate === 'lost') throw new Error('the connection ended');
     if (fate !== 'unpropagated') slots.common.version = common.version;

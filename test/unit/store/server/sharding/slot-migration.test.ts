@@ -9,7 +9,7 @@ import { pause } from '../../../../../src/platform/deadline.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
-import { Refused } from '../../../../../src/store/server/sharding/link.js';
+import { RefusedError } from '../../../../../src/store/server/sharding/link.js';
 import { deleteOldKeys } from '../../../../../src/store/server/sharding/old-keys.js';
 import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import type { LoneMachine } from '../../../../harness/lone-machine.js';
@@ -148,7 +148,7 @@ it('delivers the previous decision before a target at level 3 begins the next mi
 it('cancels the migration if the target runs out of memory during the copy', async () => {
   source.write('SET', 'key', 'value');
   const host = hostOf(source, target, (step) => {
-    if (step === 'piece') throw new Refused('OOM command not allowed');
+    if (step === 'piece') throw new RefusedError('OOM command not allowed');
   });
   await host.write('move', 'B', String(keySlot('key')));
   await new SlotMigration(host).run();
@@ -163,7 +163,8 @@ it.each(['piece', 'complete'])(
     source.write('SET', 'key', 'value');
     const reported: string[] = [];
     const host = hostOf(source, target, (step) => {
-      if (step === failing && reported.push(host.problem) < 3) throw new Refused('ERR too slow');
+      if (step === failing && reported.push(host.problem) < 3)
+        throw new RefusedError('ERR too slow');
     });
     await host.write('move', 'B', String(keySlot('key')));
     for (const number of ['1', '2']) {

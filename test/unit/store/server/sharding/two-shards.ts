@@ -5,7 +5,7 @@ import { systemClock } from '../../../../../src/platform/clock.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../../../../src/store/resp/reply.js';
 import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
-import { Refused } from '../../../../../src/store/server/sharding/link.js';
+import { RefusedError } from '../../../../../src/store/server/sharding/link.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
 export function twoShards(level: number): [source: LoneMachine, target: LoneMachine] {
@@ -29,7 +29,7 @@ export function hostOf(
   const change = async (shard: LoneMachine, args: readonly string[]): Promise<Reply> => {
     meanwhile(args[0]!);
     const reply = shard.writeOwn(0, SLOTS_COMMAND, ...args);
-    if (reply instanceof ErrorReply) throw new Refused(reply.text);
+    if (reply instanceof ErrorReply) throw new RefusedError(reply.text);
     return reply;
   };
   const { machine } = source;
