@@ -109,13 +109,34 @@ async function list(session: CliSession, from: string): Promise<Answer> {
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const data = backups.map(({ title, about, last, bytes }) => {
     const [begins, ends] = [about.time, last.time].map(isoTime);
-    return { backup: title, begins, ends, index: last.index, bytes, cluster: about.cluster };
+    return {
+      backup: title,
+      begins,
+      ends,
+      index: last.index,
+      bytes,
+      cluster: about.cluster,
+      timeline: about.timeline ?? '',
+    };
   });
   const isMixed = new Set(data.map(({ cluster }) => cluster)).size > 1;
-  const heading = ['BACKUP', 'FROM', 'TO', 'SIZE', ...(isMixed ? ['SHARD'] : [])];
-  const rows = data.map(({ backup, begins, ends, bytes, cluster }) =>
-    [backup, begins!, ends!, bytesText(bytes), cluster.slice(0, 8)].slice(0, heading.length),
-  );
+  const isForked = data.some(({ timeline }) => timeline !== '');
+  const heading = [
+    'BACKUP',
+    'FROM',
+    'TO',
+    'SIZE',
+    ...(isMixed ? ['SHARD'] : []),
+    ...(isForked ? ['TIMELINE'] : []),
+  ];
+  const rows = data.map(({ backup, begins, ends, bytes, cluster, timeline }) => [
+    backup,
+    begins!,
+    ends!,
+    bytesText(bytes),
+    ...(isMixed ? [cluster.slice(0, 8)] : []),
+    ...(isForked ? [timeline.slice(0, 8) || 'original'] : []),
+  ]);
   const lines = rows.length === 0 ? [] : table(heading, rows);
   return { lines: [...lines, ...broken.map(({ problem }) => problem)], data };
 }

@@ -45,7 +45,10 @@ async function verifyOne(
   warn: Warn,
 ): Promise<Verified> {
   // Replaying a backup's log must also reproduce the digests of the cluster's later backups.
-  const known = all.filter(({ about }) => about.cluster === backup.about.cluster);
+  const known = all.filter(
+    ({ about }) =>
+      about.cluster === backup.about.cluster && about.timeline === backup.about.timeline,
+  );
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   try {
     const { keys, last }: LoadedBackup = await loadBackup(

@@ -6,6 +6,7 @@ import { type Description, parseDescription } from './description.js';
 import { isWithin, type RestorePoint, type TimedIndex } from './moment.js';
 import { DESCRIPTION, parseSegmentFiles, SNAPSHOT, type StoredSegment, startOf } from './names.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
+import { leadsTo, oldestFirst, survivingHistory } from './timelines.js';
 
 export interface StoredBackup {
   readonly place: BackupTarget;
@@ -18,6 +19,8 @@ export interface StoredBackup {
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
+  /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
+  readonly abandonedAfter?: number;
 }
 
 /** A folder that holds an unfinished, damaged or unreadable backup. */
@@ -31,7 +34,7 @@ export interface BrokenBackup {
 
 export interface BackupCatalogue {
   /**
-   * Sorted by last log index at creation. Timestamps and snapshot indexes are unreliable: a clock
+   * Sorted by timeline and last log index. Timestamps and snapshot indexes are unreliable: a clock
    * may jump, and a member's snapshot may be older than the previous backup's.
    */
   readonly backups: readonly StoredBackup[];
@@ -71,8 +74,7 @@ export async function listBackups(place: BackupTarget): Promise<BackupCatalogue>
       broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
     }
   }
-  backups.sort((a, b) => a.about.through - b.about.through || a.about.made - b.about.made);
-  return { backups, broken };
+  return { backups: oldestFirst(backups), broken };
 }
 
 const BACKUP_ERROR_CODES: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
@@ -161,8 +163,18 @@ export async function findBackupCovering(
         `each are ${newest.join(' and ')}`,
     );
   }
-  const found = backups.findLast(({ about }) => isWithin(about, moment));
-  if (found === undefined) throw pointTooEarlyError(place.title, backups[0]!.about);
+  const newest = backups.at(-1)!;
+  const rival = backups.findLast(({ about }) => !leadsTo(about, newest.about));
+  if (rival !== undefined) {
+    throw new OperationalError(
+      'E_BACKUP',
+      `${place.title} has backups from both sides of a split brain. Name one backup, or delete ` +
+        `those of the discarded side: the newest of each are ${rival.title} and ${newest.title}`,
+    );
+  }
+  const history = survivingHistory(backups);
+  const found = history.findLast(({ about }) => isWithin(about, moment));
+  if (found === undefined) throw pointTooEarlyError(place.title, history[0]!.about);
   for (const { folder, isComplete, problem } of broken) {
     if (isComplete && startOf(folder) >= startOf(found.folder)) onSkipped(problem);
   }

@@ -10,6 +10,10 @@ export interface CopyMetadata extends Position {
   readonly cluster: string;
   /** Id of the timeline, if the cluster has had a disaster recovery. */
   readonly timeline?: string;
+  /** Comma-separated ids of the timelines that it supersedes. Missing before version 0.5.0. */
+  readonly ancestors?: string;
+  /** The last entry that the timeline shares with its parent. Missing before version 0.5.0. */
+  readonly forkIndex?: number;
   /** Id of the member. */
   readonly node: string;
   /** The member's Helios version. */

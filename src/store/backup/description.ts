@@ -34,6 +34,8 @@ export function parseDescription(bytes: Buffer, what: string): Description {
   const isValid =
     fields?.format === FORMAT &&
     NUMBERS.every((name) => Number.isSafeInteger(fields[name])) &&
+    typeof (fields.ancestors ?? '') === 'string' &&
+    Number.isSafeInteger(fields.forkIndex ?? 0) &&
     TEXTS.every((name) => typeof fields[name] === 'string');
   if (!isValid) throw new OperationalError('E_BACKUP', `${what} is damaged`);
   return fields as unknown as Description;

@@ -14,6 +14,7 @@ import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
 import { backupName, SNAPSHOT } from '../backup/names.js';
 import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
+import { leadsTo } from '../backup/timelines.js';
 import { archiveLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
 import type { MemberReport } from './info/report.js';
@@ -178,9 +179,11 @@ export class ScheduledBackups {
 
   /** The complete backups of this cluster, the oldest first. */
   async #ownBackups(place: BackupTarget): Promise<readonly StoredBackup[]> {
-    const { clusterId } = this.#options.server.group.membership();
+    const { clusterId, timeline } = this.#options.server.group.membership();
     const { backups } = await listBackups(place);
-    return backups.filter(({ about }) => about.cluster === clusterId);
+    // A lost site that is still running must not extend or expire the recovered cluster's backups.
+    const tip = timeline?.id ? { timeline: timeline.id, ancestors: timeline.ancestors.join() } : {};
+    return backups.filter(({ about }) => about.cluster === clusterId && leadsTo(about, tip));
   }
 
   /**

@@ -10,6 +10,7 @@ import { hasBackups, listBackups } from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import { pathIn, readWhole } from '../../backup/target.js';
+import { survivingHistory } from '../../backup/timelines.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import { NODE, type UsersDump } from '../../machine/acl/users.js';
@@ -25,7 +26,11 @@ import { luaOf } from './own-data.js';
 
 /** Log segments, oldest first, and the AUX fields of their snapshot. */
 interface LogFiles {
-  readonly files: AsyncIterable<{ readonly name: string; readonly bytes: Buffer }>;
+  readonly files: AsyncIterable<{
+    readonly name: string;
+    readonly bytes: Buffer;
+    readonly abandonedAfter?: number;
+  }>;
   readonly aux: AuxFields;
 }
 
@@ -52,8 +57,9 @@ export async function keyHistory(
   const times = new EntryTimes();
   let steps: Step[] = [];
   let last = 0;
-  for await (const { name, bytes } of files) {
+  for await (const { name, bytes, abandonedAfter = Infinity } of files) {
     for (const record of recordsIn(name, bytes)) {
+      if (record.index > abandonedAfter) break;
       // A repeated index overwrites the tail. Backups can also overlap.
       if (record.index <= last) steps = steps.filter(({ event }) => event.index < record.index);
       last = record.index;
@@ -78,13 +84,15 @@ async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise
   if (newest === undefined) {
     throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
   }
-  const { cluster } = newest.about;
   const snapshot = { open: () => place.open(pathIn(newest.folder, SNAPSHOT)) };
-  async function* files(): AsyncGenerator<{ name: string; bytes: Buffer }> {
-    for (const { folder, title, about, pieces } of backups) {
-      if (about.cluster !== cluster) continue;
+  async function* files(): LogFiles['files'] {
+    for (const { folder, title, pieces, abandonedAfter } of survivingHistory(backups)) {
       for (const { name } of pieces) {
-        yield { name: `${title}/${name}`, bytes: await readWhole(place, pathIn(folder, name)) };
+        yield {
+          name: `${title}/${name}`,
+          bytes: await readWhole(place, pathIn(folder, name)),
+          abandonedAfter,
+        };
       }
     }
   }

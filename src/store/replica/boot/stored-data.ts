@@ -26,7 +26,7 @@ const KEYS_PER_STEP = 1024;
 /** `known` lists the digests to verify. Rejects with an OperationalError. */
 export async function loadStoredData(
   { skipEntry, logger }: Pick<OwnDataOptions, 'skipEntry' | 'logger'>,
-  { place, folder, title, about, pieces }: StoredBackup,
+  { place, folder, title, about, pieces, abandonedAfter = Infinity }: StoredBackup,
   machine: Machine,
   moment: RestorePoint | null,
   known: readonly KnownDigest[] = [],
@@ -60,6 +60,7 @@ export async function loadStoredData(
     log.scan(`${title}/${piece.name}`, bytes, piece.first, false);
     for (const entry of log.records) {
       if (!isWithin(entry.record, moment)) return { last, endsEarly: false };
+      if (entry.record.index > abandonedAfter) return { last, endsEarly: true };
       applier.apply(entry, NO_RESULTS);
       last = entry.record;
       check();

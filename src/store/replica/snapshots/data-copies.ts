@@ -73,7 +73,14 @@ export class DataCopies {
     const digest = own.digestAt(index);
     const { clusterId: cluster, timeline } = status();
     const member = { cluster, node, program };
-    const by = timeline?.id ? { ...member, timeline: timeline.id } : member;
+    const by = timeline?.id
+      ? {
+          ...member,
+          timeline: timeline.id,
+          ancestors: timeline.ancestors.join(),
+          forkIndex: timeline.forkIndex,
+        }
+      : member;
     return {
       facts: { ...by, index, term, time, bytes, digest, through: end },
       end,

@@ -15,6 +15,7 @@ interface DialedLink {
 export class PartitionedNodes {
   group!: NodeGroup;
   readonly #idByPort = new Map<number, string>();
+  #muted = '';
   #links: DialedLink[] = [];
   #sides: readonly (readonly string[])[] | null = null;
 
@@ -34,6 +35,10 @@ export class PartitionedNodes {
 
   node(number: number): TestNode {
     return this.group.nodes.find(({ id }) => id === `node-${number}`)!;
+  }
+
+  port(number: number): string {
+    return String(this.node(number).client.options.port);
   }
 
   /** The committed membership at this node. */
@@ -65,14 +70,22 @@ export class PartitionedNodes {
     this.#closeCutLinks();
   }
 
+  /** The node can no longer open connections, but still accepts them. */
+  mute(number: number): void {
+    this.#muted = `node-${number}`;
+    this.#closeCutLinks();
+  }
+
   heal(): void {
+    this.#muted = '';
     this.#sides = null;
   }
 
   #closeCutLinks(): void {
     const isOpen = ({ from, port }: DialedLink): boolean =>
-      this.#sides?.some((ids) => ids.includes(from) && ids.includes(this.#idByPort.get(port)!)) ??
-      true;
+      from !== this.#muted &&
+      (this.#sides?.some((ids) => ids.includes(from) && ids.includes(this.#idByPort.get(port)!)) ??
+        true);
     for (const link of this.#links) if (!isOpen(link)) link.connection.destroy();
     this.#links = this.#links.filter(isOpen);
   }

@@ -11,6 +11,7 @@ import { openTarget } from '../../../../../src/store/backup/open-target.js';
 import { fieldsOf } from '../../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { eventually } from '../../../../harness/waiting.js';
+import { cli } from '../../../cli/run-cli.js';
 import { PartitionedNodes } from '../partitioned-nodes.js';
 
 const started: PartitionedNodes[] = [];
@@ -179,15 +180,45 @@ it('recovers every shard after the loss of their common home site', async () => 
   await one.answers(2, 'GET key', promoted);
 });
 
-it('starts a new scheduled backup instead of continuing the log of the lost site', async () => {
+it('restores and retains the recovered timeline, although the lost site is ahead', async () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const nodes = await start(1, 1, [`-backup-to=${directory}`, '-backup-log-interval=200ms']);
-  const target = await openTarget(directory, systemPlatform.disk, () => undefined);
+  const place = `${directory}/backups`;
+  const schedule = [`-backup-to=${place}`, '-backup-log-interval=200ms', '-backup-keep=3'];
+  const nodes = await start(1, 1, schedule);
+  const target = await openTarget(place, systemPlatform.disk, () => undefined);
   const newest = async () => (await listBackups(target)).backups.at(-1) ?? null;
+  const backUp = (n: number) => cli(['-p', nodes.port(n), 'backup', '--to', place]);
+  const restore = async (name: string, ...args: string[]) =>
+    (await cli(['restore', '--from', place, '--data-dir', `${directory}/${name}`, ...args])).out;
   await eventually('there is a backup', newest);
-  await nodes.group.end('node-1');
-  await nodes.ask(2, 'RAFT.RECOVER node-2');
+  nodes.partition();
+  for (let i = 0; i < 20; i++) await nodes.ask(1, `SET lost-${i} 1`);
+  const lostAt = new Date().toISOString();
+  await backUp(1);
+
+  await nodes.answers(2, 'RAFT.RECOVER node-2', 'goes on alone');
   const { id } = nodes.node(2).parts.core.membership.roster.timeline!;
   await eventually('there is a new backup', async () => (await newest())?.about.timeline === id);
+  await nodes.group.end('node-1');
+  const scheduled = (await newest())!.title;
+  await nodes.answers(2, 'MSET new-1 1 new-2 1', 'OK');
+  await nodes.answers(2, 'SAVE', 'OK');
+  await backUp(2);
+  await nodes.group.end('node-2');
+  // This backup may start before the fork. Without it, --at has to use the old timeline.
+  rmSync(scheduled, { recursive: true });
+
+  expect(await restore('newest')).toContain('Restored 3 keys');
+  expect(await restore('earlier', '--at', lostAt)).toContain('Restored 1 keys');
+  expect((await cli(['log', 'lost-0', '--from', place])).out).toContain('contains no writes');
+  expect((await cli(['backup', 'verify', '--from', place])).code).toBe(0);
+
+  nodes.group.reconfigure('node-1', { backupKeep: 1, backupInterval: 1 });
+  const { log } = await nodes.group.run('node-1');
+  const completed = () => log.lines.filter((line) => line.startsWith('Backup completed')).length;
+  await eventually('the lost site has applied its retention', () => completed() >= 2);
+  await nodes.group.end('node-1');
+  expect((await newest())?.about.timeline).toBe(id);
+  expect((await listBackups(target)).backups[0]!.about.timeline).toBeUndefined();
 });

@@ -68,7 +68,9 @@ describe('a node alone that another node lists as a member', () => {
   });
 
   it('keeps its data, and says what to do', () => {
-    const answer = answerLatePeer(HELLO, { ...ALONE, hasData: true });
+    const self = { ...ALONE, hasData: true };
+    expect(answerLatePeer(HELLO, self)?.refusal?.reason).toMatch(/second cluster.*RAFT\.RESET d/);
+    const answer = answerLatePeer({ ...HELLO, clusterId: '', standing: 'new' }, self);
     expect(answer?.leave).toBe(false);
     expect(answer?.refusal?.reason).toMatch(
       /serves alone and has data.*RAFT\.ADDPEER a a:1 at d.*RAFT\.RESET d/,

@@ -1,0 +1,57 @@
+// Relates backups across disaster recoveries. Log indexes compare only within a timeline: the
+// abandoned timeline is often ahead of its successor, and may even keep growing.
+
+import type { Description } from './description.js';
+
+type TimelineTag = Pick<Description, 'timeline' | 'ancestors'>;
+
+interface Described {
+  readonly about: Description;
+}
+
+/** The number of recoveries before a timeline. Version 0.4.0 recorded only that there was one. */
+function depthOf({ timeline, ancestors }: TimelineTag): number {
+  if (timeline === undefined) return 0;
+  return 1 + (ancestors ? ancestors.split(',').length : 0);
+}
+
+/** Sorts backups by timeline, then by their last log index at creation. */
+export function oldestFirst<Backup extends Described>(backups: readonly Backup[]): Backup[] {
+  const keyed = backups.map((backup) => {
+    const { timeline, through, made } = backup.about;
+    const siblings = backups.map(({ about }) => about).filter((it) => it.timeline === timeline);
+    const depth = Math.max(...siblings.map(depthOf));
+    const began = Math.min(...siblings.map((it) => it.made));
+    return { backup, depth, began, through, made };
+  });
+  keyed.sort(
+    (a, b) => a.depth - b.depth || a.began - b.began || a.through - b.through || a.made - b.made,
+  );
+  return keyed.map(({ backup }) => backup);
+}
+
+/** True if `backup` is on the timeline of `tip` or on an ancestor. */
+export function leadsTo(backup: TimelineTag, tip: TimelineTag): boolean {
+  if (backup.timeline === undefined || backup.timeline === tip.timeline) return true;
+  if (tip.timeline === undefined) return false;
+  // A backup of version 0.4.0 does not list its ancestors.
+  return tip.ancestors?.split(',').includes(backup.timeline) ?? true;
+}
+
+/**
+ * Selects the backups that lead to the newest one, and marks where a recovery abandoned their logs.
+ * `sorted` is from oldestFirst().
+ */
+export function survivingHistory<Backup extends Described>(
+  sorted: readonly Backup[],
+): (Backup & { readonly abandonedAfter: number })[] {
+  const tip = sorted.at(-1)!.about;
+  const lineage = sorted.filter(
+    ({ about }) => about.cluster === tip.cluster && leadsTo(about, tip),
+  );
+  return lineage.flatMap((backup, at) => {
+    const later = lineage.slice(at).filter(({ about }) => about.timeline !== backup.about.timeline);
+    const abandonedAfter = Math.min(...later.flatMap(({ about }) => about.forkIndex ?? []));
+    return backup.about.index > abandonedAfter ? [] : [{ ...backup, abandonedAfter }];
+  });
+}

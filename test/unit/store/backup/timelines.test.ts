@@ -1,0 +1,36 @@
+// The order and the usable range of backups after several disaster recoveries.
+
+import { expect, it } from 'vitest';
+import type { Description } from '../../../../src/store/backup/description.js';
+import { leadsTo, oldestFirst, survivingHistory } from '../../../../src/store/backup/timelines.js';
+
+function historyOf(...backups: Partial<Description>[]): string[] {
+  const all = backups.map((fields) => ({
+    about: { through: fields.index, made: 0, ...fields } as Description,
+  }));
+  return survivingHistory(oldestFirst(all)).map((it) => `${it.about.index}-${it.abandonedAfter}`);
+}
+
+it('orders timelines by ancestry instead of clocks, and ends each at its fork', () => {
+  const history = historyOf(
+    { index: 31, made: 1, timeline: 'c', ancestors: 'b', forkIndex: 30 },
+    { index: 21, made: 2, timeline: 'b', ancestors: '', forkIndex: 20 },
+    { index: 90, made: 4 },
+    { index: 10, made: 3 },
+  );
+  expect(history).toEqual(['10-20', '21-30', '31-Infinity']);
+});
+
+it('orders the timelines of version 0.4.0 by their first backups', () => {
+  const history = historyOf(
+    { index: 30, made: 2, timeline: 'c' },
+    { index: 40, made: 1, timeline: 'b' },
+    { index: 50, made: 3, timeline: 'b' },
+    { index: 90, made: 4 },
+  );
+  expect(history).toEqual([90, 40, 50, 30].map((index) => `${index}-Infinity`));
+});
+
+it('treats separate recoveries as unrelated', () => {
+  expect(leadsTo({ timeline: 'a', ancestors: '' }, { timeline: 'b', ancestors: '' })).toBe(false);
+});
