@@ -18,23 +18,28 @@ export function summaryOf(
     gone.filter((member) => member.stopped === stopped).map(({ id }) => id);
   const down = namesOf(false);
   const stopped = namesOf(true);
+  const impaired = members
+    .filter(({ status, report }) => status === 'alive' && (report?.problem || report?.disk.full))
+    .map(({ id }) => id);
+  const faults = gone.length + impaired.length;
   const missing = [
     ...(down.length === 0 ? [] : [`${list(down)} ${down.length === 1 ? 'does' : 'do'} not answer`]),
     ...(stopped.length === 0
       ? []
       : [`${list(stopped)} ${stopped.length === 1 ? 'was' : 'were'} stopped`]),
+    ...(impaired.length === 0 ? [] : [`${list(impaired)} cannot accept writes`]),
   ].join(', ');
   if (cluster.health === 'no_quorum') {
-    const why = gone.length === 0 ? 'an election is under way' : missing;
+    const why = faults === 0 ? 'an election is under way' : missing;
     return { tone: 'bad', text: `No leader: ${why}. Writes wait.` };
   }
   const nodes =
     members.length === 1 ? 'The only node answers' : `All ${members.length} nodes answer`;
-  const store = `${cluster.leader} leads. ${gone.length > 0 ? missing : nodes}.`;
+  const store = `${cluster.leader} leads. ${faults > 0 ? missing : nodes}.`;
   const which = failedMail.length === 1 ? 'Mail node' : 'Mail nodes';
   const mail = `${which} ${list(failedMail)} ${failedMail.length === 1 ? 'has' : 'have'} failed.`;
   return {
-    tone: gone.length + failedMail.length > 0 ? 'odd' : 'good',
+    tone: faults + failedMail.length > 0 ? 'odd' : 'good',
     text: failedMail.length === 0 ? store : `${store} ${mail}`,
   };
 }

@@ -24,15 +24,24 @@ function wantedRole({ promote, spare }: MemberInfo): ApiMember['wanted_role'] {
   return spare ? 'spare' : 'replica';
 }
 
-export function membersOf({ group, clock, stats }: Server): readonly ApiMember[] {
+/** `leaderView` is the leader's member list. A member that it cannot replicate to is suspect. */
+export function membersOf(
+  { group, clock, stats }: Server,
+  leaderView: readonly MemberInfo[] = [],
+): readonly ApiMember[] {
   const now = clock.now();
+  const isCutOff = (member: MemberInfo): boolean =>
+    [member, ...leaderView].some((it) => it.id === member.id && (!it.connected || it.unresponsive));
   return group.membership().members.map((member) => ({
     id: member.id,
     addr: member.httpUrl.replace(/^https?:\/\//, ''),
     url: member.httpUrl,
     redis_addr: member.respAddress,
     raft_addr: member.address,
-    status: stateOf(member, clock.monotonic() - stats.startedAt),
+    status: stateOf(
+      { ...member, connected: !isCutOff(member) },
+      clock.monotonic() - stats.startedAt,
+    ),
     stopped: member.stopped,
     is_leader: member.leader,
     last_seen_unix: member.silentMs === null ? 0 : Math.floor((now - member.silentMs) / 1000),
@@ -46,7 +55,9 @@ export function membersOf({ group, clock, stats }: Server): readonly ApiMember[]
 }
 
 /** `healthy` means that all members are alive, and `no_quorum` that there is no leader. */
-export function healthOf(server: Server): ClusterHealthName {
-  if (server.group.leaderId === '') return 'no_quorum';
-  return membersOf(server).every(({ status }) => status === 'alive') ? 'healthy' : 'degraded';
+export function healthOf(server: Server, leaderView: readonly MemberInfo[]): ClusterHealthName {
+  if (server.group.leaderId === '' || server.group.removed) return 'no_quorum';
+  return membersOf(server, leaderView).every(({ status }) => status === 'alive')
+    ? 'healthy'
+    : 'degraded';
 }

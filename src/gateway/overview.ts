@@ -9,7 +9,11 @@ import { shardsOf } from './sharding.js';
 export async function clusterOverview(server: Server): Promise<Overview> {
   const { group, clock } = server;
   const reports = new Map<string, MemberReport>();
-  for (const [id, text] of await group.reports.ask()) {
+  const [texts, leaderView] = await Promise.all([
+    group.reports.ask(),
+    server.members.listPromptly(),
+  ]);
+  for (const [id, text] of texts) {
     // A member that is still starting sends an empty report.
     if (text !== '') reports.set(id, JSON.parse(text));
   }
@@ -22,7 +26,7 @@ export async function clusterOverview(server: Server): Promise<Overview> {
     answered_by: nodeId,
     cluster: {
       id: clusterId,
-      health: healthOf(server),
+      health: healthOf(server, leaderView),
       leader: leaderId,
       term,
       commit_index: commitIndex,
@@ -31,7 +35,7 @@ export async function clusterOverview(server: Server): Promise<Overview> {
       change: pending,
       transferring_to: transferee,
     },
-    members: membersOf(server).map((member) => {
+    members: membersOf(server, leaderView).map((member) => {
       const lag = member.is_leader ? 0 : (lags[member.id] ?? null);
       const seconds = member.is_leader ? 0 : (lagSeconds[member.id] ?? null);
       return { ...member, lag, lag_seconds: seconds, report: reports.get(member.id) ?? null };

@@ -1,8 +1,9 @@
 // Collects the findings of all health checks, for `status` and `doctor`.
 
+import { restrictedDestinations } from '../../mail/queue/destination-status.js';
 import type { StoreView } from './cluster-view.js';
 import { type Finding, findingsIn } from './findings.js';
-import { mailFindings } from './mail-findings.js';
+import { mailFindings, pauseFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
@@ -41,6 +42,7 @@ async function mailServiceFindings(
   try {
     return [
       ...(await mailFindings(session, namespace)),
+      ...pauseFindings(await restrictedDestinations(await session.store(), namespace), Date.now()),
       ...(await queueSizeFindings(session, namespace)),
       ...(await policyFindings(session, namespace)),
     ];

@@ -4,6 +4,7 @@
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import { CliError } from './errors.js';
+import { detachmentOf, replicates } from './failures.js';
 import { peerFields } from './members.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
@@ -18,6 +19,8 @@ export interface MemberView {
   readonly address: string;
   /** True if the member is connected to the leader. */
   readonly isConnected: boolean;
+  /** The member is connected, but its replies do not arrive. */
+  readonly isUnresponsive?: boolean;
   /** True if the member was shut down deliberately, for example for maintenance. */
   readonly isStopped: boolean;
   /** Replication lag in log entries. Null if the leader has not heard from the member. */
@@ -65,11 +68,13 @@ export class ClusterWatch {
   /** Rejects if no node is reachable, or if the server is not Helios. */
   async look(): Promise<StoreView> {
     const at = Date.now();
-    const peers = await this.#peers();
-    const members = await Promise.all(peers.map((peer) => this.#member(peer)));
+    const members = await this.#members();
     members.sort((a, b) => (a.id < b.id ? -1 : 1));
-    const leader = members.find(isLeader)?.id ?? '';
-    const term = Math.max(...members.map(({ info }) => numberIn(info, 'raft_term')));
+    const leader = members.filter(replicates).find(isLeader)?.id ?? '';
+    const term = Math.max(
+      0,
+      ...members.filter(replicates).map(({ info }) => numberIn(info, 'raft_term')),
+    );
     return { members, leader, term, at };
   }
 
@@ -77,16 +82,31 @@ export class ClusterWatch {
     for (const client of this.#clients.values()) client.close();
   }
 
+  /** If the connected node is partitioned from the leader, the leader's view takes precedence. */
+  async #members(): Promise<MemberView[]> {
+    const seen = await Promise.all((await this.#peers()).map((peer) => this.#member(peer)));
+    const leader = seen.find(
+      (each) => isLeader(each) && detachmentOf(each, seen) === 'partitioned',
+    );
+    if (leader === undefined || seen.filter(replicates).some(isLeader)) return seen;
+    const peers = await this.#peersAt(leader.address);
+    return peers === null ? seen : Promise.all(peers.map((peer) => this.#member(peer)));
+  }
+
   /** Lists the members, preferably from the leader, which alone knows their lag. */
   async #peers(): Promise<Record<string, string>[]> {
     const peers = peersIn(await this.#ask());
     const leader = peers.find(({ role }) => role === 'leader');
     if (leader === undefined || leader.state === 'self') return peers;
+    return (await this.#peersAt(leader.resp ?? '')) ?? peers;
+  }
+
+  async #peersAt(address: string): Promise<Record<string, string>[] | null> {
     try {
-      const client = await this.#clientAt(leader.resp ?? '');
+      const client = await this.#clientAt(address);
       return peersIn(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
     } catch {
-      return peers;
+      return null;
     }
   }
 
@@ -110,7 +130,11 @@ export class ClusterWatch {
   async #member(peer: Record<string, string>): Promise<MemberView> {
     const { id = '', role = '', resp: address = '', connected, stopped } = peer;
     const lag = peer.match === '0' ? null : Number(peer.lag);
-    const state = { isConnected: connected === 'yes', isStopped: stopped === 'yes' };
+    const state = {
+      isConnected: connected === 'yes',
+      isStopped: stopped === 'yes',
+      isUnresponsive: peer.unresponsive === 'yes',
+    };
     const known = { id, role, address, ...state, lag, ...placementIn(peer) };
     const silent = { info: null, clockAhead: 0, clockError: 0 };
     try {

@@ -1,6 +1,6 @@
-// How many more voters may fail before writes are refused.
+// Which members count toward the quorum, and how many more voters may fail.
 
-import type { MemberView } from './cluster-view.js';
+import type { Info, MemberView, StoreView } from './cluster-view.js';
 
 /** A member that lags by more entries than this does not count toward the quorum. */
 export const LAG_MAX = 1_000;
@@ -8,6 +8,47 @@ export const LAG_MAX = 1_000;
 /** A member may be unreachable from this machine but connected to its peers. */
 export function isUp({ info, isConnected }: MemberView): boolean {
   return info !== null || isConnected;
+}
+
+/** True if the cluster has not bootstrapped yet. */
+export function isForming({ members }: StoreView): boolean {
+  const standings = members.flatMap(({ info }) => info?.get('raft_standing') ?? []);
+  return standings.length > 0 && standings.every((standing) => standing === 'new');
+}
+
+/** Why a member that is up takes no part in replication. */
+export type Detachment =
+  | 'fenced'
+  | 'other cluster'
+  | 'other timeline'
+  | 'partitioned'
+  | 'unresponsive';
+
+/** Null if the member replicates, or is down. */
+export function detachmentOf(
+  member: MemberView,
+  members: readonly MemberView[],
+): Detachment | null {
+  const { info, isConnected, isUnresponsive } = member;
+  if (info?.get('raft_fenced') === '1') return 'fenced';
+  if (isConnected) return isUnresponsive ? 'unresponsive' : null;
+  if (info === null) return null;
+  // Links exist only within one cluster and timeline, so any connected member identifies both.
+  const reference = members.find((each) => each.isConnected && each.info !== null)?.info;
+  return (reference && identityConflict(info, reference)) ?? 'partitioned';
+}
+
+function identityConflict(a: Info, b: Info): Detachment | null {
+  // A node that is empty or still loading has no cluster ID.
+  if (!a.get('raft_cluster_id') || !b.get('raft_cluster_id')) return null;
+  if (a.get('raft_cluster_id') !== b.get('raft_cluster_id')) return 'other cluster';
+  return (a.get('raft_timeline') ?? '') === (b.get('raft_timeline') ?? '')
+    ? null
+    : 'other timeline';
+}
+
+export function replicates({ info, isConnected, isUnresponsive }: MemberView): boolean {
+  return isConnected && !isUnresponsive && info?.get('raft_fenced') !== '1';
 }
 
 /** INFO flags that prevent a running member from persisting entries. */
@@ -22,7 +63,9 @@ const BLOCKING_FLAGS = [
 export function canAcknowledge(member: MemberView): boolean {
   const { info, lag } = member;
   return (
-    isUp(member) && (lag ?? 0) <= LAG_MAX && BLOCKING_FLAGS.every((name) => info?.get(name) !== '1')
+    replicates(member) &&
+    (lag ?? 0) <= LAG_MAX &&
+    BLOCKING_FLAGS.every((name) => info?.get(name) !== '1')
   );
 }
 

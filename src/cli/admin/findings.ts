@@ -1,7 +1,15 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
 import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
-import { canAcknowledge, failureTolerance, isUp, LAG_MAX } from './failures.js';
+import {
+  canAcknowledge,
+  failureTolerance,
+  isForming,
+  isUp,
+  LAG_MAX,
+  replicates,
+} from './failures.js';
+import { detachedMembers, digestSplit } from './replication-findings.js';
 import { amountText, bytesText, countText, spanText } from './table.js';
 
 export interface Finding {
@@ -32,6 +40,9 @@ const CHECKS: readonly Check[] = [
   applicants,
   quorum,
   unreachableMembers,
+  detachedMembers,
+  digestSplit,
+  perMember(loading),
   perMember(quarantine),
   perMember(lag),
   clocks,
@@ -90,17 +101,11 @@ function applicants(view: StoreView): Finding[] {
   }));
 }
 
-/** True if the cluster has not bootstrapped yet. */
-function isForming({ members }: StoreView): boolean {
-  const standings = members.flatMap(({ info }) => info?.get('raft_standing') ?? []);
-  return standings.length > 0 && standings.every((standing) => standing === 'new');
-}
-
 function unreachableMembers(view: StoreView): Finding[] {
   const refusals = numberedFields(view, 'raft_refusal');
   const isNew = isForming(view);
   return view.members
-    .filter(({ info }) => info === null)
+    .filter(({ info, isUnresponsive }) => info === null && !isUnresponsive)
     .map(({ id, problem, isConnected, isStopped, wantedRole }) => {
       const refusal = refusals.get(id);
       if (refusal !== undefined) {
@@ -148,8 +153,14 @@ function quorum(view: StoreView): Finding[] {
     );
   }
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(isUp).length;
+  const up = voters.filter(replicates).length;
   const majority = Math.floor(voters.length / 2) + 1;
+  if (up < majority && voters.filter(isUp).length >= majority) {
+    return about(
+      `only ${up} of ${voters.length} voters replicate: no quorum, so writes are refused`,
+      'Enough voters are running, so do not use helios-cli recover. Fix their problems instead.',
+    );
+  }
   if (up < majority) {
     return about(
       `${up} of ${voters.length} voters are up: no quorum, so writes are refused`,
@@ -178,6 +189,13 @@ function quorum(view: StoreView): Finding[] {
     return [{ level: 'warning', member: '', what, advice: 'Add a voter: helios-cli addpeer.' }];
   }
   return [];
+}
+
+function loading(info: Info): Found {
+  const isExplained = info.get('raft_quarantined') === '1' || info.get('raft_behind') === '1';
+  if (info.get('loading') !== '1' || isExplained) return null;
+  const advice = 'If this persists, its log shows what it is waiting for.';
+  return ['problem', 'is starting, and refuses clients', advice];
 }
 
 function quarantine(info: Info): Found {

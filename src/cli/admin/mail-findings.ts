@@ -5,6 +5,7 @@ import type { ClusterNode } from '../../client/coordination/view.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/access/relay-policy.js';
 import { LegacyQueue } from '../../mail/queue/legacy/legacy-queue.js';
+import type { DestinationStatus } from '../../mail/queue/mail-entry.js';
 import type { Finding } from './findings.js';
 import type { CliSession } from './session.js';
 import { amountText, spanText } from './table.js';
@@ -35,6 +36,15 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
   if (count === 0) return [...failed, ...reported];
   const what = `${amountText(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...reported];
+}
+
+export function pauseFindings(destinations: readonly DestinationStatus[], now: number): Finding[] {
+  const [first, ...others] = destinations.filter(({ until }) => until !== null && until > now);
+  if (first === undefined) return [];
+  const more = others.length === 0 ? '' : ` and ${amountText(others.length, 'other destination')}`;
+  const what = `mail delivery is paused for ${first.name}${more}`;
+  const advice = 'The mail stays queued. helios-cli queue destinations shows the reasons.';
+  return [{ level: 'warning', member: '', what, advice }];
 }
 
 /** Problems that a node reports in its heartbeat. */

@@ -23,7 +23,9 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   const watch = new ClusterWatch(session, ['server', 'replication', 'raft']);
   const { members, leader } = await watch.look().finally(() => watch.close());
   // A disconnected member may be stale, or hold the data of another cluster or timeline.
-  const [member] = members.filter(({ info, isConnected }) => info !== null && isConnected).sort(byBackupPreference);
+  const [member] = members
+    .filter(({ info, isConnected }) => info !== null && isConnected)
+    .sort(byBackupPreference);
   if (member === undefined) throw new CliError('no member is reachable at its client address');
   const at = parseEndpoint(member.address, false);
   if (at instanceof InvalidValue) throw new CliError(`the address of ${member.id} is not known`);

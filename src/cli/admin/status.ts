@@ -9,7 +9,7 @@ import {
   numberIn,
   type StoreView,
 } from './cluster-view.js';
-import { failureTolerance, isUp } from './failures.js';
+import { failureTolerance, isUp, replicates } from './failures.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
@@ -78,16 +78,22 @@ async function ownStatus(session: CliSession): Promise<Record<string, string>> {
 /** One line about the whole cluster. */
 export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(isUp).length;
+  const up = voters.filter(replicates).length;
   const spare = failureTolerance(members);
   const leads = leader === '' ? 'There is no leader' : `${leader} leads in term ${term}`;
   const can = spare > 0 ? `${spare} more can fail` : 'the next failure stops writes';
   const hasQuorum = up > voters.length / 2;
-  const left = hasQuorum ? can : 'no quorum, so writes are refused';
+  const left = hasQuorum
+    ? spare < 0
+      ? 'writes are stalled'
+      : can
+    : 'no quorum, so writes are refused';
   return `${leads}. ${up} of ${voters.length} voters are up: ${left}.`;
 }
 
-export function stateOf({ info, role, isConnected, isStopped }: MemberView): string {
+export function stateOf(member: MemberView): string {
+  const { info, role, isConnected, isStopped } = member;
+  if (isUp(member) && !replicates(member)) return 'detached';
   if (info === null) return isConnected ? 'hidden' : isStopped ? 'stopped' : 'down';
   if (info.get('raft_quarantined') === '1') return 'quarantined';
   if (info.get('raft_behind') === '1') return 'catching up';

@@ -153,7 +153,7 @@ const reads: readonly Route[] = [
         // Peer connections are always encrypted and mutually authenticated.
         tls: { enabled: true, verify_peer: true },
         uptime: Math.floor(upMs / 1000),
-        cluster_health: healthOf(server),
+        cluster_health: healthOf(server, listed),
         snapshot: {
           running: snapshotRunning,
           last_ok: lastSnapshotOk,

@@ -46,6 +46,8 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   /** Client address, `host:port`; empty until the member has connected. */
   readonly respAddress: string;
   readonly connected: boolean;
+  /** Connected, but the leader gets no replies. Missing before version 0.5.0. */
+  readonly unresponsive?: boolean;
   /** Milliseconds since the member was last heard from; null if never. */
   readonly silentMs: number | null;
   /** The replication state on the leader; `unknown` on other nodes. */

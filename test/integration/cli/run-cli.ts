@@ -54,3 +54,17 @@ export function leaderOf(members: readonly Daemon[]): Promise<Daemon> {
     return leading >= 0 && agreed ? members[leading]! : null;
   });
 }
+
+/** Repeats `doctor` until it exits with `status` and its output, joined into one line, matches. */
+export async function doctorReports(
+  port: number | string,
+  status: number,
+  verdict: RegExp,
+): Promise<void> {
+  await eventually(`doctor reports ${verdict}`, async () => {
+    const { code, out, error } = await cli(['--port', String(port), 'doctor']);
+    const text = `${out} ${error}`.replace(/\s+/g, ' ');
+    if (code !== status || !verdict.test(text)) throw new Error(`status ${code}: ${text}`);
+    return true;
+  });
+}

@@ -100,6 +100,11 @@ it('the summary names the leader and who does not answer', () => {
   const dead = (id: string): Member => member(id, { status: 'dead' });
   expect(summaryOf(overview(all, 'healthy')).text).toBe('a leads. All 3 nodes answer.');
   const one = overview([member('a'), member('b'), dead('c')], 'degraded');
+  const refusing = member('b', { report: { problem: 'LOADING' } as Member['report'] });
+  expect(summaryOf(overview([member('a'), refusing], 'healthy'))).toEqual({
+    tone: 'odd',
+    text: 'a leads. b cannot accept writes.',
+  });
   expect(summaryOf(one)).toEqual({ tone: 'odd', text: 'a leads. c does not answer.' });
   const two = overview([member('a'), dead('b'), dead('c')], 'no_quorum');
   expect(summaryOf(two).text).toBe('No leader: b and c do not answer. Writes wait.');

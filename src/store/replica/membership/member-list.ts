@@ -65,6 +65,7 @@ export function listMembers(
       zone: membership.roster.level >= ZONES_LEVEL ? (row?.zone ?? '') : zone,
       priority: priorityOf(membership.roster, id),
       connected,
+      unresponsive: connected && progress?.alive === false,
       stopped: announcedShutdown && !connected,
       silentMs: own ? 0 : silentMs(links, id),
       state: own ? 'self' : (progress?.state ?? 'unknown'),

@@ -52,7 +52,7 @@ async function execute(request: readonly string[], server: Server): Promise<Outc
 function listPeers(client: Client, _args: readonly string[], server: Server): ServerResult {
   if (client.inMulti) return NOT_IN_MULTI;
   void server.members
-    .list()
+    .listPromptly()
     .then((all) => client.resolve(all.map((each) => lineOf(each, client, server))));
   return LATER;
 }
@@ -65,7 +65,7 @@ function lineOf(member: Member, client: Client, server: Server): Reply {
   return (
     `id=${id} role=${shown}${stays} addr=${address} resp=${placeOf(member, client, server)} ` +
     `connected=${connected ? 'yes' : 'no'}${stopped ? ' stopped=yes' : ''} state=${state} match=${match} lag=${lag} uuid=${uuid} ` +
-    `key=${key}${placementFields(member)}`
+    `key=${key}${placementFields(member)}${member.unresponsive ? ' unresponsive=yes' : ''}`
   );
 }
 

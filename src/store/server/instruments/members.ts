@@ -1,11 +1,14 @@
 // Queries the leader for the members' replication progress, for RAFT.LISTPEERS and WAIT.
 
 import type { Clock } from '../../../platform/clock.js';
+import { within } from '../../../platform/deadline.js';
 import type { Group, MemberInfo } from '../../replica/group.js';
 
 /** Bounds of the polling interval in ms, which doubles after each poll. */
 const PAUSE_MIN = 5;
 const PAUSE_MAX = 100;
+/** Shorter than the time that `doctor` and `status` wait for a node. */
+const LEADER_REPLY_MS = 1500;
 
 export class MemberWatch {
   readonly #group: Group;
@@ -25,6 +28,15 @@ export class MemberWatch {
     const { outcome, text } = await this.#group.services.administer(['listpeers']);
     const listed = outcome === 'done' ? membersIn(text) : null;
     return listed ?? this.#group.membership().members;
+  }
+
+  /** Like list(), but reports a stuck leader as unresponsive instead of waiting for it. */
+  listPromptly(): Promise<readonly MemberInfo[]> {
+    return within(this.#clock, this.list(), LEADER_REPLY_MS).catch(() =>
+      this.#group
+        .membership()
+        .members.map((member) => ({ ...member, unresponsive: member.leader && member.connected })),
+    );
   }
 
   /**

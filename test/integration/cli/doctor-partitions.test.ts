@@ -1,0 +1,80 @@
+// What `doctor`, `status` and the dashboard's API say about members that run but do not replicate.
+
+import { rmSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Overview } from '../../../src/gateway/api-types.js';
+import { eventually } from '../../harness/waiting.js';
+import { PartitionedNodes } from '../store/replica/partitioned-nodes.js';
+import { cli, doctorReports } from './run-cli.js';
+
+async function start(voters: number, replicas = 0, args: string[] = []): Promise<PartitionedNodes> {
+  const nodes = new PartitionedNodes();
+  await nodes.start(voters, replicas, args);
+  onTestFinished(() => nodes.group.stop());
+  for (let at = 1; at <= voters + replicas; at++) await nodes.answers(at, 'SET key shared', 'OK');
+  return nodes;
+}
+
+it('does not count a partitioned voter, whichever node is asked', async () => {
+  const nodes = await start(3, 0, ['-gateway-listen=127.0.0.1:0']);
+  await doctorReports(nodes.port(1), 0, /3 of 3 voters are up: 1 more can fail/);
+  nodes.partition([1, 2]);
+  const verdict =
+    /2 of 3 voters are up: the next failure stops writes.*node-3: answers clients, but/;
+  for (const asked of [1, 3]) await doctorReports(nodes.port(asked), 1, verdict);
+  expect((await cli(['-p', nodes.port(1), 'status'])).out).toMatch(/! +node-3 +detached/);
+
+  // The other follower reaches both, but the leader does not reach node-3.
+  const follower = nodes.node(1).parts.core.role === 'leader' ? 2 : 1;
+  nodes.partition([1, 2], [follower, 3]);
+  await eventually('the link is up', () => nodes.node(follower).parts.links.isUp('node-3'));
+  const [, api] = /HTTP API {"address":"(.*?)"/.exec(nodes.node(follower).log.lines.join())!;
+  const { cluster } = (await (await fetch(`http://${api}/v1/overview`)).json()) as Overview;
+  expect(cluster.health).not.toBe('healthy');
+
+  nodes.heal();
+  nodes.mute(3);
+  await doctorReports(
+    nodes.port(1),
+    1,
+    /2 of 3 voters.*node-3: is connected, but does not respond/,
+  );
+  nodes.partition();
+  await doctorReports(
+    nodes.port(1),
+    1,
+    /no leader.*1 of 3 voters replicate.*do not use helios-cli recover/,
+  );
+  nodes.heal();
+  await doctorReports(nodes.port(1), 0, /1 more can fail/);
+});
+
+it('does not take the leader of a second cluster for a member', async () => {
+  const nodes = await start(3);
+  await doctorReports(nodes.port(2), 0, /1 more can fail/);
+  const { dataDir } = nodes.node(1);
+  await nodes.group.end('node-1');
+  rmSync(dataDir, { recursive: true });
+  nodes.partition([2, 3]);
+  nodes.group.reconfigure('node-1', { raftMembers: [], raftBootstrapGrace: 1 });
+  await nodes.group.run('node-1');
+  await nodes.answers(1, 'SET key other', 'OK');
+  await doctorReports(
+    nodes.port(2),
+    1,
+    /^node-[23] leads.*2 of 3.*node-1: belongs to a different cluster/,
+  );
+  nodes.heal();
+  for (const asked of [1, 2])
+    await doctorReports(nodes.port(asked), 1, /node-1: started a second cluster/);
+});
+
+it('reports both sides of a recovery while the old site is still running', async () => {
+  const nodes = await start(1, 1);
+  nodes.partition();
+  await nodes.answers(2, 'RAFT.RECOVER node-2', 'goes on alone');
+  const backup = await cli(['-p', nodes.port(2), 'backup', '--to', `${nodes.group.directory}/b`]);
+  expect(backup.out).toContain('from node-2');
+  await doctorReports(nodes.port(1), 1, /node-2: is on a different timeline/);
+  await doctorReports(nodes.port(2), 1, /^node-2 leads.*node-1: is on a different timeline/);
+});
