@@ -1,6 +1,6 @@
 // Settings for the Unix socket, the ACL file and the Sentinel port.
 
-import { boolean, integer, type Kind, text } from '../../config/kinds.js';
+import { boolean, choice, integer, type Kind, text } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
 
 const file = text('path', 'a file name, or nothing', /^/);
@@ -33,6 +33,7 @@ export const clientSettings = {
     'file with ACL users in the format of Redis; reloaded on SIGHUP',
     { set: 'start' },
   ),
+  clientListScope: setting('atlas.client_list_scope', choice(['node', 'shard']), 'node', 'whose connections CLIENT LIST shows: this node, or all members of its shard', { set: 'live' }),
   sentinelPortOnly: setting(
     'atlas.sentinel_port_only',
     boolean(),

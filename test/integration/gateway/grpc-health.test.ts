@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { Client, credentials, status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ErrorReply } from '../../../src/store/resp/reply.js';
 import { eventually } from '../../harness/waiting.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
@@ -75,13 +75,13 @@ it('limits the watches of a connection', async () => {
 });
 
 it('drops the oldest incomplete requests, and still answers probes', async () => {
-  const responses = [1, 2].flatMap(() => {
-    const session = connect(`http://127.0.0.1:${gateway.grpcPort}`).on('error', () => {});
-    onTestFinished(() => session.destroy());
+  const sessions = [1, 2].map(() => connect(`http://127.0.0.1:${gateway.grpcPort}`));
+  const responses = sessions.flatMap((session) => {
     const headers = { ':method': 'POST', ':path': CHECK, 'content-type': 'application/grpc' };
     return Array.from({ length: 65 }, () => once(session.request(headers), 'response'));
   });
   const [headers] = await Promise.race(responses);
   expect(Number(headers['grpc-status'])).toBe(status.RESOURCE_EXHAUSTED);
   expect(await check('')).toBe(SERVING);
+  for (const session of sessions) session.destroy();
 });

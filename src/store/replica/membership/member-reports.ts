@@ -27,11 +27,11 @@ export class MemberReports implements Reports {
     this.#parts = parts;
   }
 
-  async ask(what = ''): Promise<ReadonlyMap<string, string>> {
+  async ask(what = '', timeoutMs = ANSWER_MS): Promise<ReadonlyMap<string, string>> {
     const { nodeId, others } = this.#parts;
     const reports = new Map([[nodeId, this.own(what)]]);
     const ask = async (id: string): Promise<void> => {
-      const response = await this.askMember(id, what, ANSWER_MS);
+      const response = await this.askMember(id, what, timeoutMs);
       if (response?.outcome === 'done') reports.set(id, response.text);
     };
     await Promise.all(others().map(ask));

@@ -125,8 +125,8 @@ function idOf(text: string, error: ErrorReply): number {
   return id;
 }
 
-/** Returns the matching clients. `self` is the caller. */
-export function filtered({ clients }: Server, self: Client, filter: ClientFilter): Client[] {
+/** Returns the matching clients. `self` is the caller, or null if it is on another member. */
+export function filtered({ clients }: Server, self: Client | null, filter: ClientFilter): Client[] {
   const { ids, skipMe, tests } = filter;
   const candidates = ids === null ? [...clients.values()] : ids.map((id) => clients.get(id));
   return candidates

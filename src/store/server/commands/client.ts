@@ -11,17 +11,12 @@ import { pauseClients } from '../pause.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import type { Server } from '../server.js';
 import { filtered, readFilter } from './client-filter.js';
+import { clientList } from './client-list.js';
 import { ADMIN, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('connection');
 
 const NO_SUCH_CLIENT = refusal('No such client');
-
-function clientList(client: Client, args: readonly string[], server: Server): Reply {
-  const now = server.group.now();
-  const found = filtered(server, client, readFilter(args, server, 'list'));
-  return new VerbatimReply('txt', found.map((one) => `${clientLine(one, now)}\n`).join(''));
-}
 
 /** Accepts filters, or the legacy form with a single address. */
 function clientKill(client: Client, args: readonly string[], server: Server): Reply {
@@ -173,6 +168,7 @@ export const clientCommands: readonly ServerCommand[] = [
     docs: ['7.2.0', 'O(1)', 'Sets whether commands of this connection mark keys as used.'],
   }),
   row('client|list', -2, ADMIN, clientList, {
+    differs: 'Lists the clients of this node, or [of the whole shard](../use/clients.md#listing-clients).',
     tips: ['nondeterministic_output'],
     docs: [
       '2.4.0',

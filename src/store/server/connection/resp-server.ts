@@ -10,6 +10,7 @@ import { DEFAULT_LIMITS, LONGEST_BULK, type RequestLimits } from '../../resp/lim
 import { ErrorReply } from '../../resp/reply.js';
 import { noteDenial } from '../acl/denials.js';
 import type { Client, Login, SubscriptionCounts } from '../client.js';
+import { CLIENTS_REPORT, clientsReport } from '../commands/client-list.js';
 import { LastHour } from '../info/last-hour.js';
 import { memberReport } from '../info/report.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
@@ -40,7 +41,7 @@ export interface RespServerOptions {
   readonly settings: Settings;
   readonly instruments: Instruments;
   readonly commands: Catalogue;
-  /** For reads that choose at random (RANDOMKEY); any safe integer. */
+  /** 48 random bits, for client IDs and for reads such as RANDOMKEY. */
   readonly seed: number;
   readonly shutdown: (options: { save: boolean }) => void;
   /** For the operator's log. */
@@ -97,7 +98,7 @@ export class RespServer implements SessionServer {
   readonly #sampler: Timer;
   readonly #hour: LastHour;
   #samples = 0;
-  #nextId = 1;
+  #nextId: number;
   #limits: RequestLimits = DEFAULT_LIMITS;
   #unflushed: Session[] = [];
   #woken: Session[] = [];
@@ -135,8 +136,13 @@ export class RespServer implements SessionServer {
       if (client !== null) noteDenial(this, client, ...denied);
     });
     this.#hour = new LastHour(this.clock, options.group, this.stats);
-    options.group.reports.own = (what) =>
-      JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));
+    // Each run of a member counts from its own random 48-bit offset, so an ID from another member
+    // or from before a restart matches no client. IDs are needed before the membership is known.
+    this.#nextId = options.settings.values.raftEnabled ? options.seed + 1 : 1;
+    options.group.reports.own = (what) => {
+      if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
+      return JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));
+    };
     this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample());
   }
 
@@ -184,6 +190,7 @@ export class RespServer implements SessionServer {
       if (next?.connection === connection) next.inheritFrom(old);
       connection.deliver(rest);
     }
+    this.#nextId = Math.max(this.#nextId, before.#nextId);
     before.close();
   }
 

@@ -1,0 +1,55 @@
+// CLIENT LIST. With `client_list_scope: shard`, each reachable member applies the filters to its
+// own clients, and the node that received the command joins the results.
+
+import { ErrorReply, VerbatimReply } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerResult } from '../command.js';
+import { clientLine } from '../info/client-line.js';
+import type { Server } from '../server.js';
+import { filtered, readFilter } from './client-filter.js';
+import { refusal } from './row.js';
+
+/** Starts both the request and the report. Older members reply with a status report instead. */
+export const CLIENTS_REPORT = 'clients ';
+/** A member closes its link on a longer request (peer/admin-codec.ts). */
+const REQUEST_LENGTH_MAX = 1024;
+
+export function clientList(client: Client, args: readonly string[], server: Server): ServerResult {
+  const { group, settings } = server;
+  const local = filtered(server, client, readFilter(args, server, 'list'));
+  // A transaction cannot wait for other members.
+  if (settings.values.clientListScope === 'node' || client.inMulti) {
+    return new VerbatimReply('txt', linesOf(local, server));
+  }
+  const request = CLIENTS_REPORT + JSON.stringify(args);
+  if (request.length > REQUEST_LENGTH_MAX) {
+    return refusal('the filters are too long for client-list-scope shard');
+  }
+  const { nodeId } = group.status();
+  let text = linesOf(local, server, ` node=${nodeId}`);
+  void group.reports.ask(request).then((reports) => {
+    for (const [id, report] of reports) {
+      if (id !== nodeId && report.startsWith(CLIENTS_REPORT)) text += report.slice(CLIENTS_REPORT.length);
+    }
+    client.resolve(new VerbatimReply('txt', text));
+  });
+  return LATER;
+}
+
+/** Answers another member's request. Invalid filters, such as an unknown user, match no client. */
+export function clientsReport(server: Server, request: string): string {
+  try {
+    const args: unknown = JSON.parse(request.slice(CLIENTS_REPORT.length));
+    if (!Array.isArray(args) || !args.every((arg) => typeof arg === 'string')) return '';
+    const clients = filtered(server, null, readFilter(args, server, 'list'));
+    return CLIENTS_REPORT + linesOf(clients, server, ` node=${server.group.status().nodeId}`);
+  } catch (error) {
+    if (error instanceof ErrorReply || error instanceof SyntaxError) return '';
+    throw error;
+  }
+}
+
+function linesOf(clients: readonly Client[], { group }: Server, suffix = ''): string {
+  const now = group.now();
+  return clients.map((client) => `${clientLine(client, now)}${suffix}\n`).join('');
+}
