@@ -89,6 +89,8 @@ spec:
             - -raft-advertise-addr=$(POD_NAME).helios-members:7000
             - -raft-data-dir=/data/raft
             - -metrics-port=:9090
+            # The Service helios-redis also routes to followers, and some clients refuse to write to a replica.
+            - -report-primary=true
           env:
             - name: POD_NAME
               valueFrom:

@@ -33,7 +33,20 @@ export const clientSettings = {
     'file with ACL users in the format of Redis; reloaded on SIGHUP',
     { set: 'start' },
   ),
-  clientListScope: setting('atlas.client_list_scope', choice(['node', 'shard']), 'node', 'whose connections CLIENT LIST shows: this node, or all members of its shard', { set: 'live' }),
+  clientListScope: setting(
+    'atlas.client_list_scope',
+    choice(['node', 'shard']),
+    'node',
+    'whose connections CLIENT LIST shows: this node, or all members of its shard',
+    { set: 'live' },
+  ),
+  reportPrimary: setting(
+    'atlas.report_primary',
+    boolean(),
+    'false',
+    'report the role master even as a follower, for clients behind a load balancer',
+    { set: 'live' },
+  ),
   sentinelPortOnly: setting(
     'atlas.sentinel_port_only',
     boolean(),

@@ -11,7 +11,9 @@ let clients: RespClient[];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3);
-  clients = await Promise.all(cluster.ports.map((port) => RespClient.connect('127.0.0.1', port, 30_000)));
+  clients = await Promise.all(
+    cluster.ports.map((port) => RespClient.connect('127.0.0.1', port, 30_000)),
+  );
   for (const client of clients) await client.call(['CLIENT', 'SETNAME', 'app']);
   await ask(cluster.ports[0]!, 'CONFIG SET client-list-scope shard');
 });
@@ -20,7 +22,8 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-const call = async (node: number, line: string): Promise<string> => String(await clients[node]!.call(line.split(' ')));
+const call = async (node: number, line: string): Promise<string> =>
+  String(await clients[node]!.call(line.split(' ')));
 
 it('does not confuse the client IDs of different members', async () => {
   const id = Number(await call(1, 'CLIENT ID'));
@@ -31,7 +34,8 @@ it('does not confuse the client IDs of different members', async () => {
 });
 
 it('lists and filters the clients of all members, only if enabled', async () => {
-  const nodes = async (filter: string) => (await call(0, `CLIENT LIST ${filter}`)).match(/(?<= node=).*/g)?.sort();
+  const nodes = async (filter: string) =>
+    (await call(0, `CLIENT LIST ${filter}`)).match(/(?<= node=).*/g)?.sort();
   expect(await nodes('NAME app')).toEqual(['node-1', 'node-2', 'node-3']);
   expect(await nodes('NAME app SKIPME yes')).toEqual(['node-2', 'node-3']);
   expect(await nodes(`ID ${await call(2, 'CLIENT ID')}`)).toEqual(['node-3']);
@@ -57,5 +61,8 @@ it('shows BullMQ the workers on all members', async () => {
 
 it('omits the clients of a member that is down', async () => {
   await cluster.daemons[2]!.kill();
-  expect((await call(0, 'CLIENT LIST NAME app')).match(/node=.*/g)).toEqual(['node=node-1', 'node=node-2']);
+  expect((await call(0, 'CLIENT LIST NAME app')).match(/node=.*/g)).toEqual([
+    'node=node-1',
+    'node=node-2',
+  ]);
 });

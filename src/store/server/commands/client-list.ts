@@ -29,7 +29,8 @@ export function clientList(client: Client, args: readonly string[], server: Serv
   let text = linesOf(local, server, ` node=${nodeId}`);
   void group.reports.ask(request).then((reports) => {
     for (const [id, report] of reports) {
-      if (id !== nodeId && report.startsWith(CLIENTS_REPORT)) text += report.slice(CLIENTS_REPORT.length);
+      if (id !== nodeId && report.startsWith(CLIENTS_REPORT))
+        text += report.slice(CLIENTS_REPORT.length);
     }
     client.resolve(new VerbatimReply('txt', text));
   });

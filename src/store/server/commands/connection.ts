@@ -130,7 +130,7 @@ function greeting(client: Client, server: Server): Reply {
     proto: client.protocol,
     id: client.id,
     mode: modeFor(client, server.settings, server.group.machine.slots.map !== null),
-    role: server.topology.isMaster ? 'master' : 'replica',
+    role: server.topology.isMasterFor(client) ? 'master' : 'replica',
     modules: [],
   };
   return mapOf(zone === '' ? fields : { ...fields, availability_zone: zone });

@@ -21,7 +21,7 @@ function role(client: Client, _args: Args, server: Server): Reply {
   const { group, topology, replication } = server;
   const status = group.status();
   const { leader } = topology;
-  if (topology.isMaster) {
+  if (topology.isMasterFor(client)) {
     const replicas = replicasOf(server, client)
       .filter(({ state }) => state === 'online')
       .map(({ host, port, offset }): Reply => [host, String(port), String(offset)]);

@@ -16,7 +16,7 @@ import type { InfoField } from './format.js';
 export function replicationFields(server: Server, client: Connected): InfoField[] {
   const { group, topology, instruments, replication } = server;
   const status = group.status();
-  const { isMaster } = topology;
+  const isMaster = topology.isMasterFor(client);
   const { lastIndex, appliedIndex, firstIndex } = status;
   const kept = replication?.keptBytes ?? Math.max(0, lastIndex - firstIndex + 1);
   return [

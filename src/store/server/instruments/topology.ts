@@ -89,6 +89,11 @@ export class Topology {
     return voters === 1 || this.#group.canReadNow || age < raftElectionTimeout;
   }
 
+  /** The role that a client sees. Metrics, which have no address, always get the real role. */
+  isMasterFor({ local }: Connected): boolean {
+    return (this.#settings.values.reportPrimary && local !== '') || this.isMaster;
+  }
+
   /**
    * Where Sentinel and Cluster clients send writes. If this node reaches a quorum but not the
    * leader, it stands in: it accepts writes, and they wait for the next leader.
