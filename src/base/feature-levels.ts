@@ -135,3 +135,5 @@ export const SHARD_REMOVAL_LEVEL = 5;
 export const SHARD_RECOVERY_LEVEL = 5;
 /** The log records stalled migrations, lagging read replicas and oversized queue moves. */
 export const SHARD_CONDITION_LEVEL = 5;
+/** In scripts, COMMAND DOCS omits the descriptions, which change between versions. */
+export const STABLE_DOCS_LEVEL = 5;

@@ -20,6 +20,7 @@ export class Catalogue implements CommandLookup {
   readonly #rows = new Map<string, Command>();
   readonly #children = new Map<Command, readonly Command[]>();
   readonly #categories = new Map<Category, readonly Command[]>();
+  readonly #byLevel = new Map<number, Catalogue>();
   readonly #spellings = new Map<string, Command>();
   /** Caches the last lookup, because pipelines often repeat one command. */
   #lastWord = '';
@@ -55,8 +56,12 @@ export class Catalogue implements CommandLookup {
   }
 
   upTo(level: number): CommandLookup {
-    if (this.rows.every((row) => row.level <= level)) return this;
-    return new Catalogue(this.rows.filter((row) => row.level <= level));
+    let found = this.#byLevel.get(level);
+    if (found === undefined) {
+      found = new Catalogue(this.rows.filter((row) => row.level <= level));
+      this.#byLevel.set(level, found);
+    }
+    return found;
   }
 
   childrenOf(command: Command): readonly Command[] {

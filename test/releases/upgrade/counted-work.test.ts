@@ -7,7 +7,13 @@ import { dataRows } from '../../../src/store/commands/registry.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { hasRelease } from '../../harness/releases.js';
-import { releasedMember, releasedModule, type ScriptingRelease } from './released-member.js';
+import {
+  comparer,
+  releasedMember,
+  releasedModule,
+  SETTLE,
+  SETTLED_CALL,
+} from './released-member.js';
 
 /** The last of `levels` is the release's own. */
 const RELEASES = [
@@ -15,10 +21,6 @@ const RELEASES = [
   { release: '0.4.0', levels: [4] },
 ] as const;
 const CALLS_PER_COMMAND = 8;
-
-/** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
-const SETTLE = `redis.sha1hex('${'x'.repeat(2048)}')`;
-const CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
 
 /** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
 const NEWER_WORD = /^(?:KEEPREF|DELREF|ACKED|IFNE|IFDEQ|IFDNE)$/;
@@ -75,20 +77,6 @@ const JSON_PIECES = [
   'a'.repeat(31),
 ];
 
-/** Returns a function that runs a command on both versions, compares them and returns the reply. */
-function comparer(release: ScriptingRelease, level: number) {
-  const members = [releasedMember(release), new LoneMachine()];
-  for (const member of members) member.raise(level);
-  return (...args: string[]) => {
-    const [expected, actual] = members.map((member) => {
-      const before = member.machine.work;
-      return { reply: member.write(...args), work: member.machine.work - before };
-    });
-    expect(actual, args.join(' ').replace(SETTLE, '')).toEqual(expected);
-    return actual!;
-  };
-}
-
 describe.each(RELEASES)(
   'replies and counted work equal those of $release',
   ({ release, levels }) => {
@@ -115,7 +103,8 @@ describe.each(RELEASES)(
           }
           const call = randomCall(command, 't', rng);
           if (releasedLevel >= 4 || !call.some((word) => NEWER_WORD.test(word)))
-            run('EVAL', CALL, '0', ...call);
+            run('EVAL', SETTLED_CALL, '0', ...call);
+          if (releasedLevel >= 4) run('EVAL', SETTLED_CALL, '0', 'INFO');
         }
       }
     });
@@ -163,9 +152,9 @@ describe.each(RELEASES)(
       for (let round = 0; round < 100; round++) {
         const rank = String(rng.below(7) - 3);
         const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(6000)];
-        run('EVAL', CALL, '0', 'LPOS', 'list', number(1000), ...options);
-        run('EVAL', CALL, '0', 'LINSERT', 'list', 'AFTER', number(1000), '');
-        run('EVAL', CALL, '0', 'LREM', 'list', rank, number(1000));
+        run('EVAL', SETTLED_CALL, '0', 'LPOS', 'list', number(1000), ...options);
+        run('EVAL', SETTLED_CALL, '0', 'LINSERT', 'list', 'AFTER', number(1000), '');
+        run('EVAL', SETTLED_CALL, '0', 'LREM', 'list', rank, number(1000));
       }
     });
 

@@ -1,14 +1,15 @@
-// Runs the state machine of a released build in this process.
+// Runs the state machine of a released build in this process, and compares this build with it.
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { expect } from 'vitest';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { releaseDirectory } from '../../harness/releases.js';
 
 const STORE_FOLDERS = { '0.3.0': 'dist', '0.4.0': 'dist/store' } as const;
 const load = createRequire(import.meta.url);
 
-export type ScriptingRelease = keyof typeof STORE_FOLDERS;
+type ScriptingRelease = keyof typeof STORE_FOLDERS;
 
 /** `path` is relative to the store's source folder. */
 export function releasedModule(release: ScriptingRelease, path: string) {
@@ -24,4 +25,22 @@ export function releasedMember(release: ScriptingRelease): LoneMachine {
   const self = { node: 'node-1', incarnation: 1 };
   member.machine = new Machine(self, LuaInterpreter.of(readLuaBinary()), allCommands);
   return member;
+}
+
+/** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
+export const SETTLE = `redis.sha1hex('${'x'.repeat(2048)}')`;
+export const SETTLED_CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
+
+/** Returns a function that runs a command on both versions, compares them and returns the reply. */
+export function comparer(release: ScriptingRelease, level: number) {
+  const members = [releasedMember(release), new LoneMachine()];
+  for (const member of members) member.raise(level);
+  return (...args: string[]) => {
+    const [expected, actual] = members.map((member) => {
+      const before = member.machine.work;
+      return { reply: member.write(...args), work: member.machine.work - before };
+    });
+    expect(actual, args.join(' ').replace(SETTLE, '')).toEqual(expected);
+    return actual!;
+  };
 }

@@ -66,11 +66,29 @@ function findKeys(place: KeySearch): Record<string, number> {
 
 const FLAGS = ['optional', 'multiple', 'multiple_token'] as const;
 
+/** The parts of a command's documentation that can change between versions. */
+export interface CommandTexts {
+  readonly summary: string;
+  readonly complexity: string;
+  readonly syntax: string;
+}
+
+export function currentTexts(command: Command): CommandTexts {
+  return { summary: command.summary, complexity: command.complexity, syntax: syntaxOf(command) };
+}
+
 /** Name and documentation of a command: two items of the map that COMMAND DOCS replies. */
-export function docsItems(command: Command, commands: CommandLookup): readonly Reply[] {
-  const { name, summary, since, group, complexity } = command;
-  const children = commands.childrenOf(command).flatMap((child) => docsItems(child, commands));
-  const nodes = syntaxTree(syntaxOf(command));
+export function docsItems(
+  command: Command,
+  commands: CommandLookup,
+  textsOf: (command: Command) => CommandTexts,
+): readonly Reply[] {
+  const { name, since, group } = command;
+  const { summary, complexity, syntax } = textsOf(command);
+  const children = commands
+    .childrenOf(command)
+    .flatMap((child) => docsItems(child, commands, textsOf));
+  const nodes = syntaxTree(syntax);
   const fields = mapOf({
     summary,
     since,

@@ -1,13 +1,22 @@
 // COMMAND and its subcommands: the rows of all commands, for clients and proxies.
 
+import { STABLE_DOCS_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
 import { arityMatches, categoriesOf } from '../../commands/catalogue.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import type { Command, CommandFacts, CommandFlag, CommandLookup } from '../../commands/spec.js';
+import type {
+  Command,
+  CommandContext,
+  CommandFacts,
+  CommandFlag,
+  CommandLookup,
+  Run,
+} from '../../commands/spec.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
-import { docsItems, infoReply, words } from './command-reply.js';
+import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './command-reply.js';
+import { RELEASED_DOCS } from './released-docs.js';
 import { ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 
 function all(_args: readonly string[], commands: CommandLookup): Reply {
@@ -22,10 +31,27 @@ function info(args: readonly string[], commands: CommandLookup): Reply {
   });
 }
 
-function docs(args: readonly string[], commands: CommandLookup): Reply {
+function docs(args: readonly string[], commands: CommandLookup, textsOf = currentTexts): Reply {
   const asked = args.slice(2).map((name) => commands.get(name));
   const found = args.length === 2 ? commands.firstWords : asked.filter((one) => one !== undefined);
-  return new MapReply(found.flatMap((command) => docsItems(command, commands)));
+  return new MapReply(found.flatMap((command) => docsItems(command, commands, textsOf)));
+}
+
+const NO_TEXTS: CommandTexts = { summary: '', complexity: '', syntax: '' };
+
+/** A script may store the reply, so members of all versions must produce the same one. */
+function docsInScript({ scripting, level }: CommandContext, args: readonly string[]): Reply {
+  const textsOf = level < STABLE_DOCS_LEVEL ? releasedTexts : () => NO_TEXTS;
+  return docs(args, scripting!.commands.upTo(level), textsOf);
+}
+
+function releasedTexts(command: Command): CommandTexts {
+  const current = currentTexts(command);
+  const textOf = (field: keyof CommandTexts): string => {
+    const rest = RELEASED_DOCS.split(`\n${command.name} ${field}:\n`)[1];
+    return rest?.slice(0, rest.indexOf('\n')) ?? current[field];
+  };
+  return { summary: textOf('summary'), complexity: textOf('complexity'), syntax: textOf('syntax') };
 }
 
 type Test = (command: Command) => boolean;
@@ -86,7 +112,7 @@ function row(
   arity: number,
   flags: readonly CommandFlag[],
   reply: Describe,
-  facts: CommandFacts,
+  facts: CommandFacts & { readonly run?: Run },
 ): ServerCommand {
   return rowsOf('server')(
     name,
@@ -116,6 +142,8 @@ export const commandCommands: readonly ServerCommand[] = [
     docs: ['2.8.13', 'O(N) for N commands', 'Describes commands.'],
   }),
   row('command|docs', -2, ALWAYS, docs, {
+    run: inScripts(docsInScript),
+    differs: 'In a script, it omits descriptions and arguments, which change between versions.',
     categories: ['+connection'],
     tips: ['nondeterministic_output_order'],
     docs: ['7.0.0', 'O(N) for N commands', 'Returns the documentation of commands.'],
