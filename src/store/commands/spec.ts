@@ -360,6 +360,7 @@ export interface CommandLookup {
   readonly rows: readonly Command[];
   /** The commands that are not subcommands. */
   readonly firstWords: readonly Command[];
+  inCategory(category: Category): readonly Command[];
   childrenOf(command: Command): readonly Command[];
   get(name: string): Command | undefined;
   find(args: readonly string[]): Command | null;

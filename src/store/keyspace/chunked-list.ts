@@ -10,6 +10,9 @@ import { countReads } from './work.js';
 
 export const CHUNK_MAX = 256;
 
+/** Gets the distance of a match from where the search began. Returns true to stop the search. */
+export type OnMatch = (distance: number) => boolean;
+
 export class ChunkedList {
   /**
    * Replaced when the first chunk is added: an array literal allocates one element, a push into an
@@ -171,17 +174,23 @@ export class ChunkedList {
     return result;
   }
 
-  /**
-   * Calls `ends` for each element, from the head or the tail, until it returns true. Several times
-   * faster than an iterator.
-   */
-  walk(fromTail: boolean, ends: (value: string) => boolean): void {
+  /** See `ListValue.search`. */
+  search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
     const chunks = this.#chunks;
-    for (let i = 0; i < chunks.length; i++) {
-      const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
-      const last = chunk.length - 1;
-      for (let j = 0; j <= last; j++) if (ends(chunk[fromTail ? last - j : j]!)) return;
+  let read = 0;
+  for (let i = 0; i < chunks.length && read < limit; i++) {
+    const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
+    const count = Math.min(chunk.length, limit - read);
+    // `includes` rules out a chunk much faster than the loop.
+    if (count < chunk.length || chunk.includes(value)) {
+      for (let j = 0; j < count; j++) {
+        const isMatch = chunk[fromTail ? chunk.length - 1 - j : j] === value;
+        if (isMatch && onMatch(read + j)) return read + j + 1;
+      }
     }
+    read += count;
+  }
+return read;
   }
 
   *forward(): IterableIterator<string> {

@@ -134,6 +134,7 @@ export class Keyspace implements DatabaseOwner {
   flush(databases: readonly Database[]): void {
     for (const listener of this.#listeners) listener.flushing?.();
     for (const database of databases) {
+      if (database.table.slotCount === 0) continue;
       const keys = keysOf([database]);
       if (keys === null) this.dirty += database.size;
       database.flush();

@@ -5,8 +5,9 @@
 // how they were added. Here only the total size counts, so that members restored from a snapshot
 // agree with the others.
 
+import type { Span } from '../../base/latin1.js';
 import { assert } from '../../base/assert.js';
-import { ChunkedList } from './chunked-list.js';
+import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
 import { MutableValue, stringBytes } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
@@ -199,15 +200,10 @@ export class ListValue extends MutableValue {
     return this.freeze();
   }
 
-  /** Calls `ends` for each element, from the head or the tail, until it returns true. */
-  walk(fromTail: boolean, ends: (value: string) => boolean): void {
-    if (this.#pack === null) {
-      this.#items.walk(fromTail, ends);
-      return;
-    }
-    const values = this.slice(0, this.length);
-    if (fromTail) values.reverse();
-    values.some(ends);
+  /** Looks for `value` in up to `limit` elements from one end. Returns how many it has read. */
+  search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
+    if (this.#pack === null) return this.#items.search(value, fromTail, limit, onMatch);
+    return searchPack(this.#pack, value, fromTail, limit, onMatch);
   }
 
   /**
@@ -268,6 +264,26 @@ export class ListValue extends MutableValue {
     this.#itemBytes += sign * (ENTRY_BYTES + stringBytes(value));
     this.#packedBytes += sign * listpackEntryBytes(value);
   }
+}
+
+const element: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+function searchPack(pack: Listpack, value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
+  const count = Math.min(pack.count, limit);
+  let at = fromTail ? pack.end : pack.first;
+  for (let read = 0; read < count; read++) {
+    if (fromTail) at = pack.previous(at);
+    pack.span(at, element);
+    if (spanEquals(element, value) && onMatch(read)) return read + 1;
+    if (!fromTail) at = pack.next(at);
+  }
+  return count;
+}
+
+function spanEquals({ bytes, start, end }: Span, text: string): boolean {
+  if (end - start !== text.length) return false;
+  for (let i = 0; i < text.length; i++) if (bytes[start + i] !== text.charCodeAt(i)) return false;
+  return true;
 }
 
 function removeFromPack(pack: Listpack, value: string, limit: number, fromTail: boolean): number {

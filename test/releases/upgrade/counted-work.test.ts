@@ -144,17 +144,17 @@ describe.each(RELEASES)(
       }
     });
 
-    it('for searches in a long list', () => {
+    it.each([600, 5000])('for searches in a list of %i elements', (length) => {
       const run = bothVersions(releasedLevel);
       const rng = new Rng(3);
       const number = (below: number): string => String(rng.below(below));
-      run('EVAL', "for i = 1, 5000 do redis.call('RPUSH', 'list', i % 900) end", '0');
+      run('EVAL', `for i = 1, ${length} do redis.call('RPUSH', 'list', i % 290) end`, '0');
       for (let round = 0; round < 100; round++) {
         const rank = String(rng.below(7) - 3);
-        const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(6000)];
-        run('EVAL', SETTLED_CALL, '0', 'LPOS', 'list', number(1000), ...options);
-        run('EVAL', SETTLED_CALL, '0', 'LINSERT', 'list', 'AFTER', number(1000), '');
-        run('EVAL', SETTLED_CALL, '0', 'LREM', 'list', rank, number(1000));
+        const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(2 * length)];
+        run('EVAL', SETTLED_CALL, '0', 'LPOS', 'list', number(320), ...options);
+        run('EVAL', SETTLED_CALL, '0', 'LINSERT', 'list', 'AFTER', number(320), '');
+        run('EVAL', SETTLED_CALL, '0', 'LREM', 'list', rank, number(320));
       }
     });
 

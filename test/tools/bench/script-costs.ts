@@ -75,6 +75,7 @@ const ROWS: Readonly<Record<string, string>> = {
     "redis.call('XACK', 'log', 'g', x)",
   EXPIRE: "redis.call('EXPIRE', 'key:' .. i * 7919 % 200000, i % 1000 + 100000)",
   FLUSHDB: "redis.call('SELECT', 2) redis.call('SET', 'a', 'x') redis.call('FLUSHDB')",
+  'LPOS in a packed list': "redis.call('LPOS', 'packed', 'e1')",
   LPOS: "redis.call('LPOS', 'list', 'element:x')",
   'LREM of none': "redis.call('LREM', 'list', 0, 'element:x')",
   'LINSERT without pivot': "redis.call('LINSERT', 'list', 'BEFORE', 'element:x', 'y')",
@@ -133,6 +134,7 @@ const ROWS: Readonly<Record<string, string>> = {
 };
 
 const PREPARE = `
+for j = 1, 1000 do redis.call('RPUSH', 'packed', 'e' .. j) end
 redis.call('SET', 'big', string.rep('0123456789', 10000))
 redis.call('SET', 'bits', string.rep('0123456789', 100000))
 redis.call('SETRANGE', 'zeros', 1000000, 'x')

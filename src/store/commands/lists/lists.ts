@@ -109,11 +109,10 @@ function linsert(context: CommandContext, args: Args): Reply {
   const list = editList(context, args[1]!);
   if (list === undefined) return 0;
   const pivot = args[3]!;
-  let at = 0;
-  list.walk(false, (value) => {
-    if (value === pivot) return true;
-    at++;
-    return false;
+  let at = list.length;
+  list.search(pivot, false, list.length, (index) => {
+    at = index;
+    return true;
   });
   countReads(at, pivot);
   if (at === list.length) {
@@ -159,17 +158,15 @@ function lpos(context: CommandContext, args: Args): Reply {
   const list = readList(context, args[1]!);
   if (list === undefined) return count === null ? null : [];
   const wanted = count === null ? 1 : count === 0 ? Number.POSITIVE_INFINITY : count;
-  const stop = limit === 0 ? Number.POSITIVE_INFINITY : limit;
+  const stop = limit === 0 ? list.length : limit;
   const found: number[] = [];
   let skip = Math.abs(rank) - 1;
-  let index = 0;
   const element = args[2]!;
-  list.walk(rank < 0, (value) => {
-    if (value === element && skip-- <= 0) found.push(rank < 0 ? list.length - 1 - index : index);
-    index++;
-    return found.length >= wanted || index >= stop;
+  const read = list.search(element, rank < 0, stop, (distance) => {
+    if (skip-- <= 0) found.push(rank < 0 ? list.length - 1 - distance : distance);
+    return found.length >= wanted;
   });
-  countReads(index, element);
+  countReads(read, element);
   return count === null ? (found[0] ?? null) : found;
 }
 

@@ -2,17 +2,10 @@
 
 import { STABLE_DOCS_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
-import { arityMatches, categoriesOf } from '../../commands/catalogue.js';
+import { arityMatches } from '../../commands/catalogue.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import type {
-  Command,
-  CommandContext,
-  CommandFacts,
-  CommandFlag,
-  CommandLookup,
-  Run,
-} from '../../commands/spec.js';
+import { CATEGORIES, type Command, type CommandContext, type CommandFacts, type CommandFlag, type CommandLookup, type Run } from '../../commands/spec.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './command-reply.js';
@@ -57,11 +50,12 @@ function releasedTexts(command: Command): CommandTexts {
 type Test = (command: Command) => boolean;
 
 /** COMMAND LIST FILTERBY; there are no modules. */
-const FILTERS: Readonly<Record<string, (value: string) => Test>> = {
+const FILTERS: Readonly<Record<string, (value: string, commands: CommandLookup) => Test>> = {
   module: () => () => false,
-  aclcat(value) {
-    const category: string = value.toLowerCase();
-    return (command) => categoriesOf(command).some((one) => one === category);
+  aclcat(value, commands) {
+    const category = CATEGORIES.find((name) => name === value.toLowerCase());
+    const members = new Set(category === undefined ? [] : commands.inCategory(category));
+    return (command) => members.has(command);
   },
   pattern: (value) => (command) => globMatches(value, command.name, true),
 };
@@ -72,7 +66,7 @@ function list(args: readonly string[], commands: CommandLookup): Reply {
   if (args.length !== 5 || args[2]!.toLowerCase() !== 'filterby' || !Object.hasOwn(FILTERS, kind)) {
     return SYNTAX;
   }
-  return commands.rows.filter(FILTERS[kind]!(args[4]!)).map((command) => command.name);
+  return commands.rows.filter(FILTERS[kind]!(args[4]!, commands)).map((command) => command.name);
 }
 
 const INVALID_COMMAND = refusal('Invalid command specified');

@@ -78,9 +78,9 @@ describe('ListValue', () => {
       for (let i = 0; i < 6000; i++) edit(list, model, rng, limit);
       expect(list.length).toBe(model.length);
       expect([...list]).toEqual(model);
-      const backwards: string[] = [];
-      list.walk(true, (value) => backwards.push(value) === model.length);
-      expect(backwards).toEqual(model.toReversed());
+      const sought = model[model.length >> 1] ?? '';
+      const read = list.search(sought, true, model.length, () => true);
+      expect(read).toBe(model.toReversed().indexOf(sought) + 1);
       for (let i = 0; i < model.length; i++) same(list.get(i), model[i]);
       expect(list.get(model.length)).toBeUndefined();
       expect(list.get(-1)).toBeUndefined();
