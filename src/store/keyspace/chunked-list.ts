@@ -177,20 +177,20 @@ export class ChunkedList {
   /** See `ListValue.search`. */
   search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
     const chunks = this.#chunks;
-  let read = 0;
-  for (let i = 0; i < chunks.length && read < limit; i++) {
-    const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
-    const count = Math.min(chunk.length, limit - read);
-    // `includes` rules out a chunk much faster than the loop.
-    if (count < chunk.length || chunk.includes(value)) {
-      for (let j = 0; j < count; j++) {
-        const isMatch = chunk[fromTail ? chunk.length - 1 - j : j] === value;
-        if (isMatch && onMatch(read + j)) return read + j + 1;
+    let read = 0;
+    for (let i = 0; i < chunks.length && read < limit; i++) {
+      const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
+      const count = Math.min(chunk.length, limit - read);
+      // `includes` rules out a chunk much faster than the loop.
+      if (count < chunk.length || chunk.includes(value)) {
+        for (let j = 0; j < count; j++) {
+          const isMatch = chunk[fromTail ? chunk.length - 1 - j : j] === value;
+          if (isMatch && onMatch(read + j)) return read + j + 1;
+        }
       }
+      read += count;
     }
-    read += count;
-  }
-return read;
+    return read;
   }
 
   *forward(): IterableIterator<string> {

@@ -5,8 +5,8 @@
 // how they were added. Here only the total size counts, so that members restored from a snapshot
 // agree with the others.
 
-import type { Span } from '../../base/latin1.js';
 import { assert } from '../../base/assert.js';
+import type { Span } from '../../base/latin1.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
 import { MutableValue, stringBytes } from './memory.js';
@@ -268,7 +268,13 @@ export class ListValue extends MutableValue {
 
 const element: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
-function searchPack(pack: Listpack, value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
+function searchPack(
+  pack: Listpack,
+  value: string,
+  fromTail: boolean,
+  limit: number,
+  onMatch: OnMatch,
+): number {
   const count = Math.min(pack.count, limit);
   let at = fromTail ? pack.end : pack.first;
   for (let read = 0; read < count; read++) {

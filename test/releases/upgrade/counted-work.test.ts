@@ -182,7 +182,8 @@ describe.each(RELEASES)(
 );
 
 test.skipIf(!hasRelease('0.4.0'))('snapshots and digests at level 4 equal those of 0.4.0', () => {
-  const [released, current] = [releasedMember('0.4.0'), new LoneMachine()] as const;
+  const released = releasedMember('0.4.0');
+  const current = new LoneMachine();
   for (const member of [released, current]) {
     member.raise(4);
     for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);

@@ -4,6 +4,7 @@
 // event.
 
 import { Node } from '../../../src/atlasd/node.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
@@ -122,6 +123,8 @@ export class SimHost {
   wrongClock = false;
   /** It has been a full member, now or in an earlier process, and still has its data. */
   admitted = false;
+  /** The highest level that its next process supports. */
+  featureLevel = FEATURE_LEVEL;
   readonly #events: Events;
   readonly #net: SimNet;
   readonly #options: Options;
@@ -299,6 +302,7 @@ export class SimHost {
       fatal,
       platform: this.platformOf(process),
       limits: this.#options.limits,
+level: this.featureLevel,
     });
     node.onShutdown = () => this.stop();
     return node;

@@ -421,6 +421,13 @@ const PROFILES = {
     };
   },
   rebalance: sharded,
+  scan: (options, rng) => ({
+    ...sharded(options, rng),
+    nodes: 3,
+    snapshotWrites: pick(rng, 20, 100),
+    snapshotMinMs: 1,
+    historyBytes: 0,
+  }),
   /** Shards lose their voters during a migration, and their read replicas are promoted. */
   recovery: (options, rng) => {
     const layout = REPLICATED_LAYOUTS[rng.below(4) === 0 ? 1 : 0];

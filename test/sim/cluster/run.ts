@@ -10,6 +10,7 @@ import type { ProfileName } from './profiles.js';
 import { RebalancingRun } from './rebalancing.js';
 import { RecoveryRun } from './recovery.js';
 import { RemovalRun } from './removal.js';
+import { ScanningScriptsRun } from './scanning-scripts.js';
 import { Simulation } from './simulation.js';
 import type { Stage } from './stage.js';
 
@@ -38,6 +39,7 @@ function make(profile: ProfileName, seed: number, durationMs: number): Stage | S
   if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
+  if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 

@@ -5,7 +5,15 @@ import { globMatches } from '../../../base/glob.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import { CATEGORIES, type Command, type CommandContext, type CommandFacts, type CommandFlag, type CommandLookup, type Run } from '../../commands/spec.js';
+import {
+  CATEGORIES,
+  type Command,
+  type CommandContext,
+  type CommandFacts,
+  type CommandFlag,
+  type CommandLookup,
+  type Run,
+} from '../../commands/spec.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './command-reply.js';

@@ -1,0 +1,84 @@
+// The run of the profile `scan`. Under the faults of `slots`, scripts page through the keys and
+// write what they find, while a rolling upgrade raises the feature level. Members start with
+// different key table layouts. A digest mismatch at any snapshot fails the run.
+
+import { KEY_LAYOUT_LEVEL } from '../../../src/base/feature-levels.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
+import type { Machine } from '../../../src/store/machine/machine.js';
+import type { SimHost } from './host.js';
+import { MovingSlotsRun } from './moving-slots.js';
+import { SETTLE_MS } from './slot-episodes.js';
+import { type SlotGroup, TAGS } from './slot-groups.js';
+
+/** ARGV: the prefix of the keys that the script creates and deletes, and a number. */
+const STEP = `
+local cursor, trail = unpack(redis.call('HMGET', KEYS[1], 'cursor', 'trail'))
+local page = redis.call('SCAN', cursor or 0, 'COUNT', 7)
+for _, key in ipairs(page[2]) do
+  if key:find(ARGV[1], 1, true) and math.random(2) == 1 then redis.call('DEL', key) end
+end
+redis.call('SET', ARGV[1] .. ARGV[2], '')
+trail = redis.sha1hex((trail or '') .. table.concat(page[2]) .. redis.call('RANDOMKEY'))
+return redis.call('HSET', KEYS[1], 'cursor', page[1], 'trail', trail)`;
+
+export class ScanningScriptsRun extends MovingSlotsRun {
+  readonly #hosts = this.groups.flatMap(({ hosts }) => hosts);
+
+  constructor(seed: number, durationMs: number) {
+    super(seed, durationMs, 'scan');
+    for (const host of this.#hosts) host.featureLevel = KEY_LAYOUT_LEVEL - 1;
+  }
+
+  protected override startOperators(): void {
+    super.startOperators();
+    this.repeat(40, () => this.#step());
+    this.repeat(100, () => this.#changeLayout(this.pick(...this.#hosts)));
+    for (const host of this.#hosts) {
+      this.later(this.rng.below(Math.ceil(this.options.durationMs / 2)), () => {
+        host.featureLevel = FEATURE_LEVEL;
+        host.crash(false);
+        this.startWithin(host, 100);
+      });
+    }
+  }
+
+  protected override async conclude(): Promise<void> {
+    const isUpgraded = (): boolean => this.groups.every(hasFinishedUpgrade);
+    await this.runFor(SETTLE_MS, isUpgraded);
+    if (!isUpgraded()) this.fail('the feature level does not rise');
+    for (const group of this.groups) {
+      const layouts = new Set(machinesOf(group).map(layoutOf));
+      if (layouts.size > 1) this.fail('members have different key table layouts');
+    }
+  }
+
+  #step(): void {
+    const at = this.rng.below(TAGS.length);
+    const owner = this.groups.find(({ owned }) => owned[at]);
+    if (owner === undefined) return;
+    const tag = `{${TAGS[at]}}`;
+    const number = String(this.rng.below(1000));
+    this.count(`scan step at level ${owner.best?.machine.level ?? 'unknown'}`);
+    this.write(owner, ['EVAL', STEP, '1', `${tag}scan`, `${tag}token:`, number], 0);
+  }
+
+  /** Renumbers the slots of one member only, which must be harmless below the level. */
+  #changeLayout({ active }: SimHost): void {
+    const machine = active?.parts?.machine;
+    if (machine === undefined || machine.level >= KEY_LAYOUT_LEVEL) return;
+    if (machine.keyspace.observer === null) machine.keyspace.canonicalize();
+  }
+}
+
+function machinesOf({ hosts }: SlotGroup): readonly Machine[] {
+  return hosts.flatMap(({ active }) => active?.parts?.machine ?? []);
+}
+
+function hasFinishedUpgrade(group: SlotGroup): boolean {
+  return group.isSettled && machinesOf(group).every(({ level }) => level === FEATURE_LEVEL);
+}
+
+function layoutOf({ keyspace }: Machine): string {
+  const { table } = keyspace.database(0);
+  return [Array.from(table.walk(), (slot) => table.keyAt(slot)), table.freeSlots].join();
+}
