@@ -4,13 +4,13 @@
 // event.
 
 import { Node } from '../../../src/atlasd/node.js';
-import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import type { MemberKeys } from '../../../src/platform/member-keys.js';
 import type { Platform } from '../../../src/platform/platform.js';
 import type { ProcessFacts } from '../../../src/platform/process.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { Config } from '../../../src/store/settings/load.js';
@@ -302,7 +302,7 @@ export class SimHost {
       fatal,
       platform: this.platformOf(process),
       limits: this.#options.limits,
-level: this.featureLevel,
+      level: this.featureLevel,
     });
     node.onShutdown = () => this.stop();
     return node;

@@ -5,9 +5,9 @@
 import { KEY_LAYOUT_LEVEL } from '../../../src/base/feature-levels.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import type { Machine } from '../../../src/store/machine/machine.js';
+import { SETTLE_MS } from './episode.js';
 import type { SimHost } from './host.js';
 import { MovingSlotsRun } from './moving-slots.js';
-import { SETTLE_MS } from './slot-episodes.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
 /** ARGV: the prefix of the keys that the script creates and deletes, and a number. */

@@ -84,6 +84,7 @@ function statsFields(server: Server): InfoField[] {
     ['expired_subkeys', expiredFields],
     ['expired_keys', expired],
     ['evicted_keys', evicted],
+    ['evicted_scripts', server.group.machine.scripting?.cache.evictions ?? 0],
     ['evicted_clients', stats.clientsEvicted],
     ['keyspace_hits', hits],
     ['keyspace_misses', misses],
