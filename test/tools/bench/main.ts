@@ -15,6 +15,7 @@ import { growth } from './growth.js';
 import { handover } from './handover.js';
 import { httpJobs } from './http-jobs.js';
 import { jobs } from './jobs.js';
+import { diskWrites, idle } from './light-load.js';
 import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
 import { memory } from './memory.js';
@@ -63,6 +64,8 @@ const ROWS: Readonly<Record<string, Row>> = {
   jobs: { about: 'job queues in batches of 1,000', run: jobs },
   'http-jobs': { about: 'job queues over HTTP', run: httpJobs, beside: 'RivetQ says' },
   bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, beside: 'BullMQ' },
+  idle: { about: 'CPU time of three lightly loaded nodes', run: idle, beside: 'etcd' },
+  'disk-writes': { about: 'much data, 10 writes per second', run: diskWrites, rounds: 1 },
   growth: { about: 'ten times the work, beside what it costs', run: growth },
   tail: { about: 'latency of replicated SETs at a fixed rate', run: tail, rounds: 5 },
 };
