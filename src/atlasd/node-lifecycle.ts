@@ -411,6 +411,8 @@ export class NodeLifecycle {
       instruments,
       shutdown: ({ save }) => shutdown(save),
       warn: (message) => logger.child('server').warn(message),
+      onClientTurn: () => this.#memoryPolicy?.checkGarbage(),
+      onGateLifted: () => this.parts?.replica.schedule(),
     });
   }
 
@@ -450,6 +452,7 @@ export class NodeLifecycle {
       Object.assign(this.#profile, placementProfile(settings.values));
       logger.setLevel(logLevel);
       memoryPolicy.reload();
+      replica.schedule();
     });
     return server;
   }
@@ -481,7 +484,7 @@ export class NodeLifecycle {
       this.#configuredUsers.poll(server);
     };
     tick();
-    this.#timer = clock.every(TICK_MS, tick);
+    this.#timer = clock.every(TICK_MS, tick, 'shared');
     return shared;
   }
 }

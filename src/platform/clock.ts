@@ -19,8 +19,11 @@ export interface Clock {
   slept?(): number;
   /** Calls `run` once after `ms`, which is capped at about 24 days. */
   after(ms: number, run: () => void): Timer;
-  /** Calls `run` every `ms`. */
-  every(ms: number, run: () => void): Timer;
+  /**
+   * Calls `run` every `ms`. All `shared` timers with the same interval fire together, which saves
+   * an idle process wake-ups. Their first call may therefore come early.
+   */
+  every(ms: number, run: () => void, phase?: 'shared'): Timer;
   /** Calls `run` after the event loop has read the input that is available now. */
   endOfTurn(run: () => void): void;
   /** Calls `run` right after the current code, before the event loop reads more input. */
@@ -40,6 +43,26 @@ function sleptMs(): number {
   }
 }
 
+const sharedIntervals = new Map<number, { timer: NodeJS.Timeout; runs: Set<() => void> }>();
+
+function everyShared(ms: number, run: () => void): Timer {
+  const shared = sharedIntervals.get(ms) ?? {
+    runs: new Set<() => void>(),
+    timer: setInterval((): void => {
+      for (const each of shared.runs) each();
+    }, ms),
+  };
+  sharedIntervals.set(ms, shared);
+  shared.runs.add(run);
+  return {
+    cancel() {
+      if (!shared.runs.delete(run) || shared.runs.size > 0) return;
+      clearInterval(shared.timer);
+      sharedIntervals.delete(ms);
+    },
+  };
+}
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
@@ -49,7 +72,8 @@ export const systemClock: Clock = {
     const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MAX));
     return { cancel: () => clearTimeout(timer) };
   },
-  every(ms, run) {
+  every(ms, run, phase) {
+    if (phase === 'shared') return everyShared(ms, run);
     const timer = setInterval(run, ms);
     return { cancel: () => clearInterval(timer) };
   },

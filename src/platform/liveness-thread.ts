@@ -31,6 +31,10 @@ export class WorkerLiveness implements LivenessThread {
     this.#ticks.tick(delayed);
   }
 
+  sleepUntil(time: number): void {
+    this.#ticks.sleepUntil(time);
+  }
+
   enterScript(): void {
     this.#ticks.enterScript();
   }

@@ -22,6 +22,8 @@ export interface LivenessOrder {
 export interface LivenessThread {
   /** Call every `tickMs`. `delayed` is true if outgoing peer messages are backed up. */
   tick(delayed: boolean): void;
+  /** The next tick is not due before this Unix time in ms. Both threads share the wall clock. */
+  sleepUntil(time: number): void;
   /** Marks the main thread as running a script until its next tick. */
   enterScript(): void;
   order(order: LivenessOrder): void;
@@ -37,6 +39,10 @@ const TICKS_PER_POLL = 10;
 const BUSY_MS_MAX = 30_000;
 /** A higher limit during scripts, whose fuel budget takes longer on an overloaded host. */
 const SCRIPT_MS_MAX = 600_000;
+/** A sleeping main thread may be this many ticks late. */
+const OVERSLEEP_TICKS = 4;
+/** No sleep is this long, unless the wall clock has stepped back. */
+const SLEEP_TICKS_MAX = 20;
 const DELAYED = 1;
 const IN_SCRIPT = 2;
 /** Connections are closed if they stay unused or unopened for this many polls. */
@@ -46,7 +52,7 @@ const IDLE_POLLS_MAX = 10;
 export class MainTicks {
   readonly words: Int32Array;
 
-  constructor(words: Int32Array = new Int32Array(new SharedArrayBuffer(8))) {
+  constructor(words: Int32Array = new Int32Array(new SharedArrayBuffer(12))) {
     this.words = words;
   }
 
@@ -60,6 +66,15 @@ export class MainTicks {
 
   get inScript(): boolean {
     return (Atomics.load(this.words, 1) & IN_SCRIPT) !== 0;
+  }
+
+  sleepUntil(time: number): void {
+    Atomics.store(this.words, 2, time);
+  }
+
+  /** The rest of the announced sleep; negative after its end. The stored time wraps at 32 bits. */
+  sleepMsLeft(now: number): number {
+    return (Atomics.load(this.words, 2) - now) | 0;
   }
 
   enterScript(): void {
@@ -84,6 +99,8 @@ interface HeartbeatLink {
 export class Liveness {
   readonly #main: MainTicks;
   readonly #connect: Connect;
+  readonly #clock: Clock;
+  readonly #tickMs: number;
   readonly #timer: Timer;
   readonly #pollMs: number;
   readonly #links = new Map<string, HeartbeatLink>();
@@ -95,6 +112,8 @@ export class Liveness {
     const pollMs = TICKS_PER_POLL * tickMs;
     this.#main = main;
     this.#connect = connect;
+    this.#clock = clock;
+    this.#tickMs = tickMs;
     this.#pollMs = pollMs;
     this.#timer = clock.every(pollMs, () => this.#poll());
   }
@@ -114,7 +133,7 @@ export class Liveness {
     const newTicks = (count - this.#ticks) | 0;
     this.#ticks = count;
     this.#pollsWithoutTick = newTicks === 0 ? this.#pollsWithoutTick + 1 : 0;
-    const late = delayed || newTicks < TICKS_PER_POLL / 2;
+    const late = delayed || (newTicks < TICKS_PER_POLL / 2 && !this.#isMainAsleep);
     const pollsMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#pollMs);
     if (late && this.#pollsWithoutTick <= pollsMax) {
       const { frame, scriptFrame = frame } = this.#order;
@@ -124,6 +143,11 @@ export class Liveness {
     for (const link of this.#links.values()) {
       if (++link.idle > IDLE_POLLS_MAX) link.connection.destroy();
     }
+  }
+
+  get #isMainAsleep(): boolean {
+    const ticksLeft = this.#main.sleepMsLeft(this.#clock.now()) / this.#tickMs;
+    return ticksLeft >= -OVERSLEEP_TICKS && ticksLeft <= SLEEP_TICKS_MAX;
   }
 
   #send(to: LivenessTarget, frame: Uint8Array): void {

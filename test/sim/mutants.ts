@@ -150,7 +150,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'read-without-a-quorum',
     file: 'store/raft/leader-reads.ts',
-    from: 'const round = jointIndex(rounds(state, state.voters), rounds(state, state.outgoing));',
+    from: 'const round = confirmedRound(state);',
     to: 'const { round } = state.leaderReads;',
     profile: 'pause',
   },

@@ -12,6 +12,12 @@
 /** @type {readonly Place[]} */
 export const PLACES = [
   {
+    name: 'sleeping replica catches up on ticks',
+    file: 'store/replica/replica-timers.ts',
+    at: 'this.#alarmTicks -= ticks;',
+    when: 'ticks > 1',
+  },
+  {
     name: 'conflicting tail truncated',
     file: 'store/raft/state.ts',
     at: 'if (first <= this.log.lastIndex) {',

@@ -126,6 +126,7 @@ export class Dialer {
     if (!this.#up || this.pendingBytes > PENDING_BYTES_MAX) return false;
     for (const { length } of buffers) this.sentBytes += length;
     this.#output!.writev(buffers);
+    this.#pinger.noteSent();
     return true;
   }
 

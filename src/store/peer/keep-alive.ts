@@ -19,7 +19,7 @@ const MISSES_MAX = 6;
  */
 const BUSY_MISSES_MAX = 40;
 /** Minimum interval between pongs; short enough that every ping is answered. */
-const PONG_MS_MIN = PING_MS / 2;
+const PONG_MS_MIN = PING_MS * 0.7;
 
 export const PING: Buffer = frameHead(FrameKind.ping, 0, 0);
 export const PONG: Buffer = frameHead(FrameKind.pong, 0, 0);
@@ -30,6 +30,7 @@ export class Pinger {
   readonly #ping: () => void;
   readonly #dead: () => void;
   #timer: Timer | null = null;
+  #hasSent = false;
   #misses = 0;
   /** Number of misses during which the member reported itself busy. */
   #excused = 0;
@@ -41,10 +42,15 @@ export class Pinger {
     this.#dead = dead;
   }
 
+  /** Any data gets a pong, so it replaces the next ping. */
+  noteSent(): void {
+    this.#hasSent = true;
+  }
+
   pong(): void {
     this.#misses = 0;
     this.#excused = 0;
-    this.#timer ??= this.#clock.every(PING_MS, () => this.#tick());
+    this.#timer ??= this.#clock.every(PING_MS, () => this.#tick(), 'shared');
   }
 
   /**
@@ -65,7 +71,8 @@ export class Pinger {
   #tick(): void {
     if (this.#misses - this.#excused < MISSES_MAX && this.#misses < BUSY_MISSES_MAX) {
       this.#misses++;
-      this.#ping();
+      if (!this.#hasSent) this.#ping();
+      this.#hasSent = false;
       return;
     }
     this.stop();

@@ -289,6 +289,16 @@ export class PeerLinks {
     this.#liveness.enterScript();
   }
 
+  /** No tick is due for `ms`, which the liveness thread must not take for a stall. */
+  announceSleep(ms: number): void {
+    this.#liveness.sleepUntil(this.#options.clock.now() + ms);
+  }
+
+  /** True while liveness messages stand in for delayed messages, which needs regular ticks. */
+  get isDelayed(): boolean {
+    return this.#liveness.isDelayed;
+  }
+
   stopLiveness(): Promise<void> {
     return this.#liveness.stop();
   }

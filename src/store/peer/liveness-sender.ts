@@ -16,7 +16,13 @@ const BACKLOG_DECAY = 0.99;
 /** After a liveness message from the leader, a follower sends its own for this many ticks. */
 const TICKS_TO_ANSWER = 20;
 /** Fallback if the thread fails to start. */
-const NO_THREAD: LivenessThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
+const NO_THREAD: LivenessThread = {
+  tick() {},
+  sleepUntil() {},
+  enterScript() {},
+  order() {},
+  async stop() {},
+};
 
 export interface LivenessSenderParts {
   readonly nodeId: string;
@@ -35,6 +41,7 @@ export class LivenessSender {
   #bytes = 0;
   #sentBytes = 0;
   #leads = false;
+  #wasDelayed = false;
   #ticksToAnswer = 0;
 
   constructor(parts: LivenessSenderParts) {
@@ -43,11 +50,16 @@ export class LivenessSender {
 
   /** `links`: the connections to the other members, by their ids. */
   tick(term: number, leader: string, links: ReadonlyMap<string, Dialer>): void {
-    if (links.size === 0) return;
+    if (links.size === 0) {
+      this.#wasDelayed = false;
+      this.#ticksToAnswer = 0;
+      return;
+    }
     this.#thread ??= this.#start();
     const dialers = [...links.values()];
     this.#leads = leader === this.#parts.nodeId;
-    this.#thread.tick(this.#hasBacklog(dialers) || this.#ticksToAnswer > 0);
+    this.#wasDelayed = this.#hasBacklog(dialers) || this.#ticksToAnswer > 0;
+    this.#thread.tick(this.#wasDelayed);
     if (this.#ticksToAnswer > 0) this.#ticksToAnswer--;
     const to = dialers
       .filter(({ target }) => this.#leads || target.nodeId === leader)
@@ -61,6 +73,14 @@ export class LivenessSender {
       scriptFrame: encodeLiveness(term, true),
       to,
     });
+  }
+
+  get isDelayed(): boolean {
+    return this.#wasDelayed || this.#ticksToAnswer > 0;
+  }
+
+  sleepUntil(time: number): void {
+    this.#thread?.sleepUntil(time);
   }
 
   enterScript(): void {

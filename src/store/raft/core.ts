@@ -8,7 +8,7 @@ import { campaign, candidateDurable, startElection } from './election.js';
 import { accept } from './follower.js';
 import { checkHandlers, dispatch } from './handlers.js';
 import { appendMembership, leaderDurable, leaderTick, propose } from './leader.js';
-import { leaseMsLeft } from './leader-reads.js';
+import { confirmedRound, leaseMsLeft, openRound } from './leader-reads.js';
 import { resign, transferLeadership } from './leadership-transfer.js';
 import { allMembers, isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
 import type { Message } from './messages.js';
@@ -192,6 +192,34 @@ export class RaftCore<B> {
   /** Leader: commit notifications to send before a long command blocks the event loop. */
   commitNotices(): readonly Message<B>[] {
     return this.#state.role === 'leader' ? commitNotices(this.#state) : [];
+  }
+
+  /**
+   * The ticks until the next deadline, which the driver may deliver together. Any input can change
+   * this. A follower's deadline is an overdue heartbeat, so that a batch cannot start an election.
+   */
+  get idleTicks(): number {
+    const { role, leader, config, electionElapsed, heartbeatElapsed } = this.#state;
+    const { heartbeatTicks, electionTicks } = config;
+    if (leader === '') return 1;
+    if (role !== 'leader') {
+      const overdue = Math.floor(Math.min(1.5 * heartbeatTicks, electionTicks / 2));
+      return Math.max(1, overdue - electionElapsed);
+    }
+    if (this.isAlone) return Number.POSITIVE_INFINITY;
+    if (this.#state.leaderReads.waiting || this.#state.transferee !== '') return 1;
+    return Math.min(heartbeatTicks - heartbeatElapsed, electionTicks - electionElapsed);
+  }
+
+  /** Leader: starts a round that the next heartbeats carry, and returns its number. */
+  openRound(): number {
+    openRound(this.#state);
+    return this.#state.leaderReads.round;
+  }
+
+  /** The latest round that a quorum has answered; 0 unless this node leads. */
+  get confirmedRound(): number {
+    return this.role === 'leader' ? confirmedRound(this.#state) : 0;
   }
 
   tick(): void {

@@ -93,8 +93,13 @@ function promises<B>(state: RaftState<B>, members: readonly Progress[]): number[
   return members.map((member) => (member.id === state.id ? own : member.promisedRound));
 }
 
+/** The latest round that a quorum has answered. */
+export function confirmedRound<B>(state: RaftState<B>): number {
+  return jointIndex(rounds(state, state.voters), rounds(state, state.outgoing));
+}
+
 function confirmReads<B>(state: RaftState<B>): void {
-  const round = jointIndex(rounds(state, state.voters), rounds(state, state.outgoing));
+  const round = confirmedRound(state);
   state.leaderReads.confirm(round, (request, index) =>
     state.answerRead(request.from, request.id, index),
   );

@@ -63,6 +63,11 @@ export class DiskMonitor {
     this.#update();
   }
 
+  /** Starts timing a new flush now, instead of at the next tick, which may be far away. */
+  noteFlush(): void {
+    this.#flushHangs(0);
+  }
+
   onPeer(from: string, state: DiskState): void {
     this.#peers.set(from, state);
     this.#update();

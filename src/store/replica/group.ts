@@ -237,6 +237,8 @@ export interface GroupRequests {
 /** This node's view of the group. */
 export interface GroupView {
   readonly leads: boolean;
+  /** When this leader sent the last heartbeat known to have reached a quorum, in monotonic ms. */
+  readonly confirmedAt: number;
   /** This node was removed from its cluster. */
   readonly removed: boolean;
   /** Empty if no leader is known. */

@@ -36,6 +36,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
 function emptyView(nodeId: string, clock: Clock): GroupView {
   return {
     leads: false,
+    confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
     leaderId: '',
     capacities: { own: 0, hardLimit: 0 },

@@ -69,11 +69,13 @@ export class PeerPort implements LinkEvents {
     const isVote = message.type === 'preVoteResponse' || message.type === 'voteResponse';
     if (isVote && timelines.isPending) return;
     const { replica, core } = running;
+    replica.timers.catchUp();
     replica.updateLeaseClock();
     core.step(message);
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
-    if (isForReads) replica.flushImmediately();
+    const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;
+    if (isForReads || isKeepAlive) replica.flushImmediately();
     else replica.schedule();
   }
 
@@ -108,16 +110,19 @@ export class PeerPort implements LinkEvents {
 
   onClockProbe(from: string, askedAt: number): void {
     this.running?.clocks.onQuestion(from, askedAt);
-    this.running?.replica.schedule();
+    this.running?.replica.flushImmediately();
   }
 
   onClockAnswer(from: string, answer: ClockAnswer): void {
     this.running?.clocks.onAnswer(from, answer);
-    this.running?.replica.schedule();
+    // Only a new leader has writes that wait for the clocks, and it is awake.
+    if (!this.running?.replica.timers.asleep) this.running?.replica.schedule();
   }
 
   onLiveness(from: string, term: number): void {
+    this.running?.replica.timers.catchUp();
     this.running?.core.noteLiveness(from, term);
+    this.running?.replica.schedule();
   }
 
   onAdminRequest(from: string, request: AdminRequest): void {
@@ -145,6 +150,7 @@ export class PeerPort implements LinkEvents {
     running.integrity.onLinkUp(nodeId);
     running.diskMonitor.onLinkUp(nodeId);
     running.subscribers.onLinkUp(nodeId);
+    running.replica.timers.stayAwake();
     running.clocks.ask(nodeId);
     if (nodeId === running.core.leader) running.writes.resend(0);
     running.replica.schedule();
@@ -158,6 +164,8 @@ export class PeerPort implements LinkEvents {
       running.diskMonitor.onLinkDown(nodeId);
       running.subscribers.onLinkDown(nodeId);
     }
+    running.replica.timers.catchUp();
+    running.replica.timers.stayAwake();
     running.core.linkDown(nodeId);
     running.administration.linkDown(nodeId);
     running.replica.schedule();

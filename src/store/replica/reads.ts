@@ -73,6 +73,10 @@ export class Reads {
     return this.#turn.length;
   }
 
+  get isPending(): boolean {
+    return this.#asked.size + this.#refused.length + this.#confirmed.length > 0;
+  }
+
   get isAsking(): boolean {
     return this.#asked.size > 0;
   }

@@ -6,7 +6,7 @@
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock } from '../../platform/clock.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
 import type { RaftCore } from '../raft/core.js';
@@ -24,8 +24,10 @@ import type { Formation } from './membership/formation.js';
 import type { LeaderChanges } from './membership/leader-changes.js';
 import type { Members } from './membership/members.js';
 import type { OwnCluster } from './membership/own-cluster.js';
+import { QuorumContact } from './quorum-contact.js';
 import { ReadPace } from './read-pace.js';
 import type { Reads } from './reads.js';
+import { ReplicaTimers } from './replica-timers.js';
 import type { Integrity } from './snapshots/integrity.js';
 import type { OwnSnapshots } from './snapshots/own-snapshots.js';
 import type { ServedSnapshots } from './snapshots/served-snapshots.js';
@@ -74,16 +76,20 @@ export interface ReplicaParts extends GroupContext {
   readonly onGap: () => void;
 }
 
-/** Interval for checking timeouts and periodic work. */
-const POLL_MS = 50;
-/** Any time between two polls beyond this counts as an event-loop stall. */
-const LATE_POLL_MS = 2 * POLL_MS;
+/** Requests or disk writes that take longer wake the replica, which then polls for timeouts. */
+const QUIET_PENDING_MS = 50;
+/** More log than this between two polls wakes the replica, because polls free entries. */
+const QUIET_LOG_BYTES = 256 * 1024;
+/** A long sleep may include a long script, which must not count as a disk stall. */
+const DISK_TICKS_MAX = 15;
 
 export class Replica {
   /** Ms a client waits for a write or a linearizable read before it gets an error. */
   requestTimeoutMs: number;
   /** Elections this node has started. */
   elections = 0;
+  readonly timers: ReplicaTimers;
+  readonly quorumContact: QuorumContact;
   readonly #parts: ReplicaParts;
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
@@ -94,20 +100,19 @@ export class Replica {
   readonly #reads: Reads;
   readonly #readPace = new ReadPace();
   readonly #transfer: StateTransfer;
-  /** Null while the replica is stopped. */
-  #poller: Timer | null = null;
-  #ticker: Timer | null = null;
   #turnScheduled = false;
   #inTurn = false;
   /** Monotonic ms when this node last knew a leader. */
   #leaderSeenAt: number;
   #wasLeaderless = false;
   /**
-   * Uptime excluding event-loop stalls, such as long scripts. Client timeouts use this clock, so
-   * that a stall does not expire all of them at once.
+   * Uptime excluding sleep and event-loop stalls, such as long scripts. Client timeouts use this
+   * clock, so that a stall does not expire all of them at once.
    */
   #awakeMs = 0;
-  #polledAt: number;
+  #polledLogBytes = 0;
+  /** Since when requests or disk writes have been pending, in monotonic ms. */
+  #pendingSince = Number.POSITIVE_INFINITY;
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
@@ -121,20 +126,27 @@ export class Replica {
     this.#reads = parts.reads;
     this.#transfer = parts.transfer;
     this.#leaderSeenAt = parts.clock.monotonic();
-    this.#polledAt = this.#leaderSeenAt;
+    this.quorumContact = new QuorumContact(parts.core);
+    this.timers = new ReplicaTimers({
+      clock: parts.clock,
+      tickMs: parts.tickMs,
+      core: parts.core,
+      announceSleep: (ms) => parts.links.announceSleep(ms),
+      isQuiet: (now) => this.#isQuiet(now),
+      tick: (ticks) => this.#tick(ticks),
+      flush: () => this.flushImmediately(),
+      poll: (elapsedMs) => this.#poll(elapsedMs),
+    });
   }
 
   /** Call once the links and the storage are ready. */
   start(): void {
-    this.#keepTicking();
-    this.#poller = this.#clock.every(POLL_MS, () => this.#poll());
+    this.timers.start();
     this.schedule();
   }
 
   stop(): void {
-    this.#ticker?.cancel();
-    this.#poller?.cancel();
-    this.#poller = null;
+    this.timers.stop();
     void this.#links.stopLiveness();
     this.#writes.stop();
     this.#turnScheduled = true;
@@ -148,11 +160,11 @@ export class Replica {
   }
 
   /**
-   * Sends the core's messages immediately, because another member's reads are waiting for them. If
+   * Sends the core's messages immediately, without the cost or the delay of a full turn. If
    * a turn is running or scheduled, the turn sends them instead.
    */
   flushImmediately(): void {
-    if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
+    if (this.#turnScheduled || this.#inTurn || this.timers.stopped) {
       this.schedule();
       return;
     }
@@ -162,6 +174,7 @@ export class Replica {
       this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
+      this.timers.endTurn();
     } catch (error) {
       this.#parts.fatal(error);
     }
@@ -179,7 +192,8 @@ export class Replica {
   }
 
   #turn(): void {
-    if (this.#poller === null) return;
+    this.timers.catchUp();
+    if (this.timers.stopped) return;
     this.#parts.onTurnStart();
     this.#turnScheduled = false;
     this.#inTurn = true;
@@ -203,6 +217,8 @@ export class Replica {
       this.#inTurn = false;
       this.#parts.onTurnEnd();
       if (!this.#isDataReplaced) this.#reads.runEarly(this.#machine.appliedIndex);
+      if (this.timers.asleep) this.#parts.diskMonitor.noteFlush();
+      this.timers.endTurn();
     } catch (error) {
       this.#parts.fatal(error);
     }
@@ -230,6 +246,8 @@ export class Replica {
     const { logger, nodeId } = this.#parts;
     logRole(logger, change, nodeId, this.#core.votesGranted);
     if (change.role === 'candidate') this.elections++;
+    this.timers.stayAwake();
+    this.quorumContact.reset();
     if (change.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     // A long command may follow before the next tick.
     this.#links.tick(change.term, change.leader);
@@ -246,10 +264,13 @@ export class Replica {
     const records = entries.map(({ index, kind, body }) => {
       return { index, bytes: body.bytes, endsSegment: kind === 'checkpoint' };
     });
-    for (const entry of entries) time.note(entry.body.record.time);
+    for (const entry of entries) {
+      time.note(entry.body.record.time);
+      if (entry.kind === 'config') this.timers.stayAwake();
+    }
     durable.submit(hardState, records, () => {
       // A stopped replica must not send: its directory may belong to another member by now.
-      if (this.#poller === null) return;
+      if (this.timers.stopped) return;
       for (const message of afterDurable) this.#links.send(message);
       if (token !== 0) this.#core.appended(token);
       if (admitted) stable.saveAdmitted().catch(fatal);
@@ -280,20 +301,19 @@ export class Replica {
     this.schedule();
   }
 
-  /**
-   * A single-node leader batches its ticks at each poll. No peer depends on their timing, and timer
-   * wake-ups account for most of an idle process's CPU time.
-   */
-  #keepTicking(): void {
-    const { tickMs } = this.#parts;
-    const { role, isAlone } = this.#core;
-    if (role === 'leader' && isAlone && tickMs < POLL_MS) {
-      this.#ticker?.cancel();
-      this.#ticker = null;
-      this.#tick(Math.round(POLL_MS / tickMs));
-    } else {
-      this.#ticker ??= this.#clock.every(tickMs, () => this.#tick(1));
-    }
+  /** True if nothing is in progress that relies on frequent polls or turns. */
+  #isQuiet(now: number): boolean {
+    const { core, lag, own, durable, store, staleness, subscribers, integrity } = this.#parts;
+    const isPending =
+      this.#writes.proposals.bytes > 0 || this.#reads.isPending || durable.oldest !== null;
+    this.#pendingSince = isPending ? Math.min(this.#pendingSince, now) : Number.POSITIVE_INFINITY;
+    if (now - this.#pendingSince > QUIET_PENDING_MS) return false;
+    if (store.logBytes - this.#polledLogBytes > QUIET_LOG_BYTES) return false;
+    if (own.running || this.#transfer.installing || integrity.quarantined) return false;
+    if (subscribers.isSyncing || this.#links.isDelayed || this.#members.gone) return false;
+    if (lag.unsure || lag.behind || (staleness.limitMs > 0 && !core.isAlone)) return false;
+    if (core.role === 'leader') return core.membershipSettled && !this.#parts.clocks.awaited;
+    return core.leader !== '';
   }
 
   #tick(ticks: number): void {
@@ -303,18 +323,21 @@ export class Replica {
     // member must elect itself to replay its log, which has the users who may lift the fence.
     const rests = this.#members.gone && this.#core.role !== 'leader' && !this.#core.isAlone;
     this.#parts.formation.poll();
+    const { asleep } = this.timers;
+    if (asleep && this.#core.role === 'leader' && ticks >= this.#core.idleTicks) {
+      this.quorumContact.beforeHeartbeat(this.#clock.monotonic());
+    }
     for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
-    this.#parts.diskMonitor.tick(ticks);
+    this.#parts.diskMonitor.tick(asleep ? Math.min(ticks, DISK_TICKS_MAX) : ticks);
     this.#links.tick(this.#core.term, this.#core.leader);
-    this.schedule();
+    if (!asleep) this.schedule();
   }
 
-  #poll(): void {
+  #poll(elapsedMs: number): void {
     const { own, integrity, changes, administration, clocks } = this.#parts;
-    this.#keepTicking();
     const now = this.#clock.monotonic();
-    this.#awakeMs += Math.min(now - this.#polledAt, LATE_POLL_MS);
-    this.#polledAt = now;
+    this.#awakeMs += elapsedMs;
+    this.#polledLogBytes = this.#parts.store.logBytes;
     const before = this.#awakeMs - this.requestTimeoutMs;
     this.#reads.poll(this.#awakeMs, before);
     this.#parts.staleness.poll(now);

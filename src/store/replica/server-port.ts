@@ -99,6 +99,10 @@ export class ServerPort implements Group {
     return this.#parts.core.role === 'leader';
   }
 
+  get confirmedAt(): number {
+    return this.#replica.quorumContact.confirmedAt;
+  }
+
   get removed(): boolean {
     return this.#members.gone;
   }

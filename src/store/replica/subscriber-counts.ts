@@ -84,6 +84,11 @@ export class SubscriberCounts implements RemoteSubscribers {
     for (const count of counts) member.note(count);
   }
 
+  /** True while a new link has not received all counts. */
+  get isSyncing(): boolean {
+    return this.#initialSyncs.size > 0;
+  }
+
   onLinkUp(to: string): void {
     this.#parts.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
     this.#initialSyncs.set(to, this.#all());

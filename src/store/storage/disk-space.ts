@@ -113,7 +113,7 @@ export class DiskSpace implements Space {
     this.#update();
     void this.#check();
     this.#waits = true;
-    this.#timer = this.#options.clock.every(CHECK_MS, () => void this.#check());
+    this.#timer = this.#options.clock.every(CHECK_MS, () => void this.#check(), 'shared');
   }
 
   /** Writes that are waiting fail, and later ones do not wait. */

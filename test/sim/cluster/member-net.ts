@@ -83,6 +83,7 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
       );
       return {
         tick: (delayed) => ticks.tick(delayed),
+        sleepUntil: (time) => ticks.sleepUntil(time),
         enterScript: () => ticks.enterScript(),
         order: (order) => void net.events.schedule(1, second, () => liveness.order(order)),
         stop: async () => liveness.stop(),

@@ -8,6 +8,7 @@ import type { Connection } from '../../../src/platform/net.js';
 const TICKS_PER_LOOK = 10;
 /** One second: the limit for a main thread without ticks is 30 looks. */
 const TICK_MS = 100;
+const NOW = 1_800_000_000_000;
 
 function setup() {
   const main = new MainTicks();
@@ -16,6 +17,7 @@ function setup() {
   let look = (): void => {};
   const clock = {
     ...systemClock,
+    now: () => NOW,
     every: (ms: number, run: () => void) => {
       expect(ms).toBe(TICKS_PER_LOOK * TICK_MS);
       look = run;
@@ -103,4 +105,15 @@ it('a connection that broke or does not open is dialed again, and one without us
   for (let i = 0; i < 11; i++) pass(TICKS_PER_LOOK);
   expect(pass(0)).toEqual([]);
   expect(dialed).toHaveLength(4);
+});
+
+it.each([
+  ['within its announced sleep', 10, 0],
+  ['after it has overslept', -5, 1],
+  ['after the wall clock has stepped back', 1000, 1],
+])('a main thread without ticks is excused only while it sleeps: %s', (_, ticksLeft, dials) => {
+  const { main, dialed, pass } = setup();
+  main.sleepUntil(NOW + ticksLeft * TICK_MS);
+  pass(0);
+  expect(dialed).toHaveLength(dials);
 });

@@ -46,6 +46,10 @@ export interface RespServerOptions {
   readonly shutdown: (options: { save: boolean }) => void;
   /** For the operator's log. */
   readonly warn: (message: string) => void;
+  /** Called when a gate is removed, so that blocked clients are served at once. */
+  readonly onGateLifted?: () => void;
+  /** Called after each turn in which clients were active, even if the Raft group was not. */
+  readonly onClientTurn?: () => void;
 }
 
 /** Connections are checked once in this many samples, which is once per second. */
@@ -97,6 +101,8 @@ export class RespServer implements SessionServer {
   readonly #gapListeners: (() => void)[] = [];
   readonly #sampler: Timer;
   readonly #hour: LastHour;
+  readonly #options: RespServerOptions;
+  #gateTimer: Timer | null = null;
   #samples = 0;
   #nextId: number;
   #limits: RequestLimits = DEFAULT_LIMITS;
@@ -106,6 +112,7 @@ export class RespServer implements SessionServer {
   readonly #endTurn = (): void => {
     this.#turnScheduled = false;
     this.flushOutputs();
+    this.#options.onClientTurn?.();
   };
 
   constructor(options: RespServerOptions) {
@@ -121,6 +128,7 @@ export class RespServer implements SessionServer {
     this.topology = new Topology(options.group, options.clock, options.settings);
     this.shutdown = options.shutdown;
     this.warn = options.warn;
+    this.#options = options;
     this.stats = new ServerStats(options.clock.monotonic());
     this.slices = new TimeSlices(options.clock, () => {
       this.flushOutputs();
@@ -143,7 +151,7 @@ export class RespServer implements SessionServer {
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       return JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));
     };
-    this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample());
+    this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample(), 'shared');
   }
 
   /** Starts a session. `login` is set if the client has already authenticated. */
@@ -252,7 +260,7 @@ export class RespServer implements SessionServer {
   /** Flushes and closes all connections. The caller closes the listeners. */
   close(): void {
     this.#sampler.cancel();
-    this.topology.stop();
+    this.#gateTimer?.cancel();
     this.undecided.stop();
     this.flushOutputs();
     for (const session of [...this.clients.values()]) session.close('soon');
@@ -297,7 +305,10 @@ export class RespServer implements SessionServer {
   }
 
   setGate(gate: Gate | null): void {
+    const isChange = gate !== this.gate;
     this.gate = gate;
+    if (isChange) this.#expireGate();
+    if (isChange && gate === null) this.#options.onGateLifted?.();
     this.#stopExpiry(gate?.stopsExpiry === true);
     const waiting = [...this.clients.values()].filter((session) =>
       session.backpressure.isHeld(HOLD.GATE),
@@ -316,12 +327,24 @@ export class RespServer implements SessionServer {
     if (inTime) group.entries.expireNow();
   }
 
+  /** Sets a timer if the gate expires before the next sample. A gate may extend its deadline. */
+  #expireGate(): void {
+    const msLeft = (): number =>
+      (this.gate?.until ?? Number.POSITIVE_INFINITY) - this.clock.monotonic();
+    this.#gateTimer?.cancel();
+    if (msLeft() > SAMPLE_INTERVAL_MS) return;
+    this.#gateTimer = this.clock.after(Math.max(1, Math.ceil(msLeft())), () => {
+      if (msLeft() > 0) this.#expireGate();
+      else this.setGate(null);
+    });
+  }
+
   #sample(): void {
     const now = this.executor.beginTurn();
     if (this.readiness.loading) releaseTimedOut(this, this.clients.values());
     const { bytes } = this.group.machine.keyspace;
     this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
-    if (this.gate !== null && this.gate.until <= this.clock.monotonic()) this.setGate(null);
+    this.#expireGate();
     if (this.#samples++ % CHECK_EVERY !== 0) return;
     this.#hour.sample();
     for (const session of [...this.clients.values()]) session.check(now);

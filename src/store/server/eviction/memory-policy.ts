@@ -101,6 +101,11 @@ export class MemoryPolicy {
     this.#garbage.check(bytes, limit);
   }
 
+  /** Call after local reads, which produce garbage without applying an entry. */
+  checkGarbage(): void {
+    this.#garbage.check(this.#group.machine.keyspace.bytes, effectiveMaxmemory(this.#server));
+  }
+
   /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */
   #mayEvict(bytes: number): boolean {
     const { maxmemory, maxmemoryPolicy } = this.#settings.values;

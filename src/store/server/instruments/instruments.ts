@@ -25,9 +25,9 @@ export interface Identity {
 export const REDIS_VERSION = '7.2.4';
 
 /** ms between calls of `Instruments.sample`. */
-export const SAMPLE_INTERVAL_MS = 100;
+export const SAMPLE_INTERVAL_MS = 500;
 
-const RATE_SAMPLES = 16;
+const RATE_SAMPLES = 3;
 
 /** The mean rate of a counter over the last samples. */
 class Rate {

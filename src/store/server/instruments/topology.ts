@@ -3,7 +3,7 @@
 
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/clock.js';
 import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
 import { type Connected, isLocalhost, reachedBy } from './client-port.js';
@@ -44,8 +44,7 @@ export class Topology {
   #lastLeader: TopologyMember | null = null;
   /** When a quorum last confirmed this node's leadership, in monotonic ms. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
-  /** Schedules the leadership checks; null unless this node is the leader. */
-  #timer: Timer | null = null;
+  #checkAt = Number.NEGATIVE_INFINITY;
 
   constructor(group: GroupRequests & GroupView, clock: Clock, settings: Settings) {
     this.#group = group;
@@ -56,7 +55,7 @@ export class Topology {
   /** To be called at the end of each turn. */
   endTurn(): void {
     const { leaderId, leads } = this.#group;
-    if (leads && this.#timer === null) this.#confirmLeadership();
+    if (leads) this.#confirmLeadership();
     if (leaderId === this.#notifiedLeaderId) return;
     const leader = leaderId === '' ? null : this.leader;
     // The leader's address is unknown until its link is up.
@@ -72,10 +71,6 @@ export class Topology {
     this.#listeners.push(run);
   }
 
-  stop(): void {
-    this.#timer?.cancel();
-  }
-
   /**
    * True if this node reports itself as master. At most one member does, because no other leader
    * can be elected within an election timeout of a quorum's confirmation. False during a leadership
@@ -84,7 +79,7 @@ export class Topology {
   get isMaster(): boolean {
     const { role, voters } = this.#group.status();
     if (role !== 'Leader' || this.#group.membership().transferee !== '') return false;
-    const age = this.#clock.monotonic() - this.#confirmedAt;
+    const age = this.#clock.monotonic() - Math.max(this.#confirmedAt, this.#group.confirmedAt);
     const { raftElectionTimeout } = this.#settings.values;
     return voters === 1 || this.#group.canReadNow || age < raftElectionTimeout;
   }
@@ -158,16 +153,15 @@ export class Topology {
   }
 
   /**
-   * Periodically confirms leadership with a linearizable read, valid as of the time it was sent.
+   * A linearizable read proves that a quorum followed this leader when the read began. It is
+   * skipped while heartbeats prove the same.
    */
   #confirmLeadership(): void {
-    const { raftElectionTimeout } = this.#settings.values;
     const askedAt = this.#clock.monotonic();
-    const pause = Math.min(PERIOD_MS_MAX, raftElectionTimeout / ROUNDS);
-    this.#timer = this.#clock.after(pause, () => {
-      this.#timer = null;
-      if (this.#group.leads) this.#confirmLeadership();
-    });
+    if (askedAt < this.#checkAt) return;
+    const periodMs = Math.min(PERIOD_MS_MAX, this.#settings.values.raftElectionTimeout / ROUNDS);
+    this.#checkAt = askedAt + periodMs;
+    if (askedAt - this.#group.confirmedAt < 1.5 * periodMs) return;
     this.#group.read({
       onReadable: () => {
         this.#confirmedAt = Math.max(this.#confirmedAt, askedAt);

@@ -33,6 +33,7 @@ function pingsUntilDead(beforeEach: (pinger: Pinger) => void): number {
 
 it('a member that does not answer is dead soon, and a busy one later', () => {
   expect(pingsUntilDead(() => {})).toBe(6);
+  expect(pingsUntilDead((pinger) => pinger.noteSent())).toBe(0);
   expect(pingsUntilDead((pinger) => pinger.pong())).toBe(1000);
   expect(pingsUntilDead((pinger) => pinger.noteLiveness())).toBe(40);
   expect(pingsUntilDead((pinger) => pinger.noteLiveness(true))).toBe(1000);

@@ -176,6 +176,7 @@ export class FakeGroup implements Group {
   } satisfies GroupServices;
   automatic: boolean;
   leads = true;
+  confirmedAt = Number.NEGATIVE_INFINITY;
   waitingBytes = 0;
   canReadNow = true;
   readonly staleRefusal = null;

@@ -30,11 +30,22 @@ describe('a leader', () => {
     expect(topology.isMaster).toBe(true);
     // The time counts from the question, since the answer may have been long under way.
     clock.advance(ELECTION_TIMEOUT_MS - 51);
+    topology.endTurn();
     expect(topology.isMaster).toBe(true);
     clock.advance(1);
     expect(topology.isMaster).toBe(false);
     group.admitReads();
     expect(topology.isMaster).toBe(true);
+  });
+
+  it('needs no reads while a quorum answers its heartbeats', () => {
+    const { topology, group, clock } = server;
+    group.confirmedAt = clock.monotonic();
+    topology.endTurn();
+    expect([topology.isMaster, group.reads.length]).toEqual([true, 0]);
+    clock.advance(ELECTION_TIMEOUT_MS);
+    topology.endTurn();
+    expect([topology.isMaster, group.reads.length]).toEqual([false, 1]);
   });
 
   it('is always the master if it is alone', () => {
