@@ -16,7 +16,8 @@ export const NO_STORAGE = new SmtpReply(
   '4.3.1 Insufficient system storage, please try again later',
 );
 
-const MEASURE_MS = 2_000;
+/** A node's heartbeat measures more often than this, so the timer is only a fallback. */
+const MEASURE_MS = 2_500;
 /** A node also measures after it has accepted this share of the limit. */
 const MEASURE_SHARE = 1 / 32;
 /** A full queue accepts mail again below this share of the limit. */
@@ -65,11 +66,20 @@ export class QueueCapacity {
   }
 
   start(): void {
-    this.#timer ??= this.#options.clock.every(MEASURE_MS, () => void this.measure());
+    this.#timer?.cancel();
+    this.#timer = this.#options.clock.every(MEASURE_MS, () => void this.measure());
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /** Measures now instead of on the timer, so that the probe shares this turn's log entry. */
+  measureEarly(): void {
+    if (this.#timer === null) return;
+    this.start();
+    void this.measure();
   }
 
   get use(): QueueUse {
