@@ -98,9 +98,9 @@ export function testYaml(sections: Readonly<Record<string, string>>): string {
 }
 
 /** A node as its own process; the file of `yaml` must exist. */
-export function spawnNode(plan: NodePlan, yamlFile: string): ChildProcess {
+export function spawnNode(plan: NodePlan, yamlFile: string, checkout = REPOSITORY): ChildProcess {
   const flags = [...flagsOf(plan), ...(plan.flags ?? []), '--config', yamlFile];
-  return spawn(join(REPOSITORY, 'bin/helios-smtp'), flags, {
+  return spawn(join(checkout, 'bin/helios-smtp'), flags, {
     env: { ...process.env, NODE_ID: '', VALKEY_URL: '', NODE_OPTIONS: END_WITH_PARENT },
   });
 }

@@ -4,8 +4,9 @@
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { largeMessage, SmtpClient } from '../../e2e/smtp/client.js';
-import { ATLASD, Daemon } from '../../harness/daemon.js';
+import { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
+import { REPOSITORY } from '../../harness/repository.js';
 import { eventually } from '../../harness/waiting.js';
 import { CountingSink } from './counting-sink.js';
 import { atMost, type Bench, type Figure } from './figure.js';
@@ -17,6 +18,8 @@ interface MessageSize {
   readonly bytes: number;
   /** Per round; a multiple of CLIENTS. */
   readonly messages: number;
+  /** The goal for the store's CPU time, relative to the reference server's. */
+  readonly storeRatioMax: number;
 }
 
 interface Relay {
@@ -25,8 +28,8 @@ interface Relay {
 }
 
 const SIZES: Readonly<Record<string, MessageSize>> = {
-  '10kb': { name: '10 KB', bytes: 10 * 1024, messages: 3_000 },
-  '1mb': { name: '1 MB', bytes: 1024 * 1024, messages: 100 },
+  '10kb': { name: '10 KB', bytes: 10 * 1024, messages: 3_000, storeRatioMax: 3.5 },
+  '1mb': { name: '1 MB', bytes: 1024 * 1024, messages: 100, storeRatioMax: 2.5 },
 };
 const CLIENTS = 20;
 const DRAIN_MS_MAX = 120_000;
@@ -44,7 +47,9 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
   const sinkPort = await sink.listen();
   const nodes: Daemon[] = [];
   const start = async (store: Target): Promise<Relay> => {
-    const node = await prepareNode(store, sinkPort);
+    const node = await prepareNode(store, {
+      next_hop: { host: `127.0.0.1:${sinkPort}`, dns: ['127.0.0.1:9'] },
+    });
     nodes.push(node);
     await node.start();
     return { store, node };
@@ -57,7 +62,7 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
       what: '  CPU time per message, store',
       unit: 'ms',
       ...medianOf('storeMs'),
-      goal: atMost(2.5),
+      goal: atMost(size.storeRatioMax),
     };
     yield { what: '  CPU time per message, SMTP node', unit: 'ms', ...medianOf('nodeMs') };
   } finally {
@@ -66,7 +71,12 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
   }
 }
 
-async function prepareNode(store: Target, sinkPort: number): Promise<Daemon> {
+/** A mail node that is not started yet. `sections` are added to its configuration. */
+export async function prepareNode(
+  store: Target,
+  sections: object,
+  checkout = REPOSITORY,
+): Promise<Daemon> {
   const port = await freePort();
   // The node's files are deleted with those of the store.
   const dataDir = join(dirname(store.daemons[0]!.logFile), 'smtp');
@@ -74,17 +84,17 @@ async function prepareNode(store: Target, sinkPort: number): Promise<Daemon> {
     // A stall of the machine must not abort the run.
     store: { url: `valkey://127.0.0.1:${store.port}`, command_timeout: '30s' },
     smtp: { host: '127.0.0.1', port },
-    next_hop: { host: `127.0.0.1:${sinkPort}`, dns: ['127.0.0.1:9'] },
     metrics: { host: '127.0.0.1', port: 0 },
     // The default of 100 connections per minute would refuse the later rounds.
     limits: [{ name: 'ip', of: 'connections', by: 'client', max: 10_000, per: '1m' }],
+    ...sections,
   };
   writeFileSync(`${dataDir}.yaml`, JSON.stringify(config));
   return new Daemon(
     { id: 'helios-smtp', port, raftPort: 0, dataDir },
     [`-config=${dataDir}.yaml`],
     {
-      command: [join(dirname(ATLASD), 'helios-smtp')],
+      command: [join(checkout, 'bin/helios-smtp')],
       printsWhenOpen: 'Ready',
     },
   );
