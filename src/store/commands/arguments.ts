@@ -4,7 +4,13 @@ import { parseDouble, parseInt64, parseSafeInteger } from '../../base/numbers.js
 import type { Database } from '../keyspace/database.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { ErrorReply } from '../resp/reply.js';
-import { DATABASE_OUT_OF_RANGE, NOT_FLOAT, NOT_INTEGER, SYNTAX, TAKES_IMPORT } from './errors.js';
+import {
+  DATABASE_OUT_OF_RANGE,
+  IMPORT_IN_PROGRESS,
+  NOT_FLOAT,
+  NOT_INTEGER,
+  SYNTAX,
+} from './errors.js';
 import type { CommandContext } from './spec.js';
 
 export function int64(text: string, error: ErrorReply = NOT_INTEGER): number | bigint {
@@ -88,6 +94,6 @@ export function database(context: CommandContext, text: string): Database {
   const index = databaseIndex(text);
   if (index instanceof ErrorReply) throw index;
   const found = context.keyspace.database(index);
-  if (found.takesImport) throw TAKES_IMPORT;
+  if (found.isImporting) throw IMPORT_IN_PROGRESS;
   return found;
 }

@@ -28,7 +28,7 @@ export const DATABASE_OUT_OF_RANGE = new ErrorReply('ERR DB index is out of rang
 export const NOT_FROM_SCRIPTS = new ErrorReply('ERR This Redis command is not allowed from script');
 export const SAME_OBJECT = new ErrorReply('ERR source and destination objects are the same');
 
-export const TAKES_IMPORT = new ErrorReply(
+export const IMPORT_IN_PROGRESS = new ErrorReply(
   'READONLY this database takes over the data of another server: see helios-cli import',
 );
 export const OUT_OF_MEMORY = new ErrorReply(

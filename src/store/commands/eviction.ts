@@ -7,7 +7,7 @@ export const EVICT = 'EVICT';
 
 /** Runs `EVICT key [key ...]`, and returns the number of keys deleted. */
 export function evict({ db, keyspace }: CommandContext, args: readonly string[]): number {
-  if (db.takesImport) return 0;
+  if (db.isImporting) return 0;
   let evicted = 0;
   for (let i = 1; i < args.length; i++) {
     if (keyspace.isElsewhere?.(args[i]!)) continue;

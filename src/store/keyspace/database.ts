@@ -52,7 +52,7 @@ export interface DatabaseOwner {
 export class Database {
   readonly index: number;
   /** True during an import. Only the source server then decides when keys expire. */
-  takesImport = false;
+  isImporting = false;
   readonly #keyspace: DatabaseOwner;
   #table: KeyTable;
   /** Every slot with an expiry, including expired ones. */
@@ -240,7 +240,7 @@ export class Database {
 
   /** The earliest expiry of a key or a field in ms; Infinity when there is none. */
   nextDeadline(): number {
-    if (this.takesImport) return Number.POSITIVE_INFINITY;
+    if (this.isImporting) return Number.POSITIVE_INFINITY;
     const field = this.#expiringHashes.first()?.at ?? Number.POSITIVE_INFINITY;
     return Math.min(this.#nextKeyDeadline(), field);
   }
@@ -255,7 +255,7 @@ export class Database {
    * so that every member deletes the same ones. Returns their number.
    */
   deleteExpired(now: number, budget: number): number {
-    if (this.takesImport) return 0;
+    if (this.isImporting) return 0;
     let removed = 0;
     while (removed < budget && this.#nextKeyDeadline() <= now) {
       this.#expire(this.#deadlines.first());
@@ -407,7 +407,7 @@ export class Database {
   }
 
   #isExpired(at: number, now: number): boolean {
-    return at !== 0 && at <= now && !this.takesImport;
+    return at !== 0 && at <= now && !this.isImporting;
   }
 
   #insert(key: string, value: Value): number {

@@ -111,8 +111,8 @@ export class Digest {
   }
 
   /**
-   * Adds a key whose value is read element by element. The caller calls `add` of the result for
-   * each, and then `end`. `length`: the number of elements, which only a list needs at first.
+   * Starts a key whose value is streamed. Add each element to the result, then call `end`. Only
+   * lists need `length`.
    */
   addElements(
     db: number,
@@ -189,7 +189,7 @@ export class Digest {
   }
 }
 
-/** The part of a digest for the elements of one value, without the value. */
+/** Hashes a collection's elements one at a time, without materializing the collection. */
 export class ElementsDigest {
   readonly #isList: boolean;
   readonly #addKey: () => void;
@@ -199,7 +199,7 @@ export class ElementsDigest {
   #sumA = 0;
   #sumB = 0;
 
-  /** Goes on from the current hash. `length`: of a list; null if the order does not matter. */
+  /** Continues the current hash. `length` is null for an unordered collection. */
   constructor(length: number | null, addKey: () => void) {
     this.#isList = length !== null;
     this.#addKey = addKey;
@@ -321,9 +321,9 @@ function* absorbRows(table: IdTable, count: number): Steps {
   });
 }
 
-/** Absorbed in a step, in characters and words. */
+/** Characters and words hashed before yielding. */
 const STEP_LENGTH = 4096;
-/** What an element takes besides its characters. */
+/** The fixed cost of an element, in characters. */
 const ELEMENT_LENGTH = 32;
 let absorbed = 0;
 
@@ -421,7 +421,6 @@ function word(value: number): void {
   b = (Math.imul((b << 15) | (b >>> 17), M4) + a) | 0;
 }
 
-/** Ms since 1970. */
 function time(ms: number): void {
   word(ms | 0);
   word(Math.floor(ms / 2 ** 32));
@@ -465,7 +464,7 @@ function absorbSpan(bytes: Uint8Array, start: number, end: number): void {
   absorbBytes(bytes, start, whole);
   let x = a;
   let y = b;
-  // As `word` for each byte that is left, and for the length.
+  // An inlined `word` for each remaining byte, and then for the length.
   for (let at = whole; at <= end; at++) {
     const value = at < end ? bytes[at]! : end - start;
     x ^= Math.imul(value, M1);

@@ -62,7 +62,8 @@ export class Keyspace implements DatabaseOwner {
    * Computes the stamp for an idle time (s) or use counter given to RESTORE, -1 if not given. Set
    * by the server.
    */
-  placeAccess: (stamp: number, idleSeconds: number, frequency: number) => number = (stamp) => stamp;
+  restoreAccess: (stamp: number, idleSeconds: number, frequency: number) => number = (stamp) =>
+    stamp;
 
   /** Whether the cluster is sharded. */
   isShared = false;

@@ -4,10 +4,7 @@ import type { HostFunction } from './host-functions.js';
 import type { Library } from './library.js';
 import type { LuaVm } from './lua-vm.js';
 
-/**
- * After adding this, the low bits of the mantissa are the nearest integer, with ties rounded to
- * even.
- */
+/** Adding this leaves the nearest integer (ties to even) in the low bits of the mantissa. */
 const MAGIC = 2 ** 52 + 2 ** 51;
 const word = new DataView(new ArrayBuffer(8));
 

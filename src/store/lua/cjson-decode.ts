@@ -306,10 +306,7 @@ export class JsonDecoder {
     }
   }
 
-  /**
-   * Decodes the escape sequence at #at and moves past it. Returns null without moving when it is
-   * invalid.
-   */
+  /** Decodes and skips the escape at #at. If it is invalid, returns null without moving. */
   #readEscape(): string | null {
     const char = this.#text[this.#at + 1] ?? '';
     if (char === 'u') return this.#readUnicode();

@@ -16,7 +16,7 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = {
   '\r': '\\r',
 };
 
-/** By byte; empty if the byte needs no escape. */
+/** The escape sequence for each byte value; empty if the byte needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const isControl = byte < 0x20 || byte === DELETE;
   const unicode = isControl ? `\\u${byte.toString(16).padStart(4, '0')}` : '';
@@ -31,7 +31,6 @@ export class JsonOutput {
   bytes = kept;
   length = 0;
 
-  /** `char` is one character. */
   putChar(char: string): void {
     this.#reserve(1);
     this.bytes[this.length++] = char.charCodeAt(0);

@@ -13,10 +13,7 @@ export interface JsonSettings {
   decodeDepth: number;
   precision: number;
   keepBuffer: boolean;
-  /**
-   * How to encode NaN and infinity: false raises an error, true writes the number, 'null' writes
-   * null.
-   */
+  /** For NaN and infinity: false raises an error, true writes the number, 'null' writes null. */
   encodeInvalid: boolean | 'null';
   decodeInvalid: boolean;
 }
@@ -37,7 +34,7 @@ export function defaultSettings(): JsonSettings {
 
 type Setting = JsonSettings[keyof JsonSettings];
 
-/** With a range it is an integer, otherwise a boolean that can also be given as `on` or `off`. */
+/** A parameter with a range is an integer. Others are booleans, or the strings `on` and `off`. */
 interface Parameter {
   readonly setting: keyof JsonSettings;
   readonly range?: readonly [low: number, high: number];
@@ -85,13 +82,13 @@ export function settingFunctions(
   return functions;
 }
 
-interface Place {
+interface SettingArgument {
   readonly at: number;
   readonly name: string;
   readonly parameter: Parameter;
 }
 
-function readSetting(vm: LuaVm, state: number, { at, name, parameter }: Place): Setting {
+function readSetting(vm: LuaVm, state: number, { at, name, parameter }: SettingArgument): Setting {
   const { range, setting } = parameter;
   if (range !== undefined) {
     const value = Math.trunc(vm.numberArgument(state, at, name));

@@ -27,10 +27,10 @@ const COUNTER = [I32, MUTABLE, OP.const, 0, OP.end];
 /** The number of parameters of luaV_execute. Its local variables are numbered after them. */
 const EXECUTE_PARAMETERS = 2;
 
-/** Instructions inserted at each place. */
+/** The metering instructions for each insertion point. */
 interface Meters {
   readonly atLoop: readonly number[];
-  /** Also before a `return`. */
+  /** These are also inserted before a `return`. */
   readonly beforeCall: readonly number[];
   readonly afterCall: readonly number[];
   readonly beforeSelfCall: readonly number[];
@@ -80,7 +80,7 @@ function appended(content: Uint8Array, elements: readonly (readonly number[])[])
   return out.bytes();
 }
 
-/** `fuel`: the index of its global. The depth is in the next one. */
+/** `fuel` is the index of the fuel global. The depth global follows it. */
 function metersFor(fuel: number): Meters {
   const depth = fuel + 1;
   const step = (global: number, operation: number): number[] => {

@@ -1,6 +1,6 @@
-// Loads libraries of functions and runs their functions. Loading runs the library's code, which
-// registers the functions. The image that follows is where each call of one starts: what a function
-// changes in the variables of its library ends with the call.
+// Loads function libraries and calls their functions. Loading runs the library's code, which
+// registers the functions, and then captures a memory image. Every call starts from that image, so
+// changes to the library's variables last only for one call.
 
 import type { LibraryMaker } from './library.js';
 import { LIBRARY_PRELUDE } from './library-prelude.js';
@@ -12,7 +12,7 @@ const CALLBACKS = 3;
 const RUN = 4;
 /** Half a second, as in Redis. */
 const LOAD_FUEL = 40_000_000;
-/** A call copies the memory of its library. */
+/** Libraries are limited in size because every call copies the library's heap. */
 const LIBRARY_BYTES_MAX = 16 * 2 ** 20;
 const BYTES_PER_FUEL = 64;
 
@@ -31,10 +31,7 @@ export class LibraryEngine extends LuaEngine {
     super(interpreter, makers, { code: LIBRARY_PRELUDE, results: RUN, errorFuel: ERROR_FUEL });
   }
 
-  /**
-   * Runs the code of a library. Returns its functions or an error message. The result depends only
-   * on `code`. `name` is that of the image.
-   */
+  /** Runs a library and caches its image as `name`. Returns its functions or an error message. */
   load(name: string, code: string): readonly RegisteredFunction[] | string {
     const { vm } = this;
     vm.restore(this.base, LOAD_FUEL);
@@ -85,7 +82,7 @@ export class LibraryEngine extends LuaEngine {
     return this.imageOf(name)!;
   }
 
-  /** Reads the list on top of the stack: name, description or false, and flags in turn. */
+  /** Reads the flat list of (name, description or false, flags) on top of the stack. */
   #registered(state: number): readonly RegisteredFunction[] {
     const { lua } = this.vm;
     const item = (place: number): string | null => {

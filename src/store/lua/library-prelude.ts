@@ -1,12 +1,11 @@
-// The prelude of libraries of functions: that of scripts, and redis.register_function.
+// The prelude for function libraries: the script prelude plus redis.register_function.
 
 import { ENVIRONMENT, PROTECTION } from './prelude.js';
 
 /**
- * Results: the real globals, the error handler, the functions that the library registers, by name,
- * and a function that runs the library's code. While that runs, the code sees nothing but
- * redis.register_function, redis.log and constants. Results of a run: true and what was registered,
- * with name, description or false, and flags in turn; or false and an error message.
+ * Returns the real globals, the error handler, the table of registered functions, and a loader. The
+ * loader runs library code with access only to redis.register_function, redis.log and constants. It
+ * returns true and the registrations, or false and an error message.
  */
 export const LIBRARY_PRELUDE = `${ENVIRONMENT}${PROTECTION}
 local lower, find, ipairs, pairs, tostring = string.lower, string.find, ipairs, pairs, tostring

@@ -1,7 +1,7 @@
-// The environment of Redis in a Lua VM, and runs of code in it. What is compiled becomes an image
-// of the VM's memory, and each run starts from an image (lua-vm.ts explains why). A run ends with a
-// value, a Lua error, or a stop because of exhausted fuel or memory, deep recursion or a fault in
-// the VM. None of these is fatal for the process.
+// Runs code in a Lua VM with Redis's script environment. Compiled code is captured as a memory
+// image, and each run starts from one (lua-vm.ts explains why). A run returns a value, raises a Lua
+// error, or is stopped for fuel, memory, recursion depth or a VM fault. None of these crashes the
+// process.
 
 import { AssertionError, assert } from '../../base/assert.js';
 import { bit } from './bit.js';
@@ -16,10 +16,10 @@ import { struct } from './struct.js';
 
 const IMAGES_BYTES_MAX = 64 * 2 ** 20;
 const PER_STRING_FUEL = 8;
-/** Before the third feature level errors cost nothing more than other steps. */
+/** The extra cost of raising an error, from feature level 3 on. */
 export const ERROR_FUEL = 250;
 
-/** Positions on the Lua stack of every image; what else the prelude returns comes after them. */
+/** Stack positions in every image. The prelude's other results follow them. */
 export const GLOBALS = 1;
 export const HANDLER = 2;
 
@@ -32,20 +32,14 @@ export interface RunInput {
   readonly fuel: number;
 }
 
-/**
- * Functions for the possible ends of a run. For `value` and `failure`, the result is on top of the
- * stack.
- */
+/** Callbacks for each outcome. For `value` and `failure`, the result is on top of the stack. */
 export interface RunHandlers<T> {
   value(state: number): T;
   failure(state: number): T;
   stopped(reason: StopReason): T;
 }
 
-/**
- * The Lua code that runs once, and how many values it returns. `errorFuel`: what an error costs,
- * since it is an exception of JavaScript.
- */
+/** Lua setup code and its result count. `errorFuel` pays for an error's JavaScript exception. */
 export interface Prelude {
   readonly code: string;
   readonly results: number;
@@ -59,27 +53,30 @@ export class LuaEngine {
   readonly random = new RandomSequence();
   /** The limit of LuaVm.countCopy for the next run. */
   copyBytesMax = Number.POSITIVE_INFINITY;
-  /** Before anything was compiled. */
+  /** The image after the prelude, before any user code. */
   protected readonly base: Image;
   /** Least recently used first. */
   readonly #images = new Map<string, Image>();
   #newestImage: Image | undefined;
   #imageBytes = 0;
-  readonly #begins: (() => void)[] = [];
+  readonly #resetHooks: (() => void)[] = [];
 
   constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], prelude: Prelude) {
     const libraries: Library[] = [];
     const all = [cjson, cmsgpack, struct, bit, ...makers];
     this.vm = new LuaVm(interpreter, prelude.errorFuel, (vm) => {
       libraries.push(mathRandom(vm, this.random), ...all.map((make) => make(vm)));
-      return [...refusals(vm), ...libraries.flatMap(({ functions }) => Object.values(functions))];
+      return [
+        ...globalGuards(vm),
+        ...libraries.flatMap(({ functions }) => Object.values(functions)),
+      ];
     });
-    for (const { begin } of libraries) if (begin !== undefined) this.#begins.push(begin);
+    for (const { begin } of libraries) if (begin !== undefined) this.#resetHooks.push(begin);
     this.#openLibraries(libraries, prelude);
     this.base = this.vm.capture();
   }
 
-  /** Of what was compiled. */
+  /** Total size of the cached images. */
   get imageBytes(): number {
     return this.#imageBytes;
   }
@@ -110,9 +107,7 @@ export class LuaEngine {
     }
   }
 
-  /**
-   * Starts from an image. `prepare` pushes a function and its arguments, and returns their number.
-   */
+  /** Restores an image. `prepare` pushes a function and returns its argument count. */
   protected call<T>(
     image: Image,
     fuel: number,
@@ -121,7 +116,7 @@ export class LuaEngine {
   ): T {
     const { vm } = this;
     vm.restore(image, fuel, this.copyBytesMax);
-    for (let i = 0; i < this.#begins.length; i++) this.#begins[i]!();
+    for (let i = 0; i < this.#resetHooks.length; i++) this.#resetHooks[i]!();
     const { lua, state } = vm;
     try {
       const failed = lua.lua_pcall(state, prepare(state), 1, HANDLER) !== 0;
@@ -176,27 +171,27 @@ export class LuaEngine {
     lua.luaopen_math(state);
     lua.luaopen_debug(state);
     lua.lua_settop(state, 0);
-    let place = REFUSALS;
-    for (const library of libraries) place = this.#addLibrary(library, place);
+    let functionIndex = GLOBAL_GUARD_COUNT;
+    for (const library of libraries) functionIndex = this.#addLibrary(library, functionIndex);
     const opened = vm.capture();
     assert(vm.load(state, prelude.code, '=prelude'), 'the prelude compiles');
     if (prelude.isCompact) assert(this.reloadCompactly(opened), 'the prelude loads as bytecode');
-    for (let i = 0; i < REFUSALS; i++) vm.pushFunction(state, i);
-    assert(lua.lua_pcall(state, REFUSALS, prelude.results, 0) === 0, 'the prelude runs');
+    for (let i = 0; i < GLOBAL_GUARD_COUNT; i++) vm.pushFunction(state, i);
+    assert(lua.lua_pcall(state, GLOBAL_GUARD_COUNT, prelude.results, 0) === 0, 'the prelude runs');
     if (prelude.isCompact) lua.lua_gc(state, LUA_GCCOLLECT, 0);
   }
 
-  #addLibrary(library: Library, firstPlace: number): number {
+  #addLibrary(library: Library, firstIndex: number): number {
     const { vm } = this;
     const { lua, state } = vm;
-    let place = firstPlace;
+    let functionIndex = firstIndex;
     vm.getField(state, LUA_GLOBALSINDEX, library.name);
     if (lua.lua_type(state, -1) === 0) {
       lua.lua_settop(state, -2);
       lua.lua_createtable(state, 0, 0);
     }
     for (const name of Object.keys(library.functions)) {
-      vm.pushFunction(state, place++);
+      vm.pushFunction(state, functionIndex++);
       vm.setField(state, -2, name);
     }
     for (const [name, value] of Object.entries(library.constants ?? {})) {
@@ -209,14 +204,14 @@ export class LuaEngine {
       vm.setField(state, -2, name);
     }
     vm.setField(state, LUA_GLOBALSINDEX, library.name);
-    return place;
+    return functionIndex;
   }
 }
 
-const REFUSALS = 2;
+const GLOBAL_GUARD_COUNT = 2;
 
 /** Functions called when a script reads an unknown global or writes any global. */
-function refusals(vm: LuaVm): readonly HostFunction[] {
+function globalGuards(vm: LuaVm): readonly HostFunction[] {
   return [
     (state) => {
       const name = vm.toText(state, 2);

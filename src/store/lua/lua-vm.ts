@@ -19,19 +19,13 @@ import { instantiate, type LuaInstance } from './wasm-imports.js';
 
 /** Limit for linear memory in bytes, including the interpreter and its stack. */
 export const MEMORY_MAX = 160 * 2 ** 20;
-/**
- * An instance with more memory than this is replaced before the next run, because WebAssembly
- * memory cannot shrink.
- */
+/** WebAssembly memory cannot shrink, so a larger instance is replaced before the next run. */
 const MEMORY_KEPT = 32 * 2 ** 20;
 /** Start of the static data in every Emscripten binary. */
 const CONSTANTS_START = 1024;
 /** The static data below this address is read-only (.rodata ends at 26,112 in this binary). */
 export const DATA_START = 25 * 1024;
-/**
- * Strings are copied through the low end of the C stack, which the interpreter's depth limits keep
- * free.
- */
+/** Strings are copied through the low end of the C stack, which the depth limits keep free. */
 const SCRATCH_BYTES = 2 ** 16;
 const FUEL_UNLIMITED = 2 ** 31 - 1;
 const BYTES_PER_FUEL = 64;
@@ -40,16 +34,13 @@ const VALUE_BYTES = 48;
 const CHARGE_BATCH = 2048;
 const NOT_ENOUGH_MEMORY = 'not enough memory';
 
-/**
- * The compiled code of the interpreter, with meters. It has no state, so all VMs of a process can
- * share it.
- */
+/** The compiled, metered interpreter. It is stateless, so all VMs of a process share it. */
 export class LuaInterpreter {
   static readonly #known = new WeakMap<Uint8Array, LuaInterpreter>();
   readonly #binary: Uint8Array;
   #module: WebAssembly.Module | null = null;
 
-  /** The interpreter for this binary, the same one at each call. */
+  /** Returns the cached interpreter for this binary. */
   static of(binary: Uint8Array): LuaInterpreter {
     const known = LuaInterpreter.#known.get(binary) ?? new LuaInterpreter(binary);
     LuaInterpreter.#known.set(binary, known);
@@ -74,10 +65,7 @@ export interface Image {
   readonly heap: Uint8Array;
 }
 
-/**
- * Thrown in a host function when the fuel of the script is used up. Inside the interpreter this is
- * a trap.
- */
+/** Thrown in a host function when the script runs out of fuel. The interpreter traps instead. */
 export class OutOfFuel {}
 
 /** Thrown in a host function to stop a script that needs too much memory. pcall cannot catch it. */
@@ -109,10 +97,7 @@ export class LuaVm {
   #copiedBytes = 0;
   #copyBytesMax = Number.POSITIVE_INFINITY;
 
-  /**
-   * Calls `makeFunctions` immediately; the functions it returns may use the VM only when they are
-   * called.
-   */
+  /** Calls `makeFunctions` during construction, so it must not use the VM yet. */
   constructor(
     interpreter: LuaInterpreter,
     errorFuel: number,
@@ -178,7 +163,7 @@ export class LuaVm {
     this.resetCopies();
   }
 
-  /** Bytes that Lua uses in it, as Redis counts them. */
+  /** The size of the Lua heap, as Redis reports it. */
   get usedBytes(): number {
     this.#instance.fuel.set(FUEL_UNLIMITED);
     return 1024 * this.lua.lua_gc(this.state, LUA_GCCOUNT, 0);
@@ -287,9 +272,7 @@ export class LuaVm {
     return string;
   }
 
-  /**
-   * Compiles a text and pushes the function. On failure returns false and pushes the error message.
-   */
+  /** Compiles source and pushes the function, or pushes the error message and returns false. */
   load(state: number, text: string, chunkName: string): boolean {
     const wasm = this.lua;
     const at = wasm.malloc(Math.max(text.length, 1));
@@ -317,10 +300,7 @@ export class LuaVm {
     this.lua.lua_setfield(state, index, this.#cString(field));
   }
 
-  /**
-   * Pops a key and a value and stores them in the table at `index`. Raises a Lua error for an
-   * invalid key.
-   */
+  /** Pops a key and a value into the table at `index`. An invalid key raises a Lua error. */
   setTable(state: number, index: number): void {
     this.lua.lua_settable(state, index);
   }
@@ -401,10 +381,7 @@ export class LuaVm {
     return { largest, count };
   }
 
-  /**
-   * Raises an error like luaL_checktype: `bad argument #1 to 'f' (number expected, got nil)`. Does
-   * not return.
-   */
+  /** Raises an error like luaL_checktype: `bad argument #1 to 'f' (number expected, got nil)`. */
   #raiseArgument(state: number, index: number, functionName: string, expected: string): never {
     const type = this.memory.typeAt(state, index);
     const got = type < 0 ? 'no value' : TYPE_NAMES[type];
@@ -448,10 +425,7 @@ export class LuaVm {
     wasm.free(at);
   }
 
-  /**
-   * Writes a field name to the scratch memory as a C string. The called function must read it at
-   * once.
-   */
+  /** Writes a C string to the scratch area. It is valid only for the next API call. */
   #cString(text: string): number {
     const at = this.#scratch;
     putLatin1(this.memory.bytes, at, text);

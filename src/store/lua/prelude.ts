@@ -4,7 +4,7 @@
 // function that raises an error; writes raise an error. Redis locks its globals with a modified
 // interpreter; the effect is the same.
 
-/** What both preludes begin with. */
+/** The common start of the script and library preludes. */
 export const ENVIRONMENT = `
 local refuseRead, refuseWrite = ...
 local READONLY = 'Attempt to modify a readonly table'
@@ -101,9 +101,8 @@ for view in pairs(locked) do getmetatable(view).__metatable = guard end
 `;
 
 /**
- * For scripts. Arguments: the host functions for invalid reads and writes. Results: the real
- * globals and the error handler. Without protection the text must stay as it is: addresses in
- * memory depend on it, and on these the order of some tables.
+ * Takes the handlers for invalid reads and writes, and returns the real globals and the error
+ * handler. The text must not change: heap addresses depend on it, and so does some table order.
  */
 export const scriptPrelude = (
   protects: boolean,

@@ -36,7 +36,7 @@ export class ScriptEngine extends LuaEngine {
     vm.restore(this.base, COMPILE_FUEL);
     try {
       if (!vm.load(vm.state, text, '@user_script')) return vm.toText(vm.state, -1) ?? '';
-      // Or each run would collect the garbage of the compiler again.
+      // Otherwise every run would collect the compiler's garbage again.
       if (this.#isStrict) vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
       const image = this.#capture();
       this.remember(sha, image);

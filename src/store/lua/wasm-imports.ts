@@ -48,10 +48,7 @@ function refusing(names: readonly string[]): Record<string, unknown> {
   return Object.fromEntries(names.map((name) => [name, () => ENOSYS]));
 }
 
-/**
- * Creates an instance with at most `memoryMax` bytes of memory. A Lua error costs `errorFuel`
- * besides its steps.
- */
+/** Creates an instance limited to `memoryMax` bytes. Each Lua error costs `errorFuel` extra. */
 export function instantiate(
   module: WebAssembly.Module,
   memoryMax: number,

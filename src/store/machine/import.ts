@@ -146,7 +146,7 @@ export class Import implements ImportHost, Part {
 
   #setTaking(takes: boolean): void {
     for (const index of this.status?.databases ?? []) {
-      this.#keyspace.database(index).takesImport = takes;
+      this.#keyspace.database(index).isImporting = takes;
     }
   }
 }

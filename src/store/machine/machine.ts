@@ -17,7 +17,7 @@ import {
 } from '../../base/feature-levels.js';
 import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
-import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT, wrongArity } from '../commands/errors.js';
+import { execAbort, IMPORT_IN_PROGRESS, OUT_OF_MEMORY, wrongArity } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { importRefusal } from '../commands/import.js';
 import { noPermission, noPermissionInExec } from '../commands/permissions.js';
@@ -574,8 +574,8 @@ export class Machine {
       if (context === this.#writeContext) this.slots.beforeWrite(command);
     }
     if (onRead !== null && command.flags.includes('readonly')) onRead(command, args);
-    if (context.db.takesImport && command.flags.includes('write') && command.keys.length > 0) {
-      return TAKES_IMPORT;
+    if (context.db.isImporting && command.flags.includes('write') && command.keys.length > 0) {
+      return IMPORT_IN_PROGRESS;
     }
     const effects = context === this.#writeContext ? this.#effects : null;
     if (effects === null) return execute(command, context, args, this.#onBug);

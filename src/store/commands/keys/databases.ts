@@ -6,7 +6,7 @@ import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int32 } from '../arguments.js';
 import { asRequest } from '../effects.js';
-import { DATABASE_OUT_OF_RANGE, SYNTAX, TAKES_IMPORT } from '../errors.js';
+import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, SYNTAX } from '../errors.js';
 import { type Command, type CommandContext, rowsOf } from '../spec.js';
 
 type Args = readonly string[];
@@ -37,7 +37,7 @@ function checkMode(args: Args): void {
 
 function flushdb(context: CommandContext, args: Args): Reply {
   checkMode(args);
-  if (context.db.takesImport) throw TAKES_IMPORT;
+  if (context.db.isImporting) throw IMPORT_IN_PROGRESS;
   context.keyspace.flush([context.db]);
   return OK;
 }
@@ -45,7 +45,7 @@ function flushdb(context: CommandContext, args: Args): Reply {
 function flushall(context: CommandContext, args: Args): Reply {
   checkMode(args);
   const { databases } = context.keyspace;
-  if (databases.some(({ takesImport }) => takesImport)) throw TAKES_IMPORT;
+  if (databases.some(({ isImporting }) => isImporting)) throw IMPORT_IN_PROGRESS;
   context.keyspace.flush(databases);
   return OK;
 }
@@ -58,7 +58,7 @@ function swapdb(context: CommandContext, args: Args): Reply {
   const { keyspace } = context;
   const a = keyspace.database(first);
   const b = keyspace.database(second);
-  if (a.takesImport || b.takesImport) throw TAKES_IMPORT;
+  if (a.isImporting || b.isImporting) throw IMPORT_IN_PROGRESS;
   if (a !== b) keyspace.swap(a, b);
   return OK;
 }

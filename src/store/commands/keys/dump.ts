@@ -98,8 +98,8 @@ function restore(context: CommandContext, args: readonly string[]): Reply {
     return OK;
   }
   db.set(key, value, 'restore', Math.min(expireAt, Number.MAX_SAFE_INTEGER));
-  const { markAccess, placeAccess } = context.keyspace;
-  db.table.setAccess(db.table.find(key), placeAccess(markAccess(0), idle, frequency));
+  const { markAccess, restoreAccess } = context.keyspace;
+  db.table.setAccess(db.table.find(key), restoreAccess(markAccess(0), idle, frequency));
   return OK;
 }
 

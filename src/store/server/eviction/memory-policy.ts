@@ -49,7 +49,7 @@ export class MemoryPolicy {
     const { keyspace } = server.group.machine;
     keyspace.markAccess = this.#stamps.mark;
     keyspace.readAccess = this.#stamps.read;
-    keyspace.placeAccess = this.#stamps.place;
+    keyspace.restoreAccess = this.#stamps.place;
     this.reload();
     this.tick();
   }
@@ -140,8 +140,8 @@ export class MemoryPolicy {
     const { databases, isElsewhere } = this.#group.machine.keyspace;
     this.#choice.isElsewhere = isElsewhere;
     const candidates = databases.filter(
-      ({ takesImport, volatileSize, size }) =>
-        !takesImport && (this.#isVolatile ? volatileSize : size) > 0,
+      ({ isImporting, volatileSize, size }) =>
+        !isImporting && (this.#isVolatile ? volatileSize : size) > 0,
     );
     return this.#choice.evictable(candidates);
   }
