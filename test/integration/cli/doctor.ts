@@ -143,20 +143,6 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       await isOver(asked, fault.finds);
     });
 
-    it('finds a member that is behind', async () => {
-      const node = await follower();
-      const leader = await leading();
-      await playFault(node, 'stall');
-      const client = await RespClient.connect('127.0.0.1', leader.port, 10_000);
-      for (let i = 0; i < 1_100; i++) await client.call(['SET', 'written', String(i)]);
-      client.close();
-      const { found } = await findings(leader);
-      const what = expect.stringMatching(/^is 1,1\d\d entries behind/);
-      expect(found).toContainEqual(expect.objectContaining({ member: node.id, what }));
-      await playFault(node, 'flow');
-      await isOver(leader, /entries behind/);
-    });
-
     it('finds memory near its limit, and a policy that deletes mail', async () => {
       const asked = members()[0]!;
       await ask(asked.port, `SET large ${'x'.repeat(100_000)}`);

@@ -58,6 +58,7 @@ describe('findingsIn', () => {
     [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
     [{ tls_certificate_days_left: 3 }, 'warning b: its certificate expires in 3 days'],
     [{ tls_certificate_days_left: -1 }, 'problem b: its certificate has expired'],
+    [{ loading: 1 }, 'problem b: is starting, and refuses clients'],
     [{ raft_behind: 1 }, 'problem b: is behind, and refuses clients'],
     [
       { raft_state: 'Leader', raft_clocks_ahead_ms: -7_200_000 },
