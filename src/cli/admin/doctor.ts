@@ -1,7 +1,7 @@
 // `doctor`: what is wrong with the cluster, and what to do about it.
 
 import { allFindings } from './all-findings.js';
-import { ClusterWatch } from './cluster-view.js';
+import { ClusterWatch } from './cluster-watch.js';
 import { CHECK_COUNT } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';

@@ -2,7 +2,8 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { ClusterWatch, type MemberView, type StoreView } from './cluster-view.js';
+import type { MemberView, StoreView } from './cluster-view.js';
+import { ClusterWatch } from './cluster-watch.js';
 import { isUp } from './failures.js';
 import { findingsIn } from './findings.js';
 import type { CliSession } from './session.js';

@@ -3,13 +3,14 @@
 import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import {
   canAcknowledge,
+  type Detachment,
+  detachmentOf,
   failureTolerance,
   isForming,
   isUp,
   LAG_MAX,
   replicates,
 } from './failures.js';
-import { detachedMembers, digestSplit } from './replication-findings.js';
 import { amountText, bytesText, countText, spanText } from './table.js';
 
 export interface Finding {
@@ -138,6 +139,49 @@ function unreachableMembers(view: StoreView): Finding[] {
       const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
       return { level: 'problem', member: id, what, advice };
     });
+}
+
+const DIAGNOSES: Record<Exclude<Detachment, 'fenced'>, Pick<Finding, 'what' | 'advice'>> = {
+  partitioned: {
+    what: 'answers clients, but its replication link is down',
+    advice:
+      'Unless it is still starting, check the firewall between the Raft ports, and its log for refused connections.',
+  },
+  unresponsive: {
+    what: 'is connected, but does not respond to its peers',
+    advice:
+      'Look for a long command or a frozen process, and for a firewall that blocks one direction between the Raft ports.',
+  },
+  'other cluster': {
+    what: 'belongs to a different cluster',
+    advice:
+      'If it lost its disk, see "A wiped node started a second cluster" in docs/operate/disaster-recovery.md. ' +
+      'Otherwise another node is using its client address.',
+  },
+  'other timeline': {
+    what: 'is on a different timeline after a disaster recovery',
+    advice:
+      'Restore the connection between the Raft ports, or stop the members that the recovery left behind.',
+  },
+};
+
+function detachedMembers(view: StoreView): Finding[] {
+  if (isForming(view)) return [];
+  return view.members.flatMap((member): Finding[] => {
+    const detachment = detachmentOf(member, view.members);
+    // recovery-findings.ts explains a fence.
+    if (detachment === null || detachment === 'fenced') return [];
+    return [{ level: 'problem', member: member.id, ...DIAGNOSES[detachment] }];
+  });
+}
+
+function digestSplit({ members }: StoreView): Finding[] {
+  const isSplit = ({ info }: MemberView): boolean =>
+    info?.get('raft_checkpoint_verdict') === 'split';
+  if (!members.some(isSplit)) return [];
+  const what = 'the members hold different data, and no quorum agrees on one copy';
+  const advice = 'Stop the writers, and follow "HeliosDataDiffers" in docs/operate/alerts.md.';
+  return [{ level: 'problem', member: '', what, advice }];
 }
 
 function quorum(view: StoreView): Finding[] {

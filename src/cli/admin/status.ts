@@ -1,14 +1,8 @@
 // `status`: prints a table of the members, and any health findings.
 
 import { allFindings } from './all-findings.js';
-import {
-  ClusterWatch,
-  infoOf,
-  keysIn,
-  type MemberView,
-  numberIn,
-  type StoreView,
-} from './cluster-view.js';
+import { infoOf, keysIn, type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import { ClusterWatch } from './cluster-watch.js';
 import { failureTolerance, isUp, replicates } from './failures.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';

@@ -2,13 +2,8 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import {
-  ClusterWatch,
-  type Info,
-  type MemberView,
-  numberIn,
-  type StoreView,
-} from './cluster-view.js';
+import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import { ClusterWatch } from './cluster-watch.js';
 import type { CliSession } from './session.js';
 import { stateOf, summary } from './status.js';
 import type { Subcommand } from './subcommand.js';
