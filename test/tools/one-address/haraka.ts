@@ -1,7 +1,7 @@
 // Haraka with its limit and karma plugins. Karma opens a Pub/Sub connection for each SMTP session.
 
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sendOne } from '../../e2e/smtp/client.js';
 import { eventually } from '../../harness/waiting.js';
@@ -77,7 +77,8 @@ export const haraka: Application = {
   },
   async start(setup) {
     const { directory, settings } = setup;
-    for (const name of ['config', 'plugins']) mkdirSync(join(directory, name));
+    cpSync(join(MODULES, 'Haraka/config'), join(directory, 'config'), { recursive: true });
+    mkdirSync(join(directory, 'plugins'));
     symlinkSync(MODULES, join(directory, 'node_modules'));
     const files = { ...FILES, 'config/redis.ini': settings };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);

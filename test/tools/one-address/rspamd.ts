@@ -79,14 +79,14 @@ interface Result {
 }
 
 /** Posts a message whose words depend only on `name`. */
-async function post(url: string, name: string): Promise<Result> {
+async function post(url: string, name: string, headers = {}): Promise<Result> {
   const words = Array.from({ length: 80 }, (_, at) =>
     createHash('sha1').update(`${name} ${at}`).digest('hex').replace(/\d/g, '').slice(0, 12),
   );
   const from = `${name}@a.test`;
   const response = await fetch(`http://${url}`, {
     method: 'POST',
-    headers: { IP: '203.0.113.9', From: from, Rcpt: 'b@b.test', Flag: '1', Weight: '10' },
+    headers: { IP: '203.0.113.9', From: from, Rcpt: 'b@b.test', Flag: '1', Weight: '10', ...headers },
     body: `Subject: ${name}\r\nFrom: ${from}\r\nContent-Type: text/plain\r\n\r\n${words.join(' ')}\r\n`,
   });
   const result = (await response.json()) as Result;
@@ -101,7 +101,9 @@ async function learnAndScan(number: number): Promise<string> {
   await post(`${CONTROLLER}/fuzzyadd`, `spam${number}`);
   const missing = new Set(['BAYES_SPAM', 'FUZZY_SPAM', 'RATELIMIT', 'GREYLIST']);
   const scan = async (): Promise<boolean> => {
-    const { symbols = {} } = await post(`${SCANNER}/checkv2`, `spam${number}`);
+    // Greylisting preempts the other modules, but it skips authenticated users.
+    const headers = missing.has('GREYLIST') ? {} : { User: 'ann' };
+    const { symbols = {} } = await post(`${SCANNER}/checkv2`, `spam${number}`, headers);
     for (const symbol of Object.keys(symbols)) missing.delete(symbol);
     return missing.size === 0;
   };
