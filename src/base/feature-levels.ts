@@ -137,3 +137,5 @@ export const SHARD_RECOVERY_LEVEL = 5;
 export const SHARD_CONDITION_LEVEL = 5;
 /** In scripts, COMMAND DOCS omits the descriptions, which change between versions. */
 export const STABLE_DOCS_LEVEL = 5;
+/** Adds RAFT.PRIMARY. Older members would refuse an ACL rule that names it. */
+export const PRIMARY_CHECK_LEVEL = 5;

@@ -9,6 +9,6 @@ export function balancerConfig(front: number, nodes: readonly number[]): string 
   const text = readFileSync(join(REPOSITORY, 'examples/haproxy-store.cfg'), 'utf8');
   return nodes.reduce(
     (result, port, at) => result.replace(`127.0.0.1:${6379 + at}`, `127.0.0.1:${port}`),
-    text.replace(':6370', `:${front}`),
+    text.replaceAll(':6370', `:${front}`),
   );
 }

@@ -210,7 +210,7 @@ export interface Reports {
   /** Set by the server. Produces this node's report on the topic `what`. */
   own: (what: string) => string;
   /** Returns the reports by member ID, omitting unreachable or slow members. Never rejects. */
-  ask(what?: string): Promise<ReadonlyMap<string, string>>;
+  ask(what?: string, timeoutMs?: number): Promise<ReadonlyMap<string, string>>;
 }
 
 /** Submits reads and writes, and says whether they would be accepted. */

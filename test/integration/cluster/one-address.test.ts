@@ -77,14 +77,56 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     }
   }
 
-  it('the check succeeds at all nodes, and goes on with those that are left', async () => {
+  /** The roles that a new connection sees in INFO, ROLE and HELLO, and the node's Raft state. */
+  async function rolesAt(port: number): Promise<string> {
+    const client = await RespClient.connect('127.0.0.1', port, 10_000);
+    try {
+      await client.call(['AUTH', PASSWORD]);
+      const info = String(await client.call(['INFO', 'replication', 'raft']));
+      const role = String(await client.call(['ROLE']));
+      const hello = String(await client.call(['HELLO']));
+      const found = [
+        /^role:(\w+)/m.exec(info),
+        /^(\w+)/.exec(role),
+        /role,(\w+)/.exec(hello),
+        /raft_state:(\w+)/.exec(info),
+      ];
+      return found.map((match) => match?.[1]).join(' ');
+    } finally {
+      client.close();
+    }
+  }
+
+  async function administer({ port }: Daemon, ...command: string[]): Promise<void> {
+    const client = await RespClient.connect('127.0.0.1', port, 30_000);
+    await client.call(['AUTH', PASSWORD]);
+    await client.call(command).finally(() => client.close());
+  }
+
+  it('routes every connection to the leader, also after a leadership transfer', async () => {
+    const allSeePrimary = async (): Promise<boolean> => {
+      const roles = await Promise.all([0, 0, 0, 1, 1, 1].map((at) => rolesAt(ports[at]!)));
+      return roles.every((each) => each === 'master master master Leader');
+    };
+    await eventually('all connections reach the leader', allSeePrimary);
+    const next = cluster.others(leader)[0]!;
+    expect(await rolesAt(next.port)).toBe('slave slave replica Follower');
+    await administer(leader, 'RAFT.TRANSFER', `node-${cluster.daemons.indexOf(next) + 1}`);
+    leader = next;
+    await eventually('all connections reach the new leader', allSeePrimary);
+  });
+
+  it('uses all nodes with report-primary, and refuses no connection in a failover', async () => {
+    for (const node of cluster.daemons)
+      await administer(node, 'CONFIG', 'SET', 'report-primary', 'yes');
+    expect(await rolesAt(cluster.others(leader)[0]!.port)).toBe('master master master Follower');
     for (const way of WAYS) {
-      const passed = /node(\d) succeeded, reason: Layer7 check passed/g;
-      await eventually(`${way}: all are ready`, () => {
-        return new Set([...output[way].matchAll(passed)].map(([, node]) => node)).size === 3;
+      await eventually(`${way}: all nodes are up`, () => {
+        return output[way].match(/\d(?= active and)/g)?.at(-1) === '3';
       }).catch((error: Error) => expect.fail(`${error.message}\n${output[way]}`));
     }
     expect(await Promise.all([count(0), count(1)])).toEqual([1, 1]);
+    for (const way of WAYS) output[way] = '';
     await leader.kill();
     const name = `node${cluster.daemons.indexOf(leader) + 1}`;
     const goOn = async (way: (typeof WAYS)[number], at: number): Promise<void> => {

@@ -32,7 +32,9 @@ end
 return wrong`;
 
 /** At rspamd's default pace of 1,000 tokens per minute, an expiry cycle would take 17 hours. */
-const CONFIG = `
+const configWith = (settings: string): string => `
+redis {
+${settings}}
 options {
   pidfile = "${HOME}/pid"; control_socket = "${HOME}/control"; stats_file = "${HOME}/stats";
   url_tld = "${HOME}/domains"; filters = "fuzzy_check"; disable_hyperscan = true;
@@ -54,6 +56,7 @@ actions { reject = 1000; greylist = -100; }
 classifier "bayes" {
   tokenizer { name = "osb"; }
   cache {}
+  ${settings}
   backend = "redis"; new_schema = true; min_learns = 1; expire = 100d;
   statfile { symbol = "BAYES_HAM"; spam = false; }
   statfile { symbol = "BAYES_SPAM"; spam = true; }
@@ -86,7 +89,14 @@ async function post(url: string, name: string, headers = {}): Promise<Result> {
   const from = `${name}@a.test`;
   const response = await fetch(`http://${url}`, {
     method: 'POST',
-    headers: { IP: '203.0.113.9', From: from, Rcpt: 'b@b.test', Flag: '1', Weight: '10', ...headers },
+    headers: {
+      IP: '203.0.113.9',
+      From: from,
+      Rcpt: 'b@b.test',
+      Flag: '1',
+      Weight: '10',
+      ...headers,
+    },
     body: `Subject: ${name}\r\nFrom: ${from}\r\nContent-Type: text/plain\r\n\r\n${words.join(' ')}\r\n`,
   });
   const result = (await response.json()) as Result;
@@ -136,7 +146,7 @@ export const rspamd: Application = {
       packages: RSPAMD_PACKAGES,
       users: [],
       files: {
-        [`${HOME}/rspamd.conf`]: `${CONFIG}redis {\n${setup.settings}}\n`,
+        [`${HOME}/rspamd.conf`]: configWith(setup.settings),
         // Compiling the full list of top-level domains takes minutes.
         [`${HOME}/domains`]: 'test\n',
       },

@@ -13,6 +13,7 @@ import { refusal } from './row.js';
 export const CLIENTS_REPORT = 'clients ';
 /** A member closes its link on a longer request (peer/admin-codec.ts). */
 const REQUEST_LENGTH_MAX = 1024;
+const REPORT_TIMEOUT_MS = 2000;
 
 export function clientList(client: Client, args: readonly string[], server: Server): ServerResult {
   const { group, settings } = server;
@@ -27,7 +28,7 @@ export function clientList(client: Client, args: readonly string[], server: Serv
   }
   const { nodeId } = group.status();
   let text = linesOf(local, server, ` node=${nodeId}`);
-  void group.reports.ask(request).then((reports) => {
+  void group.reports.ask(request, REPORT_TIMEOUT_MS).then((reports) => {
     for (const [id, report] of reports) {
       if (id !== nodeId && report.startsWith(CLIENTS_REPORT))
         text += report.slice(CLIENTS_REPORT.length);

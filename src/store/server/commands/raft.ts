@@ -1,7 +1,7 @@
 // RAFT.*: membership commands, which work on any node. The leader makes each change and commits it
 // before the reply. A refusal means that nothing has changed.
 
-import { UNFENCE_LEVEL, ZONES_LEVEL } from '../../../base/feature-levels.js';
+import { PRIMARY_CHECK_LEVEL, UNFENCE_LEVEL, ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
@@ -97,6 +97,14 @@ function ready(client: Client, _args: readonly string[], { readiness }: Server):
   return LATER;
 }
 
+/** A follower's reply is not an error, so that health checks do not inflate the error counters. */
+function primary(client: Client, _args: readonly string[], server: Server): ServerResult {
+  void server.readiness.check().then((problem) => {
+    client.resolve(problem ?? (server.topology.isMasterFor(client) ? OK : 'REPLICA'));
+  });
+  return LATER;
+}
+
 function help(_client: Client, _args: readonly string[], { commands }: Server): Reply {
   const rows = commands.firstWords.filter(({ name }) => name.startsWith('raft.'));
   return helpReply('RAFT.<word> [<arg> ...], at any node. Words are:', 'raft.', rows);
@@ -146,6 +154,15 @@ export const raftCommands: readonly ServerCommand[] = [
   row('raft.ready', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], ready, {
     withoutGroup: true,
     docs: ['7.2.0', 'O(1)', 'Returns OK if this node serves clients. Needs no password.'],
+  }),
+  row('raft.primary', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], primary, {
+    level: PRIMARY_CHECK_LEVEL,
+    withoutGroup: true,
+    docs: [
+      '7.2.0',
+      'O(1)',
+      'Like RAFT.READY, but returns REPLICA unless the node reports the role master.',
+    ],
   }),
   row('raft.help', 1, ALWAYS, help, {
     docs: ['7.2.0', 'O(1)', 'Lists the RAFT commands.'],

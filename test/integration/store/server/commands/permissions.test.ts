@@ -78,6 +78,7 @@ describe('nothing is reachable without the permission', () => {
       'groups|prove',
       'hello',
       'quit',
+      'raft.primary',
       'raft.ready',
       'reset',
     ]);
