@@ -58,6 +58,7 @@ export class Caller implements Actor {
   readonly #scene: Setting;
   readonly #write: (bytes: Buffer) => void;
   #isKnown = false;
+  #isClosed = false;
 
   constructor(scene: Setting, { address: host }: SimHost) {
     this.#scene = scene;
@@ -68,6 +69,9 @@ export class Caller implements Actor {
         this.#write(encodeCommand(['AUTH', PASSWORDS[0]!])),
       );
     this.#write = (bytes) => connection.write(bytes);
+    connection.onClose(() => {
+      this.#isClosed = true;
+    });
     connection.onData((chunk) => {
       for (const reply of reader.push(chunk)) {
         if (this.#isKnown) this.heard.push(reply);
@@ -81,15 +85,15 @@ export class Caller implements Actor {
   }
 
   async send(line: string): Promise<void> {
-    if (!this.#isKnown) await until(this.#scene, 'no reply to AUTH', () => this.#isKnown);
+    if (!this.#isKnown) await until(this.#scene, 'no reply to AUTH', () => this.#isKnown || this.#isClosed);
     this.heard = [];
     this.#write(encodeCommand(line.split(' ')));
   }
 
   async ask(line: string): Promise<string> {
     await this.send(line);
-    await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0);
-    return this.heard[0]!;
+    await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0 || this.#isClosed);
+    return this.heard[0] ?? '-CLOSED the node has closed the connection';
   }
 
   /** An error reply is unexpected, unless it says to try again, as on a slow network. */
