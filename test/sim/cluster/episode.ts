@@ -85,7 +85,8 @@ export class Caller implements Actor {
   }
 
   async send(line: string): Promise<void> {
-    if (!this.#isKnown) await until(this.#scene, 'no reply to AUTH', () => this.#isKnown || this.#isClosed);
+    if (!this.#isKnown)
+      await until(this.#scene, 'no reply to AUTH', () => this.#isKnown || this.#isClosed);
     this.heard = [];
     this.#write(encodeCommand(line.split(' ')));
   }

@@ -1,7 +1,7 @@
 // The profile `recovery`: the source of a migration, its target or both lose their read replica at
-// one step and their voters at a later one. The replicas are then promoted. A key that is older than
-// a replica's lag is either intact or in a slot that is reported as lost, and the old voters stay
-// fenced.
+// one step and their voters at a later one. The replicas are then promoted. A key that is older
+// than a replica's lag is either intact or in a slot that is reported as lost, and the old voters
+// stay fenced.
 
 import { parseSlots } from '../../../src/base/key-slot.js';
 import { cut, expect, OK } from './episode.js';

@@ -53,8 +53,8 @@ export function changeRebalance(state: SlotState, [step, ...args]: Args, level: 
 }
 
 /**
- * A removed shard reappears through gossip if it still owns slots or runs an older version. It stays
- * marked for removal, so it receives no slots until an operator adds or undrains it.
+ * A removed shard reappears through gossip if it still owns slots or runs an older version. It
+ * stays marked for removal, so it receives no slots until an operator adds or undrains it.
  */
 export function markRemoved(state: SlotState, shard: string): void {
   const { policy } = state.rebalance;

@@ -243,7 +243,7 @@ export function recordClaim(
   return OK;
 }
 
-/** Records the slots that a recovered shard must not claim. It takes its new id even without slots. */
+/** Records the slots that a recovered shard must not claim. It also sets the shard's id. */
 export function recordLost(state: SlotState, self: string, text: string): Reply {
   if (state.self !== '' && state.self !== self) return refusal('the group has another id');
   state.self = self;

@@ -21,9 +21,6 @@ const FORWARD_IN_MULTI = new ErrorReply(
   'ERR functions can be changed in MULTI only on the shard that owns slot 0',
 );
 
-/** A removed shard exchanges no messages with the cluster. */
-const CLUSTER_WIDE: ReadonlySet<string> = new Set(['publish', 'subscribe', 'psubscribe']);
-
 /** The slot that a request or transaction touches. */
 class SlotUsage {
   /** -1 for none. */
@@ -124,7 +121,8 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const isUndecided = !isQueued && waits(slots, use, writes);
   if (isUndecided && server.undecided.mayWait) return 'waits';
   if (use.slot >= 0) return slots.guard.refusalOf(use.slot, writes);
-  if (slots.isRemoved && (use.changesAll || CLUSTER_WIDE.has(entry.name))) return REMOVED;
+  // Neither a flush nor a message would reach the cluster.
+  if (slots.isRemoved && (use.changesAll || entry.row.flags.includes('pubsub'))) return REMOVED;
   return isUndecided ? new Undecided(-1) : null;
 }
 
