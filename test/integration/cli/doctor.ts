@@ -141,6 +141,13 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       expect(code).toBe(found.some(({ level }) => level === 'problem') ? 1 : 0);
       await fault.mend(node);
       await isOver(asked, fault.finds);
+      // A disk counts as full for a moment after it has space again.
+      for (const { port } of members()) {
+        await eventually('writes resume', async () => {
+          const reply = await ask(port, 'SET written 1');
+          return reply === 'OK';
+        });
+      }
     });
 
     it('finds memory near its limit, and a policy that deletes mail', async () => {
