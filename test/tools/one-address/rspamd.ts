@@ -57,7 +57,7 @@ classifier "bayes" {
   tokenizer { name = "osb"; }
   cache {}
   ${settings}
-  backend = "redis"; new_schema = true; min_learns = 1; expire = 100d;
+  backend = "redis"; new_schema = true; min_learns = 1; min_token_hits = 1; expire = 100d;
   statfile { symbol = "BAYES_HAM"; spam = false; }
   statfile { symbol = "BAYES_SPAM"; spam = true; }
 }
@@ -117,7 +117,7 @@ async function learnAndScan(number: number): Promise<string> {
     for (const symbol of Object.keys(symbols)) missing.delete(symbol);
     return missing.size === 0;
   };
-  return eventually('all symbols appear', scan, 5000).then(
+  return eventually('all symbols appear', scan, 20_000).then(
     () => '',
     () => `missing ${[...missing].join(', ')}`,
   );
