@@ -21,12 +21,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A shard has no leader and accepts no writes
+      # The leader's count takes precedence: a follower may reach a voter that does not replicate.
       - alert: HeliosMajorityAtRisk
         expr: |
           max by (job, cluster_id) (
             helios_raft_info{job="helios"} * on (job, instance) group_left ()
             (helios_raft_voters_connected{job="helios"} - floor((helios_raft_voters{job="helios"} > 2) / 2))
           ) <= 1
+            or max by (job, cluster_id) (
+              helios_raft_info{job="helios"} * on (job, instance) group_left ()
+              (helios_raft_voters_connected{job="helios"} - floor((helios_raft_voters{job="helios"} > 2) / 2))
+              and on (job, instance) helios_raft_is_leader == 1
+            ) <= 1
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -39,6 +39,10 @@ it('does not count a partitioned voter, whichever node is asked', async () => {
     1,
     /2 of 3 voters.*node-3: is connected, but does not respond/,
   );
+  const leader = nodes.node(nodes.node(1).parts.core.role === 'leader' ? 1 : 2);
+  const [, leaderApi] = /HTTP API {"address":"(.*?)"/.exec(leader.log.lines.join())!;
+  const metrics = await (await fetch(`http://${leaderApi}/metrics`)).text();
+  expect(metrics).toMatch(/^helios_raft_voters_connected 2$/m);
   nodes.partition();
   await doctorReports(
     nodes.port(1),

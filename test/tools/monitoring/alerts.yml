@@ -15,6 +15,10 @@ tests:
       - {series: 'helios_raft_info{job="helios", instance="a", cluster_id="A"}', values: "1x20"}
       - {series: 'helios_raft_is_leader{job="helios", instance="a"}', values: "1x20"}
       - {series: 'helios_behind{job="helios", instance="b"}', values: "1x20"}
+      # The follower b still reaches c, but the leader does not.
+      - {series: 'helios_raft_voters{job="helios", instance="b"}', values: "3x20"}
+      - {series: 'helios_raft_voters_connected{job="helios", instance="b"}', values: "3x20"}
+      - {series: 'helios_raft_info{job="helios", instance="b", cluster_id="A"}', values: "1x20"}
     alert_rule_test:
       - {eval_time: 4m, alertname: HeliosNodeDown}
       - eval_time: 7m

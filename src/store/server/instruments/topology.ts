@@ -109,6 +109,13 @@ export class Topology {
     return 2 * this.connectedVoters > this.#group.status().voters;
   }
 
+  /** Excludes connected voters from which this node, as the leader, gets no replies. */
+  get responsiveVoters(): number {
+    const { members } = this.#group.membership();
+    const silent = members.filter(({ role, unresponsive }) => role === 'voter' && unresponsive);
+    return this.connectedVoters - silent.length;
+  }
+
   /** Includes this node if it votes. Read replicas do not count. */
   get connectedVoters(): number {
     const { nodeId, peers } = this.#group.status();
