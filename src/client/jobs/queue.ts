@@ -228,7 +228,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
     this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found));
-    this.#wakeUps = new WakeUps(store, this.#keys.named('wake'), clock, blockDelayMs);
+    this.#wakeUps = new WakeUps(store, this.#keys, clock, blockDelayMs);
     this.#added = new Batch(
       writes,
       (jobs) => this.#enqueue(jobs),

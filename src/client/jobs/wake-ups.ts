@@ -4,6 +4,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import { writeEvenIfFull } from './full-store.js';
+import type { QueueKeys } from './keys.js';
 import { type JobStore, pollIntervalMs, type Waiter } from './store.js';
 
 const PAUSE_MS = 200;
@@ -12,6 +13,8 @@ const BLOCK_MS_MIN = 10;
 export class WakeUps {
   readonly #store: JobStore;
   readonly #key: string;
+  /** If none of these keys exists, the lease script has nothing to do. */
+  readonly #workKeys: readonly string[];
   readonly #clock: Clock;
   readonly #blockDelayMs: number;
   readonly #callers = new Set<() => void>();
@@ -22,9 +25,12 @@ export class WakeUps {
   /** When the blocking command times out, in monotonic time. */
   #blockedUntil = 0;
 
-  constructor(store: JobStore, key: string, clock: Clock, blockDelayMs: number) {
+  constructor(store: JobStore, keys: QueueKeys, clock: Clock, blockDelayMs: number) {
     this.#store = store;
-    this.#key = key;
+    this.#key = keys.named('wake');
+    this.#workKeys = (['turns', 'leased', 'delayed', 'held'] as const).map((name) =>
+      keys.named(name),
+    );
     this.#clock = clock;
     this.#blockDelayMs = blockDelayMs;
   }
@@ -74,25 +80,29 @@ export class WakeUps {
     if (this.#watching) return;
     this.#watching = true;
     while (this.#callers.size > 0) {
-      const woken = await this.#pop();
+      const result = await this.#pop();
+      if (result === 'idle') continue;
       const [next] = this.#callers;
       if (next !== undefined) next();
-      else if (woken) await this.ring();
+      else if (result === 'woken') await this.ring();
     }
     this.#watching = false;
   }
 
-  async #pop(): Promise<boolean> {
+  async #pop(): Promise<'woken' | 'poll' | 'idle'> {
     const dueMs = Math.max(this.#dueAt - this.#clock.monotonic(), BLOCK_MS_MIN);
     const ms = Math.min(dueMs, pollIntervalMs(this.#store));
     this.#blockedUntil = this.#clock.monotonic() + ms;
     try {
       this.#waiter ??= this.#store.openWaiter();
-      return await this.#waiter.pop(this.#key, ms);
+      if (await this.#waiter.pop(this.#key, ms)) return 'woken';
+      if (ms === dueMs || this.#callers.size === 0) return 'poll';
+      // Polling an empty queue with the lease script would cost a log entry and its fsyncs.
+      return Number(await this.#store.command('exists', ...this.#workKeys)) === 0 ? 'idle' : 'poll';
     } catch {
       // The caller's next lease request reports the error.
       await new Promise<void>((resolve) => this.#clock.after(PAUSE_MS, resolve));
-      return false;
+      return 'poll';
     }
   }
 

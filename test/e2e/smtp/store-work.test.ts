@@ -57,6 +57,26 @@ async function relay(body: string): Promise<{ calls: Record<string, number>; byt
   return { calls, bytes: sent.flat().join('').length };
 }
 
+it('an idle node writes only its heartbeat and the capacity probe', async () => {
+  const commands = vi.spyOn(store, 'command');
+  const scripts = vi.spyOn(store, 'script');
+  const probes = vi.spyOn(rig.nodes[0]!.service.capacity, 'measureEarly');
+  const hasRead = (command: string, suffix: string): boolean =>
+    commands.mock.calls.some(
+      ([name, key]) => name.toLowerCase() === command && String(key).endsWith(suffix),
+    );
+  await eventually('start-up is over', () => hasRead('exists', ':removed'));
+  scripts.mockClear();
+  await eventually('the worker polls with a read', () => hasRead('exists', ':turns'));
+  const names = [
+    ...scripts.mock.calls.map(([{ name }]) => name),
+    ...commands.mock.calls.map(([name]) => name),
+  ];
+  expect(names.filter((name) => /lpop|share_key|lease/i.test(name))).toEqual([]);
+  expect(probes).toHaveBeenCalled();
+  vi.restoreAllMocks();
+});
+
 it('a 10 KB message is written once and read once', async () => {
   const { calls, bytes } = await relay(largeMessage(10_000));
   expect(calls).toEqual({ jobs_enqueue: 1, mget: 1, delivery_acquire: 1, jobs_ack: 1 });

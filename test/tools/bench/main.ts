@@ -18,6 +18,7 @@ import { jobs } from './jobs.js';
 import { diskWrites, idle } from './light-load.js';
 import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
+import { mailCosts } from './mail-costs.js';
 import { memory } from './memory.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
@@ -52,6 +53,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
+  mail: { about: 'fixed costs of a mail node', run: mailCosts, beside: '0.4.0' },
   platform: {
     about: 'the most synced writes that a server in Node can reach',
     run: platform,
