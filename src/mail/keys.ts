@@ -4,6 +4,7 @@
 //   <ns>session:<id>       hash
 //   <ns>sessions           zset id -> expiry in ms
 // <ns>{cluster}:...      cluster membership (client/coordination)
+//   <ns>{cluster}:oauth:<id>  string, an encrypted OAuth refresh token
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
@@ -26,6 +27,7 @@ export interface MailKeys {
   readonly proxyKey: string;
   readonly limitOverrides: string;
   recipient(address: string): string;
+  refreshToken(id: string): string;
   session(id: string): string;
   stsPolicy(domain: string): string;
   test(token: string): string;
@@ -38,6 +40,7 @@ export function mailKeys(namespace: string): MailKeys {
     proxyKey: `${namespace}proxy-key`,
     // Keys with this tag are never evicted.
     limitOverrides: `${namespace}{cluster}:limit-overrides`,
+    refreshToken: (id) => `${namespace}{cluster}:oauth:${id}`,
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,
     stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,

@@ -189,7 +189,15 @@ export class Delivery {
     }
     const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
     const { sizeBytes, isAscii = false } = facts;
-    const content = { from, eightBit, isAscii, hasUtf8Header, sizeBytes, dsn };
+    const content = {
+      from: facts.rewrittenFrom ?? from,
+      eightBit,
+      isAscii,
+      hasUtf8Header,
+      sizeBytes,
+      dsn,
+      isRetry: attempt > 1,
+    };
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
     const pauses: Wait[] = [];
@@ -344,7 +352,11 @@ export class Delivery {
       about
         .filter(({ to }) => wantsNotice(dsn, to, occasion))
         .map((failure) => ({ ...failure, action }));
-    const relayed = delivered.map((to) => ({ to, code: 250, reason: reply }));
+    const relayed = delivered.map((to) => ({
+      to,
+      code: 250,
+      reason: outcome.replies?.get(to) ?? reply,
+    }));
     return [
       ...wanted('FAILURE', 'failed', failed),
       ...wanted('DELAY', 'delayed', isLate ? deferred : []),
@@ -365,7 +377,7 @@ function byDestination(
     const key = [
       connectionKey(destination),
       routing.limits.groupOf(destination),
-      fallback?.name,
+      fallback && connectionKey(fallback),
     ].join();
     const [, recipients] = found.get(key) ?? [destination, []];
     found.set(key, [destination, [...recipients, recipient]]);

@@ -8,6 +8,8 @@ export interface Outcome {
   readonly delivered: readonly string[];
   /** The server's reply to the data; empty if no recipient was delivered. */
   readonly reply: string;
+  /** The reply for each delivered recipient. */
+  readonly replies?: ReadonlyMap<string, string> | undefined;
   /** True if the accepting server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
   readonly deferred: readonly RecipientRefusal[];
@@ -31,7 +33,7 @@ export function outcomeOf(
   settings: RetrySettings,
   { facts }: QueuedMessage,
   attempt: AttemptTimes,
-  { accepted, refused, reply, notifies }: SendResult,
+  { accepted, refused, reply, replies, notifies }: SendResult,
   random: () => number,
 ): Outcome {
   const { delayWarningMs } = settings;
@@ -51,6 +53,7 @@ export function outcomeOf(
   return {
     delivered: accepted,
     reply,
+    replies,
     notifies,
     deferred: isLast ? [] : temporary,
     isLate: delayWarningMs > 0 && ageMs >= delayWarningMs && facts.isDelayTold !== true,

@@ -52,6 +52,12 @@ export function recipientDsn({ recipients = {} }: DsnRequest, to: string): Recip
   return (Object.hasOwn(recipients, to) ? recipients[to] : undefined) ?? {};
 }
 
+/** The parameters of MAIL, with a space in front of each. */
+export function mailParameters({ full, envid }: DsnRequest): string {
+  const returned = full === undefined ? '' : ` RET=${full ? 'FULL' : 'HDRS'}`;
+  return envid ? `${returned} ENVID=${xtext(envid)}` : returned;
+}
+
 /** The parameters of RCPT, with a space in front of each. */
 export function rcptParameters({ notify, orcpt }: RecipientDsn): string {
   const asked = notify === undefined ? '' : ` NOTIFY=${notify.join(',')}`;

@@ -11,7 +11,6 @@ import { systemProcess } from '../../platform/process.js';
 import { UserList } from '../access/auth.js';
 import { RelayPolicy } from '../access/relay-policy.js';
 import { SenderRules } from '../access/sender-rules.js';
-import { allowWarnings } from '../address/access-list.js';
 import { Dane } from '../deliver/dns/dane.js';
 import { MtaSts } from '../deliver/dns/mta-sts.js';
 import { MxLookup } from '../deliver/dns/mx-lookup.js';
@@ -19,6 +18,7 @@ import { PublishedTls } from '../deliver/dns/published-tls.js';
 import { SecureDns } from '../deliver/dns/secure-dns.js';
 import { SMTP_PORT } from '../deliver/routing/next-hop-name.js';
 import { OAuthTokens } from '../deliver/routing/oauth.js';
+import { RefreshTokenStore } from '../deliver/routing/refresh-tokens.js';
 import { Routing } from '../deliver/routing/routing.js';
 import { NextHops } from '../deliver/smtp/next-hop.js';
 import { type PhaseLimits, phaseLimits } from '../deliver/smtp/phase-limits.js';
@@ -47,6 +47,7 @@ import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import type { MailConfig } from '../settings/settings.js';
+import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
 import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, SmtpMetrics } from '../telemetry/metrics.js';
@@ -57,6 +58,7 @@ export interface MailFiles {
   readonly tls: { readonly cert: string; readonly key: string } | null;
   readonly storeTls: StoreTls;
   readonly nextHopCa: string | undefined;
+  readonly clientCertificate: { readonly cert: string; readonly key: string } | null;
   readonly dkimKeys: readonly DkimKey[];
   readonly recipientFile: FileContents | null;
   readonly greylistExemptions: GreylistExemptions;
@@ -113,8 +115,13 @@ export class MailService {
     this.#routing = new Routing(config);
     this.metrics = new SmtpMetrics(config.nodeId);
     this.refusals = new RecentRefusals(clock);
-    this.#tokens = new OAuthTokens(clock);
     this.store = this.#openStore();
+    const refreshTokens = new RefreshTokenStore(
+      this.store,
+      config.namespace,
+      log.child('delivery'),
+    );
+    this.#tokens = new OAuthTokens(clock, refreshTokens);
     addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
     this.sessions = new SessionRegistry({
       store: this.store,
@@ -179,7 +186,7 @@ export class MailService {
 
   #warnOfProblems(): void {
     const { config, greylistExemptions, log } = this.#parts;
-    const all = [...this.problems, ...allowWarnings(config.allow), ...greylistExemptions.warnings];
+    const all = [...this.problems, ...configWarnings(config), ...greylistExemptions.warnings];
     for (const what of all) log.warn('Needs attention', { what });
   }
 
@@ -262,7 +269,7 @@ export class MailService {
   }
 
   #openNextHops(limits: PhaseLimits): NextHops {
-    const { config, random, nextHopCa } = this.#parts;
+    const { config, random, nextHopCa, clientCertificate, log } = this.#parts;
     const servers = new MxLookup({
       dns: config.nextHopDns,
       timeoutMs: limits.connectMs,
@@ -275,10 +282,17 @@ export class MailService {
     const settings = {
       verify: config.nextHopVerify,
       ca: nextHopCa,
+      clientCertificate,
+      tlsFallback: config.nextHopTlsFallback,
       limits,
       name: config.hostname,
     };
-    return new NextHops(settings, { servers, published: this.#published, tokens: this.#tokens });
+    return new NextHops(settings, {
+      servers,
+      published: this.#published,
+      tokens: this.#tokens,
+      log: log.child('delivery'),
+    });
   }
 
   #openRecipients(): KnownRecipients {

@@ -7,10 +7,10 @@ import { askSecret } from '../../platform/terminal.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
 import { applyReload } from '../../service/reload.js';
 import { hashPassword } from '../access/password-hash.js';
-import { allowWarnings } from '../address/access-list.js';
 import { loadMailConfig } from '../settings/config.js';
 import { readFiles } from '../settings/key-files.js';
 import { MAIL } from '../settings/settings.js';
+import { configWarnings } from '../settings/warnings.js';
 import { openMailLog } from '../telemetry/mail-log-lines.js';
 import { SmtpNode } from './node.js';
 
@@ -27,7 +27,7 @@ export function main(input: MainInput): Promise<number | null> {
     load,
     readFiles,
     warnings: (config, { greylistExemptions, recipientFile }) => [
-      ...allowWarnings(config.allow),
+      ...configWarnings(config),
       ...greylistExemptions.warnings,
       ...(recipientFile?.warnings ?? []),
     ],

@@ -32,6 +32,8 @@ export interface RecipientFailure {
 export interface MessageFacts extends ReceivedMessage {
   /** The client sent only ASCII. Older versions do not record it. */
   readonly isAscii?: boolean;
+  /** The sender in outgoing MAIL commands, if a rewrite rule matched. */
+  readonly rewrittenFrom?: string;
   /** True once a delay warning has been sent. */
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */

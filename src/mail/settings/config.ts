@@ -102,6 +102,7 @@ export const LIMIT_RULE = rule(['limits'], limitsDiffer);
 
 const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
+  ...together('nextHopCert', 'nextHopKey'),
   ...together('nextHopUser', 'nextHopPassword'),
   { about: ['authRequired', 'authUsers'], check: authNeedsUsers },
   { about: ['smtpPorts', 'authUsers'], check: submissionNeedsUsers },

@@ -20,6 +20,7 @@ export function readFiles(config: MailConfig) {
   return {
     ...readKeyFiles(config),
     nextHopCa: readNextHopCa(config),
+    clientCertificate: readClientCertificate(config),
     dkimKeys: readDkimKeys(config),
     recipientFile: readRecipients(config),
     greylistExemptions: new GreylistExemptions(config),
@@ -54,8 +55,16 @@ export function readStoreFiles(config: Pick<MailConfig, StoreFile | 'storeVerify
   return { ca, cert, key, verify: config.storeVerify };
 }
 
-function read(path: string | null, name: FileName): string | undefined {
+function read(path: string | null, name: keyof typeof mailSettings): string | undefined {
   return path === null ? undefined : readText(path, mailSettings[name].path);
+}
+
+function readClientCertificate(config: MailConfig): { cert: string; key: string } | null {
+  const cert = read(config.nextHopCert, 'nextHopCert');
+  const key = read(config.nextHopKey, 'nextHopKey');
+  if (cert === undefined || key === undefined) return null;
+  checkPem(cert, key, undefined, mailSettings.nextHopCert.path);
+  return { cert, key };
 }
 
 function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {

@@ -232,6 +232,12 @@ export interface SharedMailSettings {
     readonly tls_verify?: boolean | undefined;
     /** Additional CAs trusted for next hops. */
     readonly tls_ca?: string | undefined;
+    /** Client certificate for next hops that ask for one. */
+    readonly tls_cert?: string | undefined;
+    /** Key of next_hop.tls_cert. */
+    readonly tls_key?: string | undefined;
+    /** From the second attempt, deliver in plaintext if opportunistic TLS fails. Default: false */
+    readonly tls_fallback?: boolean | undefined;
     /**
      * DNS servers for mail exchangers and smtp.dns_lists, as address or address:port; empty: the
      * system resolvers.

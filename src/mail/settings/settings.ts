@@ -484,6 +484,19 @@ export const mailSettings = {
     'check the certificate when TLS is required or implicit',
   ),
   nextHopCa: setting('next_hop.tls_ca', file, '', 'additional CAs trusted for next hops'),
+  nextHopCert: setting(
+    'next_hop.tls_cert',
+    file,
+    '',
+    'client certificate for next hops that ask for one',
+  ),
+  nextHopKey: setting('next_hop.tls_key', file, '', 'key of next_hop.tls_cert'),
+  nextHopTlsFallback: setting(
+    'next_hop.tls_fallback',
+    boolean(),
+    'false',
+    'from the second attempt, deliver in plaintext if opportunistic TLS fails',
+  ),
   nextHopDns: setting(
     'next_hop.dns',
     list(dnsServer),

@@ -29,6 +29,7 @@ interface LoggedOutcome {
   readonly deferred: readonly RecipientFailure[];
   readonly failed: readonly RecipientFailure[];
   readonly reply: string;
+  readonly replies?: ReadonlyMap<string, string> | undefined;
   readonly reason: string;
   readonly delayMs: number;
 }
@@ -106,7 +107,7 @@ export function logAttempt(log: Logger, attempt: LoggedAttempt, outcome: LoggedO
     const dsn = enhancedCode(code, text);
     return { id, from, to, relay: nextHop || 'none', attempt: number, ...times, dsn, reply: text };
   };
-  for (const to of delivered) mail.info('sent', line(to, 250, reply));
+  for (const to of delivered) mail.info('sent', line(to, 250, outcome.replies?.get(to) ?? reply));
   for (const { to, code, reason } of deferred) {
     mail.info('deferred', { ...line(to, code, reason), retryInMs: delayMs });
   }

@@ -17,7 +17,7 @@ import { freePort } from '../../harness/ports.js';
 import { Dovecot, HAS_DOVECOT } from './dovecot.js';
 import { OutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
@@ -34,6 +34,37 @@ afterEach(() => rig.close());
 
 const decoded = (line = ''): string => Buffer.from(line.split(' ')[2] ?? '', 'base64').toString();
 const recipientsOf = (event: string): unknown[] => rig.events(event).map(({ to }) => to);
+
+it('bounces recipients that are refused with a hang-up, without pausing their domain', async () => {
+  const hop = await rig.provider((_verb, _session, line) =>
+    line.includes('<gone') ? `550 5.1.1 unknown${HANG_UP}` : undefined,
+  );
+  await rig.start(`host: "${hop.address}"`);
+  await rig.send(6, { from: '', to: ['gone@x.test'] });
+  expect((await rig.logged('bounced', 6))[5]?.reply).toBe('550 5.1.1 unknown');
+  await rig.send(1, { to: ['bob@x.test'] });
+  await rig.logged('sent');
+  expect(rig.events('deferred')).toEqual([]);
+});
+
+it("logs each LMTP recipient's own reply", async () => {
+  const hop = await rig.provider((verb) => (verb === '.' ? '250 first\r\n250 second' : undefined));
+  await rig.start(`host: "lmtp:${hop.address}"`);
+  await rig.send(1, { to: ['a@x.test', 'b@x.test'] });
+  expect(await rig.logged('sent', 2)).toMatchObject([
+    { to: 'a@x.test', reply: '250 first' },
+    { to: 'b@x.test', reply: '250 second' },
+  ]);
+});
+
+it('delivers in plaintext at the second attempt with tls_fallback, and logs that', async () => {
+  const replies: Record<string, string> = { EHLO: '250-hop\r\n250 STARTTLS', STARTTLS: HANG_UP };
+  const hop = await rig.provider((verb) => replies[verb]);
+  await rig.start(`host: "${hop.address}", tls_fallback: true`, 'retry_schedule: [200ms]');
+  await rig.send(8);
+  expect((await rig.logged('sent', 8)).map(({ attempt }) => attempt)).toEqual(Array(8).fill(2));
+  await rig.logged('TLS failed; delivering in plaintext (next_hop.tls_fallback)');
+});
 
 describe('a reused connection', () => {
   /** Delivers one message, and runs `script` for the rest of that session. */
@@ -175,6 +206,9 @@ describe('OAuth', () => {
   const SECRET = 'Zk3v~Qx9+secret';
   type Answer = (count: number) => readonly [status: number, body: unknown] | null;
 
+  /** Starts another node with the settings of the last withEndpoint(). */
+  let startNode: () => Promise<void>;
+
   /** Starts a token endpoint and a node that logs in for each message. Returns the requests. */
   async function withEndpoint(hop: Provider, fields: string, answer: Answer, queue = '') {
     const forms: Record<string, string>[] = [];
@@ -189,12 +223,14 @@ describe('OAuth', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     onTestFinished(() => void server.close());
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/token`;
-    await rig.start(
-      `host: "${hop.address}", limits: [{ mx: 127.0.0.1, messages_per_connection: 1 }],
+    startNode = () =>
+      rig.start(
+        `host: "${hop.address}", limits: [{ mx: 127.0.0.1, messages_per_connection: 1 }],
       oauth: [{ host: 127.0.0.1, user: ann@a.test, token_url: "${url}",
         client_id: app, ${fields} }]`,
-      queue,
-    );
+        queue,
+      );
+    await startNode();
     return forms;
   }
 
@@ -232,6 +268,33 @@ describe('OAuth', () => {
       { grant_type: 'refresh_token', refresh_token: 'R0' },
       { refresh_token: 'R1' },
     ]);
+  });
+
+  it('shares the rotated refresh token, and falls back if it is refused or unreadable', async () => {
+    const forms = await withEndpoint(await rig.provider(), 'refresh_token: token-0', (count) =>
+      count === 3
+        ? [400, { error: 'invalid_grant' }]
+        : [200, { access_token: 'T', refresh_token: `token-${count}` }],
+    );
+    for (const count of [1, 2, 3]) {
+      await rig.send(1);
+      await rig.logged('sent', count);
+      await rig.nodes.pop()?.stop();
+      await startNode();
+    }
+    const redis = inspect(store);
+    onTestFinished(() => redis.disconnect());
+    const [key = ''] = await redis.keys('helios:mail:{cluster}:oauth:*');
+    const sealed = Buffer.from((await redis.get(key))!, 'base64');
+    expect(key + sealed).not.toContain('token-');
+    expect(await redis.ttl(key)).toBe(-1);
+    sealed[12]! ^= 1;
+    await redis.set(key, sealed.toString('base64'));
+    await rig.send(1);
+    await rig.logged('sent', 4);
+    expect(forms.map((form) => form.refresh_token)).toEqual(
+      [0, 1, 2, 0, 0].map((n) => `token-${n}`),
+    );
   });
 
   it('replaces a token that the server refuses, and does not log its echo', async () => {

@@ -1,5 +1,5 @@
 // OAuth 2 access tokens for XOAUTH2 logins, by the client credentials grant or the refresh token
-// grant (RFC 6749, 4.4 and 6). Tokens live only in this node's memory.
+// grant (RFC 6749, 4.4 and 6). Access tokens live only in this node's memory.
 
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
@@ -7,6 +7,7 @@ import { reasonOf } from '../../../base/errors.js';
 import type { Clock } from '../../../platform/clock.js';
 import { type HttpReply, httpRequest } from '../../../platform/http-client.js';
 import { redact } from './redaction.js';
+import type { RefreshTokenStore } from './refresh-tokens.js';
 
 export interface OAuthClient {
   readonly tokenUrl: string;
@@ -23,7 +24,14 @@ interface TokenState {
   renewAt: number;
   /** The endpoint may replace the configured refresh token. */
   refreshToken: string | undefined;
+  /** Storing `refreshToken` failed, so the store has an older token. */
+  isUnsaved: boolean;
   request: Promise<string> | null;
+}
+
+/** The endpoint rejected the grant, as opposed to being unavailable. */
+class GrantRefusedError extends Error {
+  override readonly name = 'GrantRefusedError';
 }
 
 const REQUEST_MS = 20_000;
@@ -36,6 +44,7 @@ const GRANT = z.object({
   expires_in: z.coerce.number().positive().catch(DEFAULT_LIFETIME_S),
   refresh_token: z.string().nullish(),
 });
+type Grant = z.infer<typeof GRANT>;
 const REFUSAL = z.object({ error: z.string(), error_description: z.string().nullish() });
 
 /** The initial response of the XOAUTH2 mechanism. */
@@ -45,10 +54,12 @@ export function xoauth2(user: string, token: string): string {
 
 export class OAuthTokens {
   readonly #clock: Clock;
+  readonly #shared: RefreshTokenStore;
   /** Keyed by the client's settings, so that tokens survive a reload. */
   readonly #states = new Map<string, TokenState>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, shared: RefreshTokenStore) {
+    this.#shared = shared;
     this.#clock = clock;
   }
 
@@ -75,6 +86,7 @@ export class OAuthTokens {
       accessToken: '',
       renewAt: 0,
       refreshToken,
+      isUnsaved: false,
       request: null,
     };
     this.#states.set(key, state);
@@ -83,26 +95,62 @@ export class OAuthTokens {
 
   async #renew(client: OAuthClient, state: TokenState, ca: string | undefined): Promise<string> {
     const askedAt = this.#clock.monotonic();
-    const url = new URL(client.tokenUrl);
-    const { status, body: bytes } = await post(url, formOf(client, state.refreshToken), ca);
-    const body = parseJson(bytes.toString());
-    const { data: grant } = GRANT.safeParse(body);
-    if (status !== 200 || grant === undefined) {
-      const { data: refusal } = REFUSAL.safeParse(body);
-      const what =
-        refusal === undefined
-          ? 'without an access token'
-          : `${refusal.error} ${refusal.error_description ?? ''}`;
-      const secrets = [client.clientSecret ?? '', state.refreshToken ?? ''];
-      const encoded = secrets.map((secret) => String(new URLSearchParams({ '': secret })).slice(1));
-      throw new Error(`${url.host} answered ${status} ${redact(what, [...secrets, ...encoded])}`);
-    }
+    const grant =
+      client.refreshToken === undefined
+        ? await requestGrant(client, undefined, ca)
+        : await this.#refresh(client, client.refreshToken, state, ca);
     const lifetimeMs = grant.expires_in * 1_000;
     state.accessToken = grant.access_token;
     state.renewAt = askedAt + Math.max(lifetimeMs - RENEW_EARLY_MS, lifetimeMs / 2);
-    if (client.refreshToken && grant.refresh_token) state.refreshToken = grant.refresh_token;
     return grant.access_token;
   }
+
+  /** Tries the known refresh tokens from the newest to the configured one, and shares the result. */
+  async #refresh(
+    client: OAuthClient,
+    configured: string,
+    state: TokenState,
+    ca: string | undefined,
+  ): Promise<Grant> {
+    const own = state.refreshToken ?? configured;
+    const stored = (await this.#shared.read(configured)) ?? configured;
+    const isOwnNewer = state.isUnsaved || stored === configured;
+    let refusal: unknown;
+    for (const token of new Set([isOwnNewer ? own : stored, stored, own, configured])) {
+      try {
+        const grant = await requestGrant(client, token, ca);
+        const current = grant.refresh_token || token;
+        state.refreshToken = current;
+        state.isUnsaved = current !== stored && !(await this.#shared.write(configured, current));
+        return grant;
+      } catch (error) {
+        if (!(error instanceof GrantRefusedError)) throw error;
+        refusal = error;
+      }
+    }
+    throw refusal;
+  }
+}
+
+async function requestGrant(
+  client: OAuthClient,
+  refreshToken: string | undefined,
+  ca: string | undefined,
+): Promise<Grant> {
+  const url = new URL(client.tokenUrl);
+  const { status, body: bytes } = await post(url, formOf(client, refreshToken), ca);
+  const body = parseJson(bytes.toString());
+  const { data: grant } = GRANT.safeParse(body);
+  if (status === 200 && grant !== undefined) return grant;
+  const { data: refusal } = REFUSAL.safeParse(body);
+  const what =
+    refusal === undefined
+      ? 'without an access token'
+      : `${refusal.error} ${refusal.error_description ?? ''}`;
+  const secrets = [client.clientSecret ?? '', refreshToken ?? ''];
+  const encoded = secrets.map((secret) => String(new URLSearchParams({ '': secret })).slice(1));
+  const reason = `${url.host} answered ${status} ${redact(what, [...secrets, ...encoded])}`;
+  throw status >= 500 || status === 429 ? new Error(reason) : new GrantRefusedError(reason);
 }
 
 function formOf(client: OAuthClient, refreshToken: string | undefined): string {

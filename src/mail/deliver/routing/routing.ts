@@ -105,9 +105,31 @@ export class Routing {
     return { ...to, fallback: this.#resolveRoute(detour, domain, null) };
   }
 
+  /** Names the next hops that need TLS only because of a rule for a recipient domain. */
+  tlsWarnings(): string[] {
+    const domainsByHop = new Map<string, Set<string>>();
+    const senders = [...this.#senderRoutes.keys()].map((key) => (key === '<>' ? '' : key));
+    for (const key of [...this.#tlsRules.keys(), ...this.#routes.keys()]) {
+      if (!isMandatory(findDomain(this.#tlsRules, key))) continue;
+      const recipient = `any@${key.replace(/^\./, 'any-subdomain.')}`;
+      for (const sender of [...senders, 'any@sender.invalid']) {
+        const to = this.destinationOf(recipient, sender);
+        for (const { name, host, login, tls } of [to, to.fallback ?? to]) {
+          if (host === null || tls === this.#tlsAt(host, login, '')) continue;
+          domainsByHop.set(name, (domainsByHop.get(name) ?? new Set<string>()).add(key));
+        }
+      }
+    }
+    return [...domainsByHop].map(
+      ([name, domains]) =>
+        `next_hop.tls_rules: mail for ${[...domains].join(', ')} requires TLS on its route through ${name}; ` +
+        'add a rule for that host to confirm this (required) or to exempt it (none)',
+    );
+  }
+
   /** A fallback would send mail for our own domains back to us, and would not enforce our TLS. */
   #defaultFallback({ host, domain, tls }: Destination): NextHopName | null {
-    const isTlsRequired = host === null && (tls === 'required' || tls === 'implicit');
+    const isTlsRequired = host === null && isMandatory(tls);
     const isOwn = host?.isLmtp === true || findDomain(this.#ownDomains, domain) === true;
     return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
   }
@@ -129,7 +151,7 @@ export class Routing {
       return { ...common, name: domain, tls, usesDomainPolicy, login: null };
     }
     const login = senderLogin ?? this.#loginAt(host);
-    const tls = this.#tlsAt(host, login);
+    const tls = this.#tlsAt(host, login, domain);
     return { ...common, name: formatNextHop(host), tls, usesDomainPolicy: false, login };
   }
 
@@ -142,13 +164,21 @@ export class Routing {
     return { user, password, tls: isPlain ? 'none' : 'opportunistic' };
   }
 
-  #tlsAt({ host, port }: NextHop, login: SmarthostLogin | null): TlsRule {
+  /** Only a `none` rule for the next hop overrides mandatory TLS for the recipient's domain. */
+  #tlsAt({ host, port }: NextHop, login: SmarthostLogin | null, domain: string): TlsRule {
     if (isSocketPath(host)) return 'none';
     const { nextHopTls } = this.#settings;
     const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';
-    const tls = findDomain(this.#tlsRules, host) ?? (isSecret ? 'required' : nextHopTls);
+    const rule = findDomain(this.#tlsRules, host);
+    const ofHop = rule ?? (isSecret ? 'required' : nextHopTls);
+    const isDemanded = rule !== 'none' && isMandatory(findDomain(this.#tlsRules, domain));
+    const tls = isDemanded && !isMandatory(ofHop) ? 'required' : ofHop;
     return port === SUBMISSIONS_PORT && tls !== 'none' ? 'implicit' : tls;
   }
+}
+
+function isMandatory(tls: TlsRule | undefined): boolean {
+  return tls === 'required' || tls === 'implicit';
 }
 
 function isSameHop(one: NextHop, other: NextHop | null): boolean {

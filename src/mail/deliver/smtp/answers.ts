@@ -72,7 +72,11 @@ export function refusedBy(to: readonly string[], { code, message, server }: Send
 }
 
 export function joined(results: readonly SentTo[]): SentTo {
+  const replies = results.flatMap((result) =>
+    result.accepted.map((to) => [to, result.replies?.get(to) ?? result.reply] as const),
+  );
   return {
+    replies: new Map(replies),
     accepted: results.flatMap(({ accepted }) => accepted),
     refused: results.flatMap(({ refused }) => refused),
     reply: results.findLast(({ reply }) => reply !== '')?.reply ?? '',

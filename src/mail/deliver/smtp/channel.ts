@@ -10,6 +10,8 @@ export interface OpenConnection {
   readonly at: MxHost;
   /** Only mail with the same connectionKey() may use the connection. */
   readonly key: string;
+  /** Opened without TLS by next_hop.tls_fallback. Only retries may use it. */
+  readonly isDowngraded: boolean;
   transactions: number;
   /** The last transaction ended before its data, so the next one has to begin with RSET. */
   needsReset: boolean;
@@ -24,7 +26,7 @@ export class Channel {
   #closed = Promise.resolve();
 
   isOpenFor(key: string): boolean {
-    return this.connection?.key === key && !this.connection.smtp.destroyed;
+    return this.connection?.key === key && this.connection.smtp.isUsable;
   }
 
   /** Resolves once the socket is closed, and the server no longer counts it. Never rejects. */

@@ -1,33 +1,40 @@
 // Opens a session with one server: TCP, greeting, TLS and login.
 
 import { constants } from 'node:crypto';
-import { connect, isIP } from 'node:net';
+import { isIP, type NetConnectOpts } from 'node:net';
 import {
+  type ConnectionOptions,
   createSecureContext,
   DEFAULT_CIPHERS,
   rootCertificates,
   type SecureContext,
   type SecureContextOptions,
 } from 'node:tls';
-import type { SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../../base/errors.js';
+import type { Logger } from '../../../observe/logger.js';
 import { type MxHost, type MxLookup, nameOf } from '../dns/mx-lookup.js';
 import { NO_DEMAND, type PublishedTls, type TlsDemand } from '../dns/published-tls.js';
 import type { Signal } from '../feedback.js';
 import { type SmarthostLogin, withoutSecret } from '../routing/logins.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
-import { type OAuthTokens, xoauth2 } from '../routing/oauth.js';
+import type { OAuthTokens } from '../routing/oauth.js';
 import type { Destination } from '../routing/routing.js';
 import { SendError, STOPPING } from '../send-error.js';
 import type { PhaseLimits } from './phase-limits.js';
-import { codeOf, oneLine, step, textOf } from './sending.js';
-import { SmtpClient } from './smtp-client.js';
+import { isPositive, requirePositive, UnexpectedReplyError } from './replies.js';
+import { loginWithPassword, loginWithToken } from './sasl.js';
+import { codeOf, oneLine, textOf } from './sending.js';
+import { HangUpError, SmtpClient } from './smtp-client.js';
 
 export interface NextHopSettings {
   /** Whether certificates are checked if TLS is required or implicit. */
   readonly verify: boolean;
   /** Additional trusted CAs, in PEM. */
   readonly ca: string | undefined;
+  /** Presented to servers that ask for a certificate. In PEM. */
+  readonly clientCertificate: { readonly cert: string; readonly key: string } | null;
+  /** Whether a retry may go without TLS after opportunistic TLS has failed. */
+  readonly tlsFallback: boolean;
   readonly limits: PhaseLimits;
   /** The name used in EHLO, unless the route sets one. */
   readonly name: string;
@@ -36,10 +43,14 @@ export interface NextHopSettings {
 export interface ConnectorParts {
   readonly servers: Pick<MxLookup, 'find' | 'namesOf' | 'isOurName'>;
   readonly published: Pick<PublishedTls, 'demandOf'>;
-  readonly tokens: OAuthTokens;
+  readonly tokens: Pick<OAuthTokens, 'get' | 'discard'>;
+  readonly log: Logger;
 }
 
-const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow plaintext)';
+/** STARTTLS was refused, or the handshake or the first encrypted command failed. */
+class TlsFailedError extends Error {
+  override readonly name = 'TlsFailedError';
+}
 
 /** Where plaintext is acceptable, an obsolete TLS version is still better (RFC 7435). */
 const LEGACY_TLS: SecureContextOptions = {
@@ -64,20 +75,61 @@ export class DeliveryConnector {
     this.#parts = parts;
   }
 
-  /** Rejects with SendError. */
-  async connect(to: Destination, at: MxHost): Promise<SmtpClient> {
-    const server = nameOf(at);
+  /** Rejects with SendError. `isRetry`: the message has had an earlier delivery attempt. */
+  async connect(
+    to: Destination,
+    at: MxHost,
+    isRetry: boolean,
+  ): Promise<{ smtp: SmtpClient; isDowngraded: boolean }> {
     const demand = to.usesDomainPolicy
       ? await this.#parts.published.demandOf(to.domain, at)
       : NO_DEMAND;
+    const { tlsFallback, clientCertificate } = this.#settings;
+    try {
+      return { smtp: await this.#openSession(to, at, demand), isDowngraded: false };
+    } catch (error) {
+      if (!(error instanceof TlsFailedError)) throw error;
+      const server = nameOf(at);
+      const deferral = (hint: string, signal: Signal): SendError =>
+        new SendError(0, `${server}: ${error.message}${hint}`, server, signal);
+      if (!isTlsOptional(to, demand) || clientCertificate !== null) {
+        throw deferral(demand.hint || ' (TLS failed, and this delivery requires it)', 'failed');
+      }
+      // By default, an attacker who can disturb TLS must not get the message in plaintext.
+      if (!tlsFallback) {
+        throw deferral(' (TLS failed; next_hop.tls_fallback can allow plaintext)', 'failed');
+      }
+      // Every first attempt fails this way. Pausing the domain would hold up the retries.
+      if (!isRetry) {
+        throw deferral(
+          ' (TLS failed; next_hop.tls_fallback applies from the next attempt)',
+          'none',
+        );
+      }
+      const smtp = await this.#openSession({ ...to, tls: 'none' }, at, demand);
+      this.#parts.log.warn('TLS failed; delivering in plaintext (next_hop.tls_fallback)', {
+        domain: to.domain,
+        server,
+        reason: error.message,
+      });
+      return { smtp, isDowngraded: true };
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const smtp of this.#connecting) smtp.close();
+  }
+
+  /** Rejects with SendError or TlsFailedError. */
+  async #openSession(to: Destination, at: MxHost, demand: TlsDemand): Promise<SmtpClient> {
+    const server = nameOf(at);
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
     if (this.#isClosed) throw new SendError(0, STOPPING);
-    const smtp = new SmtpClient(this.#optionsOf(to, at, demand), this.#settings.limits);
+    const smtp = new SmtpClient(targetOf(to, at), to.host?.isLmtp === true, this.#settings.limits);
     this.#connecting.add(smtp);
-    // An idle connection may fail when there is no other handler. It closes itself.
-    smtp.on('error', () => undefined);
     try {
-      await step(smtp, (done) => smtp.connect(done));
+      await this.#negotiate(smtp, to, at, demand);
       this.#checkGreeting(to, smtp, server);
       const problem = demand.problemOf(smtp.tlsSocket);
       if (problem !== null) throw new SendError(0, `${server}: ${problem}`, server, 'failed');
@@ -86,25 +138,42 @@ export class DeliveryConnector {
     } catch (error) {
       smtp.close();
       await smtp.disconnect();
-      if (error instanceof SendError) throw error;
-      const isTls = smtp.failedInTls(error);
-      // An attacker who can disturb TLS must not get the message in plain text, so it waits.
-      const tlsHint = demand.hint || (isTls && to.tls === 'opportunistic' ? PLAIN_HINT : '');
-      const isBind = (error as NodeJS.ErrnoException).syscall === 'bind';
-      const hint = isBind
-        ? ` (this machine cannot use the source address ${to.sourceAddress})`
-        : tlsHint;
-      // A missing source address is a fault of this node, and must not pause the other nodes.
-      const signal = isBind ? 'none' : isTls ? 'failed' : signalOf(error);
-      throw new SendError(0, `${server}: ${textOf(error)}${hint}`, isBind ? '' : server, signal);
+      if (error instanceof SendError || error instanceof TlsFailedError) throw error;
+      const reason = `${server}: ${textOf(error)}`;
+      if ((error as NodeJS.ErrnoException).syscall === 'bind') {
+        // A missing source address is a fault of this node, and must not pause the other nodes.
+        const hint = `this machine cannot use the source address ${to.sourceAddress}`;
+        throw new SendError(0, `${reason} (${hint})`, '', 'none');
+      }
+      throw new SendError(0, reason + demand.hint, server, signalOf(error));
     } finally {
       this.#connecting.delete(smtp);
     }
   }
 
-  close(): void {
-    this.#isClosed = true;
-    for (const smtp of this.#connecting) smtp.close();
+  /** Connects, reads the greeting, sends EHLO and starts TLS. */
+  async #negotiate(
+    smtp: SmtpClient,
+    to: Destination,
+    at: MxHost,
+    demand: TlsDemand,
+  ): Promise<void> {
+    const name = to.helo ?? this.#settings.name;
+    await smtp.connected();
+    if (to.tls === 'implicit') await smtp.startTls(this.#tlsOptionsOf(to, at, demand));
+    requirePositive(await smtp.read('greetingMs'));
+    await introduce(smtp, name);
+    if (to.tls === 'implicit' || to.tls === 'none') return;
+    if (to.tls === 'opportunistic' && !demand.isRequired && !smtp.offers('STARTTLS')) return;
+    try {
+      requirePositive(await smtp.ask('STARTTLS'));
+      await smtp.startTls(this.#tlsOptionsOf(to, at, demand));
+      // With TLS 1.3, the client learns of a rejected handshake only when it next reads.
+      await introduce(smtp, name);
+    } catch (error) {
+      const hasWorkingTls = smtp.tlsSocket !== null && error instanceof UnexpectedReplyError;
+      throw hasWorkingTls ? error : new TlsFailedError(textOf(error));
+    }
   }
 
   /** The password, or an access token. */
@@ -126,61 +195,47 @@ export class DeliveryConnector {
     server: string,
   ): Promise<void> {
     // An attacker on the path can strip opportunistic TLS.
-    if (!smtp.secure && login.tls !== 'none') {
+    if (smtp.tlsSocket === null && login.tls !== 'none') {
       const reason = `${server}: no TLS; refusing to send the password in plaintext`;
       throw new SendError(0, reason, server, 'failed');
     }
     const { user, oauth } = login;
     try {
       if (oauth !== undefined) await loginWithToken(smtp, user, secret);
-      else await step<boolean>(smtp, (done) => smtp.login({ user, pass: secret }, done));
+      else await loginWithPassword(smtp, user, secret);
     } catch (error) {
-      const { response } = error as { response?: string };
-      const isRefused = response !== undefined && !BUSY_AT_LOGIN.test(response);
+      const isRefused = error instanceof UnexpectedReplyError && !BUSY_AT_LOGIN.test(error.message);
       if (isRefused && oauth !== undefined) this.#parts.tokens.discard(oauth, secret);
-      const text = oneLine(withoutSecret(response ?? reasonOf(error), user, secret));
+      const text = oneLine(withoutSecret(reasonOf(error), user, secret));
       throw new SendError(0, `${server}: ${text}`, server, isRefused ? 'login' : 'refused');
     }
   }
 
   /** Detects a mail loop by the EHLO name, since an MX address may be our own load balancer. */
   #checkGreeting({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
-    const [, name = ''] = /^250[ -](\S+)/.exec(String(smtp.lastServerResponse)) ?? [];
-    if (host !== null || !this.#parts.servers.isOurName(name)) return;
+    if (host !== null || !this.#parts.servers.isOurName(smtp.serverName)) return;
     throw new SendError(554, `5.4.6 mail for ${domain} loops back to this server`, server);
   }
 
-  #optionsOf(to: Destination, at: MxHost, demand: TlsDemand): SMTPConnectionOptions {
-    const { verify, name: ownName } = this.#settings;
-    const { tls, sourceAddress } = to;
-    const isChecked = verify && tls !== 'opportunistic' && !demand.hasTlsa;
-    const isOptional = tls === 'opportunistic' && !demand.isRequired && to.login === null;
+  #tlsOptionsOf(to: Destination, at: MxHost, demand: TlsDemand): ConnectionOptions {
+    const isChecked = this.#settings.verify && to.tls !== 'opportunistic' && !demand.hasTlsa;
     return {
       host: at.address,
-      port: at.port,
-      ...(isSocketPath(at.address) && { connection: connect(at.address) }),
       ...(isIP(at.name) === 0 && { servername: demand.serverName ?? at.name }),
-      ...(sourceAddress !== undefined && { localAddress: sourceAddress }),
-      name: to.helo ?? ownName,
-      lmtp: to.host?.isLmtp === true,
-      secure: tls === 'implicit',
-      ignoreTLS: tls === 'none',
-      requireTLS: tls === 'required' || demand.isRequired,
-      tls: {
-        // Opportunistic TLS only protects against passive attacks (RFC 7435), so an invalid
-        // certificate is accepted: the alternative would be no encryption.
-        rejectUnauthorized: isChecked || demand.isValid,
-        secureContext: this.#contextOf(isOptional),
-      },
+      // Opportunistic TLS only protects against passive attacks (RFC 7435), so an invalid
+      // certificate is accepted: the alternative would be no encryption.
+      rejectUnauthorized: isChecked || demand.isValid,
+      secureContext: this.#contextOf(isTlsOptional(to, demand)),
     };
   }
 
   /** Cached, because parsing the root certificates costs far more than a handshake. */
   #contextOf(allowsLegacy: boolean): SecureContext {
-    const { ca } = this.#settings;
+    const { ca, clientCertificate } = this.#settings;
     const context =
       this.#contexts.get(allowsLegacy) ??
       createSecureContext({
+        ...clientCertificate,
         ...(allowsLegacy && LEGACY_TLS),
         ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
       });
@@ -189,16 +244,29 @@ export class DeliveryConnector {
   }
 }
 
-async function loginWithToken(smtp: SmtpClient, user: string, token: string): Promise<void> {
-  const say = (line: string): Promise<string> => step(smtp, (done) => smtp.ask(line, done));
-  let response = await say(`AUTH XOAUTH2 ${xoauth2(user, token)}`);
-  // A challenge carries error details. The refusal itself follows an empty response.
-  if (response.startsWith('334')) response = await say('');
-  if (!response.startsWith('235')) throw Object.assign(new Error('login refused'), { response });
+function targetOf({ sourceAddress }: Destination, { address, port }: MxHost): NetConnectOpts {
+  if (isSocketPath(address)) return { path: address };
+  return {
+    host: address,
+    port,
+    ...(sourceAddress !== undefined && { localAddress: sourceAddress }),
+  };
+}
+
+function isTlsOptional({ tls, login }: Destination, demand: TlsDemand): boolean {
+  return tls === 'opportunistic' && !demand.isRequired && login === null;
+}
+
+/** Sends EHLO or LHLO. A server that rejects EHLO permanently gets HELO (RFC 5321, 3.2). */
+async function introduce(smtp: SmtpClient, name: string): Promise<void> {
+  const reply = await smtp.hello(smtp.isLmtp ? 'LHLO' : 'EHLO', name);
+  if (isPositive(reply)) return;
+  if (smtp.isLmtp || reply.code < 500) throw new UnexpectedReplyError(reply);
+  // If the server has hung up, its reply to EHLO says why.
+  requirePositive(await smtp.hello('HELO', name).catch(() => reply));
 }
 
 function signalOf(error: unknown): Signal {
-  const { code, originalCode } = error as { code?: string; originalCode?: string };
-  const isRefused = codeOf(error) !== 0 || code === 'ECONNECTION' || originalCode === 'ECONNRESET';
-  return isRefused ? 'refused' : 'unreachable';
+  const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
+  return codeOf(error) !== 0 || error instanceof HangUpError || isReset ? 'refused' : 'unreachable';
 }

@@ -1,5 +1,5 @@
 // Writes one message to a socket after the reply to DATA. A small message leaves in a single write
-// with its terminator. This replaces two streams per message in nodemailer.
+// with its terminator.
 
 import type { Writable } from 'node:stream';
 import { DotStuffer } from './dot-stuffing.js';

@@ -13,14 +13,15 @@ import { SendError, STOPPING } from '../send-error.js';
 import { Answers, type SentTo } from './answers.js';
 import type { Channel, OpenConnection } from './channel.js';
 import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
+import { requirePositive } from './replies.js';
 import {
   codeOf,
   type Outgoing,
   oneLine,
   Sending,
   type SendResult,
-  step,
   textOf,
+  UnreadableBodyError,
 } from './sending.js';
 import type { SmtpClient } from './smtp-client.js';
 
@@ -61,7 +62,8 @@ export class NextHops {
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
     if (this.#closed) throw new SendError(0, STOPPING);
-    const kept = channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
+    const mayReuse = message.isRetry || !channel.connection?.isDowngraded;
+    const kept = mayReuse && channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
     if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
     if (answers.open.length === 0) return answers.result();
     try {
@@ -69,7 +71,7 @@ export class NextHops {
       while (answers.open.length > 0 && asked.length < ASKED_MAX) {
         if (takeNext([...left], asked) === null) break;
         await channel.disconnect();
-        const opened = await this.#open(to, left, asked);
+        const opened = await this.#open(to, left, asked, message.isRetry);
         channel.connection = opened;
         asked.push(opened.at);
         await this.#transact(opened, attempt);
@@ -94,15 +96,15 @@ export class NextHops {
     const { smtp, at } = await this.#open(to, [...(await this.#parts.servers.find(to))], []);
     const server = nameOf(at);
     const address = asciiDomain(recipient);
-    const say = (line: string): Promise<string> => step(smtp, (done) => smtp.ask(line, done));
     this.#busy.add(smtp);
     try {
       if (/[\r\n<>]/.test(address)) throw new SendError(553, '5.1.3 no address');
-      const begun = await say(`MAIL FROM:<${sender}>${isAscii(address) ? '' : ' SMTPUTF8'}`);
-      if (!begun.startsWith('2')) throw new SendError(0, `${server}: ${oneLine(begun)}`, server);
-      const reply = oneLine(await say(`RCPT TO:<${address}>`));
-      smtp.quit();
-      return reply;
+      requirePositive(
+        await smtp.ask(`MAIL FROM:<${sender}>${isAscii(address) ? '' : ' SMTPUTF8'}`),
+      );
+      const reply = await smtp.ask(`RCPT TO:<${address}>`, 'rcptMs');
+      void smtp.disconnect();
+      return oneLine(reply.text);
     } catch (error) {
       smtp.close();
       if (error instanceof SendError) throw error;
@@ -146,25 +148,22 @@ export class NextHops {
     open.transactions += 1;
     this.#busy.add(smtp);
     try {
-      if (open.needsReset) await step<boolean>(smtp, (done) => smtp.reset(done));
+      if (open.needsReset) requirePositive(await smtp.ask('RSET'));
       const result = await sending.run();
-      // The server may have refused the data before its end.
-      if (sending.dataStarted && result.reply === '') smtp.close();
       channel.feedback = feedbackOf(result);
-      channel.isInDoubt = result.refused.some(({ code }) => code === 0);
+      channel.isInDoubt = sending.dataStarted && result.refused.some(({ code }) => code === 0);
       const unconfirmed = isReused ? sending.refusedBeforeData : [];
       answers.add({ ...result, server }, unconfirmed);
       if (channel.isInDoubt) answers.stop();
       return unconfirmed.length === 0;
     } catch (error) {
       const code = codeOf(error);
-      if (code === 0 || code === 421 || sending.dataStarted) smtp.close();
       if (isReused && !sending.dataStarted && !this.#closed) return false;
       const reason = code === 0 ? `${server}: ${textOf(error)}` : textOf(error);
       channel.isInDoubt = code === 0 && sending.dataStarted;
       const signal =
         code === 0 ? 'failed' : isThrottling({ code, reason }) ? 'throttled' : 'answered';
-      const isOurFault = this.#closed || (error as { code?: string }).code === 'ESTREAM';
+      const isOurFault = this.#closed || error instanceof UnreadableBodyError;
       channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason };
       answers.fail(new SendError(code, reason, server), channel.isInDoubt);
       return true;
@@ -178,13 +177,18 @@ export class NextHops {
    * Connects to a server of `left`, and removes the servers that it has tried. A failure of all
    * servers says nothing about the message, so its code is 0.
    */
-  async #open(to: Destination, left: MxHost[], asked: readonly MxHost[]): Promise<OpenConnection> {
+  async #open(
+    to: Destination,
+    left: MxHost[],
+    asked: readonly MxHost[],
+    isRetry = false,
+  ): Promise<OpenConnection> {
     const failures: SendError[] = [];
     for (let at = takeNext(left, asked); at !== null; at = takeNext(left, asked)) {
       if (this.#closed) throw new SendError(0, STOPPING);
       try {
-        const smtp = await this.#connector.connect(to, at);
-        return { smtp, at, key: connectionKey(to), transactions: 0, needsReset: false };
+        const session = await this.#connector.connect(to, at, isRetry);
+        return { ...session, at, key: connectionKey(to), transactions: 0, needsReset: false };
       } catch (error) {
         if (!(error instanceof SendError)) throw error;
         // A loop back to this node. Less preferred servers would also relay the message back.

@@ -1,4 +1,4 @@
-// Inactivity timeouts for each phase of a delivery (RFC 5321, 4.5.3.2). The last is the longest,
+// Timeouts for each phase of a delivery (RFC 5321, 4.5.3.2). The last is the longest,
 // because timing out after the end of the data can cause a duplicate.
 
 export interface PhaseLimits {

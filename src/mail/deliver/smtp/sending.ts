@@ -1,13 +1,25 @@
-// Runs one SMTP or LMTP transaction through nodemailer and interprets the replies.
+// Runs one SMTP or LMTP transaction. Each reply counts for the recipients that it answers, whatever
+// happens to the connection afterwards.
 
-import type { SMTPConnectionSendInfo, SMTPEnvelope } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
-import { type DsnRequest, rcptParameters, recipientDsn } from '../../message/dsn.js';
+import {
+  type DsnRequest,
+  mailParameters,
+  rcptParameters,
+  recipientDsn,
+} from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
-import { DataWriter } from './data-writer.js';
-import type { SmtpClient } from './smtp-client.js';
+import type { PhaseLimits } from './phase-limits.js';
+import {
+  isPositive,
+  isRefusal,
+  requirePositive,
+  type ServerReply,
+  UnexpectedReplyError,
+} from './replies.js';
+import { AbortedSessionError, type SmtpClient } from './smtp-client.js';
 
 export interface Outgoing {
   readonly from: string;
@@ -19,6 +31,8 @@ export interface Outgoing {
   readonly hasUtf8Header: boolean;
   readonly sizeBytes: number;
   readonly dsn: DsnRequest;
+  /** True from the second delivery attempt. */
+  readonly isRetry?: boolean;
   /** Called for each transmission; yields the message from its start. */
   readonly body: () => AsyncIterable<Buffer>;
   /** Called when the end of the data is sent. From then on the server may accept the message. */
@@ -35,6 +49,8 @@ export interface SendResult {
   readonly refused: readonly RecipientRefusal[];
   /** The reply to the message; empty if every recipient was refused. */
   readonly reply: string;
+  /** The reply for each accepted recipient. They differ with LMTP, or if several servers replied. */
+  readonly replies?: ReadonlyMap<string, string>;
   /** True if the server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
 }
@@ -45,158 +61,210 @@ export function allRefused(to: readonly string[], code: number, reason: string):
   return { accepted: [], refused, reply: '', notifies: false };
 }
 
-export class Sending {
-  readonly connection: SmtpClient;
-  readonly #message: Outgoing;
-  dataStarted = false;
-  /** Recipients in the result that the server refused at RCPT or DATA. */
-  refusedBeforeData: readonly string[] = [];
-
-  constructor(connection: SmtpClient, message: Outgoing) {
-    this.connection = connection;
-    this.#message = message;
-  }
-
-  /** Rejects with the error of the connection if the recipients have no replies of their own. */
-  async run(): Promise<SendResult> {
-    const { from, to, hasUtf8Header } = this.#message;
-    const notifies = this.connection.offers('DSN');
-    const hasUtf8 = this.connection.offers('SMTPUTF8');
-    if (hasUtf8Header && !hasUtf8) return { ...allRefused(to, 550, NO_UTF8_HEADER), notifies };
-    const isPossible = hasUtf8
-      ? () => true
-      : (address: string) => isAscii(asciiDomain(from)) && isAscii(asciiDomain(address));
-    const possible = to.filter(isPossible);
-    const impossible = to
-      .filter((address) => !isPossible(address))
-      .map((address) => ({ to: address, code: 553, reason: NO_SMTPUTF8 }));
-    if (possible.length === 0) return { accepted: [], refused: impossible, reply: '', notifies };
-    const { accepted, refused, reply } = await this.#send(possible);
-    return { accepted, refused: [...refused, ...impossible], reply, notifies };
-  }
-
-  async #send(to: readonly string[]): Promise<Omit<SendResult, 'notifies'>> {
-    const recipients = new Map(to.map((address) => [asciiDomain(address), address]));
-    const given = (address: string): string => recipients.get(address) ?? address;
-    const asFailure = (error: unknown): RecipientFailure => {
-      const { recipient = '' } = error as SmtpFailure;
-      return { to: given(recipient), code: codeOf(error), reason: textOf(error) };
-    };
-    const atRcpt = (error: unknown): boolean => (error as SmtpFailure).command === 'RCPT TO';
-    const lmtpAccepted: string[] = [];
-    let lmtpReply = '';
-    this.connection.onLmtpReply = (recipient, reply) => {
-      if (!reply.startsWith('2')) return;
-      lmtpAccepted.push(given(recipient));
-      lmtpReply = oneLine(reply);
-    };
-    const refusalsOf = (errors: readonly unknown[]): RecipientFailure[] => {
-      this.refusedBeforeData = errors.filter(atRcpt).map((error) => asFailure(error).to);
-      return errors.map((error) =>
-        this.dataStarted && atRcpt(error) ? deferIf552(asFailure(error)) : asFailure(error),
-      );
-    };
-    const data = new DataWriter(this.#bytes());
-    try {
-      const envelope = this.#envelope(recipients);
-      const info = await step<SMTPConnectionSendInfo>(this.connection, (done) =>
-        this.connection.transmit(envelope, data, done),
-      );
-      const reply = info.accepted.length === 0 ? '' : lmtpReply || oneLine(info.response);
-      const refused = refusalsOf(info.rejectedErrors ?? []);
-      return { accepted: info.accepted.map(given), refused, reply };
-    } catch (error) {
-      if (error instanceof MimeNestingError) return allRefused(to, 554, `5.6.5 ${error.message}`);
-      const { connection } = this;
-      const code = codeOf(error);
-      const isPartial = lmtpAccepted.length > 0;
-      const own = refusalsOf(isPartial ? connection.refusals : connection.refusalsBefore(error));
-      if (!isPartial && (own.length === 0 || code === 0 || code === 421)) throw error;
-      if (!this.dataStarted) this.refusedBeforeData = to;
-      const answered = new Set([...lmtpAccepted, ...own.map((refusal) => refusal.to)]);
-      const others = to.filter((one) => !answered.has(one));
-      const { refused } = allRefused(others, isPartial ? 0 : code, textOf(error));
-      return { accepted: lmtpAccepted, refused: [...own, ...refused], reply: lmtpReply };
-    } finally {
-      data.stop();
-    }
-  }
-
-  /** `recipients` maps each address on the wire to its original form. */
-  #envelope(recipients: ReadonlyMap<string, string>): SMTPEnvelope {
-    const { from, eightBit, sizeBytes, dsn } = this.#message;
-    this.connection.setUtf8Header(this.#message.hasUtf8Header);
-    const envelope: SMTPEnvelope = {
-      from: from === '' ? false : asciiDomain(from),
-      to: [...recipients.keys()],
-      size: sizeBytes,
-      use8BitMime: eightBit,
-    };
-    if (!this.connection.offers('DSN')) return envelope;
-    const parameters = (address: string): string => rcptParameters(recipientDsn(dsn, address));
-    this.connection.setRcptParameters([...recipients.values()].map(parameters));
-    const ret = dsn.full ? 'FULL' : 'HDRS';
-    envelope.dsn = { envid: dsn.envid, ...(dsn.full !== undefined && { ret }) };
-    return envelope;
-  }
-
-  async *#bytes(): AsyncGenerator<Buffer> {
-    // nodemailer also accepts 250 here. But then the replies are out of step, and the next 250
-    // would not acknowledge this message.
-    const reply = String(this.connection.lastServerResponse);
-    if (!reply.startsWith('354')) throw new Error(`DATA was answered with ${oneLine(reply)}`);
-    this.dataStarted = true;
-    this.connection.enter('blockMs');
-    const { body } = this.#message;
-    const canSendAsIs =
-      this.#message.isAscii || this.connection.offers('8BITMIME') || (await isSevenBit(body()));
-    yield* canSendAsIs ? body() : toSevenBit(body());
-    this.connection.enter('endMs');
-    this.#message.onEnd();
-  }
+/** The message could not be read from the store. */
+export class UnreadableBodyError extends Error {
+  override readonly name = 'UnreadableBodyError';
 }
 
+const START_DATA = 354;
+/** The server is closing the connection. This reply can answer any command. */
+const CLOSING = 421;
+const NOT_IN_ADDRESSES = /[\r\n<>]/;
 const NO_UTF8_HEADER = '5.6.9 the server does not accept non-ASCII headers (SMTPUTF8)';
 const NO_SMTPUTF8 = '5.6.7 the server does not accept non-ASCII addresses (SMTPUTF8)';
 
-/**
- * Some servers reply 552 for "too many recipients", which is temporary (RFC 5321, 4.5.3.1.10). A
- * full mailbox repeats its 552 on the retry.
- */
-function deferIf552(refusal: RecipientFailure): RecipientFailure {
-  return refusal.code === 552 ? { ...refusal, code: 452 } : refusal;
+export class Sending {
+  readonly #smtp: SmtpClient;
+  readonly #message: Outgoing;
+  /** The final reply for each delivered recipient. */
+  readonly #delivered = new Map<string, string>();
+  readonly #refused = new Map<string, RecipientFailure>();
+  /** The recipients that the server accepted at RCPT. */
+  readonly #admitted: string[] = [];
+  /** The number of pipelined commands whose replies have not been read. */
+  #pipelined = 0;
+  dataStarted = false;
+  /** Recipients that the server refused, or left unanswered, before it received any data. */
+  refusedBeforeData: readonly string[] = [];
+
+  constructor(smtp: SmtpClient, message: Outgoing) {
+    this.#smtp = smtp;
+    this.#message = message;
+  }
+
+  /**
+   * Rejects if one failure applies to all recipients. Closes the connection if it cannot carry
+   * another transaction.
+   */
+  async run(): Promise<SendResult> {
+    for (const to of this.#message.to) {
+      const obstacle = this.#obstacleFor(to);
+      if (obstacle !== null) this.#refused.set(to, { to, ...obstacle });
+    }
+    const offered = [...new Set(this.#message.to)].filter((to) => !this.#refused.has(to));
+    try {
+      if (offered.length > 0 && (await this.#sendEnvelope(offered))) await this.#sendData();
+    } catch (error) {
+      const code = codeOf(error);
+      if (code === 0 || code === CLOSING || this.dataStarted) this.#smtp.close();
+      this.#failUnanswered(offered, error);
+    } finally {
+      this.#smtp.isUnanswered = false;
+      if (this.#pipelined > 0) await this.#skipPipelined();
+    }
+    this.refusedBeforeData = offered.filter(
+      (to) => !this.dataStarted || !this.#admitted.includes(to),
+    );
+    return {
+      accepted: [...this.#delivered.keys()],
+      refused: [...this.#refused.values()].map((refusal) =>
+        this.#isRecipientLimit(refusal) ? { ...refusal, code: 452 } : refusal,
+      ),
+      reply: [...this.#delivered.values()].at(-1) ?? '',
+      replies: this.#delivered,
+      notifies: this.#smtp.offers('DSN'),
+    };
+  }
+
+  /** Why the message cannot be offered to this server for a recipient; null if it can. */
+  #obstacleFor(to: string): Omit<RecipientFailure, 'to'> | null {
+    const { from, hasUtf8Header } = this.#message;
+    if (to === '' || NOT_IN_ADDRESSES.test(from + to)) {
+      return { code: 553, reason: '5.1.3 the sender or recipient address is invalid' };
+    }
+    if (this.#smtp.offers('SMTPUTF8')) return null;
+    if (hasUtf8Header) return { code: 550, reason: NO_UTF8_HEADER };
+    return needsUtf8(from) || needsUtf8(to) ? { code: 553, reason: NO_SMTPUTF8 } : null;
+  }
+
+  /** Sends MAIL, RCPT and DATA. False if the server refused every recipient. */
+  async #sendEnvelope(recipients: readonly string[]): Promise<boolean> {
+    const bytesMax = Number(this.#smtp.parametersOf('SIZE')[0]);
+    if (bytesMax > 0 && this.#message.sizeBytes > bytesMax) {
+      const text = `5.3.4 the message exceeds the server's size limit of ${bytesMax}`;
+      throw new UnexpectedReplyError({ code: 552, text });
+    }
+    const mail = this.#mailCommand(recipients);
+    const rcpts = new Map(recipients.map((to) => [to, this.#rcptCommand(to)]));
+    if (this.#smtp.offers('PIPELINING')) {
+      const commands = [mail, ...rcpts.values(), 'DATA'];
+      this.#smtp.write(commands);
+      this.#pipelined = commands.length;
+    }
+    requirePositive(await this.#replyTo(mail, 'mailMs'));
+    for (const [to, command] of rcpts) {
+      const reply = await this.#replyTo(command, 'rcptMs');
+      if (isPositive(reply)) this.#admitted.push(to);
+      else this.#refuse(to, reply);
+    }
+    if (this.#admitted.length === 0) return false;
+    const reply = await this.#replyTo('DATA', 'dataMs');
+    if (reply.code === START_DATA) return true;
+    if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
+    // The replies are out of step, so the next 250 would not acknowledge this message.
+    throw new Error(`DATA was answered with ${reply.text}`);
+  }
+
+  async #sendData(): Promise<void> {
+    const smtp = this.#smtp;
+    this.dataStarted = true;
+    if (!(await smtp.writeData(this.#bytes()))) {
+      const reply = await smtp.read('blockMs');
+      if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
+      throw new Error(`the server replied before the end of the data: ${reply.text}`);
+    }
+    smtp.isUnanswered = true;
+    this.#message.onEnd();
+    const common = smtp.isLmtp ? null : requirePositive(await smtp.read('endMs'));
+    for (const to of this.#admitted) {
+      const reply = common ?? (await smtp.read('endMs'));
+      if (isPositive(reply)) this.#delivered.set(to, oneLine(reply.text));
+      else this.#refuse(to, reply);
+    }
+  }
+
+  /** Sends the command first, unless it was pipelined. */
+  #replyTo(command: string, phase: keyof PhaseLimits): Promise<ServerReply> {
+    if (this.#pipelined === 0) return this.#smtp.ask(command, phase);
+    this.#pipelined -= 1;
+    return this.#smtp.read(phase);
+  }
+
+  /** Reads the replies that no longer affect the result, so that the connection can be reused. */
+  async #skipPipelined(): Promise<void> {
+    for (; this.#pipelined > 0; this.#pipelined -= 1) {
+      const reply = await this.#smtp.read('dataMs').catch(() => null);
+      if (reply === null || reply.code === START_DATA || reply.code === CLOSING) this.#smtp.close();
+    }
+  }
+
+  /** Throws if the reply concerns the whole session. */
+  #refuse(to: string, reply: ServerReply): void {
+    if (!isRefusal(reply) || reply.code === CLOSING) throw new UnexpectedReplyError(reply);
+    this.#refused.set(to, { to, code: reply.code, reason: oneLine(reply.text) });
+  }
+
+  /** Applies `error` to the recipients without a reply of their own, or rethrows it for all. */
+  #failUnanswered(offered: readonly string[], error: unknown): void {
+    const unanswered = offered.filter((to) => !this.#delivered.has(to) && !this.#refused.has(to));
+    const isLocal = error instanceof AbortedSessionError || error instanceof UnreadableBodyError;
+    const isForAll = isLocal ? this.#delivered.size === 0 : unanswered.length === offered.length;
+    const isTooNested = error instanceof MimeNestingError;
+    if (isForAll && !isTooNested) throw error;
+    const code = isTooNested ? 554 : codeOf(error);
+    const reason = isTooNested ? `5.6.5 ${error.message}` : textOf(error);
+    for (const to of unanswered) this.#refused.set(to, { to, code, reason });
+  }
+
+  /**
+   * Some servers reply 552 to RCPT for "too many recipients", which is temporary (RFC 5321,
+   * 4.5.3.1.10). A full mailbox repeats its 552 once the other recipients are delivered. If the
+   * transaction broke off, they may never be, so a mailbox status (5.2.x) is final.
+   */
+  #isRecipientLimit({ to, code, reason }: RecipientFailure): boolean {
+    if (code !== 552 || this.#admitted.length === 0 || this.#admitted.includes(to)) return false;
+    return this.dataStarted || !/^552[ -]5\.2\./.test(reason);
+  }
+
+  #mailCommand(recipients: readonly string[]): string {
+    const { from, eightBit, hasUtf8Header, sizeBytes, dsn } = this.#message;
+    let command = `MAIL FROM:<${asciiDomain(from)}>`;
+    if (hasUtf8Header || needsUtf8(from) || recipients.some(needsUtf8)) command += ' SMTPUTF8';
+    if (eightBit && this.#smtp.offers('8BITMIME')) command += ' BODY=8BITMIME';
+    if (sizeBytes > 0 && this.#smtp.offers('SIZE')) command += ` SIZE=${sizeBytes}`;
+    return this.#smtp.offers('DSN') ? command + mailParameters(dsn) : command;
+  }
+
+  #rcptCommand(to: string): string {
+    const command = `RCPT TO:<${asciiDomain(to)}>`;
+    if (!this.#smtp.offers('DSN')) return command;
+    return command + rcptParameters(recipientDsn(this.#message.dsn, to));
+  }
+
+  async *#bytes(): AsyncGenerator<Buffer> {
+    const { body } = this.#message;
+    try {
+      const canSendAsIs =
+        this.#message.isAscii || this.#smtp.offers('8BITMIME') || (await isSevenBit(body()));
+      yield* canSendAsIs ? body() : toSevenBit(body());
+    } catch (error) {
+      throw error instanceof MimeNestingError ? error : new UnreadableBodyError(reasonOf(error));
+    }
+  }
 }
 
-/** What nodemailer adds to its errors. */
-interface SmtpFailure {
-  readonly code?: string;
-  readonly responseCode?: number;
-  readonly response?: string;
-  readonly recipient?: string;
-  readonly command?: string;
+function needsUtf8(address: string): boolean {
+  return !isAscii(asciiDomain(address));
 }
-
-/** Reply codes for messages that nodemailer rejects locally, before sending a command. */
-const OWN_REFUSALS: Readonly<Record<string, readonly [code: number, enhanced: string]>> = {
-  /** Larger than the limit that the server announced. */
-  EMESSAGE: [552, '5.3.4'],
-  EENVELOPE: [553, '5.1.3'],
-};
 
 /** The 4xx or 5xx reply code of an error, or 0 if it has none. */
 export function codeOf(error: unknown): number {
-  const { response, responseCode = 0, code = '' } = error as SmtpFailure;
-  if (response === undefined) return OWN_REFUSALS[code]?.[0] ?? 0;
-  return responseCode >= 400 && responseCode < 600 ? responseCode : 0;
+  return error instanceof UnexpectedReplyError ? error.code : 0;
 }
 
 /** The server's reply if there was one, otherwise what happened to the connection. */
 export function textOf(error: unknown): string {
-  const { response, code = '' } = error as SmtpFailure;
-  // The peer may not be an SMTP server.
-  const isReply = /^\d{3}/.test(response ?? '');
-  if (response !== undefined) return oneLine(isReply ? response : `no SMTP reply: ${response}`);
-  return oneLine(`${OWN_REFUSALS[code]?.[1] ?? ''} ${reasonOf(error)}`);
+  return oneLine(reasonOf(error));
 }
 
 /** Replies are truncated, because one is stored per recipient. */
@@ -207,28 +275,4 @@ export function oneLine(text: string): string {
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim()
     .slice(0, TEXT_MAX);
-}
-
-/**
- * Promisifies a nodemailer call. A local close never invokes the callback, so `end` rejects too. It
- * does so one turn later, because `end` precedes the callback that carries the real error.
- */
-export function step<T = void>(
-  connection: SmtpClient,
-  start: (done: (error?: Error | null, value?: T) => void) => void,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const finish = (error?: Error | null, value?: T): void => {
-      connection.off('error', finish);
-      connection.off('end', ended);
-      if (error) reject(error);
-      else resolve(value as T);
-    };
-    const ended = (): void => {
-      setImmediate(finish, new Error('the connection was closed'));
-    };
-    connection.on('error', finish);
-    connection.on('end', ended);
-    start(finish);
-  });
 }

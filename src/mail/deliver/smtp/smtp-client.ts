@@ -1,185 +1,203 @@
-// Extends nodemailer's SMTP client with access to the server's extensions, per-recipient RCPT
-// parameters, and a timeout for each phase.
+// One outbound SMTP or LMTP connection: writes commands and data, and reads replies with a timeout
+// for each phase. Replies that arrived before the connection failed can still be read.
 
-import type { Readable } from 'node:stream';
-import { TLSSocket } from 'node:tls';
-import SMTPConnection, {
-  type SMTPConnectionOptions,
-  type SMTPConnectionSendInfo,
-  type SMTPEnvelope,
-} from 'nodemailer/lib/smtp-connection';
-import type { DataWriter } from './data-writer.js';
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls, TLSSocket } from 'node:tls';
+import { DataWriter } from './data-writer.js';
 import type { PhaseLimits } from './phase-limits.js';
+import { isPositive, ReplyBuffer, type ServerReply } from './replies.js';
 
-/** Private members of the pinned nodemailer version. next-hop.test.ts fails if they change. */
-interface Internals {
-  readonly _supportedExtensions: readonly string[];
-  readonly _responseActions: ((reply: string) => void)[];
-  /** The envelope of the last message. */
-  readonly _envelope: {
-    readonly accepted: readonly string[];
-    readonly rejectedErrors: readonly unknown[];
-  };
-  readonly _pendingSend: false | { readonly onStreamError: (error: unknown) => void };
-  /** Deadline for connecting, the greeting and STARTTLS; 0 disables it. */
-  _connectionDeadline: number;
-  _onConnect(): void;
-  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void;
-  _sendCommand(line: string, logged?: string): void;
-  _actionSMTPStream(reply: string, done: unknown): void;
+export class HangUpError extends Error {
+  override readonly name = 'HangUpError';
+}
+
+/** This node closed the connection. */
+export class AbortedSessionError extends Error {
+  override readonly name = 'AbortedSessionError';
 }
 
 /** How long a server may take to close its side of a connection. */
 const CLOSE_MS = 1_000;
+/** Keeps NAT mappings alive while a server scans a message. */
+const KEEPALIVE_MS = 30_000;
 
-const inherited = SMTPConnection.prototype as unknown as Internals;
-
-export class SmtpClient extends SMTPConnection {
-  /** Called with an LMTP server's reply to the data, once per recipient. */
-  onLmtpReply: (recipient: string, reply: string) => void = () => {};
+export class SmtpClient {
+  readonly isLmtp: boolean;
+  /** The name in the server's reply to EHLO. */
+  serverName = '';
+  /** True if all data has been sent and a final reply is outstanding. */
+  isUnanswered = false;
   readonly #limits: PhaseLimits;
-  #rcptParameters: readonly string[] = [];
-  #recipients = 0;
-  #hasUtf8Header = false;
-  #phase: keyof PhaseLimits = 'connectMs';
+  readonly #extensions = new Map<string, readonly string[]>();
+  #socket: Socket;
+  #replies = new ReplyBuffer();
+  #failure: Error | null = null;
+  /** Makes the pending operation check its condition. */
+  #wake = (): void => {};
 
-  constructor(options: SMTPConnectionOptions, limits: PhaseLimits) {
-    super({
-      ...options,
-      connectionTimeout: limits.connectMs,
-      greetingTimeout: limits.greetingMs,
-      socketTimeout: limits.greetingMs,
-    });
+  constructor(target: NetConnectOpts, isLmtp: boolean, limits: PhaseLimits) {
+    this.isLmtp = isLmtp;
     this.#limits = limits;
+    this.#socket = connect(target).setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+    this.#listen();
   }
 
   /** Null without TLS. */
   get tlsSocket(): TLSSocket | null {
-    return this._socket instanceof TLSSocket ? this._socket : null;
+    return this.#socket instanceof TLSSocket ? this.#socket : null;
   }
 
-  /** True if the server advertised this extension in its EHLO reply. */
+  /** False after a failure, or after an unsolicited reply such as 421 on an idle connection. */
+  get isUsable(): boolean {
+    return this.#failure === null && !this.#replies.hasReply;
+  }
+
+  /** True if the server advertised this extension in its last EHLO reply. */
   offers(extension: string): boolean {
-    return (this as unknown as Internals)._supportedExtensions.includes(extension);
+    return this.#extensions.has(extension);
   }
 
-  /** Sets the next message's RCPT parameters, in recipient order, each with a leading space. */
-  setRcptParameters(parameters: readonly string[]): void {
-    this.#rcptParameters = parameters;
-    this.#recipients = 0;
+  /** The advertised parameters of an extension, in upper case. */
+  parametersOf(extension: string): readonly string[] {
+    return this.#extensions.get(extension) ?? [];
   }
 
-  /** Requests SMTPUTF8 for the next message. nodemailer infers it only from addresses. */
-  setUtf8Header(hasUtf8Header: boolean): void {
-    this.#hasUtf8Header = hasUtf8Header;
+  connected(): Promise<void> {
+    return this.#event('connect', 'connectMs', 'Connection timeout');
   }
 
-  /** Whether connect() has failed with `error` after the server had offered STARTTLS. */
-  failedInTls(error: unknown): boolean {
-    return this.upgrading === true || (error as { command?: string }).command === 'STARTTLS';
+  startTls(options: ConnectionOptions): Promise<void> {
+    if (this.#failure !== null) return Promise.reject(this.#failure);
+    // An attacker may have injected replies before the handshake (RFC 3207, 4.2).
+    this.#replies = new ReplyBuffer();
+    this.#socket.off('data', this.#onData);
+    this.#socket = connectTls({ ...options, socket: this.#socket });
+    this.#listen();
+    return this.#event('secureConnect', 'greetingMs', 'Timeout in the TLS handshake');
   }
 
-  /** The RCPT rejections that preceded the `error` of send(). */
-  refusalsBefore(error: unknown): readonly unknown[] {
-    const { command = '' } = error as { command?: string };
-    return command === 'RCPT TO' || command === 'DATA' ? this.refusals : [];
+  /** Sends the command and records the extensions in its reply. */
+  async hello(verb: 'EHLO' | 'LHLO' | 'HELO', name: string): Promise<ServerReply> {
+    const reply = await this.ask(`${verb} ${name}`);
+    const lines = reply.text.split('\n').map((line) => line.slice('250-'.length).trim());
+    this.serverName = lines[0]?.split(/\s/)[0] ?? '';
+    this.#extensions.clear();
+    if (verb === 'HELO' || !isPositive(reply)) return reply;
+    for (const line of lines.slice(1)) {
+      // Old servers write AUTH=LOGIN.
+      const [keyword = '', ...parameters] = line.toUpperCase().split(/[\s=]+/);
+      this.#extensions.set(keyword, [...this.parametersOf(keyword), ...parameters].slice(0, 100));
+    }
+    return reply;
   }
 
-  /** The refusals of single recipients in the current transaction. */
-  get refusals(): readonly unknown[] {
-    return (this as unknown as Internals)._envelope.rejectedErrors;
+  /** Sends the commands in one write. A failure surfaces in read(). */
+  write(commands: readonly string[]): void {
+    if (this.#failure === null) this.#socket.write(`${commands.join('\r\n')}\r\n`);
+  }
+
+  /** The timeout covers the whole reply, so a server cannot extend it by trickling lines. */
+  async read(phase: keyof PhaseLimits): Promise<ServerReply> {
+    const timeout = phase === 'greetingMs' ? 'Greeting never received' : 'Timeout';
+    if (!this.#replies.hasReply) await this.#until(() => this.#replies.hasReply, phase, timeout);
+    return this.#replies.take()!;
+  }
+
+  ask(command: string, phase: keyof PhaseLimits = 'mailMs'): Promise<ServerReply> {
+    this.write([command]);
+    return this.read(phase);
+  }
+
+  /**
+   * Sends a message and its terminator. Resolves with false if a reply or a connection failure
+   * interrupts the data; read() then reports the cause. Rejects if the message cannot be read.
+   */
+  async writeData(message: AsyncIterable<Buffer>): Promise<boolean> {
+    if (!this.isUsable) return false;
+    const data = new DataWriter(message);
+    this.#socket.setTimeout(this.#limits.blockMs);
+    try {
+      return await new Promise<boolean>((resolve, reject) => {
+        this.#wake = () => {
+          if (!this.isUsable) resolve(false);
+        };
+        data.writeTo(this.#socket).then(() => resolve(this.#socket.writable), reject);
+      });
+    } finally {
+      data.stop();
+      this.#socket.setTimeout(0);
+    }
+  }
+
+  /** Aborts the session without QUIT. */
+  close(): void {
+    if (this.#failure !== null) return;
+    this.#failure = new AbortedSessionError('the connection was closed');
+    this.#socket.end();
+    this.#destroySoon();
+    this.#wake();
   }
 
   /** Sends QUIT if the session is still open, and resolves when the socket is closed. */
   disconnect(): Promise<void> {
-    const socket = this._socket;
-    if (!socket || socket.destroyed) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => socket.destroy(), CLOSE_MS);
-      socket.once('close', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-      if (!this.destroyed) this.quit();
-    });
+    if (this.#socket.destroyed) return Promise.resolve();
+    this.write(['QUIT']);
+    this.#wake = () => this.close();
+    this.#destroySoon();
+    return new Promise((resolve) => this.#socket.once('close', () => resolve()));
   }
 
-  /** True if all data has been sent and the final reply is outstanding. */
-  get isUnanswered(): boolean {
-    return this.#phase === 'endMs';
+  /** Lets the server close first, since it counts the connection towards its limits until then. */
+  #destroySoon(): void {
+    const socket = this.#socket;
+    const timer = setTimeout(() => socket.destroy(), socket.connecting ? 0 : CLOSE_MS);
+    socket.once('close', () => clearTimeout(timer));
   }
 
-  /** Switches to the inactivity timeout of `phase`. */
-  enter(phase: keyof PhaseLimits): void {
-    this.#phase = phase;
-    const socket = this._socket;
-    const limitMs = this.#limits[phase];
-    // Each phase begins with a read or a write, which restarts the socket's timer.
-    if (socket && socket.timeout !== limitMs) socket.setTimeout(limitMs);
-  }
-
-  /** Like send(), but `data` writes the message to the socket itself. */
-  transmit(
-    envelope: SMTPEnvelope,
-    data: DataWriter,
-    done: (error: Error | null, info: SMTPConnectionSendInfo) => void,
-  ): void {
-    // nodemailer calls pipe() when the server has accepted DATA.
-    const pipe = (): void => {
-      const pending = (this as unknown as Internals)._pendingSend;
-      if (pending && this._socket) data.writeTo(this._socket).catch(pending.onStreamError);
+  #listen(): void {
+    const onLost = (error: Error): void => {
+      this.#replies.end();
+      this.#fail(error);
     };
-    this.send(envelope, { pipe } as unknown as Readable, done);
+    const onHangUp = (): void =>
+      onLost(this.#failure ?? new HangUpError('Connection closed unexpectedly'));
+    this.#socket.on('data', this.#onData);
+    this.#socket.on('error', onLost).on('end', onHangUp).on('close', onHangUp);
+    this.#socket.on('timeout', () => this.#fail(new Error('Timeout')));
   }
 
-  /** Sends a command of our own between messages. `done` gets the reply, whatever it says. */
-  ask(line: string, done: (error: null, reply: string) => void): void {
-    (this as unknown as Internals)._responseActions.push((reply) => done(null, reply));
-    this._sendCommand(line);
+  readonly #onData = (chunk: Buffer): void => {
+    if (this.#failure !== null) return;
+    this.#replies.add(chunk);
+    if (this.#replies.isOverfull) this.#fail(new Error('the reply is too long'));
+    else this.#wake();
+  };
+
+  #fail(error: Error): void {
+    this.#failure ??= error;
+    this.#socket.destroy();
+    this.#wake();
   }
 
-  /** Called by nodemailer once for each recipient. Its own parameters are the same for all. */
-  _getDsnRcptToArgs(): string {
-    this.#recipients += 1;
-    return this.#rcptParameters[this.#recipients - 1] ?? '';
+  #event(name: string, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+    let hasFired = false;
+    this.#socket.once(name, () => {
+      hasFired = true;
+      this.#wake();
+    });
+    return this.#until(() => hasFired, phase, timeout);
   }
 
-  /** Clears nodemailer's connect deadline, which would otherwise also limit the later phases. */
-  _onConnect(): void {
-    (this as unknown as Internals)._connectionDeadline = 0;
-    inherited._onConnect.call(this);
-  }
-
-  /** Called by nodemailer for each message. Only expects the replies: transmit() needs no stream. */
-  _createSendStream(done: unknown): object {
-    const internals = this as unknown as Internals;
-    const { _responseActions: expected, _envelope: envelope } = internals;
-    if (!this.options.lmtp) {
-      expected.push((reply) => internals._actionSMTPStream(reply, done));
-      return {};
-    }
-    for (const [at, recipient] of envelope.accepted.entries()) {
-      const isLast = at === envelope.accepted.length - 1;
-      expected.push((reply) => {
-        // nodemailer forgets these replies if the connection fails before the last.
-        this.onLmtpReply(recipient, reply);
-        internals._actionLMTPStream(recipient, isLast, reply, done);
-      });
-    }
-    return {};
-  }
-
-  /** Called by nodemailer for each command. */
-  _sendCommand(line: string, logged?: string): void {
-    this.enter(this.#phaseOf(line));
-    const lacksUtf8 = /^MAIL FROM:[^>]*>(?! SMTPUTF8)/.test(line) && this.#hasUtf8Header;
-    inherited._sendCommand.call(this, lacksUtf8 ? `${line} SMTPUTF8` : line, logged);
-  }
-
-  #phaseOf(line: string): keyof PhaseLimits {
-    if (line.startsWith('RCPT ')) return 'rcptMs';
-    if (line !== 'DATA') return 'mailMs';
-    // With PIPELINING the replies to RCPT are still to come.
-    return this.offers('PIPELINING') ? 'rcptMs' : 'dataMs';
+  #until(isDone: () => boolean, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => this.#fail(new Error(timeout)), this.#limits[phase]);
+      this.#wake = () => {
+        if (isDone()) resolve();
+        else if (this.#failure !== null) reject(this.#failure);
+        else return;
+        clearTimeout(timer);
+      };
+      this.#wake();
+    });
   }
 }

@@ -12,7 +12,6 @@ import { MtaSts, parsePolicy } from '../../../../../src/mail/deliver/dns/mta-sts
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
 import { PublishedTls } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import { SecureDns } from '../../../../../src/mail/deliver/dns/secure-dns.js';
-import { OAuthTokens } from '../../../../../src/mail/deliver/routing/oauth.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
@@ -175,12 +174,20 @@ function nodeFor(port: number): NextHops {
   const dane = new Dane(new SecureDns(at.dns, 300));
   const keyOf = (domain: string): string => domain;
   const mtaSts = new MtaSts({ store, keyOf, dns: at.dns, ca, port: web.port, clock, log });
-  const settings = { verify: true, ca, limits, name: 'us.test' };
+  const settings = {
+    verify: true,
+    ca,
+    limits,
+    name: 'us.test',
+    clientCertificate: null,
+    tlsFallback: false,
+  };
   const published = new PublishedTls({ dane, mtaSts, clock, log });
   return new NextHops(settings, {
     servers: new MxLookup({ ...at, ...own }),
     published,
-    tokens: new OAuthTokens(clock),
+    tokens: { get: async () => '', discard() {} },
+    log,
   });
 }
 

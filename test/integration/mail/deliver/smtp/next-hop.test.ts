@@ -2,13 +2,12 @@
 // certificate, or the server's reply.
 
 import { readFileSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
 import { NO_DEMAND } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import type { SmarthostLogin } from '../../../../../src/mail/deliver/routing/logins.js';
-import { OAuthTokens } from '../../../../../src/mail/deliver/routing/oauth.js';
 import type { TlsRule } from '../../../../../src/mail/deliver/routing/route-kinds.js';
 import { SendError } from '../../../../../src/mail/deliver/send-error.js';
 import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
@@ -20,7 +19,7 @@ import {
 } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
 import type { Outgoing, SendResult } from '../../../../../src/mail/deliver/smtp/sending.js';
 import type { DsnRequest } from '../../../../../src/mail/message/dsn.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
 import { freePort } from '../../../../harness/ports.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
@@ -113,6 +112,9 @@ interface Hop {
   /** Instead of those that follow from `timeoutMs`. */
   readonly limits?: Partial<PhaseLimits>;
   readonly login?: SmarthostLogin;
+  readonly settings?: Partial<NextHopSettings>;
+  /** The domain requires TLS by DANE or MTA-STS. */
+  readonly hasPolicy?: boolean;
 }
 
 const TIMEOUT_MS = 400;
@@ -125,7 +127,8 @@ const DESTINATION = {
 } as const;
 const PARTS = {
   published: { demandOf: async () => NO_DEMAND },
-  tokens: new OAuthTokens(systemClock),
+  tokens: { get: async () => '', discard() {} },
+  log: silentLogger,
 };
 
 /** Sends to one next hop. */
@@ -134,10 +137,17 @@ function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
   const { login = null } = hop;
   const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
   const servers = new MxLookup({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
-  const hops = new NextHops(settingsOf(hop), { ...PARTS, servers });
+  const published = { demandOf: async () => ({ ...NO_DEMAND, isRequired: true }) };
+  const hops = new NextHops(settingsOf(hop), { ...PARTS, servers, published });
   const channel = new Channel();
   opened.push(hops, { close: () => channel.disconnect() });
-  const destination = { ...DESTINATION, host: { host, port }, tls, login };
+  const destination = {
+    ...DESTINATION,
+    host: { host, port },
+    tls,
+    login,
+    usesDomainPolicy: hop.hasPolicy === true,
+  };
   return { send: (message) => hops.send(destination, message, channel) };
 }
 
@@ -148,6 +158,9 @@ function settingsOf(hop: Hop): NextHopSettings {
     ca,
     name: 'mx.test',
     limits: { ...phaseLimits(timeoutMs), ...limits },
+    clientCertificate: null,
+    tlsFallback: false,
+    ...hop.settings,
   };
 }
 
@@ -208,7 +221,7 @@ describe('the error of the next hop', () => {
     const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
     expect(await failure({ port, tls: 'required' })).toMatchObject({
       code: 0,
-      text: expect.stringMatching(/502 5\.5\.1 no$/),
+      text: expect.stringMatching(/502 5\.5\.1 no \(TLS failed, and this delivery requires it\)$/),
     });
   });
 
@@ -236,6 +249,12 @@ describe('the error of the next hop', () => {
       /with 250 ok$/,
     ],
     ['a code that does not exist', { DATA: '354 go', '.': '999 what' }, /: 999 what$/],
+    [
+      'an acceptance before the data',
+      { DATA: '354 go\r\n250 ok' },
+      /before the end of the data: 250 ok$/,
+    ],
+    ['an endless reply', { MAIL: '250-more\r\n'.repeat(150_000) }, /the reply is too long$/],
     ['no code', { MAIL: 'hello' }, /: no SMTP reply: hello$/],
   ])('is no reason to give up or to forget the message if it is %s', async (_, replies, text) => {
     const error = await failure({ port: await serve({ ...GREETING, ...replies }) });
@@ -430,7 +449,7 @@ describe('TLS', () => {
   });
 
   it('is not given up if the server offers it and it fails', async () => {
-    const reason = /\(TLS failed; a rule in next_hop\.tls_rules can allow plaintext\)$/;
+    const reason = /\(TLS failed; next_hop\.tls_fallback can allow plaintext\)$/;
     const offer = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
     const ports = [
       await serveTls({ ...server, ...UNUSABLE }),
@@ -442,6 +461,90 @@ describe('TLS', () => {
       expect(found).toEqual({ code: 0, text: expect.stringMatching(reason) });
       expect(await replyOf({ port, tls: 'none' })).toMatch(/readable|ok/);
     }
+  });
+
+  const RETRY = { ...message('b@x.test'), isRetry: true };
+  const FALLBACK: Hop = { tls: 'opportunistic', timeoutMs: 5_000, settings: { tlsFallback: true } };
+  const OFFER = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
+  const clientCertificate = { cert: String(server.cert), key: String(server.key) };
+
+  it.each(['454 4.7.0 not now', 'close', '220 no handshake follows', ''])(
+    'falls back to plaintext only for retries after the STARTTLS reply %j',
+    async (STARTTLS) => {
+      const port = await serve({ ...OFFER, STARTTLS });
+      const hop = nextHop({ ...FALLBACK, port, timeoutMs: 1_000 });
+      expect(await hop.send(RETRY)).toMatchObject({ accepted: ['b@x.test'] });
+      await expect(hop.send(message('b@x.test'))).rejects.toThrow(/tls_fallback applies from/);
+    },
+  );
+
+  it.each<[string, Hop]>([
+    ['the default settings', { settings: {} }],
+    ['a login', { login: { ...ANN, tls: 'none' } }],
+    ['a client certificate', { settings: { tlsFallback: true, clientCertificate } }],
+    ['required TLS', { tls: 'required' }],
+    ['implicit TLS', { tls: 'implicit' }],
+    ['DANE or MTA-STS', { hasPolicy: true }],
+  ])('never falls back to plaintext with %s', async (_, hop) => {
+    const port = await serve({ ...OFFER, STARTTLS: '454 4.7.0 not now' });
+    await expect(nextHop({ ...FALLBACK, ...hop, port }).send(RETRY)).rejects.toMatchObject({
+      code: 0,
+    });
+  });
+
+  it('is still used for a retry if it works', async () => {
+    const hop = nextHop({ ...FALLBACK, port: await serveTls(server) });
+    expect((await hop.send(RETRY)).reply).toMatch(/encrypted/);
+  });
+
+  it.each<TlsRule>(['required', 'implicit'])(
+    'presents the client certificate (%s)',
+    async (tls) => {
+      const port = await serveTls({
+        ...server,
+        secure: tls === 'implicit',
+        ca: server.cert,
+        requestCert: true,
+        rejectUnauthorized: true,
+      });
+      const hop = { ...withCa(), port, tls };
+      expect(await replyOf({ ...hop, settings: { clientCertificate } })).toMatch(/encrypted/);
+      await expect(replyOf(hop)).rejects.toMatchObject({ code: 0 });
+    },
+  );
+
+  it('ignores replies that were injected before the handshake', async () => {
+    const port = await serveTls(server);
+    const relay = createServer((client) => {
+      const upstream = connect(port, '127.0.0.1');
+      for (const socket of [client, upstream]) socket.on('error', () => undefined);
+      client.pipe(upstream).on('data', (chunk: Buffer) => {
+        client.write(/^220 .*TLS/.test(String(chunk)) ? `${chunk}421 injected\r\n` : chunk);
+      });
+    });
+    opened.push(relay);
+    await new Promise<void>((resolve) => relay.listen(0, '127.0.0.1', resolve));
+    expect(
+      await replyOf({ port: (relay.address() as AddressInfo).port, tls: 'opportunistic' }),
+    ).toMatch(/encrypted/);
+  });
+
+  it.each(['PLAIN', 'LOGIN', 'CRAM-MD5'])('carries a login with %s', async (method) => {
+    const port = await serveTls({
+      ...server,
+      authMethods: [method],
+      onAuth(auth, _, done) {
+        const isRight =
+          auth.method === 'CRAM-MD5'
+            ? auth.validatePassword(ANN.password)
+            : 'password' in auth && auth.password === ANN.password;
+        done(isRight && auth.username === ANN.user ? null : new Error('wrong'), { user: 'ann' });
+      },
+    });
+    expect(await replyOf({ port, tls: 'opportunistic', login: ANN })).toMatch(/encrypted/);
+    await expect(
+      replyOf({ port, tls: 'opportunistic', login: { ...ANN, password: 'other' } }),
+    ).rejects.toThrow(/535/);
   });
 
   it('1.0 is accepted only where plain text would be', async () => {
@@ -487,6 +590,31 @@ describe('a password', () => {
 });
 
 describe('a message', () => {
+  it('reaches a server that only knows HELO', async () => {
+    const port = await serve({ ...GREETING, EHLO: '500 what', DATA: '354 go' });
+    expect((await nextHop({ port }).send(message('b@x.test'))).accepted).toEqual(['b@x.test']);
+  });
+
+  it('fails permanently if the server refuses it in the middle of the data', async () => {
+    const server = createServer((socket) => {
+      socket.on('error', () => undefined).write('220 hop\r\n');
+      socket.on('data', (chunk) => {
+        if (String(chunk).startsWith('text')) socket.end('552 5.3.4 enough');
+        else socket.write(String(chunk).startsWith('DATA') ? '354 go\r\n' : '250 ok\r\n');
+      });
+    });
+    opened.push(server);
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    async function* body(): AsyncGenerator<Buffer> {
+      yield Buffer.from('text\r\n');
+      await new Promise(() => {});
+    }
+    const hop = nextHop({ port: (server.address() as AddressInfo).port, timeoutMs: 5_000 });
+    await expect(hop.send({ ...message('b@x.test'), isAscii: true, body })).rejects.toMatchObject({
+      code: 552,
+    });
+  });
+
   it('that is nested too deeply for conversion fails permanently, without a final dot', async () => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, DATA: '354 go' }, commands);

@@ -66,3 +66,23 @@ it.each([
 ])('%s is throttling: %s', (reason, expected) => {
   expect(isThrottling({ code: Number.parseInt(reason, 10), reason })).toBe(expected);
 });
+
+it.each([
+  ['host: relay', ['required'], ['relay:25']],
+  ['host: relay, tls: none', ['required'], ['relay:25']],
+  ['host: lax', ['required'], ['lax:25']],
+  ['host: strict', ['required'], []],
+  ['host: "relay:465"', ['implicit'], []],
+  ['host: plain, fallback: spare', ['none', 'required'], ['spare:25']],
+  ['routes: ["eu.bank.test:lmtp:imap:24"]', ['required'], ['lmtp:imap:24']],
+  ['routes: [".test:lmtp:unix:/run/lmtp"]', ['none'], []],
+  ['sender_routes: ["@a.test:own"]', ['required'], ['own:25']],
+])('with %s, a domain that requires TLS gets %j, with warnings for %j', (settings, tls, hops) => {
+  const routing = routingOf(
+    `${settings}, tls_rules: ['.bank.test:required', 'plain:none', 'lax:opportunistic', 'strict:required']`,
+  );
+  const to = routing.destinationOf('x@eu.bank.test', 'ann@a.test');
+  expect([to.tls, to.fallback?.tls].filter(Boolean)).toEqual(tls);
+  const warnings = routing.tlsWarnings().filter((text) => text.includes('bank.test'));
+  expect(warnings.map((text) => /through (\S+);/.exec(text)?.[1])).toEqual(hops);
+});

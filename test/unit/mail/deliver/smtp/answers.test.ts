@@ -30,6 +30,7 @@ it('a server that fails only speaks for those who were left', () => {
     accepted: ['a'],
     refused: [{ to: 'b', code: 0, reason: 'no answer', server: 'two' }],
     reply: '250 one',
+    replies: new Map([['a', '250 one']]),
     notifies: false,
     server: 'one, two',
   });

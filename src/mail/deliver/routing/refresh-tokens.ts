@@ -1,0 +1,78 @@
+// Shares rotated OAuth refresh tokens through the store. The name and the encryption key of an
+// entry derive from the configured token, so a copy of the store reveals no token, and configuring
+// another token starts a new entry.
+
+import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
+import { reasonOf } from '../../../base/errors.js';
+import type { JobStore } from '../../../client/jobs/store.js';
+import type { Logger } from '../../../observe/logger.js';
+import { systemEntropy } from '../../../platform/entropy.js';
+import { type MailKeys, mailKeys } from '../../keys.js';
+
+const CIPHER = 'aes-256-gcm';
+const KEY_BYTES = 32;
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+
+export class RefreshTokenStore {
+  readonly #store: Pick<JobStore, 'command'>;
+  readonly #keys: MailKeys;
+  readonly #log: Logger;
+
+  constructor(store: Pick<JobStore, 'command'>, namespace: string, log: Logger) {
+    this.#store = store;
+    this.#keys = mailKeys(namespace);
+    this.#log = log;
+  }
+
+  /** The successor of the configured token; null if there is none or it is unreadable. */
+  async read(configured: string): Promise<string | null> {
+    try {
+      const sealed = await this.#store.command('get', this.#nameOf(configured));
+      return sealed === null ? null : decrypt(String(sealed), derive(configured, 'key'));
+    } catch (error) {
+      this.#log.warn('Cannot read the shared OAuth refresh token', { reason: reasonOf(error) });
+      return null;
+    }
+  }
+
+  /** False if the store is full or unavailable. */
+  async write(configured: string, current: string): Promise<boolean> {
+    try {
+      const sealed = encrypt(current, derive(configured, 'key'));
+      await this.#store.command('set', this.#nameOf(configured), sealed);
+      return true;
+    } catch (error) {
+      this.#log.warn('Cannot store the rotated OAuth refresh token', { reason: reasonOf(error) });
+      return false;
+    }
+  }
+
+  #nameOf(configured: string): string {
+    return this.#keys.refreshToken(derive(configured, 'name').toString('base64url'));
+  }
+}
+
+function derive(configured: string, purpose: 'name' | 'key'): Buffer {
+  return Buffer.from(hkdfSync('sha256', configured, 'helios refresh token', purpose, KEY_BYTES));
+}
+
+function encrypt(token: string, key: Buffer): string {
+  const nonce = systemEntropy.bytes(NONCE_BYTES);
+  const cipher = createCipheriv(CIPHER, key, nonce);
+  return Buffer.concat([nonce, cipher.update(token), cipher.final(), cipher.getAuthTag()]).toString(
+    'base64',
+  );
+}
+
+function decrypt(sealed: string, key: Buffer): string {
+  const bytes = Buffer.from(sealed, 'base64');
+  const cipher = createDecipheriv(CIPHER, key, bytes.subarray(0, NONCE_BYTES), {
+    authTagLength: TAG_BYTES,
+  });
+  cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
+  return Buffer.concat([
+    cipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES)),
+    cipher.final(),
+  ]).toString();
+}

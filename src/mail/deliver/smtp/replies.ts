@@ -1,0 +1,87 @@
+// Splits a server's output into SMTP replies (RFC 5321, 4.2).
+
+import { isUtf8 } from 'node:buffer';
+
+export interface ServerReply {
+  /** 0 if the text does not begin with a reply code. */
+  readonly code: number;
+  /** All lines with their codes, separated by LF. */
+  readonly text: string;
+}
+
+/** The server sent a reply that ends the session or the transaction. */
+export class UnexpectedReplyError extends Error {
+  override readonly name = 'UnexpectedReplyError';
+  /** The 4xx or 5xx code; 0 if the reply violates the protocol. */
+  readonly code: number;
+
+  constructor(reply: ServerReply) {
+    super(reply.code === 0 ? `no SMTP reply: ${reply.text}` : reply.text);
+    this.code = isRefusal(reply) ? reply.code : 0;
+  }
+}
+
+export function isPositive({ code }: ServerReply): boolean {
+  return code >= 200 && code < 300;
+}
+
+export function isRefusal({ code }: ServerReply): boolean {
+  return code >= 400 && code < 600;
+}
+
+export function requirePositive(reply: ServerReply): ServerReply {
+  if (!isPositive(reply)) throw new UnexpectedReplyError(reply);
+  return reply;
+}
+
+const UNREAD_BYTES_MAX = 1024 * 1024;
+
+export class ReplyBuffer {
+  /** Complete replies, in latin1 like the other fields. */
+  readonly #complete: string[] = [];
+  #completeBytes = 0;
+  /** The finished lines of an unfinished multiline reply. */
+  #lines = '';
+  #partialLine = '';
+
+  get hasReply(): boolean {
+    return this.#complete.length > 0;
+  }
+
+  get isOverfull(): boolean {
+    return this.#completeBytes + this.#lines.length + this.#partialLine.length > UNREAD_BYTES_MAX;
+  }
+
+  add(chunk: Buffer): void {
+    const pieces = chunk.toString('latin1').split('\n');
+    pieces[0] = this.#partialLine + pieces[0];
+    this.#partialLine = pieces.pop()!;
+    for (const piece of pieces) {
+      const line = piece.endsWith('\r') ? piece.slice(0, -1) : piece;
+      if (/^\d{3}-/.test(line)) this.#lines += `${line}\n`;
+      else if (line.trim() !== '') this.#finishReply(line);
+    }
+  }
+
+  /** Call when the server hangs up. A truncated refusal counts, but a truncated 250 does not. */
+  end(): void {
+    if (/^[45]\d\d[ -]/.test(this.#lines + this.#partialLine)) this.#finishReply(this.#partialLine);
+    this.#partialLine = '';
+  }
+
+  take(): ServerReply | null {
+    const raw = this.#complete.shift();
+    if (raw === undefined) return null;
+    this.#completeBytes -= raw.length;
+    const bytes = Buffer.from(raw, 'latin1');
+    const text = isUtf8(bytes) ? bytes.toString() : raw;
+    return { code: Number(/^\d{3}(?!\d)/.exec(text)?.[0] ?? 0), text };
+  }
+
+  #finishReply(lastLine: string): void {
+    const reply = this.#lines + lastLine;
+    this.#complete.push(reply);
+    this.#completeBytes += reply.length;
+    this.#lines = '';
+  }
+}
