@@ -32,9 +32,9 @@ export class ScanningScriptsRun extends MovingSlotsRun {
   protected override startOperators(): void {
     super.startOperators();
     this.repeat(40, () => this.#step());
-    this.repeat(100, () => this.#changeLayout(this.pick(...this.#hosts)));
+    this.repeat(50, () => this.#changeLayout(this.pick(...this.groups).hosts[0]!));
     for (const host of this.#hosts) {
-      this.later(this.rng.below(Math.ceil(this.options.durationMs / 2)), () => {
+      this.later(this.rng.below(Math.ceil(this.options.durationMs / 4)), () => {
         host.featureLevel = FEATURE_LEVEL;
         host.crash(false);
         this.startWithin(host, 100);
@@ -43,9 +43,14 @@ export class ScanningScriptsRun extends MovingSlotsRun {
   }
 
   protected override async conclude(): Promise<void> {
+    // One member of each shard must get its layout back from its snapshot and log.
+    for (const { hosts } of this.groups) {
+      hosts[1]!.crash(false);
+      this.startWithin(hosts[1]!, 100);
+    }
     const isUpgraded = (): boolean => this.groups.every(hasFinishedUpgrade);
     await this.runFor(SETTLE_MS, isUpgraded);
-    if (!isUpgraded()) this.fail('the feature level does not rise');
+    if (!isUpgraded()) this.fail('the members do not settle at the new feature level');
     for (const group of this.groups) {
       const layouts = new Set(machinesOf(group).map(layoutOf));
       if (layouts.size > 1) this.fail('members have different key table layouts');
