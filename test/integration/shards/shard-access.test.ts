@@ -248,7 +248,9 @@ it.skipIf(!hasRelease(RELEASE))('an upgrade from 0.3.0 makes older backups harml
   await second.kill();
   const restored = await restore(backup!);
   await answers(restored, 'GROUPS STATUS', /^secret=/);
-  expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('0,100-199');
+  expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('100-199');
+  // Slot 0 arrived after the backup.
+  expect(await ask(restored.port, 'GROUPS CLAIM 0 FORCE')).toBe('0');
   expect(await usableSecrets(backup!, restored)).toEqual([]);
   await expectPropagation(restored, first, 'cyd');
 });
