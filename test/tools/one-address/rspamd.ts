@@ -104,7 +104,10 @@ async function post(url: string, name: string, headers = {}): Promise<Result> {
   return result;
 }
 
-/** Trains a message as spam, then scans it until every module has recognized it. */
+/**
+ * Trains a message as spam, then scans it until every module has recognized it. rspamd 3.4 misses
+ * the fuzzy hashes of messages 14 and 15 even on Redis without a failover.
+ */
 async function learnAndScan(number: number): Promise<string> {
   await post(`${CONTROLLER}/learnham`, `ham${number}`);
   await post(`${CONTROLLER}/learnspam`, `spam${number}`);
