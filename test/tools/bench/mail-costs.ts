@@ -117,7 +117,9 @@ async function deferralBytes({ store, start }: Setup): Promise<number> {
   const sizes: number[] = [];
   const sink = await startSink({
     async rcpt() {
-      sizes.push(await infoNumber(store.port, 'aof_current_size'));
+      // An attempt may send RCPT twice, so the queue's own count of deferrals is the index.
+      const count = await ask(store.port, 'HGET helios:mail:{q}:counts nacked');
+      sizes[Number(count)] ??= await infoNumber(store.port, 'aof_current_size');
       refuse(450, '4.2.0 Greylisted');
     },
   });
