@@ -1,6 +1,7 @@
 // Runs seeds one after another in this process and prints a line of JSON for each. It is started by
 // test/sim/main.mjs and by the tests, always as a separate Node process.
 
+import RedisParser from 'redis-parser';
 import { FormationRun } from './formation.js';
 import { sealed } from './guard.js';
 import { preloadLua } from './host.js';
@@ -63,8 +64,24 @@ async function runSeed(seed: number, job: Job): Promise<Outcome> {
   return outcome;
 }
 
+/**
+ * redis-parser starts a real timer, which only shrinks its buffer pool, when the pool first grows.
+ * Growing the pool with a timer that never fires keeps the library off the real clock during runs.
+ */
+function disableParserTimer(): void {
+  const real = { setInterval };
+  const ignore = (): void => {};
+  const parser = new RedisParser({ returnBuffers: true, returnReply: ignore, returnError: ignore });
+  const length = 2 ** 16;
+  Object.assign(globalThis, { setInterval: () => 0 });
+  parser.execute(Buffer.from(`$${length}\r\n`));
+  parser.execute(Buffer.from(`${'x'.repeat(length)}\r\n`));
+  Object.assign(globalThis, real);
+}
+
 async function main(job: Job): Promise<void> {
   preloadLua();
+  disableParserTimer();
   for (const seed of job.seeds) {
     const outcome = await runSeed(seed, job);
     let same = true;
