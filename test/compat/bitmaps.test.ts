@@ -30,7 +30,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
     ...anyWriter,
   ];
 
-  it('agree on bits and ranges', () =>
+  it('return the same replies for bits and ranges', () =>
     bench.differential({
       generators: [
         ...writers,
@@ -52,7 +52,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
       ignore: (args) => args[0] === 'object' && !bench.oracle.isCurrent,
     }));
 
-  it('agree on BITOP', () =>
+  it('return the same replies for BITOP', () =>
     bench.differential({
       generators: [
         ...writers,
@@ -93,7 +93,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
     command('overflow', fc.constantFrom('wrap', 'SAT', 'fail')),
   );
 
-  it('agree on BITFIELD', () =>
+  it('return the same replies for BITFIELD', () =>
     bench.differential({
       generators: [
         ...writers,

@@ -1,5 +1,5 @@
-// Random conversations of several connections, some of which wait for elements, with redis-server
-// and with our server. After each command every connection must have received the same.
+// Runs random blocking commands from several connections against redis-server and Helios. After
+// each command, each connection must have received the same bytes from both.
 
 import { rmSync } from 'node:fs';
 import fc from 'fast-check';
@@ -15,11 +15,11 @@ import type { Command } from './comparison.js';
 import { command, some } from './generators.js';
 
 const CLIENTS = 5;
-/** A reply that takes longer will not come, ms. */
+/** Reply timeout. */
 const LATE_MS = 20_000;
 const PONG = '+PONG\r\n';
 
-/** Several commands are a transaction. */
+/** A step with several commands runs as a transaction. */
 interface Step {
   readonly client: number;
   readonly commands: readonly Command[];
@@ -27,8 +27,8 @@ interface Step {
 
 const key = fc.constantFrom('a', 'b', 'c');
 /**
- * Where SORT and ZUNIONSTORE replace a value of another type, Redis lets clients wait beside the
- * new elements. So they have keys of their own.
+ * SORT and ZUNIONSTORE get their own keys, because Redis does not wake blocked clients when these
+ * commands replace a value of another type.
  */
 const sorted = 'd';
 const union = 'e';
@@ -37,7 +37,7 @@ const value = fc.constantFrom('x', 'y', 'z');
 const score = fc.constantFrom('1', '2.5', '-1');
 const end = fc.constantFrom('left', 'right');
 const edge = fc.constantFrom('min', 'max');
-/** Seconds: the next step begins when it is over. */
+/** A timeout in seconds. The next step waits for it to expire. */
 const SHORT = '0.001';
 const timeout = fc.constantFrom('0', '0', '0', SHORT);
 
@@ -88,7 +88,7 @@ class Party {
     return this.clients.map(({ received }) => received);
   }
 
-  /** Returns when the server has executed what was sent before, and the replies have come. */
+  /** Waits until the server has executed all earlier commands and their replies have arrived. */
   async settle(): Promise<void> {
     for (let i = 0; i < 2; i++) await this.#control.send(resp('PING')).expect(PONG);
     await new Promise(setImmediate);

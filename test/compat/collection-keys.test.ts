@@ -26,7 +26,7 @@ describe.skipIf(!HAS_REDIS)('keys of collection commands', () => {
   });
   afterAll(() => oracle.stop());
 
-  it('belong to every command of the four groups that does not block', async () => {
+  it('are declared forevery non-blocking hash, list, set and sorted set command', async () => {
     const groups = ['hash', 'list', 'set', 'sortedset'];
     const lists = await oracle.send(
       groups.map((group) => ['command', 'list', 'filterby', 'aclcat', group]),
@@ -34,14 +34,14 @@ describe.skipIf(!HAS_REDIS)('keys of collection commands', () => {
     const known = new Set(rows.map((row) => row.name));
     const others = /^(?:b[lrz].*|geo.*|sort|sort_ro)$/;
     const expected = lists.flatMap(texts).filter((name) => !others.test(name));
-    // Redis 7.0 has no fields that expire.
+    // Redis 7.0 has no hash field expiry.
     const isNewer = ({ name }: { readonly name: string }): boolean => !expected.includes(name);
     const newer = rows.filter(isNewer).map(({ name }) => name);
     expect(newer.filter((name) => !/^h.*(?:exp|ttl|ex$|del$|persist)/.test(name))).toEqual([]);
     expect(expected.filter((name) => !known.has(name))).toEqual([]);
   });
 
-  it('are found behind a count', async () => {
+  it('match COMMAND GETKEYS for commands with a numkeys argument', async () => {
     const word = fc.constantFrom('a', 'b', 'min', 'left', 'weights', '1');
     const count = fc.constantFrom('0', '1', '2', '3', '9', '-1', 'x');
     for (const row of rows.filter((candidate) => candidate.flags.includes('movablekeys'))) {

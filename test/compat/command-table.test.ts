@@ -9,7 +9,7 @@ import { IS_REDIS_7, isRedisAtLeast } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import type { Tree } from './resp-tree.js';
 
-/** What redis-server does not list: it treats all of DEBUG as one command. */
+/** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
 const isOurs = ({ name, since }: Command) =>
   /^(?:debug\||import\||cl.throttle$)/.test(name) || !isRedisAtLeast(since.split('.', 2).join('.'));
 /** Rows that Redis 7.2 changed. */
@@ -68,7 +68,7 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
     expect(ours).toEqual(theirs);
   });
 
-  it('has the same group and first version', async () => {
+  it('has the same group and "since" version for each command', async () => {
     const rows = dataRows.filter((row) => !isOurs(row));
     const [reply] = await bench.oracle.send([['command', 'docs', ...rows.map((row) => row.name)]]);
     const theirs = new Map<string, string>();

@@ -1,6 +1,6 @@
-// The commands that comparisons send to a real server, in compared.txt. docs/reference/commands.md
-// marks them. The real servers have counted them. This adds new ones, and with the variable
-// HELIOS_REDIS_SERVER also those that only a newer server knows:
+// Maintains compared.txt, the commands that these tests send to a real server, according to its
+// commandstats. docs/reference/commands.md marks them. To add new ones (set HELIOS_REDIS_SERVER for
+// commands that need a newer server):
 //   UPDATE_COMPARED=1 npx vitest run --no-file-parallelism test/compat
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ export function readCompared(): ReadonlySet<string> {
   return new Set(existsSync(FILE) ? readFileSync(FILE, 'latin1').trimEnd().split('\n') : []);
 }
 
-/** At the end of a comparison: `port` is that of the real server. */
+/** Records the commands that the real server on `port` has run. Call it after a comparison. */
 export async function noteCompared(port: number): Promise<void> {
   if (process.env.UPDATE_COMPARED !== '1') return;
   const counted = (await ask(port, 'INFO commandstats')).matchAll(/^cmdstat_([^:]+):/gm);

@@ -27,8 +27,8 @@ export interface CompareOptions {
   readonly tolerance?: (args: Command) => number;
   readonly protocol?: Protocol;
   /**
-   * Runs the commands in a transaction, in which the clock of Redis 7.2 stands still, and gives our
-   * side the same time. Each command must have a valid number of arguments.
+   * Runs the commands in a transaction, where Redis 7.2 freezes its clock, and gives Helios the
+   * same time. Each command must have a valid number of arguments.
    */
   readonly frozen?: boolean;
   /** Keeps the data of earlier commands; otherwise both sides start empty. */
@@ -103,15 +103,15 @@ export class Bench {
   }
 
   /**
-   * Runs the commands on both sides; throws with the whole sequence when a reply or the data left
-   * differ.
+   * Runs the commands on both sides. Throws, listing the sequence, if a reply or the final data
+   * differs.
    */
   async compare(commands: readonly Command[], options: CompareOptions = {}): Promise<void> {
     const difference = await this.difference(commands, options);
     if (difference !== null) throw new Error(difference);
   }
 
-  /** Random sequences; the error shows the smallest one found that differs. */
+  /** Compares random sequences. On failure, reports the smallest differing sequence found. */
   async differential(options: DifferentialOptions): Promise<void> {
     const sequence = fc.array(fc.oneof(...options.generators), {
       minLength: 1,
@@ -189,8 +189,8 @@ export class Bench {
   }
 
   /**
-   * Streams of Helios are no radix trees, so the number of nodes differs. Redis 7.0 knows less of
-   * consumers, counts trimmed entries as lag, and its clock runs on in a transaction.
+   * Masks known differences. Helios streams are not radix trees, so node counts differ. Redis 7.0
+   * has fewer consumer fields, counts trimmed entries as lag, and does not freeze time in MULTI.
    */
   #comparable(tree: Tree, order: Order): string {
     const hidden = this.oracle.isCurrent ? NODES : NODES_AND_TIMES;

@@ -55,7 +55,7 @@ async function answer(client: RawClient): Promise<string> {
   const before = client.received.length;
   client.send(resp('ECHO', MARK));
   const mark = `$${MARK.length}\r\n${MARK}\r\n`;
-  // The reply to the step itself may look like this; that of the marker comes after it.
+  // The step's own reply may look like the marker's reply, which follows it.
   const alike = ['+QUEUED\r\n', '-NOAUTH Authentication required.\r\n'];
   const seen = (): boolean => {
     const heard = client.received.slice(before);
@@ -241,7 +241,7 @@ describe.skipIf(!IS_REDIS_7)('same bytes as redis-server', () => {
     expect(await transcript(ours.port, talk)).toEqual(expected);
   });
 
-  test('with a password', async () => {
+  test('replies identically to AUTH and HELLO when a password is required', async () => {
     const talk = one(
       'get a',
       'nosuch',

@@ -36,7 +36,7 @@ class Here {
   }
 }
 
-/** What DUMP returned for a hash; then for one whose field `a` expires in 2100. */
+/** Per server: the DUMP of a plain hash, and of a hash whose field `a` expires in 2100. */
 const NEWER = [
   [
     'Redis 7.4',
@@ -71,7 +71,7 @@ describe('DUMP and RESTORE', () => {
     expect(here.run('DUMP', 'missing')).toBeNull();
   });
 
-  it.each(NEWER)('take what %s dumps, with fields that expire', (_, hash, expiring) => {
+  it.each(NEWER)('restore hashes dumped by %s, including field TTLs', (_, hash, expiring) => {
     const restore = (by: Here, payload: string) =>
       by.run('RESTORE', 'h', '0', Buffer.from(payload, 'base64').latin1Slice(), 'REPLACE');
     expect(restore(here, hash)).toMatchObject({ text: 'OK' });

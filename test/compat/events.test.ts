@@ -211,7 +211,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     command('flushdb'),
   ];
 
-  it('are those of Redis for random commands', async () => {
+  it('match those of Redis for random commands', async () => {
     const sequence = fc.array(fc.oneof(...commands), { minLength: 1, maxLength: 40, size: 'max' });
     const property = fc.asyncProperty(sequence, async (sample) => {
       const expected = await expectedEvents('A', sample);
@@ -222,13 +222,13 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
   });
 
   it.each(['g', '$', 'l', 's', 'h', 'z', 't', 'n'] as const)(
-    'have the class %s',
+    'match those of Redis for event class %s',
     async (letter) => {
       const events: readonly string[] = EVENTS[letter];
       const expected = await expectedEvents(letter, EVERY_EVENT);
       const own = ownEvents(EVERY_EVENT).filter(([, event]) => events.includes(event));
       expect(own).toEqual(expected);
-      // Redis 7.0 has no fields that expire.
+      // Redis 7.0 has no hash field expiry.
       const known = events.filter((event) => !/^h(?:expired?|persist)$/.test(event));
       expect(new Set(own.map(([, event]) => event))).toEqual(new Set(known));
     },

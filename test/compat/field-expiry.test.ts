@@ -1,4 +1,4 @@
-// Compares fields of hashes that expire with those of a real server. It needs Redis 8 or newer:
+// Compares hash field expiry with a real server. Needs Redis 8 or newer:
 //
 //   HELIOS_REDIS_SERVER=/path/to/redis-server npx vitest run test/compat/field-expiry
 
@@ -13,7 +13,7 @@ const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
 /** Redis had these commands first, so Helios follows it. */
 const CAN_RUN = !IS_VALKEY && isRedisAtLeast('8.0');
 
-describe.skipIf(!CAN_RUN)('fields that expire against redis-server', () => {
+describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
   let bench: Bench;
   beforeAll(async () => {
     bench = await Bench.start();
@@ -90,7 +90,7 @@ describe.skipIf(!CAN_RUN)('fields that expire against redis-server', () => {
   const valid = generators.map((generator) => generator.filter(hasEnoughWords));
 
   for (const protocol of [2, 3] as const) {
-    it(`agree on random sequences, RESP${protocol}`, () =>
+    it(`return the same replies to random command sequences, RESP${protocol}`, () =>
       bench.differential({
         generators: valid,
         runs: 1000,
@@ -101,7 +101,7 @@ describe.skipIf(!CAN_RUN)('fields that expire against redis-server', () => {
       }));
   }
 
-  it('agree on DEBUG DIGEST-VALUE', () =>
+  it('return the same replies for DEBUG DIGEST-VALUE', () =>
     bench.compare([
       ['hset', 'h', 'a', '1', 'b', '2'],
       ['hexpire', 'h', '100', 'fields', '1', 'a'],

@@ -126,8 +126,8 @@ const CALLS: readonly Command[] = [
 ];
 
 /**
- * Redis lists libraries, functions and flags in the order of a hash table, and names the first
- * function there of several that exist.
+ * Ignores hash table order, which in Redis decides how libraries, functions and flags are listed,
+ * and which duplicate function an error names.
  */
 function comparable(tree: Tree): string {
   return render(tree, 'deep').replace(/Function \w already exists/, 'Function exists');
@@ -166,7 +166,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
     }
   }
 
-  it.each([2, 3] as const)('answer alike in RESP%i', async (protocol) => {
+  it.each([2, 3] as const)('return the same replies in RESP%i', async (protocol) => {
     const listed = LOADS.flatMap((code) => [
       load(code),
       ['function', 'list'],
@@ -197,7 +197,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
     await compare([load(code.join(' ')), ...CALLS], protocol);
   });
 
-  it('change their libraries alike', async () => {
+  it('return the same replies to random library changes', async () => {
     const name = fc.constantFrom('a', 'b', 'c');
     const library = fc
       .tuple(name, fc.uniqueArray(fc.constantFrom('f', 'g', 'h'), { maxLength: 2 }))

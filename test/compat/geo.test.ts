@@ -84,8 +84,8 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
   ];
   const enough: Readonly<Record<string, number>> = { geosearch: 7, geosearchstore: 8 };
 
-  it('agree on the last places of the map, and on scores that are no places', () =>
-    // Around such a place Redis finds nothing: it looks beyond the edge.
+  it('return the same replies for extreme coordinates and on scores that are not valid geohashes', () =>
+    // Redis finds nothing near these points, because it searches beyond the edge of the map.
     bench.compare([
       ['geoadd', 'a', '180', '85.05112878', 'm1', '180', '0', 'm2', '0', '85.05112878', 'm3'],
       [
@@ -119,14 +119,14 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
       ]),
     ]));
 
-  it('agree on the hash of a score with a fraction', () =>
+  it('return the same replies for the hash of a score with a fraction', () =>
     bench.compare([
       ['zadd', 'a', '1.5', 'm'],
       ['georadiusbymember', 'a', 'm', '1', 'km', 'withhash'],
     ]));
 
   for (const protocol of [2, 3] as const) {
-    it(`agree on random sequences, RESP${protocol}`, () =>
+    it(`return the same replies to random command sequences, RESP${protocol}`, () =>
       bench.differential({
         generators: generators.map((generator) =>
           generator.filter((args) => args.length >= (enough[args[0]!] ?? 0)),

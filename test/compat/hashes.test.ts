@@ -49,7 +49,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
   ];
 
   for (const protocol of [2, 3] as const) {
-    it(`agree while small, RESP${protocol}`, () =>
+    it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
       bench.differential({
         generators,
         runs: 500,
@@ -62,7 +62,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
 
   const many: Command[] = Array.from({ length: 520 }, (_, i) => ['hset', 'a', `f${i}`, `${i}`]);
 
-  it('agree across the limit of the small encoding', () =>
+  it('return the same replies across the limit of the small encoding', () =>
     bench.differential({
       generators: [
         command(
@@ -97,7 +97,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
       ignore: hasOtherEncodings,
     }));
 
-  it('convert by the number and the length of arguments', async () => {
+  it('change encoding at the same argument count and length', async () => {
     const flood = (count: number): Command => [
       'hset',
       'k',
@@ -127,7 +127,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
   });
 });
 
-/** A random choice of some elements cannot be compared, nor can the order of the others. */
+/** True for calls whose reply is random in content or order, and so cannot be compared. */
 function isRandom(args: Command): boolean {
   if (args[0] !== 'hrandfield') return false;
   const count = Number(args[2]);

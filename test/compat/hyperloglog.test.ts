@@ -17,7 +17,7 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
     fc
       .tuple(fc.nat(1e6), fc.nat(max))
       .map(([from, count]) => Array.from({ length: count }, (_, i) => `element ${from + i}`));
-  /** Nothing can be added to these: Redis keeps what it has added before it sees the damage. */
+  /** Never passed to PFADD: Redis keeps the elements that it added before detecting corruption. */
   const damaged = fc.constantFrom(
     'HYLL',
     `HYLL\x01${'\x00'.repeat(11)}`,
@@ -41,12 +41,12 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
   ];
 
   for (const protocol of [2, 3] as const) {
-    it(`agree on random sequences, RESP${protocol}`, () =>
+    it(`return the same replies to random command sequences, RESP${protocol}`, () =>
       bench.differential({ generators, runs: 400, seed: 81 + protocol, protocol }));
   }
 
-  it('agree on the count of one', () =>
-    // Redis stores the count in the string when it is asked for, so the data are not compared.
+  it('return the same replies for PFCOUNT of a single key', () =>
+    // PFCOUNT makes Redis cache the count in the value, so the stored data is not compared.
     bench.differential({
       generators: [
         command('pfadd', key, several(2000)),

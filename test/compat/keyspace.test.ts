@@ -60,9 +60,9 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
 
   const settings = { generators: keyCommands, ignore };
 
-  it('agree on random sequences', () => bench.differential({ ...settings, runs: 1500, seed: 31 }));
+  it('return the same replies to random command sequences', () => bench.differential({ ...settings, runs: 1500, seed: 31 }));
 
-  it.skipIf(!IS_REDIS_7)('agree on reference counts of values just set', () =>
+  it.skipIf(!IS_REDIS_7)('return the same replies for reference counts of values just set', () =>
     bench.compare(
       ['0', '9999', '10000', '-1', 'x', '', 'y'.repeat(50)].flatMap((value) => [
         ['set', 'a', value],
@@ -71,10 +71,10 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     ),
   );
 
-  it('agree with RESP2', () =>
+  it('return the same replies in RESP2', () =>
     bench.differential({ ...settings, runs: 300, seed: 32, protocol: 2 }));
 
-  it.skipIf(!HAS_REDIS_7_2)('agree on the digest of every type', async () => {
+  it.skipIf(!HAS_REDIS_7_2)('return the same replies for the digest of every type', async () => {
     const score = fc
       .double({ noNaN: true })
       .map((value) => String(value).replace('Infinity', 'inf'));
@@ -147,11 +147,11 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   ];
 
   // The clock of a redis-server before 7.2 runs inside a transaction.
-  it.skipIf(!HAS_REDIS_7_2)('agree on expiry, with the clock standing still', async () => {
+  it.skipIf(!HAS_REDIS_7_2)('return the same replies for expiry commands with a frozen clock', async () => {
     await bench.differential({ generators: expiryCommands, runs: 1500, seed: 33, frozen: true });
   });
 
-  it('agree on patterns', async () => {
+  it('return the same replies for KEYS and SCAN patterns', async () => {
     const names = [
       'a',
       'ab',

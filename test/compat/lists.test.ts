@@ -52,7 +52,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
       : args;
 
   for (const protocol of [2, 3] as const) {
-    it(`agree while small, RESP${protocol}`, () =>
+    it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
       bench.differential({
         generators: generators.map((generator) => generator.map(admissible)),
         runs: 900,
@@ -70,7 +70,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   const index = fc.integer({ min: -950, max: 950 }).map(String);
   const list = fc.constantFrom('a', 'b');
 
-  it('agree while large', () =>
+  it('return the same replies in the quicklist encoding', () =>
     bench.differential({
       generators: [
         command(push, list, anyValue, some(5, anyValue, text)),
@@ -96,11 +96,11 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
       ignore: (args) => args[0] === 'lpos' && args[4] === '0',
     }));
 
-  it.skipIf(!HAS_REDIS_7_2)('agree on the smallest RANK', async () => {
+  it.skipIf(!HAS_REDIS_7_2)('return the same replies for the smallest RANK', async () => {
     await bench.compare([['lpos', 'a', 'x', 'rank', '-9223372036854775808']]);
   });
 
-  it.skipIf(!HAS_REDIS_7_2)('convert at the same sizes', async () => {
+  it.skipIf(!HAS_REDIS_7_2)('change encoding at the same sizes', async () => {
     const encoding = ['object', 'encoding', 'k'];
     const push = (count: number, length: number): Command => [
       'rpush',

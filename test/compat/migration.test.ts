@@ -12,7 +12,7 @@ const rig = new Rig();
 afterEach(() => rig.close());
 
 describe.skipIf(!HAS_REDIS)('a migration under load', () => {
-  it('loses no write on the way in and back out', async () => {
+  it('loses no write when migrating from Redis and back', async () => {
     expect(await roundTrip(rig, OPTIONS)).toMatch(/Imported [1-9]/);
   });
 

@@ -1,6 +1,5 @@
-// Random commands over all types, sent in all ways: alone, in MULTI, in scripts and functions, and
-// by a user who may not run some of them. Only commands whose replies follow from the data: none
-// that chooses by chance, and no order that Redis does not define.
+// Generates random commands for all data types: standalone, in MULTI, in scripts and functions, and
+// as a restricted user. Commands with random replies or undefined order are excluded.
 
 import fc from 'fast-check';
 import type { Command } from './comparison.js';
@@ -14,8 +13,8 @@ const value = fc.constantFrom('x', 'y', '', '1', '2', '-7', 'x'.repeat(70));
 const member = fc.constantFrom('m', 'n', 'o', '1', '2', '');
 const score = fc.constantFrom('0', '1', '2', '-1', '2.5', '1e9', 'x');
 /**
- * These keys alone have infinite scores: for GEOSEARCH those are places at the edge of the map,
- * where Redis finds no others.
+ * Only these keys get infinite scores. GEOSEARCH reads such scores as points on the edge of the
+ * map, where Redis finds no neighbours.
  */
 const edgeKey = fc.constantFrom('i', 'j');
 const anyScore = fc.constantFrom('0', '2.5', 'inf', '-inf', '+Infinity', '(inf', '(-inf', 'nan');
@@ -167,7 +166,7 @@ const valueCondition = fc.oneof(
   command(fc.constantFrom('ifdeq', 'ifdne'), digest),
 );
 
-/** Options that a server has if it has the named command. */
+/** Maps an option to a command from the same release, to detect whether a server supports it. */
 const OPTION_CAME_WITH: ReadonlyMap<string, string> = new Map([
   ['ifne', 'delex'],
   ['ifdeq', 'delex'],
@@ -177,16 +176,16 @@ const OPTION_CAME_WITH: ReadonlyMap<string, string> = new Map([
   ['acked', 'xdelex'],
 ]);
 
-/** Commands about the time of fields. */
+/** Hash field expiry commands. */
 export const FIELD_TIMES = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
 
-/** What came with Redis 7 and later. */
+/** Commands added in Redis 7 and later. */
 const NEWER = [
   command('pfadd', key, elements),
   command('pfadd', key, some(3, member)),
-  // Redis keeps the count of a single one in its string.
+  // Always several keys: for a single key, Redis caches the count in the value.
   command('pfcount', key, key, some(1, key)),
-  // With the destination alone real servers do not look whether a user may write it.
+  // Always with a source: without one, real servers skip the destination's write permission check.
   command('pfmerge', key, key, some(1, key)),
   command('geoadd', key, some(1, 'nx', 'xx', 'ch'), place, member),
   command('geoadd', 'z', place, 'm', place, 'n', place, 'o'),
@@ -275,7 +274,7 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
   const knowsWithScore = isValkey || known.has('hexpire');
   const one = all.filter((args) => {
     const [name] = args as [string];
-    // Fields that expire are those of Redis, which had them first.
+    // Field expiry follows Redis rather than Valkey, because Redis had it first.
     if (!known.has(name) || (isValkey && FIELD_TIMES.test(name))) return false;
     if (args.includes('withscore') && !knowsWithScore) return false;
     if (!args.every((arg) => known.has(OPTION_CAME_WITH.get(arg) ?? name))) return false;
@@ -293,9 +292,9 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     { weight: 2, arbitrary: through('eval', 'return redis.call(unpack(ARGV))', '0') },
     through('eval', 'redis.setresp(3) return redis.pcall(unpack(ARGV))', '0'),
     through('fcall', 'call', '0'),
-    // Here they may call PFCOUNT, which changes nothing.
+    // Helios allows PFCOUNT in read-only functions, because it does not modify the value.
     through('fcall', 'read', '0').filter(([args]) => args![3] !== 'pfcount'),
-    // Here a user needs to read a key for IFEQ, which tells what the value is.
+    // Helios requires read permission for IFEQ, because it reveals the value.
     one
       .filter((args) => !args.some((arg) => /^ifd?(?:eq|ne)$/.test(arg)))
       .map((args): Command[] => [['auth', 'limited', 'x'], args, ['auth', 'default', 'x']]),

@@ -1,4 +1,4 @@
-// A connection to a server whose replies are compared; by default a real redis-server of its own.
+// A connection to a server under comparison. By default it starts a real redis-server.
 
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -35,7 +35,7 @@ export class Oracle {
     return HAS_REDIS_7_2;
   }
 
-  /** Sends the commands in one write; their replies in order. */
+  /** Sends the commands in one write and returns their replies in order. */
   send(commands: readonly (readonly string[])[]): Promise<Tree[]> {
     if (commands.length === 0) return Promise.resolve([]);
     let text = '';
@@ -53,7 +53,7 @@ export class Oracle {
     await this.send([['hello', String(protocol)]]);
   }
 
-  /** Closes the connection, and ends its own server. */
+  /** Closes the connection, and stops the server if this object started it. */
   async stop(): Promise<void> {
     this.#socket.destroy();
     if (this.server === null) return;

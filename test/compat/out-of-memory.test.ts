@@ -28,7 +28,7 @@ const CASES: readonly (readonly Command[])[] = [
   [script("return redis.pcall('set',KEYS[1],ARGV[1])"), ['get', 'a']],
   [script("return redis.pcall('set',KEYS[1],ARGV[1])['err']")],
   [script("return {redis.call('get',KEYS[1]),redis.pcall('incr',KEYS[1])}")],
-  // A script that has written something goes on.
+  // A script that has already written is allowed to continue.
   [script(`redis.call('del','b') ${SET}`), ['get', 'a']],
   [script(`redis.call('del','none') ${SET}`), ['get', 'a']],
   [script(`redis.call('get','b') ${SET}`), ['get', 'a']],
@@ -47,7 +47,7 @@ const CASES: readonly (readonly Command[])[] = [
   [['multi'], ['del', 'a'], ['exec']],
   [['multi'], script(SET), ['exec'], ['get', 'a']],
   [['multi'], ['discard'], ['set', 'a', 'x']],
-  // Begun before memory ran out.
+  // Transactions that began before memory ran out.
   [UNLIMITED, ['multi'], ['set', 'a', 'x'], LIMITED, ['exec'], ['get', 'a']],
   [UNLIMITED, ['multi'], ['del', 'b'], script(SET), LIMITED, ['exec'], ['mget', 'a', 'b']],
   [UNLIMITED, ['multi'], script(`#!lua\n${SET}`), ['del', 'b'], LIMITED, ['exec'], ['get', 'b']],
@@ -69,7 +69,7 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
     rmSync(directory, { recursive: true });
   });
 
-  /** The replies of a server with two keys, one after the other. */
+  /** Runs the commands in sequence on a server with two keys, and returns the replies. */
   async function replies({ port }: Daemon, commands: readonly Command[]): Promise<string[]> {
     const connect = (): Promise<RespClient> => RespClient.connect('127.0.0.1', port, MS_MAX);
     const [client, operator] = await Promise.all([connect(), connect()]);
@@ -85,7 +85,7 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
     return all;
   }
 
-  it.each(CASES.map((commands) => [commands]))('%j', async (commands) => {
+  it.each(CASES.map((commands) => [commands]))('replies to %j as redis-server does', async (commands) => {
     expect(await replies(helios, commands)).toEqual(await replies(redis, commands));
   });
 });

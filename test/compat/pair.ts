@@ -28,9 +28,9 @@ const UNORDERED: Readonly<Record<string, Order>> = {
 /** Replies that depend on the clock, which both servers read at different times. */
 const TIMES = /^(?:h?p?ttl|h?p?expiretime)$/;
 const TIME_DIFFERENCE_MAX = 100_000;
-/** The others word some errors in another way, and print numbers with more or fewer digits. */
+/** Other versions differ in some error texts and in the number of digits they print. */
 const HAS_OUR_TEXTS = /^7\.[24]/.test(REDIS_VERSION ?? '');
-/** What a script or a function calls is behind its key count. */
+/** For these commands, the wrapped command follows the key count. */
 const CALLERS = /^(?:eval|fcall)$/;
 
 export class Pair {
@@ -77,7 +77,7 @@ export class Pair {
   async difference(commands: readonly Command[], protocol: Protocol): Promise<string | null> {
     await this.both([['hello', String(protocol)], ['flushall']]);
     const [real, ours] = await this.both(commands);
-    // A real server deletes an expired key when somebody asks for it, ours at the next write.
+    // Redis deletes an expired key on access; Helios deletes it at the next write.
     const end = [
       ['exists', ...KEYS],
       ['set', 'end', ''],
@@ -111,7 +111,7 @@ function same(args: Command, theirs: Tree, own: Tree | undefined): boolean {
   if (TIMES.test(name)) return isClose(theirs, own);
   // Redis 7.0 has another digest of scores.
   if (name === 'debug' && REDIS_VERSION === '7.0') return true;
-  // Texts that are the same up to a NUL have no order.
+  // The sort order is undefined for strings that are equal up to a NUL byte.
   const hasEqual = name === 'sort' && theirs.items.some(({ text }) => text.includes('\0'));
   const order = hasEqual ? 'items' : (UNORDERED[name] ?? 'exact');
   return comparable(theirs, order) === comparable(own, order);

@@ -18,14 +18,14 @@ import { noteCompared } from './compared.js';
 
 const CLIENTS = 3;
 const MARK = 'end-of-step';
-/** It has the version and the number of the connection. */
+/** The HELLO reply, whose version and connection id differ between servers. */
 const HELLO = /[*%]\d+\r\n\$6\r\nserver[\s\S]*?modules\r\n\*0\r\n/;
 
 /** Which client sends which lines. */
 type Step = readonly [who: number, lines: string];
 type Item = string | readonly Item[];
 
-/** Reads replies and takes the pushes out, also those within an array. */
+/** Parses replies and extracts push messages, including those nested in an array. */
 class StepReader {
   readonly pushes: Item[] = [];
   readonly #text: string;
@@ -67,7 +67,7 @@ class StepReader {
   }
 }
 
-/** What a step brought, in an order that is the same on both servers. */
+/** Normalizes the order of what a step received, so that both servers can be compared. */
 function comparable(text: string): unknown {
   const reader = new StepReader(text.replace(HELLO, ''));
   const replies = reader.replies();
@@ -76,7 +76,8 @@ function comparable(text: string): unknown {
   for (const push of reader.pushes) {
     const [kind, name] = push;
     const isEnd = String(kind).endsWith('unsubscribe');
-    // One message to several patterns, or all ends of subscriptions of one kind.
+    // Order is undefined within a group: one message for several patterns, or unsubscribes of one
+    // kind.
     const group = JSON.stringify(isEnd ? kind : push.slice(-2));
     if (group !== last) pushes.push([]);
     last = group;
@@ -92,7 +93,7 @@ class Talk {
     this.#clients = Array.from({ length: CLIENTS }, () => new RawClient(port));
   }
 
-  /** What each client has received when it has the replies to what it sent. */
+  /** Runs the steps and returns what each client received. */
   async run(steps: readonly Step[]): Promise<unknown[]> {
     const heard: unknown[] = [];
     for (const [who, lines] of steps) heard.push([lines, await this.#send(who, lines)]);
@@ -164,13 +165,13 @@ describe.skipIf(!IS_REDIS_7)('pub/sub as in redis-server', () => {
     rmSync(theirs.dataDir, { recursive: true });
   });
 
-  test('each connection receives the same', async () => {
+  test('delivers the same replies and messages to each connection', async () => {
     const talks = [new Talk(theirs.port), new Talk(ours.port)] as const;
     const property = fc.asyncProperty(steps, async (sample) => {
       const [expected, received] = await Promise.all(talks.map((talk) => talk.run(sample)));
       expect(received).toEqual(expected);
     });
-    // The message about the missing key came after the next reply.
+    // Regression: the keymiss notification arrived after the next reply.
     const late: [number, string][] = [
       [0, 'HELLO 3'],
       [0, 'PSUBSCRIBE *@0__:k'],

@@ -25,7 +25,7 @@ const { values } = parseArgs({
 const STEPS = 60;
 const REPORT_EVERY = 50_000;
 
-/** The shortest part found of a sequence that still differs. */
+/** Shrinks a differing sequence to the shortest one found that still differs. */
 async function shortest(
   pair: Pair,
   parts: readonly (readonly Command[])[],

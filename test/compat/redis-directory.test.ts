@@ -96,10 +96,10 @@ async function contentsAt(port: number): Promise<Map<string, string>> {
 }
 
 describe.skipIf(!CAN_RUN)('a stopped node', () => {
-  it('of a cluster leaves a directory from which redis-server loads the same data', async () => {
+  it('leaves a cluster data directory from which redis-server loads the same data', async () => {
     cluster = await Cluster.start(3);
     const client = connect(cluster.ports[1]!);
-    // Valkey has another format for them, which it gets as a replica.
+    // Valkey stores field TTLs in another format, which Helios sends only to Valkey replicas.
     await fill(client, HAS_FIELD_TIMES && !IS_VALKEY);
     await cluster.digests();
     const expected = await contents(client);
@@ -120,7 +120,7 @@ describe.skipIf(!CAN_RUN)('a stopped node', () => {
     }
   });
 
-  it('leaves a log that redis-check-aof and redis-server accept, also after SIGKILL', async () => {
+  it('leaves a log that redis-check-aof and redis-server accept, even after SIGKILL', async () => {
     const { port } = await start();
     const client = connect(port);
     await client.mset('a', '1', 'b', '2');
@@ -181,7 +181,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     ['an append-only file', ['--appendonly', 'yes', '--appendfsync', 'always']],
     ['dump.rdb', []],
   ])(
-    'with function libraries in %s is imported with them, but for those that fail here',
+    'is imported with the function libraries in %s, except those that fail to load',
     async (_, options) => {
       const oracle = await RedisServer.start(dataDir, ...options);
       for (const name of ['counters', 'gone', 'queues']) {
@@ -228,7 +228,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     expect(existsSync(join(dataDir, 'dump.rdb'))).toBe(true);
   });
 
-  it('with half a command at its end is imported up to there', async () => {
+  it('is imported up to a truncated last command', async () => {
     const log = '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n*3\r\n$3\r\nSET\r\n$1\r\nb';
     writeFileSync(join(dataDir, 'appendonly.aof'), log);
     const { port } = await start();
@@ -236,7 +236,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     expect(await ask(port, 'DBSIZE')).toBe('1');
   });
 
-  it('is read as its own server would with the same options', async () => {
+  it('is read according to the same file options as in redis-server', async () => {
     const oracle = await RedisServer.start(dataDir, '--dbfilename', 'mail.rdb');
     await oracle.client.set('a', 'saved');
     await oracle.client.save();

@@ -173,7 +173,7 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
 });
 
 describe('files of Redis', () => {
-  it('an old appendonly.aof is replayed without the incomplete command at its end', async () => {
+  it('a single-file AOF is replayed without its truncated last command', async () => {
     const directory = temporaryDirectory();
     const whole = command('SELECT', '3') + command('set', 'a', '1');
     const transaction = command('MULTI') + command('SET', 'b', '2');
@@ -201,7 +201,7 @@ describe('files of Redis', () => {
     expect(readFileSync(`${directory}/appendonlydir/x`, 'latin1')).toBe('');
   });
 
-  it('commands do not depend on the chunk size; any bytes give commands or E_AOF', () => {
+  it('the AOF parser ignores chunk boundaries, and fails only with E_AOF', () => {
     const text = `#TS:1\r\n${command('SET', 'a', 'x'.repeat(50))}${command('DEL', '')}`.repeat(3);
     const read = (bytes: Buffer, cuts: number[]): string[] => {
       const out: string[] = [];

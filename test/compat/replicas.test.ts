@@ -1,5 +1,5 @@
-// A redis-server that follows a node by PSYNC has the same data after any commands: what depends on
-// time or chance is decided once, by the node.
+// A redis-server that replicates from a node by PSYNC has the same data after any commands, because
+// the node resolves time and randomness before it propagates a write.
 
 import { rmSync } from 'node:fs';
 import fc from 'fast-check';
@@ -20,12 +20,12 @@ const SCRIPT = `
   redis.call('SET', KEYS[2], redis.call('TIME')[1], 'PX', 90000000)
   return redis.call('INCRBYFLOAT', KEYS[3], '0.1')`;
 
-/** Most commands find a value of their type there. */
+/** Keys by type, so that most commands find a value of the right type. */
 const [string, set, hash, list, sorted] = ['x', 's', 'h', 'l', 'z'].map((type) =>
   fc.constantFrom(`${type}1`, `${type}2`, 'a'),
 ) as [typeof key, typeof key, typeof key, typeof key, typeof key];
 
-/** ms: soon over, or not while the test runs. */
+/** TTLs in ms that expire either at once or long after the test. */
 const duration = fc.constantFrom('1', '3', '90000000');
 const seconds = fc.constantFrom('0', '90000');
 const score = fc.constantFrom('1', '2.5', '-inf', '3e10');
@@ -97,7 +97,7 @@ const generators = [
   ...fieldCommands,
 ];
 
-describe.skipIf(!HAS_REDIS)('a redis-server that follows a node', () => {
+describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
   const directory = temporaryDirectory();
   const redisDirectory = temporaryDirectory();
   let daemon: Daemon;

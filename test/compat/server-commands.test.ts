@@ -58,7 +58,7 @@ function factsOf(tuple: InfoTuple): Facts {
   };
 }
 
-/** Removes notes from key specifications and leaves what they specify. */
+/** Strips the free-text notes from a key specification. */
 function withoutNotes(specification: unknown): unknown {
   const items = specification as unknown[];
   return items[0] === 'notes' ? items.slice(2) : items;
@@ -85,7 +85,7 @@ function shownArgument(argument: unknown): string {
   const type = fields.get('type');
   const parts = ((fields.get('arguments') ?? []) as unknown[]).map(shownArgument);
   const flags = (fields.get('flags') ?? []) as unknown[];
-  // Redis 7.0 has no text for display.
+  // Redis 7.0 has no display_text field.
   const word = type === 'pure-token' ? '' : (fields.get('display_text') ?? fields.get('name'));
   const value = parts.length === 0 ? word : parts.join(type === 'oneof' ? '|' : ' ');
   const whole = `${fields.get('token') ?? ''} ${value}`.trim();
@@ -113,8 +113,8 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     rmSync(reference.dataDir, { recursive: true });
   });
 
-  onRedis7('COMMAND INFO gives the same for every command', async () => {
-    // One that gives keys to another server does not run in MULTI here, and says so.
+  onRedis7('COMMAND INFO matches Redis for every command', async () => {
+    // Commands that move keys to another server are flagged as not allowed in MULTI in Helios.
     const rows = server.commands.rows.filter(
       ({ flags }) => !(flags.includes('write') && flags.includes('no_multi')),
     );
@@ -128,7 +128,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     const found: string[] = [];
     for (let i = 0; i < names.length; i++) {
       const other = theirs[i];
-      // Newer ones, and those of Helios.
+      // Skip commands that are newer than the reference server or specific to Helios.
       if (other === null || other === undefined) continue;
       const a = factsOf(mine[i]!);
       const b = factsOf(other);
@@ -147,7 +147,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   }
 
   // Redis 8 has commands of its own.
-  it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))('has every command, or says why not', async () => {
+  it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))('implements every command, or gives the reason for omitting it', async () => {
     const docs = mapIn(await redis('command', 'docs'));
     const subcommands = (doc: unknown) => mapIn(mapIn(doc).get('subcommands') ?? []).keys();
     const names = [...docs].flatMap(([name, doc]) => [name, ...subcommands(doc)]) as string[];
@@ -171,7 +171,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(ours('command', 'info', 'nosuch')).toEqual(await redis('command', 'info', 'nosuch'));
   });
 
-  onRedis7('COMMAND DOCS describes arguments so that redis-cli shows the same', async () => {
+  onRedis7('COMMAND DOCS gives redis-cli the same syntax hints', async () => {
     const names = [
       'getex',
       'copy',

@@ -41,7 +41,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   const ignore = (args: Command) => (args[0] === 'object' && !HAS_REDIS_7_2) || isRandom(args);
 
   for (const protocol of [2, 3] as const) {
-    it(`agree while small, RESP${protocol}`, () =>
+    it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
       bench.differential({
         generators: generators.map((generator) => generator.map(popAll)),
         runs: 700,
@@ -67,7 +67,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     fc.nat(400).map((n) => `member-${n}`),
   );
 
-  it('agree across the limits of the encodings', () =>
+  it('return the same replies across the limits of the encodings', () =>
     bench.differential({
       generators: [
         command('sadd', set, any, some(6, any)),

@@ -62,7 +62,7 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
   ];
 
   // Redis leaves the order open in two cases: equal texts with an alphabetic BY, and unsorted sets.
-  it('agree on all types', () =>
+  it('return the same replies for all types', () =>
     bench.differential({
       setup: weights,
       generators: [
@@ -85,7 +85,7 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
       ignore: (args) => args.includes('by') && !args.includes('store'),
     }));
 
-  it('agree on weights', () =>
+  it('return the same replies for weights', () =>
     bench.differential({
       setup: weights,
       generators: [

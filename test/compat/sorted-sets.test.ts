@@ -113,7 +113,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
   const order = (args: Command) => (args[0] === 'zscan' ? 'deep' : undefined);
 
   for (const protocol of [2, 3] as const) {
-    it(`agree while small, RESP${protocol}`, () =>
+    it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
       bench.differential({
         generators: generators.map((generator) =>
           generator.map((args) => (isLexical(args) ? ['zcard', args[1]!] : args)),
@@ -126,7 +126,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
       }));
   }
 
-  it('agree on ranges by member when scores are equal', () =>
+  it('return the same replies for ranges by member when scores are equal', () =>
     bench.differential({
       generators: [
         command('zadd', key, '1', text, some(4, command('1', text))),
@@ -152,7 +152,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
   const name = fc.nat(1600).map((n) => `m${n}`);
   const rank = fc.integer({ min: -1600, max: 1600 }).map(String);
 
-  it('agree across the limits of the encodings', () =>
+  it('return the same replies across the limits of the encodings', () =>
     bench.differential({
       generators: [
         command('zadd', sortedSet, validScore, name, some(4, command(validScore, name))),
@@ -188,7 +188,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
     if (HAS_REDIS_7_2) await bench.compare([...adds, scan, read, grow, scan, read], { order });
   });
 
-  it('convert by the number of arguments', async () => {
+  it('change encoding at the same argument count', async () => {
     const encoding = ['object', 'encoding', 'k'];
     const same = (count: number): Command => ['zadd', 'k', ...Array(count).fill(['1', 'm']).flat()];
     await bench.compare([same(128), encoding]);

@@ -1,5 +1,5 @@
-// Streams against a real redis-server, with nodes of few entries, so that short sequences cross
-// their limits.
+// Compares streams with a real redis-server. Stream nodes are kept small, so that short sequences
+// cross node boundaries.
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
@@ -13,7 +13,7 @@ const group = fc.constantFrom('g', 'g', 'g', 'h');
 const consumer = fc.constantFrom('x', 'y', '');
 const field = fc.constantFrom('f', 'g', '7', 'x'.repeat(30));
 
-/** Ids of few entries, so that most commands find some. */
+/** A small id range, so that most commands hit existing entries. */
 const id = fc.oneof(
   { weight: 12, arbitrary: fc.tuple(fc.nat(3), fc.nat(9)).map(([ms, seq]) => `${ms}-${seq}`) },
   { weight: 3, arbitrary: fc.nat(4).map(String) },
@@ -55,12 +55,12 @@ const edge = fc.oneof(
 );
 const count = fc.oneof(fc.integer({ min: -1, max: 7 }).map(String), integerText);
 const small = fc.nat(12).map(String);
-/** Ours are exact up to 2^52. */
+/** Helios counters are exact up to 2^52. */
 const counter = fc.oneof(small, fc.constantFrom('-1', '-2', 'x', '4503599627370496'));
 
-/** Not changed by the milliseconds that a sequence takes. */
+/** Idle thresholds that the few milliseconds of a test run cannot cross. */
 const idle = fc.constantFrom('0', '0', '50000', '100000', '-5', 'x');
-/** Redis cannot reserve memory for high ones. */
+/** Avoids large counts, for which Redis fails to allocate memory. */
 const claimed = fc.oneof(small, fc.constantFrom('-1', 'x', '9223372036854775807'));
 
 const trimming = fc.oneof(
@@ -197,7 +197,7 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
   });
   afterAll(() => bench.stop());
 
-  it('agree for entries', () =>
+  it('return the same replies for adding, reading and trimming entries', () =>
     bench.differential({
       generators: [
         ...WRITES,
@@ -213,7 +213,7 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
     }));
 
   // Valkey computes the lag of a group differently.
-  it.skipIf(!IS_REDIS_7)('agree for consumer groups', () =>
+  it.skipIf(!IS_REDIS_7)('return the same replies for consumer groups', () =>
     bench.differential({
       generators: [
         ...WRITES,
@@ -223,7 +223,7 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
         ...COMMON,
         ...(bench.oracle.isCurrent ? [SETID, ...MEMBERS] : []),
       ],
-      // The clock of Redis 7.0 runs on, and this shows the time since a delivery.
+      // This reply includes idle times, and Redis 7.0 does not freeze time in MULTI.
       ignore: (args) => !bench.oracle.isCurrent && args[0] === 'xpending' && args.length > 3,
       setup: ['a', 'b'].flatMap((name) => [
         ['xgroup', 'create', name, 'g', '0', 'mkstream'],

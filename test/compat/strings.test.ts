@@ -61,13 +61,13 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
   const ignore = (args: Command) =>
     args[0] === 'pexpiretime' || (args[0] === 'object' && !bench.oracle.isCurrent);
 
-  it('agree on random sequences', () =>
+  it('return the same replies to random command sequences', () =>
     bench.differential({ generators: [...simple, ...anyWriter], runs: 1500, seed: 11, ignore }));
 
-  it('agree with RESP2', () =>
+  it('return the same replies in RESP2', () =>
     bench.differential({ generators: simple, runs: 300, seed: 12, protocol: 2, ignore }));
 
-  it('agree on INCRBYFLOAT', () =>
+  it('return the same replies for INCRBYFLOAT', () =>
     bench.differential({
       generators: [
         command('incrbyfloat', key, floatText),
@@ -80,7 +80,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
       seed: 13,
     }));
 
-  it('agree on LCS', () =>
+  it('return the same replies for LCS', () =>
     bench.differential({
       setup: [
         ['set', 'a', 'ohmytext'],

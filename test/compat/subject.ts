@@ -13,7 +13,7 @@ import { DEFAULT_LIMITS, type PackingLimits } from '../../src/store/keyspace/pac
 import { ErrorReply, OK, type Reply } from '../../src/store/resp/reply.js';
 
 export class Subject {
-  /** When collections are packed. Used from the next reset on. */
+  /** Size limits of the compact encodings. Changes take effect at the next reset. */
   limits: Readonly<PackingLimits> = DEFAULT_LIMITS;
   keyspace = new Keyspace(this.limits);
   /** Replicated time of the next commands, ms. */

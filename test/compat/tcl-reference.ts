@@ -1,9 +1,9 @@
-// The tests of the Tcl suite that one server passes, in a file: a line `unit || test` for each.
-// With the file of a real server, tcl-suite.ts tells how much of that another server passes.
+// Reads and writes the list of Tcl tests that a server passes, one `unit || test` per line.
+// tcl-suite.ts compares a run with the list of a real server.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 
-/** Names by unit. A test that runs several times is there as often. */
+/** Test names by unit, listed once per run of the test. */
 export type Passed = ReadonlyMap<string, readonly string[]>;
 
 export function writePassed(file: string, passed: Passed): void {
@@ -23,7 +23,7 @@ export function readPassed(file: string): Passed {
   return passed;
 }
 
-/** What is in `expected` and not in `passed`, each as often as it is missing. */
+/** The multiset difference `expected` minus `passed`. */
 export function missingOf(expected: readonly string[], passed: readonly string[]): string[] {
   const left = new Map<string, number>();
   for (const name of passed) left.set(name, (left.get(name) ?? 0) + 1);

@@ -89,7 +89,7 @@ const UNITS = [
   'integration/replication-buffer',
 ];
 
-/** Units that are marked as unfit for an external server, although most of their tests are fit. */
+/** Units tagged as unsuitable for an external server, although most of their tests work. */
 const MARKED = ['limits', 'info', 'obuf-limits', 'pubsubshard', 'auth'];
 /** Seconds without progress after which runtest gives up on a unit; tests wait for each write. */
 const STUCK_S = Number(values.nodes) > 1 ? 900 : 120;
@@ -125,7 +125,7 @@ function copySuite(source: string): string {
   return copy;
 }
 
-/** Lines are `unit || test name, or /regular expression || why`; `*` stands for every unit. */
+/** Lines are `unit || test name, or /regular expression || why`; `*` stands forevery unit. */
 function readSkips(): Array<{ unit: string; test: string }> {
   const rows = readFileSync(SKIPS, 'utf8').split('\n');
   return rows
@@ -226,7 +226,7 @@ function report({ unit, counts: { ok, err, skip, ignore }, ended, failures }: Re
   for (const failure of failures) console.log(`    ${failure.slice(0, 400)}`);
 }
 
-/** Prints how much of what the real server passes has passed here, in the units that were run. */
+/** Prints how many of the real server's passing tests also passed in the units that were run. */
 function compare(file: string, results: readonly Result[]): void {
   const passedHere = new Map(results.map(({ unit, passed }) => [unit, passed]));
   let all = 0;

@@ -1,6 +1,5 @@
-// Client-side caching beside a real redis-server: three clients with random options read and write
-// the same keys on both. Each must get the same replies and invalidations, in the same order. What
-// our clients would have in their caches must be what is stored.
+// Compares client-side caching with a real redis-server. Three clients with random options must get
+// the same replies and invalidations from both, in the same order, and never cache stale data.
 
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -16,13 +15,13 @@ import { parseTree, render, type Tree } from './resp-tree.js';
 
 const CLIENTS = 4;
 /**
- * It only listens, and the others may redirect to it: Redis 7.0 puts the messages for a client into
- * the reply to its own EXEC.
+ * A listen-only client for REDIRECT. It runs no transactions, because Redis 7.0 would embed
+ * invalidations in its EXEC reply.
  */
 const LISTENER = CLIENTS - 1;
 const STEPS = 25;
 
-/** A connection that keeps what arrives in order. */
+/** A connection that records replies and pushes in arrival order. */
 class Peer {
   id = '';
   readonly #socket: Socket;
@@ -70,7 +69,7 @@ function isPush({ kind, items }: Tree): boolean {
   return kind === '>' || items[0]?.text === 'message';
 }
 
-/** The replies, and the pushes between two of them in alphabetic order. */
+/** Renders the replies in order, sorting the pushes between them. */
 function inOrder(trees: readonly Tree[]): string[] {
   const texts: string[] = [];
   const pushes: string[] = [];
@@ -94,7 +93,7 @@ class Side {
     this.control = new Peer(port);
   }
 
-  /** Everything is forgotten. */
+  /** Resets the data and the clients. */
   async begin(protocols: readonly string[]): Promise<void> {
     await this.control.call(['flushall']);
     for (const [i, client] of this.clients.entries()) {
@@ -180,7 +179,7 @@ function commandsOf(rng: Rng): string[][] {
   return rng.below(2) === 0 ? [caching, ...commands] : commands;
 }
 
-describe.skipIf(!HAS_REDIS)('CLIENT TRACKING beside redis-server', () => {
+describe.skipIf(!HAS_REDIS)('CLIENT TRACKING against redis-server', () => {
   const directory = temporaryDirectory();
   let redis: RedisServer;
   let helios: TestServer;
@@ -200,7 +199,7 @@ describe.skipIf(!HAS_REDIS)('CLIENT TRACKING beside redis-server', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('tells clients the same', async () => {
+  it('sends the same replies and invalidations', async () => {
     const rng = new Rng(1);
     for (let round = 0; round < tries(40); round++) {
       const history: string[] = [];

@@ -1,6 +1,6 @@
-// Random rules of ACL SETUSER, valid and not, on a real redis-server and on our users: the replies,
-// what ACL LIST shows, and which commands the user may run. Redis 7.0 shows the rules for commands
-// in another way than 7.2, so there only what they allow is compared.
+// Compares random valid and invalid ACL SETUSER rules with a real redis-server: replies, ACL LIST
+// and permitted commands. Redis 7.0 prints command rules differently from 7.2, so on 7.0 only their
+// effect is compared.
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -57,7 +57,7 @@ const own = fc.oneof(
 );
 const setUser = fc.array(fc.oneof({ weight: 3, arbitrary: rights }, own), { maxLength: 5 });
 
-describe.skipIf(!IS_REDIS_7)('the rules of users', () => {
+describe.skipIf(!IS_REDIS_7)('ACL rules', () => {
   let oracle: Oracle;
   const samples: (readonly string[])[] = [];
   beforeAll(async () => {
@@ -68,7 +68,7 @@ describe.skipIf(!IS_REDIS_7)('the rules of users', () => {
   });
   afterAll(() => oracle.stop());
 
-  /** ACL LIST without what 7.0 shows in another way. */
+  /** An ACL LIST line without the parts that Redis 7.0 prints differently. */
   const comparable = (line: string): string =>
     oracle.isCurrent ? line : line.replace(/ (?:sanitize-payload|[+-]\S+)(?=[ )]|$)/g, '');
 
@@ -104,13 +104,13 @@ describe.skipIf(!IS_REDIS_7)('the rules of users', () => {
     expect(shown(actual), String(user.rules)).toEqual(shown(expected));
   }
 
-  it('are those of redis-server', async () => {
+  it('behave as in redis-server for random ACL SETUSER sequences', async () => {
     expect(samples.length).toBeGreaterThan(200);
     const sequences = fc.array(setUser, { minLength: 1, maxLength: 6 });
     await fc.assert(fc.asyncProperty(sequences, compare), { numRuns: tries(150), seed: SCALE });
   });
 
-  it('ask for the same rights to each key and channel', async () => {
+  it('require the same key and channel permissions as in redis-server', async () => {
     const parts = ['~k1', '%R~k1', '%W~k1', '~k2', '%R~k2', '%W~k2', '&1', '&k?'];
     for (const one of parts) {
       for (const other of parts) await compare([['+@all', one, other]]);

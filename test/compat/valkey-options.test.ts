@@ -49,7 +49,7 @@ describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against val
   ];
 
   for (const protocol of [2, 3] as const) {
-    it(`agree on random sequences, RESP${protocol}`, () =>
+    it(`return the same replies to random command sequences, RESP${protocol}`, () =>
       bench.differential({ generators, runs: 800, seed: 91 + protocol, protocol, frozen: true }));
   }
 });

@@ -13,9 +13,9 @@ export function openBrowser(): Promise<Browser> {
 
 export interface Watched {
   readonly page: Page;
-  /** Errors in the page, and refusals by its content security policy. */
+  /** Page errors and Content Security Policy violations. */
   readonly errors: readonly string[];
-  /** Where it sent requests, as `http://host:port`. */
+  /** The origins that the page sent requests to, as `http://host:port`. */
   readonly origins: ReadonlySet<string>;
 }
 

@@ -13,8 +13,8 @@ import { eventually } from './waiting.js';
 /** How long a node without peers waits to be contacted before it serves alone. */
 const GRACE_MS = 500;
 /**
- * A busy machine may stop a member for half a second, after which others elect another leader by
- * default. Tests let them wait longer, measurements do not.
+ * Tests use a longer election timeout, because a loaded machine can stall a node for half a second.
+ * Benchmarks keep the default.
  */
 const PATIENCE: NodeJS.ProcessEnv =
   process.env.VITEST === undefined
@@ -23,7 +23,7 @@ const PATIENCE: NodeJS.ProcessEnv =
         HELIOS_RAFT_HEARTBEAT_TIMEOUT: '200ms',
         HELIOS_RAFT_ELECTION_TIMEOUT: process.env.HELIOS_TEST_ELECTION ?? '1s',
       };
-/** With it a node whose data a test deleted comes back by itself. */
+/** The cluster secret, which lets a node rejoin automatically after a test wipes its data. */
 const SECRET = 'secret of the tests';
 
 /** Ports and directories of node-1, node-2 and so on below `directory`. */
@@ -51,8 +51,8 @@ export class Cluster {
   }
 
   /**
-   * Makes daemons without starting them. `peers` has for each the numbers of the nodes in its
-   * configuration, counted from 1. `flags` may differ by node, counted from 0.
+   * Creates daemons without starting them. `peers` lists each daemon's configured peers (1-based).
+   * `flags` may be a function of the node index (0-based).
    */
   static async prepare(
     peers: readonly (readonly number[])[],
@@ -71,10 +71,7 @@ export class Cluster {
     });
     return new Cluster(directory, daemons);
   }
-  /**
-   * Starts daemons that all have each other as peers, and waits for a leader. A single one is not a
-   * member of a cluster.
-   */
+  /** Starts `size` daemons as peers and waits for a leader. A single daemon runs standalone. */
   static async start(
     size: number,
     flags: readonly string[] = [],
@@ -108,12 +105,12 @@ export class Cluster {
     return this.leader();
   }
 
-  /** Kills all at once. */
+  /** Kills all daemons at once. */
   async killAll(): Promise<void> {
     await Promise.all(this.daemons.map((daemon) => daemon.kill()));
   }
 
-  /** The daemon that leads, once all running ones name it. */
+  /** Waits until all running daemons agree on a leader, and returns it. */
   leader(): Promise<Daemon> {
     return eventually('all name one leader', async () => {
       const running = this.daemons.filter((daemon) => daemon.running);
@@ -131,7 +128,6 @@ export class Cluster {
     }
   }
 
-  /** All but one. */
   others(daemon: Daemon): Daemon[] {
     return this.daemons.filter((each) => each !== daemon);
   }
@@ -143,8 +139,8 @@ export class Cluster {
   }
 
   /**
-   * Ends all daemons and deletes the data. Throws if a daemon logged an error that `expected` does
-   * not match.
+   * Kills all daemons and deletes their data. Throws if a daemon logged an error that `expected`
+   * does not match.
    */
   async stop(expected?: RegExp): Promise<void> {
     await this.killAll();

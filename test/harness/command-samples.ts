@@ -1,4 +1,4 @@
-// A call of each command with all of its keys, made from the rows. The keys are `k1`, `k2` ...
+// Generates a sample call for each command in the table, with the keys `k1`, `k2` and so on.
 
 import { keysOf, type UsedKey } from '../../src/store/commands/key-specifications.js';
 import type { Command } from '../../src/store/commands/spec.js';
@@ -10,7 +10,7 @@ export interface Sample {
   readonly keys: readonly UsedKey[];
 }
 
-/** Commands whose keys are behind options; a new one of these needs a sample here. */
+/** Commands whose keys follow options. Each such command needs an explicit sample here. */
 const WITH_OPTIONS: Readonly<Record<string, string>> = {
   migrate: 'migrate host 1 - 0 1',
   sort: 'sort - limit 0 1 store -',
@@ -29,7 +29,7 @@ function argsOf({ name, arity, keys }: Command): string[] {
   for (const { place } of keys) {
     if (place.type === 'unknown' || place.type === 'keyword')
       throw new Error(`${name} has no sample`);
-    // Two counted keys, and two keys where there may be any number of them.
+    // Use two keys wherever the number of keys is variable.
     const needed = place.type === 'keynum' ? 2 + 2 * place.step : 2 * place.step;
     if (place.type === 'keynum') args[place.begin] = '2';
     const mayGrow = arity < 0 && (place.type === 'keynum' || place.lastKey < 0);
@@ -38,7 +38,7 @@ function argsOf({ name, arity, keys }: Command): string[] {
   return args;
 }
 
-/** All commands that can be run: CONFIG alone is none. */
+/** One sample per runnable command. Containers such as CONFIG are skipped. */
 export function commandSamples(): readonly Sample[] {
   return allCommands.rows.flatMap((row) => {
     const args = argsOf(row);

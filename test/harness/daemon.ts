@@ -1,5 +1,5 @@
-// One helios-atlasd as a process: start, signals, restart on the same data, and its log. A daemon
-// ends with the process that started it, however that ends.
+// Controls a helios-atlasd process: start, signals, restart and log. The daemon always exits when
+// its parent process does.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
@@ -9,19 +9,16 @@ import { REPOSITORY } from './repository.js';
 import { ask, passwordAt } from './resp-client.js';
 import { eventually } from './waiting.js';
 
-/** Another built checkout, to measure both in turn. */
+/** Path of another built checkout, for A/B benchmarks. */
 const OTHER_BUILD = process.env.HELIOS_TEST_BUILD;
 export const ATLASD = join(OTHER_BUILD ?? REPOSITORY, 'bin/helios-atlasd');
-/** Versions before 0.3.0 do not listen earlier than they can answer. */
+/** Versions before 0.3.0 listen only once they are ready. */
 const PRINTS_WHEN_OPEN = OTHER_BUILD === undefined ? 'Listening' : 'Ready to accept connections';
-/** For NODE_OPTIONS. */
+/** A NODE_OPTIONS value that makes a child process exit with its parent. */
 export const END_WITH_PARENT = `--import=${join(REPOSITORY, 'test/harness/end-with-parent.mjs')}`;
 const START_MS_MAX = 30_000;
 
-/**
- * Running daemons of this process. It must end those stopped by SIGSTOP itself, since they do not
- * notice that their parent ended.
- */
+/** Daemons to kill on exit. A daemon paused by SIGSTOP cannot notice that its parent has exited. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
@@ -51,9 +48,9 @@ export interface DaemonOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** The program to run instead of bin/helios-atlasd, and its first arguments. */
   readonly command?: readonly string[];
-  /** Instead of `DATADIR.log`. */
+  /** Defaults to `DATADIR.log`. */
   readonly logFile?: string;
-  /** What another program prints when it accepts connections. */
+  /** The output that shows that `command` accepts connections. */
   readonly printsWhenOpen?: string;
 }
 
@@ -63,7 +60,7 @@ export class Daemon implements Place {
   readonly raftPort: number;
   readonly dataDir: string;
   readonly logFile: string;
-  /** Exits that no signal from here caused. */
+  /** Exits that the harness did not cause. */
   readonly unexpectedExits: string[] = [];
   paused = false;
   readonly #flags: readonly string[];
@@ -80,7 +77,7 @@ export class Daemon implements Place {
     this.#options = options;
   }
 
-  /** The same daemon, which is not running, with more flags. */
+  /** Returns a copy of this stopped daemon with additional flags. */
   with(...flags: readonly string[]): Daemon {
     return new Daemon(this, [...this.#flags, ...flags], this.#options);
   }
@@ -93,20 +90,18 @@ export class Daemon implements Place {
     return this.#child!.pid!;
   }
 
-  /** What it has printed since the last start. */
+  /** The daemon's output since its last start. */
   get output(): string {
     return this.#log().subarray(this.#logStart).toString('utf8');
   }
 
-  /**
-   * Lines of level error, and the last line of a process that ended itself, since the first start.
-   */
+  /** Error and fatal log lines since the first start. */
   get errorLines(): string[] {
     const lines = this.#log().toString('utf8').split('\n');
     return lines.filter((line) => /\[(?:ERROR|FATAL)\]/.test(line));
   }
 
-  /** Starts the process and returns, long before it accepts connections. */
+  /** Starts the process without waiting for it to accept connections. */
   launch(): void {
     if (this.#child !== null) return;
     const { command = [ATLASD], env } = this.#options;
@@ -131,8 +126,8 @@ export class Daemon implements Place {
   }
 
   /**
-   * Resolves when it accepts connections, in which commands wait until it can answer; rejects with
-   * what it printed when it ends before.
+   * Resolves once the daemon accepts connections; commands block until it is ready. Rejects with
+   * its output if it exits first.
    */
   async start(): Promise<void> {
     this.launch();
@@ -146,16 +141,16 @@ export class Daemon implements Place {
     await this.start();
   }
 
-  /** Resolves when its output since the last start contains `text`; rejects if it ends before. */
+  /**
+   * Waits until the output since the last start contains `text`. Rejects if the daemon exits first.
+   */
   async prints(text: string): Promise<void> {
     const done = (): boolean => !this.running || this.output.includes(text);
     await eventually(`${this.id} prints "${text}"`, done, START_MS_MAX);
     if (!this.running) throw new Error(`${this.id} ended: ${this.output}`);
   }
 
-  /**
-   * Sends a signal and waits for the end. Returns the exit code, or null if the signal killed it.
-   */
+  /** Sends a signal and returns the exit code, or null if the signal killed the process. */
   end(signal: 'SIGTERM' | 'SIGKILL'): Promise<number | null> {
     const child = this.#child;
     if (child === null) return Promise.resolve(null);
@@ -165,7 +160,7 @@ export class Daemon implements Place {
     return ended;
   }
 
-  /** Ends it with a last snapshot. Returns the exit code. */
+  /** Stops the daemon with SHUTDOWN SAVE. Returns the exit code. */
   async endWithSnapshot(): Promise<number | null> {
     const ended = this.#ended(this.#child!);
     // The connection is closed without an answer.
@@ -196,7 +191,7 @@ export class Daemon implements Place {
   }
 }
 
-/** Starts a node that is no member of a cluster on the data in `dataDir`; it accepts writes. */
+/** Starts a standalone node on `dataDir` and waits until it accepts writes. */
 export async function startAlone(
   dataDir: string,
   flags: readonly string[] = [],

@@ -59,7 +59,9 @@ function latin1(reply: unknown): Plain {
   return reply instanceof Buffer ? reply.latin1Slice() : (reply as number | null);
 }
 
-/** What every version of Redis tells about a stream: entries, ids, groups and what is pending. */
+/**
+ * The stream properties that all Redis versions report: entries, ids, groups and pending entries.
+ */
 function streamFacts(info: Plain): Plain {
   const fact = (map: Plain, name: string): Plain => {
     const items = map as readonly Plain[];

@@ -36,7 +36,7 @@ async function sample({ host, port }: Address): Promise<Sample> {
   }
 }
 
-/** Waits until all have applied their whole logs. Returns DEBUG DIGEST of each at that index. */
+/** Waits until all servers have applied their logs, and returns each DEBUG DIGEST at that index. */
 export function digestsOfOneIndex(servers: readonly Address[], ms?: number): Promise<string[]> {
   const compare = async (): Promise<string[] | null> => {
     const samples = await Promise.all(servers.map(sample));

@@ -35,7 +35,7 @@ export function diskConformance(make: () => Promise<{ disk: Disk; directory: str
     expect((await disk.readFile(`${directory}/a`)).latin1Slice()).toBe('onetwothree');
   });
 
-  it('accepts more buffers than one system call', async () => {
+  it('appends more buffers than one writev call accepts', async () => {
     const { disk, directory } = await make();
     const file = await disk.open(`${directory}/a`, { create: true });
     const texts = Array.from({ length: 5000 }, (_, i) => `${i},`);
@@ -44,7 +44,7 @@ export function diskConformance(make: () => Promise<{ disk: Disk; directory: str
     await file.close();
   });
 
-  it('appends after existing data, also after a truncation', async () => {
+  it('appends after existing data, even after a truncation', async () => {
     const { disk, directory } = await make();
     const first = await disk.open(`${directory}/a`, { create: true });
     await append(first, 'abcdef');
@@ -70,7 +70,7 @@ export function diskConformance(make: () => Promise<{ disk: Disk; directory: str
     await disk.remove(path);
   });
 
-  it('replaces a file as a whole and leaves no other file', async () => {
+  it('replaces a file atomically and leaves no temporary file', async () => {
     const { disk, directory } = await make();
     const path = `${directory}/m`;
     await disk.replaceFile(path, bytes('first'));

@@ -5,19 +5,19 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { isIPv4 } from 'node:net';
 
 export interface Zone {
-  /** Preference and name; the name `.` says that there is no mail. */
+  /** Preference and host name. `.` is a null MX. */
   readonly mx?: readonly (readonly [preference: number, name: string])[];
   /** IPv4 or IPv6. */
   readonly addresses?: readonly string[];
   readonly srv?: readonly (readonly [port: number, name: string])[];
-  /** Names, where this one stands for an address. */
+  /** Host names for a reverse lookup. */
   readonly ptr?: readonly string[];
   readonly txt?: string;
   /** Usage, selector, matching type, and data. */
   readonly tlsa?: readonly (readonly [number, number, number, Buffer])[];
-  /** Whether the answer says that its signatures were checked (AD). */
+  /** Sets the DNSSEC AD flag in answers. */
   readonly isSigned?: boolean;
-  /** The name that this one stands for (CNAME). */
+  /** CNAME target. */
   readonly alias?: string;
   /** Answers with an error instead. */
   readonly fails?: boolean;
@@ -29,9 +29,9 @@ const NXDOMAIN = 3;
 
 export class DnsServer {
   readonly #socket: Socket;
-  /** By name; others do not exist. May be changed at any time. */
+  /** Records by name; any other name is NXDOMAIN. Tests may change this at any time. */
   readonly zones: Record<string, Zone>;
-  /** The names that were asked for, with their type. */
+  /** The queries received, as name and record type. */
   readonly asked: string[] = [];
 
   private constructor(socket: Socket, zones: Record<string, Zone>) {
@@ -40,7 +40,7 @@ export class DnsServer {
     socket.on('message', (query, from) => this.#answer(query, from));
   }
 
-  /** By default at any free port of 127.0.0.1. */
+  /** Listens on a free port of 127.0.0.1 by default. */
   static async start(
     zones: Record<string, Zone>,
     { host, port } = { host: '127.0.0.1', port: 0 },
@@ -81,7 +81,7 @@ export class DnsServer {
     this.#socket.send(Buffer.concat([head, question, ...answers]), from.port, from.address);
   }
 
-  /** With those of the name that `name` is an alias of. */
+  /** Includes the records of the CNAME target, if any. */
   #records(name: string, type: number): Buffer[] {
     const zone = this.zones[name];
     if (zone === undefined) return [];

@@ -1,11 +1,11 @@
-// Causes faults of disk, clock and main thread in daemons that run through fault-daemon.mjs.
+// Injects disk, clock and main thread faults into daemons started through fault-daemon.mjs.
 
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import type { Daemon } from './daemon.js';
 import { REPOSITORY } from './repository.js';
 
-/** Starts a daemon in which faults can be caused. */
+/** The command that starts a daemon with fault injection. */
 export const FAULT_DAEMON: readonly string[] = [
   join(REPOSITORY, 'bin/node-with-heap'),
   join(REPOSITORY, 'test/harness/fault-daemon.mjs'),

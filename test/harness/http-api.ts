@@ -6,18 +6,18 @@ export const FREE_HTTP_PORT = '-gateway-listen=127.0.0.1:0';
 
 export interface HttpAnswer {
   readonly status: number;
-  /** What the JSON in the body says. */
+  /** The parsed JSON body. */
   readonly body: unknown;
 }
 
-/** A node that joins a cluster starts again, with another port. */
+/** The most recently logged port: a node restarts on a new port when it joins a cluster. */
 export function httpPort({ id, output }: Daemon): number {
   const found = [...output.matchAll(/HTTP API \[address 127\.0\.0\.1:(\d+)\]/g)].at(-1)?.[1];
   if (found === undefined) throw new Error(`${id} has no HTTP API`);
   return Number(found);
 }
 
-/** `body`: sent as JSON. `token`: of a login. */
+/** Sends a request with an optional JSON `body` and login `token`. */
 export async function http(
   daemon: Daemon,
   method: string,
@@ -38,7 +38,7 @@ export interface ClusterEvent {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** The events of a node as they arrive, until the node ends or `leave` is aborted. */
+/** Collects a node's events until the node exits or `leave` is aborted. */
 export async function followEvents(
   daemon: Daemon,
   leave: AbortSignal,

@@ -44,18 +44,18 @@ export class LoneMachine {
     return this.#enter('apply', payload, 1)[0] ?? null;
   }
 
-  /** A write of the node itself. */
+  /** Applies a write that the node issues internally. */
   writeOwn(db: number, ...args: string[]): Reply {
     return this.#process('apply', args, db, NODE);
   }
 
-  /** The cluster gets a feature level. */
+  /** Raises the cluster's feature level. */
   raise(level: number): void {
     const payload = Buffer.from(JSON.stringify({ roster: { level } }));
     this.machine.apply(this.#record({ kind: 'config', payload, runs: [] }), NO_RESULTS);
   }
 
-  /** What -skip-entry does with the entry of a write. */
+  /** Skips the entry of a write, as -skip-entry does. */
   skip(...args: string[]): Reply {
     return this.#process('skip', args);
   }
@@ -81,7 +81,7 @@ export class LoneMachine {
     return this.beginSnapshot()().digest;
   }
 
-  /** Replaces the machine by one that has loaded its snapshot, written to `path`. */
+  /** Writes a snapshot to `path` and replaces the machine with one loaded from it. */
   async reload(path: string): Promise<void> {
     writeFileSync(path, this.beginSnapshot()().file);
     this.machine = newMachine();

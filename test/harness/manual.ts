@@ -8,7 +8,7 @@ import { REPOSITORY } from './repository.js';
 export interface Block {
   /** The heading above it. */
   readonly section: string;
-  /** `sh` has commands, `text` has what a program prints. */
+  /** `sh` for commands, `text` for program output. */
   readonly language: string;
   readonly code: string;
 }
@@ -36,7 +36,7 @@ export function blocksOf(page: string): readonly Block[] {
   return blocks;
 }
 
-/** The first block of a page with this text. */
+/** The first code block on the page that contains `text`. */
 export function blockWith(page: string, text: string): string {
   const block = blocksOf(page).find(({ code }) => code.includes(text));
   if (block === undefined) throw new Error(`${page} has no code with ${text}`);

@@ -1,4 +1,4 @@
-// A client of the member port: it speaks TLS as members do, with the key of one or with another.
+// A TLS client for the peer port, using either a member's key or an unknown key.
 
 import { readFileSync } from 'node:fs';
 import { connect, type TLSSocket } from 'node:tls';
@@ -21,12 +21,12 @@ export function memberClient(port: number, pem: string): RawClient {
   return new RawClient(socket);
 }
 
-/** A greeting that proves nothing but the key of the connection. */
+/** A hello with no credentials other than the connection's TLS key. */
 export function greetingOf(identity: MemberIdentity): Greeting {
   return { ...identity, proofs: '', vouchers: '' };
 }
 
-/** The network of a node with this key, or a new one, without secrets. */
+/** A PeerNet with the given key, or a new key, and no cluster secret. */
 export function newPeerNet(pem?: string): PeerNet {
   return new PeerNet({
     nodeId: '',

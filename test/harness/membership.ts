@@ -7,7 +7,7 @@ import { eventually } from './waiting.js';
 /** Longer than a node waits for the leader's answer. */
 const CHANGE_MS_MAX = 40_000;
 
-/** The reply of RAFT.`command`; an error as its text. */
+/** Sends RAFT.`command` and returns the reply or the error text. */
 export function raft({ port }: Daemon, command: string): Promise<string> {
   return ask(port, `RAFT.${command}`, CHANGE_MS_MAX);
 }

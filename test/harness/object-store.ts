@@ -1,5 +1,5 @@
-// A small object store on loopback that speaks the protocol of Amazon S3: objects in parts or as a
-// whole, ranges, and lists of few names at a time. It checks signatures by its own computation.
+// A minimal S3 server on loopback: simple and multipart uploads, range reads and paginated lists.
+// It verifies signatures with an independent implementation.
 
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ export class ObjectStore {
   readonly key = { id: 'key', secret: 'secret' };
   readonly bucket = 'bucket';
   readonly objects = new Map<string, Buffer>();
-  /** Status and code of the next answers. */
+  /** HTTP status and S3 error code with which the next requests fail. */
   readonly failures: (readonly [status: number, code: string])[] = [];
   /** Requests as `PUT name?query`. */
   readonly requests: string[] = [];
@@ -51,7 +51,7 @@ export class ObjectStore {
     await once(this.#server, 'close');
   }
 
-  /** The environment variables with which it is found. */
+  /** Environment variables that point a client at this server. */
   get env(): Readonly<Record<string, string>> {
     const { port } = this.#server.address() as AddressInfo;
     return {

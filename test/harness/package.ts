@@ -1,4 +1,4 @@
-// Installs the package as others do: npm pack makes it. And compiles programs that use it.
+// Installs the package from `npm pack`, as a user would, and compiles programs against it.
 
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { REPOSITORY } from './repository.js';
 
-/** Its dependencies are those of the repository. Returns the directory of the package. */
+/** Installs the package with the repository's dependencies, and returns its directory. */
 export function installPackage(directory: string): string {
   const packages = join(directory, 'node_modules');
   const installed = join(packages, 'helios-atlas');

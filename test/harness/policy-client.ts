@@ -1,4 +1,4 @@
-// A client of the policy protocol, which asks as Postfix does.
+// A client for the Postfix policy delegation protocol.
 
 import { connect, type Socket } from 'node:net';
 
@@ -67,7 +67,7 @@ export class PolicyClient {
     return answer.replace(/^action=/, '');
   }
 
-  /** The next answer after these bytes; empty if the connection was closed. */
+  /** Sends raw bytes and returns the next response, or '' if the connection closes. */
   raw(bytes: string | Buffer): Promise<string> {
     return new Promise((resolve) => {
       if (this.#socket.destroyed) {
@@ -79,7 +79,7 @@ export class PolicyClient {
     });
   }
 
-  /** Sends no more, but reads. */
+  /** Half-closes the connection. */
   end(): void {
     this.#socket.end();
   }

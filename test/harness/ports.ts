@@ -4,15 +4,13 @@
 import { createServer } from 'node:net';
 
 const FIRST = 10_000;
-/**
- * Each worker of a test run has a part of its own: a server that is started again needs its port.
- */
+/** Each test worker has its own port range, so that a restarted server finds its port free. */
 const PARTS = 8;
 const COUNT = 2750;
 const part = Number(process.env.VITEST_POOL_ID ?? process.pid) % PARTS;
 let next = process.pid * 101;
 
-/** Different ports on which nothing listens. */
+/** Returns `count` distinct unused ports. */
 export async function freePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

@@ -1,5 +1,4 @@
-// Runs programs to their end, as from a shell, and returns what they printed. Each has a time
-// limit.
+// Runs programs to completion with a timeout, and returns their output.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -8,7 +7,7 @@ import { ATLASD } from './daemon.js';
 import { REPOSITORY } from './repository.js';
 
 export interface Ended {
-  /** Null if a signal ended it. */
+  /** The exit code, or null if a signal killed the program. */
   readonly code: number | null;
   /** Standard output and standard error, in the order they arrived. */
   readonly output: string;
@@ -20,16 +19,15 @@ export interface RunOptions {
   /** Instead of `input`: each text is sent once the output since the previous one matches. */
   readonly steps?: readonly (readonly [after: RegExp, text: string])[];
   readonly env?: Record<string, string>;
-  /** It gets SIGINT, as from Ctrl-C, when its output matches. */
+  /** Sends SIGINT once the output matches. */
   readonly until?: RegExp;
-  /** After this time it gets SIGINT too, and SIGKILL two seconds later. */
+  /** Timeout: sends SIGINT, then SIGKILL two seconds later. */
   readonly msMax?: number;
 }
 
 /** Longer than any program here takes on a busy machine. */
 const MS_MAX = 60_000;
 
-/** Runs a program to its end. */
 export function run(
   program: string,
   args: readonly string[],
@@ -91,7 +89,7 @@ export async function shell(line: string): Promise<string> {
   return (await run('sh', ['-c', line])).output.trimEnd();
 }
 
-/** Runs helios-atlasd in a way that makes it end by itself. */
+/** Runs helios-atlasd with arguments that are expected to make it exit. */
 export function atlasd(args: readonly string[], env: Record<string, string> = {}): Promise<Ended> {
   return run(ATLASD, args, { env });
 }

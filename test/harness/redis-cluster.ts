@@ -27,8 +27,7 @@ export class RedisCluster extends Daemon {
       Array.from({ length: SIZE }, async (_, at) => {
         const own = join(directory, String(at));
         mkdirSync(own);
-        // By default this port is 10,000 above the other one, where the kernel takes ports for
-        // connections.
+        // The default bus port (client port + 10,000) could fall in the ephemeral port range.
         const bus = ['--cluster-port', String(await freePort())];
         return RedisServer.start(own, '--cluster-enabled', 'yes', ...bus, ...options);
       }),
@@ -45,7 +44,7 @@ export class RedisCluster extends Daemon {
     return this.members.map(({ port }) => port);
   }
 
-  /** A client whose KEYS and FLUSHALL are about all masters. */
+  /** A client that sends KEYS and FLUSHALL to every master. */
   inspect(): Redis {
     const client = new Cluster(this.members.map(({ port }) => ({ host: '127.0.0.1', port })));
     const ready = new Promise((resolve) => client.once('ready', resolve));

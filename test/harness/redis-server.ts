@@ -16,7 +16,7 @@ export const REDIS_VERSION: string | null = version;
 
 export const HAS_REDIS = REDIS_VERSION !== null;
 export const IS_VALKEY = product === 'Valkey';
-/** Whether fields of hashes can expire there. */
+/** Whether the server supports hash field expiry. */
 export const HAS_FIELD_TIMES = isRedisAtLeast(IS_VALKEY ? '9.0' : '7.4');
 /** Helios follows Redis 7.2. Debian's Redis 7.0 differs from it in a few known places. */
 export const HAS_REDIS_7_2 = isRedisAtLeast('7.2');

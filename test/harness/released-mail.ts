@@ -1,5 +1,5 @@
-// Mail that nodes of version 0.1.0 have left behind. `test/releases/fixtures/0.1.0-mail.jsonl` has
-// the keys of a real queue as Redis commands; only its large message was shortened.
+// A mail queue written by version 0.1.0. `test/releases/fixtures/0.1.0-mail.jsonl` holds the keys
+// of a real queue as Redis commands; only the large message was shortened.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { REPOSITORY } from './repository.js';
 export const FORMER_IDS = {
   /** Not tried yet. */
   waits: '0my0v3z9l1x9fek3bonv8z',
-  /** The same, with a body of three parts, for two recipients. */
+  /** Not tried yet; has a three-part body and two recipients. */
   large: '0my0v3zxp1y3wuuj8rmksd',
   /** Delivered to one recipient, refused for another, and deferred for later1@example.net. */
   part: '0my0v3teb382a5gdgs50qe',
@@ -18,10 +18,10 @@ export const FORMER_IDS = {
   failed: '0my0v3ul508uk1417pfku1',
 } as const;
 
-/** When the keys were read. */
+/** When the fixture was captured. */
 const READ_AT = 1_798_074_465_000;
 
-/** Writes the queue as if it had been read at `time`. A minute later all messages are due. */
+/** Writes the queue as if it had been captured at `time`. All messages are due a minute later. */
 export async function writeFormerMail(
   redis: { call(name: string, ...args: string[]): Promise<unknown> },
   time: number,

@@ -22,7 +22,7 @@ export class NoAnswer extends Error {
 const CONNECT_MS_MAX = 2000;
 const PASSWORD = 'for-other-machines';
 
-/** The password of a test node at this address: only those in other network namespaces have one. */
+/** The password of the test node at `host`. Only nodes in other network namespaces have one. */
 export function passwordAt(host: string): string | null {
   return host === 'localhost' || host.startsWith('127.') ? null : PASSWORD;
 }
@@ -139,7 +139,7 @@ export function encodeCommand(command: Command): string {
   return `*${command.length}\r\n${parts.join('')}`;
 }
 
-/** For a single command; longer than a busy machine takes. */
+/** Timeout for a single command, generous enough for a loaded machine. */
 const ASK_MS_MAX = 20_000;
 
 /**

@@ -1,4 +1,4 @@
-// How much the tests try.
+// Scales the number of iterations in randomized tests.
 
 /** Set by `.ci/run`. For single slow tests; test/tiers.ts selects whole files. */
 export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
@@ -6,7 +6,7 @@ export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 /** 1 in `npm test`, more in `npm run tool -- long`. */
 export const SCALE = Number(process.env.HELIOS_TEST_SCALE ?? 1);
 
-/** How often something random is tried that a long run tries `count` times SCALE. */
+/** Number of iterations: a quarter of `count` normally, `count` times SCALE in a long run. */
 export function tries(count: number): number {
   return SCALE === 1 ? Math.ceil(count / 4) : count * SCALE;
 }

@@ -28,7 +28,7 @@ export interface Configured {
   readonly err: string;
 }
 
-/** What helios-atlasd does with its configuration before it starts, in this process. */
+/** Runs the configuration step of helios-atlasd in this process. */
 export function configured(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
@@ -55,7 +55,7 @@ export function settingsOf(...argv: readonly string[]): Settings {
   return new Settings(argv.length === 0 ? DEFAULTS : configOf(...argv));
 }
 
-/** Changes parameters as CONFIG SET does. Null, or the error; then nothing has changed. */
+/** Changes parameters atomically, as CONFIG SET does. Returns the error, or null on success. */
 export function setConfig(settings: Settings, pairs: readonly string[]): string | null {
   const changes = settings.check(pairs);
   if (typeof changes === 'string') return changes;

@@ -1,4 +1,4 @@
-// Groups of one node each that share the keys, for tests with real processes.
+// Single-node shards for tests with real processes.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,14 +40,14 @@ export function keyIn(first: number, last: number): string {
   }
 }
 
-/** What each node answers to GET: the value, or the code of the error. */
+/** Each node's reply to GET: the value or the error code. */
 export function valuesAt(nodes: readonly Daemon[], key: string): Promise<string[]> {
   const get = async ({ port }: Daemon): Promise<string> =>
     (await ask(port, `GET ${key}`)).split(' ')[0]!;
   return Promise.all(nodes.map(get));
 }
 
-/** For a command whose arguments are too long or too many for a line. */
+/** Sends a command as an argument array, for arguments that do not fit on a line. */
 export async function call({ port }: Daemon, args: readonly string[]): Promise<unknown> {
   const client = await RespClient.connect('127.0.0.1', port, 60_000);
   try {

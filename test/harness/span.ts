@@ -1,4 +1,4 @@
-// A text as bytes.
+// Converts a string to a byte span.
 
 import type { Span } from '../../src/base/latin1.js';
 

@@ -10,9 +10,9 @@ const PAUSE_MS = 5;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Calls `check` until it returns something other than null or false, and returns that: often at
- * first, and less when it takes long, since each look takes time from what it waits for. If `check`
- * throws, it is called again. After `ms` it fails with `what` and the last error.
+ * Polls `check` until it returns something other than null or false, and returns that value. Backs
+ * off to leave CPU time for the awaited work, and retries if `check` throws. After `ms`, fails with
+ * `what` and the last error.
  */
 export async function eventually<T>(
   what: string,

@@ -23,6 +23,6 @@ it('prints help, version and the effective settings, and exits 0', () => {
   expect(checked.err).toContain('--appendonly: taken as -aof-fsync=none');
 });
 
-it('returns the configuration otherwise', () => {
+it('does not exit when the configuration is valid', () => {
   expect(configured(['-listen=:1']).code).toBeNull();
 });

@@ -7,7 +7,7 @@ import { GlobIndex } from '../../../src/base/glob-index.js';
 
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '\\', '*', '?', '[', ']'), maxLength: 5 });
 
-test('as many lookups find what a search through all patterns finds', () => {
+test('the glob index finds the same patterns as a linear search', () => {
   const lists = [fc.array(text), fc.array(text), fc.array(text)] as const;
   const property = fc.property(...lists, (added, removed, texts) => {
     const index = new GlobIndex<string>();

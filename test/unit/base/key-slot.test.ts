@@ -1,4 +1,4 @@
-// The quick ways to a slot give what the specification of Redis Cluster says.
+// The optimized hash slot functions match the Redis Cluster specification.
 
 import { expect, it } from 'vitest';
 import { KeySpan, keySlot, SLOTS, SlotsInBytes } from '../../../src/base/key-slot.js';
@@ -15,7 +15,7 @@ function specified(key: string): number {
   return crc % SLOTS;
 }
 
-/** Lists of keys that begin alike, with braces at any place. */
+/** Lists of keys with a common prefix and braces at random positions. */
 function* keyLists(): Generator<readonly string[]> {
   const rng = new Rng(35);
   const text = (longest: number): string =>
@@ -26,7 +26,7 @@ function* keyLists(): Generator<readonly string[]> {
   }
 }
 
-it('of a key as text, and as bytes behind others', () => {
+it('computes the specified slot from a string or from a buffer range', () => {
   for (const keys of keyLists()) {
     const slots = new SlotsInBytes(Buffer.from(keys.join(''), 'latin1'));
     let end = 0;
@@ -39,7 +39,7 @@ it('of a key as text, and as bytes behind others', () => {
   }
 });
 
-it('a span with a slot has its own keys, and none of another slot', () => {
+it('a single-slot key span contains its own keys and none from another slot', () => {
   const span = new KeySpan();
   let between = 0;
   for (const keys of keyLists()) {

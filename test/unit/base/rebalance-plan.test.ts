@@ -1,4 +1,4 @@
-// Which slots move so that groups are even or empty.
+// Plans for rebalancing and draining shards.
 
 import { describe, expect, it } from 'vitest';
 import { drainPlan, evenSlotsPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
@@ -7,8 +7,8 @@ import { Rng } from '../../../src/base/rng.js';
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 
-describe('evenMoves', () => {
-  it('gives a new group its part, and leaves what remains in one piece', () => {
+describe('rebalancePlan', () => {
+  it('gives a new shard its share and keeps the remaining ranges contiguous', () => {
     const groups = [
       { id: 'a', slots: range(0, 5999), load: 6000 },
       { id: 'b', slots: range(6000, 11_999), load: 6000 },
@@ -20,7 +20,7 @@ describe('evenMoves', () => {
     ]);
   });
 
-  it('moves fewer slots if each has more to do', () => {
+  it('moves fewer slots when the load per slot is higher', () => {
     const groups = [
       { id: 'a', slots: range(0, 99), load: 30 },
       { id: 'b', slots: range(100, 199), load: 10 },
@@ -36,8 +36,8 @@ describe('evenMoves', () => {
   });
 });
 
-describe('emptyingMoves', () => {
-  it('divides all slots of a group among the others', () => {
+describe('drainPlan', () => {
+  it('distributes all slots of a shard among the other shards', () => {
     const groups = [
       { id: 'a', slots: range(0, 9) },
       { id: 'b', slots: range(10, 14) },
@@ -50,7 +50,7 @@ describe('emptyingMoves', () => {
     expect(drainPlan(groups, 'c')).toEqual([]);
   });
 
-  it('has nowhere to move the slots of the only group', () => {
+  it('returns an empty plan for the only shard', () => {
     expect(drainPlan([{ id: 'a', slots: [1] }], 'a')).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-// What the source of an import sends waits on disk.
+// The on-disk spool for data received from an import source.
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -11,7 +11,7 @@ async function readAll(spool: Spool, bytes: number): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-it('returns what was written while the last part before it was read', async () => {
+it('returns data that was written while the end of the spool was being read', async () => {
   const spool = await Spool.create(join(temporaryDirectory(), 'changes'));
   const [first, end, next] = [9 * 2 ** 20, 10, 4_000_000].map((size, i) =>
     Buffer.alloc(size, i + 1),
@@ -28,7 +28,7 @@ it('returns what was written while the last part before it was read', async () =
   await spool.close();
 });
 
-it('names the directory that has no room', async () => {
+it('names the spool directory when the disk is full', async () => {
   const spool = await Spool.create('/dev/full');
   const message = /^no room for the copy in \/dev \(ENOSPC/;
   await expect(spool.write(Buffer.from('x'))).rejects.toThrow(message);

@@ -20,7 +20,7 @@ function screenOf(plan: Partial<ClusterPlan>): string {
   return readyScreen({ plan: all, leaders: ['node-1'], dashboard: '', pids: new Map() });
 }
 
-it('quotes what a shell would take apart', () => {
+it('quotes arguments that contain shell metacharacters', () => {
   const screen = screenOf({ host: '::1', mailbox: { port: 7, directory: "Ann's data/mailbox" } });
   expect(screen).toContain('\n  redis-cli -h ::1 -p 1 SET');
   expect(screen).toContain("\n  node examples/set-get.mjs '[::1]:1'\n");
@@ -31,11 +31,11 @@ it('quotes what a shell would take apart', () => {
 it.each([
   ['0.0.0.0', '127.0.0.1:5'],
   ['::', "'[::1]:5'"],
-])('names an address of this machine for %s', (host, address) => {
+])('prints a loopback address for the wildcard address %s', (host, address) => {
   expect(screenOf({ host })).toContain(`\n  node examples/send-mail.mjs ${address}\n`);
 });
 
-it('says where the password goes', () => {
+it('shows how to pass the password without printing it', () => {
   expect(screenOf({ password: 'hush' })).toContain('\n  export REDISCLI_AUTH=PASSWORD\n');
   expect(screenOf({ password: 'hush' })).not.toContain('hush');
 });

@@ -75,7 +75,7 @@ function load(argv: string[], env: Record<string, string> = {}): Config {
   return command.config;
 }
 
-/** Settings that are only accepted with others beside them. */
+/** Settings that require other settings. */
 const COMPANY = new Map<Key, readonly string[]>([
   ['raftEnabled', ['-raft-node-id=n']],
   ['raftHeartbeatTimeout', ['-raft-election-timeout=10m']],
@@ -85,11 +85,11 @@ const COMPANY = new Map<Key, readonly string[]>([
   ['raftFormWithout', ['-raft=true', '-raft-node-id=n', '-raft-peers=away:h:1,gone:h:2']],
 ]);
 
-/** They have tests of their own: here, and with real files. */
+/** Settings that are tested separately, below or with real files. */
 const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile', 'discoveryMdns'];
 
 describe('round trip', () => {
-  it.each(keys.filter((key) => !OTHERWISE.includes(key)))('%s', (key) => {
+  it.each(keys.filter((key) => !OTHERWISE.includes(key)))('preserves %s across all configuration sources', (key) => {
     const row: Setting = atlasSettings[key];
     const spare = key === 'listen' ? '-raft-addr=127.0.0.1:1' : '-listen=127.0.0.1:0';
     const argv = [...(COMPANY.get(key) ?? []), spare];
@@ -115,7 +115,7 @@ describe('round trip', () => {
     );
   });
 
-  it('peers', () => {
+  it('preserves the peer list', () => {
     const { kind } = atlasSettings.raftPeers;
     fc.assert(
       fc.property(textsOf(atlasSettings.raftPeers), (text) => {
@@ -135,11 +135,11 @@ describe('round trip', () => {
     ['250µs', 0.25],
     ['0', 0],
     ['8760h', 31_536_000_000],
-  ])('%s', (text, ms) => {
+  ])('parses the duration %s', (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1d', '1.s', '5mins', 'NaN'])('not %j', (text) => {
+  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1d', '1.s', '5mins', 'NaN'])('rejects the duration %j', (text) => {
     expect(parseDuration(text)).toBeNull();
   });
 

@@ -1,5 +1,5 @@
-// Passwords as people type and save them: each is taken as it is, or refused with the reason. No
-// message has a part of it.
+// Passwords in flags and files are either accepted verbatim or rejected with a reason. No message
+// leaks any part of them.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
-/** A part that no message may have. */
+/** A password fragment that must not appear in any message. */
 const CORE = 'Zk3vQx9';
 
 function load(argv: readonly string[]): { config: Config | null; told: string } {
@@ -56,7 +56,7 @@ it.each([
   '=x',
   '"!a"',
   "'&a'",
-])('%s in a YAML file is a password', (typed) => {
+])('accepts %s as a password in a YAML file', (typed) => {
   const { config, told } = inYaml(`requirepass: ${typed}`);
   expect(config?.requirepass).toBe(typed.replace(/^(["'])(.*)\1$/, '$2'));
   expect(told).toContain('requirepass: "(redacted)"');
@@ -88,7 +88,7 @@ it.each([
   expect(told).not.toContain(CORE);
 });
 
-it('a password that may go on behind # is pointed out', () => {
+it('warns when a YAML comment may have truncated a password', () => {
   const { config, told } = inYaml(`requirepass: a #${CORE}`);
   expect(config?.requirepass).toBe('a');
   expect(told).toMatch(/requirepass: ends before #.* single quotes/);
@@ -96,7 +96,7 @@ it('a password that may go on behind # is pointed out', () => {
   expect(inYaml('requirepass: a # of all nodes').config?.notes).toEqual([]);
 });
 
-it('a missing space behind the colon is named, and not what follows', () => {
+it('rejects a missing space after the colon without leaking the password', () => {
   for (const line of [`requirepass:${CORE}`, `{requirepass:${CORE}}`]) {
     const { config, told } = inYaml(line);
     expect(config).toBeNull();
@@ -104,11 +104,11 @@ it('a missing space behind the colon is named, and not what follows', () => {
   }
 });
 
-it('an empty password is not shown as one', () => {
+it('does not redact an empty password', () => {
   expect(inYaml("requirepass: ''").told).toContain('requirepass: "" #');
 });
 
-it('an anchor that an alias uses names the value, and no type of YAML changes it', () => {
+it('resolves YAML aliases and applies no type coercion to passwords', () => {
   const { config } = inYaml('requirepass: &p 0123\n  cluster_secret: *p');
   expect([config?.requirepass, config?.clusterSecret]).toEqual(['0123', ['0123']]);
   expect(inYaml('requirepass: !!str 0123').config?.requirepass).toBe('0123');
@@ -125,26 +125,26 @@ it.each([
   ['Windows-1252', Buffer.from(SECRET, 'latin1'), 'not UTF-8'],
   ['UTF-16 without a mark', Buffer.from(SECRET, 'utf16le'), 'UTF-16'],
   ['nothing but a mark', '\ufeff\n', 'is empty'],
-])('a password file with %s gives the password or the reason', (_, content, reason) => {
+])('reads a password file with %s, or explains why it cannot', (_, content, reason) => {
   const { config, told } = load([`-requirepass-file=${fileWith(content)}`]);
   if (reason === '') expect(config?.requirepass).toBe(SECRET);
   else expect(told).toMatch(`${reason}`);
   expect(told).not.toContain('rich');
 });
 
-it('white space around the password in a file is pointed out', () => {
+it('warns about whitespace around the password in a file', () => {
   const { config } = load([`-requirepass-file=${fileWith('secret \r\n')}`]);
   expect(config?.requirepass).toBe('secret ');
   expect(config?.notes).toEqual([expect.stringMatching(/white space is part of the value/)]);
 });
 
-it('a cluster secret may be random bytes, as members of earlier versions have it', () => {
+it('accepts a binary cluster secret, as earlier versions did', () => {
   const bytes = Buffer.from([0xc3, 0x28, 0xff, 0x41]);
   const { config } = load([`-cluster-secret-file=${fileWith(bytes)}`]);
   expect(config?.clusterSecret).toEqual([bytes.toString()]);
 });
 
-it('words of the command line that may belong to a password are not shown', () => {
+it('does not print stray arguments that may be part of a password', () => {
   const one = load(['--requirepass', `-${CORE}`, '--port', '7']).config;
   expect([one?.requirepass, one?.listen.port]).toEqual([`-${CORE}`, 7]);
   for (const words of [

@@ -1,5 +1,4 @@
-// The settings of a program as a type, for programs that give them as an object. Editors show what
-// each one means.
+// Generates a documented TypeScript interface from a program's settings, for library users.
 
 import type { Kind } from '../../../src/config/kinds.js';
 import type { Program, Rows, Setting } from '../../../src/config/setting.js';

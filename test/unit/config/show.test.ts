@@ -1,5 +1,4 @@
-// The tables of settings in the manual have all settings, and so have the types of those that
-// programs give to a library; `vitest -u` writes them.
+// Checks the generated settings tables and types. `vitest -u` regenerates them.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -16,13 +15,13 @@ it.each([
     'docs/reference/mail-configuration.md',
     [settingsTable(MAIL), settingsTable(PROXY), settingsTable(POLICY)],
   ],
-])('%s', async (file, tables) => {
+])('the settings tables in %s are up to date', async (file, tables) => {
   const left = [...tables];
   const text = readFileSync(file, 'utf8').replace(/(?:^\|.*\n)+/gm, () => `${left.shift()}\n`);
   await expect(text).toMatchFileSnapshot(`../../../${file}`);
 });
 
-it('types of settings', async () => {
+it('the generated settings type is up to date', async () => {
   const file = 'src/mail/settings/settings-type.ts';
   const [head] = readFileSync(file, 'utf8').split(/(?<=^export interface \w+ \{\n)/m);
   await expect(`${head}${membersOf(MAIL)}\n}\n`).toMatchFileSnapshot(`../../../${file}`);

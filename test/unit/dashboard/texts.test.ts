@@ -24,17 +24,17 @@ it.each([
   [duration(0), '0 s'],
   [duration(7260), '2 h'],
   [list(['a', 'b', 'c']), 'a, b and c'],
-])('%s', (text, expected) => {
+])('formats a value as %s', (text, expected) => {
   expect(text).toBe(expected);
 });
 
-describe('the odd one', () => {
-  it('has a text that fewer have', () => {
+describe('outlier detection', () => {
+  it('flags a text that only a minority of nodes report', () => {
     expect(['1', '2', '1'].map((text, _, all) => isRare(text, all))).toEqual([false, true, false]);
     expect(isRare('1', ['1', '2'])).toBe(false);
   });
 
-  it('has a value far above the median', () => {
+  it('flags a value far above the median', () => {
     const limits = { factor: 4, floor: 20 };
     expect([5, 6, 90].map((value, _, all) => isHigh(value, all, limits))).toEqual([
       false,
@@ -95,7 +95,7 @@ it('names the other shards, if there are any', () => {
   );
 });
 
-it('the summary names the leader and who does not answer', () => {
+it('the summary names the leader and unreachable nodes', () => {
   const all = [member('a'), member('b'), member('c')];
   const dead = (id: string): Member => member(id, { status: 'dead' });
   expect(summaryOf(overview(all, 'healthy')).text).toBe('a leads. All 3 nodes answer.');
@@ -119,20 +119,20 @@ it('the summary names the leader and who does not answer', () => {
   });
 });
 
-it('a node that did not answer has dashes, and its state', () => {
+it('shows an unreachable node as down, with dashes for its metrics', () => {
   const down = member('b', { status: 'dead', lag: null });
   const cells = nodeFacts.map(({ name, cell }) => [name, cell(down, [down], 0).text]);
   expect(Object.fromEntries(cells)).toMatchObject({ State: 'Down', Lag: '–', Memory: '–' });
 });
 
-it('a payload is shown as it was sent, and on several lines if that changes nothing', () => {
+it('pretty-prints a payload only if that is lossless', () => {
   const job = (payload: string): string =>
     `{"id":"a","headers":{"payload":"x"},"enqueued_at":1,"payload":${payload}}\n`;
   expect(payloadIn(job('{"a":"<b>,\\"payload\\":"}'))).toBe('{\n  "a": "<b>,\\"payload\\":"\n}');
   expect(payloadIn(job('[12345678901234567890]'))).toBe('[12345678901234567890]');
 });
 
-it('events are sentences', () => {
+it('describes known events in sentences and skips unknown ones', () => {
   const said = (type: string, data: Record<string, unknown>) => describeEvent({ type, data });
   expect(said('leader', { leader: 'a', term: 7 })).toBe('a leads (term 7).');
   expect(said('leader', { leader: '', term: 7 })).toBe('There is no leader. Writes wait.');

@@ -1,4 +1,4 @@
-// What the library says about wrong arguments, before it connects to anything.
+// Argument validation in SharedMail, before it connects to the store.
 
 import { expect, it } from 'vitest';
 import type { Counted, SharedMailSettings } from '../../../src/mail/exports.js';
@@ -16,7 +16,7 @@ function problemsWith(settings: SharedMailSettings): string[] {
 
 const QUIET = { log: { level: 'silent' } };
 
-it('names all wrong settings', () => {
+it('reports every invalid setting', () => {
   const settings: object = {
     smtp: { relay_domain: [], port: 1e9, max_clients: 5n, max_recipients: () => 1 },
     limits: [{ name: 'a', of: 'bytes' }],
@@ -40,7 +40,7 @@ it.each([
   await mail.stop();
 });
 
-it('does not wait for a store that is away when it stops', async () => {
+it('stops promptly while the store is unavailable', async () => {
   const store = { url: 'valkey://127.0.0.1:1', command_timeout: '1m' };
   const mail = new SharedMail({ ...QUIET, store });
   const started = mail.start();

@@ -112,7 +112,7 @@ describe('output', () => {
     expect(after).toBe('[INFO] helios: after');
   });
 
-  it('ends with the reason of a fatal error, whatever the level is', () => {
+  it('logs the reason for a fatal error at any log level', () => {
     const logger = createLogger({ level: 'silent', format: 'text', file, timestamps: false });
     logger.fatal(new OperationalError('E_LOCKED', 'data directory in use by 42'));
     logger.fatal(new AssertionError('match <= last'));
@@ -121,7 +121,7 @@ describe('output', () => {
     );
   });
 
-  it('loses lines but never waits when the disk is full', () => {
+  it('drops lines instead of blocking when the disk is full', () => {
     const logger = createLogger({ level: 'info', format: 'text', file: '/dev/full' });
     logger.info('lost');
     logger.flush();

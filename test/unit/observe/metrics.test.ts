@@ -85,7 +85,7 @@ describe('metrics', () => {
     expect(await metric('valkey_commands_processed_total')).toBe(1001);
   });
 
-  it('report the state of the group, without removed peers', async () => {
+  it('report the Raft state and omit removed peers', async () => {
     expect(await metric('helios_raft_is_leader')).toBe(1);
     expect(await metric('helios_raft_term')).toBe(3);
     expect(await metric('helios_raft_commit_index')).toBe(41);
@@ -101,7 +101,7 @@ describe('metrics', () => {
     expect(await metrics.text()).not.toContain('peer="node-3"');
   });
 
-  it('includes the runtime on request', async () => {
+  it('include Node.js process metrics on request', async () => {
     const text = await new Metrics(server).withProcessMetrics().text();
     expect(text).toContain('process_resident_memory_bytes');
     expect(text).toContain('nodejs_eventloop_lag_seconds');
@@ -122,7 +122,7 @@ describe('listener', () => {
     return { status: response.status, text: await response.text() };
   }
 
-  it('says that the process lives while it loads its data', async () => {
+  it('reports live but not ready while the node loads its data', async () => {
     loads = true;
     expect(await ask('/livez')).toEqual({ status: 200, text: 'ok\n' });
     for (const path of ['/readyz', '/healthz', '/metrics']) {
@@ -142,7 +142,7 @@ describe('listener', () => {
     expect(text).toContain('# TYPE valkey_db0_keys gauge');
   });
 
-  it('reports health while reads and writes work, otherwise the reason', async () => {
+  it('reports healthy while reads and writes work, and otherwise gives the reason', async () => {
     server.group.automatic = true;
     expect(await ask('/healthz')).toEqual({ status: 200, text: 'ok\n' });
     server.group.refused = new ErrorReply('CLUSTERDOWN no leader');

@@ -1,5 +1,5 @@
-// What is made for Prometheus: its own checks accept the metrics of all programs and the alerts,
-// and the dashboard asks for metrics that there are. `npm run tool -- monitoring` runs its queries.
+// Checks the metrics and alert rules with promtool, and that the dashboard uses only existing
+// metrics. `npm run tool -- monitoring` runs the dashboard's queries.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -46,7 +46,7 @@ describe.skipIf(!hasPrograms('promtool'))('promtool', () => {
     });
   });
 
-  it('gets each alert when there is reason for it', async () => {
+  it('confirms that each alert fires on its condition', async () => {
     const { code, output } = await run('promtool', [
       'test',
       'rules',
@@ -56,7 +56,7 @@ describe.skipIf(!hasPrograms('promtool'))('promtool', () => {
   });
 });
 
-it('the dashboard and the alerts ask for metrics that there are', async () => {
+it('the dashboard and the alerts use only metrics that exist', async () => {
   const texts = await Promise.all([PROGRAMS['helios-atlasd']!(), mail()]);
   const names = new Set([...texts.join('').matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
   const dashboard = readFileSync('examples/monitoring/grafana-dashboard.json', 'utf8');

@@ -32,7 +32,7 @@ const EXPRESSIONS = [
   ['*/20 2 * * *', /02:[024]0/, false],
 ] as const;
 
-describe.each(CHANGES)('%s at %s', (zone, when, before, after) => {
+describe.each(CHANGES)('the daylight saving change in %s at %s', (zone, when, before, after) => {
   const change = Date.parse(when);
 
   function model(pattern: RegExp, isFixed: boolean): number[] {
@@ -48,7 +48,7 @@ describe.each(CHANGES)('%s at %s', (zone, when, before, after) => {
     return [...runs];
   }
 
-  test.each(EXPRESSIONS)('%s', (expression, pattern, isFixed) => {
+  test.each(EXPRESSIONS)('gives the expected run times for %s', (expression, pattern, isFixed) => {
     const runs = model(pattern, isFixed);
     const times = cronTimes(expression, zone);
     for (let at = change - 90 * MINUTE; at <= change + 90 * MINUTE; at += 15 * MINUTE) {

@@ -1,10 +1,10 @@
-// Certificates of members' own keys, as OpenSSL reads them.
+// Self-signed certificates for member keys, checked with OpenSSL.
 
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { systemKeys } from '../../../src/platform/member-keys.js';
 
-it('a new key has a certificate that it signed itself, without an end', () => {
+it('a new key comes with a self-signed certificate that never expires', () => {
   const pem = systemKeys.create();
   const certificate = new X509Certificate(pem);
   expect(certificate.verify(createPublicKey(createPrivateKey(pem)))).toBe(true);
@@ -15,7 +15,7 @@ it('a new key has a certificate that it signed itself, without an end', () => {
   expect(systemKeys.faultOf(pem)).toBe('');
 });
 
-it('a changed bit in the private part of a key is noticed', () => {
+it('detects a flipped bit in a private key', () => {
   const pem = systemKeys.create();
   const key = createPrivateKey(pem);
   const der = key.export({ type: 'pkcs8', format: 'der' });

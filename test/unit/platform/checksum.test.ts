@@ -1,4 +1,4 @@
-// Checksums that are computed here are those of the standards.
+// The checksum implementations match their standards.
 
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
@@ -6,14 +6,14 @@ import { Rng } from '../../../src/base/rng.js';
 import { crc32, crc32c, crc32Within } from '../../../src/platform/checksum.js';
 import { FOLDED_BYTES_MIN, foldingCrc32 } from '../../../src/platform/crc32-folding.js';
 
-it('the CRC-32 of a part is that of zlib, for short and long ones', () => {
+it('the CRC-32 of a byte range matches zlib for short and long ranges', () => {
   const bytes = Uint8Array.from({ length: 200 }, (_, at) => at * 151);
   for (let end = 3; end < bytes.length; end++) {
     expect(crc32Within(bytes, 3, end)).toBe(crc32(bytes.subarray(3, end)));
   }
 });
 
-it('the folded CRC-32 is that of zlib for any offset, length and seed', () => {
+it('the folded CRC-32 matches zlib for any offset, length and seed', () => {
   const rng = new Rng(1);
   const bytes = Uint8Array.from({ length: 100_000 }, () => rng.below(256));
   const folded = foldingCrc32();
@@ -26,6 +26,6 @@ it('the folded CRC-32 is that of zlib for any offset, length and seed', () => {
   expect(crc32(bytes, 5)).toBe(zlibCrc32(bytes, 5));
 });
 
-it('the CRC-32C of 32 zeros is that of RFC 3720', () => {
+it('the CRC-32C of 32 zero bytes matches RFC 3720', () => {
   expect(crc32c(new Uint8Array(32))).toBe(0x8a9136aa);
 });

@@ -69,7 +69,7 @@ describe('listenHttp', () => {
     expect(await (await fetch(url)).text()).toBe('fine');
   });
 
-  it('has room for others while as many connections wait as may', async () => {
+  it('serves other requests when the long-poll limit is reached', async () => {
     const waiting: (() => void)[] = [];
     const url = await serve(async ({ path, connection }) => {
       connection.trusted = true;
@@ -88,7 +88,7 @@ describe('listenHttp', () => {
     for (const response of [await first, await second]) expect(await response.text()).toBe('done');
   });
 
-  it('refuses a connection above the limit, and does not keep it', async () => {
+  it('responds 503 and closes a connection above the limit', async () => {
     const url = await serve(({ connection }) => {
       connection.trusted = true;
       return { status: 200, body: 'fine' };

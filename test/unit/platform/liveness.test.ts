@@ -1,4 +1,4 @@
-// When the second thread sends liveness messages in place of the main thread.
+// When the liveness thread sends messages on behalf of the main thread.
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -6,7 +6,7 @@ import { Liveness, MainTicks } from '../../../src/platform/liveness.js';
 import type { Connection } from '../../../src/platform/net.js';
 
 const TICKS_PER_LOOK = 10;
-/** One second: the limit for a main thread without ticks is 30 looks. */
+/** One poll per second. A main thread that does not tick for 30 polls counts as dead. */
 const TICK_MS = 100;
 const NOW = 1_800_000_000_000;
 
@@ -39,7 +39,7 @@ function setup() {
     return connection as Connection;
   });
   liveness.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
-  /** The main thread makes so many ticks, then the other one looks. */
+  /** Runs `ticks` ticks on the main thread, then one poll of the liveness thread. */
   const pass = (ticks: number, delayed = false): string[] => {
     for (let i = 0; i < ticks; i++) main.tick(delayed);
     sent.length = 0;
@@ -49,7 +49,7 @@ function setup() {
   return { main, liveness, dialed, sent, pass };
 }
 
-it('nothing is sent or dialed while the main thread is well', () => {
+it('sends and dials nothing while the main thread is responsive', () => {
   const { dialed, pass } = setup();
   for (let i = 0; i < 100; i++) expect(pass(TICKS_PER_LOOK - 2)).toEqual([]);
   expect(dialed).toEqual([]);
@@ -71,7 +71,7 @@ it.each([
   expect(dialed).toHaveLength(1);
 });
 
-it.each([false, true])('a main thread that stays away is dead (delayed before: %s)', (delayed) => {
+it.each([false, true])('stops sending once the main thread has stalled for too long (delayed before: %s)', (delayed) => {
   const { dialed, pass } = setup();
   pass(1, delayed);
   dialed[0]!.opened();
@@ -80,7 +80,7 @@ it.each([false, true])('a main thread that stays away is dead (delayed before: %
   expect(pass(1)).toEqual(['1 a']);
 });
 
-it('a script may take far longer, and its liveness messages say so', () => {
+it('allows a much longer stall during a script, and flags the messages accordingly', () => {
   const { main, liveness, dialed, pass } = setup();
   const to = [{ host: 'x', port: 1 }];
   liveness.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
@@ -93,7 +93,7 @@ it('a script may take far longer, and its liveness messages say so', () => {
   expect(pass(0)).toEqual(['1 a']);
 });
 
-it('a connection that broke or does not open is dialed again, and one without use is closed', () => {
+it('redials a broken or stuck connection, and closes an idle one', () => {
   const { dialed, pass } = setup();
   pass(0);
   dialed[0]!.close();
@@ -111,7 +111,7 @@ it.each([
   ['within its announced sleep', 10, 0],
   ['after it has overslept', -5, 1],
   ['after the wall clock has stepped back', 1000, 1],
-])('a main thread without ticks is excused only while it sleeps: %s', (_, ticksLeft, dials) => {
+])('treats missing ticks as a stall except during an announced sleep: %s', (_, ticksLeft, dials) => {
   const { main, dialed, pass } = setup();
   main.sleepUntil(NOW + ticksLeft * TICK_MS);
   pass(0);

@@ -38,7 +38,7 @@ function stepsOf(pacer: Pacer, clock: HandClock, ms: number): number {
 }
 
 describe('pacer', () => {
-  it('ends a slice when the clock is next read after its time', () => {
+  it('ends a slice at the first clock check after its deadline', () => {
     const clock = new HandClock();
     const pacer = new Pacer(clock, 1);
     const steps = stepsOf(pacer, clock, 0.05);
@@ -46,7 +46,7 @@ describe('pacer', () => {
     expect(steps * 0.05).toBeLessThan(1.5);
   });
 
-  it('continues in the next turn, or after its pause', async () => {
+  it('resumes in the next event loop turn, or after the configured pause', async () => {
     const clock = new HandClock();
     const pacer = new Pacer(clock, 1);
     await pacer.rest();

@@ -6,8 +6,8 @@ import { environment, exitFatal, onSignal, systemProcess } from '../../../src/pl
 
 afterEach(() => void vi.restoreAllMocks());
 
-describe('facts', () => {
-  it('describe this process', () => {
+describe('systemProcess', () => {
+  it('reports the pid, operating system, memory and CPU time', () => {
     expect(systemProcess.pid).toBe(process.pid);
     expect(systemProcess.os).toMatch(/^\S+ \S+ \S+$/);
     const { rss, used, heapUsed, heapTotal } = systemProcess.memory();
@@ -34,7 +34,7 @@ describe('signals', () => {
   });
 });
 
-it('exitFatal exits with 1 for what an operator can correct, and with 70 for a bug', () => {
+it('exitFatal exits with 1 for an operational error and with 70 for a bug', () => {
   const codes: unknown[] = [];
   vi.spyOn(process, 'exit').mockImplementation((code) => {
     codes.push(code);

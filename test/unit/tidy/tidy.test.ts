@@ -59,7 +59,7 @@ function importViolations(
   );
 }
 
-/** Files that import each other, directly or through others, also if only for types. */
+/** Files in an import cycle, including type-only cycles. */
 function circlesIn(sources: readonly Source[]): string[] {
   const targets = new Map(
     sources.map((source) => {
@@ -67,7 +67,7 @@ function circlesIn(sources: readonly Source[]): string[] {
       return [source.path, relative.map(({ specifier }) => targetOf(specifier, source))] as const;
     }),
   );
-  // A file in a circle imports a remaining file and is imported by one. All others are removed.
+  // A file in a cycle imports a remaining file and is imported by one. All others are removed.
   for (let before = 0; before !== targets.size; ) {
     before = targets.size;
     const imported = new Set([...targets.values()].flat());
@@ -81,7 +81,7 @@ function circlesIn(sources: readonly Source[]): string[] {
 }
 
 describe('imports', () => {
-  it('are defined for every folder of src', () => {
+  it('have rules forevery folder of src', () => {
     const layers = new Set(src.map(({ path }) => layerOf(path)));
     expect([...layers].filter((layer) => !(layer in MAY_IMPORT))).toEqual([]);
   });
@@ -95,7 +95,7 @@ describe('imports', () => {
     expect(violations).toEqual([]);
   });
 
-  it('have no circles', () => {
+  it('have no cycles', () => {
     expect(circlesIn(src)).toEqual([]);
   });
 
@@ -123,7 +123,7 @@ describe('imports', () => {
     expect(violations).toEqual([]);
   });
 
-  it('use level behind platform/key-value only', () => {
+  it('of the level package occur only in platform/key-value', () => {
     const wrong = (specifier: string, source: Source): boolean =>
       specifier === 'level' && source.path !== 'src/platform/key-value.ts';
     expect(importViolations(src, wrong)).toEqual([]);
@@ -170,7 +170,7 @@ describe('the deterministic folders', () => {
   });
 });
 
-describe('effects', () => {
+describe('modules outside platform/', () => {
   const outside = src.filter((source) => !EXCEPT_PLATFORM.some((path) => path.test(source.path)));
 
   it('take time from platform/clock', () => {
@@ -181,19 +181,19 @@ describe('effects', () => {
     expect(matches(outside, /\bMath\s*\.\s*random\b/g, 'chance')).toEqual([]);
   });
 
-  it('end the process in platform/ only', () => {
+  it('never exit the process', () => {
     expect(matches(outside, /\bprocess\s*\.\s*(?:exit|abort|kill)\b/g, 'exit')).toEqual([]);
   });
 
-  it('print nothing but through observe/', () => {
+  it('print only through observe/', () => {
     expect(matches(outside, /(?<![.\w])console\s*\./g, 'console')).toEqual([]);
   });
 });
 
-describe('facts about commands', () => {
+describe('command properties', () => {
   const names = new Set(allCommands.rows.map((row) => row.name));
 
-  it('are in the rows of the commands, not in tables of their names', () => {
+  it('are declared in the command table, not in separate lists of names', () => {
     // Redis names most keyspace events after commands. That table says nothing about commands.
     const events = 'src/store/keyspace/events.ts';
     const others = src.filter(({ code, path }) => !/\browsOf\(/.test(code) && path !== events);
@@ -205,7 +205,7 @@ describe('facts about commands', () => {
     expect(tables).toEqual([]);
   });
 
-  it('are found in every kind of table', () => {
+  it('are detected by this check in every kind of collection', () => {
     const text = [
       "const A: ReadonlySet<string> = new Set(['get', 'set', 'config|get']);",
       "export const B: Readonly<Record<string, number>> = { get: 1, 'script|kill': 2, set: 3 };",
@@ -306,7 +306,7 @@ function lineLimit(line: string): number {
 }
 
 describe('tests', () => {
-  it('are all run', () => {
+  it('are never marked skip, only, todo or fails', () => {
     const left = /\b(?:it|test|describe|suite)(?:\.\w+)*\.(?:skip|only|todo|fails)\b(?!If)/g;
     expect(matches(tests, left, 'left out')).toEqual([]);
   });
@@ -355,7 +355,7 @@ describe('the checks themselves', () => {
     expect(functionsOf(text).map((each) => each.lines)).toEqual([7, 7, 7]);
   });
 
-  it('find circles of imports, also of types', () => {
+  it('find import cycles, including type-only cycles', () => {
     const file = (name: string, ...imports: string[]): Source => {
       const text = imports.map((each) => `import type { x } from './${each}.js';`).join('\n');
       return { path: `src/${name}.ts`, text, code: text };

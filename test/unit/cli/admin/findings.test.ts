@@ -1,4 +1,4 @@
-// What doctor finds where a test cannot cause it: a machine without memory, two versions, damage.
+// Doctor findings that are hard to provoke on real nodes: low memory, mixed versions, corruption.
 
 import { describe, expect, it } from 'vitest';
 import type { MemberView, StoreView } from '../../../../src/cli/admin/cluster-view.js';
@@ -24,7 +24,7 @@ function member(id: string, info: Readonly<Record<string, string | number>>): Me
   return { ...known, info: new Map(fields), clockAhead: 0, clockError: 1 };
 }
 
-/** What is found if the second of three members says this of itself. */
+/** The findings when the second of three members reports these INFO fields. */
 function found(info: Readonly<Record<string, string | number>>): string[] {
   const members = [member('a', {}), member('b', info), member('c', {})];
   const view: StoreView = { members, leader: 'a', term: 1, at: 0 };
@@ -64,12 +64,12 @@ describe('findingsIn', () => {
       { raft_state: 'Leader', raft_clocks_ahead_ms: -7_200_000 },
       'warning b: the clock for key expiry is 2 h ahead of the system clocks',
     ],
-  ])('%j', (info, text) => {
-    // Two of them also leave no voter to spare.
+  ])('reports a member whose INFO contains %j', (info, text) => {
+    // Two of these cases also produce a finding about fault tolerance.
     expect(found(info)).toContain(text);
   });
 
-  it('promises no failure that the others could not make up for', () => {
+  it('does not count unhealthy voters towards fault tolerance', () => {
     const a = member('a', {});
     const b = member('b', {});
     const said = (c: MemberView): string[] => {
@@ -96,7 +96,7 @@ describe('findingsIn', () => {
     }
   });
 
-  it('tells once that the data, which all members have, is at its limit', () => {
+  it('reports a full dataset once rather than per member', () => {
     const full = {
       maxmemory: 2 ** 20,
       used_memory_dataset: 2 ** 20,
@@ -120,7 +120,7 @@ describe('findingsIn', () => {
     expect(findings).toEqual(expected.map((text) => expect.stringMatching(text)));
   });
 
-  it('names the command that takes in a node, at the cluster and at the node', () => {
+  it('suggests addpeer for an unadmitted node, whether run on the cluster or on that node', () => {
     const command = 'helios-cli addpeer d d:7000';
     const asked = member('a', { raft_standing: 'admitted', raft_applicant0: 'id=d,addr=d:7000' });
     const b = member('b', { ...Object.fromEntries(asked.info!) });
@@ -137,7 +137,7 @@ describe('findingsIn', () => {
     ]);
   });
 
-  it('does not advise to recover where no cluster has formed yet', () => {
+  it('does not suggest disaster recovery before a cluster has formed', () => {
     const silent = { ...member('a', {}), info: null, isConnected: false };
     const members = [silent, { ...silent, id: 'b' }, member('c', { raft_standing: 'new' })];
     const found = findingsIn({ members, leader: '', term: 0, at: 0 });
@@ -145,7 +145,7 @@ describe('findingsIn', () => {
     expect(found.map(({ what }) => what)).toEqual(['there is no cluster yet', missing, missing]);
   });
 
-  it('advises to replace a lost member only while somebody leads', () => {
+  it('suggests replacing a lost member only while there is a leader', () => {
     const silent = { ...member('c', {}), info: null, isConnected: false };
     const members = [member('a', {}), member('b', {}), silent];
     const advice = (leader: string): string | undefined =>
@@ -164,7 +164,7 @@ describe('findingsIn', () => {
     ]);
   });
 
-  it('finds that nobody leads, and voters that are of no use', () => {
+  it('reports a missing leader and an even number of voters', () => {
     const members = ['a', 'b', 'c', 'd'].map((id) => member(id, {}));
     const texts = (leader: string): string[] =>
       findingsIn({ members, leader, term: 1, at: 0 }).map(({ what }) => what);
@@ -208,7 +208,7 @@ describe('findings about placement', () => {
     expect(findings.map(({ member: id, what }) => `${id} ${what}`).join()).toMatch(expected);
   });
 
-  it('report a replica that lacks few but old entries', () => {
+  it('report a replica that lags by few entries but many seconds', () => {
     const [finding] = findingsIn(viewOf([{}, { ...REPLICA, lag: 3, lagSeconds: 30 }]));
     expect(finding?.what).toMatch(/^is 3 entries behind \(30/);
   });

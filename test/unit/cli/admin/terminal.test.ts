@@ -1,4 +1,4 @@
-// What verbs of helios-cli print on a terminal, and in a pipe.
+// Output of helios-cli subcommands on a terminal and in a pipe.
 
 import { expect, it } from 'vitest';
 import { type Terminal, terminalOn } from '../../../../src/cli/admin/terminal.js';
@@ -13,7 +13,7 @@ function printed(isTTY: boolean, print: (terminal: Terminal) => void): Buffer {
 
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
-/** Other controls, marks of direction, and separators of lines. */
+/** C1 controls, bidirectional marks and line separators. */
 const MORE = [...range(0x7f, 0x9f), ...range(0x2028, 0x202e), ...range(0x2066, 0x2069)].concat(
   0x61c,
   0x200e,
@@ -26,7 +26,7 @@ const HIDDEN = new Map([
   ...MORE.map((code) => [code, `\\u${code.toString(16).padStart(4, '0')}`] as const),
 ]);
 
-it('a terminal shows what would control it, and a pipe gets it as it is', () => {
+it('escapes control characters on a terminal but not in a pipe', () => {
   const around = (text: string): string => `a${text}b\tGrüße 👩‍👩‍👧 שלום\n`;
   for (const [code, shown] of HIDDEN) {
     const text = around(String.fromCharCode(code));
@@ -38,14 +38,14 @@ it('a terminal shows what would control it, and a pipe gets it as it is', () => 
   }
 });
 
-it('a line cannot contain another one, and JSON stays JSON', () => {
+it('escapes embedded newlines and keeps JSON output valid', () => {
   expect(printed(true, ({ out }) => out('a\nb')).toString()).toBe('a\\x0ab\n');
   const data = { name: String.fromCharCode(...HIDDEN.keys()) };
   const json = printed(true, ({ out }) => out(JSON.stringify(data))).toString();
   expect(JSON.parse(json)).toEqual(data);
 });
 
-it('a message that comes in pieces is whole', () => {
+it('prints a message correctly when it arrives byte by byte', () => {
   const bytes = Buffer.from('Subject: Grüße\r\n\r\n\x1b[2Jtext\r\rend\r\n');
   const inPieces = (terminal: Terminal): void => {
     for (const byte of bytes) terminal.write(Buffer.from([byte]));

@@ -64,13 +64,13 @@ describe('VALKEY_URL', () => {
     'valkey://me:1/Zk3v',
     'valkey+srv://me:Zk3v',
     'valkey://me:Zk3v h:1',
-  ])('says how to write the password, and shows no part of it: %s', (text) => {
+  ])('explains the URL error without leaking the password: %s', (text) => {
     const result = parseStoreUrl(text);
     expect(result).toMatch(/%2F|before an @|bad name|is missing|bad host/);
     expect(result).not.toMatch(/Zk3v|Qx9t/);
   });
 
-  it('takes any password that is encoded', () => {
+  it('accepts any percent-encoded password', () => {
     const password = 'Zk3v/Qx9+Tm#7w@B%2=: ?é';
     const url = `valkey://:${encodeURIComponent(password)}@h`;
     expect(parseStoreUrl(url)).toMatchObject({ password, hosts: [at('h')] });

@@ -117,7 +117,7 @@ test('a worker that cannot reach the store aborts its job once the lease has exp
   expect(errors).toEqual(['a E_JOB_LEASE']);
 });
 
-test('a handler that ends its own lease has not lost it', async () => {
+test('reports no lost lease when the handler acks or nacks its own job', async () => {
   const handler: Handler = async ({ id, token }) => {
     await (id === 'a' ? queue.ack({ id, token }) : queue.nack({ id, token }, { reason: 'later' }));
     await pause(clock, 50_000);

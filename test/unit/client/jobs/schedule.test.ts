@@ -1,4 +1,4 @@
-// Repeated jobs and the helpers for tests: a store in memory, and a clock that the test moves.
+// Cron and interval jobs, and the test helpers MemoryJobStore and TestClock.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { JobQueue as AnyQueue } from '../../../../src/client/jobs/queue.js';
@@ -41,13 +41,13 @@ describe('schedules', () => {
     return jobs.map(({ payload }) => isoOf(payload as number).slice(8, 16));
   };
 
-  it('add one job for each time, however many processes have them', async () => {
+  it('enqueue one job per occurrence, even when several processes run the schedule', async () => {
     for (let process = 0; process < 3; process++) repeat({ everyMs: 20 * MINUTE });
     await clock.advance(HOUR);
     expect(await added()).toEqual(['28T00:20', '28T00:40', '28T01:00']);
   });
 
-  it('know time zones and daylight saving time', async () => {
+  it('respect time zones and daylight saving time', async () => {
     repeat({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
     await clock.advance(3 * DAY);
     // Half past two is missing on the 29th: the job comes at three.
@@ -64,7 +64,7 @@ describe('schedules', () => {
     ['latest', ['28T04:00', '28T05:00']],
     ['all', ['28T02:00', '28T03:00', '28T04:00', '28T05:00']],
     ['skip', ['28T05:00']],
-  ] as const)('treat times that nobody has seen as told: %s', async (missed, expected) => {
+  ] as const)('handle missed occurrences according to the policy %s', async (missed, expected) => {
     repeat({ cron: '0 * * * *', missed });
     await clock.advance(HOUR + 1);
     expect(await added()).toEqual(['28T01:00']);
@@ -75,7 +75,7 @@ describe('schedules', () => {
     expect(await added()).toEqual(expected);
   });
 
-  it('add no time twice when the clock goes back, and go on after one that was far ahead', async () => {
+  it('enqueue no duplicate when the clock goes back, and recover from a clock far ahead', async () => {
     repeat({ everyMs: HOUR });
     await clock.advance(HOUR);
     expect(await queue.slots.take('report', START + HOUR, START + 400 * DAY)).toBe(true);
@@ -94,7 +94,7 @@ describe('schedules', () => {
   });
 });
 
-it('a test moves the time of a queue and its workers', async () => {
+it('TestClock drives the delays and retries of a queue and its workers', async () => {
   const clock = new TestClock();
   const store = new MemoryJobStore(clock);
   const queue = new JobQueue<string, string>(store, 'q');

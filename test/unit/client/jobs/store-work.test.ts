@@ -94,7 +94,7 @@ it('a worker that took the wake-up of a delayed job starts that job on time', as
   expect(handled).toEqual(['now', 'later']);
 });
 
-it('a worker that stops passes the watch over its leases to another worker', async () => {
+it('another worker picks up the expired leases of a stopped worker', async () => {
   const first = await startWorker(producer, () => LEFT);
   await startWorker();
   await producer.enqueue({ payload: 'left' });

@@ -18,14 +18,14 @@ function parsed(text: string): PasswordHash {
 }
 
 describe('a password hash', () => {
-  it('fits its password only, and is another each time', async () => {
+  it('matches only its password and is salted', async () => {
     const text = await hashPassword('päss wörd');
     expect(text).not.toBe(await hashPassword('päss wörd'));
     expect(await matches('päss wörd', parsed(text))).toBe(true);
     expect(await matches('pass word', parsed(text))).toBe(false);
   });
 
-  it('can be one that passlib made', async () => {
+  it('is verified in the scrypt format of passlib', async () => {
     // RFC 7914 section 12: scrypt("password", "NaCl", N 1024, r 8, p 16), cut to 32 bytes.
     const hash = Buffer.from(
       'fdbabe1c9d3472007856e7190d01e9fe7c6ad7cbc8237830e77376634b373162',
@@ -53,7 +53,7 @@ describe('a password hash', () => {
     ],
     ['{SSHA256}JpNB6atK4/BM8M2eR2SfuKw36hW5oBOplf/wQ8Kp5D9zYWx0'],
     ['{SHA1.HEX}fe2e027d6b94c8e98b682f4ef1ef64fd305f6caf'],
-  ])('can be %s', async (text, password = 'päss wörd') => {
+  ])('is verified in the format %s', async (text, password = 'päss wörd') => {
     const attempts = [password, 'wrong', '', 'x'.repeat(10_000)];
     const results = await Promise.all(attempts.map((one) => matches(one, parsed(text))));
     expect(results).toEqual([true, false, false, false]);
@@ -70,7 +70,7 @@ describe('a password hash', () => {
     // Over 256 MB.
     '$scrypt$ln=20,r=8,p=1$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA',
     '$scrypt$ln=99,r=99,p=99$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA',
-  ])('is not %j', (text) => {
+  ])('is rejected if malformed or too costly: %j', (text) => {
     expect(parseHash(text)).toBeNull();
   });
 });
@@ -81,7 +81,7 @@ describe('UserList', () => {
 
   it('accepts only a correct name and password', async () => {
     const users = new UserList([alice]);
-    // The second time it is remembered.
+    // The second round uses the cache.
     for (let turn = 0; turn < 2; turn += 1) {
       expect(await users.accepts('alice', 'pw')).toBe(true);
       expect(await users.accepts('alice', '')).toBe(false);
@@ -114,7 +114,7 @@ describe('UserList', () => {
     });
   });
 
-  it('answers all who ask at once, up to a limit', async () => {
+  it('queues concurrent password checks up to a limit', async () => {
     const users = new UserList([alice]);
     const answers = Array.from({ length: 200 }, (_, at) => users.accepts('alice', String(at)));
     const counts = (await Promise.all(answers)).map(String);

@@ -25,12 +25,12 @@ describe('a network', () => {
     ['127.0.0.0/8', '::ffff:127.0.0.1', '::7f00:1'],
     ['[::ffff:127.0.0.0]/104', '127.9.0.1', '128.0.0.1'],
     ['::ffff:10.0.0.1', '10.0.0.1', '10.0.0.2'],
-  ])('%s has %s and not %s', (text, inside, outside) => {
+  ])('%s contains %s but not %s', (text, inside, outside) => {
     expect(contains(text, inside)).toBe(true);
     expect(contains(text, outside)).toBe(false);
   });
 
-  it('has nothing that is not an address', () => {
+  it('never contains a string that is not an IP address', () => {
     expect(contains('0.0.0.0/0', '')).toBe(false);
     expect(contains('::/0', 'localhost')).toBe(false);
   });
@@ -53,7 +53,7 @@ describe('relaying', () => {
     expect(ours.refusal('203.0.113.9', 'alice', 'a@x.test')).toBeNull();
   });
 
-  it('says which settings allow it', () => {
+  it('is denied with a reply that names the relevant settings', () => {
     expect(ours.refusal('203.0.113.9', '', 'a@x.test')?.message).toBe(
       "5.7.1 Relay access denied: the recipient's domain is not in smtp.relay_domains, " +
         'and 203.0.113.9 is not in smtp.mynetworks',
@@ -72,17 +72,17 @@ describe('relaying', () => {
     ['bob@[127.0.0.1]', false],
     ['bob%x.test@ours.test', false],
     ['x.test!bob@ours.test', false],
-  ])('to %s by a stranger is allowed: %s', (recipient, allowed) => {
+  ])('to %s by an unauthenticated client is allowed: %s', (recipient, allowed) => {
     expect(ours.refusal('203.0.113.9', '', recipient) === null).toBe(allowed);
   });
 
-  it('to a domain with a dot in front is open to those below it', () => {
+  it('is allowed only to subdomains when the domain has a leading dot', () => {
     const policy = policyOf('{ relay_domains: .ours.test }');
     expect(policy.refusal('203.0.113.9', '', 'a@sub.ours.test')).toBeNull();
     expect(policy.refusal('203.0.113.9', '', 'a@ours.test')?.responseCode).toBe(554);
   });
 
-  it("is not open to the address of a proxy, which did not know its client's", () => {
+  it('is denied when only the proxy\'s own address is known', () => {
     const policy = policyOf('{ proxy_from: [127.0.0.2] }');
     expect(policy.refusal('127.0.0.2', '', 'a@x.test')?.responseCode).toBe(554);
     expect(policy.refusal('127.0.0.1', '', 'a@x.test')).toBeNull();

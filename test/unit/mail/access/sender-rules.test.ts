@@ -1,4 +1,4 @@
-// In whose name users may write.
+// Which sender addresses an authenticated user may use.
 
 import { describe, expect, it } from 'vitest';
 import { SenderRules } from '../../../../src/mail/access/sender-rules.js';
@@ -53,7 +53,7 @@ describe('a user', () => {
     [['ann@example.org', 'boss@example.org'], false],
     [['Team: ann@example.org, boss@example.org;'], false],
     [['The Boss'], false],
-  ])('may name the authors %j: %s', (from, isAllowed) => {
+  ])('may use the From headers %j: %s', (from, isAllowed) => {
     expect(senders.refuseAuthors('ann', from) === null).toBe(isAllowed);
     expect(new SenderRules([], []).refuseAuthors('ann', from)).toBeNull();
     expect(senders.refuseAuthors('app', from)).toBeNull();

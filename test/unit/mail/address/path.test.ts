@@ -23,7 +23,7 @@ it.each([
   ['<a@[IPv6:2001:db8::1]>', 'a@[IPv6:2001:db8::1]'],
   ['<a@bücher.test>', 'a@bücher.test'],
   ['<a@xn--bcher-kva.test>', 'a@bücher.test'],
-])('%s is %s', (text, address) => {
+])('parses %s as %s', (text, address) => {
   expect(readPath(text)).toEqual({ address, rest: '' });
   expect(readPath(`${text} SIZE=10  BODY=8BITMIME`)).toEqual({
     address,
@@ -49,11 +49,10 @@ it.each([
   '<a\u200b@b>',
   '<a@b/c>',
   `<${'a'.repeat(250)}@b.test>`,
-])('%j is no address', (text) => {
+])('rejects the invalid address %j', (text) => {
   expect(readPath(text)).toBeNull();
 });
 
-it('takes no longer for a line of quotes', () => {
-  // A pattern that tried all ways to pair them would not end.
+it('rejects a long run of quotes without catastrophic backtracking', () => {
   expect(readPath(`<${'"a\\"'.repeat(4_000)}`)).toBeNull();
 });

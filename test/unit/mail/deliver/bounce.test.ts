@@ -1,4 +1,4 @@
-// The content of a bounce: its three parts, and fields that cannot be broken by what others sent.
+// The three parts of a bounce, and the sanitizing of untrusted text in its fields.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -54,7 +54,7 @@ describe('a bounce', () => {
     expect([end, ...rest]).toEqual(['--\r\n']);
   });
 
-  it('goes to the sender and has no sender itself', async () => {
+  it('is addressed to the sender and has a null return path', async () => {
     const { facts, body } = await composeBounce(INPUT);
     expect(facts.envelope).toMatchObject({ from: '', to: ['alice@x.test'] });
     expect(facts.sizeBytes).toBe(body.length);
@@ -75,7 +75,7 @@ describe('a bounce', () => {
     expect(parts[2]).toContain(`Status: ${status}\r\nDiagnostic-Code: ${type}; ${reason}\r\n`);
   });
 
-  it('says what became of each recipient, and until when it is tried', async () => {
+  it('reports each recipient\'s status and retry deadline', async () => {
     const dsn = {
       envid: 'mine',
       recipients: { 'b@y.test': { orcpt: 'rfc822;old@y.test' } },
@@ -114,7 +114,7 @@ describe('a bounce', () => {
     expect(cut.body.toString()).not.toContain('secret');
   });
 
-  it('has the header of the message in its own bytes', async () => {
+  it('preserves the bytes of the original header', async () => {
     const header = 'Subject: Gr\xfc\xdfe\r\nFrom: a@x.test\r\n';
     const firstPart = Buffer.from(`${header}\r\ntext`, 'latin1');
     const part = (await partsOf({ ...INPUT, firstPart }))[3] ?? '';
@@ -126,7 +126,7 @@ describe('a bounce', () => {
     expect(bytes).toBe(header);
   });
 
-  it('escapes an address in another script', async () => {
+  it('escapes a non-ASCII address', async () => {
     const notices = [{ to: 'jö@y.test', code: 550, reason: '550 nö', action: 'failed' }] as const;
     const report = (await partsOf({ ...INPUT, notices }))[2];
     expect(report).toContain('Final-Recipient: utf-8; j\\x{F6}@y.test\r\n');

@@ -1,4 +1,4 @@
-// What follows from the result of an attempt, until a message has left the queue.
+// Outcomes of successive delivery attempts, until a message leaves the queue.
 
 import { expect, it } from 'vitest';
 import { type Outcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
@@ -9,7 +9,7 @@ import { mailConfigOf } from '../../../harness/settings.js';
 const MINUTE = 60_000;
 
 /**
- * The outcomes of all attempts for `count` recipients, of whom a server takes `taken` each time.
+ * The outcomes of all attempts for `count` recipients, when a server accepts `taken` per attempt.
  */
 function outcomesOf(yaml: string, count: number, taken: (attempt: number) => number): Outcome[] {
   const settings = mailConfigOf(yaml);
@@ -47,13 +47,13 @@ function outcomesOf(yaml: string, count: number, taken: (attempt: number) => num
   return outcomes;
 }
 
-it('a server that takes five recipients at a time gets all of them', () => {
+it('delivers to all recipients when the server accepts only five per attempt', () => {
   const outcomes = outcomesOf('', 100, () => 5);
   expect(outcomes.flatMap(({ failed }) => failed)).toEqual([]);
   expect(outcomes).toHaveLength(20);
 });
 
-it('the schedule begins again when there is progress, and only then', () => {
+it('restarts the retry schedule only after a partial delivery', () => {
   const yaml = 'queue: { retry_schedule: [1m, 2m, 3m] }';
   const outcomes = outcomesOf(yaml, 2, (attempt) => (attempt === 3 ? 1 : 0));
   const delays = outcomes.map(({ delayMs }) => delayMs / MINUTE);
@@ -61,19 +61,19 @@ it('the schedule begins again when there is progress, and only then', () => {
   expect(outcomes.at(-1)?.failed).toMatchObject([{ to: '1@x.test' }]);
 });
 
-it('mail is tried each hour for five days (RFC 5321 section 4.5.4.1) unless the schedule ends', () => {
+it('retries hourly for five days by default (RFC 5321 section 4.5.4.1)', () => {
   const outcomes = outcomesOf('', 1, () => 0);
   const delays = outcomes.map(({ delayMs }) => delayMs / MINUTE);
   expect(delays.slice(0, 6)).toEqual([1, 5, 15, 30, 60, 60]);
   expect(Math.max(...delays)).toBe(60);
   expect(delays.reduce((sum, delay) => sum + delay)).toBe(5 * 24 * 60);
   expect(outcomes.at(-1)?.reason).toBe('too old for another attempt: full');
-  // Nodes of 0.2.0 return mail for which 11 attempts count.
+  // 0.2.0 nodes bounce a message once its attempt count reaches 11.
   const counting = outcomes.map(({ progress }, at) => at + 2 - progress.early);
   expect(Math.max(...counting)).toBeLessThan(11);
 });
 
-it('a message that nodes of 0.2.0 have tried often is not taken for one that ends workers', () => {
+it('does not count attempts by 0.2.0 nodes as worker crashes', () => {
   expect(crashesBefore(12, { dueAt: 0, early: 0 })).toBe(0);
   expect(crashesBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);
   expect(crashesBefore(3, undefined)).toBe(2);

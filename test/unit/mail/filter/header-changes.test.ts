@@ -1,4 +1,4 @@
-// What rspamd may ask for, and what becomes of the header.
+// Header changes and actions requested by rspamd.
 
 import { describe, expect, it } from 'vitest';
 import { changeHeader } from '../../../../src/mail/filter/header-changes.js';
@@ -13,20 +13,20 @@ function changedBy(reply: object, text = TEXT): string {
   return changeHeader(Buffer.from(text), changes).toString();
 }
 
-describe('a header', () => {
+describe('rspamd header changes', () => {
   it.each([
     [{ 'X-Old': 0 }, []],
     [{ 'x-old': 1 }, ['x-old : 2', 'X-OLD: 3']],
     [{ 'X-Old': 3 }, ['X-Old: 1', 'x-old : 2']],
     [{ 'X-Old': -1 }, ['X-Old: 1', 'x-old : 2']],
     [{ 'X-Old': 4, Subj: 0 }, ['X-Old: 1', 'x-old : 2', 'X-OLD: 3']],
-  ])('loses %j', (names, left) => {
+  ])('remove the fields %j', (names, left) => {
     const text = changedBy({ action: 'no action', milter: { remove_headers: names } });
     const lines = ['A: 1', 'Subject: hi', ' there', ...left, '', 'Subject: body', ''];
     expect(text).toBe(lines.join('\r\n'));
   });
 
-  it('gets fields at their places, none of which can end it', () => {
+  it('insert fields at the requested positions and prevent header injection', () => {
     const milter = {
       add_headers: {
         Top: { value: 'a;\n\tb', order: 0 },
@@ -42,7 +42,7 @@ describe('a header', () => {
     expect(lines.slice(8, 14)).toEqual(end);
   });
 
-  it('marks spam', () => {
+  it('mark spam with X-Spam or a rewritten subject', () => {
     const forged = `X-Spam: No\r\n${TEXT}`;
     const marked = changedBy({ action: 'add header' }, forged);
     expect(marked).toMatch(/^A: 1\r\n[\s\S]*\r\nX-Spam: Yes\r\n\r\nSubject: body/);
@@ -53,7 +53,7 @@ describe('a header', () => {
     expect(changedBy(subject, 'A: 1\r\n\r\n')).toBe('A: 1\r\nSubject: [SPAM] hi\r\n\r\n');
   });
 
-  it('that goes on in the next part keeps its last field', () => {
+  it('keep a field that continues in the next part', () => {
     const reply = {
       action: 'no action',
       milter: { remove_headers: { B: 0 }, add_headers: { C: 'x' } },
@@ -62,7 +62,7 @@ describe('a header', () => {
   });
 });
 
-describe('an action', () => {
+describe('an rspamd verdict', () => {
   const of = (reply: object): unknown => {
     const { refusal, isDropped } = verdictOf(JSON.stringify(reply));
     return isDropped ? 'dropped' : refusal && `${refusal.responseCode} ${refusal.message}`;
@@ -77,9 +77,9 @@ describe('an action', () => {
     [{ action: 'discard' }, 'dropped'],
     [{ action: 'reject', milter: { reject: 'discard' } }, 'dropped'],
     [{ action: 'reject', milter: { no_action: true } }, null],
-  ])('%j', (reply, result) => expect(of(reply)).toBe(result));
+  ])('is derived from the reply %j', (reply, result) => expect(of(reply)).toBe(result));
 
-  it.each(['', '{}', '[]', '{"action":1}'])('is in no reply like %j', (text) => {
+  it.each(['', '{}', '[]', '{"action":1}'])('cannot be parsed from the invalid reply %j', (text) => {
     expect(() => verdictOf(text)).toThrow();
   });
 });

@@ -48,7 +48,7 @@ describe('a limit', () => {
     expect(mailConfigOf('limits: []').limits).toEqual([]);
   });
 
-  it('can be as in the documents', () => {
+  it('is parsed from the example in the manual', () => {
     const example = blockWith('docs/mail/rate-limits.md', 'limits:');
     expect(mailConfigOf(example).limits).toHaveLength(6);
   });
@@ -79,7 +79,7 @@ describe('a limit', () => {
       /a slid/,
     ],
     [`${row} }, { ${row}`, /limits: two limits are called a; expected different names/],
-  ])('with mistakes is refused: %s', (text, expected) => {
+  ])('is rejected if invalid: %s', (text, expected) => {
     expect(problemOf(text)).toMatch(expected);
   });
 
@@ -108,7 +108,7 @@ describe('a limit', () => {
       'p:r:b.test',
       'p:all:all',
     ]);
-    // Addresses that are not from a network of one subscriber.
+    // Loopback and link-local addresses are not grouped by prefix.
     expect(keysOf('::1')[1]).toBe('p:wide:::1');
     expect(keysOf('fe80::1%eth0')[1]).toBe('p:wide:fe80::1');
   });
@@ -117,7 +117,7 @@ describe('a limit', () => {
 describe('LocalLimiter', () => {
   const second = { max: 2, windowMs: 1_000 };
 
-  it('has room again exactly one window after the first unit', () => {
+  it('frees capacity exactly one window after it was used', () => {
     const limiter = new LocalLimiter();
     expect(limiter.take('a', second, 0)).toBe(0);
     expect(limiter.take('a', second, 400)).toBe(0);
@@ -140,7 +140,7 @@ describe('LocalLimiter', () => {
     expect(taken.length).toBeGreaterThanOrEqual(45);
   });
 
-  it('counts amounts', () => {
+  it('charges a request by its amount', () => {
     const limiter = new LocalLimiter();
     const kilobyte = { max: 1_000, windowMs: 100 };
     expect(limiter.take('a', kilobyte, 0, 600)).toBe(0);
@@ -148,7 +148,7 @@ describe('LocalLimiter', () => {
     expect(limiter.take('a', kilobyte, 10, 400)).toBe(0);
   });
 
-  it('forgets the key that was idle longest when there are too many', () => {
+  it('evicts the least recently used key when full', () => {
     const limiter = new LocalLimiter(2);
     const one = { max: 1, windowMs: 1_000 };
     limiter.take('a', one, 0);

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { RecentNames } from '../../../../src/mail/limits/recent-names.js';
 
-it('remembers at least the last half, and forgets the oldest', () => {
+it('keeps recent names and evicts the oldest', () => {
   const names = new RecentNames(10);
   for (let at = 0; at < 35; at += 1) names.add(String(at));
   const known = Array.from({ length: 35 }, (_, at) => names.has(String(at)));

@@ -1,4 +1,4 @@
-// The counts that mail nodes tell each other and the dashboard.
+// The rejection counts that mail nodes share with each other and the dashboard.
 
 import { expect, it } from 'vitest';
 import { RecentRefusals } from '../../../../src/mail/limits/recent-refusals.js';

@@ -1,4 +1,4 @@
-// Where the header of a message ends, and what becomes of it, in chunks that end anywhere.
+// Detecting the end of a header and editing it, for arbitrary chunk boundaries.
 
 import { describe, expect, it } from 'vitest';
 import {
@@ -47,24 +47,24 @@ describe.each([1, 2, 7, 1_000_000])('a message in chunks of %d', (chunkBytes) =>
     ['a text that follows the header at once', 'A: 1\r\n', '', 'Hello Ann,\r\n\r\ntext\r\n'],
     ['a text that begins like an mbox file', '', '', 'From today on:\r\n\r\nclosed\r\n'],
     ['nothing', '', '', ''],
-  ])('with %s keeps all of it', (_what, header, separator, text) => {
+  ])('is split into header and body without loss: %s', (_what, header, separator, text) => {
     const edited = edit(header + separator + text, chunkBytes);
     expect([edited.header, edited.text]).toEqual([header + END, text]);
   });
 
-  it('loses the separator of an mbox file', () => {
+  it('has a leading mbox From line removed', () => {
     const edited = edit(`${MBOX}A: 1\r\n\r\n${MBOX}`, chunkBytes);
     expect([edited.header, edited.text]).toEqual([`A: 1\r\n${END}`, MBOX]);
   });
 
-  it('loses the fields that are to be removed, with all their lines', () => {
+  it('has the selected fields removed, including continuation lines', () => {
     const bcc = `Bcc: a@x.test,\r\n\tb@x.test,\r\n ${'c'.repeat(3_000)}\r\n`;
     const message = `${bcc}A: 1\r\nBCC : d@x.test\r\nB: 2\r\n${bcc}\r\n${bcc}`;
     const edited = edit(message, chunkBytes, ['bcc']);
     expect([edited.header, edited.text]).toEqual([`A: 1\r\nB: 2\r\n${END}`, bcc]);
   });
 
-  it('tells which fields it has', () => {
+  it('has its header fields reported', () => {
     const from = 'From: J\xc3\xbcrgen\r\n <j@x.test>\r\n';
     const trace = 'Received: a\r\n b\r\nRECEIVED: c\r\n';
     const { facts } = edit(`${trace}${from}Message-ID : <a>\r\n\r\nDate: no\r\n`, chunkBytes);
@@ -85,7 +85,7 @@ it.each([
   ['Cron Daemon', null],
   ['nobody:;', null],
   [`root\r\n (${'x'.repeat(2_000)})\r\n <ann@b.test>`, null],
-])('only an author without a domain is completed (%#)', (given, completed) => {
+])('appends the default domain only to an unqualified From address (%#)', (given, completed) => {
   for (const size of [1, 10_000]) {
     for (const rest of ['', 'To: x\r\n']) {
       const editor = new HeaderEditor({

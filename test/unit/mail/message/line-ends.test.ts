@@ -1,4 +1,4 @@
-// The ends of lines of messages, in chunks that end anywhere.
+// Line ending checks, for arbitrary chunk boundaries.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { findBareLineEnd, LineEnds } from '../../../../src/mail/message/line-end
 
 const LONG = 'x'.repeat(100_000);
 
-/** The text that comes out, or why it is refused. */
+/** Returns the output text, or the reason for rejecting it. */
 function pass(text: string, chunkBytes: number, isStrict: boolean): string {
   const ends = new LineEnds(isStrict);
   const bytes = Buffer.from(text);
@@ -39,7 +39,7 @@ describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
     ['a\r\r\n', 'CR without LF', 'a \r\n'],
     ['\r.\r\n', 'CR without LF', ' .\r\n'],
     ['a\r', 'CR without LF', 'a '],
-  ])('%j is refused to strangers, and mended for others', (text, reason, mended) => {
+  ])('%j is rejected in strict mode and repaired otherwise', (text, reason, mended) => {
     expect(pass(text, chunkBytes, true)).toContain(reason);
     expect(pass(text, chunkBytes, false)).toBe(mended);
   });

@@ -1,4 +1,4 @@
-// Long lines of messages, in chunks that end anywhere.
+// Folding of long lines, for arbitrary chunk boundaries.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -23,11 +23,11 @@ it.each([
   ['a character of several bytes', `\r\n${x(997)}é`, `\r\n${x(997)}\r\n é`],
   ['white space in the text', `\r\n${x(990)} ${x(20)}`, `\r\n${x(990)} ${x(7)}\r\n ${x(13)}`],
   ['a header at white space', `To: ${x(980)}, ${x(20)}\r\n`, `To: ${x(980)},\r\n ${x(20)}\r\n`],
-])('%s', (_, given, expected) => {
+])('line folding: %s', (_, given, expected) => {
   expect(fold(given)).toBe(expected);
 });
 
-it('no line is too long, and nothing else changes', () => {
+it('folds every line to at most 998 bytes and changes nothing else', () => {
   const line = fc.integer({ min: 0, max: 5_000 }).map((count) => `${x(count)}\r\n`);
   const chunk = fc.integer({ min: 1, max: 3_000 });
   fc.assert(

@@ -14,7 +14,7 @@ describe('message head', () => {
     user: '',
   };
 
-  it('completes what devices submit', () => {
+  it('adds missing Date, From and Message-ID fields', () => {
     const envelope = { ...facts.envelope, from: 'ups@office.test' };
     const missing = (names: string[], from = envelope.from): string => {
       const message = { ...facts, envelope: { ...envelope, from } };
@@ -32,13 +32,13 @@ describe('message head', () => {
   it.each([
     ['ESMTP', 'UTF8SMTP'],
     ['ESMTPSA', 'UTF8SMTPSA'],
-  ])('calls %s with SMTPUTF8 %s', (protocol, name) => {
+  ])('records %s as %s when SMTPUTF8 is used', (protocol, name) => {
     const utf8 = { ...facts, envelope: { ...facts.envelope, smtpUtf8: true } };
     const head = buildHead('id1', utf8, { hostname: 'mx', protocol, clientName: '' });
     expect(head.toString()).toContain(` with ${name} id id1;`);
   });
 
-  it("cannot be broken by the client's HELO", () => {
+  it('sanitizes the client\'s HELO name', () => {
     const options = { hostname: 'mx', protocol: 'ESMTP', clientName: '' };
     expect(buildHead('id1', facts, options).toString()).toBe(
       'Received: from evil??X:?y (unknown [IPv6:2001:db8::1])\r\n\tby mx (Helios, node n1) with ESMTP id id1;\r\n' +

@@ -1,4 +1,4 @@
-// Messages for servers that take no 8-bit text.
+// Conversion of messages for servers without 8BITMIME.
 
 import { expect, it } from 'vitest';
 import { isSevenBit, NESTING_MAX, toSevenBit } from '../../../../src/mail/message/seven-bit.js';
@@ -44,7 +44,7 @@ const MIXED = lines(
   'the end = here',
 );
 
-it.each([1, 7, 10_000])('each part has an encoding for 7 bits, in chunks of %i', async (size) => {
+it.each([1, 7, 10_000])('converts every MIME part to a 7-bit encoding, in chunks of %i', async (size) => {
   const expected = MIXED.replace('Encoding: 8bit', 'Encoding: 7bit')
     .replace('content-transfer-encoding: 8BIT', 'Content-Transfer-Encoding: quoted-printable')
     .replace('Gr\xfc\xdfe = 1 ', 'Gr=FC=DFe =3D 1=20')
@@ -54,7 +54,7 @@ it.each([1, 7, 10_000])('each part has an encoding for 7 bits, in chunks of %i',
   expect(await convert(MIXED, size)).toBe(expected);
 });
 
-it('long lines are cut between characters', async () => {
+it('wraps quoted-printable lines without splitting an escape', async () => {
   const body = lines(`${'x'.repeat(74)}${'\xe9'.repeat(60)}`);
   const text = await convert(`Content-Transfer-Encoding: 8bit\r\n\r\n${body}`, 100);
   const quoted = text.slice(text.indexOf('\r\n\r\n') + 4);
@@ -63,13 +63,13 @@ it('long lines are cut between characters', async () => {
   expect(plain).toBe(body);
 });
 
-it('what has no declared encoding stays as it is', async () => {
+it('leaves content without a declared encoding unchanged', async () => {
   for (const text of ['Subject: \xe9\r\n\r\n\xe9 = 1\r\n', 'no header', '\r\n\xe9', '']) {
     expect(await convert(text, 3)).toBe(text);
   }
 });
 
-it('only messages with 8-bit bytes need it', async () => {
+it('detects whether a message contains 8-bit bytes', async () => {
   expect(await isSevenBit(chunks(MIXED, 50))).toBe(false);
   expect(await isSevenBit(chunks('Content-Transfer-Encoding: 8bit\r\n\r\nx\r\n', 50))).toBe(true);
 });

@@ -1,4 +1,4 @@
-// The settings of helios-policy, and limits that Postfix says too little for.
+// Settings of helios-policy, including limits that the policy protocol cannot support.
 
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../../src/config/problem.js';
@@ -21,7 +21,7 @@ describe('policy.listen', () => {
     ['10031', { host: '', port: 10031 }],
     ['unix:/run/helios/policy', '/run/helios/policy'],
     ['/run/helios/policy', '/run/helios/policy'],
-  ])('can be %s', (text, expected) => {
+  ])('accepts %s', (text, expected) => {
     expect(policyConfigOf(`-policy-listen=${text}`).listen).toEqual(expected);
   });
 
@@ -29,12 +29,12 @@ describe('policy.listen', () => {
     ['unix:private/policy', /is not an absolute path; expected host:port, or the absolute path/],
     ['localhost', /has no port/],
     [`/${'x'.repeat(107)}`, /more than 107 bytes/],
-  ])('cannot be %s', (text, expected) => {
+  ])('rejects %s', (text, expected) => {
     expect(problemsOf(`-policy-listen=${text}`)).toMatch(expected);
   });
 });
 
-it('limits that cannot work are errors that name what does', () => {
+it('rejects unsupported limits and suggests an alternative', () => {
   const row = (of: string, more = ''): string => `name=x of=${of} by=client max=5 ${more}`;
   const problems = (text: string): string => problemsOf(`-limits=${text}`);
   expect(problems(row('connections', 'per=1m'))).toMatch(
@@ -48,7 +48,7 @@ it('limits that cannot work are errors that name what does', () => {
   expect(problems(row('messages', 'per=1m'))).toBe('');
 });
 
-it('the file that the manual begins with is read', () => {
+it('loads examples/policy.yaml', () => {
   const config = policyConfigOf('-config=examples/policy.yaml');
   expect(config.limits.map(({ name }) => name)).toEqual(['user', 'client']);
   expect(config.greylistMs).toBe(300_000);

@@ -1,4 +1,4 @@
-// Requests of Postfix as they arrive, and what is none.
+// Parsing of valid and invalid Postfix policy requests.
 
 import { describe, expect, it } from 'vitest';
 import { formatAnswer, RequestReader } from '../../../../src/mail/policy/protocol.js';
@@ -11,7 +11,7 @@ function read(reader: RequestReader, text: string | Buffer): Record<string, stri
 describe('a request', () => {
   const text = requestOf({ ...RECIPIENT, instance: '1f2.65a0.3b.0', sasl_username: 'jörg=x' });
 
-  it('is the same however it is cut into pieces', () => {
+  it('is parsed identically for any chunking', () => {
     const [whole] = read(new RequestReader(), text);
     expect(whole).toMatchObject({ protocol_state: 'RCPT', sasl_username: 'jörg=x', stress: '' });
     const reader = new RequestReader();
@@ -37,7 +37,7 @@ describe('a request', () => {
     ['another protocol', 'GET / HTTP/1.1\r\n', /not name=value/],
     ['a line that does not end', `sender=${'x'.repeat(70_000)}`, /more than 64 kB/],
     ['a million lines', 'a=b\n'.repeat(250_000), /more than 64 kB/],
-  ])('is not %s', (_, bytes, problem) => {
+  ])('is rejected if it is %s', (_, bytes, problem) => {
     expect(() => read(new RequestReader(), bytes)).toThrow(problem);
   });
 });

@@ -1,4 +1,4 @@
-// What clients of Postfix read above a limit.
+// The replies that Postfix clients get when they exceed a rate limit.
 
 import { expect, it } from 'vitest';
 import { formatDelay, tooMany } from '../../../../src/mail/policy/replies.js';
@@ -13,7 +13,7 @@ it.each([
     '450 4.7.1 Too many recipients to b.test, try again in 12 minutes',
   ],
   ['of=bytes by=client', '::1', '452 4.7.1 Too many bytes from ::1, try again in 12 minutes'],
-])('%s', (row, subject, expected) => {
+])('formats the rejection for the limit %s', (row, subject, expected) => {
   const [limit] = policyConfigOf(`-limits=name=a ${row} max=1024 per=1h`).limits;
   const { responseCode, message } = tooMany(limit!, subject, 11 * 60_000 + 1);
   expect(`${responseCode} ${message}`).toBe(expected);
@@ -26,6 +26,6 @@ it.each([
   [60_001, '2 minutes'],
   [3_600_001, '2 hours'],
   [86_400_001, '2 days'],
-])('%i ms are %s', (ms, expected) => {
+])('formats %i ms as %s', (ms, expected) => {
   expect(formatDelay(ms)).toBe(expected);
 });

@@ -1,4 +1,4 @@
-// Which node a client gets.
+// The proxy's load balancing algorithms.
 
 import { describe, expect, it } from 'vitest';
 import { type Backend, type Balance, pick } from '../../../../src/mail/proxy/balance.js';
@@ -32,7 +32,7 @@ describe('balancing', () => {
     expect(nodes.map(({ sessions }) => sessions)).toEqual([3, 3, 6]);
   });
 
-  it('a client keeps its node, and only those of a lost node get others', () => {
+  it('keeps clients on their node, and remaps only the clients of a removed node', () => {
     const nodes = nodesOf({ a: 1, b: 1, c: 2 });
     const clients = Array.from({ length: 4_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`);
     const map = (among: readonly Node[]) =>
@@ -58,7 +58,7 @@ describe('balancing', () => {
     expect(turns('resources', nodes, 100)).toContain('a');
   });
 
-  it('has nobody to choose when there is no node', () => {
+  it('returns null when there are no nodes', () => {
     expect(pick('round-robin', [], '')).toBeNull();
     expect(pick('least-connections', [], '')).toBeNull();
   });

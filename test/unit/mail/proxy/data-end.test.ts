@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { DataEnd } from '../../../../src/mail/proxy/data-end.js';
 import { tries } from '../../../harness/scale.js';
 
-/** Bytes up to and with the end; -1 if there is none. */
+/** Length up to and including the terminator, or -1 if there is none. */
 function atProxy(chunks: readonly Buffer[]): number {
   const end = new DataEnd();
   let before = 0;
@@ -19,7 +19,7 @@ function atProxy(chunks: readonly Buffer[]): number {
   return -1;
 }
 
-/** The same as the parser of the nodes sees it. */
+/** The same length according to a mail node's parser. */
 async function atNode(chunks: readonly Buffer[]): Promise<number> {
   let left = -1;
   let wake = (): void => {};
@@ -55,7 +55,7 @@ describe('the end of a message', () => {
     ['x\n.\r\n', -1],
     ['x\r\n.\n', -1],
     ['..\r\n', -1],
-  ])('%j', async (all, expected) => {
+  ])('is detected correctly by proxy and node in %j', async (all, expected) => {
     for (const chunks of [[all], [...all]]) {
       const bytes = chunks.map((chunk) => Buffer.from(chunk));
       expect(atProxy(bytes)).toBe(expected);

@@ -1,4 +1,4 @@
-// Which nodes get sessions after they were down, or have lost some.
+// Health checks, slow start and circuit breaking in the proxy's node pool.
 
 import { beforeEach, expect, it } from 'vitest';
 import type { NodeLink } from '../../../../src/mail/proxy/node-link.js';
@@ -38,7 +38,7 @@ function turns(pool: NodePool, count: number): string {
   return Array.from({ length: count }, () => pool.choose('', NOBODY)?.id ?? '-').join('');
 }
 
-it('gives a node that has come back few sessions at first', () => {
+it('ramps up traffic to a restarted node (slow start)', () => {
   const pool = poolOf([facts('a'), facts('b')]);
   now = 60_000;
   pool.update([facts('a'), facts('b', { start: '2' })]);
@@ -61,7 +61,7 @@ it('a node is down after 3 failures in succession, and up after 2 successes', ()
   expect(report(true)).toBe(true);
 });
 
-it('leaves a node that is slow its sessions, and takes them from one that is silent', () => {
+it('keeps sessions on a slow node but fails those on an unresponsive node', () => {
   const pool = poolOf([facts('slow'), facts('silent')]);
   const [slow, silent] = pool.nodes;
   const lost: string[] = [];
@@ -77,7 +77,7 @@ it('leaves a node that is slow its sessions, and takes them from one that is sil
   expect([slow!.isUp, silent!.isUp, lost]).toEqual([false, false, ['silent']]);
 });
 
-it('begins no more than 50 sessions at a node at the same time', async () => {
+it('limits concurrent connection attempts to 50 per node', async () => {
   const pool = poolOf([facts('a')]);
   const [a] = pool.nodes;
   let finish = (): void => {};
@@ -91,7 +91,7 @@ it('begins no more than 50 sessions at a node at the same time', async () => {
   expect(turns(pool, 1)).toBe('a');
 });
 
-it('gives no sessions to a node that loses them, then one to try', () => {
+it('opens the circuit for a node that drops sessions, then allows one trial session', () => {
   const pool = poolOf([facts('a'), facts('b')]);
   const [a, b] = pool.nodes;
   for (let lost = 0; lost < 3; lost += 1) {
@@ -120,7 +120,7 @@ it('prefers nodes of its region, and takes others when those are gone', () => {
   expect(pool.nodes.map((node) => pool.isFar(node))).toEqual([false, true]);
 });
 
-it("lets the operator's function choose, or the usual way if it names no node", () => {
+it('uses a custom chooser, and falls back to the default if it names no node', () => {
   const chooser = (nodes: readonly { id: string }[], client: string): unknown =>
     client === '' ? nodes.at(-1)?.id : 'none';
   const pool = poolOf([facts('a'), facts('b'), facts('c')], { chooser });

@@ -10,13 +10,13 @@ import { silentLogger } from '../../../../src/observe/logger.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
-/** Keeps nothing. */
+/** A queue that discards messages. */
 const queue = { commit: async (id: string) => id } as unknown as MailQueue;
 
 it.each([
   [['Subject: x\r\n\r\nn', 'o\r\n'], false],
   [['Subject: x\r\n\r\nn\xc3', '\xb6\r\n'], true],
-])('the text %j needs BODY=8BITMIME, whatever the client has said: %s', async (text, expected) => {
+])('detects from the body %j whether BODY=8BITMIME is needed: %s', async (text, expected) => {
   const config = mailConfigOf('');
   const options = {
     ...config,

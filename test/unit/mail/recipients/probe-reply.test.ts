@@ -15,7 +15,7 @@ it.each([
   '550 Invalid recipient: <a@x.test>',
   '550 Requested action not taken: mailbox unavailable',
   '553 sorry, no mailbox here by that name',
-])('%s refuses the mailbox', (reply) => expect(existenceOf(reply)).toBe('unknown'));
+])('treats %s as an unknown recipient', (reply) => expect(existenceOf(reply)).toBe('unknown'));
 
 it.each([
   '554 5.7.1 <>: Sender address rejected: Access denied',
@@ -33,4 +33,4 @@ it.each([
   '530 5.7.0 Must issue a STARTTLS command first',
   '550 Administrative prohibition',
   '450 4.1.1 User unknown',
-])('%s does not', (reply) => expect(existenceOf(reply)).toBe('unsure'));
+])('treats %s as inconclusive', (reply) => expect(existenceOf(reply)).toBe('unsure'));

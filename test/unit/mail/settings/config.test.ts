@@ -75,7 +75,7 @@ describe('configuration of the SMTP node', () => {
     ]);
   });
 
-  it('takes the example for operators', () => {
+  it('accepts the example in the manual', () => {
     const example = blockWith('docs/mail/mail-nodes.md', 'relay_domains');
     const hash = '$scrypt$ln=14,r=8,p=5$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA';
     const config = mailConfigOf(example.replace(/\$scrypt[^"]*/, () => hash));
@@ -85,7 +85,7 @@ describe('configuration of the SMTP node', () => {
     });
   });
 
-  it('understands what people copy from main.cf', () => {
+  it('accepts values in Postfix main.cf syntax', () => {
     const config = mailConfigOf(`
 smtp:
   mynetworks: 127.0.0.0/8 [::ffff:127.0.0.0]/104 [::1]/128 172.17.0.0/16
@@ -111,7 +111,7 @@ next_hop: { host: "[smtp.provider.test]:587" }
     expect(() => mailConfigOf(yaml)).toThrow(reason);
   });
 
-  it('knows what ports are for', () => {
+  it('assigns each port its relay or submission role', () => {
     const user = 'ann:$scrypt$ln=14,r=8,p=5$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA';
     const config = mailConfigOf(`smtp:
   ports: [25, 587, submission:2587, relay:465, 2525, { purpose: submission, port: 26 }]

@@ -1,4 +1,4 @@
-// A configuration for 0.1.0, as settings of today.
+// Translation of 0.1.0 configurations to current settings.
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { loadMailConfig } from '../../../../src/mail/settings/config.js';
 import { REPOSITORY } from '../../../harness/repository.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
-it('says what is different now', () => {
+it('loads a 0.1.0 configuration and notes what has changed', () => {
   const file = join(REPOSITORY, 'test/releases/fixtures/0.1.0/smtp.yaml');
   const command = loadMailConfig({ argv: [`-config=${file}`], env: {} }, 'machine');
   if (command.do !== 'run') throw new Error(command.do);
@@ -33,7 +33,7 @@ it('has no limit for a maximum of 0', () => {
   expect(limits.map(({ name }) => name)).toEqual(['logins']);
 });
 
-it('prefers flags and variables of today', () => {
+it('gives current flags and environment variables precedence over legacy keys', () => {
   const text = 'smtp: { recipient_domains: [a.test] }\nrate_limit: { max: 5 }';
   const config = mailConfigOf(text, ['--smtp-relay-domains=b.test'], { LIMITS: '' });
   expect(config.relayDomains).toEqual(['b.test']);

@@ -6,7 +6,7 @@ import { certificateProblem } from '../../../../src/mail/status/certificate-expi
 import { certificate } from '../../../harness/certificates.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
-it('tells two weeks before, and afterwards', () => {
+it('warns from two weeks before a certificate expires, and after it has expired', () => {
   const directory = temporaryDirectory();
   const pem = readFileSync(certificate(directory, 'mx', null, 30).cert, 'utf8');
   rmSync(directory, { recursive: true });

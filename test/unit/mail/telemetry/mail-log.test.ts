@@ -45,7 +45,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** What the events of `write` are in the log. */
+/** Returns the log output that `write` produces. */
 function logged(format: 'text' | 'json', write: (log: ReturnType<typeof createLogger>) => void) {
   const file = join(directory, 'mail.log');
   const forms = { [MAIL_LOG]: postfixLines('mx.test', 42) };
@@ -106,7 +106,7 @@ function refusals(log: ReturnType<typeof createLogger>): void {
 }
 
 describe('the mail log', () => {
-  it('has refusals as Postfix does, so that fail2ban finds the client', () => {
+  it('records rejections in Postfix format, so that fail2ban finds the client', () => {
     const { lines } = logged('text', refusals);
     expect(lines.map((line) => line.slice(line.indexOf('helios/') + 7))).toEqual([
       'smtpd[42]: NOQUEUE: reject: RCPT from pc.test[192.0.2.7]: 554 5.7.1 <b@x.test>: Denied, never; from=<a@example.org> to=<b@x.test> proto=SMTP helo=<pc>',
@@ -116,12 +116,12 @@ describe('the mail log', () => {
     ]);
   });
 
-  it('has deleted messages', () => {
+  it('records deleted messages', () => {
     const { lines } = logged('text', (log) => logRemoved(log, 'm1'));
     expect(lines[0]).toMatch(/ helios\/postsuper\[42\]: m1: removed$/);
   });
 
-  it('has the lines of Postfix', () => {
+  it('records the lifecycle of a message in Postfix format', () => {
     const { lines } = logged('text', oneDay);
     expect(lines.every((line) => /^\d{4}-\d\d-\d\dT[\d:.]+Z mx\.test helios\//.test(line))).toBe(
       true,
@@ -138,7 +138,7 @@ describe('the mail log', () => {
     ]);
   });
 
-  it('has an object for each event in JSON', () => {
+  it('writes one object per event in JSON format', () => {
     const events = logged('json', oneDay).lines.map((line) => JSON.parse(line));
     expect(events.map(({ event }) => event).join(' ')).toBe(
       'accepted sent deferred bounced notified accepted',

@@ -1,4 +1,4 @@
-// Moments as people type them.
+// Parsing of restore points for point-in-time recovery.
 
 import { expect, it } from 'vitest';
 import { isWithin, parseRestorePoint } from '../../../../src/store/backup/moment.js';
@@ -10,22 +10,22 @@ it.each<[string, number]>([
   ['2026-01-31 12:00:01.123456Z', Date.UTC(2026, 0, 31, 12, 0, 1, 123)],
   ['2026-01-31', new Date(2026, 0, 31).getTime()],
   ['2026-01-31 12:30', new Date(2026, 0, 31, 12, 30).getTime()],
-])('%s is a time', (text, time) => {
+])('parses the restore point %s as a time', (text, time) => {
   expect(parseRestorePoint(text)).toEqual({ time });
 });
 
-it('is an entry if it is only a number', () => {
+it('parses a plain number as a log index', () => {
   expect(parseRestorePoint('1234')).toEqual({ index: 1234 });
 });
 
 it.each(['', 'yesterday', '2026-13-01', '12:00', '-5', '2026-01-31T25:00:00Z'])(
-  '%j is no moment',
+  'rejects the restore point %j',
   (text) => {
     expect(parseRestorePoint(text)).toBeNull();
   },
 );
 
-it('includes the entry of that time', () => {
+it('includes the entry exactly at the restore point', () => {
   const entry = { index: 7, time: 1000 };
   expect(isWithin(entry, { time: 1000 })).toBe(true);
   expect(isWithin(entry, { time: 999 })).toBe(false);

@@ -75,7 +75,7 @@ interface Family {
   readonly add: (member: string) => string[];
   readonly remove: string;
   readonly scan: string;
-  /** Texts per element in a scan. */
+  /** Number of strings per element in a scan reply. */
   readonly width: number;
 }
 
@@ -129,7 +129,7 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
     expect(calls).toBeLessThan(3500 / 7 + 50);
   });
 
-  it('returns a small collection in one scan, filtered', () => {
+  it('is returned by a single filtered scan while small', () => {
     run(...fill(['apple', 'pear', 'avocado']));
     const [cursor, items] = run(scan, 'k', '0', 'match', 'a*', 'count', '1') as [string, string[]];
     expect(cursor).toBe('0');
@@ -139,7 +139,7 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
     expect(run(scan, 'k', 'x')).toMatchObject({ text: 'ERR invalid cursor' });
   });
 
-  it('is deleted with its last element, and its memory too', () => {
+  it('is deleted and its memory freed when its last element is removed', () => {
     for (const count of [3, 700]) {
       const members = numbered(count, 'member');
       run(...fill(members));
@@ -151,7 +151,7 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
     }
   });
 
-  it('has events for changes only', () => {
+  it('emits keyspace events only for actual changes', () => {
     const [command] = fill(['a']);
     run(...fill(['a']));
     expect(events).toEqual(['new k', `${command} k`]);
@@ -175,7 +175,7 @@ it('removes most of a large sorted set without reading what it removes', () => {
   expect(collect).toHaveBeenCalled();
 });
 
-// Members of different versions have to stop a script at the same place.
+// Members of different versions must abort a script at the same point.
 it.each([
   [100, 300],
   [1000, 250],
@@ -216,11 +216,11 @@ describe('keys that are moved or stored', () => {
   it.each([
     ['texts', []],
     ['integers', ['member 0', 'member 1']],
-  ])('a large union that begins with %s has the order of members added one by one', (_, gone) => {
+  ])('keep insertion order in a large union that starts with %s', (_, gone) => {
     const membersOf = (key: string): string[] => [...(context.db.peek(key, 1000) as SetValue)];
     for (let i = 0; i < 3000; i++) run('sadd', 'large', `member ${i}`);
     run('sadd', 'large', '1', '2', '3');
-    // The last members take their places.
+    // Each removed member is replaced by the last member.
     for (const member of gone) run('srem', 'large', member);
     run('sadd', 'other', 'x', 'member 7', '3');
     run('sunionstore', 'union', 'large', 'other');
@@ -230,7 +230,7 @@ describe('keys that are moved or stored', () => {
     expect(membersOf('union')).toEqual(membersOf('one by one'));
   });
 
-  it('get a result without an expiry, or are deleted if it is empty', () => {
+  it('lose their TTL when a result is stored, and are deleted if the result is empty', () => {
     run('sadd', 'a', '1', '2');
     run('sadd', 'b', '3');
     run('rpush', 'dst', 'old');
@@ -306,7 +306,7 @@ describe('random choices', () => {
   });
 });
 
-describe('an error', () => {
+describe('a command error', () => {
   it.each([
     ['hset', 'k', 'f', 'v', 'g'],
     ['hincrby', 'h', 'f', '1'],
@@ -326,7 +326,7 @@ describe('an error', () => {
     ['zmpop', '2', 'none', 'h', 'min'],
     ['spop', 's', '-1'],
     ['lpop', 'l', 'x'],
-  ])('leaves everything as it was: %s %s', (...args) => {
+  ])('leaves the data unchanged: %s %s', (...args) => {
     run('hset', 'h', 'f', 'text', 'n', '1');
     run('zadd', 'z', 'inf', 'i');
     run('rpush', 'l', 'x');
@@ -339,7 +339,7 @@ describe('an error', () => {
     expect(context.db.bytes).toBe(before);
   });
 
-  it('is the reply of every command to a key of another type', () => {
+  it('is returned by every command for a key of the wrong type', () => {
     context.db.set('string', 'text');
     for (const command of commands.values()) {
       const count = Math.max(command.arity < 0 ? -command.arity : command.arity, 2);

@@ -116,7 +116,7 @@ class Pair {
     expect(found).toEqual(expected);
   }
 
-  /** The recruit's snapshot is written at once, the other's while the data changes. */
+  /** Compares the reloaded member's snapshot with one that the other writes during changes. */
   compare(): void {
     expect(stateOf(this.recruit)).toEqual(stateOf(this.veteran));
     const expected = writeRdb(this.recruit.machine.keyspace);
@@ -133,8 +133,8 @@ function stateOf({ machine: { keyspace } }: LoneMachine): unknown {
 
 afterAll(removeTemporaryDirectories);
 
-describe('a member that is loaded from a snapshot again and again', () => {
-  it('stays equal to one that keeps its history', async () => {
+describe('a member that is repeatedly reloaded from a snapshot', () => {
+  it('stays identical to a member that never restarts', async () => {
     const path = `${temporaryDirectory()}/dump.rdb`;
     for (let seed = 1; seed <= tries(3); seed++) {
       const pair = new Pair(seed);

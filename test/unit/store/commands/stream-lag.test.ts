@@ -9,7 +9,7 @@ it.each([
   { level: 3, kept: 2, lag: 4 },
   { level: 4, kept: 2, lag: 2 },
   { level: 4, kept: 0, lag: 0 },
-])('at level $level, with $kept of 4 unread entries left, it is $lag', ({ level, kept, lag }) => {
+])('at level $level, consumer group lag is $lag with $kept of 4 unread entries left', ({ level, kept, lag }) => {
   const member = new LoneMachine();
   member.raise(level);
   member.write('xgroup', 'create', 's', 'g', '0', 'mkstream');

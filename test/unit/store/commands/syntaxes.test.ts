@@ -1,4 +1,4 @@
-// Each command that takes arguments has a syntax, which allows as many as its row does.
+// Every command with arguments has a syntax that matches its arity.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -18,7 +18,7 @@ function sum(lengths: readonly Length[]): Length {
   return { least: add('least'), most: add('most') };
 }
 
-/** How many arguments one node can stand for. */
+/** The minimum and maximum number of arguments that a syntax node matches. */
 function lengthOf(node: SyntaxNode): Length {
   const inner = node.parts.map(lengthOf);
   const value =
@@ -35,7 +35,7 @@ function lengthOf(node: SyntaxNode): Length {
   };
 }
 
-/** The arity of their rows, which is that of Redis, allows more or fewer than they take. */
+/** Commands whose declared arity, copied from Redis, differs from what they accept. */
 const OTHER_ARITY = [
   'quit',
   'psync',
@@ -45,7 +45,7 @@ const OTHER_ARITY = [
   'sentinel|set',
 ];
 
-it('the syntax of each command fits the number of its arguments', () => {
+it('the syntax of each command matches its arity', () => {
   const wrong = allCommands.rows
     .filter((row) => allCommands.childrenOf(row).length === 0 && !OTHER_ARITY.includes(row.name))
     .map((row) => {
@@ -64,7 +64,7 @@ it('each syntax belongs to a command', () => {
   expect(new Set(names).size).toBe(names.length);
 });
 
-it('reads choices, groups, words before values and repetitions', () => {
+it('parses alternatives, blocks, tokens and repetitions', () => {
   const shapeOf = ({ name, type, parts, ...rest }: SyntaxNode): unknown => {
     const marks = [
       rest.token,
@@ -85,7 +85,7 @@ it('reads choices, groups, words before values and repetitions', () => {
   ]);
 });
 
-it('HELP marks the values in a syntax', () => {
+it('HELP shows placeholders in angle brackets', () => {
   const server = new FakeServer();
   expect(plain(server.run(server.connect(), 'client', 'help'))).toEqual(
     expect.arrayContaining([
@@ -97,6 +97,6 @@ it('HELP marks the values in a syntax', () => {
   );
 });
 
-it.each(['a [b', 'a b]', '<a | >', '[] a', 'a <b]'])('refuses %j', (text) => {
+it.each(['a [b', 'a b]', '<a | >', '[] a', 'a <b]'])('rejects the malformed syntax %j', (text) => {
   expect(() => syntaxTree(text)).toThrow('syntax');
 });

@@ -35,7 +35,7 @@ describe('a new node', () => {
     ['a cluster', 'join', [node('a', 'member', ['a'])]],
     ['a cluster that lists its ID', 'wait', [node('a', 'member', ['a', 'm'])]],
     ['two clusters', 'wait', [node('a', 'member', ['a']), node('b', 'member', ['b'])]],
-  ])('with bootstrap that finds %s will %s', (_, action, nodes) => {
+  ])('that may bootstrap and discovers %s will %s', (_, action, nodes) => {
     expect(planJoin(self, { nodes, ignored: [] }).action).toBe(action);
     const plain = planJoin({ ...self, mayBootstrap: false }, { nodes, ignored: [] });
     expect(plain.action).toBe(action === 'join' ? 'join' : 'wait');
@@ -78,7 +78,7 @@ describe('discovery settings', () => {
     expect(configured(['-discovery-mdns', ...flags]).err).toContain(text);
   });
 
-  it('of an SMTP node need a secret and a name', () => {
+  it('require a secret and a valid name on an SMTP node', () => {
     expect(() => mailConfigOf('store: { url: "valkey+mdns://helios" }')).toThrow('is required');
     expect(() => mailConfigOf('store: { url: "valkey+mdns://helios:6379" }')).toThrow('bad name');
   });

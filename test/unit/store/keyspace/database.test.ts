@@ -124,7 +124,7 @@ describe('Database', () => {
     expect(keyspace.touches.touchedSince(0, 'absent', 4, 6)).toBe(false);
   });
 
-  it('swaps contents with expiries and counts', () => {
+  it('swaps keys, expiries and counters with another database', () => {
     const { keyspace, db } = fresh();
     const other = keyspace.database(1);
     db.set('a', '1');
@@ -146,7 +146,7 @@ describe('Database', () => {
     expect(fresh().db.randomKey(new Rng(1), 10)).toBeUndefined();
   });
 
-  it('has the same size as a recount, after any history and after a load', () => {
+  it('tracks the same size as a full recount, after any changes and after a load', () => {
     const key = fc.constantFrom('a', 'bb', 'c'.repeat(30));
     const kind = fc.constantFrom(
       ...([

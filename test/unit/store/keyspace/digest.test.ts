@@ -150,7 +150,7 @@ describe('different contents', () => {
     expect(new Set(variants).size).toBe(variants.length);
   });
 
-  it('change the digest for every bit of a text of any length', () => {
+  it('have different digests when any single bit of a string is flipped', () => {
     for (const length of LENGTHS.filter((each) => each > 0 && each < 100)) {
       const bytes = Buffer.alloc(length, 'q');
       const seen = new Set([of(bytes.latin1Slice())]);
@@ -163,7 +163,7 @@ describe('different contents', () => {
     }
   });
 
-  it('do not collide in either half, for many similar keys', () => {
+  it('rarely collide in either half of the digest for similar keys', () => {
     const rng = new Rng(1);
     const low = new Set<string>();
     const high = new Set<string>();

@@ -9,7 +9,7 @@ const key = fc.oneof(fc.constantFrom('', 'lock', 'a'), fc.nat(300).map(String));
 const step = fc.record({ key, adds: fc.boolean() });
 
 describe('an entry map', () => {
-  it('returns the values that a Map has', () => {
+  it('behaves like a Map under random operations', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 400, size: 'max' }), (steps) => {
         const map = new EntryMap<number>();
@@ -27,7 +27,7 @@ describe('an entry map', () => {
     );
   });
 
-  it('keeps the entry of a key that is removed again and again', () => {
+  it('reuses the entry of a key that is repeatedly removed and added', () => {
     const map = new EntryMap<number>();
     for (let i = 0; i < 3; i++) {
       map.set('lock', i);
@@ -41,7 +41,7 @@ describe('an entry map', () => {
     expect(map.size).toBe(0);
   });
 
-  it('has the same entries after its parts were divided, whatever the keys have in common', () => {
+  it('keeps all entries when it splits, even for keys with a common prefix or suffix', () => {
     const map = new EntryMap<number>();
     const keyOf = (i: number) => (i % 2 === 0 ? `key:${i}` : `${i}${'.'.repeat(32)}`);
     for (let i = 0; i < 80_000; i++) map.set(keyOf(i), i);

@@ -1,4 +1,4 @@
-// Fields of hashes that expire: which are deleted when, and what a snapshot keeps of them.
+// Hash field expiry: deletion order, visibility and snapshots.
 
 import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -19,7 +19,7 @@ function hashOf(size: number, expireAt: (i: number) => number): HashValue {
   return hash;
 }
 
-it('a hash takes no more memory after its last expiry is removed', () => {
+it('a hash frees its TTL memory when the last field TTL is removed', () => {
   const plain = hashOf(600, () => 0);
   const hash = hashOf(600, (i) => 1000 + i);
   expect(hash.bytes).toBeGreaterThan(plain.bytes);
@@ -69,7 +69,7 @@ it('commands do not see fields that have expired but are not deleted yet', () =>
   expect(member.read('HPTTL', 'h', 'FIELDS', '1', 'f999')).toEqual([-1]);
 });
 
-it('a snapshot keeps when fields expire, also while they change', async () => {
+it('a snapshot preserves field TTLs, even during concurrent changes', async () => {
   const keyspace = new Keyspace();
   const database = keyspace.database(0);
   for (let i = 0; i < 40; i++) {

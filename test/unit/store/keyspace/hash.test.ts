@@ -17,7 +17,7 @@ function step(hash: HashValue, rng: Rng, fields: number): string {
 }
 
 describe('HashValue', () => {
-  it('has the contents of a Map, at every size', () => {
+  it('behaves like a Map at every size', () => {
     const rng = new Rng(1);
     for (const fields of [5, 100, 511, 600]) {
       const hash = new HashValue();
@@ -68,7 +68,7 @@ describe('HashValue', () => {
     expect(long.encoding).toBe('hashtable');
   });
 
-  it('becomes a hashtable before a listpack has more entries than it can count', () => {
+  it('becomes a hashtable before the listpack entry count overflows', () => {
     const limits = packingLimits(() => 1_000_000);
     const fields = Array.from({ length: limits.hashEntries }, (_, i) => [String(i), ''] as const);
     const hash = HashValue.restore(fields, 'listpack', limits);

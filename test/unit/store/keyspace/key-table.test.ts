@@ -46,7 +46,7 @@ describe('KeyTable', () => {
     expect(expiries).toEqual(expiries.map((_, i) => (i % 3 === 0 ? 1000 + i : 0)));
   });
 
-  it('returns values of any size and type, while memory is moved together', () => {
+  it('preserves values of any size and type during compaction', () => {
     const rng = new Rng(1);
     const table = new KeyTable();
     const model = new Map<string, string>();
@@ -78,7 +78,7 @@ describe('KeyTable', () => {
     expect([table.size, table.bytes]).toEqual([0, 0]);
   });
 
-  it.each([10, 5000, 100_000])('takes more keys than the %i that it expects', (expected) => {
+  it.each([10, 5000, 100_000])('grows beyond a size hint of %i keys', (expected) => {
     const table = new KeyTable();
     table.expect(expected);
     for (let i = 0; i < 20_000; i++) table.insert(`k${i}`, i);
@@ -87,7 +87,7 @@ describe('KeyTable', () => {
     expect(new Set(table.slots()).size).toBe(20_000);
   });
 
-  it('has keys of any length and bytes', () => {
+  it('stores binary keys of any length', () => {
     const table = new KeyTable();
     const keys = ['', '\0', '\0\0', 'a', 'a\0', '\xff', 'x'.repeat(5000), 'x'.repeat(5001)];
     keys.push('y'.repeat(3_000_000));
@@ -106,7 +106,7 @@ describe('KeyTable', () => {
     expect(sorted.map((slot) => table.keyAt(slot))).toEqual([...keys].sort());
   });
 
-  it('is a map with fixed slots under any history, and equal for equal histories', () => {
+  it('keeps slots stable and assigns them deterministically under random operations', () => {
     const step = fc.tuple(fc.boolean(), fc.integer({ min: 0, max: 20 }).map(String));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {

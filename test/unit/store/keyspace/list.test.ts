@@ -46,7 +46,7 @@ function removeEqual(model: string[], value: string, limit: number, fromTail: bo
 }
 
 describe('ListValue', () => {
-  it('keeps a range, as if the others were popped', () => {
+  it('trims to a range with the same result as popping the other elements', () => {
     const rng = new Rng(3);
     for (let i = 0; i < 300; i++) {
       const model = Array.from({ length: rng.below(1500) }, () => `v${rng.below(1000)}`);
@@ -69,7 +69,7 @@ describe('ListValue', () => {
     }
   });
 
-  it('has the contents of an array, in one chunk and in many', () => {
+  it('behaves like an array, with one chunk or many', () => {
     const rng = new Rng(1);
     for (const limit of [3, 200, 257, 3000]) {
       const list = new ListValue();

@@ -1,4 +1,4 @@
-// Compares a listpack and an intset with arrays, in their own memory and in a part of other memory.
+// Compares listpacks and intsets with arrays, both standalone and embedded in a larger buffer.
 
 import { describe, expect, it } from 'vitest';
 import type { Span } from '../../../../src/base/latin1.js';
@@ -28,7 +28,9 @@ function texts(pack: Listpack): string[] {
   return found;
 }
 
-/** The same listpack in the middle of another buffer, of which nobody may change the rest. */
+/**
+ * Copies the listpack into a larger buffer. `check` verifies that the surrounding bytes are intact.
+ */
 function embedded(pack: Listpack, spare: number): { copy: Listpack; check: () => void } {
   const bytes = Buffer.alloc(20 + pack.length + spare + 20, 7);
   pack.copyTo(bytes, 20);
@@ -42,7 +44,7 @@ function embedded(pack: Listpack, spare: number): { copy: Listpack; check: () =>
 }
 
 describe('Listpack', () => {
-  it('returns any texts and finds each of them', () => {
+  it('stores and finds arbitrary strings', () => {
     const pack = new Listpack();
     const all = [...new Set([...INTEGERS, ...TEXTS])];
     for (const text of all) {
@@ -61,7 +63,7 @@ describe('Listpack', () => {
     expect(pack.find('absent', pack.first, 1)).toBe(-1);
   });
 
-  it('has the content of an array after any edits, in its own memory and in others', () => {
+  it('behaves like an array under random edits, standalone or embedded', () => {
     const rng = new Rng(1);
     for (let run = 0; run < 40; run++) {
       let pack = new Listpack();
@@ -100,7 +102,7 @@ describe('Listpack', () => {
     }
   });
 
-  it('finds only every second entry of a hash', () => {
+  it('searches only the fields of a hash, not its values', () => {
     const pack = new Listpack();
     for (const text of ['a', 'b', 'b', '1', '1', 'a']) pack.push(text);
     expect(pack.find('b', pack.first, 2)).toBe(pack.seek(2));
@@ -110,7 +112,7 @@ describe('Listpack', () => {
 });
 
 describe('PackedBytes', () => {
-  it('edits in the same memory again, also after a collection that was not stored', () => {
+  it('reuses its scratch buffer, even after an abandoned edit', () => {
     const target = Buffer.alloc(100);
     const edited = (): ArrayBufferLike => {
       const pack = new Listpack();
@@ -126,7 +128,7 @@ describe('PackedBytes', () => {
 });
 
 describe('Intset', () => {
-  it('has sorted integers of any size, as wide as the largest was', () => {
+  it('keeps integers sorted and widens to fit the largest', () => {
     const rng = new Rng(2);
     const intset = new Intset();
     const model = new Map<string, bigint>();
@@ -154,7 +156,7 @@ describe('Intset', () => {
     expect(checkIntset(whole(damaged.subarray(1)))).not.toBeNull();
   });
 
-  it('has short integers, whatever others had', () => {
+  it('starts with 2-byte integers regardless of earlier intsets', () => {
     new Intset().insert(0, 2 ** 40);
     const intset = new Intset();
     intset.insert(0, 1);
@@ -164,7 +166,7 @@ describe('Intset', () => {
   it.each([
     [2, [-30_000, -1, 0, 30_000]],
     [4, [-(2 ** 31), -1, 65_536, 2 ** 31 - 1]],
-  ])('is checked with %i bytes for each integer', (width, values) => {
+  ])('is validated with %i-byte integers', (width, values) => {
     const intset = new Intset();
     for (const value of values) intset.insert(intset.count, value);
     expect(intset.length).toBe(8 + 4 * width);

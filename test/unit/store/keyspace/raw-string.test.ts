@@ -9,7 +9,7 @@ const bytes = fc
   .map((array) => Buffer.from(array).toString('latin1'));
 
 describe('RawString', () => {
-  it('behaves like a string that is cut and padded with zeros', () => {
+  it('behaves like a zero-padded string under random edits', () => {
     const edit = fc.tuple(fc.constantFrom('append', 'write', 'setByte', 'grow'), fc.nat(80), bytes);
     fc.assert(
       fc.property(bytes, fc.array(edit, { maxLength: 30 }), (start, edits) => {
@@ -28,7 +28,7 @@ describe('RawString', () => {
     );
   });
 
-  it('grows in limited steps and counts its buffer', () => {
+  it('bounds its spare capacity and accounts for it', () => {
     const raw = new RawString('');
     for (let i = 0; i < 100_000; i++) raw.append('x');
     expect(raw.length).toBe(100_000);

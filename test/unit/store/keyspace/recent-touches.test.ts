@@ -1,4 +1,4 @@
-// What WATCH knows of the last changes, within its limits.
+// The bounded record of recent key changes that WATCH uses.
 
 import { describe, expect, it } from 'vitest';
 import { RecentTouches } from '../../../../src/store/keyspace/recent-touches.js';
@@ -6,7 +6,7 @@ import { RecentTouches } from '../../../../src/store/keyspace/recent-touches.js'
 const MEGABYTE = 2 ** 20;
 
 describe('RecentTouches', () => {
-  it('knows fewer changes if their keys are long', () => {
+  it('remembers fewer changes when keys are long', () => {
     const touches = new RecentTouches();
     const key = (index: number): string => `${index}`.padEnd(MEGABYTE);
     for (let index = 1; index <= 50; index++) touches.record(0, key(index), index);
@@ -20,7 +20,7 @@ describe('RecentTouches', () => {
     expect(touches.touchedSince(0, key(97), 96, 101)).toBe(true);
   });
 
-  it('gives the answers of the one whose dump it has loaded', () => {
+  it('behaves identically after dump and load', () => {
     const first = new RecentTouches();
     const second = new RecentTouches();
     for (const each of [first, second]) each.limitLength();

@@ -1,4 +1,4 @@
-// The memory of records stays in proportion to what they hold, whatever is written and freed.
+// Record memory stays proportional to the live data under any pattern of writes and frees.
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
@@ -9,10 +9,10 @@ class Records {
   readonly pages = new RecordPages();
   readonly positions: number[] = [];
   readonly #lengths: number[] = [];
-  /** Pages in use at the same time: the numbers of released ones are used again. */
+  /** Peak number of pages in use. The numbers of released pages are reused. */
   pagesMost = 0;
 
-  /** Replaces the record of a slot by one with a key of a length, or frees it (-1). */
+  /** Replaces a slot's record with one whose key has this length. -1 frees the record. */
   set(slot: number, length: number): void {
     if (this.#lengths[slot] !== undefined) {
       this.pages.free(this.positions[slot]!, unitsOf(this.#lengths[slot], 0));
@@ -52,7 +52,7 @@ describe('RecordPages', () => {
     expect(records.pagesMost).toBeLessThan(12);
   });
 
-  it('uses few pages when small records that stay are between large ones that go', () => {
+  it('uses few pages when small long-lived records alternate with large short-lived ones', () => {
     const records = new Records();
     for (let i = 1; i < 60_000; i++) {
       records.set(0, i % 2 === 0 ? 16_000 : 0);

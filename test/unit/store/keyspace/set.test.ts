@@ -24,7 +24,7 @@ function step(set: SetValue, rng: Rng, make: MakeMember, range: number): string 
 }
 
 describe('SetValue', () => {
-  it('has the contents of a Set, at every size and encoding', () => {
+  it('behaves like a Set at every size and encoding', () => {
     const rng = new Rng(1);
     for (const make of [integers, names, mixed]) {
       for (const range of [5, 127, 130, 512, 520, 900]) {
@@ -46,7 +46,7 @@ describe('SetValue', () => {
     }
   });
 
-  it('iterates integers in numeric order, also above 2^53', () => {
+  it('iterates integers in numeric order, even above 2^53', () => {
     const set = new SetValue();
     const members = ['9223372036854775807', '5', '-9223372036854775808', '9007199254740993', '-7'];
     for (const member of members) set.add(member);

@@ -51,7 +51,7 @@ function expectSame(sortedSet: SortedSetValue, model: Map<string, number>): void
 }
 
 describe('SortedSetValue', () => {
-  it('gives up ranges of ranks, as if member by member', () => {
+  it('removes a rank range with the same result as removing each member', () => {
     const rng = new Rng(2);
     for (const size of [3, 128, 700, 5000]) {
       const whole = new SortedSetValue();
@@ -82,7 +82,7 @@ describe('SortedSetValue', () => {
     }
   });
 
-  it('has the contents of a sorted Map, at every size', () => {
+  it('behaves like a sorted Map at every size', () => {
     const rng = new Rng(1);
     for (const range of [5, 127, 130, 300, 3000]) {
       const sortedSet = new SortedSetValue();
@@ -203,9 +203,9 @@ describe('SortedSetValue', () => {
     }
   });
 
-  // The second one grows beyond a part of its index (entry-map.ts) meanwhile.
+  // At the larger size, the index (entry-map.ts) splits during the scan.
   it.each([2000, 15_500])(
-    'returns every member that exists during the whole scan, of %i',
+    'returns every member that exists during the whole scan (%i members)',
     (all) => {
       const rng = new Rng(5);
       const sortedSet = new SortedSetValue();

@@ -1,9 +1,9 @@
-// The key that a table looks for: only the memory for usual keys is kept.
+// The reusable buffer for key lookups.
 
 import { expect, it } from 'vitest';
 import { LookupKey } from '../../../../src/store/keyspace/sought-key.js';
 
-it('does not keep the memory for a very long key', () => {
+it('releases its buffer after looking up a very long key', () => {
   const sought = new LookupKey();
   sought.setText('short');
   const { hash } = sought;

@@ -1,4 +1,4 @@
-// A stream and its copy have the same nodes until one of them changes.
+// A stream and its copy share nodes until one of them changes.
 
 import { expect, it } from 'vitest';
 import { StreamValue } from '../../../../src/store/keyspace/stream.js';
@@ -20,7 +20,7 @@ function change(stream: StreamValue): void {
 
 const contentOf = (stream: StreamValue): unknown => [stream.size, stream.bytes, [...stream]];
 
-it.each(['stream', 'copy'])('a change of the %s does not reach the other one', (which) => {
+it.each(['stream', 'copy'])('a stream and its copy are independent when the %s changes', (which) => {
   const stream = filled();
   const copy = stream.copy();
   expect(copy.nodes.filter((node, at) => node === stream.nodes[at])).toHaveLength(5);

@@ -37,7 +37,7 @@ const bytes = fc
   );
 
 describe('cjson', () => {
-  it.each([65_530, 65_534, 65_535, 3_000_000])('keeps strings of %i bytes', (length) => {
+  it.each([65_530, 65_534, 65_535, 3_000_000])('round-trips strings of %i bytes', (length) => {
     for (const text of ['a'.repeat(length), '\n'.padStart(length, 'a'), 'b"'.repeat(length >> 1)]) {
       for (const json of [JSON.stringify(text), JSON.stringify([text, { key: text }])]) {
         expect(run('return cjson.encode(cjson.decode(ARGV[1]))', json) === json).toBe(true);
@@ -81,7 +81,7 @@ describe('cjson', () => {
     );
   });
 
-  it('accepts any text, with a value or an error as result', () => {
+  it('returns a value or a parse error for arbitrary input', () => {
     const soup = fc
       .array(fc.constantFrom(...'[]{}:,"\\/tfn0123456789.-+eEu \n\0\xff'.split(''), 'null', 'true'))
       .map((parts) => parts.join(''));
@@ -119,7 +119,7 @@ describe('cmsgpack', () => {
     );
   });
 
-  it('accepts any bytes, with values or an error as result', () => {
+  it('returns values or a decoding error for arbitrary bytes', () => {
     fc.assert(
       fc.property(bytes, (text) => {
         const script = 'local ok, e = pcall(cmsgpack.unpack, ARGV[1]) return ok and "ok" or e';
@@ -150,7 +150,7 @@ describe('struct', () => {
   });
 });
 
-describe('numbers', () => {
+describe('number handling', () => {
   it('prints %.14g like the C library', () => {
     const any = fc.oneof(
       fc.double({ noNaN: true }),

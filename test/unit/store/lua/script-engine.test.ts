@@ -121,7 +121,7 @@ describe('a run', () => {
   });
 });
 
-it('the metatables of read-only tables can be changed only before the third level', () => {
+it('the metatables of read-only tables are writable only below feature level 3', () => {
   const bench = new Bench();
   const script = 'getmetatable(_G).__index = {} return "changed"';
   expect(bench.run(script).text).toMatch(/Attempt to modify a readonly table/);
@@ -153,7 +153,7 @@ describe('hostile scripts', () => {
     expect(outcome).toEqual({ kind: 'fuel', text: '', fuel: 0 });
   });
 
-  it('are stopped when they go on without memory', () => {
+  it('are stopped if they keep catching out-of-memory errors', () => {
     const eat = 'for i = 1, 1e9 do t[#t + 1] = {} end';
     const { kind } = new Bench().run(`local t = {} while true do pcall(function() ${eat} end) end`);
     expect(kind).toBe('fuel');

@@ -1,5 +1,5 @@
-// The audit log while a cluster is upgraded: a key below feature level 3, and a part of the state
-// from then on. Members of the version before must be able to load what is written below the level.
+// The audit log during a rolling upgrade: a key below feature level 3, and a state part from then
+// on. Older members must be able to load snapshots written below level 3.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { afterAll, beforeEach, expect, it } from 'vitest';
 import { AUDIT_DATABASE, AuditLog, auditCommand } from '../../../../src/store/machine/audit-log.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 
-/** What a snapshot of the version before has besides the keys. */
+/** The state parts in a level 2 snapshot. */
 const FORMER = ['level', 'settings', 'users', 'origins', 'touches', 'scripts'];
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-audit-'));
@@ -26,7 +26,7 @@ const actions = (): string[] =>
   member.machine.audit.newest(10, null).map(({ items }) => items.at(-1)!);
 const fields = (): string[] => Object.keys(member.machine.dumpState().parts);
 
-it('moves from its key into the state when the last member is upgraded', async () => {
+it('the audit log moves from a key into the replicated state at feature level 3', async () => {
   member.raise(2);
   add('first');
   add('second');
@@ -34,7 +34,7 @@ it('moves from its key into the state when the last member is upgraded', async (
   expect(fields()).toEqual(FORMER.map((name) => `helios-part-${name}`));
   const former = member.machine.dumpState();
 
-  // Whoever wrote an entry in the future would be the last one for ever.
+  // An entry with a future id would otherwise stay the newest forever.
   member.writeOwn(AUDIT_DATABASE, 'XADD', 'helios:audit', '9999999999999-1', 'action', 'forged');
   const ids = member.machine.audit.newest(10, null).map(({ id }) => id);
   member.raise(3);
@@ -45,7 +45,7 @@ it('moves from its key into the state when the last member is upgraded', async (
   member.write('FLUSHALL');
   member.write('XADD', 'helios:audit', '*', 'action', 'of a user');
   expect([isKey(), actions()[0], actions().length]).toEqual([false, 'on its way since before', 3]);
-  // Members of the version before pass over this field, and name the level.
+  // Older members skip this field and report the unsupported level.
   expect(fields()).toEqual([
     ...FORMER.map((name) => `helios-part-${name}`),
     'helios-level-3-functions',
@@ -62,7 +62,7 @@ it('moves from its key into the state when the last member is upgraded', async (
   expect(actions()).toEqual([]);
 });
 
-it('has a limit in entries and in bytes', () => {
+it('the audit log is bounded by entry count and by bytes', () => {
   const { keyspace } = member.machine;
   const log = new AuditLog(keyspace);
   log.setLevel(3, 0);

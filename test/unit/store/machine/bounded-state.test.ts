@@ -34,7 +34,7 @@ function cachedOf(member: LoneMachine, ...numbers: number[]): number[] {
 }
 
 describe('the script cache', () => {
-  it('evicts the EVAL script that the log used least recently, also after a restart', async () => {
+  it('evicts the least recently used EVAL script, even after a restart', async () => {
     const member = memberAt(4);
     member.write('eval', script(0), '0');
     member.raise(5);

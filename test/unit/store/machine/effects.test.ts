@@ -1,4 +1,4 @@
-// What servers that follow a node are told of its writes.
+// The commands that a node propagates to Redis replicas.
 
 import { expect, it } from 'vitest';
 import type { LogRecord } from '../../../../src/base/log-entry.js';
@@ -10,7 +10,7 @@ import { encodeCommand } from '../../../../src/store/resp/request.js';
 const NOW = 1_000_000;
 const SELF = { node: 'a', incarnation: 1 };
 
-/** Applies commands, each in an entry of its own, and returns what is told of the last one. */
+/** Applies each command in its own entry, and returns what the last one propagates. */
 function told(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
   const machine = new Machine(SELF, null, dataCommands, 3);
   let heard: string[][] = [];
@@ -40,7 +40,7 @@ function dumpOf(value: string): string {
   return String(machine.read(dataCommands.get('dump')!, ['dump', 'k'], 0, NOW, 1, null, NOW));
 }
 
-it.each(['DEL', 'UNLINK'] as const)('a key that a command uses up goes by %s', (deletion) => {
+it.each(['DEL', 'UNLINK'] as const)('propagates the removal of an emptied or expired key as %s', (deletion) => {
   const add = ['SADD', 's', 'a', 'b', 'c'];
   expect(told(deletion, add, ['SPOP', 's', '3'])).toEqual([[deletion, 's']]);
   expect(told(deletion, add, ['SPOP', 's', '2'])[0]).toHaveLength(4);
@@ -49,7 +49,7 @@ it.each(['DEL', 'UNLINK'] as const)('a key that a command uses up goes by %s', (
   expect(told(deletion, ['SET', 'k', 'v', 'PX', '1'], ['PING'])).toEqual([[deletion, 'k']]);
 });
 
-it('SET is told with the time at which the key expires', () => {
+it('propagates SET with an absolute expiry time', () => {
   const at = String(NOW + 500);
   expect(told('DEL', ['SET', 'k', 'v', 'PX', '500'])).toEqual([['SET', 'k', 'v', 'PXAT', at]]);
   expect(told('DEL', ['set', 'k', 'v', 'pxat', at])).toEqual([['set', 'k', 'v', 'pxat', at]]);
@@ -57,7 +57,7 @@ it('SET is told with the time at which the key expires', () => {
   expect(told('DEL', ['SET', 'k', 'w'], past)).toEqual([['DEL', 'k']]);
 });
 
-it('RESTORE is told with the time at which the key expires', () => {
+it('propagates RESTORE with an absolute expiry time', () => {
   const dump = dumpOf('v');
   const at = String(NOW + 500);
   expect(told('DEL', ['RESTORE', 'k', '500', dump])).toEqual([

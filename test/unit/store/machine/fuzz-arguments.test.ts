@@ -93,7 +93,7 @@ function forged(rng: Rng, payload: string): string {
   return body + '\0'.repeat(8);
 }
 
-/** The life of a shard, in which every step succeeds. */
+/** A valid sequence of steps through the lifecycle of a shard. */
 function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   const members = [{ id: 'n', host: '127.0.0.1', port: 1, tlsPort: 0, peerPort: 2 }];
   const shard = { id: 'B', members };
@@ -122,7 +122,7 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   }).map((step) => [SLOTS_COMMAND, ...step]);
 }
 
-describe.each([3, FEATURE_LEVEL])('malformed arguments at feature level %i', (level) => {
+describe.each([3, FEATURE_LEVEL])('at feature level %i, apply survives malformed arguments', (level) => {
   it.each(['unsharded', 'sharded with ACL rules'])(
     'to every command in the table, %s',
     async (mode) => {

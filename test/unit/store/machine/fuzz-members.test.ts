@@ -1,6 +1,6 @@
-// All members compute the same. One applies the whole log; the other is loaded from its snapshot
-// again and again. After each entry both must have the same reply and have counted the same work:
-// scripts end by it, so a difference of one unit can make the data differ.
+// Determinism: one member applies the whole log, while the other is repeatedly reloaded from its
+// snapshot. Each entry must give the same reply and work count on both. The work count decides when
+// scripts abort, so a difference of one unit can make the data diverge.
 
 import { rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -73,7 +73,7 @@ const COMMANDS = `
 
 const ONCE = 'return redis.pcall(unpack(ARGV))';
 const UNTIL_STOPPED = "while true do redis.pcall(unpack(ARGV)) redis.call('INCR', 'rounds') end";
-/** More keys or fields that expire at once than an entry deletes. */
+/** Scripts that make more keys or fields expire at once than a single entry deletes. */
 const EXPIRING = [
   "for i = 1, 320 do redis.call('SET', 'expiring:' .. i, i, 'PX', 20) end",
   "for i = 1, 320 do redis.call('HSETEX', 'hash1', 'PX', 20, 'FIELDS', 1, i, i) end",
@@ -93,7 +93,7 @@ function several(rng: Rng, make: () => readonly string[]): string[] {
 
 const KEYS = ['string', 'list', 'hash', 'set', 'zset', 'stream'];
 
-/** A key that mostly has the type of this name. */
+/** Generates a key that usually holds the given type. */
 function keyOf(type: string): (rng: Rng) => string {
   return (rng) => `${rng.below(20) === 0 ? KEYS[rng.below(KEYS.length)] : type}${rng.below(3)}`;
 }
@@ -151,7 +151,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 describe('members', () => {
   const seeds = Array.from({ length: tries(2) }, (_, i) => i + 1);
 
-  it.each(seeds)('count and reply the same with and without snapshots: seed %i', async (seed) => {
+  it.each(seeds)('return the same replies and work counts with and without snapshot reloads: seed %i', async (seed) => {
     const rng = new Rng(seed);
     const veteran = new LoneMachine();
     const recruit = new LoneMachine();
@@ -164,7 +164,7 @@ describe('members', () => {
       if (rng.below(30) === 0) {
         await recruit.reload(`${directory}/snapshot.rdb`);
         recruit.machine.settings.luaTimeLimitMin = 1;
-        // When a key was last used is known only to each member itself.
+        // Access times are local to each member.
         recruit.machine.keyspace.readAccess = () => ({ kind: 'idle', seconds: step });
       }
       const args = nextWrite(rng);
@@ -173,7 +173,7 @@ describe('members', () => {
       const outOfMemory = rng.below(40) === 0;
       const [expected, found] = [veteran, recruit].map((member) => {
         Object.assign(member, { time, outOfMemory });
-        // What a process has counted before depends on its reads and on its age.
+        // The work counter's starting value depends on a process's reads and uptime.
         work.units = member === veteran ? 0 : 2 ** 60;
         return observed(member, () => member[how](...args));
       });
@@ -182,7 +182,7 @@ describe('members', () => {
     expect(recruit.digest).toEqual(veteran.digest);
   });
 
-  it('are compared in all commands that write', () => {
+  it('are fuzzed with every write command', () => {
     const tried = new Set(COMMANDS.map((words) => allCommands.find(words)!.name));
     const writes = dataRows.filter(({ flags }) => flags.includes('write'));
     expect(writes.map(({ name }) => name).filter((name) => !tried.has(name))).toEqual([]);

@@ -1,4 +1,4 @@
-// The import of another server's data: what ends it, and that it can begin anew.
+// Failure and restart of an import from another server.
 
 import { expect, it } from 'vitest';
 import { dataCommands } from '../../../../src/store/commands/registry.js';
@@ -6,7 +6,7 @@ import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { Import } from '../../../../src/store/machine/import.js';
 import { ErrorReply, OK } from '../../../../src/store/resp/reply.js';
 
-it('begins anew after a command that does not exist here', () => {
+it('an import fails on an unsupported command and can be restarted', () => {
   const ran: string[] = [];
   const run = ([name]: readonly string[]): typeof OK => {
     ran.push(name!);
@@ -20,7 +20,7 @@ it('begins anew after a command that does not exist here', () => {
     "ERR the import has to begin anew: Helios does not have the command 'NEWSET'",
   );
   expect(data.apply('a', 0, { offset: 1, db: 0 }, [own, foreign, own])).toEqual(why);
-  // The place in the stream is not reached, and repeating the command does not help.
+  // The stream offset has not advanced, and a retry fails too.
   expect(data.status).toMatchObject({ offset: 0 });
   expect(data.apply('a', 0, { offset: 1, db: 0 }, [own])).toEqual(why);
   expect(ran).toEqual(['SET']);

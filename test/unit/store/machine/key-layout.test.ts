@@ -30,7 +30,7 @@ function pagesFrom(member: LoneMachine, cursor: string): string[][] {
   return next === '0' ? [keys] : [keys, ...pagesFrom(member, next)];
 }
 
-describe('the rise to level 5', () => {
+describe('the upgrade to feature level 5', () => {
   it('gives members with different layouts the same pages, random keys and digest', () => {
     expect(new Set(COLLIDING.map(textHash)).size).toBe(1);
     const [one, other] = [KEYS, KEYS.toReversed()].map((keys) => {
@@ -45,7 +45,7 @@ describe('the rise to level 5', () => {
     expect(one!.pages.flat().sort()).toEqual(KEYS.toSorted());
   });
 
-  it('keeps values and expiries, also when records are compacted later', () => {
+  it('keeps values and expiries, even when records are compacted later', () => {
     const member = memberWith(KEYS);
     const expiring = KEYS.filter((_, i) => i % 2 === 0);
     for (const key of expiring) member.write('set', key, 'x'.repeat(16_000), 'px', '10');

@@ -65,7 +65,7 @@ class Driver {
 }
 
 describe('the machine', () => {
-  it('runs the writes of a node that lost its disk and counts its starts anew', () => {
+  it('applies the writes of a node that lost its disk and restarted its incarnation count', () => {
     const d = new Driver();
     const before = { node: originName('node-2', '11111111-aaaa'), incarnation: 7 };
     const after = { node: originName('node-2', '22222222-bbbb'), incarnation: 1 };
@@ -86,7 +86,7 @@ describe('the machine', () => {
     expect(d.before).toEqual([1, 2]);
   });
 
-  it('applies a repeated write once and drops one behind a gap', () => {
+  it('applies a duplicate write once and drops a write after a sequence gap', () => {
     const d = new Driver();
     d.apply([run(1, 1)], payload('INCR n'));
     expect(d.apply([run(1, 2)], payload('INCR n', 'INCR n')).size).toBe(1);
@@ -96,7 +96,7 @@ describe('the machine', () => {
     expect(d.apply([run(3, 1)], payload('INCR n')).get(3)).toBe(3);
   });
 
-  it('takes a new life of a node from sequence 1 and ignores the old one', () => {
+  it('accepts a node\'s new incarnation from sequence 1 and ignores the old one', () => {
     const d = new Driver();
     const other = { node: 'node-2', incarnation: 1 };
     d.apply([run(1, 1, other)], payload('INCR n'));
@@ -105,7 +105,7 @@ describe('the machine', () => {
     expect(d.get('n')).toBe(2);
   });
 
-  it('keeps databases apart through structural SELECTs', () => {
+  it('applies each write to the database selected within the entry', () => {
     const d = new Driver();
     d.apply(
       [run(1, 3)],
@@ -127,7 +127,7 @@ describe('the machine', () => {
     expect(d.get('a', 2)).toBe(1);
   });
 
-  it("judges WATCH at the transaction's place in the log", () => {
+  it('evaluates WATCH at the transaction\'s position in the log', () => {
     const d = new Driver();
     d.apply([run(1, 1)], payload('SET a 1'));
     const watched = d.machine.appliedIndex;
@@ -137,7 +137,7 @@ describe('the machine', () => {
     expect(d.get('a')).toBe('2');
   });
 
-  it('answers NOPERM to a user that does not exist, and counts the write', () => {
+  it('replies NOPERM for an unknown user and still advances the sequence number', () => {
     const d = new Driver();
     const replies = d.apply([run(1, 1, { user: 7 }), run(2, 1)], payload('SET a 1', 'INCR n'));
     expect(replies.get(1)).toMatchObject({ code: 'NOPERM' });
@@ -145,7 +145,7 @@ describe('the machine', () => {
     expect(d.get('a')).toBeNull();
   });
 
-  it('refuses commands that need memory when the entry says so, and lets deletes through', () => {
+  it('rejects allocating commands but allows deletes in an entry flagged out of memory', () => {
     const d = new Driver();
     d.apply([run(1, 2)], payload('SET a 1', 'SET b 1'));
     d.outOfMemory = true;
@@ -160,7 +160,7 @@ describe('the machine', () => {
     expect(d.apply([run(7, 1)], payload('SET c 1')).get(7)).toMatchObject({ text: 'OK' });
   });
 
-  it('evicts keys, which listeners can tell from deletes', () => {
+  it('reports evictions to listeners as evicted rather than deleted', () => {
     const d = new Driver();
     const events: string[] = [];
     d.apply([run(1, 1)], payload('SET a 1'));
@@ -173,7 +173,7 @@ describe('the machine', () => {
     expect(events).toEqual(['evicted a']);
   });
 
-  it('lets keys die by replicated time only, at reads, writes and ticks', () => {
+  it('expires keys by replicated time only', () => {
     const d = new Driver();
     d.apply([run(1, 1)], payload('SET a 1 PX 100'), 1000);
     expect(d.machine.read(getCommand(), ['GET', 'a'], 0, 99_999)).toBe('1');
@@ -182,7 +182,7 @@ describe('the machine', () => {
     expect(d.machine.keyspace.size).toBe(0);
   });
 
-  it('carries origins and WATCH marks over a snapshot', () => {
+  it('preserves origins and WATCH state across a snapshot', () => {
     const d = new Driver();
     d.apply([run(1, 1)], payload('SET a 1'));
     const state = JSON.parse(JSON.stringify(d.machine.dumpState()));
@@ -209,7 +209,7 @@ describe('the configuration of the cluster', () => {
     return driver;
   }
 
-  it('begins with the settings in the first entry and changes by CONFIG SET, all or none', () => {
+  it('is initialized by the first entry and changed atomically by CONFIG SET', () => {
     const d = begun();
     expect(d.machine.settings.text('maxmemory')).toBe('1000');
     expect(d.machine.settings.text('maxmemory-samples')).toBe('5');
@@ -225,7 +225,7 @@ describe('the configuration of the cluster', () => {
     expect(copy.machine.dumpState()).toEqual(d.machine.dumpState());
   });
 
-  it('has a password, which a node can only set first, and a client always', () => {
+  it('lets a node set only the initial password, while a client can always change it', () => {
     const d = begun();
     const first = 'a'.repeat(64);
     const other = 'b'.repeat(64);
@@ -246,7 +246,7 @@ describe('the configuration of the cluster', () => {
     expect(copy.machine.dumpState()).toEqual(d.machine.dumpState());
   });
 
-  it('has a feature level, and one that this program does not support ends it', () => {
+  it('causes a fatal error if its feature level is unsupported', () => {
     const d = begun();
     expect(() => d.configure(entry(2))).toThrow(
       /cluster uses feature level 2.*supports 1: upgrade/,

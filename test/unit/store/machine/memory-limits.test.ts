@@ -77,7 +77,7 @@ describe('a script', () => {
     expect(member.write('EVAL', 'return 7', '0')).toBe(7);
   });
 
-  test('that deletes first cannot grow the data for ever, but queue steps still run', () => {
+  test('that deletes first cannot grow the data indefinitely, but queue scripts still run', () => {
     const member = limited();
     for (const prefix of 'abcd')
       member.write('EVAL', `redis.call('DEL', 'x') ${GREEDY}`, '0', prefix);
@@ -93,7 +93,7 @@ describe('a script', () => {
   });
 
   test.each(['t', "redis.call('RPUSH', 'k', unpack(t))", 'cjson.encode(t)', 'cmsgpack.pack(t)'])(
-    'cannot multiply one string with: return %s',
+    'cannot bypass the limit by repeating one string: return %s',
     (result) => {
       const table = 'local t = {} for i = 1, 5000 do t[i] = ARGV[1] end';
       const reply = limited().write('EVAL', `${table} return ${result}`, '0', 'x'.repeat(MB));
@@ -101,7 +101,7 @@ describe('a script', () => {
     },
   );
 
-  test('may pass any amount to commands, one call after another', () => {
+  test('may pass more data than the limit to commands across separate calls', () => {
     const script = "for i = 1, 100 do redis.call('SET', 'k', ARGV[1]) end return 1";
     expect(limited().write('EVAL', script, '0', 'x'.repeat(MB))).toBe(1);
   });

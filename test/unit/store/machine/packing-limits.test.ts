@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { DEFAULT_LIMITS } from '../../../../src/store/keyspace/packing-limits.js';
 import { ClusterSettings } from '../../../../src/store/machine/cluster-settings.js';
 
-it('the limits are the defaults until the settings change', () => {
+it('packing limits start at their defaults and follow the cluster settings', () => {
   const settings = new ClusterSettings();
   const { limits } = settings;
   expect(limits).toEqual(DEFAULT_LIMITS);

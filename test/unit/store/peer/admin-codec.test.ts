@@ -15,7 +15,7 @@ const REQUEST = { id: 7, words: ['removepeer', 'node-2'], again: true };
 const RESPONSE = { id: 7, outcome: 'refused', text: 'ask again', moved: true } as const;
 
 describe('an administrative request', () => {
-  it('is decoded as it was encoded', () => {
+  it('round-trips through the codec', () => {
     expect(decodeAdminRequest(encodeAdminRequest(REQUEST).subarray(BODY_AT))).toEqual(REQUEST);
     expect(decodeAdminResponse(encodeAdminResponse(RESPONSE).subarray(BODY_AT))).toEqual(RESPONSE);
   });

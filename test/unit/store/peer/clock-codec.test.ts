@@ -9,13 +9,13 @@ import {
 } from '../../../../src/store/peer/clock-codec.js';
 import { BODY_AT } from '../../../../src/store/peer/frame.js';
 
-it('They are decoded as they were encoded', () => {
+it('clock probes and answers round-trip through the codec', () => {
   expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_AT))).toBe(123_456);
   const answer = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1 };
   expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toEqual(answer);
 });
 
-it('They are refused if damaged or out of range', () => {
+it('rejects clock frames that are corrupt or out of range', () => {
   expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_AT))).toMatch(/invalid timestamp/);
   const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
   expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(

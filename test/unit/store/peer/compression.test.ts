@@ -67,7 +67,7 @@ test.each([
   ['compression off', { zone: 'b', compression: '' }, false],
   ['an unknown method', { zone: 'b', compression: 'zstd' }, false],
   ['version 0.3.0', {}, false],
-])('negotiation with a member that has %s', (_name, other, expected) => {
+])('both sides agree on compression when the peer has %s', (_name, other, expected) => {
   const self = { zone: 'a', compression: DEFLATE };
   expect([isCompressed(self, other), isCompressed(other, self)]).toEqual([expected, expected]);
 });

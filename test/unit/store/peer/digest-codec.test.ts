@@ -13,7 +13,7 @@ import { BODY_AT, FrameKind } from '../../../../src/store/peer/frame.js';
 const NOTE = { index: 2 ** 40 + 1, digest: 'fedcba9800000001', wanted: true };
 
 describe('a digest', () => {
-  it('is decoded as it was encoded', () => {
+  it('round-trips through the codec', () => {
     for (const wanted of [true, false]) {
       const note = { ...NOTE, wanted };
       expect(decodeDigest(encodeDigest(note).subarray(BODY_AT))).toEqual(note);
@@ -22,7 +22,7 @@ describe('a digest', () => {
     expect(decodeDigest(encodeDigest(zeros).subarray(BODY_AT))).toEqual(zeros);
   });
 
-  it('is refused with the reason', () => {
+  it('is rejected with a reason if malformed', () => {
     const body = encodeDigest(NOTE).subarray(BODY_AT);
     for (let cut = 0; cut < body.length; cut++) {
       expect(decodeDigest(body.subarray(0, cut))).toMatch(/bytes, expected 21/);
@@ -51,7 +51,7 @@ describe('a digest', () => {
 });
 
 describe('a request for a snapshot', () => {
-  it('is decoded as it was encoded, and refused with a reason if invalid', () => {
+  it('round-trips through the codec, and refused with a reason if invalid', () => {
     expect(decodeSnapshotWanted(encodeSnapshotWanted(77).subarray(BODY_AT))).toBe(77);
     expect(decodeSnapshotWanted(Buffer.alloc(11))).toMatch(/11 bytes, expected 12/);
     expect(decodeSnapshotWanted(Buffer.alloc(12, 1))).toMatch(/wrong CRC/);

@@ -5,7 +5,7 @@ import { crcFrame } from '../../../../src/store/peer/crc-frame.js';
 import { decodeDiskState, encodeDiskState } from '../../../../src/store/peer/disk-codec.js';
 import { BODY_AT, FrameDecoder, FrameKind } from '../../../../src/store/peer/frame.js';
 
-it('is decoded as it was encoded', () => {
+it('a disk state round-trips through the codec', () => {
   for (const state of [
     { full: false, stalled: false },
     { full: true, stalled: false },
@@ -21,7 +21,7 @@ it('is decoded as it was encoded', () => {
   }
 });
 
-it('is refused if it is too short, too long, or has an unknown flag', () => {
+it('rejects a disk state that is too short, too long or has an unknown flag', () => {
   const sound = encodeDiskState({ full: true, stalled: false }).subarray(BODY_AT);
   expect(decodeDiskState(sound.subarray(1))).toBe('disk state of 4 bytes, expected 5');
   expect(decodeDiskState(Buffer.concat([sound, sound]))).toBe('disk state of 10 bytes, expected 5');

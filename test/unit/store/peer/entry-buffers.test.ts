@@ -51,7 +51,7 @@ test.each([
 test.each([
   [24, 1],
   [0, 20],
-])('%i MB stay free after %i idle polls', (expected, polls) => {
+])('the pool retains %i MB after %i idle polls', (expected, polls) => {
   const buffers = new EntryBuffers();
   const allocateMany = (): Buffer[] => Array.from({ length: 40 }, () => buffers.allocate(MB));
   const first = allocateMany();

@@ -31,7 +31,7 @@ function pingsUntilDead(beforeEach: (pinger: Pinger) => void): number {
   return pings;
 }
 
-it('a member that does not answer is dead soon, and a busy one later', () => {
+it('times out a silent member quickly, and a busy member later', () => {
   expect(pingsUntilDead(() => {})).toBe(6);
   expect(pingsUntilDead((pinger) => pinger.noteSent())).toBe(0);
   expect(pingsUntilDead((pinger) => pinger.pong())).toBe(1000);

@@ -1,4 +1,4 @@
-// When the second thread is told that messages of this member are late.
+// When the liveness thread is told that this member's messages are delayed.
 
 import { expect, it } from 'vitest';
 import type { Dialer } from '../../../../src/store/peer/dialer.js';
@@ -25,7 +25,7 @@ function ticks({ liveness, link }: ReturnType<typeof sender>, count: number): vo
   for (let i = 0; i < count; i++) liveness.tick(1, 'a', new Map([['b', link]]));
 }
 
-it('a large value may be on its way after the system has taken all of it', () => {
+it('assumes that messages are delayed for a while after a large write to the socket', () => {
   const leader = sender('a');
   ticks(leader, 1);
   expect(leader.delayed()).toBe(false);
@@ -36,7 +36,7 @@ it('a large value may be on its way after the system has taken all of it', () =>
   expect(leader.delayed()).toBe(false);
 });
 
-it("the leader's liveness messages are answered, those of others are not", () => {
+it('answers liveness messages only from the leader', () => {
   for (const [id, answers] of [
     ['a', false],
     ['c', true],

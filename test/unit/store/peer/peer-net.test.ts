@@ -1,4 +1,4 @@
-// What greetings prove: a secret without showing it, and who vouches for a key.
+// Peer authentication: proving a secret without revealing it, and key endorsements.
 
 import { generateKeyPairSync } from 'node:crypto';
 import { expect, it } from 'vitest';
@@ -25,7 +25,7 @@ const linkOf = (pem: string): LinkProof => {
   return { key: keyOf(pem), certified: false, binding: 'this connection' };
 };
 
-it('a key that replaces another one is vouched for by that one, and by who vouched for it', () => {
+it('a rotated key is endorsed by the previous key and by that key\'s endorser', () => {
   const leader = netOf('a', { pem: a!, endorsement: '' });
   const endorsement = systemKeys.endorse(b!, voucherText('b', keyOf(c!)));
   const member = netOf('b', { pem: c!, endorsement }, [leader.vouch('b', keyOf(b!))]);
@@ -33,12 +33,12 @@ it('a key that replaces another one is vouched for by that one, and by who vouch
   const examined = (nodeId: string, pem: string) =>
     leader.examine(linkOf(pem), { ...evidence, nodeId }, 'dialer').vouchedBy;
   expect(examined('b', c!)).toEqual([keyOf(b!), keyOf(a!)]);
-  // Neither another node nor another key can use the statements.
+  // The endorsements are not valid for another node or another key.
   expect(examined('a', c!)).toEqual([]);
   expect(examined('b', d!)).toEqual([]);
 });
 
-it('a secret is proven for one connection and one direction', () => {
+it('a proof of the secret is valid for only one connection and direction', () => {
   const [one, other] = [['new', 'old'], ['old']].map((secrets) =>
     netOf('a', { pem: a!, endorsement: '' }, [], secrets),
   );
@@ -60,14 +60,14 @@ it('a key and its certificate are checked before they are used', () => {
 it.each([
   ['Ed25519', generateKeyPairSync('ed25519').privateKey],
   ['RSA', generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey],
-])('a key of type %s can vouch for another one', (_, key) => {
+])('a key of type %s can endorse another key', (_, key) => {
   const pem = key.export({ type: 'pkcs8', format: 'pem' }) as string;
   const proof = systemKeys.endorse(pem, 'text');
   expect(systemKeys.endorserOf(proof, 'text')).toBe(keyOf(pem));
   expect(systemKeys.endorserOf(proof, 'other')).toBe('');
 });
 
-it('the own key is read once, since its fingerprint is asked for many times a second', () => {
+it('computes the fingerprint of the node\'s own key only once', () => {
   let reads = 0;
   const keys = {
     ...systemKeys,

@@ -22,7 +22,7 @@ function bodyOf(proposal: ForwardedBatch): Buffer {
 }
 
 describe('a proposal', () => {
-  it('is decoded as it was encoded', () => {
+  it('round-trips through the codec', () => {
     expect(decodeProposal(bodyOf(PROPOSAL))).toEqual(PROPOSAL);
   });
 

@@ -68,13 +68,13 @@ function bodyOf(message: PeerMessage): Buffer {
 
 describe('an encoded Raft message', () => {
   it.each(MESSAGES.map((message) => [message.type, message] as const))(
-    '%s survives',
+    'of type %s round-trips through the codec',
     (_, message) => {
       expect(decodeRaft(bodyOf(message), 'a', 'b', decodeEntry)).toMatchObject({ ...message });
     },
   );
 
-  it('has the bytes that other versions read', () => {
+  it('keeps the wire format of released versions', () => {
     expect(MESSAGES.map((message) => bodyOf(message).toString('hex'))).toEqual([
       '010000000000001c40000000000000224000000000000008400100f2fb7984',
       '020000000000001c40000000000000704200000000000008400003612d314c467403',
@@ -162,7 +162,7 @@ describe('an encoded Raft message', () => {
 
 describe('a flipped bit', () => {
   it.each(MESSAGES.map((message) => [message.type, message] as const))(
-    'anywhere in a %s is noticed',
+    'anywhere in a %s is detected',
     (_, message) => {
       const whole = bodyOf(message);
       for (let bit = 0; bit < whole.length * 8; bit++) {

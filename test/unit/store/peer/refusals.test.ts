@@ -85,11 +85,11 @@ describe('a hello', () => {
   const changed = (fields: object): Buffer =>
     Buffer.from(JSON.stringify({ ...JSON.parse(body.toString()), ...fields }));
 
-  it('is decoded', () => {
+  it('is decoded with its node ids and link kind', () => {
     expect(decodeHello(body)).toMatchObject({ nodeId: 'a', to: 'b', kind: 'raft' });
   });
 
-  it('with another version is refused with both versions, whatever its fields', () => {
+  it('with another protocol version is rejected with an error that names both versions', () => {
     const newer = PROTOCOL_VERSION + 1;
     for (const hello of [
       changed({ version: newer }),

@@ -1,4 +1,4 @@
-// Encoding of the numbers of subscribers.
+// Encoding of subscriber counts.
 
 import { expect, it } from 'vitest';
 import { BODY_AT } from '../../../../src/store/peer/frame.js';
@@ -17,13 +17,13 @@ const NOTE: SubscriberNote = {
   ],
 };
 
-it('is decoded as it was encoded', () => {
+it('subscriber counts round-trip through the codec', () => {
   for (const note of [NOTE, { fresh: false, counts: [] }]) {
     expect(decodeSubscribers(encodeSubscribers(note).subarray(BODY_AT))).toEqual(note);
   }
 });
 
-it('is refused when it is damaged', () => {
+it('rejects truncated or corrupt subscriber counts', () => {
   const counts = NOTE.counts.slice(0, 2);
   const sound = encodeSubscribers({ fresh: true, counts }).subarray(BODY_AT);
   for (let end = 0; end < sound.length; end++) {

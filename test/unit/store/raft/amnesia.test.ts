@@ -68,7 +68,7 @@ describe('a new group', () => {
     expect(group.core('b').commitIndex).toBeGreaterThan(0);
   });
 
-  it('stores that it was admitted', () => {
+  it('persists each member\'s admission across a restart', () => {
     const group = fresh();
     group.elect('a');
     const member = group.get('b');
@@ -93,7 +93,7 @@ describe('a node that lost its disk', () => {
     return group;
   }
 
-  it.each(['new', 'joining'] as const)('does not vote for a log with entries (%s)', (admission) => {
+  it.each(['new', 'joining'] as const)('does not vote for a candidate with a non-empty log (%s)', (admission) => {
     const group = afterLoss(admission);
     group.tick(8 * ELECTION);
     expect([group.core('b').role, group.core('c').role]).not.toContain('leader');
@@ -109,7 +109,7 @@ describe('a node that lost its disk', () => {
     expect(group.bodies('b')).toEqual([]);
   });
 
-  it('does not campaign with the part of the log that it has received again', () => {
+  it('does not campaign with a partially recovered log', () => {
     const group = afterLoss('new');
     group.heal();
     const old = group.get('a').log[0]!;
@@ -123,7 +123,7 @@ describe('a node that lost its disk', () => {
     expect(member.core.role).toBe('follower');
   });
 
-  it('votes for an empty log, since this may be the first election of the group', () => {
+  it('votes for a candidate with an empty log, since this may be the first election', () => {
     const member = newMember('c', 'c-2');
     const group = new Group(member);
     member.core.step({
@@ -141,7 +141,7 @@ describe('a node that lost its disk', () => {
   });
 
   it.each(['new', 'joining'] as const)(
-    'votes for a log that has its present UUID (%s)',
+    'votes for a candidate whose log contains its current UUID (%s)',
     (admission) => {
       const member = newMember('c', 'c-2', admission);
       const group = new Group(member);
@@ -224,7 +224,7 @@ describe('a node that lost its disk', () => {
     expect(member.core.admission).toBe('new');
   });
 
-  it('counts with what its new data directory has, not with what the old one had', () => {
+  it('has its match index reset when it rejoins with a new data directory', () => {
     const group = fresh();
     group.elect('a');
     group.propose('a', 'x', 'y');
@@ -243,7 +243,7 @@ describe('a node that lost its disk', () => {
 });
 
 describe('the roster', () => {
-  it('is in force when appended and undone by truncation', () => {
+  it('takes effect when appended and is undone by truncation', () => {
     const group = fresh();
     group.elect('a');
     const before = group.core('a').membership;
@@ -258,7 +258,7 @@ describe('the roster', () => {
     expect(IDS.map((id) => group.core(id).membership)).toEqual([before, before, before]);
   });
 
-  it('drops removed members and keeps their UUIDs as removed, also after a joint change', () => {
+  it('records the UUIDs of removed members, even after a joint change', () => {
     const group = fresh();
     group.elect('a');
     group.core('a').proposeMembership(['a'], []);

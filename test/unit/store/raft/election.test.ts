@@ -240,7 +240,7 @@ describe('a leader', () => {
     expect(group.core('a').role).toBe('follower');
   });
 
-  it('stays if it hears a quorum', () => {
+  it('remains leader while it hears from a quorum', () => {
     const group = Group.of('a', 'b', 'c', 'd', 'e');
     group.elect('a');
     group.isolate('d', 'e');
@@ -282,7 +282,7 @@ describe('a leader', () => {
     expect([group.core('b').role, group.core('c').role]).toContain('leader');
   });
 
-  it('stays if only one member lost its connection to it', () => {
+  it('remains leader if only one member loses its connection to it', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.core('b').linkDown('a');
@@ -292,7 +292,7 @@ describe('a leader', () => {
   });
 });
 
-describe('a group of one', () => {
+describe('a single-node group', () => {
   it('elects itself at the first tick and commits when its disk has the entry', () => {
     const group = Group.of('a');
     group.tick(1);
@@ -344,7 +344,7 @@ describe('a liveness message', () => {
     ['of the leader from an earlier term', 'b', 0, false],
     ['of another member', 'c', 1, false],
     ['of a later term', 'b', 2, false],
-  ])('%s counts as long as nobody else leads', (_, from, term, counts) => {
+  ])('postpones an election only if from the current leader: %s', (_, from, term, counts) => {
     const { member, patience } = follower();
     for (let i = 0; i < 10 * ELECTION && member.core.role === 'follower'; i++) {
       member.core.tick();
@@ -355,7 +355,7 @@ describe('a liveness message', () => {
     if (counts) expect(patience()).toBeGreaterThanOrEqual(ELECTION);
   });
 
-  it('keeps a leader whose followers are too busy to answer, and only that', () => {
+  it('keeps a leader with busy followers in office, but confirms no reads', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.isolate('a');

@@ -110,7 +110,7 @@ describe('RaftLog', () => {
     [2, 4, true],
     [9, 2, false],
     [2, 3, false],
-  ])('with an end at (%i, term %i) is up to date: %s', (index, term, upToDate) => {
+  ])('considers a log that ends at (%i, term %i) up to date: %s', (index, term, upToDate) => {
     expect(logOf(0, 0, 1, 2, 3).isUpToDate(index, term)).toBe(upToDate);
   });
 });

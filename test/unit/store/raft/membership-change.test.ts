@@ -35,7 +35,7 @@ describe('the first entry of a log', () => {
 });
 
 describe('a membership change', () => {
-  it('adds a learner, which gets all entries and is not counted', () => {
+  it('adds a learner, which receives all entries but does not count towards the quorum', () => {
     const group = groupWith('d');
     group.propose('a', 'x');
     expect(change(group, 'a', ['a', 'b', 'c'], ['d'])).toMatchObject({ kind: 'config' });
@@ -96,7 +96,7 @@ describe('a membership change', () => {
     expect(group.core(leader).membership).toEqual(voters('b', 'd', 'e'));
   });
 
-  it('is in force when appended and undone by truncation', () => {
+  it('takes effect when appended and is undone by truncation', () => {
     const group = groupWith();
     group.isolate('a');
     group.core('a').proposeMembership(['a', 'b'], []);

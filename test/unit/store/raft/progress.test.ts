@@ -56,13 +56,13 @@ describe('Inflights', () => {
 });
 
 describe('Progress', () => {
-  it('in probe sends one message and waits for the response', () => {
+  it('sends one message in the probe state and waits for the response', () => {
     const peer = progress(5);
     peer.sent(8, 10);
     expect([peer.paused, peer.next]).toEqual([true, 5]);
   });
 
-  it('in replicate continues at once', () => {
+  it('pipelines messages in the replicate state', () => {
     const peer = progress(5, 4);
     peer.replicate();
     peer.sent(8, 10);
@@ -102,7 +102,7 @@ describe('Progress', () => {
     },
   );
 
-  it('in snapshot ignores refusals, and continues after the snapshot when it was sent', () => {
+  it('ignores rejections in the snapshot state, then resumes after the snapshot index', () => {
     const peer = progress(5, 2);
     peer.awaitSnapshot(20);
     expect(peer.reject(4, 1)).toBe(false);

@@ -1,4 +1,4 @@
-// A member whose data is wrong stays passive until another member's snapshot has replaced it.
+// A member whose data has diverged stays passive until another member's snapshot replaces the data.
 
 import { describe, expect, it } from 'vitest';
 import { ELECTION, Group } from './group.js';

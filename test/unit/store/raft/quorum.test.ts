@@ -56,7 +56,7 @@ describe('committed index', () => {
   });
 });
 
-describe('votes', () => {
+describe('vote counting', () => {
   const votes = (text: string): Map<string, boolean> => {
     const map = new Map<string, boolean>();
     for (const [at, vote] of [...text].entries()) if (vote !== '_') map.set(`${at}`, vote === 'y');
@@ -81,23 +81,23 @@ describe('votes', () => {
     ['yynn', 'lost'],
     ['yyn__', 'pending'],
     ['yyny_', 'won'],
-  ])('%s is %s', (text, result) => {
+  ])('treats the votes %s as %s', (text, result) => {
     expect(majorityVote(ids(text.length), votes(text))).toBe(result);
     expect(jointVote(ids(text.length), [], votes(text))).toBe(result);
   });
 
-  it('of other nodes are not counted', () => {
+  it('ignores votes from non-members', () => {
     expect(majorityVote(['0', '1', '2'], votes('y__yy'))).toBe('pending');
   });
 
-  it('in a joint group need both halves; losing one half is enough to lose', () => {
+  it('requires a majority in both halves of a joint membership', () => {
     expect(jointVote(['0', '1', '2'], ['3', '4', '5'], votes('yy____'))).toBe('pending');
     expect(jointVote(['0', '1', '2'], ['3', '4', '5'], votes('yy_yy_'))).toBe('won');
     expect(jointVote(['0', '1', '2'], ['3', '4', '5'], votes('yy_nn_'))).toBe('lost');
     expect(jointVote(['0', '1', '2'], ['3', '4', '5'], votes('nn____'))).toBe('lost');
   });
 
-  it('are decided exactly when no other vote can change the result (checked by brute force)', () => {
+  it('decides exactly when no remaining vote can change the result (checked by brute force)', () => {
     const rng = new Rng(2);
     for (let run = 0; run < 500; run++) {
       const size = 1 + rng.below(5);

@@ -63,7 +63,7 @@ describe('LeaderReads', () => {
 });
 
 describe('ForwardedReads', () => {
-  it('represents all reads of a turn by one id, which is answered once', () => {
+  it('forwards all reads of one turn under one id, which is answered once', () => {
     const reads = new ForwardedReads(500);
     reads.add(1);
     reads.add(2);

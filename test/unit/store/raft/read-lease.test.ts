@@ -21,7 +21,7 @@ describe('a lease', () => {
     expect([none.enabled, none.promised, none.msLeft(1)]).toEqual([false, false, 0]);
   });
 
-  it('starts with its round, not with the responses', () => {
+  it('is measured from the start of its heartbeat round, not from the responses', () => {
     const held = new ReadLease(lease());
     held.begin(5);
     held.advance(100);
@@ -59,7 +59,7 @@ describe('a lease', () => {
     expect(held.msLeft(1)).toBe(DURATION);
   });
 
-  it('makes a promise when the leader is heard and when the node starts', () => {
+  it('is promised by a member on startup and whenever it hears from the leader', () => {
     const member = new ReadLease(lease(50));
     expect(member.promised).toBe(true);
     member.advance(50 + PROMISE);
@@ -146,8 +146,8 @@ describe('a leader with a lease', () => {
   });
 });
 
-describe('a member with a promise', () => {
-  it('does not support others, even after a new term or a closed connection', () => {
+describe('a member that has promised a lease', () => {
+  it('votes for no other candidate, even after a new term or a closed connection', () => {
     const group = leased();
     beat(group);
     group.isolate('a');
@@ -157,7 +157,7 @@ describe('a member with a promise', () => {
     group.core('b').campaign();
     group.settle();
     expect([group.core('b').role, group.core('b').term]).toEqual(['follower', 1]);
-    // The vote of this term is still free, and yet refused.
+    // The member has not voted in this term, but still refuses.
     const vote = { type: 'vote', from: 'b', to: 'c', lastIndex: 9, lastTerm: 1 } as const;
     const stepped = { type: 'voteResponse', from: 'b', to: 'c', term: 7, granted: false } as const;
     group.core('c').step(stepped);
@@ -169,7 +169,7 @@ describe('a member with a promise', () => {
     expect(group.core('c').status().vote).toBe('b');
   });
 
-  it('supports the target of a leadership transfer', () => {
+  it('votes for the target of a leadership transfer', () => {
     const group = leased();
     beat(group);
     group.core('a').transferLeadership('b');
@@ -177,7 +177,7 @@ describe('a member with a promise', () => {
     expect(group.core('b').role).toBe('leader');
   });
 
-  it('does not support others right after a restart', () => {
+  it('does not campaign right after a restart', () => {
     const group = leased();
     group.get('b').restart();
     group.core('b').campaign();

@@ -32,7 +32,7 @@ describe('a linearizable read', () => {
     expect(group.get('a').reads.map(({ id }) => id)).toEqual([4, 5]);
   });
 
-  it('of a member that is a majority with the leader needs no round', () => {
+  it('needs no heartbeat round if the reader and the leader form a quorum', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.settle();
@@ -47,7 +47,7 @@ describe('a linearizable read', () => {
   it.each([
     ['one of five voters', membershipOf(['a', 'b', 'c', 'd', 'e'], [])],
     ['a learner', membershipOf(['a', 'c', 'd'], ['b'])],
-  ])('of %s is not answered while the leader has no majority', (_, membership) => {
+  ])('on %s is not answered while the leader has no quorum', (_, membership) => {
     const ids = [...membership.voters, ...membership.learners];
     const group = new Group(...ids.map((id) => new Member(id, membership)));
     group.elect('a');
@@ -74,7 +74,7 @@ describe('a linearizable read', () => {
     }
   });
 
-  it('disturbs the other member only if it has waited for a whole tick', () => {
+  it('contacts the remaining members only after waiting a full tick', () => {
     const group = new Group(
       ...['a', 'b', 'c'].map((id) => new Member(id, ABC, { heartbeatTicks: 5 })),
     );
@@ -214,7 +214,7 @@ describe('a linearizable read', () => {
   });
 });
 
-describe('a group of one', () => {
+describe('a single-node group', () => {
   it('reads at once when it has applied everything that may have been acknowledged', () => {
     const group = new Group(new Member('a', voters('a'), {}, entries(1, 1)));
     const { core } = group.get('a');

@@ -37,7 +37,7 @@ describe('a proposal', () => {
     for (const id of ['a', 'b', 'c']) expect(group.bodies(id)).toEqual(['x', 'y']);
   });
 
-  it('is applied by a slow member too while the leader is busy, if it was told before', () => {
+  it('is applied by a slow member that got a commit notice before the leader became busy', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.get('c').holdDisk = true;
@@ -109,7 +109,7 @@ describe('a proposal', () => {
     expect(group.bodies('a')).toEqual(['x']);
   });
 
-  it('counts for the leader only when its own disk has it', () => {
+  it('counts the leader towards the quorum only once it is on the leader\'s disk', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.get('a').holdDisk = true;
@@ -237,7 +237,7 @@ describe('a follower', () => {
     [3, 2, [3, 3], [1, 1, 2, 3, 3]],
     [0, 0, [2], [2]],
   ])(
-    'after (%i, term %i) %j has terms %j: it removes only conflicting entries',
+    'removes only conflicting entries: appending after (%i, term %i) the terms %j gives %j',
     (index, term, sent, has) => {
       const member = new Member('a', ABC, {}, entries(1, 1, 2, 2));
       const answer = stepped(member, append(4, index, term, ...sent));

@@ -11,7 +11,7 @@ function ledByA(...ids: string[]): Group {
 }
 
 describe('resigning', () => {
-  it('names the most caught-up voter, even if no voter has the whole log', () => {
+  it('hands over to the most up-to-date voter, even if no voter has the whole log', () => {
     const group = ledByA('a', 'b', 'c');
     group.isolate('b');
     group.propose('a', 'y');

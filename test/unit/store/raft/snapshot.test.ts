@@ -203,7 +203,7 @@ describe('a received snapshot', () => {
 });
 
 describe('compaction', () => {
-  it('keeps the term and membership of its last index, also after a restart', () => {
+  it('keeps the term and membership of its last index, even after a restart', () => {
     const group = behind();
     const member = group.get('a');
     const { index } = member.snapshot;

@@ -12,7 +12,7 @@ function ledByA(): Group {
 }
 
 describe('leadership transfer', () => {
-  it('reaches the named voter within a few messages, although the others have a leader', () => {
+  it('makes the named voter leader although the others still hear from the old leader', () => {
     const group = ledByA();
     expect(group.core('a').transferLeadership('c')).toBe(true);
     group.settle();
@@ -20,7 +20,7 @@ describe('leadership transfer', () => {
     expect(group.core('a').leader).toBe('c');
   });
 
-  it('without a name selects the most caught-up active voter', () => {
+  it('without a target selects the most up-to-date active voter', () => {
     const group = ledByA();
     group.tick(1);
     group.isolate('b');

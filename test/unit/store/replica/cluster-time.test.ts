@@ -1,4 +1,4 @@
-// The time of the log while clocks are wrong, step or drift.
+// Cluster time (the timestamps in the log) when system clocks are wrong, step or drift.
 
 import { describe, expect, it } from 'vitest';
 import { ClusterTime } from '../../../../src/store/replica/cluster-time.js';
@@ -38,7 +38,7 @@ function leader(): { clocks: TwoClocks; time: ClusterTime; pass: (ms: number) =>
   return { clocks, time, pass };
 }
 
-it('a new log has no time until a leader knows one', () => {
+it('a new log has no cluster time until a leader sets it', () => {
   const clocks = new TwoClocks();
   const time = new ClusterTime(clocks);
   clocks.passed += 700;
@@ -46,8 +46,8 @@ it('a new log has no time until a leader knows one', () => {
   expect(time.hasBegun).toBe(false);
 });
 
-describe('the leader', () => {
-  it('follows its clock to the millisecond while it runs evenly', () => {
+describe('cluster time on the leader', () => {
+  it('follows a steady system clock to the millisecond', () => {
     const { clocks, time, pass } = leader();
     expect(time.forEntry()).toBe(NOW);
     for (const ms of [0.3, 1, 40, 7000]) {
@@ -58,7 +58,7 @@ describe('the leader', () => {
     expect(time.clocksAhead).toBe(0);
   });
 
-  it('goes on at half speed after the clock was set back, until it is right', () => {
+  it('slews at half speed after the clock steps back, until they agree', () => {
     const { clocks, time, pass } = leader();
     clocks.wall -= HOUR;
     expect(pass(1000)).toBe(500);
@@ -68,7 +68,7 @@ describe('the leader', () => {
     expect(pass(1000)).toBe(1000);
   });
 
-  it('goes on at double speed after the clock was set forward, until it is right', () => {
+  it('slews at double speed after the clock steps forward, until they agree', () => {
     const { clocks, time, pass } = leader();
     clocks.wall += HOUR;
     expect(pass(1000)).toBe(2000);
@@ -77,7 +77,7 @@ describe('the leader', () => {
     expect(time.forEntry()).toBe(clocks.now());
   });
 
-  it('steps forward when it begins, and never back', () => {
+  it('may step forward at startup, but never back', () => {
     const { clocks, time } = leader();
     time.begin(HOUR);
     expect(time.forEntry()).toBe(clocks.now() + HOUR);
@@ -85,7 +85,7 @@ describe('the leader', () => {
     expect(time.forEntry()).toBe(clocks.now() + HOUR);
   });
 
-  it('carries on the last entry by the monotonic clock until it knows the clocks', () => {
+  it('continues from the last entry by the monotonic clock until the voters\' clocks are known', () => {
     const { clocks, time, pass } = leader();
     time.lead(null);
     clocks.wall += HOUR;
@@ -93,7 +93,7 @@ describe('the leader', () => {
     expect(time.goal).toBe(-1);
   });
 
-  it('knows how long it takes until a moment', () => {
+  it('predicts the real delay until a given timestamp, even while slewing', () => {
     for (const step of [0, HOUR, -HOUR, 300, -300]) {
       const { clocks, time, pass } = leader();
       clocks.wall += step;
@@ -105,8 +105,8 @@ describe('the leader', () => {
   });
 });
 
-describe('another member', () => {
-  it('carries on what the leader tells, whatever its own clock shows', () => {
+describe('cluster time on a follower', () => {
+  it('follows the leader regardless of the local clock', () => {
     const clocks = new TwoClocks();
     const time = new ClusterTime(clocks);
     expect(time.now()).toBe(NOW);
@@ -115,12 +115,12 @@ describe('another member', () => {
     clocks.passed += 100;
     clocks.wall += 5 * HOUR;
     expect(time.now()).toBe(NOW - HOUR + 105);
-    // An answer that took long is less precise than what is known.
+    // A sample with a long round trip is less precise than the current estimate.
     time.syncWithLeader(NOW - HOUR, NOW - HOUR, 300);
     expect(time.now()).toBe(NOW - HOUR + 105);
   });
 
-  it('does not pass its own clock on when it is elected', () => {
+  it('does not jump to the local clock when the follower is elected', () => {
     const clocks = new TwoClocks();
     const time = new ClusterTime(clocks);
     time.note(NOW - HOUR);
@@ -128,7 +128,7 @@ describe('another member', () => {
     expect(time.forEntry()).toBe(NOW - HOUR);
   });
 
-  it('never has an earlier time than an entry', () => {
+  it('is never earlier than the last entry', () => {
     const time = new ClusterTime(new TwoClocks());
     time.note(NOW);
     time.syncWithLeader(NOW - 20, NOW - 20, 1);

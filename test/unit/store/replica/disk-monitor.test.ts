@@ -46,7 +46,7 @@ function setup(voters = ['a', 'b', 'c']) {
 }
 
 describe('a flush', () => {
-  it('that hangs makes a leader resign, and the others are told', () => {
+  it('that hangs makes the leader resign and notify its peers', () => {
     const { core, state, told, monitor, tick } = setup();
     state.flush = 7;
     tick(TICKS);
@@ -63,7 +63,7 @@ describe('a flush', () => {
     expect(told.length).toBe(4);
   });
 
-  it('is as old as the ticks since it was first seen, if they come together', () => {
+  it('is timed from when it was first seen, even if ticks arrive in batches', () => {
     const { core, state, monitor } = setup(['a']);
     state.flush = 7;
     monitor.tick(TICKS);
@@ -72,7 +72,7 @@ describe('a flush', () => {
     expect(core.stalled).toBe(true);
   });
 
-  it('that ends in time is no stall, even if many follow each other', () => {
+  it('that finishes in time is not a stall, even in a continuous series', () => {
     const { core, state, tick } = setup();
     for (let flush = 0; flush < 20; flush++) {
       state.flush = flush;
@@ -97,7 +97,7 @@ describe('a flush', () => {
     expect(core.resigned).toBe(1);
   });
 
-  it('that waits for room is a stall at once', () => {
+  it('that waits for disk space is a stall immediately', () => {
     const { core, space, tick } = setup();
     space.blocked = true;
     space.full = true;
@@ -115,7 +115,7 @@ describe('a flush', () => {
   });
 });
 
-describe('writes that need room are refused', () => {
+describe('writes that need disk space are refused', () => {
   it('if this disk or the leader’s is full', () => {
     const { core, space, monitor, tick } = setup();
     core.role = 'follower';
@@ -132,7 +132,7 @@ describe('writes that need room are refused', () => {
     expect(monitor.groupFull).toBe(true);
   });
 
-  it('if the members with room are no majority; members that are down count as having room', () => {
+  it('if no quorum has free space, assuming that unreachable members do', () => {
     const { core, monitor, tick } = setup(['a', 'b', 'c', 'd', 'e']);
     core.leader = 'e';
     for (const id of ['b', 'c']) monitor.onPeer(id, FULL);
@@ -144,7 +144,7 @@ describe('writes that need room are refused', () => {
     expect(monitor.groupFull).toBe(false);
   });
 
-  it('also by a member that connects later', () => {
+  it('on members that connect after the disk filled up', () => {
     const { space, told, monitor, tick } = setup();
     space.full = true;
     tick(1);
@@ -154,7 +154,7 @@ describe('writes that need room are refused', () => {
   });
 });
 
-it('a node that does not know the voters yet refuses nothing', () => {
+it('a node that does not know the voters yet does not refuse writes', () => {
   const { monitor } = setup([]);
   monitor.onPeer('b', FINE);
   expect(monitor.groupFull).toBe(false);

@@ -43,7 +43,7 @@ function write(group: Group, ...command: string[]): Promise<Reply> {
   });
 }
 
-it('two groups in one process have their own data', async () => {
+it('two Raft groups in one process keep separate data', async () => {
   const directories = [temporaryDirectory(), temporaryDirectory()];
   const members = directories.map(memberIn);
   const [one, other] = (await Promise.all(members.map((member) => member.start()))) as Group[];

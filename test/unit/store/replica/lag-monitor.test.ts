@@ -15,7 +15,7 @@ let now = 0;
 let refusals = 0;
 let lag: LagMonitor;
 
-/** Turns follow each other every 10 ms. */
+/** Advances time, with one turn every 10 ms. */
 function pass(ms: number): void {
   for (const end = now + ms; now < end; ) {
     now += 10;
@@ -23,7 +23,7 @@ function pass(ms: number): void {
   }
 }
 
-/** The leader answers the last question. */
+/** The leader answers the latest read index request. */
 function answer(index: number): void {
   lag.answered(core.asked.at(-1)!, index);
 }
@@ -50,7 +50,7 @@ beforeEach(() => {
 });
 
 describe('a member', () => {
-  it('is unsure at its start until it has what the leader had committed', () => {
+  it('starts unsure whether it is caught up', () => {
     expect(state()).toBe('level');
     const started = new LagMonitor({
       core,
@@ -63,7 +63,7 @@ describe('a member', () => {
     expect(started.unsure).toBe(true);
   });
 
-  it('that was paused for a moment goes on when it has asked the leader', () => {
+  it('resumes after a pause once it has applied the leader\'s commit index', () => {
     now += 30_000;
     lag.turn(now);
     expect(state()).toBe('unsure');
@@ -75,7 +75,7 @@ describe('a member', () => {
     expect(refusals).toBe(0);
   });
 
-  it('takes no answer to a question from before the pause', () => {
+  it('ignores the response to a probe sent before a pause', () => {
     core.lastIndex++;
     pass(500);
     const old = core.asked.at(-1)!;
@@ -85,7 +85,7 @@ describe('a member', () => {
     expect(state()).toBe('unsure');
   });
 
-  it('that cannot reach the leader soon is behind until it can', () => {
+  it('that cannot catch up quickly counts as behind until it does', () => {
     now += 30_000;
     lag.turn(now);
     answer(5000);
@@ -103,7 +103,7 @@ describe('a member', () => {
     expect(refusals).toBe(1);
   });
 
-  it('that executes long commands, as the others do, refuses nobody', () => {
+  it('rejects no clients while all members are running slow commands', () => {
     for (let i = 0; i < 10; i++) {
       core.lastIndex++;
       pass(260);
@@ -120,7 +120,7 @@ describe('a member', () => {
     expect(refusals).toBe(0);
   });
 
-  it('asks again when the question or its answer was lost', () => {
+  it('probes again if the request or its response was lost', () => {
     now += 30_000;
     lag.turn(now);
     const asked = core.asked.length;
@@ -130,7 +130,7 @@ describe('a member', () => {
     expect(state()).toBe('level');
   });
 
-  it('that had no leader for long is unsure when it has one again', () => {
+  it('is unsure of its lag when a leader returns after a long absence', () => {
     core.leader = '';
     pass(5000);
     expect(state()).toBe('level');
@@ -139,7 +139,7 @@ describe('a member', () => {
     expect(state()).toBe('unsure');
   });
 
-  it('asks again when the question was refused', () => {
+  it('probes again if the request was refused', () => {
     now += 30_000;
     lag.turn(now);
     const asked = core.asked.length;
@@ -149,7 +149,7 @@ describe('a member', () => {
     expect(state()).toBe('unsure');
   });
 
-  it('under load is level while it is less than a second late', () => {
+  it('counts as caught up under load while it lags by less than a second', () => {
     for (let i = 0; i < 50; i++) {
       core.lastIndex += 100;
       pass(260);
@@ -165,7 +165,7 @@ describe('a member', () => {
     expect(state()).toBe('behind');
   });
 
-  it('that leads is never behind', () => {
+  it('is never behind while it is the leader', () => {
     core.role = 'leader';
     now += 30_000;
     lag.turn(now);
@@ -174,7 +174,7 @@ describe('a member', () => {
     expect(state()).toBe('level');
   });
 
-  it('does not ask while nothing is written', () => {
+  it('sends no probes while there are no writes', () => {
     const asked = core.asked.length;
     pass(10_000);
     expect(core.asked.length).toBe(asked);

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { QuorumContact } from '../../../../src/store/replica/quorum-contact.js';
 
-it('only answered rounds of this term count, from the time they were opened', () => {
+it('quorum contact dates from the start of the last confirmed heartbeat round in this term', () => {
   let round = 0;
   const core = { confirmedRound: 0, openRound: () => ++round };
   const contact = new QuorumContact(core);

@@ -8,7 +8,7 @@ function read(log: string[], name: string) {
 }
 
 describe('linearizable reads', () => {
-  it('of one turn share a request and wait for the machine', () => {
+  it('of one turn share a request and wait until its index is applied', () => {
     const asked: number[] = [];
     const log: string[] = [];
     const reads = new Reads((id) => void asked.push(id));
@@ -24,7 +24,7 @@ describe('linearizable reads', () => {
     expect(log).toEqual(['a', 'b']);
   });
 
-  it('run after the node is told, once, that it knows the state of the cluster', () => {
+  it('run after onCurrent, which fires only once', () => {
     const asked: number[] = [];
     const log: string[] = [];
     const reads = new Reads((id) => void asked.push(id));
@@ -65,7 +65,7 @@ describe('linearizable reads', () => {
     expect(log).toEqual(['a failed']);
   });
 
-  it('time out also if the machine does not reach their index', () => {
+  it('time out if their index is never applied', () => {
     const asked: number[] = [];
     const log: string[] = [];
     const reads = new Reads((id) => void asked.push(id));
@@ -77,7 +77,7 @@ describe('linearizable reads', () => {
   });
 });
 
-describe('reads that run early', () => {
+describe('speculative reads', () => {
   const log: string[] = [];
   let id = 0;
   let reads: Reads;
@@ -101,13 +101,13 @@ describe('reads that run early', () => {
     reads.answered(id, 5, 5);
   });
 
-  it('count if the machine had the index of the answer then', () => {
+  it('are valid if the read index was already applied when they ran', () => {
     ask(5);
     reads.answered(id, 5, 9);
     expect(log).toEqual(['early', 'counts']);
   });
 
-  it('do not count if it got there later, and then the next ones wait', () => {
+  it('are rerun if the read index was applied later, which suspends speculation', () => {
     ask(5);
     reads.answered(id, 6, 6);
     expect(log).toEqual(['early', 'runs']);
@@ -115,7 +115,7 @@ describe('reads that run early', () => {
     expect(log).toEqual([]);
   });
 
-  it('do not count after their request was repeated', () => {
+  it('are rerun if their request was retried', () => {
     ask(5);
     reads.poll(400, -1000);
     reads.runEarly(5);
@@ -124,7 +124,7 @@ describe('reads that run early', () => {
   });
 });
 
-it('tells a listener that is set after the member became current', () => {
+it('calls an onCurrent listener that is set after the member has caught up', () => {
   const reads = new Reads(() => {});
   let calls = 0;
   reads.becomeCurrent();

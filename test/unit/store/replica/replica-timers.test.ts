@@ -39,7 +39,7 @@ it('a quiet replica wakes only at deadlines, and loses no tick', () => {
   expect(polls).toHaveLength(2);
 });
 
-it('input gets the ticks that have passed, and can bring the deadline forward', () => {
+it('input delivers the elapsed ticks, and can bring the deadline forward', () => {
   const { timers, core, batches } = sleeper();
   vi.advanceTimersByTime(35);
   timers.catchUp();
@@ -49,7 +49,7 @@ it('input gets the ticks that have passed, and can bring the deadline forward', 
   expect(batches).toEqual([3, 1]);
 });
 
-it('a stall counts only for the planned ticks, and ends the sleep', () => {
+it('a stall delivers only the scheduled ticks, and wakes the replica', () => {
   const { world, batches, polls } = sleeper();
   world.stallMs = 60_000;
   vi.advanceTimersByTime(120);

@@ -40,7 +40,7 @@ function member(id: string, peer: () => SubscriberCounts): Side {
 const a: Side = member('a', () => b.counts);
 const b: Side = member('b', () => a.counts);
 
-test('changes are told once a turn', () => {
+test('sends changed subscriber counts once per turn', () => {
   a.set('news', 2);
   expect(b.counts.countOf('channels', 'news')).toBe(0);
   a.counts.flush();
@@ -51,7 +51,7 @@ test('changes are told once a turn', () => {
   expect([...b.counts.names('channels')]).toEqual([]);
 });
 
-test('a new link brings everything, in parts, and replaces what was known', () => {
+test('resends all counts in batches over a new link, replacing the old counts', () => {
   a.set('gone', 1);
   a.counts.flush();
   a.channels.delete('gone');
@@ -61,7 +61,7 @@ test('a new link brings everything, in parts, and replaces what was known', () =
   a.counts.flush();
   const first = [...b.counts.names('channels')].length;
   expect(first).toBeLessThan(10_000);
-  // What changes meanwhile is told too, whether its turn has come or not.
+  // Changes during the resync are sent too, whether or not their batch has already gone out.
   a.set('c1', 5);
   a.set('c9999', 0);
   for (let i = 0; i < 3; i++) a.counts.flush();

@@ -1,4 +1,4 @@
-// Which clocks the time of the log follows, and who is asked for them.
+// Which voters' clocks cluster time follows, and which members are probed.
 
 import { describe, expect, it } from 'vitest';
 import {
@@ -14,7 +14,7 @@ import { VoterClocks, type VoterClocksParts } from '../../../../src/store/replic
 const NOW = 1_800_000_000_000;
 const HOUR = 3_600_000;
 
-/** A leader with the id `a`. The others are asked, and answer when a test says so. */
+/** A leader with the id `a`. The test supplies the responses to its clock probes. */
 class Leader {
   readonly clock = {
     wall: NOW,
@@ -28,12 +28,12 @@ class Leader {
   readonly machine = { clocksAhead: 0 };
   readonly warnings: string[] = [];
   readonly questions: string[] = [];
-  /** The times of the log that it has told. */
+  /** The cluster times that it has sent to followers. */
   readonly syncWithLeader: number[] = [];
   readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
   readonly clocks: VoterClocks;
 
-  /** `levels`: of the other voters. */
+  /** `levels` holds the feature levels of the other voters. */
   constructor(levels: Readonly<Record<string, number>>, learners: readonly string[] = []) {
     const membership = membershipOf(['a', ...Object.keys(levels)], learners);
     const links = {
@@ -75,13 +75,13 @@ class Leader {
     return this.time.forEntry() - before;
   }
 
-  /** How far the clocks that count are ahead of the leader's; null if they are not known. */
+  /** How far the quorum's clock is ahead of the leader's, or null if unknown. */
   get followed(): number | null {
     return this.time.goal < 0 ? null : this.time.goal - NOW;
   }
 }
 
-it('a leader tells nobody the time of the log before it knows it', () => {
+it('a leader does not report cluster time before it has established it', () => {
   const leader = new Leader({ b: 3, c: 3 });
   leader.clocks.onQuestion('b', 1000);
   leader.answer('b', 0);
@@ -90,12 +90,12 @@ it('a leader tells nobody the time of the log before it knows it', () => {
   expect(leader.syncWithLeader).toEqual([-1, NOW]);
 });
 
-describe('the clocks that the log follows', () => {
-  it('are those of a majority, and writes wait for them after a start', () => {
+describe('cluster time', () => {
+  it('follows the clocks of a quorum, and writes wait for them after startup', () => {
     const leader = new Leader({ b: 3, c: 3 });
     expect([leader.followed, leader.clocks.awaited]).toEqual([null, true]);
     leader.answer('b', HOUR);
-    // The later one may be wrong.
+    // The clock that is ahead may be the wrong one.
     expect([leader.followed, leader.clocks.awaited]).toEqual([0, true]);
     expect([leader.time.forEntry(), leader.machine.clocksAhead]).toEqual([NOW - HOUR, 0]);
     leader.answer('c', HOUR + 10);
@@ -103,11 +103,11 @@ describe('the clocks that the log follows', () => {
     expect(leader.time.forEntry()).toBe(NOW + HOUR);
     leader.answer('c', 3 * HOUR);
     leader.answer('b', 2 * HOUR);
-    // Only a start makes a step.
+    // Cluster time steps only at startup.
     expect([leader.followed, leader.machine.clocksAhead]).toEqual([2 * HOUR, HOUR]);
   });
 
-  it('do not include a minority that answers first', () => {
+  it('ignores a minority of clocks that respond first', () => {
     const leader = new Leader({ b: 3, c: 3, d: 3, e: 3 });
     leader.answer('b', HOUR);
     leader.answer('c', HOUR);
@@ -117,9 +117,9 @@ describe('the clocks that the log follows', () => {
     expect(leader.followed).toBe(20);
   });
 
-  it('are known without a member that does not answer', () => {
+  it('is established without an unresponsive member', () => {
     const leader = new Leader({ b: 3, c: 3 });
-    // It shows less than the log: it is wrong, and does not keep the time from its step.
+    // This clock is behind the log, so it must be wrong and does not prevent the step.
     leader.answer('b', -3 * HOUR);
     expect(leader.clocks.awaited).toBe(true);
     leader.clock.passed += 600;
@@ -131,13 +131,13 @@ describe('the clocks that the log follows', () => {
     { b: -3 * HOUR, c: HOUR },
     { b: -3 * HOUR, c: HOUR, d: HOUR, e: 0 },
     { b: -3 * HOUR, c: -3 * HOUR, d: HOUR, e: 0 },
-  ])('make no step to a minority that is ahead while another one is behind: %o', (clocks) => {
+  ])('does not step to a minority that is ahead while another clock is behind: %o', (clocks) => {
     const leader = new Leader(Object.fromEntries(Object.keys(clocks).map((id) => [id, 3])));
     for (const [id, ahead] of Object.entries(clocks)) leader.answer(id, ahead);
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
   });
 
-  it('are not taken for wrong where the log is a moment ahead of one', () => {
+  it('still trusts a clock that is only slightly behind the log', () => {
     const leader = new Leader({ b: 3, c: 3 });
     leader.time.note(NOW + 2);
     leader.answer('b', HOUR);
@@ -145,7 +145,7 @@ describe('the clocks that the log follows', () => {
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 5]);
   });
 
-  it('have the lower middle of an even number, and none of learners', () => {
+  it('uses the lower median of an even number of voters, and ignores learners', () => {
     const leader = new Leader({ b: 3, c: 3, d: 3 }, ['l']);
     leader.answer('l', -HOUR);
     leader.answer('b', 100);
@@ -154,7 +154,7 @@ describe('the clocks that the log follows', () => {
     expect(leader.followed).toBe(100);
   });
 
-  it('count with their last answer, until a clock is set', () => {
+  it('uses the latest sample from each clock', () => {
     const leader = new Leader({ b: 3, c: 3 });
     leader.answer('b', 500);
     leader.answer('c', 700);
@@ -194,17 +194,17 @@ describe('while a voter is missing', () => {
   });
 });
 
-it('Members of an older version are not asked', () => {
+it('sends no clock probes to members of an older version', () => {
   const leader = new Leader({ b: 2, c: 3 });
   expect(leader.questions).toEqual(['c']);
   const old = new Leader({ b: 2, c: 2 });
   expect(old.questions).toEqual([]);
-  // Nobody will ever answer: writes do not wait, and the log carries on.
+  // No response will ever come, so writes do not wait and cluster time continues from the log.
   expect([old.clocks.awaited, old.followed]).toEqual([false, null]);
   expect(old.time.forEntry()).toBe(NOW - HOUR);
 });
 
-it('The time that the machine slept has passed, unlike that by which its clock was set', () => {
+it('counts a system suspend as elapsed time, but not a clock step', () => {
   const { clock, clocks, time, machine } = new Leader({});
   clock.wall += 8 * HOUR;
   clock.sleep += 8 * HOUR;
@@ -215,7 +215,7 @@ it('The time that the machine slept has passed, unlike that by which its clock w
   expect([time.forEntry(), machine.clocksAhead]).toEqual([NOW + 8 * HOUR, HOUR]);
 });
 
-it('A node without others follows its own clock at once', () => {
+it('a single node follows its own clock immediately', () => {
   const alone = new Leader({});
   expect([alone.clocks.awaited, alone.followed]).toEqual([false, 0]);
   expect(alone.time.forEntry()).toBe(NOW);

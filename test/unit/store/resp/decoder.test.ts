@@ -36,7 +36,7 @@ function decodeFed(decoder: RequestDecoder, outcome: Outcome): boolean {
   return true;
 }
 
-/** As a connection does, which uses the memory again. */
+/** Offers the chunk in a buffer that is then overwritten, as a connection does. */
 function absorbs(decoder: RequestDecoder, chunk: Buffer): boolean {
   const lent = Buffer.from(chunk);
   const isCopied = decoder.absorb(lent);
@@ -98,7 +98,7 @@ describe('arrays of bulk strings', () => {
     fc.assert(property, { numRuns: 400 });
   });
 
-  test('byte by byte', () => {
+  test('commands are decoded when they arrive byte by byte', () => {
     const commands = [['SET', 'k', 'v'.repeat(300)], ['PING'], ['MSET', ...new Array(50).fill('')]];
     const bytes = Buffer.concat(commands.map((args) => encodeCommand(args)));
     const outcome = decode(bytewise(bytes));
@@ -130,7 +130,7 @@ describe('arrays of bulk strings', () => {
     expect(decode([end!], decoder).commands).toEqual([['GET', 'a23456789'], ['PING']]);
   });
 
-  test('input that waits gives the same commands, and takes little more memory than it has', () => {
+  test('buffered input gives the same commands with little memory overhead', () => {
     const property = fc.property(
       fc.array(command, { minLength: 2, maxLength: 8 }),
       fc.array(fc.nat(), { maxLength: 12 }),
@@ -174,7 +174,7 @@ describe('inline commands', () => {
     ['set a"b c"\r\n', ['set', 'ab c']],
     ['set k \xff\xfe\r\n', ['set', 'k', '\xff\xfe']],
     ['set a "\\xg1"\r\n', ['set', 'a', 'xg1']],
-  ])('%j', (line, words) => {
+  ])('are split into arguments: %j', (line, words) => {
     for (const chunks of [text(line), bytewise(Buffer.from(line, 'latin1'))]) {
       const outcome = decode(chunks);
       expect(outcome.commands).toEqual([words]);
@@ -192,7 +192,7 @@ describe('inline commands', () => {
 
 const LONG = '1'.repeat(70_000);
 
-describe('faults', () => {
+describe('protocol errors', () => {
   test.each([
     ['*abc\r\n', 'invalid multibulk length'],
     ['*1048577\r\n', 'invalid multibulk length'],
@@ -217,7 +217,7 @@ describe('faults', () => {
     [`*1\r\n$${LONG}`, 'too big bulk count string'],
     ['a'.repeat(66_000), 'too big inline request'],
     [`${'a'.repeat(66_000)}\r\n`, 'too big inline request'],
-  ])('%#: %.20j', (stream, reason) => {
+  ])('malformed input %# gives the expected error: %.20j', (stream, reason) => {
     const bytes = Buffer.from(stream, 'latin1');
     expect(decode([bytes]).fault).toBe(`ERR Protocol error: ${reason}`);
     expect(decode(bytewise(bytes)).fault).toBe(`ERR Protocol error: ${reason}`);
@@ -231,7 +231,7 @@ describe('faults', () => {
     expect(decoder.next()).toBe(FAULT);
   });
 
-  test('limits before authentication', () => {
+  test('stricter limits apply before authentication', () => {
     const decoder = new RequestDecoder();
     decoder.authenticated = false;
     expect(decode(text('*10\r\n'), decoder).fault).toBe('');
@@ -254,7 +254,7 @@ describe('faults', () => {
     );
   });
 
-  test('a length that is only announced takes no memory', () => {
+  test('a declared length allocates no memory until the data arrives', () => {
     const decoder = new RequestDecoder();
     const arrived = text(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n${'v'.repeat(1000)}`);
     decode(arrived, decoder);
@@ -296,8 +296,8 @@ describe('faults', () => {
   });
 });
 
-describe('time is linear', () => {
-  test('a value of 64 MB in chunks of 64 KiB', () => {
+describe('decoding takes linear time', () => {
+  test('for a value of 64 MB in chunks of 64 KiB', () => {
     const value = Buffer.alloc(64 << 20, 'v');
     const head = Buffer.from(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n`);
     const stream = Buffer.concat([head, value, Buffer.from('\r\n')]);
@@ -314,7 +314,7 @@ describe('time is linear', () => {
     expect(decoder.argumentEnd(2) - decoder.argumentStart(2)).toBe(value.length);
   });
 
-  test('200,000 arguments byte by byte', () => {
+  test('for 200,000 arguments that arrive byte by byte', () => {
     const stream = encodeCommand(new Array(200_000).fill('ab'));
     const decoder = new RequestDecoder();
     const before = process.cpuUsage();

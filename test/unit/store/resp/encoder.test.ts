@@ -54,7 +54,7 @@ const replies: fc.Arbitrary<Reply> = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 })).reply;
 
-test('redis-parser reads the same reply from RESP2', () => {
+test('redis-parser decodes any RESP2 reply to its original value', () => {
   fc.assert(
     fc.property(replies, (reply) => {
       expect(parse(encodeReply(reply, 2))).toEqual(reply);
@@ -103,7 +103,7 @@ const TABLE: readonly (readonly [string, Reply, string, string])[] = [
   ],
 ];
 
-test.each(TABLE)('%s in both protocols', (_name, reply, resp2, resp3) => {
+test.each(TABLE)('encodes %s in RESP2 and RESP3', (_name, reply, resp2, resp3) => {
   expect(encodeReply(reply, 2)).toBe(resp2);
   expect(encodeReply(reply, 3)).toBe(resp3);
 });
@@ -127,7 +127,7 @@ test('a million elements are encoded in linear time', () => {
   expect(text.endsWith('$7\r\nelement\r\n')).toBe(true);
 });
 
-test('a long list is the elements one after the other', () => {
+test('the fast path for long lists gives the same bytes as the general encoder', () => {
   const inner: Reply[] = Array.from({ length: 100 }, (_, i) => (i % 3 === 0 ? i : `item ${i}`));
   const kinds: Reply[] = ['', 'x'.repeat(47), 'y'.repeat(1500), 'z'.repeat(5000), 7, -1.5, null];
   const items = Array.from({ length: 5000 }, (_, i) => [...kinds, inner, OK][i % 9]!);
@@ -143,7 +143,7 @@ test('a long list is the elements one after the other', () => {
   expect(encodeLongList(pairs, 3)).toBe(null);
 });
 
-test('rows are encoded like the same array, within another reply too', () => {
+test('pre-encoded rows match the equivalent array, even when nested', () => {
   for (const count of [0, 3, 20_000]) {
     const rows = Array.from({ length: count }, (_, n) => [`${n}-0`, n, ['field', '\xff']]);
     const encoded = newRows(false);

@@ -43,6 +43,6 @@ test('finds the same as a Map with lower-case names', () => {
   );
 });
 
-test('refuses a name that is there twice', () => {
+test('rejects a duplicate name', () => {
   expect(() => new NameTable([['a', 1] as const, ['a', 2] as const])).toThrow(/once/);
 });

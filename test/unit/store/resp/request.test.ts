@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { CommandReader, encodeCommand } from '../../../../src/store/resp/request.js';
 
-it('tells apart neighbours whose heads differ in one byte', () => {
+it('distinguishes consecutive commands whose prefixes differ in one byte', () => {
   const rng = new Rng(1);
   const sha = () => 'b'.padStart(1 + rng.below(40), 'a').padEnd(40, 'a');
   const word = () => [sha(), 'a'.repeat(40), 'a'.repeat(40), '', '\r\n'][rng.below(5)]!;

@@ -200,7 +200,7 @@ export class FakeGroup implements Group {
   };
   snapshots = 0;
   removed = false;
-  /** Ends the snapshot that runs, unless `automatic`. */
+  /** Completes the running snapshot. Not needed with `automatic`. */
   finishSnapshot: (error?: Error) => void = () => {};
   /** The time of the next entry. */
   now: () => number = Date.now;
@@ -314,7 +314,7 @@ export class FakeGroup implements Group {
     this.onBatch();
   }
 
-  /** The read requests that wait have left, if they had not before. */
+  /** Runs pending reads speculatively, as if their read index requests had just been sent. */
   runEarly(): void {
     for (const each of this.reads.filter(({ earlyIndex }) => earlyIndex < 0)) {
       each.earlyIndex = this.appliedIndex;

@@ -37,7 +37,7 @@ export class Wire implements Connection {
   onEnd(run: () => void): void {
     this.#ended = run;
   }
-  /** The client sends no more. */
+  /** Half-closes the connection from the client side. */
   finish(): void {
     this.#ended();
   }

@@ -1,4 +1,4 @@
-// What operators type, right and wrong: the exact effect and the exact message.
+// Valid and invalid configurations, with their exact effects and error messages.
 
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -114,7 +114,7 @@ describe('the quick start', () => {
     expect(config.advertiseAddr.port).toBe(port);
   });
 
-  it('reads a configuration of RivetQ for a first node', () => {
+  it('reads a RivetQ configuration for a bootstrap node', () => {
     const cluster = '{enabled: true, node_id: node1, raft_addr: ":7000", bootstrap: true}';
     const config = load([`-config=${yaml(`cluster: ${cluster}`)}`, '--grpc-addr=:9090']);
     expect(config.gatewayListen).toEqual({ host: '', port: 8080 });
@@ -135,14 +135,14 @@ describe('the quick start', () => {
     expect(config.advertiseAddr).toEqual({ host: 'helios-node1', port: 6379 });
   });
 
-  it('knows a cluster of one that was named from a node that waits to be contacted', () => {
+  it('distinguishes an explicit single-node cluster from a node that waits to be contacted', () => {
     const argv = ['-raft=true', '-raft-node-id=node-1'];
     expect(load(argv).raftMembers).toEqual([]);
     expect(load([...argv, '-raft-peers=node-1:127.0.0.1:7000']).raftMembers).toHaveLength(1);
   });
 });
 
-describe('sources', () => {
+describe('configuration loading', () => {
   it('prefers flags over variables over the file over defaults', () => {
     const file = yaml('atlas: {listen: ":1", data_dir: f, maxclients: 7}');
     const env = { HELIOS_CONFIG: file, HELIOS_LISTEN: ':2', HELIOS_DATA_DIR: 'e' };
@@ -154,17 +154,17 @@ describe('sources', () => {
     expect(config.origins.maxclients.label).toBe(`${file}:1:48: atlas.maxclients`);
   });
 
-  it('leaves HELIOS_ variables of others alone, such as those Kubernetes sets', () => {
+  it('ignores unrelated HELIOS_ variables, such as those that Kubernetes sets', () => {
     const env = { HELIOS_PORT: 'tcp://10.0.0.1:6379', HELIOS_SERVICE_HOST: '10.0.0.1' };
     expect(problems([], env)).toEqual([]);
   });
 
-  it('leaves out the CR that a file of variables from Windows has behind each', () => {
+  it('strips the trailing CR from variables in a Windows env file', () => {
     const env = { HELIOS_LISTEN: ':7\r', HELIOS_REQUIREPASS: 'secret\r', HELIOS_DATA_DIR: '\r' };
     expect(load([], env)).toMatchObject({ listen: { port: 7 }, requirepass: 'secret' });
   });
 
-  it('ignores what Kubernetes sets for services whose names are those of settings', () => {
+  it('ignores Kubernetes service variables that collide with setting names', () => {
     const env = {
       HELIOS_METRICS_PORT: 'tcp://10.0.0.7:9090',
       HELIOS_METRIC_PORT: 'tcp://10.0.0.8:9090',
@@ -202,7 +202,7 @@ describe('sources', () => {
 });
 
 describe('options of redis-server', () => {
-  it('are read together', () => {
+  it('are parsed from a typical command line', () => {
     const line =
       '--port 6380 --bind 127.0.0.1 --dir /x --appendonly yes --appendfsync everysec ' +
       '--maxmemory 512mb --maxmemory-policy allkeys-lru --requirepass pw --maxclients 99 ' +
@@ -225,7 +225,7 @@ describe('options of redis-server', () => {
     );
   });
 
-  it('may follow the name of the program, with comments, as compose hands them over', () => {
+  it('may follow the program name and contain comments, as Docker Compose passes them', () => {
     const folded = '--appendonly yes # Persistence enabled --maxmemory 512mb # Memory limit';
     for (const program of ['valkey-server', '/usr/bin/redis-server', '/app/helios-atlasd']) {
       const config = load([program, ...folded.split(' ')]);
@@ -236,13 +236,13 @@ describe('options of redis-server', () => {
     expect(problems(['valkey-cli', '--maxmemory', '1gb'])).toHaveLength(1);
   });
 
-  it('says nothing about --save "", --bind * and other defaults', () => {
+  it('produce no note for --save "", --bind * and other defaults', () => {
     const config = load(['--save', '', '--bind', '*', '-::*', '--protected-mode', 'no']);
     expect(config.listen).toEqual({ host: '', port: 6379 });
     expect(config.notes).toEqual([]);
   });
 
-  it('says which have no effect', () => {
+  it('produce a note if they have no effect', () => {
     const { notes } = load(['--hz', '50', '--replica-lazy-flush', 'yes', '--databases', '64']);
     expect(notes).toEqual([
       expect.stringMatching(/^--hz: has no effect: /),
@@ -251,7 +251,7 @@ describe('options of redis-server', () => {
     ]);
   });
 
-  it('reads --appendonly no as -aof-fsync=none and says what that means', () => {
+  it('map --appendonly no to -aof-fsync=none, with a note', () => {
     const config = load(['--appendonly', 'no']);
     expect(config.aofFsync).toBe('none');
     expect(config.notes[0]).toMatch(/^--appendonly: taken as -aof-fsync=none/);
@@ -272,7 +272,7 @@ describe('options of redis-server', () => {
       ['--port', '70000'],
       '--port: "70000" is not a port; expected host:port, or :port for all interfaces',
     ],
-  ])('refuses %j', (argv, message) => {
+  ])('are rejected if invalid: %j', (argv, message) => {
     expect(problems(argv)).toEqual([message]);
   });
 });
@@ -280,7 +280,7 @@ describe('options of redis-server', () => {
 const PEERS_EXPECTED = 'id:host:port, such as node-2:127.0.0.1:7001, separated by commas';
 const DURATION = 'with a unit as in 100ms, 5s, 1h30m or 500us';
 
-describe('wrong flags and variables', () => {
+describe('flag and environment validation', () => {
   it.each([
     ['-lisen=:1', '-lisen: unknown option (did you mean "-listen"?); see --help'],
     ['--dta_dir', '-dta_dir: unknown option (did you mean "-data-dir"?); see --help'],
@@ -322,7 +322,7 @@ describe('wrong flags and variables', () => {
       '-raft-node-id: "node 1" is not a node id; expected up to 64 letters, digits, dots, dashes ' +
         'or underscores, such as node-1',
     ],
-  ])('%s', (flag, message) => {
+  ])('rejects %s', (flag, message) => {
     expect(problems([flag])).toEqual([message]);
   });
 
@@ -335,19 +335,19 @@ describe('wrong flags and variables', () => {
       'node-2:256.0.0.1:1',
       '"node-2:256.0.0.1:1" is not a peer: "256.0.0.1" is not a host name or IP address',
     ],
-  ])('peer %s', (text, message) => {
+  ])('rejects the peer %s', (text, message) => {
     expect(problems([], { HELIOS_RAFT_PEERS: text })).toEqual([
       `HELIOS_RAFT_PEERS: ${message}; expected ${PEERS_EXPECTED}`,
     ]);
   });
 
-  it('refuses a variable that is almost one of ours', () => {
+  it('rejects a misspelt variable and suggests the right name', () => {
     expect(problems([], { HELIOS_RAFT_PEER: 'x' })).toEqual([
       'HELIOS_RAFT_PEER: unknown variable (did you mean "HELIOS_RAFT_PEERS"?); see --help',
     ]);
   });
 
-  it('takes a secret from a file, which every source can name', () => {
+  it('reads a secret from a file named by a flag, a variable or the YAML file', () => {
     const file = join(directory, 'secret');
     writeFileSync(file, 'two words\r\n');
     const config = yaml(`atlas: {requirepass_file: ${file}}`);
@@ -421,12 +421,12 @@ describe('settings that contradict each other', () => {
       ['-metrics-port=6379'],
       '-metrics-port: :6379 is also atlas.listen; expected another port for each',
     ],
-  ])('%j', (argv, message) => {
+  ])('are rejected: %j', (argv, message) => {
     expect(problems(argv)).toEqual([message]);
   });
 });
 
-describe('wrong files', () => {
+describe('configuration file validation', () => {
   it.each([
     [
       'atlas:\n  listen: ":1"\n  listen: ":2"\n',
@@ -471,11 +471,11 @@ describe('wrong files', () => {
       'c.yaml:3:13: atlas.raft.peers[0]: "5" is not a peer: it has no node id; ' +
         `expected ${PEERS_EXPECTED}`,
     ],
-  ])('%j', (text, message) => {
+  ])('rejects %j', (text, message) => {
     expect(yamlProblems(text)).toEqual([message]);
   });
 
-  it('names the place of broken YAML', () => {
+  it('reports the line and column of a YAML syntax error', () => {
     const [first] = yamlProblems('atlas:\n  listen: "x\n');
     expect(first).toMatch(/^c\.yaml:\d+:\d+: .*; expected valid YAML$/);
   });
@@ -487,7 +487,7 @@ describe('wrong files', () => {
     ['UTF-16', Buffer.from(`\ufeff${GOOD}`, 'utf16le')],
     ['no-break spaces', GOOD.replaceAll(/(?<=\n) +|(?<=:) |$/gm, '\u00a0\u00a0')],
     ['invisible spaces', GOOD.replaceAll(/(?=\n)/g, '\u200b')],
-  ])('are none with %s', (_, text) => {
+  ])('accepts a file with %s', (_, text) => {
     expect(load([`-config=${yaml(text)}`])).toMatchObject({
       maxclients: 7,
       requirepass: 'ä b',
@@ -495,7 +495,7 @@ describe('wrong files', () => {
     });
   });
 
-  it('names what is no text, and says that a file has no settings', () => {
+  it('reports a file that is not UTF-8 or has no settings', () => {
     expect(yamlProblems(Buffer.from(GOOD, 'latin1'))).toEqual([
       expect.stringMatching(/^-config: .*c.yaml" has bytes in line 2 that are not UTF-8; save it/),
     ]);
@@ -507,7 +507,7 @@ describe('wrong files', () => {
     expect(yamlProblems(text)).toEqual([]);
   });
 
-  it('accepts the peers as one text, as texts and through an alias', () => {
+  it('accepts peers as a string, a list of strings or a list of objects', () => {
     const head = 'atlas: {raft: {enabled: true, node_id: n1, peers: ';
     for (const peers of ['"n2:h:1"', '["n2:h:1"]', '[{id: n2, address: h:1}]']) {
       const config = load([`-config=${yaml(`${head}${peers}}}`)}`]);
@@ -516,7 +516,7 @@ describe('wrong files', () => {
   });
 });
 
-describe('commands', () => {
+describe('the command line', () => {
   it('answers --help and --version even when other flags are wrong', () => {
     expect(loadConfig({ argv: ['-nope', '--help'], env: {} }).do).toBe('help');
     expect(loadConfig({ argv: ['-h'], env: {} }).do).toBe('help');

@@ -33,7 +33,7 @@ async function scenario(
   progress: Progress,
   onFatal: (e: Error) => void,
 ) {
-  // Enough for some of the segments before a snapshot, so that old ones are deleted too.
+  // Keeps only some of the segments before a snapshot, so that deletion is exercised too.
   const historyBytesMax = 900;
   const { store } = await openLogStore(storeOptions(directory, { disk, onFatal, historyBytesMax }));
   const write = async (from: number, to: number): Promise<void> => {

@@ -47,7 +47,7 @@ function setup(over: { reserveBytes?: number; freeBytesMin?: number } = {}) {
 }
 
 describe('the log', () => {
-  it('reduces the free space known between two measurements', async () => {
+  it('subtracts its writes from the free space estimate between measurements', async () => {
     const { full, directory, space, notices } = setup({ freeBytesMin: 10_000 });
     full.freeBytes = 12_000;
     await space.start();
@@ -143,7 +143,7 @@ describe('the log', () => {
 });
 
 describe('a snapshot', () => {
-  it('is deleted when the disk is full or fails, and the log goes on', async () => {
+  it('is deleted when the disk is full or fails, and the log stays writable', async () => {
     const { full, directory, space } = setup();
     await space.start();
     const fatal: Error[] = [];
@@ -168,7 +168,7 @@ describe('a snapshot', () => {
   });
 });
 
-describe('term and vote', () => {
+describe('term and vote writes', () => {
   it('wait for free space in either copy', async () => {
     const { full, directory, space } = setup();
     await space.start();
@@ -212,8 +212,8 @@ describe('term and vote', () => {
   });
 });
 
-describe('the limit', () => {
-  it('refuses writes before the disk is really full, and accepts them only with some extra space', async () => {
+describe('the free space threshold', () => {
+  it('refuses writes before the disk is full, and resumes them with hysteresis', async () => {
     const { full, space, notices } = setup({ freeBytesMin: 1000 });
     full.freeBytes = 1000;
     await space.start();
@@ -236,7 +236,7 @@ describe('the limit', () => {
   });
 });
 
-describe('the reserve', () => {
+describe('the reserve file', () => {
   it('is created, released once for a write, and created again when there is space', async () => {
     const { full, directory, space, notices } = setup({ reserveBytes: 3_000_000 });
     const path = `${directory}/helios.reserve`;
@@ -251,7 +251,7 @@ describe('the reserve', () => {
     await store.close();
   });
 
-  it('allows a start on a full disk, but no more than its size', async () => {
+  it('lets a node start on a full disk, up to the reserved size', async () => {
     const { full, directory, space } = setup({ reserveBytes: 1000 });
     await space.start();
     await until(() => existsSync(`${directory}/helios.reserve`));

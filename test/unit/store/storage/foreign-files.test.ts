@@ -98,7 +98,7 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   ],
 ];
 
-it.each(CASES)('of a directory with %s', async (_, files, changed, taken, why) => {
+it.each(CASES)('selects the right data file in a directory with %s', async (_, files, changed, taken, why) => {
   const directory = directoryWith(files, changed);
   const found = await plainFiles(systemDisk, directory);
   expect(found?.files.map((path) => basename(path))).toEqual([taken]);
@@ -106,7 +106,7 @@ it.each(CASES)('of a directory with %s', async (_, files, changed, taken, why) =
   expect(await findBackup(systemDisk, directory)).toEqual(found);
 });
 
-it('the command line wins over a redis.conf', async () => {
+it('the command line takes precedence over redis.conf', async () => {
   const directory = directoryWith({ ...BOTH, 'redis.conf': 'appendonly yes' });
   const given = { by: 'the command line', appendonly: 'false' };
   expect(await plainFiles(systemDisk, directory, given)).toMatchObject({
@@ -115,18 +115,18 @@ it('the command line wins over a redis.conf', async () => {
   });
 });
 
-it('another RDB file than the one that redis.conf names is left alone', async () => {
+it('ignores an RDB file other than the one that redis.conf names', async () => {
   const directory = directoryWith({ 'old.rdb': rdb(), 'redis.conf': 'dbfilename new.rdb' });
   expect(await plainFiles(systemDisk, directory)).toBeNull();
 });
 
-it('a log that its manifest calls ours is not that of Redis, whatever it has', async () => {
+it('never treats an AOF as Redis data if its manifest says that Helios wrote it', async () => {
   const own = { ...PARTS, 'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n') };
   expect(await plainFiles(systemDisk, directoryWith(own))).toBeNull();
   expect(await plainFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
 });
 
-it('several RDB files are refused if nobody says which it is', async () => {
+it('refuses to choose between several RDB files without configuration', async () => {
   const directory = directoryWith({ 'monday.rdb': rdb(), 'tuesday.rdb': rdb() });
   await expect(plainFiles(systemDisk, directory)).rejects.toMatchObject({
     code: 'E_FOREIGN_DATA',
@@ -134,7 +134,7 @@ it('several RDB files are refused if nobody says which it is', async () => {
   });
 });
 
-it('a redis.conf leads to the data beside it, or else to its directory', async () => {
+it('looks for data next to redis.conf first, then in its configured dir', async () => {
   const data = directoryWith({ 'a.rdb': rdb(), 'b.rdb': rdb() });
   const conf = `dir ${data}\ndbfilename b.rdb\n`;
   const elsewhere = directoryWith({ 'redis.conf': conf });

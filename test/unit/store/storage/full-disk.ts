@@ -8,7 +8,7 @@ export class FullDisk {
   readonly disk: Disk;
   /** Number of writes that will fail because the disk is full. */
   refusals = 0;
-  /** Number of writes that failed so. */
+  /** Number of writes that have failed because the disk was full. */
   refused = 0;
   freeBytes = 10 ** 12;
   /** When set, the next sync fails with this code. */

@@ -58,7 +58,7 @@ async function terms(store: LogStore, from: number, through = 1000): Promise<num
   return found;
 }
 
-/** Whether a name or a line of the manifest is not of the next segment, which is made early. */
+/** A filter for file names and manifest lines that excludes the preallocated next segment. */
 function isNoSpare(store: LogStore): (text: string) => boolean {
   const seqIn = (text: string): number => Number(/\.(\d+)\.incr/.exec(text)?.[1] ?? 0);
   const current = seqIn(store.files.at(-1)!.path);
@@ -76,7 +76,7 @@ function segmentFiles(directory: string, store: LogStore): string[] {
 }
 
 describe('segments before a snapshot', () => {
-  it('are kept, listed as history and readable, also after a restart', async () => {
+  it('are kept, listed as history and readable, even after a restart', async () => {
     const directory = temporaryDirectory();
     const first = await open(directory);
     await append(first, ...items(1, 5));
@@ -102,7 +102,7 @@ describe('segments before a snapshot', () => {
     await again.store.close();
   });
 
-  it('are deleted from the oldest on when they exceed the limit; a limit of 0 keeps none', async () => {
+  it('are deleted oldest first above the limit; a limit of 0 keeps none', async () => {
     const directory = temporaryDirectory();
     const bound = 3000;
     const store = await open(directory, bound);
@@ -245,7 +245,7 @@ describe('truncated records', () => {
 });
 
 describe('records larger than the read window', () => {
-  it('are returned', async () => {
+  it('are read back from the log history', async () => {
     const directory = temporaryDirectory();
     const store = await open(directory, 2 ** 30);
     await append(

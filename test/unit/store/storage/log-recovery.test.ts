@@ -43,7 +43,7 @@ describe('a torn write in the last segment', () => {
     }
   });
 
-  it('within a value that has zeros does too', () => {
+  it('inside a value that contains zeros keeps the records before it', () => {
     const log = Buffer.concat([LOG, item(RECORDS + 1, 1, '\0x\0\0\0'.repeat(250)).bytes]);
     for (let length = LOG.length; length < log.length; length++) {
       expect(scan(log.subarray(0, length))).toEqual({ indexes: firstN(RECORDS), end: LOG.length });
@@ -72,7 +72,7 @@ describe('a torn write in the last segment', () => {
     }
   });
 
-  it('is damage in any earlier segment', () => {
+  it('is treated as corruption if the segment is not the last', () => {
     for (let length = HEADER.length + 1; length < LOG.length; length++) {
       if (ENDS.includes(length)) continue;
       expect(() => scan(LOG.subarray(0, length), false)).toThrow(LogCorruptError);
@@ -80,7 +80,7 @@ describe('a torn write in the last segment', () => {
   });
 });
 
-describe('damage', () => {
+describe('corruption', () => {
   it('of any bit is detected at the record that contains it', () => {
     for (let bit = 0; bit < LOG.length * 8; bit++) {
       const bytes = Buffer.from(LOG);

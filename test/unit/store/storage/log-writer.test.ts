@@ -40,7 +40,7 @@ class SteppedFile implements DiskFile {
   close = () => Promise.resolve();
 }
 
-/** A clock that the test advances. Between two readings of it `passing` ms go by. */
+/** A manual clock that also advances by `passing` ms on each reading. */
 function steppedClock(passing: number) {
   let tick: () => void = () => undefined;
   let now = 0;
@@ -146,7 +146,7 @@ describe('log writer', () => {
   });
 
   it.each(['every', 'interval', 'none'] as const)(
-    'stops for ever at the first failure (%s)',
+    'stops permanently at the first failure (%s)',
     (policy) => {
       const { file, done, fatal, append, second } = setup(policy);
       append('a');
@@ -164,7 +164,7 @@ describe('log writer', () => {
   it.each([
     ['every', ['write abcd', 'sync', 'write efgh', 'sync', 'write i', 'sync', 'sync', 'write x']],
     ['none', ['write abcd', 'write efgh', 'write i', 'write x']],
-  ] as const)('writes much in pieces, each of which is progress (%s)', async (policy, steps) => {
+  ] as const)('splits a large append into chunks and reports progress for each (%s)', async (policy, steps) => {
     const { file, done, append, writer } = setup(policy);
     append('abcdefghi');
     append('x');
@@ -181,7 +181,7 @@ describe('log writer', () => {
     expect(writer.pieces).toBe(3);
   });
 
-  it('writes longer pieces as long as the disk is quick', async () => {
+  it('increases the chunk size while the disk is fast', async () => {
     const { file, done, append } = setup('none', 1);
     append('abcdefghijklmno');
     while (file.pending !== null) {
@@ -192,7 +192,7 @@ describe('log writer', () => {
     expect(done).toEqual(['abcdefghijklmno']);
   });
 
-  it('stops for ever when a piece fails', async () => {
+  it('stops permanently when writing a chunk fails', async () => {
     const { file, done, fatal, append } = setup('every');
     append('abcdefghi');
     file.finish();

@@ -1,4 +1,4 @@
-// Encoding and decoding log records, also with every bit changed and every length truncated.
+// Encoding and decoding log records, even with every bit changed and every length truncated.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

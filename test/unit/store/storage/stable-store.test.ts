@@ -132,7 +132,7 @@ describe('stable store', () => {
     await store.close();
   });
 
-  it('keeps the order of saves that do not wait for each other', async () => {
+  it('keeps the order of concurrent saves', async () => {
     const directory = temporaryDirectory();
     const store = await open(directory);
     await Promise.all([1, 2, 3, 4, 5].map((term) => store.saveHardState(term, `v${term}`)));
@@ -222,7 +222,7 @@ describe('stable store', () => {
   });
 });
 
-describe('one copy', () => {
+describe('one copy of the stable state', () => {
   it('is restored from the other when it is missing', async () => {
     const without = await voted();
     rmSync(`${without}/stable.seal`);
@@ -235,7 +235,7 @@ describe('one copy', () => {
     expect(notices.length).toBe(2);
   });
 
-  it('of LevelDB counts beside a first manifest that a copy has brought back', async () => {
+  it('is still read from LevelDB when a stale initial manifest reappears', async () => {
     const directory = await voted();
     rmSync(`${directory}/stable.seal`);
     writeFileSync(`${directory}/MANIFEST-000001`, '');
@@ -262,7 +262,7 @@ describe('one copy', () => {
     }
   });
 
-  it('of the seal may be truncated at any byte or have any bit changed', async () => {
+  it('is repaired when the seal file is truncated or has a flipped bit', async () => {
     const directory = await voted();
     const whole = readFileSync(`${directory}/stable.seal`);
     const lines = whole.toString().split('\n').length - 1;
@@ -298,7 +298,7 @@ describe('one copy', () => {
     expect(readFileSync(`${directory}/stable.seal`).equals(whole.subarray(last))).toBe(true);
   });
 
-  it('of LevelDB is moved aside and created again when it cannot be opened', async () => {
+  it('is moved aside and recreated when LevelDB cannot be opened', async () => {
     const directory = await voted();
     for (let time = 0; time < 2; time++) {
       const manifest = readdirSync(directory).find((name) => name.startsWith('MANIFEST'))!;
@@ -312,7 +312,7 @@ describe('one copy', () => {
   });
 });
 
-describe('both copies', () => {
+describe('both copies of the stable state', () => {
   it('are refused with E_STABLE and not changed when both are damaged', async () => {
     const directory = await voted();
     const seal = `${directory}/stable.seal`;

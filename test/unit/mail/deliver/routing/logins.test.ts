@@ -1,5 +1,4 @@
-// Which login each next hop gets, as people have it in their configuration of Postfix, and which
-// TLS it needs. No message has a part of a password.
+// Smarthost credentials and TLS requirements, including Postfix formats. No error leaks a password.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,11 +45,11 @@ describe('a next hop', () => {
     ["host: 'exämple.test'", 'xn--exmple-cua.test:25'],
     ["routes: ['b.test:[smtp.isp.test]:587']", 'smtp.isp.test:587'],
     ["routes: [{ domain: b.test, host: '[smtp.isp.test]' }]", 'smtp.isp.test:25'],
-  ])('is named by %s', (settings, name) => {
+  ])('is parsed from %s', (settings, name) => {
     expect(routed(settings)[0]).toBe(name);
   });
 
-  it.each(['a b', 'http://relay.test', 'relay.test:x', '[a', 'a/b'])('is not %j', (host) => {
+  it.each(['a b', 'http://relay.test', 'relay.test:x', '[a', 'a/b'])('is rejected if its host is %j', (host) => {
     expect(() => mailConfigOf(`next_hop: { host: '${host}' }`)).toThrow(/next_hop\.host: .*expect/);
   });
 });
@@ -75,11 +74,11 @@ describe('a login', () => {
     ],
     ['host: h.test, user: u, password: p', 'opportunistic', 'u p opportunistic'],
     ['host: h.test, user: u, password: p, tls: none', 'none', 'u p none'],
-  ])('with %s is sent as it should be', (settings, tls, login) => {
+  ])('uses the expected credentials and TLS mode with %s', (settings, tls, login) => {
     expect(routed(settings).slice(1)).toEqual([tls, login]);
   });
 
-  it('is read from a table of Postfix', () => {
+  it('is read from a Postfix sasl_passwd table', () => {
     const file = fileWith(
       `# our provider\r\n\r\n[smtp.isp.test]:587\tann:pass word\r\n  # not here\r\nh.test\r\n   bob:#1\r\n`,
     );
@@ -94,7 +93,7 @@ describe('a login', () => {
     `logins: ['h.test:x ann:${CORE}']`,
     `logins: [{ host: h.test, user: ann, pasword: ${CORE} }]`,
     `logins_file: ${fileWith(`h.test ann:x\n${CORE}\n`)}`,
-  ])('in none of the known forms (%s) is refused without being shown', (settings) => {
+  ])('is rejected without leaking the password if malformed (%s)', (settings) => {
     try {
       mailConfigOf(`next_hop: { ${settings} }`);
     } catch (error) {

@@ -16,7 +16,7 @@ it.each([
   ['x@routed.test', 'ann@a.test', 'inside:25', undefined, undefined],
   ['x@sub.own.test', 'eve@direct.test', 'sub.own.test', undefined, undefined],
   ['x@bank.test', 'eve@direct.test', 'bank.test', undefined, undefined],
-])('mail to %s from <%s> goes to %s as %s, else to %s', (recipient, sender, ...expected) => {
+])('routes mail to %s from <%s> via %s with login %s and fallback %s', (recipient, sender, ...expected) => {
   const routing = routingOf(
     `fallback: spare, routes: ['routed.test:inside'], tls_rules: ['bank.test:required'],
      sender_routes: ['ann@a.test:[ann.isp]:submission', '@a.test:a.isp fallback=other:26', '<>:bounces.isp'],

@@ -1,4 +1,4 @@
-// What several servers say about one message, together.
+// Merges the replies of several servers for one message.
 
 import { expect, it } from 'vitest';
 import { SendError } from '../../../../../src/mail/deliver/send-error.js';
@@ -20,7 +20,7 @@ it('each recipient has the answer of the last server that was asked about it', (
   });
 });
 
-it('a server that fails only speaks for those who were left', () => {
+it('a server failure affects only the recipients that were still pending', () => {
   const answers = new Answers(['a', 'b']);
   const first = { accepted: ['a'], refused: [refusal('b', 450)], reply: '250 one' };
   answers.add({ ...first, notifies: false, server: 'one' });

@@ -1,13 +1,16 @@
-// COPY of a large value shares its chunks. Copies behave as values that were filled separately.
+// COPY of a large value is copy-on-write. Copies must behave like independently built values.
 
 import { describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
-/** The index of so many elements has several parts. */
+/** Large enough for the index to be split into several parts. */
 const SIZE = 17_000;
 
-/** Lua for the key `k` and a number `i`: what adds an element, and what changes the value. */
+/**
+ * Per type, Lua snippets that add an element and modify the value, given a key `k` and a number
+ * `i`.
+ */
 const TYPES: Readonly<Record<string, readonly [add: string, change: string]>> = {
   hash: [
     "call('HSET', k, 'f' .. i, i)",
@@ -44,7 +47,7 @@ function each(member: LoneMachine, key: string, numbers: string, step: string): 
 }
 
 describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) => {
-  it('change as separate values do', () => {
+  it('can be modified independently', () => {
     const copying = filled(add, 'a');
     const separate = filled(add, 'a', 'b', 'c');
     const edit = (key: string, numbers: string): void => {
@@ -67,11 +70,11 @@ describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) 
     expect(copying.digest).toEqual(separate.digest);
   });
 
-  it('take no memory for elements that stay', () => {
+  it('share the memory of unchanged elements', () => {
     const member = filled(add, 'a');
     const before = process.memoryUsage().heapUsed;
     for (let n = 0; n < 200; n++) expect(member.write('copy', 'a', `copy:${n}`)).toBe(1);
-    // The times of fields that expire are copied, a number for each.
+    // Field TTLs are copied, at 8 bytes per field.
     const times = add.includes('HSETEX') ? 8 : 0;
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(200 * SIZE * (times + 2));
   });

@@ -6,7 +6,7 @@ import { Subject } from '../../../../compat/subject.js';
 import { spanOf } from '../../../../harness/span.js';
 
 describe('OBJECT', () => {
-  it('returns idle time or frequency, as the policy says', () => {
+  it('returns idle time or frequency, depending on the eviction policy', () => {
     const subject = new Subject();
     subject.keyspace.markAccess = () => 41;
     subject.execute(['set', 'a', '1']);
@@ -52,7 +52,7 @@ describe('DEBUG', () => {
     }
   });
 
-  it('describes a value', () => {
+  it('OBJECT describes a value in the format of Redis', () => {
     const subject = new Subject();
     subject.execute(['set', 'a', '12']);
     const reply = subject.execute(['debug', 'object', 'a']) as { text: string };

@@ -7,7 +7,7 @@ import { parseCursor } from '../../../../../src/store/commands/keys/scan.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { Subject } from '../../../../compat/subject.js';
 
-/** The same keys in another order of slots. */
+/** Inserts the keys in the given order, which determines their table slots. */
 function subjectWith(keys: readonly string[]): Subject {
   const subject = new Subject();
   for (const key of keys) subject.execute(['set', key, '']);
@@ -50,7 +50,7 @@ describe('inside a script below level 5', () => {
 });
 
 describe('SCAN', () => {
-  it('has a bound for each call, over empty slots too', () => {
+  it('limits the work per call, even across empty table slots', () => {
     const subject = new Subject();
     for (let i = 0; i < 1000; i++) subject.execute(['set', `k${i}`, '']);
     for (let i = 0; i < 900; i++) subject.execute(['del', `k${i}`]);
@@ -65,7 +65,7 @@ describe('SCAN', () => {
     expect(found).toHaveLength(5);
   });
 
-  it('ends with a cursor beyond the last slot', () => {
+  it('finishes when the cursor is beyond the last table slot', () => {
     const subject = new Subject();
     subject.execute(['set', 'a', '']);
     for (const cursor of ['1000000007', '-1', '18446744073709551615']) {

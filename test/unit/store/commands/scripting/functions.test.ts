@@ -1,5 +1,5 @@
-// Libraries of functions as the machine keeps them: what fails changes nothing, a snapshot has
-// them, and members that load one are equal to those that have applied the log.
+// Function libraries in the state machine: failed changes are atomic, and loading a snapshot gives
+// the same state as applying the log.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ beforeEach(() => {
 const codes = (): unknown => member.machine.dumpState().parts[PART];
 
 describe('a library', () => {
-  it('that fails in any way leaves the others as they were', () => {
+  it('that fails to load leaves the existing libraries unchanged', () => {
     const first = library('a', 'f', 'g');
     expect(member.write('function', 'load', first)).toBe('a');
     const bad = `${library('a', 'h')} error()`;
@@ -53,7 +53,7 @@ describe('a library', () => {
     expect(errorOf(member.write('fcall', 'h', '0'))).toBe('ERR Function not found');
   });
 
-  it('is restored with all others of a payload or not at all', () => {
+  it('is restored atomically with the rest of a FUNCTION RESTORE payload', () => {
     const other = new LoneMachine();
     other.raise(3);
     for (const name of ['a', 'b', 'c']) other.write('function', 'load', library(name, `f${name}`));
@@ -72,7 +72,7 @@ describe('a library', () => {
     expect(member.write('fcall', 'fb', '0')).toBe('b.fb');
   });
 
-  it('keeps its variables as they were after loading: calls do not affect each other', () => {
+  it('has its variables reset between calls', () => {
     const code = `#!lua name=a
       local n, t = 5, {}
       redis.register_function('f', function() n = n + 1 t[n] = n return {n, #t} end)`;
@@ -82,7 +82,7 @@ describe('a library', () => {
     expect(member.write('fcall', 'f', '0')).toEqual(once);
   });
 
-  it('cannot be loaded in a cluster with members that do not know functions', () => {
+  it('requires feature level 3', () => {
     const row = member.machine.scripting!;
     expect(row.functions.since).toBe(3);
     const old = new LoneMachine();
@@ -92,7 +92,7 @@ describe('a library', () => {
 });
 
 describe('a function', () => {
-  it('can be loaded after a function has used much memory', () => {
+  it('can be loaded after another function has used a lot of memory', () => {
     const code = "redis.register_function('f', function() return #('x'):rep(2e7) end)";
     member.write('function', 'load', `#!lua name=a\n${code}`);
     expect(member.write('fcall', 'f', '0')).toBe(2e7);
@@ -100,7 +100,7 @@ describe('a function', () => {
     expect(member.write('fcall', 'g', '0')).toBe('b.g');
   });
 
-  it('is stopped when its budget is used, and what it wrote stays', () => {
+  it('is aborted when its budget runs out, and its earlier writes are kept', () => {
     const code = `#!lua name=a
       redis.register_function('f', function(keys)
         redis.call('incr', keys[1])
@@ -193,7 +193,7 @@ describe('a function that FUNCTION RESTORE moves to another library', () => {
 });
 
 describe('a snapshot', () => {
-  it('has the libraries in their order, byte for byte', async () => {
+  it('preserves libraries in order, byte for byte', async () => {
     const bytes = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i)).join('');
     const first = `${library('z', 'f')} --[==[${bytes}]==]`;
     member.write('function', 'load', first);

@@ -9,7 +9,7 @@ const ENDLESS = ['EVAL', 'while true do end', '0'];
 const STOPPED = { text: expect.stringMatching(/busy-reply-threshold allows and was stopped/) };
 const NOT_RUN = { text: expect.stringMatching(/busy-reply-threshold allows; .* not executed/) };
 
-/** Scripts may do the work of one millisecond. */
+/** A member whose script budget is one millisecond of work. */
 function impatient(level = 4): LoneMachine {
   const member = new LoneMachine();
   member.raise(level);

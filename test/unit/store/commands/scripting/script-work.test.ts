@@ -1,6 +1,6 @@
-// What scripts are charged for: each command for the elements it touches, so that a runaway script
-// ends by the budget, and the scripts that people run finish. Whether the counts stand for time is
-// shown by `npm run tool -- bench-scripts`.
+// Script work accounting. Commands are charged per element, so that a runaway script exhausts its
+// budget while typical scripts finish. `npm run tool -- bench-scripts` compares the charges with
+// real time.
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
@@ -9,7 +9,7 @@ import type { ErrorReply, Reply } from '../../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
 const SIZE = 50_000;
-/** What a script may do by default. */
+/** The default script budget. */
 const BUDGET = 5000 * WORK_PER_MS;
 const FILL = `
 for i = 1, ${SIZE} do
@@ -36,7 +36,7 @@ beforeAll(() => {
   expect(run(FILL).reply).toBeNull();
 });
 
-/** Commands that go through a whole collection, and reply little. */
+/** Commands that traverse a whole collection but return a small reply. */
 const WALKS: readonly string[] = [
   "'LPOS', 'list', 'nope'",
   "'LREM', 'list', 0, 'nope'",
@@ -65,7 +65,7 @@ const WALKS: readonly string[] = [
 ];
 
 describe('a command in a script', () => {
-  it('costs what it takes from feature level 3 on, and before as much as in older versions', () => {
+  it('is charged its real cost from feature level 3, and the legacy cost below it', () => {
     const keys = "redis.call('SELECT', 1) redis.call('KEYS', 'x*')";
     const copy = "redis.call('COPY', 'stream', 'a', 'REPLACE')";
     const fill = `for i = 1, 5000 do redis.call('XADD', 'stream', i, 'f', '') end
@@ -122,7 +122,7 @@ describe('a command in a script', () => {
 });
 
 describe('a script', () => {
-  it.each(WALKS)('ends when its budget is used: %s', (words) => {
+  it.each(WALKS)('is aborted when its budget runs out: %s', (words) => {
     member.write('config', 'set', 'busy-reply-threshold', '20');
     const one = run(`redis.call(${words})`).work;
     const { reply, work } = run(`while true do redis.call(${words}) end`);
@@ -132,7 +132,7 @@ describe('a script', () => {
     expect(work).toBeLessThan(20 * WORK_PER_MS + one + 10_000);
   });
 
-  it('has enough for a million cheap commands', () => {
+  it('has enough budget for a million cheap commands', () => {
     const calls = [
       "redis.call('INCR', 'n')",
       "redis.call('SET', 'key:' .. i, 'value:' .. i)",
@@ -169,7 +169,7 @@ describe('a script', () => {
     }
   });
 
-  it('is charged for Lua errors, which take long', () => {
+  it('is charged for raising Lua errors, which is slow', () => {
     const old = run("for i = 1, 1000 do pcall(error, 'x') end").work;
     const current = new LoneMachine();
     current.raise(FEATURE_LEVEL);
@@ -177,7 +177,7 @@ describe('a script', () => {
     expect(current.machine.work).toBeGreaterThan(2 * old);
   });
 
-  it('has enough for KEYS and DEL over 300,000 keys', () => {
+  it('has enough budget for KEYS and DEL over 300,000 keys', () => {
     const { reply, work } = run(
       `redis.call('SELECT', 1) local n = 0
        for _, key in ipairs(redis.call('KEYS', 'key:*')) do n = n + redis.call('DEL', key) end
@@ -188,7 +188,7 @@ describe('a script', () => {
   });
 });
 
-it('a long script is announced once, a short one is not', () => {
+it('emits longScript once for a long script and never for a short one', () => {
   let announced = 0;
   member.machine.on('longScript', () => announced++);
   run("redis.call('PING')");
@@ -197,7 +197,7 @@ it('a long script is announced once, a short one is not', () => {
   expect(announced).toBe(1);
 });
 
-it('arrays in replies cost less from feature level 4 on, and other tables mean the same', () => {
+it('array replies cost less from feature level 4, with unchanged results', () => {
   const script = `local cleared = {1, ok = 'x'}; cleared.ok = nil
     return {{}, {1, {2}}, {3, err = 'ERR no'}, {ok = 'yes', a = 1, b = 2}, {[1] = 4}, cleared}`;
   const [released, current] = [3, 4].map((level) => {

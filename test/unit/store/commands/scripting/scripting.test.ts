@@ -1,5 +1,5 @@
-// Scripts as the machine runs them: through the log on every member alike, by EVAL_RO on one; the
-// script cache; what a script may do; snapshots.
+// Scripts in the state machine: deterministic execution, EVAL_RO, the script cache, restrictions
+// and snapshots.
 
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../../../src/base/sha1.js';
@@ -40,7 +40,7 @@ describe('a sliding-window limiter', () => {
     expect(admitted.length).toBe(15);
   });
 
-  it('sees the time of the entry, not that of a clock', () => {
+  it('reads the log entry\'s timestamp from TIME, not the system clock', () => {
     const member = new LoneMachine();
     member.time = 5_000_123;
     const script = "return redis.call('time')";
@@ -49,7 +49,7 @@ describe('a sliding-window limiter', () => {
 });
 
 describe('the script cache', () => {
-  it('gets scripts from EVAL and SCRIPT LOAD, not from EVAL_RO, until SCRIPT FLUSH', () => {
+  it('is filled by EVAL and SCRIPT LOAD but not EVAL_RO, and cleared by SCRIPT FLUSH', () => {
     const member = new LoneMachine();
     const sha = sha1Hex('return 1');
     expect(errorOf(member.write('evalsha', sha, '0'))).toMatch(/^NOSCRIPT /);
@@ -89,8 +89,8 @@ describe('the script cache', () => {
   });
 });
 
-describe('what a script may do', () => {
-  it('SELECT ends with the script', () => {
+describe('a script', () => {
+  it('does not change the caller\'s database with SELECT', () => {
     const member = new LoneMachine();
     const script = "redis.call('select', 3) redis.call('set', 'a', '1') return 1";
     expect(member.write('eval', script, '0')).toBe(1);
@@ -111,7 +111,7 @@ describe('what a script may do', () => {
     expect(member.read('dbsize')).toBe(0);
   });
 
-  it('needs no more memory when there is none, unless it has written or its flags allow it', () => {
+  it('gets OOM errors above maxmemory, unless it has already written or has allow-oom', () => {
     const member = new LoneMachine();
     member.outOfMemory = true;
     const set = "return redis.call('set', 'a', '1')";
@@ -141,7 +141,7 @@ describe('what a script may do', () => {
     }
   });
 
-  it('sees of the server what all members share, once all know these commands', () => {
+  it('sees only replicated server information, once the feature level allows it', () => {
     const member = new LoneMachine();
     const call = (text: string): Reply => member.write('eval', `return redis.call(${text})`, '0');
     expect(errorOf(call("'info'"))).toMatch(/^ERR This Redis command is not allowed from script/);
@@ -161,7 +161,7 @@ describe('what a script may do', () => {
     expect(call("'debug', 'protocol', 'integer'")).toBe(12345);
   });
 
-  it('gets an end to a table that contains itself twice', () => {
+  it('hits the stack limit when it returns a self-referencing table', () => {
     const member = new LoneMachine();
     const reply = member.write('eval', 'local t = {} t[1] = t t[2] = t return t', '0');
     expect(errorOf((reply as Reply[])[1]!)).toBe('ERR reached lua stack limit');
@@ -177,7 +177,7 @@ describe('what a script may do', () => {
     expect(member.write('get', 'n')).toBe('3');
   });
 
-  it('checks the count of keys', () => {
+  it('is rejected if numkeys is invalid', () => {
     const member = new LoneMachine();
     expect(errorOf(member.write('eval', 'return 1', '2', 'a'))).toMatch(/can't be greater/);
     expect(errorOf(member.write('eval', 'return 1', '-1'))).toMatch(/can't be negative/);
@@ -215,7 +215,7 @@ describe('members', () => {
     expect(other.digest).toEqual(one.digest);
   });
 
-  it('get other random numbers in other entries', () => {
+  it('generate different random numbers in different log entries', () => {
     const member = new LoneMachine();
     const draw = (): Reply => member.write('eval', 'return math.random(1000000)', '0');
     expect(draw()).not.toEqual(draw());

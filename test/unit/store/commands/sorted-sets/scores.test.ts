@@ -42,7 +42,7 @@ describe('scoreRange', () => {
     ['1e400', '1e400', 6, 7],
     ['-1e-400', '1e-400', 2, 3],
     ['0x1', '1\0ignored', 3, 4],
-  ])('from %j to %j', (min, max, start, end) => {
+  ])('selects the ranks between %j and %j', (min, max, start, end) => {
     expect(scoreRange(min, max)(scores)).toEqual({ start, end });
   });
 
@@ -67,7 +67,7 @@ describe('memberRange', () => {
     ['+', '+', 5, 5],
     ['-', '-', 0, 0],
     ['[\xff', '+', 4, 5],
-  ])('from %j to %j', (min, max, start, end) => {
+  ])('selects the ranks between %j and %j', (min, max, start, end) => {
     expect(memberRange(min, max)(names)).toEqual({ start, end });
   });
 

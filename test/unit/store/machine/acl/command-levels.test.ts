@@ -8,7 +8,7 @@ it.each([
   ['delex', 3, false],
   ['delex', 4, true],
   ['pfcount', 2, true],
-])('%s at feature level %i is known: %s', (name, level, isKnown) => {
+])('ACL rules recognize %s at feature level %i: %s', (name, level, isKnown) => {
   const lone = new LoneMachine();
   lone.raise(level);
   const replies = [

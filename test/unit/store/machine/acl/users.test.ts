@@ -1,4 +1,4 @@
-// The users as a part of the replicated state: what a snapshot carries, and their bounds.
+// ACL users as replicated state: snapshots and size limits.
 
 import { describe, expect, it } from 'vitest';
 import { Users } from '../../../../../src/store/machine/acl/users.js';
@@ -41,7 +41,7 @@ describe('a snapshot of the users', () => {
     }
   });
 
-  it('keeps the objects of users that stay, and marks the others as deleted', () => {
+  it('updates surviving users in place when loaded, and marks the others as deleted', () => {
     const users = make('ann +get', 'late +get');
     const ann = users.find('ann')!;
     const late = users.find('late')!;
@@ -54,11 +54,11 @@ describe('a snapshot of the users', () => {
   });
 });
 
-describe('logins that have ended', () => {
+describe('revoked logins', () => {
   const end = (users: Users, id: string, expires: number, now = 0): unknown =>
     users.delete([`login 0 ${id} ${expires}`], now);
 
-  it('are remembered until they expire, also by a snapshot', () => {
+  it('are remembered until they expire, and survive a snapshot', () => {
     const users = make();
     const empty = users.dump();
     end(users, 'a', 10);
@@ -72,7 +72,7 @@ describe('logins that have ended', () => {
     expect(users.dump()).toEqual(empty);
   });
 
-  it('are so many at most, then all logins of the user end', () => {
+  it('are limited in number, beyond which all of the user\'s logins are revoked', () => {
     const users = make();
     for (let i = 0; i <= 1000; i++) end(users, `id-${i}`, 10);
     const { endedLogins } = users.default;
@@ -83,14 +83,14 @@ describe('logins that have ended', () => {
 });
 
 describe('the rules of a user', () => {
-  it('are changed all or not at all', () => {
+  it('are changed atomically', () => {
     const users = make('ann +get ~a');
     const before = users.dump();
     expect(errorOf(users.set('ann', ['+set', '~b', '+nothing'], 9))).toMatch(/Unknown command/);
     expect(users.dump()).toEqual(before);
   });
 
-  it('have a bounded length, alone and together', () => {
+  it('are limited in size, per user and in total', () => {
     const many = (word: string) => Array.from({ length: 1000 }, (_, i) => `+${word}|${i}`);
     const users = make();
     expect(errorOf(users.set('ann', [...many('select'), ...many('echo')], 1))).toMatch(
@@ -106,7 +106,7 @@ describe('the rules of a user', () => {
     expect(users.set('late', [long], 1)).toBe(OK);
   });
 
-  it('do not search a long name, which takes seconds', () => {
+  it('deny a very long key instead of running a slow pattern match', () => {
     const users = make('ann +get ~*:end ~app:*');
     const denial = (key: string) =>
       users.find('ann')!.permissions!.denial(allCommands.get('get')!, ['get', key]);
@@ -115,7 +115,7 @@ describe('the rules of a user', () => {
     expect(denial(`app:${'x'.repeat(100_000)}`)).toBeNull();
   });
 
-  it('may be about databases, as in Valkey', () => {
+  it('can restrict databases, as in Valkey', () => {
     const users = new Users(allCommands);
     users.level = 3;
     users.set('ann', ['on', 'nopass', '~*', '&*', '+@all', 'db=0,1'], 1);
@@ -133,12 +133,12 @@ describe('the rules of a user', () => {
     users.set('ann', ['alldbs'], 1);
     expect(ann.permissions).toBeNull();
     expect(users.set('ann', ['db=x'], 1)).toMatchObject({ text: expect.stringMatching(/Syntax/) });
-    // Rules for other servers can be taken as they are.
+    // Rules written for other servers are accepted unchanged.
     expect(users.set('ann', ['-@all', '+module|load', '+psync'], 1)).toBe(OK);
     expect(ann.rules.selectors[0]!.commandsText).toBe('-@all +module|load +psync');
   });
 
-  it('that change in one that may do everything leave no trace', () => {
+  it('need no permission checks once full access is restored', () => {
     const users = make('ann +@all ~* &*', 'ann -get', 'ann +get');
     expect(users.find('ann')!.permissions).toBeNull();
   });

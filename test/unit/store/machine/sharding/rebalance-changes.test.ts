@@ -17,7 +17,7 @@ function owner(level = REBALANCER_LEVEL) {
   return { apply, machine: shard.machine, slots: shard.machine.slots };
 }
 
-it('does not exist below its feature level', () => {
+it('the rebalancer is unavailable below its feature level', () => {
   const { apply, machine } = owner(REBALANCER_LEVEL - 1);
   expect(apply('rebalance start')).toBe('ERR');
   expect(JSON.stringify(machine.dumpState())).not.toContain('rebalance');
@@ -34,7 +34,7 @@ it('keeps its migration on a second start, and cancels it on a pause after a sna
   expect(apply('rebalance pause', 'give 1')).toBe('GONE');
 });
 
-it('leaves a manual migration alone', () => {
+it('does not interfere with a manual migration', () => {
   const { apply } = owner();
   expect(apply('rebalance start', 'move B 5', 'rebalance migrate 1 1 B 6')).toBe('ERR');
   expect(apply('rebalance stop', 'freeze 1', 'give 1')).toBe('OK');

@@ -18,14 +18,14 @@ describe.each([4, 5])('at feature level %i', (level) => {
     expect(removed.machine.slots.map !== null).toBe(isNew);
   });
 
-  it(`a recovery ${isNew ? 'keeps' : 'drops'} a complete arrival`, () => {
+  it(`a recovery ${isNew ? 'keeps' : 'drops'} a fully imported slot`, () => {
     const [, target] = twoShards(level);
     apply(target, 'begin 1 A 7', 'complete 1 A 0');
     target.machine.slots.disownAfterRecovery();
     expect(target.machine.slots.old.has(7)).toBe(!isNew);
   });
 
-  it(`a late decision ${isNew ? 'yields to' : 'overrides'} a claim`, () => {
+  it(`a late handover ${isNew ? 'yields to' : 'overrides'} a claim`, () => {
     const [, target] = twoShards(level);
     apply(target, 'begin 1 A 7', 'complete 1 A 0', 'learn [[7,7,"C",1001]]', 'take 1 A 2 7');
     expect(target.machine.slots.owns(7)).toBe(!isNew);

@@ -1,5 +1,5 @@
-// Two groups that share the keys, as their logs decide it: what a move allows at each moment, and
-// what happens to messages that come late, twice or in another order.
+// Slot migration between two shards at the log level: what each phase allows, and how late,
+// duplicate or reordered messages are handled.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,13 +25,13 @@ const tell = (group: LoneMachine, change: string, ...args: string[]): unknown =>
   group.writeOwn(0, SLOTS_COMMAND, change, ...args);
 const textOf = (reply: unknown): string => (reply instanceof ErrorReply ? reply.text : 'no error');
 
-/** A key of the source as a piece has it. */
+/** A source key's value, serialized for a migration chunk. */
 function movedOf(key: string): string {
   const value = source.machine.keyspace.database(0).peek(key, source.time)!;
   return movedParts(value, 0).next().value!;
 }
 
-/** The pieces, the freeze and the word of the target that it has everything. */
+/** Copies the key, freezes the slot, and has the target confirm that the copy is complete. */
 function copyAndFreeze(number: string, key = 'k'): void {
   expect(tell(target, 'begin', number, 'A', SLOT)).toBe(OK);
   expect(tell(target, 'piece', number, 'A', '0', '0', key, '0', movedOf(key))).toBe(OK);
@@ -52,7 +52,7 @@ beforeEach(() => {
   expect(tell(source, 'move', 'B', SLOT)).toBe(1);
 });
 
-it('moves a slot with its keys, and has one owner at each moment', () => {
+it('migrates a slot with its keys, and never has two owners', () => {
   const moved = `MOVED ${SLOT} 10.0.0.1:`;
   expect(source.write('APPEND', 'k', '2')).toBe(2);
   expect(textOf(target.read('GET', 'k'))).toBe(`${moved}1`);
@@ -71,7 +71,7 @@ it('moves a slot with its keys, and has one owner at each moment', () => {
     `${moved}2`,
     `${moved}2`,
   ]);
-  // The target does not know it yet.
+  // The target has not learned of the handover yet.
   expect(textOf(target.read('GET', 'k'))).toBe(`${moved}1`);
   expect(tell(target, 'take', '1', 'A', '2', SLOT)).toBe(OK);
   expect(tell(target, 'take', '1', 'A', '2', SLOT)).toBe(OK);
@@ -86,7 +86,7 @@ describe('a script', () => {
   const set = (key: string, ...declared: string[]): string =>
     textOf(source.write('EVAL', SET, String(declared.length), ...declared, key));
 
-  it('uses the keys of this group, declared or not, whatever the one before could use', () => {
+  it('may use only this shard\'s keys, declared or not, regardless of earlier scripts', () => {
     expect(set('{k}b', '{k}a', '{k}c')).toBe('no error');
     copyAndFreeze('1');
     expect(set('{k}b')).toMatch(/^TRYAGAIN /);
@@ -103,13 +103,13 @@ describe('a script', () => {
   it.each([
     "redis.call('incr', KEYS[1]) redis.call('set', 'k', 'x')",
     "local failure = redis.pcall('set', 'k', 'x') redis.call('incr', KEYS[1]) return failure",
-  ])('gets no error that clients retry once it has written: %s', (script) => {
+  ])('gets a non-retryable error once it has written: %s', (script) => {
     copyAndFreeze('1');
     expect(textOf(source.write('EVAL', script, '1', 'count'))).toMatch(/^ERR .*migrating slot/);
     expect([source.read('GET', 'count'), source.read('GET', 'k')]).toEqual(['1', 'v']);
   });
 
-  it('is told the only key of a command as COMMAND GETKEYS would', () => {
+  it('finds the key of a single-key command where COMMAND GETKEYS does', () => {
     const single = allCommands.firstWords
       .flatMap((command) => [command, ...allCommands.childrenOf(command)])
       .filter(({ onlyKeyAt }) => onlyKeyAt > 0);
@@ -121,8 +121,8 @@ describe('a script', () => {
   });
 });
 
-describe('a move', () => {
-  it('ends at the source alone, as long as it is not decided', () => {
+describe('a slot migration', () => {
+  it('can be cancelled by the source alone before the handover', () => {
     copyAndFreeze('1');
     expect(tell(source, 'cancel', '1')).toBe(OK);
     expect(source.write('SET', 'k', 'mine')).toBe(OK);
@@ -130,7 +130,7 @@ describe('a move', () => {
     expect(source.read('GET', 'k')).toBe('mine');
   });
 
-  it('can be given up by the target until that has everything', () => {
+  it('can be abandoned by the target until the copy is complete', () => {
     tell(target, 'begin', '1', 'A', SLOT);
     expect(tell(target, 'abandon', '1', 'A')).toBe(OK);
     tell(target, 'deleted', SLOT);
@@ -139,12 +139,12 @@ describe('a move', () => {
     expect(textOf(tell(target, 'abandon', '2', 'A'))).toMatch(/only the other group knows/);
   });
 
-  it('that begins anew takes nothing of the one before', () => {
+  it('keeps no data from the previous attempt when restarted', () => {
     copyAndFreeze('1');
     expect(tell(source, 'renew', '1')).toBe(2);
     expect(source.write('DEL', 'k')).toBe(1);
     expect(textOf(tell(source, 'give', '1'))).toMatch(/^GONE /);
-    // Until the old key is deleted.
+    // The target stays busy until the stale key is deleted.
     expect(textOf(tell(target, 'begin', '2', 'A', SLOT))).toMatch(/^BUSY /);
     tell(target, 'delete', '0', 'k');
     tell(target, 'deleted', SLOT);
@@ -158,7 +158,7 @@ describe('a move', () => {
     expect(target.read('GET', 'k')).toBe(null);
   });
 
-  it('takes only the next piece', () => {
+  it('accepts chunks only in sequence', () => {
     const [one, two] = ['1', '2'].map((value) => {
       source.write('SET', 'k', value);
       return ['0', 'k', '0', movedOf('k')];
@@ -167,7 +167,7 @@ describe('a move', () => {
     expect(textOf(tell(target, 'piece', '1', 'A', '1', ...two!))).toMatch(/^GONE /);
     expect(tell(target, 'piece', '1', 'A', '0', ...one!)).toBe(OK);
     expect(tell(target, 'piece', '1', 'A', '1', ...two!)).toBe(OK);
-    // It was sent again, since nobody has answered.
+    // A retransmission after a lost reply.
     expect(tell(target, 'piece', '1', 'A', '1', ...one!)).toBe(OK);
     expect(textOf(tell(target, 'piece', '1', 'A', '0', ...one!))).toMatch(/^GONE /);
     expect(textOf(tell(target, 'complete', '1', 'A', '1'))).toMatch(/^GONE /);
@@ -189,7 +189,7 @@ describe('a move', () => {
   });
 });
 
-it('WATCH and caches notice that a slot has gone', () => {
+it('handing over a slot invalidates WATCH and client-side caches', () => {
   const before = source.machine.appliedIndex;
   const told: number[] = [];
   const databaseChanged = (db: number): void => void told.push(db);
@@ -200,14 +200,14 @@ it('WATCH and caches notice that a slot has gone', () => {
   expect(told).toHaveLength(16);
 });
 
-it('a group gives slots up that one from its backup has claimed', () => {
+it('a shard gives up slots claimed by a shard restored from its backup', () => {
   const news = [[Number(SLOT), Number(SLOT), 'A2', 9]];
   expect(tell(source, 'learn', JSON.stringify(news))).toBe(OK);
   expect(textOf(source.read('GET', 'k'))).toMatch(/^(MOVED|CLUSTERDOWN) /);
   expect([source.machine.slots.leaving, source.machine.slots.old.size]).toEqual([null, 1]);
 });
 
-it('a group whose data comes from a backup owns nothing until an operator decides', () => {
+it('a shard restored from a backup owns no slots until an operator claims them', () => {
   source.machine.slots.disown();
   expect(textOf(source.read('GET', 'k'))).toMatch(/^CLUSTERDOWN /);
   expect(tell(source, 'claim', 'A2', '9', SLOT)).toBe(OK);
@@ -215,14 +215,14 @@ it('a group whose data comes from a backup owns nothing until an operator decide
     'v',
     9,
   ]);
-  // The others believe it, although they know of a later owner than the backup.
+  // Other shards accept the claim, even if they know of an owner newer than the backup.
   const news = [[Number(SLOT), Number(SLOT), 'A2', 9]];
   tell(target, 'learn', JSON.stringify(news));
   expect(target.machine.slots.map!.ownerOf(Number(SLOT))).toBe('A2');
   expect(textOf(tell(source, 'claim', 'A2', '9', SLOT))).toMatch(/has an owner/);
 });
 
-it('a restored group deletes the keys of slots that have moved since its backup', () => {
+it('a restored shard deletes the keys of slots that have migrated since its backup', () => {
   source.machine.slots.disown();
   tell(source, 'learn', JSON.stringify([[Number(SLOT), Number(SLOT), 'B', 2]]));
   expect([source.machine.slots.old.has(Number(SLOT)), source.read('RANDOMKEY')]).toEqual([
@@ -231,7 +231,7 @@ it('a restored group deletes the keys of slots that have moved since its backup'
   ]);
 });
 
-it('and of those that were on their way to it', () => {
+it('a restored shard deletes the keys of slots that it was importing', () => {
   copyAndFreeze('1');
   target.machine.slots.disown();
   expect(target.machine.slots.old.has(Number(SLOT))).toBe(true);
@@ -239,23 +239,23 @@ it('and of those that were on their way to it', () => {
   expect([target.machine.slots.map, target.machine.keyspace.size]).toEqual([null, 0]);
 });
 
-it('slots that have arrived from a group that has ended can be claimed with their keys', () => {
+it('slots imported from a lost shard can be claimed with their keys', () => {
   copyAndFreeze('1');
   expect(tell(target, 'claim', 'B', '9', SLOT)).toBe(OK);
   expect([target.read('GET', 'k'), target.machine.slots.arriving]).toEqual(['v', null]);
 });
 
-it('a decision is forgotten when its slots have had another owner since', () => {
+it('a handover record is dropped once its slots have changed owner again', () => {
   copyAndFreeze('1');
   tell(source, 'give', '1');
   tell(source, 'learn', JSON.stringify([[Number(SLOT), Number(SLOT), 'B2', 9]]));
   expect(source.machine.slots.given).toEqual([]);
 });
 
-describe('a target with a complete arrival', () => {
+describe('a target that has fully imported a slot', () => {
   beforeEach(() => copyAndFreeze('1'));
 
-  it('keeps it when the next migration begins before the decision is known', () => {
+  it('keeps the slot\'s keys if the next migration begins before it learns of the handover', () => {
     target.raise(4);
     expect(textOf(tell(target, 'begin', '2', 'A', '5'))).toMatch(/^BUSY /);
     expect(tell(target, 'take', '1', 'A', '2', SLOT)).toBe(OK);
@@ -263,7 +263,7 @@ describe('a target with a complete arrival', () => {
     expect(target.read('GET', 'k')).toBe('v');
   });
 
-  it('does not propose that step at level 3, but replays it as 0.3.0 does', () => {
+  it('refuses to propose another migration at level 3, but replays one as 0.3.0 does', () => {
     const { slots } = target.machine;
     expect(textOf(slots.refusalToPropose('begin', ['2', 'A', '5']))).toMatch(/^BUSY /);
     expect(slots.refusalToPropose('begin', ['2', 'A', SLOT])).toBe(null);
@@ -283,7 +283,7 @@ it('accepts the first migration of a shard that was removed and added again', ()
   expect(tell(source, 'begin', '1', 'C', '6')).toBe(OK);
 });
 
-it('keeps its secrets at a repeated join, unless the cluster has none of them', () => {
+it('a shard keeps its secrets when it rejoins, unless the cluster shares none of them', () => {
   target.raise(4);
   const { map, secrets } = target.machine.slots;
   const shared = 'a'.repeat(64);

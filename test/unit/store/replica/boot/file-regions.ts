@@ -1,6 +1,6 @@
 // The parts of each kind of file in a data directory, and ways to damage them.
 
-/** A place in a file, and what is there. */
+/** A labelled offset in a file. */
 export interface Region {
   readonly what: string;
   readonly at: number;
@@ -20,7 +20,7 @@ export function regionsOf(name: string, bytes: Buffer): Region[] {
   return evenly(bytes, 4, name);
 }
 
-/** One bit at each region, and the file cut, zeroed and overwritten for 16 bytes from there. */
+/** For each region: a flipped bit, a truncation, and 16 zeroed or overwritten bytes. */
 export function* damagesAt(bytes: Buffer, regions: readonly Region[]): Generator<Damage> {
   for (const { what, at } of regions) {
     const end = Math.min(at + 16, bytes.length);
@@ -34,7 +34,7 @@ export function* damagesAt(bytes: Buffer, regions: readonly Region[]): Generator
   }
 }
 
-/** What can happen to a file as a whole. */
+/** Damage that affects the whole file. */
 export function* damagesOfWhole(bytes: Buffer): Generator<Damage> {
   yield { what: 'removed', bytes: null };
   yield { what: 'empty', bytes: Buffer.alloc(0) };

@@ -1,4 +1,4 @@
-// A node whose list of members has only itself is alone at once, and can still leave its cluster.
+// A node whose peer list contains only itself starts at once, but can still join another cluster.
 
 import { expect, it } from 'vitest';
 import type { Logger } from '../../../../../src/observe/logger.js';
@@ -27,7 +27,7 @@ async function membersOf(hasLeft: boolean): Promise<string> {
   return settled!.members.map(({ id }) => id).join();
 }
 
-it('waits for the node that asked it to leave', async () => {
+it('a single node waits for the peer that asked it to leave its own cluster', async () => {
   expect(await membersOf(false)).toBe('a');
   expect(await membersOf(true)).toBe('a,b');
 });

@@ -1,5 +1,4 @@
-// Which nodes a cluster takes in although none of its members names them, and which it shows to the
-// operator.
+// Which unlisted nodes a cluster admits automatically, and which it reports to the operator.
 
 import { describe, expect, it } from 'vitest';
 import type { Hello } from '../../../../../src/store/peer/handshake.js';
@@ -34,7 +33,7 @@ interface Given {
   readonly roster?: typeof ROSTER;
 }
 
-/** What node b, in a cluster with c, does with a. */
+/** How node b, which is in a cluster with c, handles a hello from node a. */
 function ask({ hello = {}, keys = 0, host = '127.0.0.1', leader = 'b', roster = ROSTER }: Given) {
   const ran: string[] = [];
   const applicants = new Applicants({
@@ -63,16 +62,16 @@ const TAKEN_IN = { joins: true, ran: 'addpeer a 127.0.0.1:1', waiting: '' };
 const WAITS = { joins: false, ran: '', waiting: 'a' };
 const REMOVED = { ...ROSTER, removed: ['d-1'] };
 
-describe('a node that no member names', () => {
+describe('a node that is in no member\'s peer list', () => {
   it.each<[string, Given]>([
     ['on the same machine, without data', {}],
     ['with the secret', { hello: { trusted: true }, host: 'b.example', keys: 5 }],
     ['that does not know the leader', { leader: 'd' }],
-  ])('joins: %s', (_, given) => {
+  ])('is admitted automatically: %s', (_, given) => {
     expect(ask(given)).toEqual(TAKEN_IN);
   });
 
-  it('is left to the leader if it greets that too', () => {
+  it('is not added by a follower if it also contacts the leader', () => {
     expect(ask({ leader: 'c' })).toEqual({ ...TAKEN_IN, ran: '' });
     expect(ask({ leader: '' })).toEqual({ ...TAKEN_IN, ran: '' });
   });
@@ -92,12 +91,12 @@ describe('a node that no member names', () => {
     ['has another cluster', { clusterId: 'D' }],
     ['has an id that nobody could type', { nodeId: 'a;b' }],
     ['looks for another node', { to: 'c' }],
-  ])('is not shown if it %s', (_, hello) => {
+  ])('is not listed as an applicant if it %s', (_, hello) => {
     expect(ask({ hello })).toEqual({ ...WAITS, waiting: '' });
   });
 });
 
-it('a member that was removed before anybody saw it counts as removed', () => {
+it('a member that was removed before it ever connected is not admitted automatically', () => {
   expect(ask({ roster: keepOnly(ROSTER, ['b']), hello: { trusted: true } }).joins).toBe(false);
   expect(keepOnly(ROSTER, ['b']).removed).toEqual(['c']);
 });

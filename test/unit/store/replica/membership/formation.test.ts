@@ -28,23 +28,23 @@ function mayForm(
   return core.mayBootstrap;
 }
 
-it('waits until all the others have said that they are empty', () => {
+it('a new cluster forms only once all other members report being empty', () => {
   expect(mayForm({ b: 'new' })).toBe(false);
   expect(mayForm({ b: 'new', c: 'admitted' })).toBe(false);
   expect(mayForm({ b: 'new', c: 'new' })).toBe(true);
 });
 
-it('does not wait for a member that the operator gave up, unless it answers and has data', () => {
+it('does not wait for a member that the operator excluded, unless it responds and has data', () => {
   expect(mayForm({ b: 'new' }, ['c'])).toBe(true);
   expect(mayForm({ b: 'new', c: 'admitted' }, ['c'])).toBe(false);
 });
 
-it('waits while the others were started with another list', () => {
+it('does not form a cluster while the peer lists differ', () => {
   expect(mayForm({ b: 'new', c: 'new' }, [], 'b=b:1,c=c:1')).toBe(false);
   expect(mayForm({ b: 'new', c: 'new' }, [], '')).toBe(false);
 });
 
-it('says at once that another member has data, and does not repeat itself', () => {
+it('logs promptly, and only once, that another member has data', () => {
   const said: string[] = [];
   let now = 0;
   let greeting: object | null = null;

@@ -42,7 +42,7 @@ describe('a node that is asked to join', () => {
     expect(answerJoin(HELLO, { ...ALONE, ...standing })).toEqual({ refusal: null, leave: false });
   });
 
-  it('leaves its own cluster of one if that never took a write', () => {
+  it('leaves its single-node cluster if that was never written to', () => {
     expect(answerJoin(HELLO, ALONE)).toMatchObject({ refusal: { code: 'again' }, leave: true });
   });
 
@@ -61,13 +61,13 @@ describe('a node that is asked to join', () => {
   });
 });
 
-describe('a node alone that another node lists as a member', () => {
-  it('leaves its empty cluster: it lost its disk, or the others started late', () => {
+describe('a standalone node that another node lists as a member', () => {
+  it('leaves its own cluster if that is empty', () => {
     expect(answerLatePeer(HELLO, ALONE)?.leave).toBe(true);
     expect(answerLatePeer({ ...HELLO, clusterId: '' }, ALONE)?.leave).toBe(true);
   });
 
-  it('keeps its data, and says what to do', () => {
+  it('keeps its data and tells the operator what to do', () => {
     const self = { ...ALONE, hasData: true };
     expect(answerLatePeer(HELLO, self)?.refusal?.reason).toMatch(/second cluster.*RAFT\.RESET d/);
     const answer = answerLatePeer({ ...HELLO, clusterId: '', standing: 'new' }, self);

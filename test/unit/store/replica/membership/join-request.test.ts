@@ -1,4 +1,4 @@
-// Why a node cannot be asked to join.
+// Error messages for a failed join request.
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
@@ -19,7 +19,7 @@ function netWith(code: string): PeerNet {
   return { connect: () => connection } as unknown as PeerNet;
 }
 
-it.each(['ENOTFOUND', 'EAI_AGAIN'])('names a host name that is unknown (%s)', async (code) => {
+it.each(['ENOTFOUND', 'EAI_AGAIN'])('reports a host name that does not resolve (%s)', async (code) => {
   const to = { id: 'b', host: 'bee', port: 1 };
   const request = { to, net: netWith(code), clock: systemClock } as unknown as JoinRequest;
   expect(await askToJoin(request)).toBe('the host name bee in the address of b is unknown');

@@ -126,11 +126,11 @@ describe('a leader', () => {
     ],
     ['its UUID was removed', membership('abc', '', undefined, ['c-2']), { c: lost }],
     ['the others have no majority', membership('abc'), { c: lost, b: { alive: false } }],
-  ])('does not do that if %s', (_, of, differ) => {
+  ])('does not readmit a member with a new disk if %s', (_, of, differ) => {
     expect(plan(of, differ)).toBeNull();
   });
 
-  it('raises the feature level to what all members support, learners too', () => {
+  it('raises the feature level to the highest that all members support, including learners', () => {
     const at = (level: number, more = {}) => ({ seen: seen('b', 'b-1', { level, ...more }) });
     const facts = { a: { seen: seen('a', 'a-1', { level: 3 }) }, b: at(2) };
     const of = membership('a', 'b', [row('a'), row('b', 'b-1', false)]);
@@ -140,7 +140,7 @@ describe('a leader', () => {
     expect(plan(of, { ...facts, b: at(2, { uuid: 'b-2' }) })).toBeNull();
   });
 
-  it('makes learners that caught up voters, one at a time', () => {
+  it('promotes caught-up learners one at a time', () => {
     expect(plan(membership('a', 'bc'))).toMatchObject({ voters: ['a', 'b'], learners: ['c'] });
   });
 
@@ -148,7 +148,7 @@ describe('a leader', () => {
     ['is behind', { caughtUp: false }, true],
     ['is silent', { alive: false }, true],
     ['shall stay one', {}, false],
-  ])('leaves a learner that %s', (_, differ, promote) => {
+  ])('does not promote a learner that %s', (_, differ, promote) => {
     const of = membership('a', 'b', [row('a'), row('b', 'b-1', promote)]);
     expect(plan(of, { b: differ })).toBeNull();
   });

@@ -1,5 +1,4 @@
-// An operator's request becomes a membership change, or is refused with a text that says what to
-// do.
+// An operator's request either becomes a membership change or is refused with advice.
 
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
@@ -117,7 +116,7 @@ describe('PROMOTE and DEMOTE', () => {
     });
   });
 
-  it('record whether a learner shall become a voter, if nothing else is to change now', () => {
+  it('record only the intended role of a learner that cannot change yet', () => {
     expect(planPromote(group('ab', 'c', true), without('', 'c'), 'c')).toMatchObject({
       learners: ['c'],
       roster: { members: [row('a'), row('b'), row('c', true)] },
@@ -149,7 +148,7 @@ describe('PROMOTE and DEMOTE', () => {
 });
 
 describe('REPLACE', () => {
-  it('replaces a member, also a dead one', () => {
+  it('replaces a member, even a dead one', () => {
     expect(planReplace(group('abc'), without('c'), 'c', newcomer('d'))).toMatchObject({
       voters: ['a', 'b', 'd'],
       learners: [],
@@ -160,7 +159,7 @@ describe('REPLACE', () => {
     });
   });
 
-  it('does not count on the new node, which is empty', () => {
+  it('does not count the empty new node towards the quorum', () => {
     const plan = planReplace(group('ab'), without(), 'b', newcomer('d'));
     expect(plan).toMatch(/still empty, for b .*Or add d first, and remove b/);
   });

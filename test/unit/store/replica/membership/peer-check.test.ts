@@ -112,19 +112,19 @@ describe('a member of a cluster', () => {
     });
   });
 
-  it('accepts a member at any address, and notes the address', () => {
+  it('accepts a member at any address and records the address', () => {
     const check = checkBy(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
     expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-1', address: 'b:9', at: 5 });
   });
 
-  it('notes the greeting of a member with a new directory, for the leader', () => {
+  it('records the hello of a member with a new data directory, for the leader', () => {
     const check = checkBy(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-2', { clusterId: '', standing: 'new' }));
     expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-2', standing: 'new' });
   });
 
-  it('says where the member is whose id another node has', () => {
+  it('reports the existing member\'s address when another node uses its id', () => {
     const check = checkBy(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-1'));
     const second = hello('b', 'b-2', { key: 'z-key', standing: 'new', raftAddress: 'd:9' });
@@ -133,13 +133,13 @@ describe('a member of a cluster', () => {
     );
   });
 
-  it('does not note the greeting of a node with another key', () => {
+  it('does not record the hello of a node with the wrong key', () => {
     const check = checkBy(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-2', { key: 'z-key', clusterId: '', standing: 'new' }));
     expect(check.lastGreeting('b')).toBeNull();
   });
 
-  it('does not note the greeting of a removed directory, under whatever id', () => {
+  it('does not record the hello of a removed data directory, under any id', () => {
     const check = checkBy(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'x-1', { key: 'x-key' }))?.code).toBe('removed');
     expect(check.lastGreeting('b')).toBeNull();
@@ -165,7 +165,7 @@ describe('a member of a cluster', () => {
     ['the key of a removed member', hello('d', 'd-1', { key: 'x-key', vouchedBy: ['a-key'] })],
     ['a key that one vouches for', hello('d', 'd-1', { vouchedBy: ['x-key', 'a-key'] })],
     ["another member's key", hello('d', 'd-1', { key: 'b-key', vouchedBy: ['a-key'] })],
-  ])('refuses a full member, as it says, with %s', (_, greeting) => {
+  ])('refuses a node that claims full membership with %s', (_, greeting) => {
     expect(checkBy(MEMBERS, 'C').checkHello(greeting)?.reason).toContain('d is not a member');
   });
 
@@ -189,7 +189,7 @@ describe('a member of a cluster', () => {
   });
 });
 
-it('a stranger without the secret is not told to have itself added', () => {
+it('does not suggest addpeer to an unknown node that lacks the cluster secret', () => {
   const committed = membershipOf(['a', 'b'], [], ROSTER);
   const greeting = hello('y', 'y-1', { standing: 'new', clusterId: '' });
   const reasonOf = (requiresCredentials: boolean, trusted: boolean) =>
@@ -210,7 +210,7 @@ describe('a node without a cluster', () => {
     expect(check.checkHello({ ...greeting, trusted: true })).toBeNull();
   });
 
-  it('that was a member knows the others by the roster it stored', () => {
+  it('authenticates peers by its stored roster if it used to be a member', () => {
     const check = checkBy(membershipOf([], []), 'C');
     check.storedRoster = ROSTER;
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
@@ -223,7 +223,7 @@ describe('a node without a cluster', () => {
     expect(check.checkHello(hello('d', 'd-1', { clusterId: '' }))?.code).toBe('again');
   });
 
-  it('accepts a full member of a cluster, also one that its configuration does not name', () => {
+  it('accepts a full member of a cluster, even one missing from its configuration', () => {
     const check = checkBy(membershipOf(['a', 'b'], []), '');
     expect(check.checkHello(hello('d', 'd-1', { standing: 'new' }))?.code).toBe('again');
     expect(check.checkHello(hello('d', 'd-1'))).toBeNull();

@@ -82,7 +82,7 @@ it.each<[string, Situation, string]>([
   ],
   ['a survivor may run 0.3.0', { level: 3, linkedMs: Infinity }, 'voter can be reached'],
   ['a shard has 0.3.0 members', { level: 3, isSharded: true }, 'helios-cli restore'],
-])('is refused if %s', async (_, situation, reason) => {
+])('RAFT.RECOVER is refused if %s', async (_, situation, reason) => {
   expect(await recover(situation)).toEqual({ text: expect.stringContaining(reason), rosters: [] });
 });
 

@@ -1,4 +1,4 @@
-// RAFT.RESET deletes data only at a node that is in no cluster with others, also if that changes
+// RAFT.RESET deletes data only on a node that has no fellow members, even if the membership changes
 // between the reply and the reset.
 
 import { expect, it } from 'vitest';
@@ -57,14 +57,14 @@ function nodeA() {
   return { state, later, reset: () => administration.run(['reset', 'a']) };
 }
 
-it('resets a node that is no member by its log', async () => {
+it('resets a node whose log shows that it is not a member', async () => {
   const { state, later, reset } = nodeA();
   expect((await reset()).outcome).toBe('done');
   for (const run of later) run();
   expect(state.resets).toBe(1);
 });
 
-it('refuses to reset a member, also if its membership is not committed yet', async () => {
+it('refuses to reset a member, even if its membership is not committed yet', async () => {
   const { state, later, reset } = nodeA();
   state.membership = MEMBER;
   expect(await reset()).toMatchObject({

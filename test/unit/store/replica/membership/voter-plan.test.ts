@@ -61,7 +61,7 @@ describe('a new cluster', () => {
     ['a1 a2 a3', 1, 'voter spare spare'],
     ['a1 a2 b1r', 7, 'voter voter replica'],
     ['a1 a2 a3 a4', 0, 'voter voter voter voter'],
-  ])('of %s has the voters for replication factor %i', (names, factor, expected) => {
+  ])('of %s selects the right voters for replication factor %i', (names, factor, expected) => {
     const { roster } = formed(names, factor);
     expect(rolesIn(roster)).toBe(expected);
     expect(rosterFrom(JSON.parse(JSON.stringify(roster)))).toStrictEqual(roster);
@@ -106,10 +106,10 @@ describe('replacing an unreachable voter', () => {
   );
 });
 
-describe('requests', () => {
+describe('membership requests', () => {
   const cluster = formed('a1 a2 b1 c1', 3);
 
-  it('keep their released roles under a replication factor', () => {
+  it('assign the same roles as in released versions when a replication factor is set', () => {
     expect(outcome(planAdd(cluster, node('d1')))).toBe('voter spare voter voter voter');
     expect(outcome(planDemote(cluster, healthy, 'a2'))).toBe('voter replica voter voter');
   });

@@ -40,7 +40,7 @@ const TABLE: readonly [who: Membership, digests: string, DigestVerdict][] = [
 ];
 
 describe('a verdict', () => {
-  it.each(TABLE)('%o with %s is %s', (who, digests, verdict) => {
+  it.each(TABLE)('for membership %o with digests %s is %s', (who, digests, verdict) => {
     const comparison = new DigestComparison('a');
     for (const item of digests.split(' ').filter((text) => text !== '')) {
       comparison.note(item[0]!, 7, item[1]!);
@@ -50,8 +50,8 @@ describe('a verdict', () => {
   });
 });
 
-describe('the digests kept', () => {
-  it('are the first of each member at its last few checkpoints', () => {
+describe('the digest history', () => {
+  it('keeps each member\'s first digest for its last few checkpoints', () => {
     const comparison = new DigestComparison('a');
     for (let index = 1; index <= 100; index++) comparison.note('b', index, `d${index}`);
     comparison.note('b', 100, 'another');

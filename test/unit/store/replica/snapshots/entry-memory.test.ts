@@ -36,7 +36,7 @@ function keptBytes(core: EntrySource, entriesKept = 10_000): number {
 }
 
 describe('EntryMemory', () => {
-  it('keeps nothing for a member that is alone', () => {
+  it('keeps no applied entries in a single-node cluster', () => {
     expect(keptBytes(source(1, MIB))).toBe(0);
     expect(keptBytes(source(1, 200))).toBe(0);
   });
@@ -49,7 +49,7 @@ describe('EntryMemory', () => {
     expect(kept).toEqual([0, 20_000_000, 8 * MIB]);
   });
 
-  it('keeps the last few megabytes if there are others, more if one of them is late', () => {
+  it('keeps the last few megabytes for peers, and more if a peer lags', () => {
     expect(keptBytes(source(3, MIB))).toBe(8 * MIB);
     expect(keptBytes(source(3, MIB, 30))).toBe(30 * MIB);
     expect(keptBytes(source(3, MIB, 900))).toBe(64 * MIB);

@@ -1,5 +1,5 @@
-// The leader's log on disk reaches a member whose log ends near the first entry in the leader's
-// memory, and has other entries there. The member here answers as a follower does.
+// Catching up a follower from the leader's on-disk log, when the follower's log diverges near the
+// first entry in the leader's memory (the base).
 
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../../src/platform/clock.js';
@@ -81,26 +81,26 @@ async function feed(own: readonly number[]): Promise<{ outcome: string; log: num
   return { outcome, log };
 }
 
-describe('a member whose log', () => {
-  it('ends at the leader’s base with other entries: they are replaced', async () => {
+describe('catch-up from the on-disk log', () => {
+  it('replaces a conflicting log that ends at the leader\'s base', async () => {
     const { outcome, log } = await feed(Array<number>(BASE).fill(1));
     expect(outcome).toBe('done');
     expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
   });
 
-  it('ends after the leader’s base with other entries: they are replaced', async () => {
+  it('replaces a conflicting log that ends after the leader\'s base', async () => {
     const { outcome, log } = await feed(Array<number>(BASE + 4).fill(1));
     expect(outcome).toBe('done');
     expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
   });
 
-  it('equals the leader’s up to the base: it gets one entry', async () => {
+  it('leaves a log unchanged that matches up to the base', async () => {
     const { outcome, log } = await feed(LEADER.slice(0, BASE));
     expect(outcome).toBe('done');
     expect(log).toEqual(LEADER.slice(0, BASE));
   });
 
-  it('is empty: it gets all entries', async () => {
+  it('sends all entries to a follower with an empty log', async () => {
     const { outcome, log } = await feed([]);
     expect(outcome).toBe('done');
     expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));

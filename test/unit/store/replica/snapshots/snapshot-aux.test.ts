@@ -9,8 +9,8 @@ import { auxOf, parseAux } from '../../../../../src/store/replica/snapshots/snap
 const machine = new Machine({ node: 'a', incarnation: 1 });
 const meta = { index: 7, term: 2, membership: membershipOf(['a'], []) };
 
-describe('the parts of a state in a snapshot', () => {
-  it('are those of the machine', () => {
+describe('the state parts in a snapshot', () => {
+  it('round-trip unchanged', () => {
     const state = { ...machine.dumpState(), index: 7, term: 2 };
     expect(parseAux(auxOf(meta, state), machine)).toEqual({ meta, state });
   });
@@ -23,7 +23,7 @@ describe('the parts of a state in a snapshot', () => {
     );
   });
 
-  it('are refused with one that is not known', () => {
+  it('are refused if they include an unknown part', () => {
     const aux = new Map([...auxOf(meta, machine.dumpState()), ['helios-part-x', '1']]);
     expect(() => parseAux(aux, machine, 'F')).toThrow(/helios-part-x is a part that/);
   });

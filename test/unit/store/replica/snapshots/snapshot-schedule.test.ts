@@ -67,7 +67,7 @@ describe('a snapshot', () => {
     expect(dueAt(2 * DAY)).toBe(false);
   });
 
-  it('is due before many small entries outgrow the memory of a restart', () => {
+  it('is due before many small entries would exhaust memory on restart', () => {
     const { machine, store, dueAt } = memberWith(1000 * MB);
     store.logBytes = 100 * MB;
     expect(dueAt(POLICY.intervalMs)).toBe(false);
@@ -75,7 +75,7 @@ describe('a snapshot', () => {
     expect(dueAt(POLICY.intervalMs)).toBe(true);
   });
 
-  it('is due before the log outgrows the memory that a restart has for it', () => {
+  it('is due before the log becomes too large to replay within the memory limit', () => {
     const { store, memory, schedule } = memberWith(MB);
     store.logBytes = 100 * MB;
     expect(schedule.due).toBe(false);
@@ -83,7 +83,7 @@ describe('a snapshot', () => {
     expect(schedule.due).toBe(true);
   });
 
-  it('follows long scripts, although the log is small', () => {
+  it('is due after long scripts, even if the log is small', () => {
     const { machine, time, schedule } = memberWith(MB);
     time.ms = POLICY.intervalMsMin;
     expect(schedule.due).toBe(false);
@@ -95,7 +95,7 @@ describe('a snapshot', () => {
     expect(schedule.due).toBe(false);
   });
 
-  it('does not follow scripts that are repeated faster than it is loaded', () => {
+  it('is not due if replaying the scripts is faster than loading a snapshot', () => {
     const { machine, time, schedule } = memberWith(1000 * MB);
     time.ms = POLICY.intervalMsMin;
     machine.work += 5000 * WORK_PER_MS;
@@ -104,7 +104,7 @@ describe('a snapshot', () => {
     expect(schedule.due).toBe(true);
   });
 
-  it('keeps its least distance to the one before', () => {
+  it('is not due before the minimum interval has passed', () => {
     const { machine, time, schedule } = memberWith(MB);
     machine.work += 5000 * WORK_PER_MS;
     time.ms = POLICY.intervalMsMin - 1;

@@ -1,4 +1,4 @@
-// Which snapshot a member asks for when its data is wrong.
+// Which snapshot a quarantined member requests.
 
 import { expect, it } from 'vitest';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
@@ -7,7 +7,7 @@ import {
   type IntegrityParts,
 } from '../../../../../src/store/replica/snapshots/integrity.js';
 
-it('is one after which the member still has the entries, also when its digest was compared late', () => {
+it('a quarantined member requests a snapshot that its log continues, even after a late digest check', () => {
   const wanted: [string, number][] = [];
   const core = {
     membership: membershipOf(['a', 'b', 'c'], []),

@@ -1,9 +1,9 @@
-// Writes that a node passed on, as seen at each change of the leader.
+// Counts of forwarded writes across leader changes.
 
 import { expect, it } from 'vitest';
 import { Forwarded } from '../../../../../src/store/replica/writes/forwarded.js';
 
-it('counts the writes that each other leader got, and none of those that this node led', () => {
+it('counts forwarded writes per leader, excluding writes made while this node led', () => {
   const forwarded = new Forwarded('a');
   const steps = [
     ['b', 0],

@@ -1,4 +1,4 @@
-// Writes of this node on their way: numbering, payloads, sending again, and the leader's side.
+// Pending writes: sequence numbers, payloads, retransmission, and the leader's sequencer.
 
 import { describe, expect, it } from 'vitest';
 import { buildPayload, checkPayload } from '../../../../../src/store/machine/payload.js';
@@ -45,8 +45,8 @@ class Write implements PendingWrite {
   }
 }
 
-describe('payloads', () => {
-  it('joins neighbours of a chunk without copying them apart', () => {
+describe('buildPayload', () => {
+  it('joins adjacent writes from one buffer without copying', () => {
     const chunk = Buffer.concat([encodeCommand(['INCR', 'a']), encodeCommand(['INCR', 'b'])]);
     const half = chunk.length / 2;
     const { payload, runs } = buildPayload(
@@ -67,7 +67,7 @@ describe('payloads', () => {
     expect(payload.toString('latin1').match(/SELECT\r\n\$1\r\n(\d)/g)).toHaveLength(3);
   });
 
-  it('follows a transaction that leaves another database selected', () => {
+  it('tracks a SELECT inside a transaction', () => {
     const tx = Buffer.concat(
       ['MULTI', 'SELECT 4', 'EXEC'].map((text) => encodeCommand(text.split(' '))),
     );
@@ -79,7 +79,7 @@ describe('payloads', () => {
     expect(payload.toString('latin1').match(/SELECT/g)).toHaveLength(2);
   });
 
-  it('gives a guarded transaction a run of its own', () => {
+  it('puts a WATCH transaction in its own run', () => {
     const guarded = Buffer.concat(
       ['WATCH a', 'MULTI', 'EXEC'].map((text) => encodeCommand(text.split(' '))),
     );
@@ -116,7 +116,7 @@ describe('proposals of this node', () => {
     expect(proposals.bytes).toBe(0);
   });
 
-  it('time out as not executed before they have a number and as unknown after', () => {
+  it('time out as not executed before they get a sequence number, and as UNKNOWN after', () => {
     const proposals = new Proposals();
     const [sent, waiting, young] = ['INCR a', 'INCR b', 'INCR c'].map((text) => Write.of(text));
     proposals.add(sent!, 1);
@@ -131,7 +131,7 @@ describe('proposals of this node', () => {
     expect([...proposals.unapplied(0)]).toHaveLength(0);
   });
 
-  it('have no time limit if they are patient, except without a leader', () => {
+  it('marked as patient time out only when there is no leader', () => {
     const proposals = new Proposals();
     const patient = Object.assign(Write.of('LPOP a'), { patient: true });
     proposals.add(patient, 1);
@@ -142,7 +142,7 @@ describe('proposals of this node', () => {
     expect(patient.seen).toEqual(['UNKNOWN']);
   });
 
-  it('can be sent again from any number on until they are applied', () => {
+  it('can be resent from any sequence number until they are applied', () => {
     const proposals = new Proposals();
     for (let i = 0; i < 3; i++) {
       proposals.add(Write.of(`INCR k${i}`), 1);
@@ -154,7 +154,7 @@ describe('proposals of this node', () => {
     expect([...proposals.unapplied(0)].map((batch) => batch.firstSeq)).toEqual([2, 3]);
   });
 
-  it('inside a snapshot are answered as unknown', () => {
+  it('covered by an installed snapshot are answered with UNKNOWN', () => {
     const proposals = new Proposals();
     const writes = ['INCR a', 'INCR b', 'INCR c'].map((text) => Write.of(text));
     for (const write of writes) proposals.add(write, 1);
@@ -177,7 +177,7 @@ describe("the leader's sequencer", () => {
       bytes: payload.length,
     });
 
-  it('keeps repeats out and names the gap', () => {
+  it('drops duplicates and reports the expected sequence number after a gap', () => {
     const sequencer = new Sequencer();
     sequencer.begin(() => 4, []);
     expect(offer(sequencer, 7, 1)).toEqual({ taken: false, expectedSeq: 5 });
@@ -190,7 +190,7 @@ describe("the leader's sequencer", () => {
     ]);
   });
 
-  it('starts behind what the unapplied tail of the log holds', () => {
+  it('resumes after the sequence numbers in the unapplied tail of the log', () => {
     const sequencer = new Sequencer();
     const runs = [{ node: 'n', incarnation: 1, firstSeq: 5, count: 3, watchIndex: 0, user: 0 }];
     sequencer.begin(
@@ -200,7 +200,7 @@ describe("the leader's sequencer", () => {
     expect(offer(sequencer, 9, 1)).toEqual({ taken: false, expectedSeq: 8 });
   });
 
-  it('joins origins into one entry and keeps the content until it is dropped', () => {
+  it('combines writes from several nodes into one entry and keeps it until dropped', () => {
     const sequencer = new Sequencer();
     sequencer.begin(() => 0, []);
     offer(sequencer, 1, 2, 'a');
@@ -218,7 +218,7 @@ describe("the leader's sequencer", () => {
   });
 });
 
-it('the first write that is applied makes the member current, before reads ahead of it run', () => {
+it('the first applied write marks the member as caught up before earlier reads run', () => {
   const proposals = new Proposals();
   const write = Write.of('SET a 1');
   proposals.onFirstApply = () => write.seen.push('current');

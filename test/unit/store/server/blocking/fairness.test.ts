@@ -1,4 +1,4 @@
-// A node leaves elements to other nodes for a moment if these want them too.
+// A node briefly delays blocking pops when other nodes compete for the same elements.
 
 import { expect, test } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
@@ -14,7 +14,7 @@ function delayed(turns: FairnessDelay, before: () => void = () => {}): number {
   return count;
 }
 
-test('attempts are delayed after those of other nodes, and very seldom otherwise', () => {
+test('delays blocking pops after contention with other nodes, and rarely otherwise', () => {
   const turns = new FairnessDelay(new Rng(1));
   expect(delayed(turns)).toBe(0);
   expect(delayed(turns, () => turns.noteContention())).toBeGreaterThan(600);

@@ -1,4 +1,4 @@
-// SAVE, BGSAVE, SHUTDOWN and their like against a group that the test drives.
+// SAVE, BGSAVE, SHUTDOWN and other admin commands, against a fake Raft group.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { OK, type Reply } from '../../../../../src/store/resp/reply.js';
@@ -88,7 +88,7 @@ describe('SHUTDOWN', () => {
     [['save', 'nosave'], 'ERR syntax error'],
     [['abort', 'now'], 'ERR syntax error'],
     [['abort'], 'ERR No shutdown in progress.'],
-  ])('refuses %j and goes on', (args, error) => {
+  ])('rejects %j and keeps running', (args, error) => {
     expect(errorOf(run('shutdown', ...args))).toBe(error);
     expect(server.shutdowns).toEqual([]);
   });
@@ -103,7 +103,7 @@ describe('ROLE', () => {
     expect(run('role')).toEqual(['slave', '127.0.0.1', 6379, 'connect', 40]);
   });
 
-  it('lists the servers that follow, as INFO does', () => {
+  it('lists attached Redis replicas, as INFO does', () => {
     const one = { host: '10.0.0.9', port: 6390, offset: 90, lagSeconds: 0 } as const;
     const replicas = [
       { ...one, state: 'online' },
@@ -197,7 +197,7 @@ describe('SLOWLOG and LATENCY', () => {
     expect(run('latency', 'latest')).toEqual([]);
   });
 
-  it('LATENCY HISTOGRAM takes a parent for its subcommands', () => {
+  it('LATENCY HISTOGRAM expands a container command to its subcommands', () => {
     for (const name of ['get', 'config|get', 'config|set']) {
       const stats = new CommandStats('read');
       stats.latency.record(15);
@@ -236,7 +236,7 @@ describe('DEBUG, ACL', () => {
     expect(performance.now() - before).toBeGreaterThan(19);
   });
 
-  it('DEBUG SET-ACTIVE-EXPIRE lets keys expire when something is read', () => {
+  it('DEBUG SET-ACTIVE-EXPIRE switches between active and lazy expiry', () => {
     const { group } = server;
     expect(run('debug', 'set-active-expire', '0')).toBe(OK);
     expect([group.activeExpiry, server.expiresOnRead]).toEqual([false, true]);

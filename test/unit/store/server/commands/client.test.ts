@@ -42,8 +42,8 @@ describe('CLIENT LIST and INFO', () => {
     );
   });
 
-  it('can be split at spaces and line ends, whatever users are called', () => {
-    // What ACL SETUSER accepts, and Python takes for the end of a line.
+  it('stays parseable when user names contain unusual whitespace', () => {
+    // ACL SETUSER accepts these characters, but Python treats some as line breaks.
     const odd = ['a\u2028b', 'a\u0085b', 'a\x1cb', 'a\u00a0b', '\x9b1m'];
     for (const name of ['Zoë', 'a=b', ...odd]) {
       me.user = new User(9, Buffer.from(name).latin1Slice(), new UserRules(allCommands), 0);
@@ -95,7 +95,7 @@ describe('the filters of CLIENT LIST', () => {
     [['capa', 'r'], ['3']],
     [['name', 'x', 'name', 'worker'], ['2']],
     [['idle', '999999'], []],
-  ])('%j', (filter, expected) => {
+  ])('select the clients that match %j', (filter, expected) => {
     const worker = server.connect();
     worker.name = 'worker';
     worker.subscriptions.channels = 1;
@@ -135,7 +135,7 @@ describe('CLIENT SETNAME and SETINFO', () => {
 });
 
 describe('CLIENT KILL', () => {
-  it('closes by address in the old form, maybe the caller', () => {
+  it('closes a client by address in the legacy form, including the caller', () => {
     const other = server.connect();
     expect(run('client', 'kill', other.remote)).toBe(OK);
     expect(other.closed).toBe('now');
@@ -172,7 +172,7 @@ describe('CLIENT KILL', () => {
 });
 
 describe('CLIENT PAUSE', () => {
-  it('answers when the writes before it are done', async () => {
+  it('replies once earlier writes have completed', async () => {
     server.group.waitingBytes = 10;
     expect(run('client', 'pause', '1000', 'write')).toBe(LATER);
     server.clock.advance(100);
@@ -220,7 +220,7 @@ describe('CLIENT REPLY', () => {
 });
 
 describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
-  it('sets properties', () => {
+  it('set the client\'s flags', () => {
     expect(run('client', 'no-evict', 'ON')).toBe(OK);
     expect(run('client', 'no-touch', 'on')).toBe(OK);
     expect([me.noEvict, me.noTouch]).toEqual([true, true]);
@@ -230,7 +230,7 @@ describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
     expect(run('client', 'capa', 'redirect')).toBe(OK);
   });
 
-  it('UNBLOCK returns 0 for a client that does not wait', () => {
+  it('UNBLOCK returns 0 for a client that is not blocked', () => {
     const other = server.connect();
     expect(run('client', 'unblock', '2')).toBe(0);
     other.onUnblock = (how) => other.resolve(how);

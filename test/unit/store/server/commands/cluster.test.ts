@@ -13,7 +13,7 @@ const server = new FakeServer();
 const me = server.connect();
 const ours = (...args: string[]): unknown => plain(server.run(me, 'cluster', ...args));
 
-it('is refused where it is off', () => {
+it('CLUSTER is refused when cluster support is disabled', () => {
   const off = /^ERR This instance has cluster support disabled$/;
   expect(errorOf(server.run(me, 'cluster', 'slots'))).toMatch(off);
   expect(errorOf(server.run(me, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(off);
@@ -21,7 +21,7 @@ it('is refused where it is off', () => {
   expect(errorOf(server.run(me, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(/^ERR The leader/);
 });
 
-it('describes the connections to other members', () => {
+it('CLUSTER LINKS and COUNT-FAILURE-REPORTS describe the other members', () => {
   const [up, down] = server.group.current.peers.map(({ id }) => sha1Hex(id)) as [string, string];
   expect(ours('links')).toEqual([['direction', 'to', 'node', up]]);
   expect([up, down].map((id) => ours('count-failure-reports', id))).toEqual([0, 1]);
@@ -31,7 +31,7 @@ it('describes the connections to other members', () => {
 });
 
 describe('slots', () => {
-  // Asked of redis-server 7.0.15.
+  // Expected values come from redis-server 7.0.15.
   it.each([
     ['', 0],
     ['foo', 12182],
@@ -41,7 +41,7 @@ describe('slots', () => {
     ['{foo', 13308],
     ['123456789', 12739],
     ['\xff\x01', 5086],
-  ])('of %j', (key, slot) => {
+  ])('match Redis for the key %j', (key, slot) => {
     expect(keySlot(key)).toBe(slot);
   });
 

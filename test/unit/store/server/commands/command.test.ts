@@ -1,4 +1,4 @@
-// COMMAND and its subcommands, and what follows from a row.
+// COMMAND, its subcommands, and the properties derived from the command table.
 
 import { describe, expect, it } from 'vitest';
 import { Catalogue, categoriesOf } from '../../../../../src/store/commands/catalogue.js';
@@ -41,7 +41,7 @@ describe('catalogue', () => {
     expect(commands.get('Config|Get')!.name).toBe('config|get');
   });
 
-  it('makes a row for a parent that has none', () => {
+  it('synthesizes the row of a container command', () => {
     const config = allCommands.get('config')!;
     expect(config).toMatchObject({ arity: -2, since: '2.0.0', flags: [] });
     expect(categoriesOf(config)).toEqual(['slow']);
@@ -50,7 +50,7 @@ describe('catalogue', () => {
     expect(ours('command')).toHaveLength(allCommands.firstWords.length);
   });
 
-  it('has each name once', () => {
+  it('rejects duplicate names', () => {
     expect(() => new Catalogue([row('a|b'), row('a|b')])).toThrow('a|b');
   });
 });
@@ -76,7 +76,7 @@ describe('COMMAND LIST', () => {
 });
 
 describe('COMMAND GETKEYS', () => {
-  it('says why there are none', () => {
+  it('explains why it found no keys', () => {
     expect(ours('command', 'getkeys', 'nosuch', 'a')).toEqual({
       error: 'ERR Invalid command specified',
     });
@@ -93,7 +93,7 @@ describe('COMMAND GETKEYS', () => {
 });
 
 describe('key specifications', () => {
-  it('give positions and what is done to each key', () => {
+  it('give the position and access flags of each key', () => {
     const bitop = [key(2, 'OW update'), keysFrom(3, 'RO access')];
     expect(keysOf(bitop, ['bitop', 'and', 'd', 'a', 'b'])).toEqual([
       { at: 2, use: 'OW update' },
@@ -107,13 +107,13 @@ describe('key specifications', () => {
     expect(keysOf(pairs, ['mset', 'a', '1', 'b', '2']).map(({ at }) => at)).toEqual([1, 3]);
   });
 
-  it('find none when the count of keys is wrong', () => {
+  it('find no keys when numkeys is invalid', () => {
     for (const count of ['9007199254740991', 'nan', '0', '-1', '2']) {
       expect(keysOf([countedKeys(1, 'RO access')], ['zunion', count, 'a'])).toEqual([]);
     }
   });
 
-  it('give the range that older clients read', () => {
+  it('give the legacy first, last and step values', () => {
     expect(keyRange([])).toEqual({ first: 0, last: 0, step: 0 });
     expect(keyRange([countedKeys(1, 'RO access')])).toEqual({ first: 0, last: 0, step: 0 });
     const sort = [key(1, 'RO access'), optionKeys('OW update')];

@@ -1,5 +1,5 @@
 // Server commands with random arguments: each has a reply or an error, never throws, and does not
-// wait for ever.
+// wait forever.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -54,9 +54,9 @@ function callsOf(command: ServerCommand): fc.Arbitrary<string[]> {
     .map((rest) => [...names, ...rest]);
 }
 
-describe('any arguments', () => {
+describe('with random arguments', () => {
   it.each(serverRows.filter(({ route }) => route === 'server' || route === 'select'))(
-    '$name answers',
+    '$name replies without throwing',
     (command) => {
       fc.assert(
         fc.property(callsOf(command), (args) => {

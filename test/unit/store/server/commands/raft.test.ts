@@ -25,7 +25,7 @@ describe('RAFT', () => {
   it.each([
     ['refused', 'ERR node-9 is?? not'],
     ['unknown', 'UNKNOWN outcome: node-9 is?? not'],
-  ] as const)('tells what is %s, on one line', async (outcome, text) => {
+  ] as const)('reports the outcome %s as a single-line error', async (outcome, text) => {
     const server = new FakeServer();
     server.group.outcome = { outcome, text: 'node-9 is\r\n not' };
     expect(await ask(server, 'RAFT.PROMOTE', 'node-9')).toEqual(new ErrorReply(text));

@@ -1,4 +1,4 @@
-// WAIT and WAITAOF against a group whose leader answers what the test says.
+// WAIT and WAITAOF against a fake Raft group with scripted leader responses.
 
 import { beforeEach, expect, it } from 'vitest';
 import { LATER } from '../../../../../src/store/server/command.js';
@@ -18,7 +18,7 @@ beforeEach(() => {
 
 const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(me, ...args);
 
-/** What the leader says: how far each other member is. */
+/** Sets the match indexes that the leader reports for the other members. */
 function members(...matches: number[]): void {
   const [own, other] = MEMBERSHIP.members;
   const others = matches.map((match, i) => ({ ...other!, id: `other-${i}`, uuid: `${i}`, match }));
@@ -28,7 +28,7 @@ function members(...matches: number[]): void {
 /** Lets the leader answer. */
 const answered = () => new Promise(setImmediate);
 
-it('WAIT at a follower returns what the leader knows', async () => {
+it('WAIT on a follower uses the leader\'s replication progress', async () => {
   members(40, 39);
   expect(run('wait', '1', '0')).toBe(LATER);
   expect(run('waitaof', '1', '1', '0')).toBe(LATER);
@@ -60,7 +60,7 @@ it('WAIT waits for more members until the timeout, and returns their number', as
   expect(me.resolved).toEqual([2, 1]);
 });
 
-it('all who wait share the questions to the leader', async () => {
+it('concurrent WAITs share one request to the leader', async () => {
   members(0, 0);
   for (let i = 0; i < 100; i++) run('wait', '2', '0');
   await answered();
@@ -89,7 +89,7 @@ it('WAIT ends with the connection or by CLIENT UNBLOCK, and does not wait inside
   expect(run('wait', '2', '0')).toBe(0);
 });
 
-it('without an answer of the leader it counts on the majority that has the entry', async () => {
+it('WAIT falls back to the commit quorum if the leader does not respond', async () => {
   server.group.outcome = { outcome: 'refused', text: 'no leader' };
   run('wait', '0', '0');
   await answered();
@@ -103,6 +103,6 @@ it.each([
   [['waitaof', '2', '0', '0'], 'ERR value is out of range, value must between 0 and 1'],
   [['waitaof', '0', '-1', '0'], 'ERR value is out of range, must be positive'],
   [['waitaof', '0', '0', 'x'], 'ERR timeout is not an integer or out of range'],
-])('refuses %j', (args, error) => {
+])('rejects the invalid arguments %j', (args, error) => {
   expect(errorOf(run(...args))).toBe(error);
 });

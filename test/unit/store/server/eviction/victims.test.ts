@@ -46,7 +46,7 @@ function keysOf(victims: readonly Victim[]): string[] {
   return victims.map(({ key }) => key);
 }
 
-test('of few keys exactly the oldest are chosen, and not again before they are released', () => {
+test('selects exactly the oldest of a few keys, and not again until they are released', () => {
   const database = keysByAge(20).database(0);
   const { table } = database;
   const bytes = table.bytesAt(table.find('0'));
@@ -58,7 +58,7 @@ test('of few keys exactly the oldest are chosen, and not again before they are r
   expect(keysOf(choice.choose([database], bytes))).toEqual(['0']);
 });
 
-test('of many keys old ones are chosen', () => {
+test('selects mostly old keys when sampling a large database', () => {
   const count = 10_000;
   const database = keysByAge(count).database(0);
   const keys = keysOf(choiceBy(OLDEST_FIRST).choose([database], database.bytes / 10));
@@ -93,7 +93,7 @@ test.each([
   expect(keys).toEqual(['777']);
 });
 
-test('a limit that was lowered by much is reached in steps', () => {
+test('evicts in batches after maxmemory is lowered sharply', () => {
   const database = keysByAge(25_000).database(0);
   const choice = choiceBy(OLDEST_FIRST);
   const step = choice.choose([database], database.bytes);
@@ -103,7 +103,7 @@ test('a limit that was lowered by much is reached in steps', () => {
   expect(choice.choose([database], database.bytes).length).toBeGreaterThan(9000);
 });
 
-test('rare keys with an expiry are chosen in steps', () => {
+test('finds sparse volatile keys over several calls', () => {
   const database = keysByAge(100_000).database(0);
   for (let i = 0; i < 200; i++) database.setExpireAt(String(i * 500), 1);
   const choice = choiceBy({ ...OLDEST_FIRST, volatile: true });

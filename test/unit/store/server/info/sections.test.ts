@@ -26,7 +26,7 @@ const titles = (...sections: string[]): string[] =>
   [...infoText(server, { local: '' }, sections).matchAll(/^# (.+)\r$/gm)].map((match) => match[1]!);
 
 describe('sections', () => {
-  it('are the default ones without arguments, raft among them', () => {
+  it('default to the standard set plus Raft', () => {
     expect(titles()).toEqual([
       'Server',
       'Clients',
@@ -58,7 +58,7 @@ describe('sections', () => {
   });
 });
 
-describe('values', () => {
+describe('INFO fields', () => {
   it('identify the server', () => {
     expect(field('redis_version')).toBe('7.2.4');
     expect(field('helios_version')).toBe('0.1.0');
@@ -78,7 +78,7 @@ describe('values', () => {
     expect(field('client_recent_max_input_buffer')).toBe('77');
   });
 
-  it('measure memory', () => {
+  it('report memory usage', () => {
     setConfig(server.settings, ['maxmemory', '512mb', 'maxmemory-policy', 'allkeys-lru']);
     expect(field('allocator_allocated')).toBe(String(50 * 2 ** 20));
     expect(field('maxmemory_human')).toBe('512.00M');
@@ -86,7 +86,7 @@ describe('values', () => {
     expect(field('mem_fragmentation_ratio')).toBe('2.00');
   });
 
-  it('use all of maxmemory when it is full', () => {
+  it('show used_memory at maxmemory when the dataset is full', () => {
     const { keyspace } = server.group;
     for (let i = 0; i < 100; i++) keyspace.database(0).set(`key:${i}`, 'x'.repeat(1000));
     setConfig(server.settings, ['maxmemory', String(keyspace.bytes)]);
@@ -96,7 +96,7 @@ describe('values', () => {
     expect(field('used_memory_peak_perc')).toBe('100.00%');
   });
 
-  it('tell the state of the disk', () => {
+  it('report the persistence state', () => {
     expect(field('rdb_last_save_time')).toBe(String((NOW - 60_000) / 1000));
     expect(field('aof_current_size')).toBe('1500');
     expect(field('rdb_last_bgsave_time_sec')).toBe('2');

@@ -22,7 +22,7 @@ function collections(limit: number, live: number, garbage: number): number {
   return count;
 }
 
-test('garbage near twice the limit is collected, and what survives triggers nothing more', () => {
+test('forces one collection near twice the memory limit, and none for live data', () => {
   expect(collections(256, 300, 60)).toBe(1);
 });
 

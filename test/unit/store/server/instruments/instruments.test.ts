@@ -47,7 +47,7 @@ describe('slowlog', () => {
     expect(slowlog.length).toBe(0);
   });
 
-  it('keeps none when off, and no more than slowlog-max-len', () => {
+  it('records nothing when disabled, and at most slowlog-max-len entries', () => {
     const settings = settingsOf();
     const slowlog = new Slowlog(settings);
     setConfig(settings, ['slowlog-log-slower-than', '-1']);
@@ -93,7 +93,7 @@ describe('slowlog', () => {
   });
 });
 
-it('the audit log has the rules of users without their passwords', () => {
+it('the audit log records ACL rules with passwords redacted', () => {
   const args = 'ACL SETUSER bob on >hunter2 hunter2 ~jobs:* +@all'.split(' ');
   const { auditHides } = allCommands.find(args) as ServerCommand;
   const shown = ['bob', 'on', '(redacted)', '(redacted)', '~jobs:*', '+@all'];
@@ -156,7 +156,7 @@ describe('latency histogram', () => {
     );
   });
 
-  it('counts up to powers of two', () => {
+  it('reports cumulative counts in power-of-two buckets', () => {
     const histogram = new LatencyHistogram();
     for (const micros of [15, 3, 3, 900]) histogram.record(micros);
     expect(histogram.cumulative()).toEqual([
@@ -185,7 +185,7 @@ describe('latency histogram', () => {
 });
 
 describe('instruments', () => {
-  it('computes rates over the last samples, also after a reset of the counters', () => {
+  it('computes rates over the last samples, even after a reset of the counters', () => {
     const { stats, instruments } = new FakeServer();
     let now = 1000;
     const step = (commands: number): void => {

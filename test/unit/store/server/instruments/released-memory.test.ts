@@ -6,8 +6,8 @@ import { ReleasedMemory } from '../../../../../src/store/server/instruments/rele
 const MB = 2 ** 20;
 
 /**
- * Checks data of these sizes, MB, and returns at which checks garbage was collected. Until
- * `freeFrom`, something refers to what was deleted.
+ * Runs one check per dataset size (MB), and returns the checks that collected garbage. Deleted data
+ * stays referenced until check `freeFrom`.
  */
 function collections(sizes: readonly number[], freeFrom = 0, busyUntil = 0): number[] {
   const found: number[] = [];
@@ -34,7 +34,7 @@ it('garbage is collected once when most of the data was deleted', () => {
   expect(collections([500, 1, 1, 400, 0, 0])).toEqual([1, 4]);
 });
 
-it('it is collected again, ever more seldom, while something refers to it', () => {
+it('collection is retried with exponential backoff while deleted data is still referenced', () => {
   const flushed = [500, ...new Array<number>(200).fill(0)];
   expect(collections(flushed, 10)).toEqual([1, 3, 7, 15]);
   expect(collections(flushed, 1000)).toEqual([1, 3, 7, 15, 31, 63]);
@@ -45,18 +45,18 @@ it('a busy node waits for a quiet second, unless there is much garbage', () => {
   expect(collections([500, 1, 1, 1, 1, 1], 0, 3)).toEqual([1]);
 });
 
-it('nothing is collected if the data has grown back by then', () => {
+it('a deferred collection is skipped if the dataset has grown back', () => {
   expect(collections([200, 1, 30, 30, 30, 30], 0, 3)).toEqual([4]);
   expect(collections([200, 1, 30, 120, 120, 120], 0, 3)).toEqual([]);
 });
 
-it('it is left to V8 when little was deleted, or more is left', () => {
+it('collection is left to V8 when little was deleted or much data remains', () => {
   expect(collections([20, 1, 1])).toEqual([]);
   expect(collections([500, 300, 300])).toEqual([]);
   expect(collections([5000, 300, 300])).toEqual([]);
 });
 
-/** The same for a process that works at some of 1,000 checks. */
+/** Runs 1,000 checks, busy where `works` says so, and returns those that collected garbage. */
 function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB): number[] {
   const found: number[] = [];
   let check = 0;
@@ -82,12 +82,12 @@ it('garbage is collected twice when a small process is quiet after work', () => 
   expect(collectionsAround(works, 500 * MB)).toEqual([]);
 });
 
-it('a pause has to be as long as the work before it, or five minutes', () => {
+it('an idle collection waits as long as the preceding work lasted, up to five minutes', () => {
   expect(collectionsAround((check) => check < 40 || check === 60)).toEqual([101, 107]);
   expect(collectionsAround((check) => check < 500)).toEqual([799, 805]);
 });
 
-it('it is not collected in each pause of work that comes in bursts, but after the last', () => {
+it('bursty work triggers a collection after the last burst, not in every pause', () => {
   const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
   expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
@@ -107,7 +107,7 @@ it('V8 keeps compiled code in its own collections, unless data makes the heap la
     released.check(data * MB);
     return told.splice(0);
   };
-  // The server that answered while the data was loaded may have said otherwise.
+  // The temporary server that ran during loading may have changed this setting.
   expect(toldAt(500, 400)).toEqual([false]);
   expect([toldAt(1, 120), toldAt(500, 30), toldAt(500, 400), toldAt(1, 400)]).toEqual([
     [true],

@@ -1,4 +1,4 @@
-// Who says that it is the master, and what clients that speak Sentinel are told.
+// Which node reports itself as master, and what Sentinel clients are told.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Topology } from '../../../../../src/store/server/instruments/topology.js';
@@ -21,14 +21,14 @@ beforeEach(() => {
 const ours = (...args: string[]): unknown => plain(server.run(server.connect(), ...args));
 
 describe('a leader', () => {
-  it('is the master only while a majority answers', () => {
+  it('reports itself as master only while a quorum responds', () => {
     const { topology, group, clock } = server;
     expect(topology.isMaster).toBe(false);
     topology.endTurn();
     clock.advance(50);
     group.admitReads();
     expect(topology.isMaster).toBe(true);
-    // The time counts from the question, since the answer may have been long under way.
+    // Measured from the request, because the response may have been delayed.
     clock.advance(ELECTION_TIMEOUT_MS - 51);
     topology.endTurn();
     expect(topology.isMaster).toBe(true);
@@ -48,13 +48,13 @@ describe('a leader', () => {
     expect([topology.isMaster, group.reads.length]).toEqual([false, 1]);
   });
 
-  it('is always the master if it is alone', () => {
+  it('is always the master if it is the only voter', () => {
     server.group.current = { ...LEADER, voters: 1 };
     expect(server.topology.isMaster).toBe(true);
   });
 });
 
-it('a node stands in for a leader that it cannot reach, unless it is cut off itself', () => {
+it('a node advertises itself in place of an unreachable leader, unless it is partitioned itself', () => {
   const master = (): unknown => ours('sentinel', 'get-master-addr-by-name', 'x');
   const [up, down] = LEADER.peers;
   const follower = { ...LEADER, role: 'Follower', leaderId: down!.id } as const;
@@ -101,7 +101,7 @@ it.each([
 });
 
 describe('clients with TLS', () => {
-  it('are told the ports with TLS, where members have one', () => {
+  it('are given the TLS port of each member that has one', () => {
     const { topology, group, settings } = server;
     settings.apply([{ row: atlasSettings.tlsPort, value: 6380 }]);
     const [other, ...more] = LEADER.peers;
@@ -113,8 +113,8 @@ describe('clients with TLS', () => {
   });
 });
 
-describe('the last leader known', () => {
-  it('is named until there is another one', () => {
+describe('the last known leader', () => {
+  it('is reported until a new leader is elected', () => {
     const { topology, group } = server;
     const changes: string[] = [];
     topology.onLeader((leader, before) => changes.push(`${before?.id} ${leader?.id}`));

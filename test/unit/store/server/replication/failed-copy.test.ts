@@ -1,10 +1,10 @@
-// A replica that cannot get a copy is told so, once, and the node goes on.
+// A failed full sync is reported to the replica once, and the node keeps running.
 
 import { expect, it } from 'vitest';
 import { LATER, NOTHING } from '../../../../../src/store/server/command.js';
 import { FakeServer } from '../fake-server.js';
 
-it('a copy that fails at once is not tried again for the same replica', async () => {
+it('a full sync that fails immediately is not retried for the same replica', async () => {
   const server = new FakeServer();
   let tries = 0;
   server.group.services.snapshots.writeKeys = () => {

@@ -7,7 +7,7 @@ import { setConfig, settingsOf } from '../../../../harness/settings.js';
 const failed = (name: string, why: string): string =>
   `ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
 
-describe('set', () => {
+describe('CONFIG SET', () => {
   it('changes several parameters', () => {
     const settings = settingsOf();
     expect(
@@ -19,7 +19,7 @@ describe('set', () => {
     expect(settings.values.requirepass).toBe('pw');
   });
 
-  it('takes durations as files have them, and as Redis has them', () => {
+  it('accepts durations with a unit or as plain Redis numbers', () => {
     const settings = settingsOf();
     for (const [value, ms] of [
       ['1s', '1000'],
@@ -83,14 +83,14 @@ describe('set', () => {
     expect(setConfig(settingsOf(), [name, value])).toBe(failed(name, why));
   });
 
-  it('takes back everything that it lists, as tools save and restore it', () => {
+  it('accepts every value that CONFIG GET returns', () => {
     const settings = settingsOf();
     for (const pair of settings.matching('*')) {
       if (pair[1] !== REDACTED) expect(setConfig(settings, pair), pair.join(' ')).toBeNull();
     }
   });
 
-  it('refuses what would promise something Helios does not do, and takes the value it has', () => {
+  it('rejects values for unsupported behaviour, but accepts the current value', () => {
     const settings = settingsOf();
     for (const [name, other] of [
       ['appendonly', 'no'],
@@ -105,13 +105,13 @@ describe('set', () => {
     }
   });
 
-  it('has the parameters that the node was started with', () => {
+  it('starts from the values given on the command line', () => {
     const settings = settingsOf('--repl-timeout', '7', '--min-replicas-to-write', '2');
     expect(settings.text('repl-timeout')).toBe('7');
     expect(settings.text('min-slaves-to-write')).toBe('2');
   });
 
-  it('knows that two names are one parameter', () => {
+  it('treats an alias as the same parameter', () => {
     const settings = settingsOf();
     expect(setConfig(settings, ['hash-max-ziplist-entries', '7'])).toBeNull();
     expect(settings.text('hash-max-listpack-entries')).toBe('7');
@@ -137,8 +137,8 @@ describe('set', () => {
   });
 });
 
-describe('what was configured', () => {
-  it('is what CONFIG GET prints, in the words of Redis', () => {
+describe('the startup configuration', () => {
+  it('is reported by CONFIG GET with Redis names and values', () => {
     const settings = settingsOf('-listen=127.0.0.1:7', '-aof-fsync=none', '-write-timeout=20ms');
     for (const [name, text] of [
       ['port', '7'],
@@ -155,7 +155,7 @@ describe('what was configured', () => {
   });
 });
 
-describe('listeners', () => {
+describe('change listeners', () => {
   it('are told the new values after each SET that changes something', () => {
     const settings = settingsOf();
     const seen: string[] = [];
@@ -166,7 +166,7 @@ describe('listeners', () => {
   });
 });
 
-describe('matching', () => {
+describe('CONFIG GET', () => {
   it('finds names and aliases by glob, in any case', () => {
     const settings = settingsOf();
     expect(settings.matching('MAXMEMORY-P*')).toEqual([['maxmemory-policy', 'noeviction']]);

@@ -1,4 +1,4 @@
-// What an operator is told who claims slots while another group cannot say whether it serves them.
+// The error for claiming slots while another shard cannot confirm whether it serves them.
 
 import { expect, it } from 'vitest';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
@@ -13,7 +13,7 @@ it.each([
     /runs but answers CLUSTERDOWN, .*: try again, or add/,
   ],
   [new Error('not opened', { cause: new RefusedError('LOADING') }), /runs but answers LOADING/],
-])('%s', async (error, told) => {
+])('refuses a slot claim when another shard fails with %s', async (error, told) => {
   const member = { id: 'node-1', host: '10.0.0.2', port: 6379, tlsPort: 0, peerPort: 7000 };
   const map = new SlotMap([], [{ id: 'B', members: [member] }]);
   const host = { slots: { map, former: '' }, exchangeGossip: () => Promise.reject(error) };

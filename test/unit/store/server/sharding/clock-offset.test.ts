@@ -25,7 +25,7 @@ const FAST = [1, 1];
 it.each([
   ['a slow reply', [1, 2400]],
   ['a paused target', [14_000, 1]],
-])('ignores %s', async (_name, slow) => {
+])('the clock offset estimate ignores %s', async (_name, slow) => {
   expect(await offsetAfter(1, [slow, FAST])).toBe(AHEAD);
   expect(await offsetAfter(3, [FAST, slow])).toBe(AHEAD);
   expect(await offsetAfter(1, [slow, FAST], 300)).toBe(300);

@@ -12,7 +12,10 @@ import { twoShards } from './two-shards.js';
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** The last fate repeats. An error code refuses the attempt; any other fate applies it. */
+/**
+ * One outcome per attempt; the last repeats. An error code rejects the change, anything else
+ * applies it.
+ */
 async function forward(fates: readonly string[]): Promise<[reply: Reply, applied: number]> {
   const [owner, other] = twoShards(FORWARDING_LEVEL);
   const { common } = owner.machine.slots;
@@ -55,6 +58,6 @@ it.each([
   [['unpropagated'], 'UNKNOWN', 1],
   [['TRYAGAIN'], 'CLUSTERDOWN', 0],
   [['MISCONF'], 'MISCONF', 0],
-])('attempts that end as %j give %j', async (fates, reply, applied) => {
+])('a forwarded change whose attempts end as %j replies %j', async (fates, reply, applied) => {
   expect(await forward(fates)).toEqual([reply, applied]);
 });

@@ -1,4 +1,4 @@
-// Subscribers are sent away only when the other shards can name the new owner.
+// Subscribers are redirected only once the other shards know the new owner.
 
 import { expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';

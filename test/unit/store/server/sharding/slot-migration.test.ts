@@ -1,5 +1,5 @@
-// A move between two state machines, without a network: clients write at each moment at which
-// others have their turn.
+// Slot migration between two state machines without a network, with client writes between all
+// steps.
 
 import { beforeEach, expect, it } from 'vitest';
 import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
@@ -27,7 +27,7 @@ beforeEach(() => {
   [source, target] = twoShards(3);
 });
 
-it('takes along every key, however many are written meanwhile', async () => {
+it('migrates every key despite concurrent writes', async () => {
   const written = new Map<string, string>();
   const write = (key: string, value: string): void => {
     if (!(source.write('SET', key, value) instanceof ErrorReply)) written.set(key, value);
@@ -36,7 +36,7 @@ it('takes along every key, however many are written meanwhile', async () => {
   let turn = 0;
   const host = hostOf(source, target, () => {
     turn++;
-    // Others come and go, so that the index of the keys is built anew.
+    // Delete and add keys, so that the key index is rebuilt.
     for (let i = turn % 5; i < KEYS && turn < 8; i += 10) {
       if (source.write('DEL', `old:${i}`) === 1) written.delete(`old:${i}`);
       write(`new:${turn}:${i}`, 'new');
@@ -60,7 +60,7 @@ it('takes along every key, however many are written meanwhile', async () => {
   );
 });
 
-it('changes nothing of a value', async () => {
+it('preserves values exactly', async () => {
   const { keyspace } = source.machine;
   fillKeyspace(keyspace, new Rng(3), 60);
   const [long, short] = [3 * 2 ** 20, 1000].map((length) => 'x'.repeat(length));
@@ -74,7 +74,7 @@ it('changes nothing of a value', async () => {
   expect(after).toEqual(before);
 });
 
-it('moves the times in values by the difference between the clocks', async () => {
+it('shifts timestamps inside values by the clock offset between the shards', async () => {
   source.write('XADD', 's', '1-1', 'a', 'b');
   source.write('XGROUP', 'CREATE', 's', 'g', '0');
   source.write('XREADGROUP', 'GROUP', 'g', 'reader', 'STREAMS', 's', '>');
@@ -84,7 +84,7 @@ it('moves the times in values by the difference between the clocks', async () =>
   target.time = source.time + 500_000;
   source.write('XREADGROUP', 'GROUP', 'g', 'reader', 'STREAMS', 's', '>');
   const host = hostOf(source, target, () => {});
-  // The time of the two machines stands still, so a question must take none.
+  // Both machines' clocks are frozen, so a clock probe must take no time.
   Object.assign(host.server, { clock: { ...systemClock, monotonic: () => 0 } });
   const about = (group: LoneMachine): unknown =>
     [
@@ -100,7 +100,7 @@ it('moves the times in values by the difference between the clocks', async () =>
   expect(JSON.stringify(before)).toContain('5000');
 });
 
-/** Each write to a log takes a second, in which the time of the target goes on by `targetMs`. */
+/** Each log write takes one second, during which the target's clock advances by `targetMs`. */
 async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHost> {
   for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
   source.write('SET', 'last', 'x', 'PX', '60000');
@@ -117,25 +117,25 @@ async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHos
   return host;
 }
 
-it.each([500, 2000])('moves while a second of the target has %i ms', async (ms) => {
+it.each([500, 2000])('preserves TTLs while the target\'s clock advances %i ms per second', async (ms) => {
   await moveSlowly(() => ms);
   expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
   for (const key of ['last', 'late']) {
     const left = source.machine.keyspace.database(0).expireAt(key) - source.time;
-    // The last steps count at the speed of the target, the dozen before them must not.
+    // Only the last steps may elapse at the target's clock rate, not the dozen before them.
     const error = Math.abs(Number(target.read('PTTL', key)) - left);
     expect(error, key).toBeLessThanOrEqual(6 * Math.abs(ms - 1000));
   }
 });
 
-it('begins anew if the time of the target steps', async () => {
+it('restarts the migration if the target\'s clock steps', async () => {
   const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
   expect(host.problem).toBe('a clock was changed');
   expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
 });
 
-it('delivers the previous decision before a target at level 3 begins the next migration', async () => {
+it('completes the previous handover before a level 3 target begins the next migration', async () => {
   const host = hostOf(source, target, () => {});
   for (const key of ['first', 'second']) {
     source.write('SET', key, 'precious');

@@ -50,7 +50,7 @@ export function dumpExactly(keyspace: Keyspace, db: number): Map<string, string>
   return out;
 }
 
-/** Of a stream with its nodes and the times of consumers. */
+/** For a stream, includes its node layout and consumer timestamps. */
 function exactContents(value: CollectionValue): string {
   if (value instanceof HashValue) return JSON.stringify([[...value], expiries(value), value.bytes]);
   if (!(value instanceof StreamValue)) return JSON.stringify([...value]);
@@ -84,7 +84,7 @@ function expiries(hash: HashValue): Record<string, number> {
   return Object.fromEntries(expiring.sort().map((field) => [field, hash.expireAt(field)]));
 }
 
-/** As database-contents.ts has them of a server. */
+/** Describes a stream in the format of database-contents.ts. */
 function streamFacts(stream: StreamValue): unknown {
   const { added, lastId, maxDeletedId, firstId, groups } = stream;
   return [

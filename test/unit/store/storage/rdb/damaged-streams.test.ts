@@ -1,5 +1,5 @@
-// Streams from outside whose bytes are wrong, with a checksum that does not tell. They are refused,
-// or they are streams on which every command works: an exception in `apply` would end all members.
+// Corrupt stream payloads without a checksum must either be rejected or work with every command,
+// because an exception in `apply` would crash all members.
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
@@ -32,7 +32,7 @@ function damaged(payload: string, rng: Rng): string {
 }
 
 describe('damaged streams', () => {
-  it('are refused, or all commands work on them', () => {
+  it('are either rejected by RESTORE or usable by every command', () => {
     const rng = new Rng(SCALE);
     const subject = new Subject();
     let restored = 0;

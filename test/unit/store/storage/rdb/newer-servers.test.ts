@@ -14,10 +14,7 @@ interface Server {
   readonly name: string;
   /** Base64. */
   readonly file: string;
-  /**
-   * A file with hashes whose fields expire in 2100; that of Redis 8.8 has values without a place
-   * here.
-   */
+  /** A file with hash fields that expire in 2100. The Redis 8.8 file also has unsupported types. */
   readonly expiring: string;
 }
 
@@ -110,7 +107,7 @@ async function load(file: string | Buffer, now: number): Promise<Keyspace> {
 
 const GIVEN_BACK = '["3-1","",0,1]';
 
-it.each(SERVERS)('a file of $name is read', async ({ name, file }) => {
+it.each(SERVERS)('loads an RDB file from $name', async ({ name, file }) => {
   const keyspace = await load(file, LATER - 1);
   const isNewest = name === 'Redis 8.8';
   const facts = [...dumpKeyspace(keyspace, 0)].map(([key, text]) => [
@@ -137,7 +134,7 @@ it.each(SERVERS)('a file of $name is read', async ({ name, file }) => {
       'stream 0 [[["1-1",["a","1"]],["3-1",["a","4"]]],3,"3-1","2-1","1-1",' +
       `[["workers","3-1",3,[["1-1","alice",TIME,1],${pending}],[${consumers}]]]]`,
     ...(isNewest ? { once: 'stream 0 [[["TIME-0",["a","1"]]],1,"TIME-0","0-0","TIME-0",[]]' } : {}),
-    // Its field was to expire, but HPERSIST came before that.
+    // HPERSIST removed this field's TTL before it expired.
     kept: 'hash 0 [["a","1"],["b","2"]]',
     // Some fields of these have expired.
     some: 'hash 0 [["b","2"]]',
@@ -149,7 +146,7 @@ it.each(SERVERS)('a file of $name is read', async ({ name, file }) => {
 const [REDIS_8] = SERVERS.filter(({ name }) => name === 'Redis 8.8');
 
 it.each(SERVERS.filter((server) => server !== REDIS_8))(
-  'fields of hashes in a file of $name keep their expiry',
+  'preserves hash field TTLs in a file from $name',
   async ({ expiring }) => {
     const keyspace = await load(expiring, LATER - 1);
     expect(dumpKeyspace(keyspace, 0).get('cart')).toBe(
@@ -160,7 +157,7 @@ it.each(SERVERS.filter((server) => server !== REDIS_8))(
   },
 );
 
-it('a file is refused for each key that has no place here', async () => {
+it('rejects a file with unsupported types and names each key', async () => {
   await expect(load(REDIS_8!.expiring, LATER - 1)).rejects.toMatchObject({
     code: 'E_UNSUPPORTED',
     message: expect.stringMatching(
@@ -171,7 +168,7 @@ it('a file is refused for each key that has no place here', async () => {
 });
 
 it.each(SERVERS)(
-  'a damaged file of $name is not taken for one with other values',
+  'reports a damaged file from $name as corrupt rather than unsupported',
   async (server) => {
     const bytes = Buffer.from(server.expiring, 'base64');
     for (const at of [bytes.length - 12, bytes.length - 1]) {

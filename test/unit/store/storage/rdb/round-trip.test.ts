@@ -1,4 +1,4 @@
-// Writes keyspaces to RDB files and reads them again, also while they change.
+// Writes keyspaces to RDB files and reads them again, even while they change.
 
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -82,7 +82,7 @@ describe('a snapshot', () => {
     }
   });
 
-  it('has the type of Valkey for hashes with fields that expire, if it is for Valkey', async () => {
+  it('uses Valkey\'s encoding of field TTLs when written for Valkey', async () => {
     const keyspace = new Keyspace();
     const hash = new HashValue();
     for (const field of ['a', 'b']) hash.set(field, `value of ${field}`);
@@ -97,7 +97,7 @@ describe('a snapshot', () => {
     expect(dumpExactly(loaded, 0)).toEqual(dumpExactly(keyspace, 0));
   });
 
-  it('has the same digest when verified and when loaded, also with values larger than a window', async () => {
+  it('has the same digest when verified and when loaded, even with values larger than a window', async () => {
     const keyspace = new Keyspace();
     fillKeyspace(keyspace, new Rng(21), 500);
     const database = keyspace.database(0);
@@ -127,7 +127,7 @@ describe('a snapshot', () => {
     }
   });
 
-  it('need not have room for a whole collection in memory', async () => {
+  it('is loaded without buffering a whole collection', async () => {
     const keyspace = new Keyspace();
     const database = keyspace.database(0);
     const items = Array.from({ length: 4000 }, (_, i) => `${i}`.padEnd(1000, '.'));
@@ -170,7 +170,7 @@ describe('a snapshot', () => {
     expect(longest).toBeLessThanOrEqual(2 ** 20);
   });
 
-  it('is refused without a checksum, which alone shows damage to a value', async () => {
+  it('is rejected without a checksum, since corrupt values would go undetected', async () => {
     const keyspace = new Keyspace();
     keyspace.database(0).set('key', 'value');
     const bytes = writeRdb(keyspace);
@@ -210,7 +210,7 @@ describe('a snapshot', () => {
     expect(choices(loaded)).toEqual(choices(keyspace));
   });
 
-  it('is loaded although a database has had more keys than a Set of V8 can hold', async () => {
+  it('is loaded even if a database has more table slots than a V8 Set can hold', async () => {
     const keyspace = new Keyspace();
     const { table } = keyspace.database(0);
     table.setLayout(
@@ -235,7 +235,7 @@ describe('a snapshot', () => {
     expect(writeRdb(busy, () => mutate(busy, rng)).equals(quiet)).toBe(true);
   });
 
-  it('gets a long list from outside that is a single listpack, but does not keep it packed', () => {
+  it('unpacks an oversized listpack from another server into a quicklist', () => {
     const long = ListValue.restore(new Array(10_000).fill('element'), 'listpack');
     const restored = restoreValue(dumpValue(long)!) as ListValue;
     expect([restored.encoding, restored.length]).toEqual(['quicklist', 10_000]);
@@ -335,7 +335,7 @@ function editStream(stream: StreamValue, adds: boolean, rng: Rng): void {
   }
 }
 
-it('a value that moves to another group may arrive in parts of any size', () => {
+it('a migrating value can arrive in chunks of any size', () => {
   const rng = new Rng(5);
   for (let run = 0; run < 25; run++) {
     const keyspaces = [new Keyspace(), new Keyspace()] as const;
@@ -348,7 +348,7 @@ it('a value that moves to another group may arrive in parts of any size', () => 
       next = at + 1 + rng.below(text.length);
       if (next >= text.length) break;
       arriving.add(text.slice(at, next));
-      // As after a snapshot.
+      // Simulates a reload from a snapshot.
       if (rng.below(3) === 0) arriving = new ArrivingValue(DEFAULT_LIMITS, arriving.text);
     }
     keyspaces[1].database(0).set('key', arriving.end(text.slice(at))!);
