@@ -10,13 +10,13 @@ import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep, until } from '../harness/waiting.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 import type { Command } from './comparison.js';
 import { command, some } from './generators.js';
 
 const CLIENTS = 5;
 /** Reply timeout. */
-const LATE_MS = 20_000;
+const REPLY_TIMEOUT_MS = 20_000;
 const PONG = '+PONG\r\n';
 
 /** A step with several commands runs as a transaction. */
@@ -64,18 +64,18 @@ const others = [
   command('linsert', key, 'before', value, value),
   command('eval', "return redis.call('rpush', KEYS[1], 'x', 'y')", '1', key),
 ];
-const anyone = fc.nat(CLIENTS - 1);
+const anyClient = fc.nat(CLIENTS - 1);
 const step: fc.Arbitrary<Step> = fc.oneof(
-  fc.record({ client: anyone, commands: fc.oneof(...waiting).map((one) => [one]) }),
-  fc.record({ client: anyone, commands: fc.oneof(...others).map((one) => [one]) }),
+  fc.record({ client: anyClient, commands: fc.oneof(...waiting).map((one) => [one]) }),
+  fc.record({ client: anyClient, commands: fc.oneof(...others).map((one) => [one]) }),
   fc.record({
-    client: anyone,
+    client: anyClient,
     commands: fc.array(fc.oneof(...others, ...waiting), { minLength: 2, maxLength: 4 }),
   }),
 );
 
 /** The connections of one conversation to one server. */
-class Party {
+class ClientSet {
   readonly clients: readonly RawClient[];
   readonly #control: RawClient;
 
@@ -114,7 +114,7 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
   });
 
   afterAll(async () => {
-    await noteCompared(theirs.port);
+    await recordComparedCommands(theirs.port);
     for (const server of [ours, theirs]) {
       await server.kill();
       rmSync(server.dataDir, { recursive: true });
@@ -122,17 +122,17 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
   });
 
   async function converse(steps: readonly Step[]): Promise<void> {
-    const redis = new Party(theirs.port);
-    const helios = new Party(ours.port);
+    const redis = new ClientSet(theirs.port);
+    const helios = new ClientSet(ours.port);
     try {
       await Promise.all([redis.start(), helios.start()]);
       const waits = new Set<number>();
-      const said: string[] = [];
+      const history: string[] = [];
       for (const { client, commands } of steps) {
         if (waits.has(client)) continue;
         const isOne = commands.length === 1;
         const sent = isOne ? commands : [['multi'], ...commands, ['exec']];
-        said.push(`${client}: ${sent.map((args) => args.join(' ')).join('; ')}`);
+        history.push(`${client}: ${sent.map((args) => args.join(' ')).join('; ')}`);
         const before = redis.received;
         for (const { clients } of [redis, helios]) {
           clients[client]!.send(sent.map((args) => resp(...args)).join(''));
@@ -144,7 +144,7 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
         redis.received.forEach((text, i) => {
           if (text !== before[i]) waits.delete(i);
         });
-        await agree(redis, helios, said);
+        await agree(redis, helios, history);
       }
     } finally {
       redis.end();
@@ -152,12 +152,16 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
     }
   }
 
-  async function agree(redis: Party, helios: Party, said: readonly string[]): Promise<void> {
+  async function agree(
+    redis: ClientSet,
+    helios: ClientSet,
+    history: readonly string[],
+  ): Promise<void> {
     const same = () => helios.received.every((text, i) => text === redis.received[i]);
-    const deadline = performance.now() + LATE_MS;
+    const deadline = performance.now() + REPLY_TIMEOUT_MS;
     while (!same() && performance.now() < deadline) await sleep(1);
     if (same()) return;
-    const shown = [said.join('\n'), 'redis:', ...redis.received, 'ours:', ...helios.received];
+    const shown = [history.join('\n'), 'redis:', ...redis.received, 'ours:', ...helios.received];
     throw new Error(shown.join('\n').replaceAll('\r\n', ' '));
   }
 

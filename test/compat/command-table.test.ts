@@ -10,7 +10,7 @@ import { Bench } from './comparison.js';
 import type { Tree } from './resp-tree.js';
 
 /** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
-const isOurs = ({ name, since }: Command) =>
+const isUnknownToRedis = ({ name, since }: Command) =>
   /^(?:debug\||import\||cl.throttle$)/.test(name) || !isRedisAtLeast(since.split('.', 2).join('.'));
 /** Rows that Redis 7.2 changed. */
 const CHANGED = [
@@ -49,7 +49,7 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
 
   it('has the same arity, flags and key positions', async () => {
     const rows = dataRows.filter(
-      (row) => !isOurs(row) && (bench.oracle.isCurrent || !CHANGED.includes(row.name)),
+      (row) => !isUnknownToRedis(row) && (bench.oracle.isCurrent || !CHANGED.includes(row.name)),
     );
     const [reply] = await bench.oracle.send([['command', 'info', ...rows.map((row) => row.name)]]);
     const ours: Record<string, unknown> = {};
@@ -69,7 +69,7 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
   });
 
   it('has the same group and "since" version for each command', async () => {
-    const rows = dataRows.filter((row) => !isOurs(row));
+    const rows = dataRows.filter((row) => !isUnknownToRedis(row));
     const [reply] = await bench.oracle.send([['command', 'docs', ...rows.map((row) => row.name)]]);
     const theirs = new Map<string, string>();
     for (let i = 0; i < reply!.items.length; i += 2) {

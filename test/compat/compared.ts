@@ -15,7 +15,7 @@ export function readCompared(): ReadonlySet<string> {
 }
 
 /** Records the commands that the real server on `port` has run. Call it after a comparison. */
-export async function noteCompared(port: number): Promise<void> {
+export async function recordComparedCommands(port: number): Promise<void> {
   if (process.env.UPDATE_COMPARED !== '1') return;
   const counted = (await ask(port, 'INFO commandstats')).matchAll(/^cmdstat_([^:]+):/gm);
   const names = new Set([...readCompared(), ...[...counted].map(([, name]) => name!)]);

@@ -9,7 +9,7 @@ import { setConfig } from '../harness/settings.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep } from '../harness/waiting.js';
 import { startServer, type TestServer } from '../integration/store/server/test-server.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 
 let ours: TestServer;
 let theirs: RedisServer;
@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(async () => {
   if (!IS_REDIS_7) return;
   await ours.close();
-  await noteCompared(theirs.port);
+  await recordComparedCommands(theirs.port);
   await theirs.kill();
   rmSync(theirs.dataDir, { recursive: true });
 });

@@ -20,7 +20,7 @@ const VALUES: readonly string[][] = [
   ['XADD', 'k', '1-1', 'a', 'b', 'c', '9'],
 ];
 
-class Here {
+class LocalStore {
   readonly machine = new Machine({ node: 'n', incarnation: 1 });
   readonly context = new ExecutionContext(this.machine.keyspace);
 
@@ -56,41 +56,45 @@ const NEWER = [
 ] as const;
 
 describe('DUMP and RESTORE', () => {
-  const here = new Here();
+  const local = new LocalStore();
 
   it('refuse an invalid payload with the errors of Redis', () => {
-    here.run('SET', 'there', '1');
-    const payload = here.run('DUMP', 'there') as string;
+    local.run('SET', 'there', '1');
+    const payload = local.run('DUMP', 'there') as string;
     const text = (reply: Reply): string => (reply as ErrorReply).text;
-    expect(text(here.run('RESTORE', 'there', '0', payload))).toMatch(/^BUSYKEY/);
-    expect(text(here.run('RESTORE', 'x', '-1', payload))).toMatch(/Invalid TTL/);
-    expect(text(here.run('RESTORE', 'x', '0', `${payload.slice(0, -1)}!`))).toMatch(
+    expect(text(local.run('RESTORE', 'there', '0', payload))).toMatch(/^BUSYKEY/);
+    expect(text(local.run('RESTORE', 'x', '-1', payload))).toMatch(/Invalid TTL/);
+    expect(text(local.run('RESTORE', 'x', '0', `${payload.slice(0, -1)}!`))).toMatch(
       /checksum are wrong/,
     );
-    expect(text(here.run('RESTORE', 'x', '0', ''))).toMatch(/checksum are wrong/);
-    expect(here.run('DUMP', 'missing')).toBeNull();
+    expect(text(local.run('RESTORE', 'x', '0', ''))).toMatch(/checksum are wrong/);
+    expect(local.run('DUMP', 'missing')).toBeNull();
   });
 
   it.each(NEWER)('restore hashes dumped by %s, including field TTLs', (_, hash, expiring) => {
-    const restore = (by: Here, payload: string) =>
+    const restore = (by: LocalStore, payload: string) =>
       by.run('RESTORE', 'h', '0', Buffer.from(payload, 'base64').latin1Slice(), 'REPLACE');
-    expect(restore(here, hash)).toMatchObject({ text: 'OK' });
-    expect(here.run('HMGET', 'h', 'a', 'b')).toEqual(['1', '2']);
-    expect(restore(here, expiring)).toMatchObject({ text: 'OK' });
-    expect(here.run('HEXPIRETIME', 'h', 'FIELDS', '2', 'a', 'b')).toEqual([4102444800, -1]);
+    expect(restore(local, hash)).toMatchObject({ text: 'OK' });
+    expect(local.run('HMGET', 'h', 'a', 'b')).toEqual(['1', '2']);
+    expect(restore(local, expiring)).toMatchObject({ text: 'OK' });
+    expect(local.run('HEXPIRETIME', 'h', 'FIELDS', '2', 'a', 'b')).toEqual([4102444800, -1]);
     // Members of an older version would refuse it.
-    expect(restore(new Here(2), hash)).toMatchObject({ text: expect.stringMatching(/checksum/) });
+    expect(restore(new LocalStore(2), hash)).toMatchObject({
+      text: expect.stringMatching(/checksum/),
+    });
   });
 
   it('keep a time to live, relative or absolute', () => {
-    here.run('SET', 'src', '1');
-    const payload = here.run('DUMP', 'src') as string;
-    here.run('RESTORE', 'rel', '500', payload);
-    here.run('RESTORE', 'abs', '1000700', payload, 'ABSTTL');
-    here.run('RESTORE', 'gone', '5', payload, 'ABSTTL');
-    expect([here.run('PTTL', 'rel'), here.run('PTTL', 'abs'), here.run('EXISTS', 'gone')]).toEqual([
-      500, 700, 0,
-    ]);
+    local.run('SET', 'src', '1');
+    const payload = local.run('DUMP', 'src') as string;
+    local.run('RESTORE', 'rel', '500', payload);
+    local.run('RESTORE', 'abs', '1000700', payload, 'ABSTTL');
+    local.run('RESTORE', 'gone', '5', payload, 'ABSTTL');
+    expect([
+      local.run('PTTL', 'rel'),
+      local.run('PTTL', 'abs'),
+      local.run('EXISTS', 'gone'),
+    ]).toEqual([500, 700, 0]);
   });
 
   describe.skipIf(!HAS_REDIS)('with a real server', () => {
@@ -103,19 +107,19 @@ describe('DUMP and RESTORE', () => {
     it.each(VALUES.map((command) => [command.join(' '), command] as const))(
       '%s is restored in both directions',
       async (_, command) => {
-        here.run('DEL', 'k');
-        here.run(...command);
+        local.run('DEL', 'k');
+        local.run(...command);
         const [, , theirs] = await oracle.send([['DEL', 'k', 'back'], command, ['DUMP', 'k']]);
-        const restored = here.run('RESTORE', 'k', '0', theirs!.text, 'REPLACE');
+        const restored = local.run('RESTORE', 'k', '0', theirs!.text, 'REPLACE');
         expect(restored).toMatchObject({ text: 'OK' });
-        const ours = here.run('DUMP', 'k') as string;
+        const ours = local.run('DUMP', 'k') as string;
         const [answer, again] = await oracle.send([
           ['RESTORE', 'back', '0', ours],
           ['DUMP', 'back'],
         ]);
         expect(answer).toMatchObject({ kind: '+', text: 'OK' });
-        here.run('DEL', 'k');
-        expect(here.run('RESTORE', 'k', '0', again!.text)).toMatchObject({ text: 'OK' });
+        local.run('DEL', 'k');
+        expect(local.run('RESTORE', 'k', '0', again!.text)).toMatchObject({ text: 'OK' });
       },
     );
   });

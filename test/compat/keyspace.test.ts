@@ -60,7 +60,8 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
 
   const settings = { generators: keyCommands, ignore };
 
-  it('return the same replies to random command sequences', () => bench.differential({ ...settings, runs: 1500, seed: 31 }));
+  it('return the same replies to random command sequences', () =>
+    bench.differential({ ...settings, runs: 1500, seed: 31 }));
 
   it.skipIf(!IS_REDIS_7)('return the same replies for reference counts of values just set', () =>
     bench.compare(
@@ -147,9 +148,12 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   ];
 
   // The clock of a redis-server before 7.2 runs inside a transaction.
-  it.skipIf(!HAS_REDIS_7_2)('return the same replies for expiry commands with a frozen clock', async () => {
-    await bench.differential({ generators: expiryCommands, runs: 1500, seed: 33, frozen: true });
-  });
+  it.skipIf(!HAS_REDIS_7_2)(
+    'return the same replies for expiry commands with a frozen clock',
+    async () => {
+      await bench.differential({ generators: expiryCommands, runs: 1500, seed: 33, frozen: true });
+    },
+  );
 
   it('return the same replies for KEYS and SCAN patterns', async () => {
     const names = [

@@ -167,7 +167,7 @@ const valueCondition = fc.oneof(
 );
 
 /** Maps an option to a command from the same release, to detect whether a server supports it. */
-const OPTION_CAME_WITH: ReadonlyMap<string, string> = new Map([
+const OPTION_INTRODUCED_WITH: ReadonlyMap<string, string> = new Map([
   ['ifne', 'delex'],
   ['ifdeq', 'delex'],
   ['ifdne', 'delex'],
@@ -177,7 +177,7 @@ const OPTION_CAME_WITH: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Hash field expiry commands. */
-export const FIELD_TIMES = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
+export const FIELD_EXPIRY_COMMANDS = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
 
 /** Commands added in Redis 7 and later. */
 const NEWER = [
@@ -275,9 +275,9 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
   const one = all.filter((args) => {
     const [name] = args as [string];
     // Field expiry follows Redis rather than Valkey, because Redis had it first.
-    if (!known.has(name) || (isValkey && FIELD_TIMES.test(name))) return false;
+    if (!known.has(name) || (isValkey && FIELD_EXPIRY_COMMANDS.test(name))) return false;
     if (args.includes('withscore') && !knowsWithScore) return false;
-    if (!args.every((arg) => known.has(OPTION_CAME_WITH.get(arg) ?? name))) return false;
+    if (!args.every((arg) => known.has(OPTION_INTRODUCED_WITH.get(arg) ?? name))) return false;
     return isValkey || known.has('delex') || name !== 'set' || !args.includes('ifeq');
   });
   const through = (...caller: string[]) => one.map((args): Command[] => [[...caller, ...args]]);

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { HAS_REDIS_7_2, RedisServer } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 import { type Protocol, parseTree, type Tree } from './resp-tree.js';
 
 interface Waiter {
@@ -57,7 +57,7 @@ export class Oracle {
   async stop(): Promise<void> {
     this.#socket.destroy();
     if (this.server === null) return;
-    await noteCompared(this.server.port);
+    await recordComparedCommands(this.server.port);
     await this.server.kill();
     rmSync(this.server.dataDir, { recursive: true });
   }

@@ -7,7 +7,7 @@ import { type Daemon, startAlone } from '../harness/daemon.js';
 import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { type Command, type Reply, RespClient } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 
 const SET = "return redis.call('set',KEYS[1],ARGV[1])";
 const UNLIMITED: Command = ['config', 'set', 'maxmemory', '0'];
@@ -64,7 +64,7 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
     helios = await startAlone(join(directory, 'helios'));
   });
   afterAll(async () => {
-    await noteCompared(redis.port);
+    await recordComparedCommands(redis.port);
     await Promise.all([redis.kill(), helios.kill()]);
     rmSync(directory, { recursive: true });
   });
@@ -85,9 +85,12 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
     return all;
   }
 
-  it.each(CASES.map((commands) => [commands]))('replies to %j as redis-server does', async (commands) => {
-    expect(await replies(helios, commands)).toEqual(await replies(redis, commands));
-  });
+  it.each(CASES.map((commands) => [commands]))(
+    'replies to %j as redis-server does',
+    async (commands) => {
+      expect(await replies(helios, commands)).toEqual(await replies(redis, commands));
+    },
+  );
 });
 
 function shown(reply: Reply | Error): string {

@@ -26,7 +26,7 @@ const SET_LIMITS = { 'set-max-listpack-entries': 6, 'set-max-listpack-value': 13
 const key = fc.constantFrom('a', 'b');
 const place = fc.integer({ min: -9, max: 9 }).map(String);
 const score = fc.constantFrom('1', '-2', '2.5', '1734400000123', '1e20', 'inf', '0');
-/** Names of one byte, two bytes, the maximum packed length, and one byte more. */
+/** Short names, integers, and names around the maximum packed length. */
 const name = fc.oneof(
   { weight: 12, arbitrary: fc.nat(9).map((n) => `n${n}`) },
   { weight: 6, arbitrary: fc.constantFrom('7', '-8', '300', '70000', '1734400000123') },
@@ -96,15 +96,18 @@ describe.skipIf(!IS_REDIS_7)('packed collections against redis-server', () => {
   });
   afterAll(() => bench.stop());
 
-  it.each(Object.keys(FAMILIES))('return the same replies for %s, with edits across the limits', (family) => {
-    // Redis 7.0 has a single list encoding, and no listpack encoding for sets.
-    const isOther = bench.oracle.isCurrent ? false : family === 'lists' || family === 'sets';
-    const encoding = isOther ? [] : [command('object', 'encoding', key)];
-    return bench.differential({
-      generators: [...FAMILIES[family]!, ...FOR_ALL, ...encoding],
-      runs: 250,
-      length: 60,
-      seed: 71,
-    });
-  });
+  it.each(Object.keys(FAMILIES))(
+    'return the same replies for %s, with edits across the limits',
+    (family) => {
+      // Redis 7.0 has a single list encoding, and no listpack encoding for sets.
+      const isOther = bench.oracle.isCurrent ? false : family === 'lists' || family === 'sets';
+      const encoding = isOther ? [] : [command('object', 'encoding', key)];
+      return bench.differential({
+        generators: [...FAMILIES[family]!, ...FOR_ALL, ...encoding],
+        runs: 250,
+        length: 60,
+        seed: 71,
+      });
+    },
+  );
 });

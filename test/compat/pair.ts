@@ -8,7 +8,7 @@ import { startAlone } from '../harness/daemon.js';
 import { REDIS_VERSION } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import type { Command } from './comparison.js';
-import { commandNames, FIELD_TIMES, KEYS, LIBRARY, LIMITED } from './mixture.js';
+import { commandNames, FIELD_EXPIRY_COMMANDS, KEYS, LIBRARY, LIMITED } from './mixture.js';
 import { Oracle } from './oracle.js';
 import { type Order, type Protocol, render, type Tree } from './resp-tree.js';
 
@@ -29,9 +29,9 @@ const UNORDERED: Readonly<Record<string, Order>> = {
 const TIMES = /^(?:h?p?ttl|h?p?expiretime)$/;
 const TIME_DIFFERENCE_MAX = 100_000;
 /** Other versions differ in some error texts and in the number of digits they print. */
-const HAS_OUR_TEXTS = /^7\.[24]/.test(REDIS_VERSION ?? '');
+const HAS_SAME_REPLY_TEXTS = /^7\.[24]/.test(REDIS_VERSION ?? '');
 /** For these commands, the wrapped command follows the key count. */
-const CALLERS = /^(?:eval|fcall)$/;
+const SCRIPT_COMMANDS = /^(?:eval|fcall)$/;
 
 export class Pair {
   readonly #real: Oracle;
@@ -104,9 +104,9 @@ export class Pair {
 
 function same(args: Command, theirs: Tree, own: Tree | undefined): boolean {
   if (own === undefined) return false;
-  const called = CALLERS.test(args[0]!) ? args.slice(3) : args;
+  const called = SCRIPT_COMMANDS.test(args[0]!) ? args.slice(3) : args;
   const name = called[0]?.toLowerCase() ?? '';
-  const mayDiffer = !HAS_OUR_TEXTS || FIELD_TIMES.test(name);
+  const mayDiffer = !HAS_SAME_REPLY_TEXTS || FIELD_EXPIRY_COMMANDS.test(name);
   if (mayDiffer && theirs.kind === '-' && own.kind === '-') return true;
   if (TIMES.test(name)) return isClose(theirs, own);
   // Redis 7.0 has another digest of scores.
@@ -119,7 +119,7 @@ function same(args: Command, theirs: Tree, own: Tree | undefined): boolean {
 
 function comparable(tree: Tree, order: Order): string {
   const text = render(tree, order);
-  if (HAS_OUR_TEXTS) return text;
+  if (HAS_SAME_REPLY_TEXTS) return text;
   return text.replace(/-?\d+\.\d{9,}/g, (digits) => Number(digits).toPrecision(13));
 }
 

@@ -14,7 +14,7 @@ import { ask } from '../harness/resp-client.js';
 import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { startServer, type TestServer } from '../integration/store/server/test-server.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 
 const CLIENTS = 3;
 const MARK = 'end-of-step';
@@ -86,7 +86,7 @@ function comparable(text: string): unknown {
   return { replies, pushes: pushes.map((each) => each.sort()) };
 }
 
-class Talk {
+class ClientSet {
   readonly #clients: readonly RawClient[];
 
   constructor(port: number) {
@@ -160,15 +160,15 @@ describe.skipIf(!IS_REDIS_7)('pub/sub as in redis-server', () => {
 
   afterAll(async () => {
     await ours.close();
-    await noteCompared(theirs.port);
+    await recordComparedCommands(theirs.port);
     await theirs.kill();
     rmSync(theirs.dataDir, { recursive: true });
   });
 
   test('delivers the same replies and messages to each connection', async () => {
-    const talks = [new Talk(theirs.port), new Talk(ours.port)] as const;
+    const clientSets = [new ClientSet(theirs.port), new ClientSet(ours.port)] as const;
     const property = fc.asyncProperty(steps, async (sample) => {
-      const [expected, received] = await Promise.all(talks.map((talk) => talk.run(sample)));
+      const [expected, received] = await Promise.all(clientSets.map((talk) => talk.run(sample)));
       expect(received).toEqual(expected);
     });
     // Regression: the keymiss notification arrived after the next reply.
@@ -178,6 +178,6 @@ describe.skipIf(!IS_REDIS_7)('pub/sub as in redis-server', () => {
       [0, 'EXISTS k'],
     ];
     await fc.assert(property, { numRuns: tries(200), examples: [[late]] });
-    for (const talk of talks) talk.end();
+    for (const talk of clientSets) talk.end();
   });
 });

@@ -17,7 +17,7 @@ import {
 } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { FakeServer } from '../unit/store/server/fake-server.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 
 const onRedis7 = it.skipIf(!IS_REDIS_7);
 const is72 = REDIS_VERSION === '7.2';
@@ -65,7 +65,7 @@ function withoutNotes(specification: unknown): unknown {
 }
 
 /** CLIENT CAPA is a command of Valkey 8; Redis has no rows for the subcommands of DEBUG. */
-function isOurs(name: string): boolean {
+function isUnknownToRedis(name: string): boolean {
   return name === 'client|capa' || name.startsWith('debug|');
 }
 
@@ -108,7 +108,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   });
 
   afterAll(async () => {
-    await noteCompared(reference.port);
+    await recordComparedCommands(reference.port);
     await reference.kill();
     rmSync(reference.dataDir, { recursive: true });
   });
@@ -122,7 +122,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   });
 
   async function differences(all: readonly string[]): Promise<string[]> {
-    const names = all.filter((name) => !isOurs(name));
+    const names = all.filter((name) => !isUnknownToRedis(name));
     const theirs = (await redis('command', 'info', ...names)) as (InfoTuple | null)[];
     const mine = ours('command', 'info', ...names) as InfoTuple[];
     const found: string[] = [];
@@ -147,14 +147,17 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   }
 
   // Redis 8 has commands of its own.
-  it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))('implements every command, or gives the reason for omitting it', async () => {
-    const docs = mapIn(await redis('command', 'docs'));
-    const subcommands = (doc: unknown) => mapIn(mapIn(doc).get('subcommands') ?? []).keys();
-    const names = [...docs].flatMap(([name, doc]) => [name, ...subcommands(doc)]) as string[];
-    expect(names.length).toBeGreaterThan(300);
-    const isThere = (name: string) => server.commands.get(name) || absentCommands.has(name);
-    expect(names.filter((name) => !isThere(name))).toEqual([]);
-  });
+  it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))(
+    'implements every command, or gives the reason for omitting it',
+    async () => {
+      const docs = mapIn(await redis('command', 'docs'));
+      const subcommands = (doc: unknown) => mapIn(mapIn(doc).get('subcommands') ?? []).keys();
+      const names = [...docs].flatMap(([name, doc]) => [name, ...subcommands(doc)]) as string[];
+      expect(names.length).toBeGreaterThan(300);
+      const isThere = (name: string) => server.commands.get(name) || absentCommands.has(name);
+      expect(names.filter((name) => !isThere(name))).toEqual([]);
+    },
+  );
 
   onRedis7('COMMAND DOCS and INFO have the shape of Redis', async () => {
     const keysOf = (items: unknown): string[] =>

@@ -10,7 +10,7 @@ import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { startServer, type TestServer } from '../integration/store/server/test-server.js';
-import { noteCompared } from './compared.js';
+import { recordComparedCommands } from './compared.js';
 import { parseTree, render, type Tree } from './resp-tree.js';
 
 const CLIENTS = 4;
@@ -84,7 +84,7 @@ function inOrder(trees: readonly Tree[]): string[] {
 }
 
 /** One of the two servers, and its clients. */
-class Side {
+class ServerWithClients {
   readonly clients: Peer[];
   readonly control: Peer;
 
@@ -183,18 +183,18 @@ describe.skipIf(!HAS_REDIS)('CLIENT TRACKING against redis-server', () => {
   const directory = temporaryDirectory();
   let redis: RedisServer;
   let helios: TestServer;
-  let sides: readonly [ours: Side, theirs: Side];
+  let sides: readonly [ours: ServerWithClients, theirs: ServerWithClients];
 
   beforeAll(async () => {
     redis = await RedisServer.start(directory);
     helios = await startServer();
-    sides = [new Side(helios.port), new Side(redis.port)];
+    sides = [new ServerWithClients(helios.port), new ServerWithClients(redis.port)];
   });
 
   afterAll(async () => {
     for (const side of sides) side.close();
     await helios.close();
-    await noteCompared(redis.port);
+    await recordComparedCommands(redis.port);
     await redis.kill();
     rmSync(directory, { recursive: true });
   });

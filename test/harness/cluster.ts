@@ -16,7 +16,7 @@ const GRACE_MS = 500;
  * Tests use a longer election timeout, because a loaded machine can stall a node for half a second.
  * Benchmarks keep the default.
  */
-const PATIENCE: NodeJS.ProcessEnv =
+const ELECTION_TIMEOUT_ENV: NodeJS.ProcessEnv =
   process.env.VITEST === undefined
     ? {}
     : {
@@ -64,7 +64,7 @@ export class Cluster {
     const places = await freePlaces(directory, peers.length);
     const daemons = places.map((place, i) => {
       const named = peerList(peers[i]!.map((number) => places[number - 1]!));
-      const common = { ...PATIENCE, HELIOS_CLUSTER_SECRET: SECRET };
+      const common = { ...ELECTION_TIMEOUT_ENV, HELIOS_CLUSTER_SECRET: SECRET };
       const env = { ...common, HELIOS_RAFT_PEERS: named, ...options.env };
       const own = typeof flags === 'function' ? flags(i) : flags;
       return new Daemon(place, [...memberFlags(place), ...first, ...own], { ...options, env });

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-const PAGE_NAMES = 3;
+const LIST_PAGE_SIZE = 3;
 
 /** May damage the body or the connection. Returns true if it has answered the request itself. */
 export type Interceptor = (
@@ -159,14 +159,14 @@ export class ObjectStore {
       names.add(end < 0 ? name : name.slice(0, end + 1));
     }
     const from = Number(query.get('continuation-token') ?? 0);
-    const page = [...names].sort().slice(from, from + PAGE_NAMES);
+    const page = [...names].sort().slice(from, from + LIST_PAGE_SIZE);
     const items = page.map((name) => {
       const text = name.replaceAll('&', '&amp;');
       if (name.endsWith('/')) return `<CommonPrefixes><Prefix>${text}</Prefix></CommonPrefixes>`;
       const bytes = this.objects.get(name)!.length;
       return `<Contents><Key>${text}</Key><Size>${bytes}</Size></Contents>`;
     });
-    const next = from + PAGE_NAMES;
+    const next = from + LIST_PAGE_SIZE;
     const token = next < names.size ? `<NextContinuationToken>${next}</NextContinuationToken>` : '';
     return `<ListBucketResult>${items.join('')}${token}</ListBucketResult>`;
   }

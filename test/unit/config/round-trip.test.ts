@@ -76,7 +76,7 @@ function load(argv: string[], env: Record<string, string> = {}): Config {
 }
 
 /** Settings that require other settings. */
-const COMPANY = new Map<Key, readonly string[]>([
+const REQUIRED_FLAGS = new Map<Key, readonly string[]>([
   ['raftEnabled', ['-raft-node-id=n']],
   ['raftHeartbeatTimeout', ['-raft-election-timeout=10m']],
   ['raftElectionTimeout', ['-raft-heartbeat-timeout=1ms']],
@@ -86,34 +86,37 @@ const COMPANY = new Map<Key, readonly string[]>([
 ]);
 
 /** Settings that are tested separately, below or with real files. */
-const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile', 'discoveryMdns'];
+const TESTED_SEPARATELY: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile', 'discoveryMdns'];
 
 describe('round trip', () => {
-  it.each(keys.filter((key) => !OTHERWISE.includes(key)))('preserves %s across all configuration sources', (key) => {
-    const row: Setting = atlasSettings[key];
-    const spare = key === 'listen' ? '-raft-addr=127.0.0.1:1' : '-listen=127.0.0.1:0';
-    const argv = [...(COMPANY.get(key) ?? []), spare];
-    const file = join(directory, `${key}.yaml`);
-    fc.assert(
-      fc.property(textsOf(row), (text) => {
-        const value = row.kind.parse(text);
-        expect(load([...argv, `-${flagOf(row)}=${text}`])[key]).toEqual(value);
-        if (text !== '') {
-          expect(load(argv, { [variableOf(ATLASD.prefix, row)]: text })[key]).toEqual(value);
-        }
-        writeFileSync(file, stringify(nested(row.path, text)));
-        const loaded = load([...argv, `-config=${file}`]);
-        expect(loaded[key]).toEqual(value);
-        if (row.set === 'live') {
-          expect(row.kind.parseRedis(row.kind.formatRedis(value), value)).toEqual(value);
-        }
-        if (row.secret === true) return;
-        writeFileSync(file, infoText(ATLASD, { do: 'check', config: loaded }));
-        expect(load([`-config=${file}`])[key]).toEqual(value);
-      }),
-      { numRuns: tries(15) },
-    );
-  });
+  it.each(keys.filter((key) => !TESTED_SEPARATELY.includes(key)))(
+    'preserves %s across all configuration sources',
+    (key) => {
+      const row: Setting = atlasSettings[key];
+      const spare = key === 'listen' ? '-raft-addr=127.0.0.1:1' : '-listen=127.0.0.1:0';
+      const argv = [...(REQUIRED_FLAGS.get(key) ?? []), spare];
+      const file = join(directory, `${key}.yaml`);
+      fc.assert(
+        fc.property(textsOf(row), (text) => {
+          const value = row.kind.parse(text);
+          expect(load([...argv, `-${flagOf(row)}=${text}`])[key]).toEqual(value);
+          if (text !== '') {
+            expect(load(argv, { [variableOf(ATLASD.prefix, row)]: text })[key]).toEqual(value);
+          }
+          writeFileSync(file, stringify(nested(row.path, text)));
+          const loaded = load([...argv, `-config=${file}`]);
+          expect(loaded[key]).toEqual(value);
+          if (row.set === 'live') {
+            expect(row.kind.parseRedis(row.kind.formatRedis(value), value)).toEqual(value);
+          }
+          if (row.secret === true) return;
+          writeFileSync(file, infoText(ATLASD, { do: 'check', config: loaded }));
+          expect(load([`-config=${file}`])[key]).toEqual(value);
+        }),
+        { numRuns: tries(15) },
+      );
+    },
+  );
 
   it('preserves the peer list', () => {
     const { kind } = atlasSettings.raftPeers;
@@ -139,9 +142,12 @@ describe('round trip', () => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1d', '1.s', '5mins', 'NaN'])('rejects the duration %j', (text) => {
-    expect(parseDuration(text)).toBeNull();
-  });
+  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1d', '1.s', '5mins', 'NaN'])(
+    'rejects the duration %j',
+    (text) => {
+      expect(parseDuration(text)).toBeNull();
+    },
+  );
 
   it('writes secrets as (redacted)', () => {
     const shown = infoText(ATLASD, { do: 'check', config: load(['-requirepass=hush']) });

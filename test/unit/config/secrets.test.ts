@@ -11,17 +11,17 @@ import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
 /** A password fragment that must not appear in any message. */
-const CORE = 'Zk3vQx9';
+const SECRET_FRAGMENT = 'Zk3vQx9';
 
-function load(argv: readonly string[]): { config: Config | null; told: string } {
+function load(argv: readonly string[]): { config: Config | null; output: string } {
   try {
     const command = loadConfig({ argv: [...argv, '-check-config'], env: {} });
     if (command.do !== 'check') throw new Error(command.do);
-    const told = [infoText(ATLASD, command), ...command.config.notes].join('\n');
-    return { config: command.config, told };
+    const output = [infoText(ATLASD, command), ...command.config.notes].join('\n');
+    return { config: command.config, output };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    return { config: null, told: error.message };
+    return { config: null, output: error.message };
   }
 }
 
@@ -57,55 +57,55 @@ it.each([
   '"!a"',
   "'&a'",
 ])('accepts %s as a password in a YAML file', (typed) => {
-  const { config, told } = inYaml(`requirepass: ${typed}`);
+  const { config, output } = inYaml(`requirepass: ${typed}`);
   expect(config?.requirepass).toBe(typed.replace(/^(["'])(.*)\1$/, '$2'));
-  expect(told).toContain('requirepass: "(redacted)"');
+  expect(output).toContain('requirepass: "(redacted)"');
 });
 
 it.each([
-  [`!${CORE}`, /begins with !.* single quotes/],
-  [`!!${CORE} x`, /begins with !.* single quotes/],
-  [`! ${CORE}`, /begins with !.* single quotes/],
-  [`&${CORE}`, /begins with &.* single quotes/],
-  [`&a ${CORE}`, /begins with &.* single quotes/],
-  [`*${CORE}`, /begins with \*.* single quotes/],
-  [`|${CORE}`, /begins with \| or >.* single quotes/],
-  [`>${CORE}`, /begins with \| or >.* single quotes/],
-  [`%${CORE}`, /single quotes/],
-  [`@${CORE}`, /single quotes/],
-  [`\`${CORE}`, /single quotes/],
-  [`"a\\${CORE}"`, /backslash.* single quotes/],
-  [`"a" ${CORE}`, /single quotes/],
-  [`“${CORE}”`, /typographic quote.* single quotes/],
-  [`[${CORE}]`, /is a list/],
-  [`{${CORE}}`, /is a list or map/],
-  [`#${CORE}`, /has no value/],
+  [`!${SECRET_FRAGMENT}`, /begins with !.* single quotes/],
+  [`!!${SECRET_FRAGMENT} x`, /begins with !.* single quotes/],
+  [`! ${SECRET_FRAGMENT}`, /begins with !.* single quotes/],
+  [`&${SECRET_FRAGMENT}`, /begins with &.* single quotes/],
+  [`&a ${SECRET_FRAGMENT}`, /begins with &.* single quotes/],
+  [`*${SECRET_FRAGMENT}`, /begins with \*.* single quotes/],
+  [`|${SECRET_FRAGMENT}`, /begins with \| or >.* single quotes/],
+  [`>${SECRET_FRAGMENT}`, /begins with \| or >.* single quotes/],
+  [`%${SECRET_FRAGMENT}`, /single quotes/],
+  [`@${SECRET_FRAGMENT}`, /single quotes/],
+  [`\`${SECRET_FRAGMENT}`, /single quotes/],
+  [`"a\\${SECRET_FRAGMENT}"`, /backslash.* single quotes/],
+  [`"a" ${SECRET_FRAGMENT}`, /single quotes/],
+  [`“${SECRET_FRAGMENT}”`, /typographic quote.* single quotes/],
+  [`[${SECRET_FRAGMENT}]`, /is a list/],
+  [`{${SECRET_FRAGMENT}}`, /is a list or map/],
+  [`#${SECRET_FRAGMENT}`, /has no value/],
   ['~', /has no value/],
 ])('%s in a YAML file is refused with the reason', (typed, reason) => {
-  const { config, told } = inYaml(`requirepass: ${typed}`);
+  const { config, output } = inYaml(`requirepass: ${typed}`);
   expect(config).toBeNull();
-  expect(told).toMatch(reason);
-  expect(told).not.toContain(CORE);
+  expect(output).toMatch(reason);
+  expect(output).not.toContain(SECRET_FRAGMENT);
 });
 
 it('warns when a YAML comment may have truncated a password', () => {
-  const { config, told } = inYaml(`requirepass: a #${CORE}`);
+  const { config, output } = inYaml(`requirepass: a #${SECRET_FRAGMENT}`);
   expect(config?.requirepass).toBe('a');
-  expect(told).toMatch(/requirepass: ends before #.* single quotes/);
-  expect(told).not.toContain(CORE);
+  expect(output).toMatch(/requirepass: ends before #.* single quotes/);
+  expect(output).not.toContain(SECRET_FRAGMENT);
   expect(inYaml('requirepass: a # of all nodes').config?.notes).toEqual([]);
 });
 
 it('rejects a missing space after the colon without leaking the password', () => {
-  for (const line of [`requirepass:${CORE}`, `{requirepass:${CORE}}`]) {
-    const { config, told } = inYaml(line);
+  for (const line of [`requirepass:${SECRET_FRAGMENT}`, `{requirepass:${SECRET_FRAGMENT}}`]) {
+    const { config, output } = inYaml(line);
     expect(config).toBeNull();
-    expect(told).not.toContain(CORE);
+    expect(output).not.toContain(SECRET_FRAGMENT);
   }
 });
 
 it('does not redact an empty password', () => {
-  expect(inYaml("requirepass: ''").told).toContain('requirepass: "" #');
+  expect(inYaml("requirepass: ''").output).toContain('requirepass: "" #');
 });
 
 it('resolves YAML aliases and applies no type coercion to passwords', () => {
@@ -126,10 +126,10 @@ it.each([
   ['UTF-16 without a mark', Buffer.from(SECRET, 'utf16le'), 'UTF-16'],
   ['nothing but a mark', '\ufeff\n', 'is empty'],
 ])('reads a password file with %s, or explains why it cannot', (_, content, reason) => {
-  const { config, told } = load([`-requirepass-file=${fileWith(content)}`]);
+  const { config, output } = load([`-requirepass-file=${fileWith(content)}`]);
   if (reason === '') expect(config?.requirepass).toBe(SECRET);
-  else expect(told).toMatch(`${reason}`);
-  expect(told).not.toContain('rich');
+  else expect(output).toMatch(`${reason}`);
+  expect(output).not.toContain('rich');
 });
 
 it('warns about whitespace around the password in a file', () => {
@@ -145,15 +145,15 @@ it('accepts a binary cluster secret, as earlier versions did', () => {
 });
 
 it('does not print stray arguments that may be part of a password', () => {
-  const one = load(['--requirepass', `-${CORE}`, '--port', '7']).config;
-  expect([one?.requirepass, one?.listen.port]).toEqual([`-${CORE}`, 7]);
+  const one = load(['--requirepass', `-${SECRET_FRAGMENT}`, '--port', '7']).config;
+  expect([one?.requirepass, one?.listen.port]).toEqual([`-${SECRET_FRAGMENT}`, 7]);
   for (const words of [
-    ['a', CORE],
-    ['a', `-${CORE}`],
-    [`--${CORE}`, 'b', CORE],
+    ['a', SECRET_FRAGMENT],
+    ['a', `-${SECRET_FRAGMENT}`],
+    [`--${SECRET_FRAGMENT}`, 'b', SECRET_FRAGMENT],
   ]) {
-    const { config, told } = load(['--requirepass', ...words, '--port', '7']);
+    const { config, output } = load(['--requirepass', ...words, '--port', '7']);
     expect(config).toBeNull();
-    expect(told).toMatch(/^-requirepass: is followed by a word that is not an option; /);
+    expect(output).toMatch(/^-requirepass: is followed by a word that is not an option; /);
   }
 });

@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/platform/clock.js';
 import { Liveness, MainTicks } from '../../../src/platform/liveness.js';
 import type { Connection } from '../../../src/platform/net.js';
 
-const TICKS_PER_LOOK = 10;
+const TICKS_PER_POLL = 10;
 /** One poll per second. A main thread that does not tick for 30 polls counts as dead. */
 const TICK_MS = 100;
 const NOW = 1_800_000_000_000;
@@ -19,7 +19,7 @@ function setup() {
     ...systemClock,
     now: () => NOW,
     every: (ms: number, run: () => void) => {
-      expect(ms).toBe(TICKS_PER_LOOK * TICK_MS);
+      expect(ms).toBe(TICKS_PER_POLL * TICK_MS);
       look = run;
       return { cancel: () => {} };
     },
@@ -51,7 +51,7 @@ function setup() {
 
 it('sends and dials nothing while the main thread is responsive', () => {
   const { dialed, pass } = setup();
-  for (let i = 0; i < 100; i++) expect(pass(TICKS_PER_LOOK - 2)).toEqual([]);
+  for (let i = 0; i < 100; i++) expect(pass(TICKS_PER_POLL - 2)).toEqual([]);
   expect(dialed).toEqual([]);
 });
 
@@ -67,18 +67,21 @@ it.each([
   expect(pass(ticks, delayed)).toEqual(['1 a']);
   liveness.order({ frame: Buffer.from('b'), to: [{ host: 'x', port: 1 }] });
   expect(pass(ticks, delayed)).toEqual(['1 b']);
-  expect(pass(TICKS_PER_LOOK)).toEqual([]);
+  expect(pass(TICKS_PER_POLL)).toEqual([]);
   expect(dialed).toHaveLength(1);
 });
 
-it.each([false, true])('stops sending once the main thread has stalled for too long (delayed before: %s)', (delayed) => {
-  const { dialed, pass } = setup();
-  pass(1, delayed);
-  dialed[0]!.opened();
-  for (let i = 0; i < 30; i++) expect(pass(0)).toEqual(['1 a']);
-  for (let i = 0; i < 5; i++) expect(pass(0)).toEqual([]);
-  expect(pass(1)).toEqual(['1 a']);
-});
+it.each([false, true])(
+  'stops sending once the main thread has stalled for too long (delayed before: %s)',
+  (delayed) => {
+    const { dialed, pass } = setup();
+    pass(1, delayed);
+    dialed[0]!.opened();
+    for (let i = 0; i < 30; i++) expect(pass(0)).toEqual(['1 a']);
+    for (let i = 0; i < 5; i++) expect(pass(0)).toEqual([]);
+    expect(pass(1)).toEqual(['1 a']);
+  },
+);
 
 it('allows a much longer stall during a script, and flags the messages accordingly', () => {
   const { main, liveness, dialed, pass } = setup();
@@ -102,7 +105,7 @@ it('redials a broken or stuck connection, and closes an idle one', () => {
   for (let i = 0; i < 12; i++) pass(1);
   expect(dialed).toHaveLength(3);
   dialed[2]!.opened();
-  for (let i = 0; i < 11; i++) pass(TICKS_PER_LOOK);
+  for (let i = 0; i < 11; i++) pass(TICKS_PER_POLL);
   expect(pass(0)).toEqual([]);
   expect(dialed).toHaveLength(4);
 });
@@ -111,9 +114,12 @@ it.each([
   ['within its announced sleep', 10, 0],
   ['after it has overslept', -5, 1],
   ['after the wall clock has stepped back', 1000, 1],
-])('treats missing ticks as a stall except during an announced sleep: %s', (_, ticksLeft, dials) => {
-  const { main, dialed, pass } = setup();
-  main.sleepUntil(NOW + ticksLeft * TICK_MS);
-  pass(0);
-  expect(dialed).toHaveLength(dials);
-});
+])(
+  'treats missing ticks as a stall except during an announced sleep: %s',
+  (_, ticksLeft, dials) => {
+    const { main, dialed, pass } = setup();
+    main.sleepUntil(NOW + ticksLeft * TICK_MS);
+    pass(0);
+    expect(dialed).toHaveLength(dials);
+  },
+);

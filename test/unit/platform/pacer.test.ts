@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../../src/platform/clock.js';
 import { Pacer } from '../../../src/platform/pacer.js';
 
 /** A clock that tests advance; it records the requested pauses. */
-class HandClock implements Clock {
+class ManualClock implements Clock {
   time = 0;
   readonly asked: string[] = [];
   now = (): number => this.time;
@@ -28,7 +28,7 @@ class HandClock implements Clock {
 }
 
 /** Number of steps of `ms` each until the slice is over. */
-function stepsOf(pacer: Pacer, clock: HandClock, ms: number): number {
+function stepsOf(pacer: Pacer, clock: ManualClock, ms: number): number {
   let steps = 0;
   do {
     clock.time += ms;
@@ -39,7 +39,7 @@ function stepsOf(pacer: Pacer, clock: HandClock, ms: number): number {
 
 describe('pacer', () => {
   it('ends a slice at the first clock check after its deadline', () => {
-    const clock = new HandClock();
+    const clock = new ManualClock();
     const pacer = new Pacer(clock, 1);
     const steps = stepsOf(pacer, clock, 0.05);
     expect(steps * 0.05).toBeGreaterThanOrEqual(1);
@@ -47,7 +47,7 @@ describe('pacer', () => {
   });
 
   it('resumes in the next event loop turn, or after the configured pause', async () => {
-    const clock = new HandClock();
+    const clock = new ManualClock();
     const pacer = new Pacer(clock, 1);
     await pacer.rest();
     pacer.restMs = 3;
@@ -56,7 +56,7 @@ describe('pacer', () => {
   });
 
   it('does not count the pause as work', async () => {
-    const clock = new HandClock();
+    const clock = new ManualClock();
     const pacer = new Pacer(clock, 1, 3);
     const first = stepsOf(pacer, clock, 0.05);
     const rest = pacer.rest();

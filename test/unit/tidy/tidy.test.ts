@@ -60,7 +60,7 @@ function importViolations(
 }
 
 /** Files in an import cycle, including type-only cycles. */
-function circlesIn(sources: readonly Source[]): string[] {
+function cyclesIn(sources: readonly Source[]): string[] {
   const targets = new Map(
     sources.map((source) => {
       const relative = importsOf(source.text).filter(({ specifier }) => specifier.startsWith('.'));
@@ -96,7 +96,7 @@ describe('imports', () => {
   });
 
   it('have no cycles', () => {
-    expect(circlesIn(src)).toEqual([]);
+    expect(cyclesIn(src)).toEqual([]);
   });
 
   it.each(Object.entries(PARTS))('point downward within %s', (folder, parts) => {
@@ -116,9 +116,12 @@ describe('imports', () => {
   });
 
   it('reach the operating system only through platform/', () => {
-    const doors = /^node:(?:fs|net|timers|tls|dgram|dns|http|https|child_process|worker_threads)\b/;
+    const systemModules =
+      /^node:(?:fs|net|timers|tls|dgram|dns|http|https|child_process|worker_threads)\b/;
     const violations = importViolations(src, (specifier, source) => {
-      return doors.test(specifier) && !EXCEPT_PLATFORM.some((path) => path.test(source.path));
+      return (
+        systemModules.test(specifier) && !EXCEPT_PLATFORM.some((path) => path.test(source.path))
+      );
     });
     expect(violations).toEqual([]);
   });
@@ -361,7 +364,7 @@ describe('the checks themselves', () => {
       return { path: `src/${name}.ts`, text, code: text };
     };
     const files = [file('a', 'b'), file('b', 'c', 'd'), file('c', 'd', 'b'), file('d')];
-    expect(circlesIn(files)).toEqual(['src/b.ts: imports src/c.ts', 'src/c.ts: imports src/b.ts']);
+    expect(cyclesIn(files)).toEqual(['src/b.ts: imports src/c.ts', 'src/c.ts: imports src/b.ts']);
   });
 
   it('distinguish allowed and forbidden imports', () => {

@@ -14,16 +14,16 @@ function printed(isTTY: boolean, print: (terminal: Terminal) => void): Buffer {
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 /** C1 controls, bidirectional marks and line separators. */
-const MORE = [...range(0x7f, 0x9f), ...range(0x2028, 0x202e), ...range(0x2066, 0x2069)].concat(
-  0x61c,
-  0x200e,
-  0x200f,
-);
+const UNICODE_CONTROLS = [
+  ...range(0x7f, 0x9f),
+  ...range(0x2028, 0x202e),
+  ...range(0x2066, 0x2069),
+].concat(0x61c, 0x200e, 0x200f);
 const HIDDEN = new Map([
   ...[...range(0, 8), ...range(11, 31)].map(
     (code) => [code, `\\x${code.toString(16).padStart(2, '0')}`] as const,
   ),
-  ...MORE.map((code) => [code, `\\u${code.toString(16).padStart(4, '0')}`] as const),
+  ...UNICODE_CONTROLS.map((code) => [code, `\\u${code.toString(16).padStart(4, '0')}`] as const),
 ]);
 
 it('escapes control characters on a terminal but not in a pipe', () => {

@@ -82,7 +82,7 @@ describe('relaying', () => {
     expect(policy.refusal('203.0.113.9', '', 'a@ours.test')?.responseCode).toBe(554);
   });
 
-  it('is denied when only the proxy\'s own address is known', () => {
+  it("is denied when only the proxy's own address is known", () => {
     const policy = policyOf('{ proxy_from: [127.0.0.2] }');
     expect(policy.refusal('127.0.0.2', '', 'a@x.test')?.responseCode).toBe(554);
     expect(policy.refusal('127.0.0.1', '', 'a@x.test')).toBeNull();

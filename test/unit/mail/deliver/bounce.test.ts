@@ -75,7 +75,7 @@ describe('a bounce', () => {
     expect(parts[2]).toContain(`Status: ${status}\r\nDiagnostic-Code: ${type}; ${reason}\r\n`);
   });
 
-  it('reports each recipient\'s status and retry deadline', async () => {
+  it("reports each recipient's status and retry deadline", async () => {
     const dsn = {
       envid: 'mine',
       recipients: { 'b@y.test': { orcpt: 'rfc822;old@y.test' } },

@@ -79,7 +79,10 @@ describe('an rspamd verdict', () => {
     [{ action: 'reject', milter: { no_action: true } }, null],
   ])('is derived from the reply %j', (reply, result) => expect(of(reply)).toBe(result));
 
-  it.each(['', '{}', '[]', '{"action":1}'])('cannot be parsed from the invalid reply %j', (text) => {
-    expect(() => verdictOf(text)).toThrow();
-  });
+  it.each(['', '{}', '[]', '{"action":1}'])(
+    'cannot be parsed from the invalid reply %j',
+    (text) => {
+      expect(() => verdictOf(text)).toThrow();
+    },
+  );
 });

@@ -38,7 +38,7 @@ describe('message head', () => {
     expect(head.toString()).toContain(` with ${name} id id1;`);
   });
 
-  it('sanitizes the client\'s HELO name', () => {
+  it("sanitizes the client's HELO name", () => {
     const options = { hostname: 'mx', protocol: 'ESMTP', clientName: '' };
     expect(buildHead('id1', facts, options).toString()).toBe(
       'Received: from evil??X:?y (unknown [IPv6:2001:db8::1])\r\n\tby mx (Helios, node n1) with ESMTP id id1;\r\n' +

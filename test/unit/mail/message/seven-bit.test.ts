@@ -44,15 +44,18 @@ const MIXED = lines(
   'the end = here',
 );
 
-it.each([1, 7, 10_000])('converts every MIME part to a 7-bit encoding, in chunks of %i', async (size) => {
-  const expected = MIXED.replace('Encoding: 8bit', 'Encoding: 7bit')
-    .replace('content-transfer-encoding: 8BIT', 'Content-Transfer-Encoding: quoted-printable')
-    .replace('Gr\xfc\xdfe = 1 ', 'Gr=FC=DFe =3D 1=20')
-    .replace('Encoding: 8bit', 'Encoding: 7bit')
-    .replace('Encoding: binary', 'Encoding: quoted-printable')
-    .replace('\xe9', '=E9');
-  expect(await convert(MIXED, size)).toBe(expected);
-});
+it.each([1, 7, 10_000])(
+  'converts every MIME part to a 7-bit encoding, in chunks of %i',
+  async (size) => {
+    const expected = MIXED.replace('Encoding: 8bit', 'Encoding: 7bit')
+      .replace('content-transfer-encoding: 8BIT', 'Content-Transfer-Encoding: quoted-printable')
+      .replace('Gr\xfc\xdfe = 1 ', 'Gr=FC=DFe =3D 1=20')
+      .replace('Encoding: 8bit', 'Encoding: 7bit')
+      .replace('Encoding: binary', 'Encoding: quoted-printable')
+      .replace('\xe9', '=E9');
+    expect(await convert(MIXED, size)).toBe(expected);
+  },
+);
 
 it('wraps quoted-printable lines without splitting an escape', async () => {
   const body = lines(`${'x'.repeat(74)}${'\xe9'.repeat(60)}`);

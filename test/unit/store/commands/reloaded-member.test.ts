@@ -92,14 +92,14 @@ function someCommand(rng: Rng): string[] {
 
 /** Two members with the same log. */
 class Pair {
-  readonly veteran = new LoneMachine();
-  readonly recruit = new LoneMachine();
+  readonly longRunning = new LoneMachine();
+  readonly reloaded = new LoneMachine();
   readonly #rng: Rng;
   #entries = 0;
 
   constructor(seed: number) {
     this.#rng = new Rng(seed);
-    for (const member of [this.veteran, this.recruit]) member.raise(FEATURE_LEVEL);
+    for (const member of [this.longRunning, this.reloaded]) member.raise(FEATURE_LEVEL);
   }
 
   write(): void {
@@ -107,7 +107,7 @@ class Pair {
     const inScript = words[0] !== 'config' && this.#rng.below(4) === 0;
     const args = inScript ? ['eval', 'return redis.call(unpack(ARGV))', '0', ...words] : words;
     const time = 1_000_000 + this.#entries++;
-    const [expected, found] = [this.veteran, this.recruit].map((member) => {
+    const [expected, found] = [this.longRunning, this.reloaded].map((member) => {
       member.time = time;
       const before = member.machine.work;
       const reply = member.write(...args);
@@ -118,9 +118,9 @@ class Pair {
 
   /** Compares the reloaded member's snapshot with one that the other writes during changes. */
   compare(): void {
-    expect(stateOf(this.recruit)).toEqual(stateOf(this.veteran));
-    const expected = writeRdb(this.recruit.machine.keyspace);
-    const found = writeRdb(this.veteran.machine.keyspace, () => this.write());
+    expect(stateOf(this.reloaded)).toEqual(stateOf(this.longRunning));
+    const expected = writeRdb(this.reloaded.machine.keyspace);
+    const found = writeRdb(this.longRunning.machine.keyspace, () => this.write());
     expect(found.equals(expected)).toBe(true);
   }
 }
@@ -142,7 +142,7 @@ describe('a member that is repeatedly reloaded from a snapshot', () => {
         pair.write();
         if (i % 100 > 0) continue;
         pair.compare();
-        await pair.recruit.reload(path);
+        await pair.reloaded.reload(path);
       }
     }
   });

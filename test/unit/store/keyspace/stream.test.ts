@@ -20,14 +20,17 @@ function change(stream: StreamValue): void {
 
 const contentOf = (stream: StreamValue): unknown => [stream.size, stream.bytes, [...stream]];
 
-it.each(['stream', 'copy'])('a stream and its copy are independent when the %s changes', (which) => {
-  const stream = filled();
-  const copy = stream.copy();
-  expect(copy.nodes.filter((node, at) => node === stream.nodes[at])).toHaveLength(5);
-  const [changed, other] = which === 'stream' ? [stream, copy] : [copy, stream];
-  const expected = filled();
-  change(changed);
-  expect(contentOf(other)).toEqual(contentOf(expected));
-  change(expected);
-  expect(contentOf(changed)).toEqual(contentOf(expected));
-});
+it.each(['stream', 'copy'])(
+  'a stream and its copy are independent when the %s changes',
+  (which) => {
+    const stream = filled();
+    const copy = stream.copy();
+    expect(copy.nodes.filter((node, at) => node === stream.nodes[at])).toHaveLength(5);
+    const [changed, other] = which === 'stream' ? [stream, copy] : [copy, stream];
+    const expected = filled();
+    change(changed);
+    expect(contentOf(other)).toEqual(contentOf(expected));
+    change(expected);
+    expect(contentOf(changed)).toEqual(contentOf(expected));
+  },
+);

@@ -9,7 +9,7 @@ import { AUDIT_DATABASE, AuditLog, auditCommand } from '../../../../src/store/ma
 import { LoneMachine } from '../../../harness/lone-machine.js';
 
 /** The state parts in a level 2 snapshot. */
-const FORMER = ['level', 'settings', 'users', 'origins', 'touches', 'scripts'];
+const LEGACY_PARTS = ['level', 'settings', 'users', 'origins', 'touches', 'scripts'];
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-audit-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -31,8 +31,8 @@ it('the audit log moves from a key into the replicated state at feature level 3'
   add('first');
   add('second');
   expect([isKey(), actions()]).toEqual([true, ['second', 'first']]);
-  expect(fields()).toEqual(FORMER.map((name) => `helios-part-${name}`));
-  const former = member.machine.dumpState();
+  expect(fields()).toEqual(LEGACY_PARTS.map((name) => `helios-part-${name}`));
+  const legacyState = member.machine.dumpState();
 
   // An entry with a future id would otherwise stay the newest forever.
   member.writeOwn(AUDIT_DATABASE, 'XADD', 'helios:audit', '9999999999999-1', 'action', 'forged');
@@ -47,7 +47,7 @@ it('the audit log moves from a key into the replicated state at feature level 3'
   expect([isKey(), actions()[0], actions().length]).toEqual([false, 'on its way since before', 3]);
   // Older members skip this field and report the unsupported level.
   expect(fields()).toEqual([
-    ...FORMER.map((name) => `helios-part-${name}`),
+    ...LEGACY_PARTS.map((name) => `helios-part-${name}`),
     'helios-level-3-functions',
     'helios-level-3-audit',
     'helios-level-3-import',
@@ -58,7 +58,7 @@ it('the audit log moves from a key into the replicated state at feature level 3'
   await member.reload(join(directory, 'snapshot.rdb'));
   expect(JSON.stringify(member.machine.dumpState())).toBe(before);
   expect(actions()).toHaveLength(3);
-  member.machine.loadState(former);
+  member.machine.loadState(legacyState);
   expect(actions()).toEqual([]);
 });
 

@@ -11,7 +11,7 @@ const NOW = 1_000_000;
 const SELF = { node: 'a', incarnation: 1 };
 
 /** Applies each command in its own entry, and returns what the last one propagates. */
-function told(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
+function propagated(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
   const machine = new Machine(SELF, null, dataCommands, 3);
   let heard: string[][] = [];
   machine.tellEffects({
@@ -40,29 +40,34 @@ function dumpOf(value: string): string {
   return String(machine.read(dataCommands.get('dump')!, ['dump', 'k'], 0, NOW, 1, null, NOW));
 }
 
-it.each(['DEL', 'UNLINK'] as const)('propagates the removal of an emptied or expired key as %s', (deletion) => {
-  const add = ['SADD', 's', 'a', 'b', 'c'];
-  expect(told(deletion, add, ['SPOP', 's', '3'])).toEqual([[deletion, 's']]);
-  expect(told(deletion, add, ['SPOP', 's', '2'])[0]).toHaveLength(4);
-  const past = ['RESTORE', 'k', String(NOW - 1), dumpOf('v'), 'REPLACE', 'ABSTTL'];
-  expect(told(deletion, ['SET', 'k', 'v'], past)).toEqual([[deletion, 'k']]);
-  expect(told(deletion, ['SET', 'k', 'v', 'PX', '1'], ['PING'])).toEqual([[deletion, 'k']]);
-});
+it.each(['DEL', 'UNLINK'] as const)(
+  'propagates the removal of an emptied or expired key as %s',
+  (deletion) => {
+    const add = ['SADD', 's', 'a', 'b', 'c'];
+    expect(propagated(deletion, add, ['SPOP', 's', '3'])).toEqual([[deletion, 's']]);
+    expect(propagated(deletion, add, ['SPOP', 's', '2'])[0]).toHaveLength(4);
+    const past = ['RESTORE', 'k', String(NOW - 1), dumpOf('v'), 'REPLACE', 'ABSTTL'];
+    expect(propagated(deletion, ['SET', 'k', 'v'], past)).toEqual([[deletion, 'k']]);
+    expect(propagated(deletion, ['SET', 'k', 'v', 'PX', '1'], ['PING'])).toEqual([[deletion, 'k']]);
+  },
+);
 
 it('propagates SET with an absolute expiry time', () => {
   const at = String(NOW + 500);
-  expect(told('DEL', ['SET', 'k', 'v', 'PX', '500'])).toEqual([['SET', 'k', 'v', 'PXAT', at]]);
-  expect(told('DEL', ['set', 'k', 'v', 'pxat', at])).toEqual([['set', 'k', 'v', 'pxat', at]]);
+  expect(propagated('DEL', ['SET', 'k', 'v', 'PX', '500'])).toEqual([
+    ['SET', 'k', 'v', 'PXAT', at],
+  ]);
+  expect(propagated('DEL', ['set', 'k', 'v', 'pxat', at])).toEqual([['set', 'k', 'v', 'pxat', at]]);
   const past = ['SET', 'k', 'v', 'PXAT', String(NOW - 1)];
-  expect(told('DEL', ['SET', 'k', 'w'], past)).toEqual([['DEL', 'k']]);
+  expect(propagated('DEL', ['SET', 'k', 'w'], past)).toEqual([['DEL', 'k']]);
 });
 
 it('propagates RESTORE with an absolute expiry time', () => {
   const dump = dumpOf('v');
   const at = String(NOW + 500);
-  expect(told('DEL', ['RESTORE', 'k', '500', dump])).toEqual([
+  expect(propagated('DEL', ['RESTORE', 'k', '500', dump])).toEqual([
     ['RESTORE', 'k', at, dump, 'ABSTTL'],
   ]);
   const absolute = ['RESTORE', 'k', at, dump, 'replace', 'absttl'];
-  expect(told('DEL', absolute)).toEqual([absolute]);
+  expect(propagated('DEL', absolute)).toEqual([absolute]);
 });

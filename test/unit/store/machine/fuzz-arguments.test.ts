@@ -94,7 +94,7 @@ function forged(rng: Rng, payload: string): string {
 }
 
 /** A valid sequence of steps through the lifecycle of a shard. */
-function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
+function shardLifecycle({ machine, time }: Subject, rng: Rng): readonly Call[] {
   const members = [{ id: 'n', host: '127.0.0.1', port: 1, tlsPort: 0, peerPort: 2 }];
   const shard = { id: 'B', members };
   const value = machine.keyspace.database(0).peek(pick(rng, KEYS), time)!;
@@ -122,91 +122,94 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   }).map((step) => [SLOTS_COMMAND, ...step]);
 }
 
-describe.each([3, FEATURE_LEVEL])('at feature level %i, apply survives malformed arguments', (level) => {
-  it.each(['unsharded', 'sharded with ACL rules'])(
-    'to every command in the table, %s',
-    async (mode) => {
-      const rng = new Rng(SEED * 100 + level * 10 + mode.length);
-      const subject = new Subject(level);
-      if (mode !== 'unsharded') {
-        subject.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 's');
-        subject.write(
-          'acl',
-          'setuser',
-          'default',
-          'resetkeys',
-          '~?*',
-          'resetchannels',
-          '&?*',
-          'db=0,1',
-        );
-        subject.isRestricted = true;
-      }
-      for (const command of allCommands.rows) {
-        const { name } = command;
-        for (let round = 0; round < 20 * SCALE; round++) {
-          if (round % 10 === 0 && command.flags.includes('write')) subject.fill();
-          const args = damaged(rng, plausibleCall(rng, command), name.split('|').length);
-          const isInScript = FRAMING.has(name) || rng.below(8) === 0;
-          subject.attempt(name, isInScript ? [...IN_SCRIPT, ...args] : args);
+describe.each([3, FEATURE_LEVEL])(
+  'at feature level %i, apply survives malformed arguments',
+  (level) => {
+    it.each(['unsharded', 'sharded with ACL rules'])(
+      'to every command in the table, %s',
+      async (mode) => {
+        const rng = new Rng(SEED * 100 + level * 10 + mode.length);
+        const subject = new Subject(level);
+        if (mode !== 'unsharded') {
+          subject.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 's');
+          subject.write(
+            'acl',
+            'setuser',
+            'default',
+            'resetkeys',
+            '~?*',
+            'resetchannels',
+            '&?*',
+            'db=0,1',
+          );
+          subject.isRestricted = true;
         }
-        if (!command.flags.includes('write')) continue;
-        if (SCALE > 1) await subject.expectUnharmed();
-        subject.fill();
+        for (const command of allCommands.rows) {
+          const { name } = command;
+          for (let round = 0; round < 20 * SCALE; round++) {
+            if (round % 10 === 0 && command.flags.includes('write')) subject.fill();
+            const args = damaged(rng, plausibleCall(rng, command), name.split('|').length);
+            const isInScript = FRAMING.has(name) || rng.below(8) === 0;
+            subject.attempt(name, isInScript ? [...IN_SCRIPT, ...args] : args);
+          }
+          if (!command.flags.includes('write')) continue;
+          if (SCALE > 1) await subject.expectUnharmed();
+          subject.fill();
+        }
+        await subject.expectUnharmed();
+      },
+    );
+
+    it('to commands that carry payloads, rules or other commands', async () => {
+      const rng = new Rng(SEED * 100 + level);
+      const subject = new Subject(level);
+      const values = KEYS.map((key) => subject.read('dump', key) as string);
+      const libraries = subject.read('function', 'dump') as string;
+      for (let round = 0; round < 150 * SCALE; round++) {
+        const inner = damaged(rng, plausibleCall(rng, pick(rng, allCommands.rows)), 1);
+        const calls = [
+          ['restore', `restored${round}`, '0', forged(rng, pick(rng, values))],
+          ['function', 'restore', forged(rng, libraries), 'replace'],
+          ['function', 'load', 'replace', LIBRARY],
+          ['acl', 'setuser', 'u', 'reset', '%R~pattern:of:keys', '(db=1,2 +config|get)'],
+          ['acl', 'deluser', 'login 2 id 2000000'],
+          ['config', 'set', 'hash-max-listpack-entries', '5'],
+          ['import', 'begin', 'i', 's', '1'],
+          ['import', 'apply', 'i', '0', '1', '1', '1', String(inner.length), ...inner],
+          ['import', 'follow', 'i', 'r', '9'],
+          ['import', 'cancel'],
+          [EVICT, 'string', 'missing'],
+        ];
+        for (const call of calls) subject.attempt(call[0]!, damaged(rng, call, 1));
+        subject.attempt('audit', damaged(rng, auditCommand(['a', 'b']), 1), AUDIT_DATABASE);
       }
       await subject.expectUnharmed();
-    },
-  );
+    });
 
-  it('to commands that carry payloads, rules or other commands', async () => {
-    const rng = new Rng(SEED * 100 + level);
-    const subject = new Subject(level);
-    const values = KEYS.map((key) => subject.read('dump', key) as string);
-    const libraries = subject.read('function', 'dump') as string;
-    for (let round = 0; round < 150 * SCALE; round++) {
-      const inner = damaged(rng, plausibleCall(rng, pick(rng, allCommands.rows)), 1);
-      const calls = [
-        ['restore', `restored${round}`, '0', forged(rng, pick(rng, values))],
-        ['function', 'restore', forged(rng, libraries), 'replace'],
-        ['function', 'load', 'replace', LIBRARY],
-        ['acl', 'setuser', 'u', 'reset', '%R~pattern:of:keys', '(db=1,2 +config|get)'],
-        ['acl', 'deluser', 'login 2 id 2000000'],
-        ['config', 'set', 'hash-max-listpack-entries', '5'],
-        ['import', 'begin', 'i', 's', '1'],
-        ['import', 'apply', 'i', '0', '1', '1', '1', String(inner.length), ...inner],
-        ['import', 'follow', 'i', 'r', '9'],
-        ['import', 'cancel'],
-        [EVICT, 'string', 'missing'],
-      ];
-      for (const call of calls) subject.attempt(call[0]!, damaged(rng, call, 1));
-      subject.attempt('audit', damaged(rng, auditCommand(['a', 'b']), 1), AUDIT_DATABASE);
-    }
-    await subject.expectUnharmed();
-  });
-
-  it('to each step of the internal SLOTS command, in the state that expects the step', async () => {
-    const rng = new Rng(SEED * 100 + level);
-    const subject = new Subject(level);
-    const steps = shardLife(subject, rng);
-    expect(new Set(steps.map(([, change]) => change))).toEqual(new Set(SLOT_CHANGES));
-    subject.write('flushall');
-    for (const step of steps) {
-      const { machine } = subject;
-      const slots = machine.slots.dump();
-      const common = machine.slots.common.dump();
-      const rebalance = machine.slots.rebalance.dump();
-      const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
-      for (let round = 0; round < rounds * SCALE; round++) {
-        subject.attempt(step[1]!, damaged(rng, step, round === 0 ? 1 : 2));
-        subject.attempt('a later write', ['set', 'k', 'v', 'xx']);
-        machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
-        machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);
-        machine.slots.load(slots);
-        machine.slots.rebalance.load(rebalance);
+    it('to each step of the internal SLOTS command, in the state that expects the step', async () => {
+      const rng = new Rng(SEED * 100 + level);
+      const subject = new Subject(level);
+      const steps = shardLifecycle(subject, rng);
+      expect(new Set(steps.map(([, change]) => change))).toEqual(new Set(SLOT_CHANGES));
+      subject.write('flushall');
+      for (const step of steps) {
+        const { machine } = subject;
+        const slots = machine.slots.dump();
+        const common = machine.slots.common.dump();
+        const rebalance = machine.slots.rebalance.dump();
+        const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
+        for (let round = 0; round < rounds * SCALE; round++) {
+          subject.attempt(step[1]!, damaged(rng, step, round === 0 ? 1 : 2));
+          subject.attempt('a later write', ['set', 'k', 'v', 'xx']);
+          machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
+          machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);
+          machine.slots.load(slots);
+          machine.slots.rebalance.load(rebalance);
+        }
+        const reply = subject.attempt(step[1]!, step);
+        if (level === FEATURE_LEVEL) expect(reply, step.join(' ')).not.toBeInstanceOf(ErrorReply);
       }
-      const reply = subject.attempt(step[1]!, step);
-      if (level === FEATURE_LEVEL) expect(reply, step.join(' ')).not.toBeInstanceOf(ErrorReply);
-    }
-    await subject.expectUnharmed();
-  });
-});
+      await subject.expectUnharmed();
+    });
+  },
+);

@@ -151,36 +151,39 @@ afterAll(() => rmSync(directory, { recursive: true }));
 describe('members', () => {
   const seeds = Array.from({ length: tries(2) }, (_, i) => i + 1);
 
-  it.each(seeds)('return the same replies and work counts with and without snapshot reloads: seed %i', async (seed) => {
-    const rng = new Rng(seed);
-    const veteran = new LoneMachine();
-    const recruit = new LoneMachine();
-    for (const member of [veteran, recruit]) {
-      member.raise(FEATURE_LEVEL);
-      member.write('config', 'set', 'busy-reply-threshold', '1');
-      member.machine.settings.luaTimeLimitMin = 1;
-    }
-    for (let step = 0; step < STEPS; step++) {
-      if (rng.below(30) === 0) {
-        await recruit.reload(`${directory}/snapshot.rdb`);
-        recruit.machine.settings.luaTimeLimitMin = 1;
-        // Access times are local to each member.
-        recruit.machine.keyspace.readAccess = () => ({ kind: 'idle', seconds: step });
+  it.each(seeds)(
+    'return the same replies and work counts with and without snapshot reloads: seed %i',
+    async (seed) => {
+      const rng = new Rng(seed);
+      const longRunning = new LoneMachine();
+      const reloaded = new LoneMachine();
+      for (const member of [longRunning, reloaded]) {
+        member.raise(FEATURE_LEVEL);
+        member.write('config', 'set', 'busy-reply-threshold', '1');
+        member.machine.settings.luaTimeLimitMin = 1;
       }
-      const args = nextWrite(rng);
-      const how = rng.below(50) === 0 ? 'skip' : 'write';
-      const time = veteran.time + rng.below(12);
-      const outOfMemory = rng.below(40) === 0;
-      const [expected, found] = [veteran, recruit].map((member) => {
-        Object.assign(member, { time, outOfMemory });
-        // The work counter's starting value depends on a process's reads and uptime.
-        work.units = member === veteran ? 0 : 2 ** 60;
-        return observed(member, () => member[how](...args));
-      });
-      expect(found, `step ${step}: ${args.join(' ').slice(0, 200)}`).toEqual(expected);
-    }
-    expect(recruit.digest).toEqual(veteran.digest);
-  });
+      for (let step = 0; step < STEPS; step++) {
+        if (rng.below(30) === 0) {
+          await reloaded.reload(`${directory}/snapshot.rdb`);
+          reloaded.machine.settings.luaTimeLimitMin = 1;
+          // Access times are local to each member.
+          reloaded.machine.keyspace.readAccess = () => ({ kind: 'idle', seconds: step });
+        }
+        const args = nextWrite(rng);
+        const how = rng.below(50) === 0 ? 'skip' : 'write';
+        const time = longRunning.time + rng.below(12);
+        const outOfMemory = rng.below(40) === 0;
+        const [expected, found] = [longRunning, reloaded].map((member) => {
+          Object.assign(member, { time, outOfMemory });
+          // The work counter's starting value depends on a process's reads and uptime.
+          work.units = member === longRunning ? 0 : 2 ** 60;
+          return observed(member, () => member[how](...args));
+        });
+        expect(found, `step ${step}: ${args.join(' ').slice(0, 200)}`).toEqual(expected);
+      }
+      expect(reloaded.digest).toEqual(longRunning.digest);
+    },
+  );
 
   it('are fuzzed with every write command', () => {
     const tried = new Set(COMMANDS.map((words) => allCommands.find(words)!.name));

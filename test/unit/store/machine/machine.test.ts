@@ -96,7 +96,7 @@ describe('the machine', () => {
     expect(d.apply([run(3, 1)], payload('INCR n')).get(3)).toBe(3);
   });
 
-  it('accepts a node\'s new incarnation from sequence 1 and ignores the old one', () => {
+  it("accepts a node's new incarnation from sequence 1 and ignores the old one", () => {
     const d = new Driver();
     const other = { node: 'node-2', incarnation: 1 };
     d.apply([run(1, 1, other)], payload('INCR n'));
@@ -127,7 +127,7 @@ describe('the machine', () => {
     expect(d.get('a', 2)).toBe(1);
   });
 
-  it('evaluates WATCH at the transaction\'s position in the log', () => {
+  it("evaluates WATCH at the transaction's position in the log", () => {
     const d = new Driver();
     d.apply([run(1, 1)], payload('SET a 1'));
     const watched = d.machine.appliedIndex;

@@ -25,7 +25,7 @@ const linkOf = (pem: string): LinkProof => {
   return { key: keyOf(pem), certified: false, binding: 'this connection' };
 };
 
-it('a rotated key is endorsed by the previous key and by that key\'s endorser', () => {
+it("a rotated key is endorsed by the previous key and by that key's endorser", () => {
   const leader = netOf('a', { pem: a!, endorsement: '' });
   const endorsement = systemKeys.endorse(b!, voucherText('b', keyOf(c!)));
   const member = netOf('b', { pem: c!, endorsement }, [leader.vouch('b', keyOf(b!))]);
@@ -67,7 +67,7 @@ it.each([
   expect(systemKeys.endorserOf(proof, 'other')).toBe('');
 });
 
-it('computes the fingerprint of the node\'s own key only once', () => {
+it("computes the fingerprint of the node's own key only once", () => {
   let reads = 0;
   const keys = {
     ...systemKeys,

@@ -9,52 +9,52 @@ import {
 } from '../../../../src/store/peer/handshake.js';
 import { hostOf, PeerRefusals } from '../../../../src/store/peer/refusals.js';
 
-function noting(): { at: (ms: number) => void; said: string[]; refusals: PeerRefusals } {
+function setup(): { at: (ms: number) => void; logged: string[]; refusals: PeerRefusals } {
   let now = 0;
   const clock: Clock = { ...systemClock, monotonic: () => now };
-  const said: string[] = [];
-  const refusals = new PeerRefusals(clock, (text) => said.push(text));
+  const logged: string[] = [];
+  const refusals = new PeerRefusals(clock, (text) => logged.push(text));
   const at = (ms: number): void => {
     now = ms;
   };
-  return { at, said, refusals };
+  return { at, logged, refusals };
 }
 
 describe('refusals', () => {
   it('are logged once a minute, with the number of similar ones', () => {
-    const { at, said, refusals } = noting();
+    const { at, logged, refusals } = setup();
     for (let i = 0; i < 5; i++) refusals.note('frame', 'node-2', 'a frame');
-    expect(said).toEqual(['a frame']);
+    expect(logged).toEqual(['a frame']);
     at(59_999);
     refusals.note('frame', 'node-2', 'a frame');
-    expect(said).toHaveLength(1);
+    expect(logged).toHaveLength(1);
     at(60_000);
     refusals.note('frame', 'node-2', 'a frame');
-    expect(said[1]).toBe('a frame (5 similar messages suppressed)');
+    expect(logged[1]).toBe('a frame (5 similar messages suppressed)');
     at(200_000);
     refusals.note('frame', 'node-2', 'a frame');
-    expect(said[2]).toBe('a frame');
+    expect(logged[2]).toBe('a frame');
     expect(refusals.counts.frame).toBe(8);
   });
 
   it('with another cause or source get a line of their own', () => {
-    const { said, refusals } = noting();
+    const { logged, refusals } = setup();
     refusals.note('frame', 'node-2', 'one');
     refusals.note('message', 'node-2', 'two');
     refusals.note('frame', 'node-3', 'three');
-    expect(said).toEqual(['one', 'two', 'three']);
+    expect(logged).toEqual(['one', 'two', 'three']);
     expect(refusals.counts).toMatchObject({ frame: 2, message: 1, cluster: 0 });
   });
 
   it('from very many sources cause few lines and use little memory', () => {
-    const { at, said, refusals } = noting();
+    const { at, logged, refusals } = setup();
     for (let i = 0; i < 10_000; i++) refusals.note('greeting', `10.0.0.${i}`, `from ${i}`);
-    expect(said).toHaveLength(65);
+    expect(logged).toHaveLength(65);
     expect(refusals.counts.greeting).toBe(10_000);
     // Sources that were quiet for long are forgotten.
     at(120_000);
     refusals.note('greeting', 'new', 'from a new one');
-    expect(said.at(-1)).toBe('from a new one');
+    expect(logged.at(-1)).toBe('from a new one');
   });
 });
 

@@ -39,7 +39,9 @@ function wipe(group: Group, admission: Admission = 'new'): Member {
   return member;
 }
 
-const back = (learners: string[]): { voters: string[]; learners: string[]; roster: Roster } => ({
+const rejoinedMembership = (
+  learners: string[],
+): { voters: string[]; learners: string[]; roster: Roster } => ({
   voters: IDS.filter((id) => !learners.includes(id)),
   learners,
   roster: rosterOf({ a: 'a-1', b: 'b-1', c: 'c-2' }, ['c-1']),
@@ -68,7 +70,7 @@ describe('a new group', () => {
     expect(group.core('b').commitIndex).toBeGreaterThan(0);
   });
 
-  it('persists each member\'s admission across a restart', () => {
+  it("persists each member's admission across a restart", () => {
     const group = fresh();
     group.elect('a');
     const member = group.get('b');
@@ -93,14 +95,17 @@ describe('a node that lost its disk', () => {
     return group;
   }
 
-  it.each(['new', 'joining'] as const)('does not vote for a candidate with a non-empty log (%s)', (admission) => {
-    const group = afterLoss(admission);
-    group.tick(8 * ELECTION);
-    expect([group.core('b').role, group.core('c').role]).not.toContain('leader');
-    expect(
-      group.sentOf('voteResponse').filter(({ from, granted }) => from === 'c' && granted),
-    ).toEqual([]);
-  });
+  it.each(['new', 'joining'] as const)(
+    'does not vote for a candidate with a non-empty log (%s)',
+    (admission) => {
+      const group = afterLoss(admission);
+      group.tick(8 * ELECTION);
+      expect([group.core('b').role, group.core('c').role]).not.toContain('leader');
+      expect(
+        group.sentOf('voteResponse').filter(({ from, granted }) => from === 'c' && granted),
+      ).toEqual([]);
+    },
+  );
 
   it('would lose a committed entry if it still counted as admitted', () => {
     const group = afterLoss('admitted');
@@ -196,13 +201,13 @@ describe('a node that lost its disk', () => {
     group.elect('a');
     group.propose('a', 'x');
     const member = wipe(group);
-    const { voters, learners, roster } = back(['c']);
+    const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
     group.settle();
     group.tick(3);
     expect(group.bodies('c')).toEqual(['x']);
     expect(member.core.admission).toBe('admitted');
-    const promoted = back([]);
+    const promoted = rejoinedMembership([]);
     group.core('a').proposeMembership(promoted.voters, promoted.learners, promoted.roster);
     group.settle();
     group.tick(3);
@@ -216,7 +221,7 @@ describe('a node that lost its disk', () => {
     group.elect('a');
     const member = wipe(group);
     group.isolate('b');
-    const { voters, learners, roster } = back(['c']);
+    const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
     group.settle();
     group.tick(2);
@@ -236,7 +241,7 @@ describe('a node that lost its disk', () => {
     expect(matchOfC()).toBe(group.core('a').lastIndex);
     wipe(group);
     group.lose('append', 'heartbeat');
-    const { voters, learners, roster } = back(['c']);
+    const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
     expect(matchOfC()).toBe(0);
   });

@@ -318,7 +318,7 @@ describe('a single-node group', () => {
 
 describe('a liveness message', () => {
   /** A member that follows `b` in term 1, and the ticks it still waits before it campaigns. */
-  function follower(): { member: Member; patience: () => number } {
+  function follower(): { member: Member; ticksUntilCampaign: () => number } {
     const member = new Member('a', ABC);
     member.core.step({
       type: 'heartbeat',
@@ -328,7 +328,7 @@ describe('a liveness message', () => {
       commitIndex: 0,
       readRound: 0,
     });
-    const patience = (): number => {
+    const ticksUntilCampaign = (): number => {
       let ticks = 0;
       while (member.core.role === 'follower') {
         member.core.tick();
@@ -336,7 +336,7 @@ describe('a liveness message', () => {
       }
       return ticks;
     };
-    return { member, patience };
+    return { member, ticksUntilCampaign };
   }
 
   it.each([
@@ -345,14 +345,14 @@ describe('a liveness message', () => {
     ['of another member', 'c', 1, false],
     ['of a later term', 'b', 2, false],
   ])('postpones an election only if from the current leader: %s', (_, from, term, counts) => {
-    const { member, patience } = follower();
+    const { member, ticksUntilCampaign } = follower();
     for (let i = 0; i < 10 * ELECTION && member.core.role === 'follower'; i++) {
       member.core.tick();
       member.core.noteLiveness(from, term);
     }
     expect(member.core.role).toBe(counts ? 'follower' : 'precandidate');
     expect(member.core.term).toBe(1);
-    if (counts) expect(patience()).toBeGreaterThanOrEqual(ELECTION);
+    if (counts) expect(ticksUntilCampaign()).toBeGreaterThanOrEqual(ELECTION);
   });
 
   it('keeps a leader with busy followers in office, but confirms no reads', () => {

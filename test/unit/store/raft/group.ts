@@ -123,14 +123,14 @@ export class Member {
   }
 }
 
-type Loses = (message: Message<Body>) => boolean;
+type DropFilter = (message: Message<Body>) => boolean;
 
 export class Group {
   readonly members = new Map<string, Member>();
   /** Every message sent, including lost ones. */
   readonly sent: Message<Body>[] = [];
   readonly queue: Message<Body>[] = [];
-  loses: Loses = () => false;
+  loses: DropFilter = () => false;
 
   constructor(...members: Member[]) {
     for (const member of members) this.members.set(member.id, member);

@@ -109,7 +109,7 @@ describe('a proposal', () => {
     expect(group.bodies('a')).toEqual(['x']);
   });
 
-  it('counts the leader towards the quorum only once it is on the leader\'s disk', () => {
+  it("counts the leader towards the quorum only once it is on the leader's disk", () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.get('a').holdDisk = true;

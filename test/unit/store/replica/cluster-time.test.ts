@@ -85,7 +85,7 @@ describe('cluster time on the leader', () => {
     expect(time.forEntry()).toBe(clocks.now() + HOUR);
   });
 
-  it('continues from the last entry by the monotonic clock until the voters\' clocks are known', () => {
+  it("continues from the last entry by the monotonic clock until the voters' clocks are known", () => {
     const { clocks, time, pass } = leader();
     time.lead(null);
     clocks.wall += HOUR;

@@ -8,7 +8,7 @@ import type { RaftCore } from '../../../../src/store/raft/core.js';
 import { DiskMonitor } from '../../../../src/store/replica/disk-monitor.js';
 
 const TICKS = 5;
-const FINE: DiskState = { full: false, stalled: false };
+const HEALTHY: DiskState = { full: false, stalled: false };
 const FULL: DiskState = { full: true, stalled: false };
 const STALLED: DiskState = { full: false, stalled: true };
 
@@ -29,38 +29,38 @@ function setup(voters = ['a', 'b', 'c']) {
   };
   const space = { full: false, blocked: false };
   const state = { flush: null as number | null, down: new Set<string>() };
-  const told: [string, DiskState][] = [];
+  const notified: [string, DiskState][] = [];
   const monitor = new DiskMonitor({
     core: core as unknown as RaftCore<LoggedRecord>,
     space,
     flush: () => state.flush,
     stallTicks: TICKS,
     isUp: (id) => !state.down.has(id),
-    tellPeer: (to, own) => told.push([to, own]),
+    tellPeer: (to, own) => notified.push([to, own]),
     logger: silentLogger,
   });
   const tick = (times: number): void => {
     for (let i = 0; i < times; i++) monitor.tick(1);
   };
-  return { core, space, state, told, monitor, tick };
+  return { core, space, state, notified, monitor, tick };
 }
 
 describe('a flush', () => {
   it('that hangs makes the leader resign and notify its peers', () => {
-    const { core, state, told, monitor, tick } = setup();
+    const { core, state, notified, monitor, tick } = setup();
     state.flush = 7;
     tick(TICKS);
     expect([core.resigned, core.stalled]).toEqual([0, false]);
     tick(1);
     expect([core.resigned, core.stalled, monitor.stalls]).toEqual([1, true, 1]);
-    expect(told).toEqual([
+    expect(notified).toEqual([
       ['b', STALLED],
       ['c', STALLED],
     ]);
     state.flush = null;
     tick(1);
-    expect([core.stalled, monitor.own]).toEqual([false, FINE]);
-    expect(told.length).toBe(4);
+    expect([core.stalled, monitor.own]).toEqual([false, HEALTHY]);
+    expect(notified.length).toBe(4);
   });
 
   it('is timed from when it was first seen, even if ticks arrive in batches', () => {
@@ -83,7 +83,7 @@ describe('a flush', () => {
 
   it.each([
     ['another disk is stalled too', STALLED, []],
-    ['another member is down', FINE, ['b']],
+    ['another member is down', HEALTHY, ['b']],
   ] as const)('that hangs does not make a leader resign if %s', (_, other, down) => {
     const { core, state, monitor, tick } = setup();
     for (const id of down) state.down.add(id);
@@ -91,7 +91,7 @@ describe('a flush', () => {
     state.flush = 1;
     tick(TICKS * 3);
     expect([core.resigned, core.stalled]).toEqual([0, true]);
-    monitor.onPeer('b', FINE);
+    monitor.onPeer('b', HEALTHY);
     state.down.clear();
     tick(1);
     expect(core.resigned).toBe(1);
@@ -145,17 +145,17 @@ describe('writes that need disk space are refused', () => {
   });
 
   it('on members that connect after the disk filled up', () => {
-    const { space, told, monitor, tick } = setup();
+    const { space, notified, monitor, tick } = setup();
     space.full = true;
     tick(1);
-    told.length = 0;
+    notified.length = 0;
     monitor.onLinkUp('c');
-    expect(told).toEqual([['c', FULL]]);
+    expect(notified).toEqual([['c', FULL]]);
   });
 });
 
 it('a node that does not know the voters yet does not refuse writes', () => {
   const { monitor } = setup([]);
-  monitor.onPeer('b', FINE);
+  monitor.onPeer('b', HEALTHY);
   expect(monitor.groupFull).toBe(false);
 });

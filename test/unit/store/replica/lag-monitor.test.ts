@@ -63,7 +63,7 @@ describe('a member', () => {
     expect(started.unsure).toBe(true);
   });
 
-  it('resumes after a pause once it has applied the leader\'s commit index', () => {
+  it("resumes after a pause once it has applied the leader's commit index", () => {
     now += 30_000;
     lag.turn(now);
     expect(state()).toBe('unsure');

@@ -8,7 +8,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** A replica that has just fallen asleep, with a deadline every ten ticks of 10 ms. */
-function sleeper() {
+function sleepingReplica() {
   const core = { idleTicks: 10 };
   const world = { isQuiet: true, stallMs: 0, stepMs: 0 };
   const batches: number[] = [];
@@ -33,14 +33,14 @@ function sleeper() {
 }
 
 it('a quiet replica wakes only at deadlines, and loses no tick', () => {
-  const { batches, polls } = sleeper();
+  const { batches, polls } = sleepingReplica();
   vi.advanceTimersByTime(1000);
   expect(batches).toEqual(Array(10).fill(10));
   expect(polls).toHaveLength(2);
 });
 
 it('input delivers the elapsed ticks, and can bring the deadline forward', () => {
-  const { timers, core, batches } = sleeper();
+  const { timers, core, batches } = sleepingReplica();
   vi.advanceTimersByTime(35);
   timers.catchUp();
   core.idleTicks = 1;
@@ -50,7 +50,7 @@ it('input delivers the elapsed ticks, and can bring the deadline forward', () =>
 });
 
 it('a stall delivers only the scheduled ticks, and wakes the replica', () => {
-  const { world, batches, polls } = sleeper();
+  const { world, batches, polls } = sleepingReplica();
   world.stallMs = 60_000;
   vi.advanceTimersByTime(120);
   expect(batches).toEqual([10, 1, 1]);
@@ -58,7 +58,7 @@ it('a stall delivers only the scheduled ticks, and wakes the replica', () => {
 });
 
 it('a replica stays awake until it is quiet again', () => {
-  const { timers, world, batches } = sleeper();
+  const { timers, world, batches } = sleepingReplica();
   world.isQuiet = false;
   timers.endTurn();
   vi.advanceTimersByTime(500);
@@ -69,7 +69,7 @@ it('a replica stays awake until it is quiet again', () => {
 });
 
 it('a step of the wall clock causes a poll before the next input', () => {
-  const { timers, world, polls } = sleeper();
+  const { timers, world, polls } = sleepingReplica();
   world.stepMs = 3_600_000;
   vi.advanceTimersByTime(10);
   timers.catchUp();
@@ -77,7 +77,7 @@ it('a step of the wall clock causes a poll before the next input', () => {
 });
 
 it('a stopped replica leaves no timer', () => {
-  const { timers } = sleeper();
+  const { timers } = sleepingReplica();
   timers.stop();
   timers.endTurn();
   expect(vi.getTimerCount()).toBe(0);

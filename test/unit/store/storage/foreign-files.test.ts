@@ -98,13 +98,16 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   ],
 ];
 
-it.each(CASES)('selects the right data file in a directory with %s', async (_, files, changed, taken, why) => {
-  const directory = directoryWith(files, changed);
-  const found = await plainFiles(systemDisk, directory);
-  expect(found?.files.map((path) => basename(path))).toEqual([taken]);
-  expect(found?.why).toMatch(why);
-  expect(await findBackup(systemDisk, directory)).toEqual(found);
-});
+it.each(CASES)(
+  'selects the right data file in a directory with %s',
+  async (_, files, changed, taken, why) => {
+    const directory = directoryWith(files, changed);
+    const found = await plainFiles(systemDisk, directory);
+    expect(found?.files.map((path) => basename(path))).toEqual([taken]);
+    expect(found?.why).toMatch(why);
+    expect(await findBackup(systemDisk, directory)).toEqual(found);
+  },
+);
 
 it('the command line takes precedence over redis.conf', async () => {
   const directory = directoryWith({ ...BOTH, 'redis.conf': 'appendonly yes' });

@@ -59,7 +59,7 @@ async function terms(store: LogStore, from: number, through = 1000): Promise<num
 }
 
 /** A filter for file names and manifest lines that excludes the preallocated next segment. */
-function isNoSpare(store: LogStore): (text: string) => boolean {
+function isNotPreallocated(store: LogStore): (text: string) => boolean {
   const seqIn = (text: string): number => Number(/\.(\d+)\.incr/.exec(text)?.[1] ?? 0);
   const current = seqIn(store.files.at(-1)!.path);
   return (text) => seqIn(text) <= current;
@@ -67,12 +67,12 @@ function isNoSpare(store: LogStore): (text: string) => boolean {
 
 function manifest(directory: string, store: LogStore): string[] {
   const path = join(directory, 'appendonlydir/appendonly.aof.manifest');
-  return readFileSync(path, 'latin1').trim().split('\n').filter(isNoSpare(store));
+  return readFileSync(path, 'latin1').trim().split('\n').filter(isNotPreallocated(store));
 }
 
 function segmentFiles(directory: string, store: LogStore): string[] {
   const names = readdirSync(join(directory, 'appendonlydir'));
-  return names.filter((name) => name.endsWith('.incr.aof')).filter(isNoSpare(store));
+  return names.filter((name) => name.endsWith('.incr.aof')).filter(isNotPreallocated(store));
 }
 
 describe('segments before a snapshot', () => {

@@ -164,22 +164,25 @@ describe('log writer', () => {
   it.each([
     ['every', ['write abcd', 'sync', 'write efgh', 'sync', 'write i', 'sync', 'sync', 'write x']],
     ['none', ['write abcd', 'write efgh', 'write i', 'write x']],
-  ] as const)('splits a large append into chunks and reports progress for each (%s)', async (policy, steps) => {
-    const { file, done, append, writer } = setup(policy);
-    append('abcdefghi');
-    append('x');
-    const progress: number[] = [];
-    while (!file.log.includes('write x')) {
-      expect(done).toEqual([]);
-      progress.push(writer.pieces);
-      file.finish();
-      await new Promise(setImmediate);
-    }
-    expect(file.log).toEqual(steps);
-    expect(done).toEqual(['abcdefghi']);
-    expect(new Set(progress)).toContain(2);
-    expect(writer.pieces).toBe(3);
-  });
+  ] as const)(
+    'splits a large append into chunks and reports progress for each (%s)',
+    async (policy, steps) => {
+      const { file, done, append, writer } = setup(policy);
+      append('abcdefghi');
+      append('x');
+      const progress: number[] = [];
+      while (!file.log.includes('write x')) {
+        expect(done).toEqual([]);
+        progress.push(writer.pieces);
+        file.finish();
+        await new Promise(setImmediate);
+      }
+      expect(file.log).toEqual(steps);
+      expect(done).toEqual(['abcdefghi']);
+      expect(new Set(progress)).toContain(2);
+      expect(writer.pieces).toBe(3);
+    },
+  );
 
   it('increases the chunk size while the disk is fast', async () => {
     const { file, done, append } = setup('none', 1);

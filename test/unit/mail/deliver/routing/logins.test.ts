@@ -11,7 +11,7 @@ import { MAIL } from '../../../../../src/mail/settings/settings.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 
-const CORE = 'Zk3vQx9';
+const SECRET_PART = 'Zk3vQx9';
 
 /** Where mail for a@b.test goes with these settings below `next_hop`. */
 function routed(nextHop: string, to = 'a@b.test') {
@@ -49,9 +49,14 @@ describe('a next hop', () => {
     expect(routed(settings)[0]).toBe(name);
   });
 
-  it.each(['a b', 'http://relay.test', 'relay.test:x', '[a', 'a/b'])('is rejected if its host is %j', (host) => {
-    expect(() => mailConfigOf(`next_hop: { host: '${host}' }`)).toThrow(/next_hop\.host: .*expect/);
-  });
+  it.each(['a b', 'http://relay.test', 'relay.test:x', '[a', 'a/b'])(
+    'is rejected if its host is %j',
+    (host) => {
+      expect(() => mailConfigOf(`next_hop: { host: '${host}' }`)).toThrow(
+        /next_hop\.host: .*expect/,
+      );
+    },
+  );
 });
 
 describe('a login', () => {
@@ -89,17 +94,17 @@ describe('a login', () => {
   });
 
   it.each([
-    `logins: ['h.test ${CORE}']`,
-    `logins: ['h.test:x ann:${CORE}']`,
-    `logins: [{ host: h.test, user: ann, pasword: ${CORE} }]`,
-    `logins_file: ${fileWith(`h.test ann:x\n${CORE}\n`)}`,
+    `logins: ['h.test ${SECRET_PART}']`,
+    `logins: ['h.test:x ann:${SECRET_PART}']`,
+    `logins: [{ host: h.test, user: ann, pasword: ${SECRET_PART} }]`,
+    `logins_file: ${fileWith(`h.test ann:x\n${SECRET_PART}\n`)}`,
   ])('is rejected without leaking the password if malformed (%s)', (settings) => {
     try {
       mailConfigOf(`next_hop: { ${settings} }`);
     } catch (error) {
       expect(error).toBeInstanceOf(ConfigError);
       expect(String(error)).toMatch(/next_hop\.logins.*expected/);
-      expect(String(error)).not.toContain(CORE);
+      expect(String(error)).not.toContain(SECRET_PART);
       return;
     }
     expect.unreachable();
@@ -127,9 +132,9 @@ describe('a login', () => {
   });
 
   it('is not shown by -check-config', () => {
-    const argv = ['-check-config', `-next-hop-logins=h.test ann:${CORE}`];
+    const argv = ['-check-config', `-next-hop-logins=h.test ann:${SECRET_PART}`];
     const command = loadMailConfig({ argv, env: {} }, 'machine');
     expect(infoText(MAIL, command)).toContain('logins: "(redacted)"');
-    expect(infoText(MAIL, command)).not.toContain(CORE);
+    expect(infoText(MAIL, command)).not.toContain(SECRET_PART);
   });
 });

@@ -16,17 +16,20 @@ it.each([
   ['x@routed.test', 'ann@a.test', 'inside:25', undefined, undefined],
   ['x@sub.own.test', 'eve@direct.test', 'sub.own.test', undefined, undefined],
   ['x@bank.test', 'eve@direct.test', 'bank.test', undefined, undefined],
-])('routes mail to %s from <%s> via %s with login %s and fallback %s', (recipient, sender, ...expected) => {
-  const routing = routingOf(
-    `fallback: spare, routes: ['routed.test:inside'], tls_rules: ['bank.test:required'],
+])(
+  'routes mail to %s from <%s> via %s with login %s and fallback %s',
+  (recipient, sender, ...expected) => {
+    const routing = routingOf(
+      `fallback: spare, routes: ['routed.test:inside'], tls_rules: ['bank.test:required'],
      sender_routes: ['ann@a.test:[ann.isp]:submission', '@a.test:a.isp fallback=other:26', '<>:bounces.isp'],
      logins: ['@a.test team:p', 'ANN@a.test ann:p', '@direct.test eve:p']`,
-    'smtp: { relay_domains: [own.test] }',
-  );
-  const { name, login, fallback } = routing.destinationOf(recipient, sender);
-  expect([name, login?.user, fallback?.name]).toEqual(expected);
-  expect(fallback?.login ?? null).toBeNull();
-});
+      'smtp: { relay_domains: [own.test] }',
+    );
+    const { name, login, fallback } = routing.destinationOf(recipient, sender);
+    expect([name, login?.user, fallback?.name]).toEqual(expected);
+    expect(fallback?.login ?? null).toBeNull();
+  },
+);
 
 it.each([
   ['a.test', 'mx.hoster.test', ['mx.hoster.test', 8, 0, 0]],

@@ -16,7 +16,7 @@ const text = fc.array(fc.constantFrom('a', '.', '\r\n', '\r\n.', '\r\n.\r\n', '\
   maxLength: 12,
 });
 
-it('matches nodemailer\'s dot-stuffing and line endings for any chunking', async () => {
+it("matches nodemailer's dot-stuffing and line endings for any chunking", async () => {
   const chunks = fc.array(
     text.map((parts) => parts.join('')),
     { minLength: 1, maxLength: 5 },

@@ -10,7 +10,7 @@ const STOPPED = { text: expect.stringMatching(/busy-reply-threshold allows and w
 const NOT_RUN = { text: expect.stringMatching(/busy-reply-threshold allows; .* not executed/) };
 
 /** A member whose script budget is one millisecond of work. */
-function impatient(level = 4): LoneMachine {
+function withTinyBudget(level = 4): LoneMachine {
   const member = new LoneMachine();
   member.raise(level);
   member.write('config', 'set', 'busy-reply-threshold', '1');
@@ -24,31 +24,34 @@ function loadSlowLibrary(name: string): string[] {
 }
 
 test('endless scripts in a transaction cost as much as one', () => {
-  const member = impatient();
+  const member = withTinyBudget();
   const replies = member.transaction([ENDLESS, ENDLESS, ENDLESS, ['SET', 'a', '1']]);
   expect(replies).toMatchObject([STOPPED, NOT_RUN, NOT_RUN, OK]);
   expect(member.machine.work).toBeLessThan(2 * WORK_PER_MS);
 });
 
 test('each script of a pipeline has its own budget', () => {
-  expect(impatient().pipeline([ENDLESS, ['EVAL', 'return 1', '0']])).toMatchObject([STOPPED, 1]);
+  expect(withTinyBudget().pipeline([ENDLESS, ['EVAL', 'return 1', '0']])).toMatchObject([
+    STOPPED,
+    1,
+  ]);
 });
 
 test('read-only scripts of a transaction share a budget', () => {
-  const member = impatient();
+  const member = withTinyBudget();
   const read = () => member.read('EVAL_RO', 'while true do end', '0');
   expect(member.machine.readTogether(() => [read(), read()])).toMatchObject([STOPPED, NOT_RUN]);
   expect(read()).toMatchObject(STOPPED);
 });
 
 test('loading a library uses the budget', () => {
-  const member = impatient();
+  const member = withTinyBudget();
   expect(member.transaction(['a', 'b'].map(loadSlowLibrary))).toMatchObject(['a', NOT_RUN]);
   expect(member.machine.work).toBeGreaterThan(WORK_PER_MS);
 });
 
 test('FUNCTION RESTORE has one budget, and loading a snapshot has none', () => {
-  const member = impatient();
+  const member = withTinyBudget();
   member.pipeline(['a', 'b'].map(loadSlowLibrary));
   const dump = member.read('FUNCTION', 'DUMP') as string;
   expect(member.write('FUNCTION', 'RESTORE', dump, 'FLUSH')).toMatchObject(NOT_RUN);
@@ -57,14 +60,14 @@ test('FUNCTION RESTORE has one budget, and loading a snapshot has none', () => {
 });
 
 test('a transaction pays for switching between libraries', () => {
-  const member = impatient();
+  const member = withTinyBudget();
   member.pipeline(['a', 'b'].map(loadSlowLibrary));
   const calls = ['a', 'a', 'b'].map((name) => ['FCALL', name, '0']);
   expect(member.transaction(calls)).toMatchObject([1, 1, NOT_RUN]);
 });
 
 test('below feature level 4 each script has its own budget, and loading is free', () => {
-  const member = impatient(3);
+  const member = withTinyBudget(3);
   expect(member.transaction(['a', 'b'].map(loadSlowLibrary))).toEqual(['a', 'b']);
   expect(member.machine.work).toBe(0);
   expect(member.transaction([ENDLESS, ENDLESS])).toMatchObject([STOPPED, STOPPED]);

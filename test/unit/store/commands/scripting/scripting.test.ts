@@ -40,7 +40,7 @@ describe('a sliding-window limiter', () => {
     expect(admitted.length).toBe(15);
   });
 
-  it('reads the log entry\'s timestamp from TIME, not the system clock', () => {
+  it("reads the log entry's timestamp from TIME, not the system clock", () => {
     const member = new LoneMachine();
     member.time = 5_000_123;
     const script = "return redis.call('time')";
@@ -90,7 +90,7 @@ describe('the script cache', () => {
 });
 
 describe('a script', () => {
-  it('does not change the caller\'s database with SELECT', () => {
+  it("does not change the caller's database with SELECT", () => {
     const member = new LoneMachine();
     const script = "redis.call('select', 3) redis.call('set', 'a', '1') return 1";
     expect(member.write('eval', script, '0')).toBe(1);

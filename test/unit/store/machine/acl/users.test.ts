@@ -72,7 +72,7 @@ describe('revoked logins', () => {
     expect(users.dump()).toEqual(empty);
   });
 
-  it('are limited in number, beyond which all of the user\'s logins are revoked', () => {
+  it("are limited in number, beyond which all of the user's logins are revoked", () => {
     const users = make();
     for (let i = 0; i <= 1000; i++) end(users, `id-${i}`, 10);
     const { endedLogins } = users.default;

@@ -26,7 +26,7 @@ const tell = (group: LoneMachine, change: string, ...args: string[]): unknown =>
 const textOf = (reply: unknown): string => (reply instanceof ErrorReply ? reply.text : 'no error');
 
 /** A source key's value, serialized for a migration chunk. */
-function movedOf(key: string): string {
+function serializedValue(key: string): string {
   const value = source.machine.keyspace.database(0).peek(key, source.time)!;
   return movedParts(value, 0).next().value!;
 }
@@ -34,7 +34,7 @@ function movedOf(key: string): string {
 /** Copies the key, freezes the slot, and has the target confirm that the copy is complete. */
 function copyAndFreeze(number: string, key = 'k'): void {
   expect(tell(target, 'begin', number, 'A', SLOT)).toBe(OK);
-  expect(tell(target, 'piece', number, 'A', '0', '0', key, '0', movedOf(key))).toBe(OK);
+  expect(tell(target, 'piece', number, 'A', '0', '0', key, '0', serializedValue(key))).toBe(OK);
   expect(tell(source, 'freeze', number)).toBe(OK);
   expect(tell(target, 'complete', number, 'A', '1')).toBe(OK);
 }
@@ -86,7 +86,7 @@ describe('a script', () => {
   const set = (key: string, ...declared: string[]): string =>
     textOf(source.write('EVAL', SET, String(declared.length), ...declared, key));
 
-  it('may use only this shard\'s keys, declared or not, regardless of earlier scripts', () => {
+  it("may use only this shard's keys, declared or not, regardless of earlier scripts", () => {
     expect(set('{k}b', '{k}a', '{k}c')).toBe('no error');
     copyAndFreeze('1');
     expect(set('{k}b')).toMatch(/^TRYAGAIN /);
@@ -161,7 +161,7 @@ describe('a slot migration', () => {
   it('accepts chunks only in sequence', () => {
     const [one, two] = ['1', '2'].map((value) => {
       source.write('SET', 'k', value);
-      return ['0', 'k', '0', movedOf('k')];
+      return ['0', 'k', '0', serializedValue('k')];
     });
     tell(target, 'begin', '1', 'A', SLOT);
     expect(textOf(tell(target, 'piece', '1', 'A', '1', ...two!))).toMatch(/^GONE /);
@@ -255,7 +255,7 @@ it('a handover record is dropped once its slots have changed owner again', () =>
 describe('a target that has fully imported a slot', () => {
   beforeEach(() => copyAndFreeze('1'));
 
-  it('keeps the slot\'s keys if the next migration begins before it learns of the handover', () => {
+  it("keeps the slot's keys if the next migration begins before it learns of the handover", () => {
     target.raise(4);
     expect(textOf(tell(target, 'begin', '2', 'A', '5'))).toMatch(/^BUSY /);
     expect(tell(target, 'take', '1', 'A', '2', SLOT)).toBe(OK);

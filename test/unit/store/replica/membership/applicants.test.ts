@@ -58,22 +58,22 @@ function ask({ hello = {}, keys = 0, host = '127.0.0.1', leader = 'b', roster = 
   return { joins, ran: ran.join(), waiting: applicants.waiting.map(({ id }) => id).join() };
 }
 
-const TAKEN_IN = { joins: true, ran: 'addpeer a 127.0.0.1:1', waiting: '' };
+const ADMITTED = { joins: true, ran: 'addpeer a 127.0.0.1:1', waiting: '' };
 const WAITS = { joins: false, ran: '', waiting: 'a' };
 const REMOVED = { ...ROSTER, removed: ['d-1'] };
 
-describe('a node that is in no member\'s peer list', () => {
+describe("a node that is in no member's peer list", () => {
   it.each<[string, Given]>([
     ['on the same machine, without data', {}],
     ['with the secret', { hello: { trusted: true }, host: 'b.example', keys: 5 }],
     ['that does not know the leader', { leader: 'd' }],
   ])('is admitted automatically: %s', (_, given) => {
-    expect(ask(given)).toEqual(TAKEN_IN);
+    expect(ask(given)).toEqual(ADMITTED);
   });
 
   it('is not added by a follower if it also contacts the leader', () => {
-    expect(ask({ leader: 'c' })).toEqual({ ...TAKEN_IN, ran: '' });
-    expect(ask({ leader: '' })).toEqual({ ...TAKEN_IN, ran: '' });
+    expect(ask({ leader: 'c' })).toEqual({ ...ADMITTED, ran: '' });
+    expect(ask({ leader: '' })).toEqual({ ...ADMITTED, ran: '' });
   });
 
   it.each<[string, Given]>([

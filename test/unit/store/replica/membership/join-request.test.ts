@@ -19,8 +19,11 @@ function netWith(code: string): PeerNet {
   return { connect: () => connection } as unknown as PeerNet;
 }
 
-it.each(['ENOTFOUND', 'EAI_AGAIN'])('reports a host name that does not resolve (%s)', async (code) => {
-  const to = { id: 'b', host: 'bee', port: 1 };
-  const request = { to, net: netWith(code), clock: systemClock } as unknown as JoinRequest;
-  expect(await askToJoin(request)).toBe('the host name bee in the address of b is unknown');
-});
+it.each(['ENOTFOUND', 'EAI_AGAIN'])(
+  'reports a host name that does not resolve (%s)',
+  async (code) => {
+    const to = { id: 'b', host: 'bee', port: 1 };
+    const request = { to, net: netWith(code), clock: systemClock } as unknown as JoinRequest;
+    expect(await askToJoin(request)).toBe('the host name bee in the address of b is unknown');
+  },
+);

@@ -124,7 +124,7 @@ describe('a member of a cluster', () => {
     expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-2', standing: 'new' });
   });
 
-  it('reports the existing member\'s address when another node uses its id', () => {
+  it("reports the existing member's address when another node uses its id", () => {
     const check = checkBy(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-1'));
     const second = hello('b', 'b-2', { key: 'z-key', standing: 'new', raftAddress: 'd:9' });

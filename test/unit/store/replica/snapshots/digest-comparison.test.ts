@@ -51,7 +51,7 @@ describe('a verdict', () => {
 });
 
 describe('the digest history', () => {
-  it('keeps each member\'s first digest for its last few checkpoints', () => {
+  it("keeps each member's first digest for its last few checkpoints", () => {
     const comparison = new DigestComparison('a');
     for (let index = 1; index <= 100; index++) comparison.note('b', index, `d${index}`);
     comparison.note('b', 100, 'another');

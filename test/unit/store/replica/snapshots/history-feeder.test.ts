@@ -82,13 +82,13 @@ async function feed(own: readonly number[]): Promise<{ outcome: string; log: num
 }
 
 describe('catch-up from the on-disk log', () => {
-  it('replaces a conflicting log that ends at the leader\'s base', async () => {
+  it("replaces a conflicting log that ends at the leader's base", async () => {
     const { outcome, log } = await feed(Array<number>(BASE).fill(1));
     expect(outcome).toBe('done');
     expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
   });
 
-  it('replaces a conflicting log that ends after the leader\'s base', async () => {
+  it("replaces a conflicting log that ends after the leader's base", async () => {
     const { outcome, log } = await feed(Array<number>(BASE + 4).fill(1));
     expect(outcome).toBe('done');
     expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));

@@ -220,7 +220,7 @@ describe('CLIENT REPLY', () => {
 });
 
 describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
-  it('set the client\'s flags', () => {
+  it("set the client's flags", () => {
     expect(run('client', 'no-evict', 'ON')).toBe(OK);
     expect(run('client', 'no-touch', 'on')).toBe(OK);
     expect([me.noEvict, me.noTouch]).toEqual([true, true]);

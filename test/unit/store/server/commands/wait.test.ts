@@ -28,7 +28,7 @@ function members(...matches: number[]): void {
 /** Lets the leader answer. */
 const answered = () => new Promise(setImmediate);
 
-it('WAIT on a follower uses the leader\'s replication progress', async () => {
+it("WAIT on a follower uses the leader's replication progress", async () => {
   members(40, 39);
   expect(run('wait', '1', '0')).toBe(LATER);
   expect(run('waitaof', '1', '1', '0')).toBe(LATER);

@@ -36,10 +36,10 @@ function keysByAge(count: number): Keyspace {
   return keyspace;
 }
 
-function choiceBy(rules: VictimRules): VictimSelector {
-  const choice = new VictimSelector(new Rng(1));
-  choice.rules = rules;
-  return choice;
+function selectorFor(rules: VictimRules): VictimSelector {
+  const selector = new VictimSelector(new Rng(1));
+  selector.rules = rules;
+  return selector;
 }
 
 function keysOf(victims: readonly Victim[]): string[] {
@@ -50,18 +50,18 @@ test('selects exactly the oldest of a few keys, and not again until they are rel
   const database = keysByAge(20).database(0);
   const { table } = database;
   const bytes = table.bytesAt(table.find('0'));
-  const choice = choiceBy(OLDEST_FIRST);
-  const first = choice.choose([database], 3 * bytes);
+  const selector = selectorFor(OLDEST_FIRST);
+  const first = selector.choose([database], 3 * bytes);
   expect(keysOf(first)).toEqual(['0', '1', '2']);
-  expect(keysOf(choice.choose([database], bytes))).toEqual(['3']);
-  choice.release(first);
-  expect(keysOf(choice.choose([database], bytes))).toEqual(['0']);
+  expect(keysOf(selector.choose([database], bytes))).toEqual(['3']);
+  selector.release(first);
+  expect(keysOf(selector.choose([database], bytes))).toEqual(['0']);
 });
 
 test('selects mostly old keys when sampling a large database', () => {
   const count = 10_000;
   const database = keysByAge(count).database(0);
-  const keys = keysOf(choiceBy(OLDEST_FIRST).choose([database], database.bytes / 10));
+  const keys = keysOf(selectorFor(OLDEST_FIRST).choose([database], database.bytes / 10));
   expect(new Set(keys).size).toBe(keys.length);
   expect(keys.length).toBeGreaterThan(count / 11);
   const old = keys.filter((key) => Number(key) < 0.4 * count);
@@ -75,7 +75,7 @@ test('keys of several databases are compared', () => {
   keyspace.markAccess = () => 0;
   other.set('older', 'value');
   other.set('as old', 'value');
-  const keys = keysOf(choiceBy(OLDEST_FIRST).choose([one, other], other.bytes));
+  const keys = keysOf(selectorFor(OLDEST_FIRST).choose([one, other], other.bytes));
   expect(keys.sort()).toEqual(['as old', 'older']);
 });
 
@@ -86,31 +86,31 @@ test.each([
   const database = keysByAge(100_000).database(0);
   if (volatile) database.setExpireAt('777', 1);
   else for (let i = 0; i < 100_000; i++) if (i !== 777) database.delete(String(i));
-  const choice = choiceBy({ ...OLDEST_FIRST, volatile });
+  const selector = selectorFor({ ...OLDEST_FIRST, volatile });
   let keys: readonly string[] = [];
   // A single call does not look at all slots, so that it never takes long.
-  for (let i = 0; i < 50 && keys.length === 0; i++) keys = keysOf(choice.choose([database], 1));
+  for (let i = 0; i < 50 && keys.length === 0; i++) keys = keysOf(selector.choose([database], 1));
   expect(keys).toEqual(['777']);
 });
 
 test('evicts in batches after maxmemory is lowered sharply', () => {
   const database = keysByAge(25_000).database(0);
-  const choice = choiceBy(OLDEST_FIRST);
-  const step = choice.choose([database], database.bytes);
+  const selector = selectorFor(OLDEST_FIRST);
+  const step = selector.choose([database], database.bytes);
   expect(step.length).toBeLessThan(11_000);
-  expect(choice.choose([database], database.bytes)).toEqual([]);
-  choice.release(step);
-  expect(choice.choose([database], database.bytes).length).toBeGreaterThan(9000);
+  expect(selector.choose([database], database.bytes)).toEqual([]);
+  selector.release(step);
+  expect(selector.choose([database], database.bytes).length).toBeGreaterThan(9000);
 });
 
 test('finds sparse volatile keys over several calls', () => {
   const database = keysByAge(100_000).database(0);
   for (let i = 0; i < 200; i++) database.setExpireAt(String(i * 500), 1);
-  const choice = choiceBy({ ...OLDEST_FIRST, volatile: true });
-  const first = choice.choose([database], database.bytes);
+  const selector = selectorFor({ ...OLDEST_FIRST, volatile: true });
+  const first = selector.choose([database], database.bytes);
   expect(first.length).toBeGreaterThan(15);
   expect(first.length).toBeLessThan(150);
-  expect(choice.choose([database], database.bytes).length).toBeGreaterThan(15);
+  expect(selector.choose([database], database.bytes).length).toBeGreaterThan(15);
 });
 
 function hashWith(field: string): HashValue {
@@ -150,7 +150,7 @@ test.each(['helios:jobs:', '', 'shop-', '{shop}:jobs:'])(
     for (const [key, value] of Object.entries({ ...spared, ...cached })) {
       database.set(prefix + key, value);
     }
-    const chosen = keysOf(choiceBy(OLDEST_FIRST).choose([database], 2 ** 20));
+    const chosen = keysOf(selectorFor(OLDEST_FIRST).choose([database], 2 ** 20));
     expect(new Set(chosen)).toEqual(new Set(Object.keys(cached).map((key) => prefix + key)));
   },
 );
@@ -158,9 +158,9 @@ test.each(['helios:jobs:', '', 'shop-', '{shop}:jobs:'])(
 test('the list of queues is spared when its queues are on another shard', () => {
   const database = new Keyspace().database(0);
   database.set('shop:queues', setWith('emails'));
-  const choice = choiceBy(OLDEST_FIRST);
-  choice.isElsewhere = (key) => key.includes('{emails}');
-  expect(choice.choose([database], 1)).toEqual([]);
+  const selector = selectorFor(OLDEST_FIRST);
+  selector.isElsewhere = (key) => key.includes('{emails}');
+  expect(selector.choose([database], 1)).toEqual([]);
 });
 
 function longQueue(): Database {
@@ -173,16 +173,16 @@ function longQueue(): Database {
 test('a single cache key behind a long queue is evicted before the database is ruled out', () => {
   const database = longQueue();
   database.set('cached', 'value');
-  const choice = choiceBy(OLDEST_FIRST);
-  for (let calls = 0; choice.evictable([database]).length > 0; calls++) {
+  const selector = selectorFor(OLDEST_FIRST);
+  for (let calls = 0; selector.evictable([database]).length > 0; calls++) {
     expect(calls).toBeLessThan(50);
-    for (const { key } of choice.choose([database], 1)) database.delete(key);
+    for (const { key } of selector.choose([database], 1)) database.delete(key);
   }
   expect(database.has('cached', 0)).toBe(false);
   expect(database.size).toBe(50_001);
 
   database.set('cached later', 'value');
-  for (let calls = 0; choice.evictable([database]).length === 0; calls++) {
+  for (let calls = 0; selector.evictable([database]).length === 0; calls++) {
     expect(calls).toBeLessThan(1_000);
   }
 });

@@ -16,7 +16,7 @@ afterEach(() => void vi.restoreAllMocks());
  * One outcome per attempt; the last repeats. An error code rejects the change, anything else
  * applies it.
  */
-async function forward(fates: readonly string[]): Promise<[reply: Reply, applied: number]> {
+async function forward(outcomes: readonly string[]): Promise<[reply: Reply, applied: number]> {
   const [owner, other] = twoShards(FORWARDING_LEVEL);
   const { common } = owner.machine.slots;
   const { slots } = other.machine;
@@ -24,11 +24,11 @@ async function forward(fates: readonly string[]): Promise<[reply: Reply, applied
   slots.common.version = before;
   let attempts = 0;
   const ask = async (...words: string[]): Promise<Reply> => {
-    const fate = fates[attempts++] ?? fates.at(-1)!;
-    if (/^[A-Z]/.test(fate)) throw new RefusedError(fate);
+    const outcome = outcomes[attempts++] ?? outcomes.at(-1)!;
+    if (/^[A-Z]/.test(outcome)) throw new RefusedError(outcome);
     const answer = owner.writeOwn(0, FORWARDED_COMMAND, ...words.slice(3));
-    if (fate === 'lost') throw new Error('the connection ended');
-    if (fate !== 'unpropagated') slots.common.version = common.version;
+    if (outcome === 'lost') throw new Error('the connection ended');
+    if (outcome !== 'unpropagated') slots.common.version = common.version;
     return answer;
   };
   const server = new FakeServer();
@@ -58,6 +58,6 @@ it.each([
   [['unpropagated'], 'UNKNOWN', 1],
   [['TRYAGAIN'], 'CLUSTERDOWN', 0],
   [['MISCONF'], 'MISCONF', 0],
-])('a forwarded change whose attempts end as %j replies %j', async (fates, reply, applied) => {
-  expect(await forward(fates)).toEqual([reply, applied]);
+])('a forwarded change whose attempts end as %j replies %j', async (outcomes, reply, applied) => {
+  expect(await forward(outcomes)).toEqual([reply, applied]);
 });

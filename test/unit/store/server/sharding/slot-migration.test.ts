@@ -117,19 +117,22 @@ async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHos
   return host;
 }
 
-it.each([500, 2000])('preserves TTLs while the target\'s clock advances %i ms per second', async (ms) => {
-  await moveSlowly(() => ms);
-  expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
-  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
-  for (const key of ['last', 'late']) {
-    const left = source.machine.keyspace.database(0).expireAt(key) - source.time;
-    // Only the last steps may elapse at the target's clock rate, not the dozen before them.
-    const error = Math.abs(Number(target.read('PTTL', key)) - left);
-    expect(error, key).toBeLessThanOrEqual(6 * Math.abs(ms - 1000));
-  }
-});
+it.each([500, 2000])(
+  "preserves TTLs while the target's clock advances %i ms per second",
+  async (ms) => {
+    await moveSlowly(() => ms);
+    expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
+    target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
+    for (const key of ['last', 'late']) {
+      const left = source.machine.keyspace.database(0).expireAt(key) - source.time;
+      // Only the last steps may elapse at the target's clock rate, not the dozen before them.
+      const error = Math.abs(Number(target.read('PTTL', key)) - left);
+      expect(error, key).toBeLessThanOrEqual(6 * Math.abs(ms - 1000));
+    }
+  },
+);
 
-it('restarts the migration if the target\'s clock steps', async () => {
+it("restarts the migration if the target's clock steps", async () => {
   const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
   expect(host.problem).toBe('a clock was changed');
   expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });

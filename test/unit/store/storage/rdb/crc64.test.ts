@@ -5,7 +5,7 @@ import { Rng } from '../../../../../src/base/rng.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 
 /** An independent implementation that follows the definition bit by bit. */
-function slowly(bytes: Uint8Array): bigint {
+function referenceCrc64(bytes: Uint8Array): bigint {
   let crc = 0n;
   for (const byte of bytes) {
     crc ^= BigInt(byte);
@@ -29,7 +29,7 @@ describe('crc64', () => {
       const cut = rng.below(length + 1);
       crc.update(bytes, 0, cut);
       crc.update(bytes, cut);
-      expect(crc.digest().readBigUInt64LE()).toBe(slowly(bytes));
+      expect(crc.digest().readBigUInt64LE()).toBe(referenceCrc64(bytes));
     }
   });
 });

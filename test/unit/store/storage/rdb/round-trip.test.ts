@@ -82,7 +82,7 @@ describe('a snapshot', () => {
     }
   });
 
-  it('uses Valkey\'s encoding of field TTLs when written for Valkey', async () => {
+  it("uses Valkey's encoding of field TTLs when written for Valkey", async () => {
     const keyspace = new Keyspace();
     const hash = new HashValue();
     for (const field of ['a', 'b']) hash.set(field, `value of ${field}`);
