@@ -24,10 +24,10 @@ it.each<[string, (root: string) => void]>([
 });
 
 it.each([
-  ['integration/quorum', true],
+  ['integration/cluster/quorum', true],
   ['compat/mixture', true],
-  ['manual/upgrade', true],
-  ['offers/types', true],
+  ['docs/manual/upgrade', true],
+  ['releases/interfaces/types', true],
   ['compat/lists', false],
   ['unit/store/storage/record', false],
 ])('%s needs a build: %s', (name, expected) => {
