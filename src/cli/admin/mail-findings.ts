@@ -39,6 +39,28 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
 }
 
 export function pauseFindings(destinations: readonly DestinationStatus[], now: number): Finding[] {
+  const faulty = new Set(destinations.flatMap(({ nodes = [] }) => nodes));
+  const everywhere = destinations.filter(({ nodes }) => nodes === undefined);
+  return [
+    ...[...faulty].map((id) => faultyNode(id, destinations)),
+    ...sharedPauses(everywhere, now),
+  ];
+}
+
+function faultyNode(id: string, destinations: readonly DestinationStatus[]): Finding {
+  const [first, ...others] = destinations.filter(({ nodes }) => nodes?.includes(id));
+  const more = others.length === 0 ? '' : ` and ${amountText(others.length, 'other destination')}`;
+  return {
+    level: 'warning',
+    member: '',
+    what: `SMTP node ${id}: mail delivery fails for ${first?.name}${more}`,
+    advice:
+      "Other nodes take over that mail. Check this node's credentials, source address and TLS " +
+      'settings. helios-cli queue destinations shows the replies.',
+  };
+}
+
+function sharedPauses(destinations: readonly DestinationStatus[], now: number): Finding[] {
   const [first, ...others] = destinations.filter(({ until }) => until !== null && until > now);
   if (first === undefined) return [];
   const more = others.length === 0 ? '' : ` and ${amountText(others.length, 'other destination')}`;

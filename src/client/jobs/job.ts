@@ -4,6 +4,7 @@ import { OperationalError } from '../../base/errors.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { JsonText } from './json-text.js';
 import type { KeysOfJob } from './keys.js';
+import { LANE } from './lanes.js';
 import { HELD_UNTIL, INLINE_BYTES_MAX } from './lua.js';
 
 export interface NewJob<Payload = unknown> {
@@ -175,7 +176,7 @@ const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
 /** `link` encodes the job's parent, children and result TTL; see lua/adding.lua. */
 export function prepare(
-  job: NewJob,
+  job: NewJob & { readonly [LANE]?: string },
   now: number,
   { tries, reason }: FailureHistory = NO_FAILURES,
   link = '',
@@ -198,7 +199,7 @@ export function prepare(
   const keys = `${isInline ? 0 : 1} ${parts} ${idempotencyKey === undefined ? 0 : 1}`;
   const args = [
     id,
-    9 - integer('priority', priority, 0, 9),
+    `${9 - integer('priority', priority, 0, 9)}${job[LANE] ?? ''}`,
     job.group === undefined || job.group === '' ? '' : checkIdentifier('group', job.group),
     delayMs,
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',

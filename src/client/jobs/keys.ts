@@ -4,6 +4,7 @@
 //   <q>state     hash id -> the job's state record (lua/state.lua)
 //   <q>ready     zset, all scores 0: `<group> <position> <id>`, so each group is a range in order
 //   <q>turns     zset group -> position; the groups with ready jobs, the next one first
+//   <q>cursors:<group>  hash, whose turn it is among the lanes of a group (lua/lanes.lua)
 //   <q>held      zset group -> time at which its limits are rechecked; '' is the whole queue
 //   <q>delayed   zset id -> time at which it is ready; HELD_UNTIL in lua.ts for a held job
 //   <q>tokens    zset id -> token of its lease; negative if the lease was extended

@@ -39,6 +39,7 @@ import {
 } from './job.js';
 import { JobFeed } from './job-feed.js';
 import { QueueKeys } from './keys.js';
+import type { LanePolicy } from './lanes.js';
 import { OpenLeases } from './open-leases.js';
 import { JobParts } from './parts.js';
 import { Presence } from './presence.js';
@@ -216,6 +217,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     name: string,
     options: Partial<QueueOptions> = {},
     timing?: QueueTiming,
+    lanes?: LanePolicy,
   ) {
     this.name = queueName(name);
     // Each schedule listens, and Node.js warns above 10 listeners.
@@ -227,7 +229,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#store = withCommandTimeouts(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
-    this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found));
+    this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found), lanes);
     this.#wakeUps = new WakeUps(store, this.#keys, clock, blockDelayMs);
     this.#added = new Batch(
       writes,

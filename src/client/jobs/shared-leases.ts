@@ -3,6 +3,7 @@
 
 import type { BatchTiming } from './group-commit.js';
 import { DATA_BYTES_MAX, type Job } from './job.js';
+import type { LanePolicy } from './lanes.js';
 import { Batch, type QueueSteps } from './steps.js';
 
 interface LeaseRequest {
@@ -31,9 +32,11 @@ const JOBS_MAX = 1_000;
 export class SharedLeases {
   readonly #steps: QueueSteps;
   readonly #load: Load;
+  readonly #lanes: LanePolicy | undefined;
   readonly #calls: Batch<LeaseRequest, LeaseReply>;
 
-  constructor(steps: QueueSteps, timing: BatchTiming, load: Load) {
+  constructor(steps: QueueSteps, timing: BatchTiming, load: Load, lanes?: LanePolicy) {
+    this.#lanes = lanes;
     this.#steps = steps;
     this.#load = load;
     this.#calls = new Batch(timing, (asked) => this.#share(asked));
@@ -43,7 +46,13 @@ export class SharedLeases {
     const { max, maxBytes = Number.POSITIVE_INFINITY } = asked;
     // A size limit applies to a whole step, so a call that could reach it needs its own step.
     if (max * DATA_BYTES_MAX > maxBytes) return this.#take(asked, maxBytes);
-    return this.#calls.add(asked);
+    const reply = this.#calls.add(asked);
+    const lanes = this.#lanes;
+    if (lanes === undefined || lanes.avoidedGroups().length === 0) return reply;
+    return reply.then(async (found) => {
+      if (found.jobs.length === 0) await lanes.backOff();
+      return found;
+    });
   }
 
   async #share(asked: readonly LeaseRequest[]): Promise<readonly LeaseReply[]> {
@@ -68,8 +77,10 @@ export class SharedLeases {
     { max, leaseMs, keepsWatching }: LeaseRequest,
     maxBytes?: number,
   ): Promise<LeaseReply> {
-    const args = [max, leaseMs, keepsWatching ? 1 : 0];
-    const reply = await this.#steps.lease(maxBytes === undefined ? args : [...args, '', maxBytes]);
+    const args: (string | number)[] = [max, leaseMs, keepsWatching ? 1 : 0];
+    if (maxBytes !== undefined) args.push('', maxBytes);
+    else if (this.#lanes !== undefined) args.push('', '', this.#lanes.avoidedGroups().join(' '));
+    const reply = await this.#steps.lease(args);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');
     if (ids.length === 0) return { jobs: [], dueMs: dueMsOf(firstLine) };

@@ -23,7 +23,7 @@ import {
   newQueueId,
   type QueuedMessage,
 } from '../queue/queue.js';
-import { crashesBefore, type RetrySettings } from '../queue/retry.js';
+import { crashesBefore, parkedMs, type RetrySettings } from '../queue/retry.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { composeBounce, type Notice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
@@ -131,7 +131,7 @@ export class Delivery {
     const { id, facts, attempt: number } = message;
     const now = clock.now();
     const ageMs = now - facts.receivedAt;
-    const postponementMs = this.#scheduler.postponementMs(wait, ageMs);
+    const postponementMs = this.#scheduler.postponementMs(wait);
     const delayMs = Math.max(1, Math.ceil(Math.min(postponementMs, maxAgeMs - ageMs)));
     // An attempt that starts before it is due does not count, and keeps its due time.
     const progress = { dueAt: now + delayMs, early: facts.progress?.early ?? 0 };
@@ -143,7 +143,7 @@ export class Delivery {
     if (outcome.isLate || outcome.failed.length > 0) {
       return this.#conclude(job, message, head, outcome, attempt);
     }
-    const recorded = await this.#scheduler.requeue(job, wait, delayMs);
+    const recorded = await this.#scheduler.requeue(job, wait, parkedMs(this.#options, ageMs));
     if (recorded && job.reason !== wait.reason) {
       logAttempt(log, { ...attempt, recorded, bounce: null }, outcome);
     }

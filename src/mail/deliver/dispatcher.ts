@@ -52,7 +52,7 @@ export class Dispatcher {
     let permit: Permit | null = null;
     let result: SentTo;
     try {
-      const admitted = await this.#scheduler.admit(request);
+      const admitted = await this.#scheduler.admit(request, content.from);
       if (admitted.is === 'wait') return admitted;
       permit = admitted;
       result = await this.#nextHops.send(to, { ...content, to: recipients }, permit.slot.channel);
@@ -61,6 +61,9 @@ export class Dispatcher {
         if (permit !== null) await this.#scheduler.finish(permit);
         throw error;
       }
+      const mayBeOurFault = permit === null && error.code === 0;
+      const handover = mayBeOurFault ? await this.#scheduler.handOver(request, error) : null;
+      if (handover !== null) return handover;
       result = { ...refusedBy(recipients, error), server: error.server || to.name };
     }
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;

@@ -11,6 +11,7 @@ import type { JobStore } from '../../client/jobs/store.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import { deliveringNodes } from '../queue/destination-status.js';
 import type { LegacyMigration } from '../queue/legacy/migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
 import type { LimitSettings } from './routing/destination-limits.js';
@@ -36,7 +37,6 @@ const STEP_MS = 30_000;
 
 export class DeliveryWorker {
   readonly #options: DeliveryWorkerOptions;
-  readonly #slots: SlotStore;
   readonly #scheduler: Scheduler;
   readonly #delivery: Delivery;
   #worker: JobWorker | null = null;
@@ -45,15 +45,18 @@ export class DeliveryWorker {
   constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
     const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
-    this.#slots = new SlotStore(store, namespace, clock, {
+    const slots = new SlotStore(store, namespace, clock, {
       timeoutMs: STEP_MS,
       onDamage: (key, reason) =>
         log.error('Moved unexpected data out of a queue key', { key, reason }),
     });
     this.#scheduler = new Scheduler({
-      store: this.#slots,
+      store: slots,
       table: options.routing.limits,
       groupHints: options.queue.groupHints,
+      avoided: options.queue.avoided,
+      nodeId: options.nodeId,
+      deliveringNodes: () => deliveringNodes(store, namespace),
       servers: options.nextHops.servers,
       clock,
       log,
@@ -79,7 +82,7 @@ export class DeliveryWorker {
       else log.warn(INTERRUPTED, { id: job.id, reason });
     };
     // A restart or reload may have fixed the cause of a pause, such as a password.
-    this.#slots.resume().catch((error: unknown) => onError(error, null));
+    this.#scheduler.resume().catch((error: unknown) => onError(error, null));
     this.#limitDestinations().catch((error: unknown) => onError(error, null));
     const deliver = (job: Job, signal: AbortSignal): Promise<unknown> => this.#run(job, signal);
     const leaseMsOf = (job: Job): number => this.#delivery.leaseMsOf(job);
@@ -150,7 +153,7 @@ export class DeliveryWorker {
     try {
       const count = await queue.purge();
       if (count > 0) log.info('Deleted old failed messages', { count });
-      await this.#slots.sweep();
+      await this.#scheduler.sweep();
     } catch (error) {
       log.debug('Purge failed', { reason: reasonOf(error) });
     }

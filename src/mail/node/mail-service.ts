@@ -34,6 +34,7 @@ import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { QueueCapacity } from '../queue/capacity.js';
+import { GROUP_PREFIX } from '../queue/destination-status.js';
 import { LegacyMigration } from '../queue/legacy/migration.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
@@ -93,6 +94,8 @@ export class MailService {
   readonly #destinationOf = (recipient: string, sender = ''): string =>
     this.#routing.groupOf(recipient, sender);
   readonly #tokens: OAuthTokens;
+  /** Finds destinations at RCPT while the queue is full. */
+  #mxLookup: MxLookup | null = null;
   #removals: Timer | null = null;
   readonly metrics: SmtpMetrics;
   readonly refusals: RecentRefusals;
@@ -136,6 +139,7 @@ export class MailService {
       store: this.store,
       namespace: config.namespace,
       maxBytes: () => this.#parts.config.queueMaxBytes,
+      groupsOf: (recipient, sender) => this.#groupsOf(recipient, sender),
       clock,
       log: log.child('queue'),
     });
@@ -164,6 +168,7 @@ export class MailService {
     const { config } = files;
     this.store.useTls(files.storeTls);
     this.#routing = new Routing(config);
+    this.#mxLookup = null;
     this.limits.use(config.limits);
     this.#initLimitMetrics();
     this.relay = new RelayPolicy(config);
@@ -268,17 +273,31 @@ export class MailService {
     }
   }
 
-  #openNextHops(limits: PhaseLimits): NextHops {
-    const { config, random, nextHopCa, clientCertificate, log } = this.#parts;
-    const servers = new MxLookup({
+  /** The job groups of a recipient's mail before and after its MX lookup. */
+  async #groupsOf(recipient: string, sender: string): Promise<string[]> {
+    const { limits } = this.#routing;
+    const to = this.#routing.destinationOf(recipient, sender);
+    this.#mxLookup ??= this.#openMxLookup(DNS_MS);
+    const [host = ''] = await this.#mxLookup.namesOf(to);
+    return [limits.groupOf(to), GROUP_PREFIX + limits.limitsOf(to, host).name];
+  }
+
+  #openMxLookup(timeoutMs: number): MxLookup {
+    const { config, random } = this.#parts;
+    return new MxLookup({
       dns: config.nextHopDns,
-      timeoutMs: limits.connectMs,
+      timeoutMs,
       // With a smarthost, next_hop.port is the smarthost's port and does not apply to MX hosts.
       port: config.nextHopHost === null ? config.nextHopPort : SMTP_PORT,
       random,
       ownNames: () => [config.hostname, ...this.#surroundings.hostnames()],
       ownPort: this.#surroundings.smtpPort,
     });
+  }
+
+  #openNextHops(limits: PhaseLimits): NextHops {
+    const { config, nextHopCa, clientCertificate, log } = this.#parts;
+    const servers = this.#openMxLookup(limits.connectMs);
     const settings = {
       verify: config.nextHopVerify,
       ca: nextHopCa,

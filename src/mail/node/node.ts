@@ -252,6 +252,7 @@ export class SmtpNode {
           connections: this.#listener.active,
           accepted: this.service.callbacks.accepted,
           deliveries: this.#maintenance.deliveries,
+          delivers: this.#config.concurrency > 0,
           queue_bytes: capacity.use.bytes,
           queue_max_bytes: capacity.use.maxBytes,
           queue_refusal: capacity.use.refusal,
@@ -295,7 +296,10 @@ export class SmtpNode {
     const { queue, capacity } = this.service;
     return statusHandler(
       {
-        unready: () => [...this.#unready(), capacity.use.refusal].filter((why) => why !== ''),
+        unready: () => [
+          ...this.#unready(),
+          ...(capacity.use.refusesAll ? [capacity.use.refusal] : []),
+        ],
         registry: this.metrics.registry,
         sessions: async () => ({
           sessions: withNodeStates(await this.service.sessions.list(), await this.#readCluster()),

@@ -1,6 +1,7 @@
 // Backpressure for incoming mail. New mail gets 452 while the queue is at queue.max_size, or while
 // the store is out of memory or disk space. Both are measured in the background, so that MAIL needs
-// no round trip to the store.
+// no round trip to the store. A reserve above the limit stays open for destinations that hold
+// little of the queue, so that one dead destination does not stop all mail.
 
 import { reasonOf } from '../../base/errors.js';
 import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
@@ -9,7 +10,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize } from './default-size.js';
-import { queueBytes } from './queue-size.js';
+import { bytesByGroup, queueBytes } from './queue-size.js';
 
 export const NO_STORAGE = new SmtpReply(
   452,
@@ -22,6 +23,11 @@ const MEASURE_MS = 2_500;
 const MEASURE_SHARE = 1 / 32;
 /** A full queue accepts mail again below this share of the limit. */
 const RESUME_SHARE = 0.9;
+/** The reserve closes at this share of the limit, and reopens below the second. */
+const RESERVE_SHARE = 1.1;
+const RESERVE_RESUME_SHARE = 1.05;
+/** A destination that holds less than this share of the limit may use the reserve. */
+const SMALL_SHARE = 0.05;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
 
@@ -30,6 +36,8 @@ export interface CapacityOptions {
   readonly namespace: string;
   /** queue.max_size: null for the default, 0 for no limit. */
   readonly maxBytes: () => number | null;
+  /** The job groups in which mail for the recipient's destination may wait. */
+  readonly groupsOf: (recipient: string, sender: string) => Promise<readonly string[]>;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -38,8 +46,10 @@ export interface QueueUse {
   readonly bytes: number;
   /** 0 if there is no limit. */
   readonly maxBytes: number;
-  /** Why new mail is refused; empty if it is accepted. */
+  /** Why some or all new mail is refused; empty if it is accepted. */
   readonly refusal: string;
+  /** True if mail is refused whatever its destination. */
+  readonly refusesAll: boolean;
 }
 
 /** Why the store has refused a write for lack of space; empty for any other error. */
@@ -57,6 +67,9 @@ export class QueueCapacity {
   #acceptedBytes = 0;
   #defaultMaxBytes = Number.POSITIVE_INFINITY;
   #wasFull = false;
+  #wasReserveFull = false;
+  /** Read on demand while the queue is full, at most once per measurement. */
+  #groupBytes: Promise<ReadonlyMap<string, number>> | null = null;
   #shortage = '';
   #loggedRefusal = '';
   #loggedFailure = '';
@@ -87,6 +100,7 @@ export class QueueCapacity {
       bytes: this.#bytes,
       maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,
       refusal: this.#shortage || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
+      refusesAll: this.#shortage !== '' || this.#isReserveFull,
     };
   }
 
@@ -94,8 +108,24 @@ export class QueueCapacity {
   refuse(sender: string): SmtpReply | null {
     // A program can use the SMTP callbacks without starting the node.
     if (this.#timer === null) void this.measure();
-    const isFull = sender === '' ? this.#bytes >= BOUNCE_SHARE * this.#maxBytes : this.#isFull;
+    const isFull =
+      sender === '' ? this.#bytes >= BOUNCE_SHARE * this.#maxBytes : this.#isReserveFull;
     return isFull || this.#shortage !== '' ? NO_STORAGE : null;
+  }
+
+  /** The reply to RCPT if the queue is full and the recipient may not use the reserve. */
+  async refuseRecipient(sender: string, recipient: string): Promise<SmtpReply | null> {
+    if (sender === '' || !this.#isFull) return null;
+    const { store, namespace, groupsOf } = this.#options;
+    try {
+      this.#groupBytes ??= bytesByGroup(store, namespace);
+      const [bytes, groups] = await Promise.all([this.#groupBytes, groupsOf(recipient, sender)]);
+      const queued = [...new Set(groups)].reduce((sum, group) => sum + (bytes.get(group) ?? 0), 0);
+      return queued < SMALL_SHARE * this.#maxBytes ? null : NO_STORAGE;
+    } catch {
+      // Without the store or an MX record, the mail could not leave soon.
+      return NO_STORAGE;
+    }
   }
 
   noteAccepted(bytes: number): void {
@@ -123,6 +153,11 @@ export class QueueCapacity {
     return this.#bytes >= this.#maxBytes * (this.#wasFull ? RESUME_SHARE : 1);
   }
 
+  get #isReserveFull(): boolean {
+    const share = this.#wasReserveFull ? RESERVE_RESUME_SHARE : RESERVE_SHARE;
+    return this.#bytes >= share * this.#maxBytes;
+  }
+
   async #measure(): Promise<void> {
     const { store, log } = this.#options;
     if (!store.up) return;
@@ -130,6 +165,8 @@ export class QueueCapacity {
     const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
     if (failed !== undefined) this.#logFailure(failed.reason);
     this.#wasFull = this.#isFull;
+    this.#wasReserveFull = this.#isReserveFull;
+    this.#groupBytes = null;
     const { refusal: reason, bytes, maxBytes } = this.use;
     if (reason === this.#loggedRefusal) return;
     this.#loggedRefusal = reason;

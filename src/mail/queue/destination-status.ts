@@ -1,6 +1,7 @@
 // Which destinations are throttled or paused, for helios-cli, the dashboard and metrics.
 // slot-store.ts describes the keys.
 
+import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { DestinationStatus } from './mail-entry.js';
 
@@ -8,6 +9,9 @@ type Commands = Pick<JobStore, 'command'>;
 
 /** Prefix of the job groups that the scheduler manages. 0.3.0 nodes create no such groups. */
 export const GROUP_PREFIX = '>';
+
+/** Ends the field of a pause record that lists paths. 0.4.0 nodes write no such records. */
+export const PAUSE_SUFFIX = ' *';
 
 /** Maximum entries per state. This bounds the number of time series in metrics. */
 const LISTED_MAX = 100;
@@ -20,12 +24,21 @@ interface DestinationRecord {
 }
 
 interface PauseRecord {
+  readonly paths?: Readonly<Record<string, { readonly round: number; readonly nodes: object }>>;
   readonly endsAt: number;
   readonly reason: string;
 }
 
 export function schedulerKey(namespace: string, name: string): string {
   return `${namespace}{q}:${name}`;
+}
+
+/** The ids of the nodes that lease mail. Older nodes do not say, and are assumed to. */
+export async function deliveringNodes(store: Commands, namespace: string): Promise<string[]> {
+  const { nodes } = await lookAtCluster(store, namespace);
+  return nodes
+    .filter(({ state, facts }) => state === 'active' && facts.delivers !== false)
+    .map(({ id }) => id);
 }
 
 /** Ends all pauses. */
@@ -56,7 +69,12 @@ export async function restrictedDestinations(
     recordsOf<PauseRecord>(store, keyOf('pauses'), paused.sort()),
     recordsOf<DestinationRecord>(store, keyOf('destinations'), throttled.sort()),
   ]);
-  return [...pauses.map(pausedStatus), ...destinations.map(throttledStatus)];
+  const nodes =
+    pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
+  return [
+    ...pauses.map((pause) => pausedStatus(pause, nodes ?? [])),
+    ...destinations.map(throttledStatus),
+  ];
 }
 
 async function recordsOf<T>(store: Commands, key: string, names: string[]): Promise<[string, T][]> {
@@ -65,9 +83,18 @@ async function recordsOf<T>(store: Commands, key: string, names: string[]): Prom
   return texts.flatMap((text, at) => (text === null ? [] : [[names[at]!, JSON.parse(text) as T]]));
 }
 
-function pausedStatus([name, { endsAt, reason }]: [string, PauseRecord]): DestinationStatus {
+function pausedStatus(
+  [field, { paths = {}, endsAt, reason }]: [string, PauseRecord],
+  delivering: readonly string[],
+): DestinationStatus {
+  const name = field.endsWith(PAUSE_SUFFIX) ? field.slice(0, -PAUSE_SUFFIX.length) : field;
   const cause = name.startsWith('login ') ? 'login' : 'failures';
-  return { name, state: 'paused', cause, connections: 0, until: endsAt, reason };
+  const status = { name, state: 'paused', cause, connections: 0, until: endsAt, reason } as const;
+  const pausesOf = (id: string) => Object.values(paths).filter((pause) => id in pause.nodes);
+  const nodes = delivering.filter((id) => pausesOf(id).some(({ round }) => round > 0)).sort();
+  const hasHealthyNode = !('*' in paths) && delivering.some((id) => pausesOf(id).length === 0);
+  if (!hasHealthyNode || nodes.length === 0) return status;
+  return { ...status, nodes, reason: `only on ${nodes.join(', ')}: ${reason}` };
 }
 
 function throttledStatus([name, record]: [string, DestinationRecord]): DestinationStatus {

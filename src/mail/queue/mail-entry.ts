@@ -56,6 +56,8 @@ export interface DestinationStatus {
   readonly connections: number;
   /** When a pause allows the next probe, ms since 1970. */
   readonly until: number | null;
+  /** The paused nodes, if other nodes have no such failures. */
+  readonly nodes?: readonly string[];
   readonly reason: string;
 }
 

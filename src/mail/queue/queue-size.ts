@@ -3,8 +3,9 @@
 // random sample of jobs, at a cost that does not grow with the queue.
 
 import { QueueKeys } from '../../client/jobs/keys.js';
-import { type JobRecord, readStates } from '../../client/jobs/records.js';
+import { type JobRecord, loadStates, readStates } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { messageIdOf } from './bodies.js';
 import { PART_BYTES } from './queue.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -23,6 +24,23 @@ export async function queueBytes(store: Commands, namespace: string): Promise<nu
   return Math.round(messages + bodies);
 }
 
+/** The bytes of each job group. A body that several jobs share counts in full for each. */
+export async function bytesByGroup(
+  store: Commands,
+  namespace: string,
+): Promise<Map<string, number>> {
+  const { jobs, scale } = await sampleOf(store, new QueueKeys(namespace, 'q'));
+  const ids = jobs.flatMap(({ id }) => [id, messageIdOf(id)]);
+  const bodies = await loadStates(store, new QueueKeys(namespace, 'bodies'), ids);
+  const groups = new Map<string, number>();
+  for (const [at, { state }] of jobs.entries()) {
+    const body = bodies[2 * at] ?? bodies[2 * at + 1];
+    const bytes = JOB_OVERHEAD_BYTES + state.size + (body ? bodyBytes(body) : 0);
+    groups.set(state.job.group, (groups.get(state.job.group) ?? 0) + scale * bytes);
+  }
+  return groups;
+}
+
 /** Older versions do not record the size of a body. Its last part is half full on average. */
 function bodyBytes({ data, job }: JobRecord): number {
   return Number(/"bytes":(\d+)/.exec(data ?? '')?.[1] ?? (job.parts - 0.5) * PART_BYTES);
@@ -33,14 +51,23 @@ async function sumOver(
   keys: QueueKeys,
   bytesOf: (state: JobRecord) => number,
 ): Promise<number> {
+  const { jobs, scale } = await sampleOf(store, keys);
+  return scale * jobs.reduce((sum, { state }) => sum + JOB_OVERHEAD_BYTES + bytesOf(state), 0);
+}
+
+/** Each job of the sample stands for `scale` jobs of the queue. */
+async function sampleOf(
+  store: Commands,
+  keys: QueueKeys,
+): Promise<{ jobs: { id: string; state: JobRecord }[]; scale: number }> {
   const key = keys.named('state');
   const count = Number(await store.command('hlen', key));
-  if (count === 0) return 0;
-  const pairs = (await store.command('hrandfield', key, SAMPLE_JOBS, 'WITHVALUES')) as string[];
-  const sample = readStates(pairs.flat().filter((_, at) => at % 2 === 1));
-  let sum = 0;
-  for (const state of sample) {
-    if (state !== null && !state.isDead) sum += JOB_OVERHEAD_BYTES + bytesOf(state);
-  }
-  return sample.length < SAMPLE_JOBS ? sum : (sum * count) / sample.length;
+  if (count === 0) return { jobs: [], scale: 1 };
+  const reply = (await store.command('hrandfield', key, SAMPLE_JOBS, 'WITHVALUES')) as string[];
+  const pairs = reply.flat();
+  const states = readStates(pairs.filter((_, at) => at % 2 === 1));
+  const jobs = states.flatMap((state, at) =>
+    state === null || state.isDead ? [] : [{ id: pairs[2 * at]!, state }],
+  );
+  return { jobs, scale: states.length < SAMPLE_JOBS ? 1 : count / states.length };
 }

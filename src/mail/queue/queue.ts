@@ -6,15 +6,18 @@
 
 import { GroupCommit } from '../../client/jobs/group-commit.js';
 import type { Job, NewJob } from '../../client/jobs/job.js';
+import { LANE } from '../../client/jobs/lanes.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { systemClock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { dsnFor } from '../message/dsn.js';
 import type { ReceivedMessage } from '../message/envelope.js';
+import { AvoidedGroups } from './avoided-groups.js';
 import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
 import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
+import { senderLane } from './sender-lane.js';
 
 /** Size of a body part, and the limit for all inline copies of a body together. */
 export const PART_BYTES = 64 * 1024;
@@ -103,7 +106,11 @@ export interface Content extends Body {
   readonly failures: readonly RecipientFailure[];
 }
 
-export type MailJob = NewJob & { readonly id: string; readonly payload: Content };
+export type MailJob = NewJob & {
+  readonly id: string;
+  readonly payload: Content;
+  readonly [LANE]: string;
+};
 
 /** The job queue's maximum. Delivery enforces it itself, so that the sender gets a bounce. */
 export const ATTEMPTS_MAX = 1_000;
@@ -127,6 +134,7 @@ export class MailQueue {
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
   readonly groupHints: GroupHints;
+  readonly avoided: AvoidedGroups;
 
   constructor(store: JobStore, prefix: string, settings: QueueSettings) {
     const { onDamage, commitTimeoutMs } = settings;
@@ -135,9 +143,16 @@ export class MailQueue {
     const clock = store.clock ?? systemClock;
     const timing = new GroupCommit(clock);
     this.groupHints = new GroupHints(clock);
+    this.avoided = new AvoidedGroups(clock);
     this.#intake = new JobQueue(store, 'q', intake, timing);
     this.#bodies = new Bodies(store, 'q', intake);
-    this.jobs = new JobQueue(store, 'q', { prefix, onDamage, timeoutMs: RECORD_MS }, timing);
+    this.jobs = new JobQueue(
+      store,
+      'q',
+      { prefix, onDamage, timeoutMs: RECORD_MS },
+      timing,
+      this.avoided,
+    );
   }
 
   /** Stores a part of an uncommitted message. */
@@ -367,5 +382,11 @@ export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFac
 
 function jobOf(id: string, group: string, facts: MessageFacts, body: Body): MailJob {
   const payload: Content = { facts, failures: [], ...body };
-  return { id, payload, attempts: ATTEMPTS_MAX, group: /^[!-~]{1,200}$/.test(group) ? group : '' };
+  return {
+    id,
+    payload,
+    attempts: ATTEMPTS_MAX,
+    group: /^[!-~]{1,200}$/.test(group) ? group : '',
+    [LANE]: senderLane(facts),
+  };
 }

@@ -289,11 +289,11 @@ export class SmtpCallbacks {
     const isRepeated = this.proxied.isRepeated(session.id);
     const refusal = isRepeated
       ? null
-      : await admission.recipient(
+      : ((await admission.recipient(
           identityOf(session),
           senderOf(session),
           isPostmaster ? address.address : full,
-        );
+        )) ?? (await this.#options.capacity.refuseRecipient(senderOf(session), full)));
     if (refusal === null) address.address = full;
     return refusal;
   }

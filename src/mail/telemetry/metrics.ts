@@ -169,9 +169,16 @@ export function addDestinationMetrics(registry: Registry, store: Store, namespac
       const found = store.up ? await restrictedDestinations(store, namespace).catch(() => []) : [];
       this.reset();
       for (const { name, state, cause } of found) {
-        // Metrics need no password, so they do not reveal user names.
+        // Metrics need no password, so they do not reveal logins or senders.
         this.set(
-          { destination: name.replace(/(?<=^login) .*(?= at )| as .*/, ''), state, cause },
+          {
+            destination: name.replace(
+              /(?<=^login) .*(?= at )|(?: as | for sender |\/login:).*/,
+              '',
+            ),
+            state,
+            cause,
+          },
           1,
         );
       }

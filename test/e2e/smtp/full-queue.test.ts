@@ -105,7 +105,7 @@ for (const [name, start, isInstalled] of [
       await accept(node, 0.2 * MB);
       expect(await sendOne(node.smtpPort)).toMatch(NO_STORAGE);
       expect(await doctor(node)).toMatch(/^problem: new mail gets 452/);
-      expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
+      expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
       const metrics = await node.metrics.registry.metrics();
       expect(metrics).toMatch(/^queue_size_bytes\S* 11\d{5}$/m);
       expect(metrics).toMatch(/^queue_max_size_bytes\S* 1048576$/m);

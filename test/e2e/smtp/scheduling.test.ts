@@ -284,7 +284,8 @@ describe('a destination that keeps failing', () => {
     onTestFinished(() => redis.disconnect());
     const q = 'helios:mail:{q}:';
     for (const key of ['destination-expiry', 'pause-expiry']) {
-      expect(await redis.zadd(q + key, 'XX', 'CH', 0, hop.address)).toBe(1);
+      const [name = ''] = await redis.zrangebyscore(q + key, '-inf', '+inf');
+      expect(await redis.zadd(q + key, 'XX', 'CH', 0, name)).toBe(1);
     }
     const options = { timeoutMs: 10_000, onDamage: () => {} };
     await new SlotStore(rig.nodes[0]!.service.store, 'helios:mail:', systemClock, options).sweep();

@@ -22,7 +22,12 @@ function mail(): Promise<string> {
     activeDeliveries: () => 1,
     depth: () => Promise.reject(new Error('not connected')),
   });
-  addCapacityMetrics(metrics.registry, () => ({ bytes: 0, maxBytes: 0, refusal: '' }));
+  addCapacityMetrics(metrics.registry, () => ({
+    bytes: 0,
+    maxBytes: 0,
+    refusal: '',
+    refusesAll: false,
+  }));
   addClusterMetrics(metrics.registry, () => EMPTY_VIEW);
   return metricsText(metrics.registry);
 }

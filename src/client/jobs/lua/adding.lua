@@ -35,7 +35,7 @@ local function add(key, at, seq)
   if not state then return '?' end
   local position = positionOf(digit, seq)
   if delay == '0' then
-    toReady(id, group, position)
+    toReady(id, group, position, seq)
   else
     delayed[#delayed + 1] = math.min(now + delay, HELD_UNTIL)
     delayed[#delayed + 1] = id

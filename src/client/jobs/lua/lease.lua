@@ -2,6 +2,8 @@
 --- round-robin, and the jobs of a group by priority and age. `wasBusy` is 'busy' if the worker has
 --- just finished a job, in which case `tokens` has already been read.
 --- `bytesLeft` optionally limits the total size of the jobs, but the first job always fits.
+--- `avoided` is given for a queue with lanes (lanes.lua): the groups to leave to other workers,
+--- separated by spaces.
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
@@ -10,7 +12,8 @@
 --- include step clock state following limits
 local max, leaseMs, keepsWatching = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1'
 local wasBusy, bytesLeft = ARGV[5] == 'busy', ARGV[6] and tonumber(ARGV[6])
-local SMALL_BATCH = 32
+local avoided = ARGV[7]
+local SMALL_BATCH, AVOIDED_POLL_MS = 32, 250
 local paused, whole, usual, listening =
   unpack(call('HMGET', SETTINGS, 'paused', 'limit:', 'limit: group', 'listened'))
 listened = listening
@@ -30,6 +33,14 @@ local turn = call('INCR', SEQ)
 local token = format('%.0f', turn)
 local reply, tokens, given = { token }, {}, 0
 local isFull = false
+-- If the group has several lanes, pops `count` jobs in turn into `found`, and returns true.
+local function popLanes(group, found, count)
+  local tail = call('ZREVRANGEBYLEX', READY, '(' .. group .. '!', '[' .. found[1], 'LIMIT', 0, 1)[1]
+  if sub(tail, 1, #group + 16) == sub(found[1], 1, #group + 16) then return false end
+  --- include lanes
+  for i = 1, count do found[i] = popInTurn(READY, group) end
+  return true
+end
 -- Leases count of the jobs found at the head of a group. They must have the same priority.
 -- `isAlone`: no other group waits for its turn.
 local function take(group, found, count, isAlone)
@@ -37,7 +48,8 @@ local function take(group, found, count, isAlone)
   local at, last = #group + 2, math.min(#found, count)
   local function digitOf(i) return found[i] and sub(found[i], at, at) end
   local digit = digitOf(1)
-  if digitOf(last) ~= digit then
+  local isPopped = avoided and #found > count and popLanes(group, found, count)
+  if not isPopped and digitOf(last) ~= digit then
     last = 1
     while digitOf(last + 1) == digit do last = last + 1 end
   end
@@ -56,16 +68,17 @@ local function take(group, found, count, isAlone)
     tokens[given * 2 - 1], tokens[given * 2] = token, id
   end
   if last == 0 then return end
-  if last == 1 then
+  if last == 1 and not isPopped then
     call('ZREM', READY, found[1])
-  else
+  elseif not isPopped then
     call('ZREMRANGEBYLEX', READY, '[' .. found[1], '[' .. found[last])
   end
   local following = digitOf(last + 1)
   if not following then
     call('ZREM', TURNS, group)
   elseif following ~= digit or not isAlone then
-    call('ZADD', TURNS, positionOf(tonumber(following) or 0, turn or call('INCR', SEQ)), group)
+    local nextDigit = match(following, '%d') or '0'
+    call('ZADD', TURNS, positionOf(nextDigit, turn or call('INCR', SEQ)), group)
     turn = nil
   end
   if group ~= '' then
@@ -78,10 +91,10 @@ local leased = (whole or not wasBusy) and call('ZCARD', TOKENS)
 local want, again = room('', whole, leased, max)
 if want < 1 then hold('', again) end
 local share = want > 1 and math.max(1, math.floor(want / math.max(1, call('ZCARD', TURNS)))) or 1
-local visits = max + 100
+local visits, skipped = max + 100, 0
 while given < want and visits > 0 and not isFull do
   visits = visits - 1
-  local group, other = unpack(call('ZRANGE', TURNS, '0', '1'))
+  local group, other = unpack(call('ZRANGE', TURNS, skipped, skipped + 1))
   if not group then break end
   local count, later = math.min(share, want - given), nil
   if group ~= '' then
@@ -93,6 +106,8 @@ while given < want and visits > 0 and not isFull do
   if count < 1 then
     call('ZREM', TURNS, group)
     hold(group, later)
+  elseif avoided and (' ' .. avoided .. ' '):find(' ' .. group .. ' ', 1, true) then
+    skipped, visits = skipped + 1, visits + 1
   else
     local from, to = '[' .. group .. ' ', '(' .. group .. '!'
     take(group, call('ZRANGEBYLEX', READY, from, to, 'LIMIT', '0', count + 1), count, not other)
@@ -100,7 +115,7 @@ while given < want and visits > 0 and not isFull do
 end
 
 local function nextDue()
-  local wait = visits == 0 and 0 or -1
+  local wait = visits == 0 and 0 or skipped > 0 and AVOIDED_POLL_MS or -1
   for _, key in ipairs(isTimed and { DELAYED, LEASED, HELD } or {}) do
     local time = call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
     if time and (wait < 0 or time - now < wait) then wait = math.max(0, math.ceil(time - now)) end
@@ -111,7 +126,9 @@ end
 -- Other workers must learn of a lease that could expire before their next poll.
 local isShortLease = leaseMs + 0 < LOOK_MS
 local isWatched = keepsWatching and given < want and visits > 0 and not isShortLease
+  and skipped == 0
 if isWatched then call('DEL', WAKE) end
+if skipped > 0 then call('ZADD', WAKE, 0, 1) end
 if given == 0 then return done(nextDue()) end
 
 call('ZADD', TOKENS, unpack(tokens))

@@ -5,7 +5,7 @@ local function lineUp(group)
   local from, to = '[' .. group .. ' ', '(' .. group .. '!'
   local first = call('ZRANGEBYLEX', READY, from, to, 'LIMIT', 0, 1)[1]
   if first then
-    call('ZADD', TURNS, tonumber(sub(first, #group + 2, #group + 16)) or 0, group)
+    call('ZADD', TURNS, rankOf(sub(first, #group + 2, #group + 16)), group)
   else
     call('ZREM', TURNS, group)
   end

@@ -23,7 +23,7 @@ for i, id in ipairs(ids) do
     end
   elseif isWanted then
     if place == 'd' then job.tries = 0 end
-    job.place, job.token, job.position = 'w', 0, positionOf(sub(job.position, 1, 1), seq + i)
+    job.place, job.token, job.position = 'w', 0, behind(job, seq + i)
     toReady(id, job.group, job.position)
     states[#states + 1] = id
     states[#states + 1] = textOf(job)

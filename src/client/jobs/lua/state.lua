@@ -6,7 +6,8 @@
 --- record is left unchanged to save writes. Older versions wrote l. The token belongs to the
 --- last expired lease, so that a late ack succeeds if no other worker has leased the job since.
 --- It is 0 after a nack or release. A position is 9 minus the priority, followed by a sequence
---- number of 14 digits. It is also the rank of the job's group.
+--- number of 14 digits. It is also the rank of the job's group. lanes.lua describes the positions
+--- of jobs in lanes.
 local function parse(text)
   local place, token, group, position, tries, attempts, sizes, reason, data =
     match(text or '', '^([wld])(%d+) (%S*) (%d+) (%d+) (%d+) (%d+ %d+) ([^\n]*)(.*)$')
@@ -27,6 +28,8 @@ end
 local function save(id, job) call('HSET', STATE, id, textOf(job)) end
 local million, start = -1, ''
 local function positionOf(digit, seq)
+  -- A new job in a lane brings its whole position.
+  if #digit > 1 then return digit end
   local low = seq % 1e6
   if seq - low ~= million then
     million = seq - low
@@ -34,6 +37,12 @@ local function positionOf(digit, seq)
   end
   return digit .. start .. format('%06d', low)
 end
-local function behind(job)
-  return positionOf(sub(job.position, 1, 1), call('INCR', SEQ))
+local function isLane(position) return sub(position, 2, 2) == '9' end
+local function behind(job, seq)
+  if isLane(job.position) then return sub(job.position, 1, 14) .. '1' end
+  return positionOf(sub(job.position, 1, 1), seq or call('INCR', SEQ))
+end
+local function rankOf(position, seq)
+  if isLane(position) then position = positionOf(sub(position, 1, 1), seq or call('INCR', SEQ)) end
+  return tonumber(position) or 0
 end

@@ -110,7 +110,7 @@ export class MxLookup {
       const found = await lookup(name, { all: true, family });
       return found.slice(0, ADDRESSES_MAX).map(({ address }) => ({ name, address, port }));
     } catch (error) {
-      throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`);
+      throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`, '', 'unreachable');
     }
   }
 
@@ -199,7 +199,8 @@ function temporary(errors: readonly { readonly error: SendError }[]): SendError 
 }
 
 function lacksFamily(name: string, family: number): SendError {
-  return new SendError(0, `4.4.4 ${name} has no IPv${family} address to match the source address`);
+  const reason = `4.4.4 ${name} has no IPv${family} address to match the source address`;
+  return new SendError(0, reason, '', 'unreachable');
 }
 
 function loopError(domain: string): SendError {

@@ -15,6 +15,7 @@ interface Routed {
   readonly name: string;
   readonly host: NextHop | null;
   readonly domain: string;
+  readonly login: { readonly user: string } | null;
 }
 
 export interface DestinationLimits {
@@ -25,6 +26,8 @@ export interface DestinationLimits {
   readonly rate: number;
   /** 0: no limit. */
   readonly messagesPerConnection: number;
+  /** If the limits above are per login: the configured limits of all logins together. */
+  readonly shared?: Pick<DestinationLimits, 'name' | 'concurrency' | 'rate'>;
 }
 
 export interface DestinationRule {
@@ -48,6 +51,8 @@ function provider(name: string, concurrency: number, messages: number, rate = 0)
 
 const GOOGLE = provider('google.com', 10, 50);
 const MICROSOFT_365 = provider('mail.protection.outlook.com', 10, 50);
+/** These limits apply per login. */
+const MICROSOFT_MAILBOX = provider('smtp.office365.com', 3, 30, 30);
 
 /** Built-in limits by MX host or smarthost, as listed in docs/mail/delivery.md. */
 const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
@@ -59,7 +64,7 @@ const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['.yahoodns.net', provider('yahoodns.net', 5, 20)],
   ['.icloud.com', provider('icloud.com', 5, 5)],
   ['.orange.fr', provider('orange.fr', 2, 100)],
-  ['smtp.office365.com', provider('smtp.office365.com', 3, 30, 30)],
+  ['smtp.office365.com', MICROSOFT_MAILBOX],
 ]);
 
 /** A job group has at most 200 characters. */
@@ -69,8 +74,11 @@ export class LimitTable {
   readonly #settings: LimitSettings;
   readonly #byDomain = new Map<string, DestinationRule>();
   readonly #byHost = new Map<string, DestinationRule>();
+  readonly #hostUserOf: (host: NextHop) => string | undefined;
 
-  constructor(settings: LimitSettings) {
+  /** `hostUserOf` returns the login for senders that have none of their own. */
+  constructor(settings: LimitSettings, hostUserOf: (host: NextHop) => string | undefined) {
+    this.#hostUserOf = hostUserOf;
     this.#settings = settings;
     for (const rule of settings.destinations) {
       (rule.by === 'domain' ? this.#byDomain : this.#byHost).set(rule.pattern, rule);
@@ -98,7 +106,13 @@ export class LimitTable {
       messagesPerConnection: known?.messagesPerConnection ?? 0,
     };
     const ofHost = withRule(defaults, this.#ruleOfHost(host));
-    return withRule(ofHost, findDomain(this.#byDomain, to.domain));
+    const limits = withRule(ofHost, findDomain(this.#byDomain, to.domain));
+    if (limits !== defaults || known !== MICROSOFT_MAILBOX || to.host === null) return limits;
+    const user = to.login?.user.toLowerCase();
+    // The host's own login keeps the plain name, under which 0.4.0 nodes count all logins.
+    const isHostUser = user === this.#hostUserOf(to.host)?.toLowerCase();
+    const name = isHostUser ? limits.name : shortened(`${limits.name}/login:${user}`);
+    return { ...limits, name, shared: { name: `${limits.name}/all`, concurrency, rate } };
   }
 
   #ruleOfHost(host: string): DestinationRule | undefined {

@@ -68,7 +68,7 @@ export class Routing {
   readonly #ownDomains = new Map<string, true>();
 
   constructor(settings: RoutingSettings) {
-    this.limits = new LimitTable(settings);
+    this.limits = new LimitTable(settings, (host) => this.#loginAt(host)?.user);
     this.#settings = settings;
     this.#routes = new Map(settings.nextHopRoutes);
     this.#senderRoutes = new Map(settings.nextHopSenderRoutes);

@@ -6,7 +6,8 @@
 // - Every connection needs a slot (slot-pool.ts). Slots make the limits exact, including idle
 //   connections and fallback deliveries.
 //
-// A pause covers only the scope that failed: a set of servers, a login, or a recipient domain.
+// A pause covers only the scope that failed (scopes.ts). Its mail is handed over to other nodes if
+// any of them may succeed, and is parked otherwise (unparker.ts).
 
 import { reasonOf } from '../../../base/errors.js';
 import { StoreUnavailableError } from '../../../client/connection/store.js';
@@ -14,26 +15,36 @@ import type { Job } from '../../../client/jobs/job.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
-import { domainOf } from '../../address/domains.js';
+import type { AvoidedGroups } from '../../queue/avoided-groups.js';
 import { GROUP_PREFIX } from '../../queue/destination-status.js';
 import type { GroupHints } from '../../queue/group-hints.js';
+import type { Content } from '../../queue/queue.js';
+import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
-import { NO_FEEDBACK, type Signal } from '../feedback.js';
-import {
-  type DestinationLimits,
-  type LimitTable,
-  shortened,
-} from '../routing/destination-limits.js';
+import { NO_FEEDBACK } from '../feedback.js';
+import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
 import { oneLine } from '../smtp/sending.js';
+import { PauseScopes, type ScopedRoute } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
-import { PAUSE_MS_MAX, type SlotReply, type SlotStore } from './slot-store.js';
+import {
+  PAUSE_MS_MAX,
+  PAUSED_REASON,
+  type PausedReply,
+  type ReportReply,
+  type SlotReply,
+  type SlotStore,
+} from './slot-store.js';
+import { Unparker } from './unparker.js';
 
 export interface SchedulerOptions {
   readonly store: SlotStore;
   readonly table: LimitTable;
   readonly groupHints: GroupHints;
+  readonly avoided: AvoidedGroups;
+  readonly nodeId: string;
+  readonly deliveringNodes: () => Promise<readonly string[]>;
   readonly servers: Pick<MxLookup, 'namesOf'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -50,16 +61,11 @@ export interface DeliveryRequest {
   readonly isLastAttempt: boolean;
 }
 
-interface Scopes {
-  readonly servers: string;
-  readonly login: string | undefined;
-  /** Undefined if the recipients have several domains. */
-  readonly domain: string | undefined;
-}
-
 interface Plan {
   readonly limits: DestinationLimits;
-  readonly scopes: Scopes;
+  readonly route: ScopedRoute;
+  /** False if the message has to be settled by this node. */
+  readonly mayHandOver: boolean;
 }
 
 export interface Permit extends Plan {
@@ -70,10 +76,15 @@ export interface Permit extends Plan {
 /** Why a delivery cannot start now. */
 export interface Wait {
   readonly is: 'wait';
-  readonly destination: string;
-  /** 0 if the message only waits for its turn. */
+  /** The job group in which the message waits. */
+  readonly group: string;
+  /** 0 if the message only waits for its turn, or for another node. */
   readonly pauseMs: number;
   readonly reason: string;
+  /** The name under which a paused message is parked. */
+  readonly parking?: string;
+  /** The message is left to other nodes: this node has just failed, or is paused for so long. */
+  readonly handover?: 'failed' | { readonly pauseMs: number };
 }
 
 /** How long a worker waits for a slot or for a probe's result before it requeues its message. */
@@ -86,27 +97,40 @@ const FAILURES_TO_PAUSE = 5;
 const FIRST_PAUSE_MS = 10_000;
 /** Providers lock an account after a few refused logins in quick succession. */
 const FIRST_LOGIN_PAUSE_MS = 60_000;
-const POSTPONE_MS_MAX = 3_600_000;
+const POSTPONE_MS_MIN = 1_000;
+const PEERS_CACHE_MS = 500;
+/** After a failure, other nodes get this long to take the message before this node tries again. */
+const HANDOVER_MS = 1_000;
+const HANDED_OVER = 'handed over: ';
+const CONNECTION_LIMIT =
+  /too many (?:\w+ ){0,2}(?:connections|sessions)|concurren|connection limit/i;
+const PERMANENT_REPLY = /(?:^|: )5\d\d[ -]/;
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
   readonly #pool: SlotPool;
+  readonly #scopes: PauseScopes;
+  readonly #unparker: Unparker;
   /** No pause delays mail for longer than the retry schedule would. */
   readonly #longestRetryMs: number;
   /** Destinations that had no free slot a moment ago. Asking again would only load the store. */
   readonly #recentlyFull = new Set<string>();
+  #peers: { readonly ids: Promise<string[]>; readonly until: number } | null = null;
   #isClosed = false;
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
-    this.#pool = new SlotPool({ ...options, onError: (error) => this.#logStoreError(error) });
+    const onError = (error: unknown): void => this.#logStoreError(error);
+    this.#pool = new SlotPool({ ...options, onError });
+    this.#scopes = new PauseScopes(options.nodeId, options.clock);
+    this.#unparker = new Unparker(options.store, options.clock, onError);
     this.#longestRetryMs = Math.max(1, ...options.retryScheduleMs.filter(Number.isFinite));
   }
 
   /** Every permit must be passed to finish(). Rejects with SendError if the MX lookup fails. */
-  async admit(request: DeliveryRequest): Promise<Permit | Wait> {
+  async admit(request: DeliveryRequest, sender: string): Promise<Permit | Wait> {
     const { clock } = this.#options;
-    const plan = await this.#planOf(request);
+    const plan = await this.#planOf(request, sender);
     const { name } = plan.limits;
     const key = connectionKey(request.to);
     const deadline = clock.monotonic() + WAIT_MS;
@@ -124,9 +148,9 @@ export class Scheduler {
       if (reply.is === 'granted') return permit;
       wasFull = reply.is === 'full';
       const mayEndSoon = wasFull || (reply.is === 'probing' && reply.ms < WAIT_MS);
-      if (!mayEndSoon || this.#isClosed || clock.monotonic() >= deadline) {
-        return 'reason' in reply ? pausedWait(name, reply) : turnWait(name);
-      }
+      const wait = 'reason' in reply ? await this.#pausedWait(plan, reply) : turnWait(name);
+      if (!mayEndSoon || wait.handover || this.#isClosed || clock.monotonic() >= deadline)
+        return wait;
       // A slot may have become idle while the store was answering.
       if (wasFull && this.#pool.hasIdle(name)) continue;
       await this.#pool.untilIdle(name, POLL_MS);
@@ -134,57 +158,128 @@ export class Scheduler {
   }
 
   /**
-   * Reports the feedback in the slot's channel. Resolves with a Wait if the server only refused one
-   * connection too many, which does not count as an attempt. Never rejects.
+   * Reports the feedback in the slot's channel. Resolves with a Wait if the failure need not count
+   * as an attempt: it was one connection too many, or another node may succeed. Never rejects.
    */
   async finish(permit: Permit): Promise<Wait | null> {
     const { slot, limits } = permit;
     const { channel } = slot;
-    if (channel.feedback.signal !== 'answered') {
-      await this.#pool.retire(slot);
-      return (await this.#report(permit, true)) ? turnWait(limits.name) : null;
-    }
+    if (channel.feedback.signal !== 'answered') return this.#finishFailed(permit);
+    this.#scopes.noteSuccess(permit.route);
+    this.#options.avoided.delete(GROUP_PREFIX + limits.name);
     // Not awaited: a crash before the acknowledgement would deliver the message twice.
-    if (slot.steadyUntil === 0) void this.#report(permit, false);
+    if (slot.steadyUntil === 0) void this.#report(permit, true, []);
     const { messagesPerConnection: max } = limits;
     if (max > 0 && (channel.connection?.transactions ?? 0) >= max) void channel.disconnect();
     this.#pool.keepIdle(slot);
     return null;
   }
 
-  /** Older mail is postponed for longer, so that a long outage does not keep a large queue busy. */
-  postponementMs({ pauseMs }: Wait, ageMs: number): number {
-    return Math.min(Math.max(pauseMs, ageMs / 10), POSTPONE_MS_MAX, this.#longestRetryMs);
+  /** After a temporary DNS failure, another node's resolver gets one try. Null if there is none. */
+  async handOver({ job }: DeliveryRequest, { message }: SendError): Promise<Wait | null> {
+    if (job === null || job.reason.startsWith(HANDED_OVER)) return null;
+    if ((await this.#readPeers()).length === 0) return null;
+    const reason = oneLine(HANDED_OVER + message);
+    return { is: 'wait', group: job.group, pauseMs: 0, reason, handover: 'failed' };
   }
 
-  /** Returns the job to the queue without using up an attempt. False if its lease is lost. */
-  requeue({ id, token }: Job, wait: Wait, delayMs: number): Promise<boolean> {
-    const { destination } = wait;
-    const reason = wait.pauseMs > 0 ? wait.reason : '';
-    return this.#options.store.requeue({ lease: { id, token }, destination, delayMs, reason });
+  /** The time until a pause is checked again. */
+  postponementMs({ pauseMs }: Wait): number {
+    return Math.min(Math.max(pauseMs, POSTPONE_MS_MIN), PAUSE_MS_MAX, this.#longestRetryMs);
+  }
+
+  /**
+   * Returns the job to the queue without using up an attempt. A paused job is parked for at most
+   * `delayMs`. False if its lease is lost.
+   */
+  async requeue({ id, token, payload }: Job, wait: Wait, delayMs: number): Promise<boolean> {
+    const { store, avoided, log } = this.#options;
+    const { group, handover, parking } = wait;
+    const hasFailed = handover === 'failed';
+    if (hasFailed) {
+      avoided.add(group, HANDOVER_MS);
+      log.info('Delivery left to other nodes', { id, reason: wait.reason });
+    } else if (handover !== undefined) {
+      // When its pause ends, this node has to take a probe, which the others may be waiting for.
+      avoided.extend(group, handover.pauseMs);
+    }
+    const ms = this.postponementMs(wait);
+    const isRequeued = await store.requeue({
+      lease: { id, token },
+      group,
+      lane: senderLane((payload as Content).facts),
+      delayMs,
+      reason: hasFailed || wait.pauseMs > 0 ? wait.reason : '',
+      parking: parking === undefined ? undefined : { name: parking, ms },
+    });
+    if (parking !== undefined) this.#unparker.runWithin(ms);
+    return isRequeued;
+  }
+
+  /** Ends all pauses, and starts to release their mail. */
+  async resume(): Promise<void> {
+    const { store } = this.#options;
+    await store.resume();
+    const ms = await store.unpark({ isForced: true });
+    if (ms >= 0) this.#unparker.runWithin(ms);
+  }
+
+  /** Deletes unused state, and adopts parked mail in case the node that parked it has stopped. */
+  async sweep(): Promise<void> {
+    if ((await this.#options.store.sweep()).hasParked) this.#unparker.runWithin(0);
   }
 
   /** Stops waiting for slots, and frees each slot as soon as it is idle. May be called again. */
   close(): Promise<void> {
     this.#isClosed = true;
+    this.#unparker.close();
     return this.#pool.close();
   }
 
-  async #planOf({ to, recipients }: DeliveryRequest): Promise<Plan> {
+  async #planOf(request: DeliveryRequest, sender: string): Promise<Plan> {
+    const { to, recipients, job, isLastAttempt } = request;
     const names = await this.#options.servers.namesOf(to);
     const { table, groupHints } = this.#options;
     const limits = table.limitsOf(to, names[0] ?? '');
     groupHints.note(table.groupOf(to), GROUP_PREFIX + limits.name);
-    const hosts = shortened(to.host === null ? names.join(',') : to.name);
-    const servers = to.sourceAddress === undefined ? hosts : `${hosts} from ${to.sourceAddress}`;
-    const isOneDomain = recipients.every((recipient) => domainOf(recipient) === to.domain);
-    const sender = to.login === null ? servers : `${servers} as ${to.login.user}`;
-    const scopes = {
-      servers,
-      login: to.login === null ? undefined : `login ${to.login.user} at ${hosts}`,
-      domain: isOneDomain ? `${to.domain} at ${sender}` : undefined,
-    };
-    return { limits, scopes };
+    const route = await this.#scopes.routeOf(to, names, sender, recipients);
+    // A message must expire even if no other node ever takes it.
+    const mayHandOver = job !== null && !(isLastAttempt && job.reason.startsWith(HANDED_OVER));
+    return { limits, route, mayHandOver };
+  }
+
+  async #pausedWait({ limits, mayHandOver }: Plan, reply: PausedReply): Promise<Wait> {
+    const { ms, parking, pausedNodes } = reply;
+    const wait = { ...turnWait(limits.name), reason: PAUSED_REASON + reply.reason };
+    const peers = mayHandOver && pausedNodes !== undefined ? await this.#readPeers() : [];
+    const peerPauses = peers.flatMap((peer) => pausedNodes?.[peer] ?? []);
+    if (peerPauses.length < peers.length) return { ...wait, handover: { pauseMs: ms } };
+    return { ...wait, pauseMs: Math.max(1, Math.min(ms, ...peerPauses)), parking };
+  }
+
+  async #finishFailed(permit: Permit): Promise<Wait | null> {
+    const { slot, limits, mayHandOver } = permit;
+    const hadSession = slot.channel.connection !== null;
+    const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
+    const reply = await this.#report(permit, hadSession, peers);
+    if (reply?.hasHealthyPeer && mayHandOver) {
+      const reason = oneLine(HANDED_OVER + slot.channel.feedback.reason);
+      return { ...turnWait(limits.name), reason, handover: 'failed' };
+    }
+    return reply?.isOverLimit ? turnWait(limits.name) : null;
+  }
+
+  /** The other nodes that deliver mail. Never rejects. */
+  #readPeers(): Promise<string[]> {
+    const { clock, nodeId, deliveringNodes } = this.#options;
+    if (this.#peers === null || clock.monotonic() >= this.#peers.until) {
+      const ids = deliveringNodes().then(
+        (all) => all.filter((id) => id !== nodeId),
+        () => [],
+      );
+      this.#peers = { ids, until: clock.monotonic() + PEERS_CACHE_MS };
+    }
+    return this.#peers.ids;
   }
 
   /** Waits for the granted start. A slot that is not granted goes back to the pool or is freed. */
@@ -206,18 +301,17 @@ export class Scheduler {
       this.#pool.hold(slot);
       slot.steadyUntil = reply.isSteady ? askedAt + STEADY_MS : 0;
       if (reply.ms > 0) await pause(clock, reply.ms);
-    } else if (isStale || (isHeld && reply.is !== 'backlog')) this.#pool.release(slot);
+    } else if (isStale || (isHeld && reply.is === 'full')) this.#pool.release(slot);
     else if (isHeld) this.#pool.keepIdle(slot);
     return reply;
   }
 
   async #ask({ job, isLastAttempt }: DeliveryRequest, permit: Permit): Promise<SlotReply> {
     const { store, leaseMs } = this.#options;
-    const { slot, limits } = permit;
+    const { slot, limits, route } = permit;
     const lease = job === null ? undefined : { id: job.id, token: job.token };
-    const scopes = listOf(permit.scopes);
     try {
-      return await store.acquire({ limits, slot: slot.id, leaseMs, scopes, isLastAttempt, lease });
+      return await store.acquire({ limits, slot: slot.id, leaseMs, route, isLastAttempt, lease });
     } catch (error) {
       this.#pool.release(slot);
       if (error instanceof StoreUnavailableError) throw error;
@@ -228,34 +322,45 @@ export class Scheduler {
     }
   }
 
-  /** True if the server refused the connection while the cluster had others open. */
-  async #report({ slot, limits, scopes }: Permit, releases: boolean): Promise<boolean> {
+  /** Null if the store did not take the report. */
+  async #report(
+    { slot, limits, route }: Permit,
+    hadSession: boolean,
+    peers: readonly string[],
+  ): Promise<ReportReply | null> {
     const { store, log } = this.#options;
     const { signal } = slot.channel.feedback;
     // Other senders may get this text in a delay warning, so it must not name a recipient.
     const reason = oneLine(slot.channel.feedback.reason).replace(/[^\s<@]+@/g, '...@');
-    const { healthy, failed } = verdictOf(signal, scopes);
+    const namesLimit = CONNECTION_LIMIT.test(reason);
     try {
-      const { isOverLimit, pauseMs, resumed } = await store.report({
+      const reply = await store.report({
+        ...this.#scopes.blame(route, slot.channel.feedback, hadSession),
         limits,
         slot: slot.id,
-        releases,
+        releases: signal !== 'answered',
         signal,
         reason,
-        scopes: listOf(scopes),
-        healthy,
-        failed,
+        route,
+        peers,
+        mayBeLimit: signal === 'refused' && (namesLimit || !PERMANENT_REPLY.test(reason)),
+        mayBeBlock: signal === 'refused' && !namesLimit && !this.#pool.holds(limits.name),
         threshold: signal === 'login' ? 1 : FAILURES_TO_PAUSE,
         firstPauseMs: signal === 'login' ? FIRST_LOGIN_PAUSE_MS : FIRST_PAUSE_MS,
         longestPauseMs: Math.min(PAUSE_MS_MAX, this.#longestRetryMs),
       });
-      if (pauseMs > 0) log.warn('Delivery paused', { destination: failed ?? '', pauseMs, reason });
-      if (resumed !== undefined) log.info('Delivery resumed', { destination: resumed });
+      const { isOverLimit, paused, pauseMs, resumed } = reply;
+      if (paused !== undefined)
+        log.warn('Delivery paused', { destination: paused, pauseMs, reason });
+      if (resumed !== undefined) {
+        log.info('Delivery resumed', { destination: resumed });
+        this.#unparker.runWithin(0);
+      }
       if (isOverLimit) log.info('Delivery throttled', { destination: limits.name, reason });
-      return isOverLimit;
+      return reply;
     } catch (error) {
       this.#logStoreError(error);
-      return false;
+      return null;
     }
   }
 
@@ -264,41 +369,11 @@ export class Scheduler {
   }
 }
 
-function listOf({ servers, login, domain }: Scopes): string[] {
-  return [servers, login, domain].filter((scope) => scope !== undefined);
-}
-
-/** Which scopes a delivery has shown to work, and which scope failed. */
-function verdictOf(
-  signal: Signal,
-  scopes: Scopes,
-): { healthy: string[]; failed?: string | undefined } {
-  switch (signal) {
-    case 'answered':
-      return { healthy: listOf(scopes) };
-    case 'throttled':
-      return { healthy: listOf({ ...scopes, domain: undefined }), failed: scopes.domain };
-    case 'failed':
-      return { healthy: [scopes.servers], failed: scopes.domain };
-    case 'login':
-      return { healthy: [scopes.servers], failed: scopes.login };
-    case 'refused':
-    case 'unreachable':
-      return { healthy: [], failed: scopes.servers };
-    case 'none':
-      return { healthy: [] };
-  }
-}
-
 function turnWait(destination: string): Wait {
-  return { is: 'wait', destination, pauseMs: 0, reason: `4.4.5 ${destination} is at its limit` };
-}
-
-function pausedWait(destination: string, { ms, reason }: { ms: number; reason: string }): Wait {
   return {
     is: 'wait',
-    destination,
-    pauseMs: Math.max(1, ms),
-    reason: `delivery paused: ${reason}`,
+    group: GROUP_PREFIX + destination,
+    pauseMs: 0,
+    reason: `4.4.5 ${destination} is at its limit`,
   };
 }

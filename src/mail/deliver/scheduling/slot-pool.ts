@@ -76,6 +76,10 @@ export class SlotPool {
     return found;
   }
 
+  holds(destination: string): boolean {
+    return [...this.#held].some((slot) => slot.destination === destination);
+  }
+
   hasIdle(destination: string): boolean {
     return [...this.#idle.keys()].some((slot) => slot.destination === destination);
   }

@@ -4,7 +4,10 @@
 //   <q>destinations        hash, name -> JSON: concurrency window, next start under the rate limit
 //   <q>slots:<name>        zset, slot -> end of its lease; one slot per open connection
 //   <q>wanted              set of destinations for which a node is waiting for a slot
-//   <q>pauses              hash, scope -> JSON: consecutive failures, end of the pause, its probe
+//   <q>pauses              hash, scope -> JSON: the pause of each failing path (lua/pauses.lua)
+//   <q>parked              zset, all scores 0: `<pause> <position> <id>` of each parked message
+//   <q>parking             zset, pause -> when its next batch of parked mail is due
+//   <q>unparking           hash, pause -> JSON: the last batch that was released
 //   <q>throttled, paused   zsets, name or scope -> until when operators see it
 //   <q>destination-expiry, pause-expiry   zsets, name or scope -> when sweep() deletes it
 //
@@ -16,16 +19,26 @@ import { queueScript, type Script } from '../../../client/jobs/lua.js';
 import { QueueSteps, type StepOptions } from '../../../client/jobs/steps.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Clock } from '../../../platform/clock.js';
-import { GROUP_PREFIX, resumeDestinations, schedulerKey } from '../../queue/destination-status.js';
+import {
+  GROUP_PREFIX,
+  PAUSE_SUFFIX,
+  resumeDestinations,
+  schedulerKey,
+} from '../../queue/destination-status.js';
 import type { Signal } from '../feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
+import type { Blame, ScopedRoute } from './scopes.js';
 
 export const PAUSE_MS_MAX = 300_000;
+/** The reason of a parked message begins with this text. */
+export const PAUSED_REASON = 'delivery paused: ';
 const SWEEP_BATCH = 200;
 
 const VALUES = {
   GROUP_PREFIX,
+  PAUSE_SUFFIX,
+  PAUSED_REASON,
   PAUSE_MS_MAX,
   /** Connections to a destination before any delivery has succeeded. */
   INITIAL_WINDOW: 5,
@@ -36,7 +49,7 @@ const VALUES = {
   WANTED_MS: 2_000,
   /** Longer than the longest interval between two renewals of a slot. */
   DESTINATION_TTL_MS: 1_800_000,
-  /** Longer than mail is postponed for a pause. */
+  /** A path's failures are forgotten after this long without another. */
   PAUSE_TTL_MS: 7_200_000,
 };
 
@@ -44,6 +57,7 @@ const acquire = queueScript('delivery_acquire', lua.acquire, VALUES);
 const report = queueScript('delivery_report', lua.report, VALUES);
 const requeue = queueScript('delivery_requeue', lua.requeue, VALUES);
 const renew = queueScript('delivery_renew', lua.renew, VALUES);
+const unpark = queueScript('delivery_unpark', lua.unpark, VALUES);
 const sweep = queueScript('delivery_sweep', lua.sweep, VALUES);
 
 interface JobLease {
@@ -61,33 +75,45 @@ export interface SlotRequest {
   /** A new slot, or one that the node already holds. */
   readonly slot: string;
   readonly leaseMs: number;
-  /** A pause of any of these scopes holds the delivery back, unless it is the last attempt. */
-  readonly scopes: readonly string[];
+  /** A pause of any of its scopes holds the delivery back, unless it is the last attempt. */
+  readonly route: ScopedRoute;
   readonly isLastAttempt: boolean;
   /** The job to move into the destination's group. */
   readonly lease: JobLease | undefined;
 }
 
+export interface PausedReply {
+  readonly is: 'paused' | 'probing';
+  /** The rest of the pause, or how long its probe has been running. */
+  readonly ms: number;
+  readonly reason: string;
+  /** The name under which mail is parked for this pause. */
+  readonly parking: string;
+  /** `ms` for each node that cannot deliver the message. Missing if the pause covers all nodes. */
+  readonly pausedNodes?: Readonly<Record<string, number>>;
+}
+
 export type SlotReply =
   /** Start in `ms`. A steady destination has its full window, no rate limit and no failures. */
   | { readonly is: 'granted'; readonly ms: number; readonly isSteady: boolean }
-  /** `ms` is the rest of the pause, or how long its probe has been running. */
-  | { readonly is: 'paused' | 'probing'; readonly ms: number; readonly reason: string }
+  | PausedReply
   /** All slots are taken, possibly by idle connections. */
   | { readonly is: 'full' }
   /** The message has to wait its turn in the queue. */
   | { readonly is: 'backlog' };
 
-export interface DeliveryFeedback {
+export interface DeliveryFeedback extends Blame {
   readonly limits: DestinationLimits;
   readonly slot: string;
   readonly releases: boolean;
   readonly signal: Signal;
   readonly reason: string;
-  /** All scopes of the delivery, those that proved healthy, and the scope that failed. */
-  readonly scopes: readonly string[];
-  readonly healthy: readonly string[];
-  readonly failed: string | undefined;
+  readonly route: ScopedRoute;
+  /** The other nodes that deliver mail. */
+  readonly peers: readonly string[];
+  /** A refused session may mean a connection limit, a block of this node, or either. */
+  readonly mayBeLimit: boolean;
+  readonly mayBeBlock: boolean;
   /** This many consecutive failures pause the failed scope. */
   readonly threshold: number;
   readonly firstPauseMs: number;
@@ -97,7 +123,10 @@ export interface DeliveryFeedback {
 export interface ReportReply {
   /** The server refused this connection while the cluster had other connections to it. */
   readonly isOverLimit: boolean;
-  /** The length of the pause that begins now, or 0. */
+  /** One of the peers has not failed to deliver such mail. */
+  readonly hasHealthyPeer: boolean;
+  /** The scope whose pause begins now, and the length of that pause. */
+  readonly paused?: string;
   readonly pauseMs: number;
   /** The scope whose pause this delivery ended. */
   readonly resumed?: string;
@@ -105,10 +134,19 @@ export interface ReportReply {
 
 export interface Requeue {
   readonly lease: JobLease;
-  readonly destination: string;
+  readonly group: string;
+  /** For a job that an older node has queued without a lane. */
+  readonly lane: string;
   readonly delayMs: number;
+  /** The pause that the job waits for, and the time until its next probe. */
+  readonly parking: { readonly name: string; readonly ms: number } | undefined;
   /** Empty keeps the reason of the last attempt. */
   readonly reason: string;
+}
+
+interface SweepReply {
+  readonly deleted: number;
+  readonly hasParked: boolean;
 }
 
 export class SlotStore {
@@ -150,10 +188,17 @@ export class SlotStore {
     return resumeDestinations(this.#store, this.#namespace);
   }
 
+  /** Releases parked mail that is due. Returns the ms until the next call, or -1 if none is left. */
+  unpark({ isForced = false } = {}): Promise<number> {
+    return this.#run(unpark, { isForced });
+  }
+
   /** Deletes the state of destinations that are no longer in use. */
-  async sweep(): Promise<void> {
-    let deleted = SWEEP_BATCH;
-    while (deleted >= SWEEP_BATCH) deleted = await this.#run(sweep, { max: SWEEP_BATCH });
+  async sweep(): Promise<SweepReply> {
+    for (;;) {
+      const reply = await this.#run<SweepReply>(sweep, { max: SWEEP_BATCH });
+      if (reply.deleted < SWEEP_BATCH) return reply;
+    }
   }
 
   async #run<T>(script: Script, request: object): Promise<T> {

@@ -141,9 +141,8 @@ export class DeliveryConnector {
       if (error instanceof SendError || error instanceof TlsFailedError) throw error;
       const reason = `${server}: ${textOf(error)}`;
       if ((error as NodeJS.ErrnoException).syscall === 'bind') {
-        // A missing source address is a fault of this node, and must not pause the other nodes.
         const hint = `this machine cannot use the source address ${to.sourceAddress}`;
-        throw new SendError(0, `${reason} (${hint})`, '', 'none');
+        throw new SendError(0, `${reason} (${hint})`, '', 'unreachable');
       }
       throw new SendError(0, reason + demand.hint, server, signalOf(error));
     } finally {

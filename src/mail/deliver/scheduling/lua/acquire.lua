@@ -1,6 +1,6 @@
 --- Asks for permission to start one delivery. The request and the reply are SlotRequest and
 --- SlotReply of slot-store.ts.
---- include destination
+--- include destination pauses
 local name, slot = request.limits.name, request.slot
 local destination, group = loadDestination(request.limits), groupOf(name)
 local function reply(answer)
@@ -8,27 +8,33 @@ local function reply(answer)
   return done(cjson.encode(answer))
 end
 
-local function replyPaused(is, ms, pause)
-  -- Mail that is not sent must not use up the rate of its job group.
-  if destination.rate > 0 then call('ZADD', RATES, destination.nextStart, group) end
-  return reply({ is = is, ms = ms, reason = pause.reason })
+-- Returns the pause's remaining time or its probe's age, and the state. Nil if a probe is due.
+local function holdOf(pause)
+  if isWaiting(pause) then return pause.endsAt - now, 'paused' end
+  local probe = pause.probe
+  local probeLease = probe and probe.slot ~= slot
+    and call('ZSCORE', slotsOf(probe.destination), probe.slot)
+  if probeLease and tonumber(probeLease) > now then return now - probe.startedAt, 'probing' end
 end
 
+if call('EXISTS', PAUSES) == 1 then loadPauses() end
 local probed, hasFailures = {}, false
-for _, scope in ipairs(request.scopes) do
-  local pause = readRecord(PAUSES, scope)
+for _, scope in ipairs(scopes) do
+  local pause = pauseOf(scope)
   if pause then hasFailures = true end
   if pause and pause.round > 0 and not request.isLastAttempt then
-    if now >= pause.startedAt and now < pause.endsAt then
-      return replyPaused('paused', pause.endsAt - now, pause)
+    local ms, is = holdOf(pause)
+    if ms then
+      if not pause.nodes[route.node] then
+        pause.nodes[route.node] = true
+        savePauses(scope.field)
+      end
+      -- Mail that is not sent must not use up the rate of its job group.
+      if destination.rate > 0 then call('ZADD', RATES, destination.nextStart, group) end
+      return reply({ is = is, ms = ms, reason = pause.reason, parking = parkingOf(scope),
+        pausedNodes = scope.path ~= '*' and byNode(holdOf) or nil })
     end
-    local probe = pause.probe
-    local probeLease = probe and probe.slot ~= slot
-      and call('ZSCORE', slotsOf(probe.destination), probe.slot)
-    if probeLease and tonumber(probeLease) > now then
-      return replyPaused('probing', now - probe.startedAt, pause)
-    end
-    probed[scope] = pause
+    probed[#probed + 1] = scope
   end
 end
 
@@ -50,30 +56,59 @@ if request.lease then
   end
 end
 
-if countOthers(name, slot) >= destination.window then
-  call('SADD', WANTED, name)
+local function replyFull(names)
+  call('SADD', WANTED, unpack(names))
   call('PEXPIRE', WANTED, WANTED_MS)
   return reply({ is = 'full' })
 end
+local others = countOthers(name, slot)
+if others >= destination.window then return replyFull({ name }) end
 
-local waitMs = 0
-if destination.rate > 0 then
-  local gap = 60000 / destination.rate
-  -- The next start is further away only if the rate was raised or the clock was set back.
-  destination.nextStart = math.min(destination.nextStart, now + RESERVE_MS + gap)
-  waitMs = math.max(0, destination.nextStart - now)
-  if waitMs > RESERVE_MS then
-    call('ZADD', RATES, destination.nextStart, group)
-    return reply({ is = 'backlog' })
+-- The limits that all logins at a smarthost share. `members` lists those that may hold slots.
+local shared = request.limits.shared
+local total = shared and (readRecord(DESTINATIONS, shared.name) or { nextStart = 0, members = {} })
+if shared then
+  local members = { name }
+  for _, member in ipairs(total.members) do
+    local count = member ~= name and countOthers(member, slot) or 0
+    if count > 0 then members[#members + 1], others = member, others + count end
   end
-  destination.nextStart = now + waitMs + gap
+  if others >= shared.concurrency then return replyFull(members) end
+  total.members, total.rate = members, shared.rate
 end
 
-for scope, pause in pairs(probed) do
-  pause.probe = { destination = name, slot = slot, startedAt = now }
-  call('HSET', PAUSES, scope, cjson.encode(pause))
+local waitMs, paced = 0, {}
+for _, limit in ipairs({ destination, total }) do
+  if limit.rate > 0 then
+    paced[#paced + 1] = limit
+    -- The next start is further away only if the rate was raised or the clock was set back.
+    limit.nextStart = math.min(limit.nextStart, now + RESERVE_MS + 60000 / limit.rate)
+    waitMs = math.max(waitMs, limit.nextStart - now)
+  end
+end
+local isBacklog = waitMs > RESERVE_MS
+for _, limit in ipairs(isBacklog and {} or paced) do
+  limit.nextStart = now + waitMs + 60000 / limit.rate
+end
+if shared then
+  call('HSET', DESTINATIONS, shared.name, cjson.encode(total))
+  call('ZADD', DESTINATION_EXPIRY, now + DESTINATION_TTL_MS, shared.name)
+end
+-- Leases must not run ahead of the starts.
+if waitMs > 0 then
+  call('ZADD', RATES, 'GT', math.max(now + waitMs, destination.nextStart), group)
+end
+if isBacklog then return reply({ is = 'backlog' }) end
+
+for _, scope in ipairs(probed) do
+  local pause = pauseOf(scope)
+  if pause then
+    pause.probe = { destination = name, slot = slot, startedAt = now }
+    savePauses(scope.field)
+  end
 end
 if call('ZADD', slotsOf(name), now + request.leaseMs, slot) == 1 then call('SREM', WANTED, name) end
 local isSteady = destination.window == destination.concurrency and destination.rate == 0
-  and not hasFailures and now - destination.shrunkAt > PAUSE_MS_MAX
+  and not hasFailures
+  and now - math.max(destination.shrunkAt, destination.throttledAt or 0) > PAUSE_MS_MAX
 return reply({ is = 'granted', ms = math.ceil(waitMs), isSteady = isSteady })

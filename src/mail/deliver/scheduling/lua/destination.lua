@@ -8,6 +8,7 @@ local request = cjson.decode(ARGV[2])
 local DESTINATIONS, DESTINATION_EXPIRY = keyOf('destinations'), keyOf('destination-expiry')
 local PAUSES, PAUSE_EXPIRY = keyOf('pauses'), keyOf('pause-expiry')
 local THROTTLED, PAUSED, WANTED = keyOf('throttled'), keyOf('paused'), keyOf('wanted')
+local PARKED, PARKING, UNPARKING = keyOf('parked'), keyOf('parking'), keyOf('unparking')
 
 local function slotsOf(name) return keyOf('slots:' .. name) end
 local function groupOf(name) return 'GROUP_PREFIX' .. name end
@@ -32,7 +33,9 @@ local function saveDestination(name, destination)
   call('HSET', DESTINATIONS, name, cjson.encode(destination))
   call('ZADD', DESTINATION_EXPIRY, now + DESTINATION_TTL_MS, name)
   local group, perSecond = groupOf(name), destination.rate / 60
-  local rate = perSecond > 0 and math.ceil(perSecond) .. ' ' .. perSecond or '- -'
+  -- Leased mail cannot be overtaken, so a large burst would delay another sender's turn.
+  local burst = math.ceil(math.min(perSecond, math.max(2, perSecond / 10)))
+  local rate = perSecond > 0 and burst .. ' ' .. perSecond or '- -'
   local limit = destination.window .. ' ' .. rate
   if call('HGET', SETTINGS, 'limit:' .. group) == limit then return end
   call('HSET', SETTINGS, 'limit:' .. group, limit)

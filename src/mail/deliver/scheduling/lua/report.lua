@@ -1,13 +1,14 @@
 --- Adjusts a destination's concurrency window and pauses after one delivery. The request and the
 --- reply are DeliveryFeedback and ReportReply of slot-store.ts.
---- include destination
+--- include destination pauses
 local name, slot, signal = request.limits.name, request.slot, request.signal
 local destination, others = loadDestination(request.limits), countOthers(name, slot)
 if request.releases then call('ZREM', slotsOf(name), slot) end
--- If these servers are paused, the other connections are to other servers of the same provider.
-local isOverLimit = signal == 'refused' and others > 0
-  and not call('ZSCORE', PAUSED, request.failed)
-local answer = { isOverLimit = isOverLimit, pauseMs = 0 }
+if #request.failed > 0 or call('EXISTS', PAUSES) == 1 then loadPauses() end
+local function hasPaused(scope) return pauseOf(scope) and pauseOf(scope).round > 0 end
+-- If this path is paused, the other connections belong to other nodes or go to other servers.
+local isOverLimit = request.mayBeLimit and others > 0 and not hasPaused(scopeOf.servers)
+local answer = { isOverLimit = isOverLimit, hasHealthyPeer = false, pauseMs = 0 }
 
 local function shrink(window)
   destination.window = math.max(1, window)
@@ -28,42 +29,76 @@ local function grow()
   end
 end
 
-local function countFailure(scope)
-  local pause = readRecord(PAUSES, scope) or { failures = 0, round = 0, startedAt = 0, endsAt = 0 }
-  pause.failures, pause.reason = pause.failures + 1, request.reason
+-- True once the failures have differed in each of these fields of the route.
+local function hasSpread(pause, fields)
+  local isSpread = true
+  for _, field in ipairs(fields) do
+    local first, value = pause.seen[field], route[field] or ''
+    pause.seen[field] = first and first ~= value or value
+    isSpread = isSpread and pause.seen[field] == true
+  end
+  return isSpread
+end
+
+local function countFailure(scope, across)
+  local pause = pauseOf(scope)
+    or { failures = 0, round = 0, startedAt = 0, endsAt = 0, nodes = {}, seen = {} }
+  records[scope.field] = records[scope.field] or { paths = {} }
+  records[scope.field].paths[scope.path] = pause
+  pause.failures, pause.reason, pause.failedAt = pause.failures + 1, request.reason, now
+  pause.nodes[route.node] = true
   -- Deliveries that were under way when the pause began do not prolong it.
-  local isPaused = now >= pause.startedAt and now < pause.endsAt
-  if pause.failures >= request.threshold and not isPaused then
+  if hasSpread(pause, across) and pause.failures >= request.threshold and not isWaiting(pause) then
+    answer.paused = scope.name
     answer.pauseMs = math.min(request.firstPauseMs * 2 ^ pause.round, request.longestPauseMs)
     pause.round, pause.startedAt, pause.endsAt = pause.round + 1, now, now + answer.pauseMs
-    call('ZADD', PAUSED, now + PAUSE_TTL_MS, scope)
+    call('ZADD', PAUSED, now + PAUSE_TTL_MS, scope.field)
   end
-  call('HSET', PAUSES, scope, cjson.encode(pause))
-  call('ZADD', PAUSE_EXPIRY, now + PAUSE_TTL_MS, scope)
-  return pause.round > 0
+  savePauses(scope.field)
+  call('ZADD', PAUSE_EXPIRY, now + PAUSE_TTL_MS, scope.field)
 end
 
-for _, scope in ipairs(request.healthy) do
-  if call('HDEL', PAUSES, scope) == 1 then
-    call('ZREM', PAUSE_EXPIRY, scope)
-    if call('ZREM', PAUSED, scope) == 1 then answer.resumed = scope end
+local function countFailures()
+  for _, suspect in ipairs(request.failed) do
+    local scope = scopeOf[suspect.kind]
+    -- A failed probe of a narrow scope says nothing about the wider scopes.
+    local isExplained = hasPaused(scope)
+    if scope then countFailure(scope, suspect.across) end
+    if isExplained then break end
+  end
+  local failures = byNode(function(pause) return pause.failures end)
+  for _, peer in ipairs(request.peers) do
+    if not failures[peer] then answer.hasHealthyPeer = true end
   end
 end
-for _, scope in ipairs(request.scopes) do
-  local pause = readRecord(PAUSES, scope)
-  if pause and pause.probe and pause.probe.slot == slot then
+
+for _, kind in ipairs(request.healthy) do
+  if scopeOf[kind] then scopeOf[kind].isHealthy = true end
+end
+for _, scope in ipairs(scopes) do
+  local pause = pauseOf(scope)
+  if pause and (scope.isHealthy or signal == 'answered') then
+    if pause.round > 0 then
+      answer.resumed = scope.name
+      call('ZADD', PARKING, 'XX', now, parkingOf(scope))
+    end
+    records[scope.field].paths[scope.path] = nil
+    savePauses(scope.field)
+  elseif pause and pause.probe and pause.probe.slot == slot then
     pause.probe = nil
-    call('HSET', PAUSES, scope, cjson.encode(pause))
+    savePauses(scope.field)
   end
 end
 
+if signal == 'throttled' then destination.throttledAt = now end
+if #request.failed > 0 and (not isOverLimit or request.mayBeBlock) then countFailures() end
 if signal == 'answered' then
   grow()
 elseif isOverLimit then
   shrink(math.min(destination.window - 1, others))
-else
-  local isPaused = request.failed and countFailure(request.failed)
-  if signal == 'unreachable' and isPaused then
+elseif not answer.hasHealthyPeer and not request.namesSender then
+  -- All nodes and senders share the window, so the fault of only one must not shrink it.
+  if hasPaused(scopeOf.servers) then
     -- The pause protects the servers now. When they are back, delivery starts as for new servers.
     local initial = math.min(INITIAL_WINDOW, destination.concurrency)
     destination.window = math.max(destination.window, initial)

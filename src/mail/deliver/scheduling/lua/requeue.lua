@@ -1,4 +1,4 @@
---- Returns a leased message to the queue without using up an attempt. It keeps its position, in the
+--- Returns a leased message to the queue without using up an attempt. It joins its lane in the
 --- job group of its destination. The request is Requeue of slot-store.ts. Returns 0 if the lease is
 --- lost.
 --- include destination
@@ -8,8 +8,15 @@
 local id, job = request.lease.id, leasedJob(request.lease)
 if not job then return done('0') end
 leave(id, job)
-job.token, job.group = 0, groupOf(request.destination)
+job.token, job.group = 0, request.group
 if request.reason ~= '' or job.reason == LEASE_EXPIRED then job.reason = request.reason end
+if not isLane(job.position) then job.position = sub(job.position, 1, 1) .. request.lane end
+local parking = request.parking
+if parking then
+  call('ZADD', PARKED, 0, parking.name .. ' ' .. job.position .. ' ' .. id)
+  call('ZADD', PARKING, now + parking.ms, parking.name)
+  call('HDEL', UNPARKING, parking.name)
+end
 giveBack(id, job, request.delayMs, false)
 announce()
 settle()

@@ -1,4 +1,5 @@
---- Deletes up to `request.max` expired destinations and as many pauses. Returns their number.
+--- Deletes up to `request.max` expired destinations and as many pauses. Returns their number, and
+--- whether any mail is parked.
 --- include destination
 local names = call('ZRANGEBYSCORE', DESTINATION_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
 for _, name in ipairs(names) do
@@ -14,4 +15,4 @@ for _, scope in ipairs(scopes) do
   call('ZREM', PAUSED, scope)
   call('ZREM', PAUSE_EXPIRY, scope)
 end
-return done(tostring(#names + #scopes))
+return done(cjson.encode({ deleted = #names + #scopes, hasParked = call('EXISTS', PARKING) == 1 }))

@@ -1,0 +1,178 @@
+// Blames a failed delivery on the narrowest scope that explains it. A scope is a class of mail to
+// one set of servers (lua/pauses.lua), and is paused separately for each path:
+//
+// - A refused login is paused for all nodes with the same credentials.
+// - A sender that the reply names is paused for all nodes.
+// - Anything else is paused for one node and source address. A pause spreads only to nodes that
+//   fail too, because two blocked nodes say nothing about a third.
+
+import { scrypt } from 'node:crypto';
+import { promisify } from 'node:util';
+import type { Clock } from '../../../platform/clock.js';
+import { domainOf } from '../../address/domains.js';
+import { stableSender } from '../../address/tags.js';
+import type { Feedback } from '../feedback.js';
+import { shortened } from '../routing/destination-limits.js';
+import type { SmarthostLogin } from '../routing/logins.js';
+import type { Destination } from '../routing/routing.js';
+
+/** The parts from which lua/pauses.lua names the scopes and paths of a delivery. */
+export interface ScopedRoute {
+  readonly node: string;
+  readonly path: string;
+  readonly servers: string;
+  /** The TLS rule of a smarthost. With MX delivery, TLS depends on the domain. */
+  readonly tls: string | undefined;
+  readonly login: string | undefined;
+  readonly credentials: string | undefined;
+  /** The envelope sender's domain, and its address without tags. */
+  readonly sender: string;
+  readonly address: string;
+  /** Undefined if the recipients have several domains. */
+  readonly domain: string | undefined;
+}
+
+type ScopeKind =
+  | 'senderToDomain'
+  | 'namedAddress'
+  | 'namedSender'
+  | 'sender'
+  | 'domain'
+  | 'allMail'
+  | 'tls'
+  | 'login'
+  | 'token'
+  | 'servers';
+
+interface Suspect {
+  readonly kind: ScopeKind;
+  /** The scope is paused only after failures that differ in each of these fields. */
+  readonly across: readonly ('sender' | 'domain')[];
+}
+
+export interface Blame {
+  /** The scopes that worked, although the delivery failed. */
+  readonly healthy: readonly ScopeKind[];
+  /** Narrowest first. */
+  readonly failed: readonly Suspect[];
+  readonly namesSender?: boolean;
+}
+
+const SESSION: readonly ScopeKind[] = ['servers', 'tls', 'login', 'token'];
+const WIDENING: readonly Suspect[] = [
+  suspect('sender', 'domain'),
+  suspect('domain', 'sender'),
+  suspect('allMail', 'sender', 'domain'),
+];
+const ABOUT_SENDER = /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/i;
+/** A success keeps pauses from widening over its mail for this long. */
+const SUCCESS_MS = 30_000;
+const SUCCESSES_MAX = 10_000;
+
+export class PauseScopes {
+  readonly #node: string;
+  readonly #clock: Clock;
+  readonly #fingerprints = new Map<string, Promise<string>>();
+  /** The last success in each wide scope. The store does not hear of most successes. */
+  readonly #successes = new Map<string, { readonly route: ScopedRoute; readonly at: number }>();
+
+  constructor(node: string, clock: Clock) {
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  async routeOf(
+    to: Destination,
+    hosts: readonly string[],
+    from: string,
+    recipients: readonly string[],
+  ): Promise<ScopedRoute> {
+    return {
+      node: this.#node,
+      path: `${this.#node} ${to.sourceAddress ?? ''}`,
+      servers: shortened(to.host === null ? hosts.join(',') : to.name),
+      tls: to.host === null ? undefined : to.tls,
+      login: to.login?.user,
+      credentials: to.login === null ? undefined : await this.#fingerprintOf(to.login),
+      sender: shortened(domainOf(from) || '<>'),
+      address: shortened(stableSender(from.toLowerCase()) || '<>'),
+      domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
+    };
+  }
+
+  noteSuccess(route: ScopedRoute): void {
+    if (this.#successes.size >= SUCCESSES_MAX) this.#successes.clear();
+    const success = { route, at: this.#clock.monotonic() };
+    for (const wide of WIDENING) this.#successes.set(keyOf(route, wide), success);
+  }
+
+  /** `hadSession`: the greeting, TLS and login succeeded. */
+  blame(route: ScopedRoute, { signal, reason }: Feedback, hadSession: boolean): Blame {
+    switch (signal) {
+      case 'throttled':
+        return this.#blameThrottling(route, reason);
+      case 'failed':
+        if (hadSession) return { healthy: SESSION, failed: this.#widening(route) };
+        return { healthy: ['servers'], failed: [suspect(route.tls ? 'tls' : 'domain')] };
+      case 'login':
+        // Other nodes may be able to reach the token endpoint.
+        if (reason.includes('no OAuth token')) return { healthy: [], failed: [suspect('token')] };
+        return { healthy: ['servers', 'tls', 'token'], failed: [suspect('login')] };
+      case 'refused':
+      case 'unreachable':
+        return { healthy: [], failed: [suspect('servers')] };
+      case 'answered':
+      case 'none':
+        return { healthy: [], failed: [] };
+    }
+  }
+
+  #blameThrottling(route: ScopedRoute, reason: string): Blame {
+    const kind = namedScope(route, reason);
+    if (kind === null) return { healthy: SESSION, failed: this.#widening(route) };
+    return { healthy: SESSION, failed: [suspect(kind)], namesSender: kind !== 'domain' };
+  }
+
+  #widening(route: ScopedRoute): Suspect[] {
+    const wider = WIDENING.filter((wide) => {
+      const key = keyOf(route, wide);
+      const last = this.#successes.get(key);
+      if (last === undefined) return true;
+      const isSameMail = wide.across.every((field) => last.route[field] === route[field]);
+      const isOutdated = isSameMail || this.#clock.monotonic() - last.at > SUCCESS_MS;
+      if (isOutdated) this.#successes.delete(key);
+      return isOutdated;
+    });
+    return [suspect('senderToDomain'), ...wider];
+  }
+
+  /** The store sees the fingerprint, so it is slow to compute and too short to confirm a guess. */
+  #fingerprintOf({ user, password, oauth }: SmarthostLogin): Promise<string> {
+    const secret = JSON.stringify([user, password, oauth]);
+    const fingerprint =
+      this.#fingerprints.get(secret) ??
+      promisify(scrypt)(secret, 'helios pause', 2).then((key) => (key as Buffer).toString('hex'));
+    this.#fingerprints.set(secret, fingerprint);
+    return fingerprint;
+  }
+}
+
+function suspect(kind: ScopeKind, ...across: Suspect['across']): Suspect {
+  return { kind, across };
+}
+
+function keyOf(route: ScopedRoute, { kind }: Suspect): string {
+  const value = kind === 'sender' || kind === 'domain' ? route[kind] : '';
+  return `${route.servers} ${route.login} ${kind} ${value}`;
+}
+
+/** The scope that a reply says it is about. */
+function namedScope({ address, sender, domain }: ScopedRoute, reply: string): ScopeKind | null {
+  const words = reply.toLowerCase().match(/[\w.+=@-]*\w/g) ?? [];
+  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
+  if (ABOUT_SENDER.test(reply)) return 'namedSender';
+  if (words.some((word) => stableSender(word) === address)) return 'namedAddress';
+  if (sender !== domain && domains.includes(sender)) return 'namedSender';
+  // A bare domain is often only the server's name.
+  return words.some((word) => word.endsWith(`@${domain}`)) ? 'domain' : null;
+}

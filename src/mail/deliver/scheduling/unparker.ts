@@ -1,0 +1,45 @@
+// Releases parked mail. A message that meets a pause is parked: it becomes an ordinary delayed job,
+// due at its delay warning or last attempt, and is listed under that pause. lua/unpark.lua releases
+// it earlier. The timer runs only while this node knows of parked mail.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { SlotStore } from './slot-store.js';
+
+const RETRY_MS = 1_000;
+
+export class Unparker {
+  readonly #store: SlotStore;
+  readonly #clock: Clock;
+  readonly #onError: (error: unknown) => void;
+  #next: { readonly timer: Timer; readonly at: number } | null = null;
+  #isClosed = false;
+
+  constructor(store: SlotStore, clock: Clock, onError: (error: unknown) => void) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#onError = onError;
+  }
+
+  runWithin(ms: number): void {
+    const at = this.#clock.monotonic() + ms;
+    if (this.#isClosed || (this.#next !== null && this.#next.at <= at)) return;
+    this.#next?.timer.cancel();
+    this.#next = { at, timer: this.#clock.after(ms, () => void this.#run()) };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#next?.timer.cancel();
+  }
+
+  async #run(): Promise<void> {
+    this.#next = null;
+    try {
+      const ms = await this.#store.unpark();
+      if (ms >= 0) this.runWithin(ms);
+    } catch (error) {
+      this.#onError(error);
+      this.runWithin(RETRY_MS);
+    }
+  }
+}

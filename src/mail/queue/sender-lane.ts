@@ -1,0 +1,14 @@
+// Who takes turns at a destination: logins or sender domains, and within each of them, addresses.
+
+import { laneOf } from '../../client/jobs/lanes.js';
+import { domainOf } from '../address/domains.js';
+import { registeredDomain } from '../address/registered-domain.js';
+import { stableSender } from '../address/tags.js';
+import type { ReceivedMessage } from '../message/envelope.js';
+
+/** Subdomains and address tags are ignored, so that varying them gains no larger share. */
+export function senderLane({ user, envelope: { from } }: ReceivedMessage): string {
+  const domain = domainOf(from);
+  const sender = user ? `login ${user}` : (registeredDomain(domain) ?? domain);
+  return laneOf(sender, stableSender(from.toLowerCase()));
+}

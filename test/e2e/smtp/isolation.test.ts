@@ -1,0 +1,297 @@
+// One bad node, sender or destination must not hold up other mail.
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+} from 'vitest';
+import { pauseFindings } from '../../../src/cli/admin/mail-findings.js';
+import { Routing } from '../../../src/mail/deliver/routing/routing.js';
+import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
+import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
+import { systemClock } from '../../../src/platform/clock.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { mailConfigOf } from '../../harness/settings.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { largeMessage, sendOne } from './client.js';
+import { endProcess, httpJson, registeredPorts, spawnNode, testYaml } from './node.js';
+import { OutboundRig } from './outbound-rig.js';
+import { HANG_UP, type Provider, type Script } from './provider.js';
+import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+
+const SERIAL = 'destination_concurrency: 1';
+const NEWS = { from: 'list@news.test' };
+const RESET = { from: 'reset@app.test' };
+
+let store: Daemon;
+let rig: OutboundRig;
+
+beforeAll(async () => {
+  store = await startStore();
+});
+afterAll(() => removeStore(store));
+beforeEach(async () => {
+  await emptyStore(store);
+  rig = await OutboundRig.open(urlOf(store));
+});
+afterEach(() => rig.close());
+
+const via = (hop: Provider): string => `host: "${hop.address}"`;
+const sendersAt = (hop: Provider): string[] =>
+  hop.commands('MAIL').map((line) => /<(.*)>/.exec(line)![1]!);
+const doctor = async (): Promise<string[]> =>
+  pauseFindings(await rig.queue.destinations(), 0).map(({ what }) => what);
+const deferred = (count: number): Promise<unknown> =>
+  eventually(
+    `${count} messages are deferred`,
+    async () => (await rig.queue.counts()).deferred === count,
+  );
+const checksPassword: Script = (verb, _, line) =>
+  verb === 'AUTH' && !atob(line.split(' ')[2]!).endsWith('new') ? '535 5.7.8 no' : undefined;
+const blocks =
+  (reply: string): Script =>
+  (_, { client }) =>
+    client === '127.0.0.3' ? reply : undefined;
+
+describe('a faulty node', () => {
+  it.each([
+    ['an old password', checksPassword, 'user: u, password: old', 'user: u, password: new'],
+    ['a blocked address', blocks(`554 5.7.0 blocked${HANG_UP}`), 'source_address: 127.0.0.3', ''],
+    ['a deferred address', blocks('421 4.7.0 not from you'), 'source_address: 127.0.0.3', ''],
+  ])('with %s leaves its mail to the others, and doctor names it', async (_, script, bad, good) => {
+    const hop = await rig.provider(script);
+    await rig.start(`${via(hop)}, ${good}`);
+    await rig.start(`${via(hop)}, ${bad}`);
+    let count = 0;
+    await eventually(
+      'the node pauses',
+      async () => {
+        await rig.send(10);
+        count += 10;
+        return rig.events('Delivery paused').length > 0;
+      },
+      50_000,
+    );
+    await rig.send(20);
+    await rig.logged('sent', count + 20);
+    expect(rig.events('deferred')).toEqual([]);
+    expect(await doctor()).toEqual([expect.stringMatching(/^SMTP node node-1: /)]);
+  });
+
+  it('lets another node repeat a failed MX lookup before the attempt counts', async () => {
+    rig.dns.zones['example.net'] = { fails: true };
+    await rig.start('', '', 2);
+    await rig.send(1);
+    expect(await rig.logged('deferred')).toMatchObject([{ attempt: 1 }]);
+    expect(rig.events('Delivery left to other nodes')).toHaveLength(1);
+  });
+
+  it('shares the pause of a login with nodes that have the same password', async () => {
+    const hop = await rig.provider(checksPassword);
+    await rig.start(`${via(hop)}, user: u, password: old`, SERIAL, 3);
+    await rig.send(6);
+    await deferred(6);
+    expect(hop.commands('AUTH')).toHaveLength(1);
+    expect(await doctor()).toEqual([`mail delivery is paused for login u at ${hop.address}`]);
+  });
+});
+
+describe('throttling', () => {
+  const throttling = (reply: string): Promise<Provider> =>
+    rig.provider((verb, _, line) =>
+      verb === 'MAIL' && line.includes('<list') ? reply : undefined,
+    );
+
+  it.each([
+    [
+      'names the domains',
+      '421 4.7.28 your SPF domain is rate limited',
+      ['news', 'ads'],
+      RESET.from,
+    ],
+    ['names the address', '421 4.7.28 <list@news.test> is rate limited', ['news'], 'a@news.test'],
+    ['names nobody', '421 4.7.0 try again later', ['news'], RESET.from],
+  ])('that %s pauses no other sender', async (_, reply, domains, from) => {
+    const hop = await throttling(reply);
+    await rig.start(via(hop), SERIAL);
+    for (const domain of domains) await rig.send(8, { from: `list@${domain}.test` });
+    await deferred(8 * domains.length);
+    await rig.send(1, { from });
+    await eventually('the message is handled', () =>
+      rig.lines.some((line) => line.from === from && /^(sent|deferred)$/.test(line.event)),
+    );
+    expect(hop.received).toHaveLength(1);
+    expect(hop.commands('MAIL FROM:<list')).toHaveLength(5 * domains.length);
+    expect(await rig.nodes[0]!.metrics.registry.metrics()).not.toContain('news.test');
+  });
+
+  it.each([
+    ['widens the pause', 0],
+    ['does not widen the pause while a third succeeds', 1],
+  ])('of a second sender %s', async (_, successes) => {
+    const hop = await throttling('421 4.7.0 try again later');
+    await rig.start(via(hop), SERIAL);
+    await rig.send(successes, RESET);
+    await rig.logged('sent', successes);
+    await rig.send(5, NEWS);
+    await rig.send(5, { from: 'list@ads.test' });
+    await deferred(10);
+    const names = (await rig.queue.destinations()).map(({ name }) => name);
+    expect(names.includes(`example.net at ${hop.address}`)).toBe(successes === 0);
+  });
+});
+
+describe('senders take turns', () => {
+  it.each(['new', 'released'])('with %s mail, whatever addresses they use', async (state) => {
+    const hop = await rig.provider();
+    await rig.start(via(hop), 'concurrency: 0');
+    for (const name of 'ghijkl') await rig.send(1, { from: `${name}@${name}.news.test` });
+    for (const tag of 'ghijkl') await rig.send(1, { from: `list+${tag}@app.test` });
+    await rig.send(2, RESET);
+    if (state === 'released') {
+      await rig.queue.changeAll('hold', {});
+      await rig.queue.changeAll('release', {});
+    }
+    await rig.start(via(hop), SERIAL);
+    await rig.logged('sent', 14);
+    const first = sendersAt(hop)
+      .slice(0, 8)
+      .filter((from) => from.endsWith('app.test'));
+    expect(first.sort()).toEqual(['list+g@app.test', 'list+h@app.test', RESET.from, RESET.from]);
+  });
+
+  it('after a pause, which releases no mail that is on hold', async () => {
+    const hop = await rig.provider(checksPassword);
+    await rig.start(`${via(hop)}, user: u, password: old`, SERIAL);
+    await rig.send(30, NEWS);
+    await rig.send(1, RESET);
+    await rig.send(1, { from: 'held@held.test' });
+    await deferred(32);
+    await rig.queue.changeAll('hold', { from: 'held.test' });
+    await rig.nodes.pop()!.stop();
+    await rig.start(`${via(hop)}, user: u, password: new`, SERIAL);
+    // The first message has had an attempt, and follows the retry schedule.
+    await rig.logged('sent', 30);
+    expect(sendersAt(hop).indexOf(RESET.from)).toBeLessThan(3);
+    expect(await rig.queue.counts()).toMatchObject({ hold: 1 });
+  });
+});
+
+it('a full queue keeps a reserve for destinations that hold little of it', async () => {
+  const hop = await rig.provider(() => '421 4.3.2 down');
+  for (const [domain, mx] of Object.entries({ dead: 'a', sibling: 'a', other: 'b' })) {
+    rig.dns.zones[`${domain}.test`] = { mx: [[10, `${mx}.mx.test`]] };
+    rig.dns.zones[`${mx}.mx.test`] = { addresses: ['127.0.0.1'] };
+  }
+  await rig.start(`port: ${hop.port}`, 'max_size: 1mb');
+  const { smtpPort, httpPort, service } = rig.nodes[0]!;
+  const send = async (domain: string, bytes = 100): Promise<string> => {
+    // The first call may join a measurement that began before the last message.
+    await service.capacity.measure();
+    await service.capacity.measure();
+    return (await sendOne(smtpPort, { to: [`a@${domain}.test`], body: largeMessage(bytes) })).slice(
+      0,
+      3,
+    );
+  };
+  await send('dead', 1_060_000);
+  await deferred(1);
+  expect([await send('dead'), await send('sibling'), await send('other')]).toEqual([
+    '452',
+    '452',
+    '250',
+  ]);
+  expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'ready' });
+  expect([await send('other', 100_000), await send('other')]).toEqual(['250', '452']);
+  expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
+});
+
+it.each([
+  ['each login has its own limit', '', '', 4],
+  ['a configured concurrency covers all logins', '', 'destination_concurrency: 2', 2],
+  ['a configured rate covers all logins', '', 'destination_rate: 1', 1],
+  ['a rule covers all logins', 'limits: [{ mx: smtp.office365.com, rate: 0 }]', '', 3],
+])('at Microsoft 365, %s', async (_, rule, queue, granted) => {
+  // Only slots are requested, so nothing connects to that host.
+  await rig.start('', 'concurrency: 0');
+  const users = ['a', 'b', 'c', 'd'];
+  const logins = users.map((user) => `"${user}@x.test ${user}:pw"`);
+  const nextHop = `host: "smtp.office365.com:587", logins: [${logins}], ${rule}`;
+  const routing = new Routing(mailConfigOf(`next_hop: { ${nextHop} }\nqueue: { ${queue} }`));
+  const options = { timeoutMs: 10_000, onDamage: () => {} };
+  const slots = new SlotStore(rig.nodes[0]!.service.store, 'helios:mail:', systemClock, options);
+  const replies = await Promise.all(
+    users.map(async (slot) => {
+      const to = routing.destinationOf('ann@y.test', `${slot}@x.test`);
+      const limits = routing.limits.limitsOf(to, 'smtp.office365.com');
+      const route = await new PauseScopes('node', systemClock).routeOf(to, [], '', []);
+      return slots.acquire({
+        limits,
+        route,
+        slot,
+        leaseMs: 60_000,
+        isLastAttempt: false,
+        lease: undefined,
+      });
+    }),
+  );
+  expect(replies.filter(({ is }) => is === 'granted')).toHaveLength(granted);
+});
+
+describe.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node', () => {
+  async function startReleased(hop: Provider, queue: string): Promise<number> {
+    const directory = temporaryDirectory();
+    const file = join(directory, 'node.yaml');
+    writeFileSync(file, testYaml({ queue: `{ ${queue} }` }));
+    const plan = { id: 'old', storeUrl: rig.storeUrl, nextHopPort: hop.port };
+    const child = spawnNode(plan, file, releaseDirectory('0.4.0'));
+    onTestFinished(async () => {
+      await endProcess(child, 'SIGKILL');
+      rmSync(directory, { recursive: true });
+    });
+    return (await registeredPorts('old', store)).smtp_port;
+  }
+
+  it('shares the queue and its limits through an outage', async () => {
+    const hop = await rig.provider(() => '421 4.3.2 down');
+    const queue = 'destination_concurrency: 2, retry_schedule: [300ms, ...]';
+    await rig.start(via(hop), queue);
+    await rig.send(10, NEWS);
+    await rig.logged('Delivery paused');
+    const port = await startReleased(hop, queue);
+    await Promise.all([rig.send(10, RESET), ...Array.from({ length: 10 }, () => sendOne(port))]);
+    hop.script = () => undefined;
+    await eventually('the queue is empty', async () => (await rig.queue.list({}, 1)).total === 0);
+    expect(hop.received).toHaveLength(30);
+    expect(hop.peak).toBeLessThanOrEqual(2);
+  });
+
+  it('takes over from a faulty node', async () => {
+    const hop = await rig.provider(checksPassword);
+    await startReleased(hop, '');
+    await rig.start(`${via(hop)}, user: u, password: old`);
+    await rig.send(10);
+    await eventually('all mail arrives', () => hop.received.length === 10);
+    expect(rig.events('deferred')).toEqual([]);
+  });
+
+  it('queues a backlog that takes turns with newer mail', async () => {
+    const hop = await rig.provider();
+    const port = await startReleased(hop, 'concurrency: 0');
+    await Promise.all(Array.from({ length: 10 }, () => sendOne(port, NEWS)));
+    await rig.start(via(hop), 'concurrency: 0');
+    await rig.send(1, RESET);
+    await rig.start(via(hop), SERIAL);
+    await rig.logged('sent', 11);
+    expect(sendersAt(hop).indexOf(RESET.from)).toBe(1);
+  });
+});
