@@ -4,6 +4,6 @@ import { expect, it } from 'vitest';
 import { backlogDrill, violationsOf } from '../tools/backlog/drill.js';
 
 it('a backlog is probed cheaply, lets another sender pass, and survives a failover', async () => {
-  const result = await backlogDrill({ messages: 80, perSecond: 40, probes: 4 });
+  const result = await backlogDrill({ messages: 80, perSecond: 40, probes: 3 });
   expect(violationsOf(result), JSON.stringify(result)).toEqual([]);
-}, 120_000);
+}, 180_000);

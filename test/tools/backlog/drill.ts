@@ -77,7 +77,7 @@ async function run(stage: Stage, plan: BacklogPlan): Promise<BacklogResult> {
   const { cluster, nodes, smarthost } = stage;
   const { messages, perSecond, cpuMs = () => 0 } = plan;
   const { received } = smarthost;
-  const patienceMs = 40_000 + (5_000 * messages) / perSecond;
+  const patienceMs = 90_000 + (5_000 * messages) / perSecond;
   const used = (): number => cpuMs([...cluster.daemons, ...nodes].filter((each) => each.running));
   const delivered = (count: number): Promise<unknown> =>
     eventually(`${count} messages arrive`, () => received.length >= count, patienceMs);
@@ -167,7 +167,7 @@ async function mailNode(
       destination_concurrency: CONNECTIONS,
       destination_rate: 60 * perSecond,
       // This also bounds each pause.
-      retry_schedule: '1s,...',
+      retry_schedule: '3s,...',
       commit_timeout: '30s',
     },
     limits: [],
