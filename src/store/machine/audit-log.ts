@@ -1,9 +1,8 @@
-// The audit log of the cluster: what was administered, where, by whom and with what result. It is
-// beside the keys, so no command for keys reads, changes or deletes it.
+// The cluster's audit log of administrative actions. It is stored outside the keyspace, so data
+// commands cannot read or change it.
 //
-// Below its feature level it is a key, a stream in the last database. Nodes add to it with XADD at
-// all levels, and from that level on XADD of a node to this key means the part. So an entry that is
-// on its way while the level rises is not lost, and redis-server can load the log.
+// Below AUDIT_LOG_LEVEL it is a stream in the last database. Nodes append with XADD at every level,
+// so an entry in flight during an upgrade is not lost and redis-server can load the Raft log.
 
 import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
 import { AUDIT_KEY } from '../commands/reserved-keys.js';
@@ -14,7 +13,7 @@ import type { Part } from './parts.js';
 
 export interface AuditEntry {
   readonly id: StreamId;
-  /** Fields and values in turn. A character stands for a byte. */
+  /** Alternating fields and values, as latin1. */
   readonly items: readonly string[];
 }
 
@@ -22,9 +21,9 @@ type Dump = readonly (readonly [ms: number, seq: number, ...items: string[]])[];
 
 export const AUDIT_DATABASE = DATABASE_COUNT - 1;
 const KEPT = 10_000;
-/** Of all entries: they are one value in a snapshot. */
+/** Limits all entries together, because a snapshot stores them as one value. */
 const BYTES_MAX = 4 * 1024 * 1024;
-/** Nodes write shorter ones. */
+/** Larger than any entry that a node writes. */
 const ENTRY_BYTES_MAX = 32 * 1024;
 
 /** The command with which a node adds an entry. */
@@ -36,7 +35,7 @@ export class AuditLog implements Part {
   readonly name = 'audit';
   readonly since = AUDIT_LOG_LEVEL;
   readonly #keyspace: Keyspace;
-  /** The cluster has the feature level. */
+  /** True once the cluster has reached AUDIT_LOG_LEVEL. */
   #isOn = false;
   #entries: AuditEntry[] = [];
   #bytes = 0;
@@ -45,12 +44,12 @@ export class AuditLog implements Part {
     this.#keyspace = keyspace;
   }
 
-  /** Whether a command of a node adds to the part. */
+  /** True if an internal command appends to this log rather than to the legacy stream. */
   takes(args: readonly string[], db: number): boolean {
     return args[1] === AUDIT_KEY && this.#isOn && db === AUDIT_DATABASE;
   }
 
-  /** Carries out `auditCommand`; returns the id of the entry. `now`: replicated time, ms. */
+  /** Applies an `auditCommand` and returns the entry's id. `now` is replicated time in ms. */
   add(args: readonly string[], now: number): string {
     const last = this.#entries.at(-1)?.id ?? ID_MIN;
     const isLater = last.ms < Math.floor(now);
@@ -61,14 +60,14 @@ export class AuditLog implements Part {
     return formatId(id);
   }
 
-  /** At each change of the feature level. `now`: replicated time, ms. */
+  /** Call whenever the feature level changes. `now` is replicated time in ms. */
   setLevel(level: number, now: number): void {
     const wasOn = this.#isOn;
     this.#isOn = level >= this.since;
     if (this.#isOn && !wasOn) this.#takeOver(now);
   }
 
-  /** Takes the entries of the key, which is deleted. Ids in the future are not those of nodes. */
+  /** Imports and deletes the legacy stream. Skips future ids, which no node can have written. */
   #takeOver(now: number): void {
     const database = this.#keyspace.database(AUDIT_DATABASE);
     const stream = database.peek(AUDIT_KEY, now);
@@ -91,14 +90,14 @@ export class AuditLog implements Part {
 
   // Reading.
 
-  /** The newest first. `before`: the id behind the first one. */
+  /** Returns up to `count` entries older than `before`, newest first. */
   newest(count: number, before: StreamId | null): readonly AuditEntry[] {
     const earlier =
       before === null ? this.#all : this.#all.filter(({ id }) => isBefore(id, before));
     return earlier.slice(-count).reverse();
   }
 
-  /** The oldest first. */
+  /** Returns up to `count` entries newer than `last`, oldest first. */
   after(last: StreamId, count: number): readonly AuditEntry[] {
     return this.#all.filter(({ id }) => isBefore(last, id)).slice(0, count);
   }

@@ -1,4 +1,4 @@
-// The settings that all members share (settings/cluster-settings.ts), as of this place in the log.
+// The replicated values of the cluster-wide settings (settings/cluster-settings.ts).
 
 import { InvalidValue } from '../../config/problem.js';
 import type { ScriptLimits } from '../commands/scripting/script-budget.js';
@@ -15,20 +15,17 @@ const LUA_TIME_LIMIT = 'busy-reply-threshold';
 
 export class ClusterSettings implements ScriptLimits {
   readonly name = 'settings';
-  /** Called after each change, also by a snapshot. */
+  /** Called after each change or snapshot load. */
   onChange: () => void = () => {};
-  /**
-   * What was set, by name. The others have their defaults; those are not part of the state, since
-   * members of another version may have more of them.
-   */
+  /** Explicitly set values. Defaults are not replicated: other versions may have more settings. */
   #texts: ReadonlyMap<string, string> = new Map();
   luaTimeLimit = this.#number(LUA_TIME_LIMIT);
-  /** The same at all members; tests stop scripts earlier. */
+  /** Must be equal on all members. Tests lower it. */
   luaTimeLimitMin = 1000;
-  /** One object, which the keyspace uses. */
+  /** Shared with the keyspace and updated in place. */
   readonly limits: PackingLimits = packingLimits((name) => this.#number(name));
 
-  /** Nothing was ever set. */
+  /** True if no setting was ever changed. */
   get areInitial(): boolean {
     return this.#texts.size === 0;
   }

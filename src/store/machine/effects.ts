@@ -1,5 +1,4 @@
-// Follows what is applied and tells what came of it, for servers that are no members but hold the
-// same data: replicas that speak Redis' protocol. Without them there is no recorder.
+// Turns applied writes into commands for Redis replicas. It runs only while there are replicas.
 
 import { defaultEffects, propagateValues } from '../commands/effects.js';
 import { keysOf } from '../commands/key-specifications.js';
@@ -11,32 +10,32 @@ import { work } from '../keyspace/work.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 
 export interface ToldCommand {
-  /** Of the database in which it has to run. */
+  /** The database in which the command runs. */
   readonly db: number;
   readonly args: readonly string[];
 }
 
-/** Why a key is deleted that no client has asked to delete. */
+/** Why the server deleted a key on its own. */
 export type DeletionCause = 'expire' | 'eviction' | 'server-del';
 
-/** What it does must not change the state. */
+/** A listener must not change the replicated state. */
 export interface EffectsListener {
-  /** The command for it. */
+  /** Chooses DEL or UNLINK. */
   deletionFor(cause: DeletionCause): Deletion;
-  /** Commands that take effect together. */
+  /** Receives commands that must be applied atomically. */
   changed(commands: readonly ToldCommand[]): void;
-  /** There are changes that no command tells. */
+  /** A change cannot be expressed as commands, so replicas need a full resync. */
   lost(why: string): void;
 }
 
 export class EffectRecorder implements KeyspaceListener {
   readonly #keyspace: Keyspace;
   readonly #listener: EffectsListener;
-  /** What the write that runs has done so far. */
+  /** The effects of the current write so far. */
   #told: ToldCommand[] = [];
-  /** By the command that runs, or by none. */
+  /** Keys changed by the current command, or outside any command. */
   #keys: ChangedKey[] = [];
-  /** Changes that are told, in the count of the keyspace. */
+  /** The value of `keyspace.dirty` up to which changes have been propagated. */
   #dirty = 0;
   #depth = 0;
 
@@ -72,7 +71,7 @@ export class EffectRecorder implements KeyspaceListener {
     if (this.#depth === 0) this.#listener.lost('the data of this node was replaced');
   }
 
-  /** Runs a change of which followers need no new copy, although any key may have changed. */
+  /** Runs a change that may affect any key, without forcing a full resync. */
   passOver(run: () => Reply): Reply {
     this.#depth++;
     const reply = run();
@@ -80,11 +79,11 @@ export class EffectRecorder implements KeyspaceListener {
     return reply;
   }
 
-  /** Before a command of a write, also one of a script. */
+  /** Call before each command of a write, including commands in scripts. */
   begin({ keys }: Command, { db, now }: CommandContext, args: readonly string[]): void {
     this.#depth++;
     this.#dirty = this.#keyspace.dirty;
-    // Followers do not expire keys by themselves, so the command would find them there.
+    // Replicas do not expire keys themselves, so delete expired keys there first.
     for (const { at } of keysOf(keys, args)) {
       // The number of arguments has not been checked yet.
       const expireAt = at < args.length ? db.expireAt(args[at]!) : 0;
@@ -111,13 +110,13 @@ export class EffectRecorder implements KeyspaceListener {
     });
   }
 
-  /** An entry has deleted what has expired. That need not happen together. */
+  /** Propagates an entry's expirations one by one, since they need not be atomic. */
   endExpiry(): void {
     for (const command of this.#told) this.#listener.changed([command]);
     this.#told = [];
   }
 
-  /** A write has ended, or what an entry does before its first one. `now`: replicated time, ms. */
+  /** Flushes the effects of a write, or of the start of an entry. `now` is replicated time. */
   endWrite(now: number): void {
     if (this.#keys.length > 0) {
       const changed = this.#keys;
@@ -133,17 +132,14 @@ export class EffectRecorder implements KeyspaceListener {
     this.#told.push({ db: db.index, args });
   }
 
-  /**
-   * If it fails, the followers get all data again. What it reads costs a script nothing, since
-   * other members have no followers.
-   */
+  /** A failure forces a full resync. The work is not counted, since other members skip it. */
   #guard(name: string, run: () => void): void {
     const { units } = work;
     try {
       run();
     } catch (error) {
       const text = error instanceof ErrorReply ? error.text : String(error);
-      this.#listener.lost(`a change by '${name}' cannot be told: ${text}`);
+      this.#listener.lost(`a change by '${name}' cannot be propagated: ${text}`);
     }
     work.units = units;
   }

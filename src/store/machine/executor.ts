@@ -1,5 +1,4 @@
-// Runs one command against the keyspace: for writes out of the log, for reads on this node, and for
-// redis.call of scripts.
+// Runs one command against the keyspace: a logged write, a local read or a script's redis.call.
 
 import { AssertionError } from '../../base/assert.js';
 import { BASE_LEVEL } from '../../base/feature-levels.js';
@@ -75,9 +74,8 @@ export class ExecutionContext implements CommandContext {
 }
 
 /**
- * Runs a command and turns what it throws into its reply. Anything but an ErrorReply is a bug in
- * the command. It happens on every member alike, so it becomes an error reply: ending the process
- * would end all members. `onBug` tells the operator.
+ * Runs a command and turns exceptions into replies. An unexpected exception is reported to `onBug`
+ * instead of being rethrown, because it would crash every member on the same entry.
  */
 export function execute(
   command: Command,

@@ -1,6 +1,5 @@
-// The import of another server's data as a part of the state: which databases take it, and how much
-// of it they have. Until it ends they belong to the source: clients only read them, and keys expire
-// only when the source says so.
+// The replicated state of a live import: its databases and its progress. Until the cutover, these
+// databases are read-only for clients, and only the source expires their keys.
 
 import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
@@ -13,7 +12,7 @@ import type { Part } from './parts.js';
 /** Runs a command of the source in a database. */
 type RunForeign = (args: readonly string[], db: number) => Reply;
 
-/** The stream while the keys are copied: its offsets count pieces. */
+/** The stream id during the initial copy, when offsets count batches. */
 const COPY = 'copy';
 
 const NONE = new ErrorReply('IMPORTGONE there is no such import: it has ended, or another began');
@@ -34,7 +33,7 @@ export class Import implements ImportHost, Part {
     this.#run = run;
   }
 
-  /** Takes all databases that are empty, so that the source may begin to use another one. */
+  /** Reserves every empty database, in case the source starts to use more of them. */
   begin(id: string, source: string, needed: readonly number[]): Reply {
     const before = this.status;
     if (before !== null && before.source !== source) {
@@ -93,7 +92,7 @@ export class Import implements ImportHost, Part {
     return used === undefined ? null : `${name} is for database ${used}, which is in use here`;
   }
 
-  /** Stops at the first command that fails, and says how; null if none does. */
+  /** Stops at the first failing command and returns its error; null on success. */
   #carryOut(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
     for (const command of commands) {
       const refusal = this.#refusal(command, status);

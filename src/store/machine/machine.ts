@@ -104,10 +104,7 @@ function levelTooHigh(level: number, supported: number): OperationalError {
   );
 }
 
-/**
- * The most expired keys that one entry deletes. The others stay until the next entry; no command
- * sees them.
- */
+/** Maximum expired keys deleted per entry. The rest stay hidden until a later entry. */
 const RECLAIM_PER_ENTRY = 256;
 
 export class Machine {
@@ -161,9 +158,8 @@ export class Machine {
   #entryIsOutOfMemory = false;
 
   /**
-   * Without an interpreter EVAL answers an error: a member of a cluster always has one. `commands`
-   * are those that exist for scripts, whether they may call them or not. `levelMax`: the highest
-   * feature level that this program supports.
+   * `interpreter` is never null in a cluster member; without it, EVAL fails. `commands` includes
+   * those that scripts may not call. `levelMax` is the highest supported feature level.
    */
   constructor(
     self: OriginIdentity,
@@ -226,7 +222,7 @@ export class Machine {
     ];
   }
 
-  /** The first entry of a new cluster, whose only member runs this program. */
+  /** Applies the first entry of a new single-node cluster, at the highest feature level. */
   beginCluster(): void {
     const payload = Buffer.from(JSON.stringify({ roster: { level: this.#levelMax } }));
     const { time, appliedIndex } = this;
@@ -288,7 +284,7 @@ export class Machine {
     }
   }
 
-  /** The command of the entry that ran last; null if none did. For the report of a failure. */
+  /** The entry's most recently executed command, for crash reports; null if none ran. */
   lastCommand({ payload }: LogRecord): readonly string[] | null {
     return this.#reader.lastOf(payload);
   }
@@ -341,7 +337,7 @@ export class Machine {
     return this.#origins.lastSeq(node, incarnation);
   }
 
-  /** The fields that a snapshot has at a feature level for the parts of the state. */
+  /** The snapshot fields of the parts that exist at a feature level. */
   fieldsAt(level: number): readonly string[] {
     return this.#partsAt(level).map(fieldOf);
   }
@@ -453,7 +449,7 @@ export class Machine {
     this.appliesForeign = false;
   }
 
-  /** Reads a write, a command or a transaction, and carries it out if `wanted`. */
+  /** Reads the next command or transaction, and executes it if `wanted`. */
   #applyWrite(run: OriginRun, wanted: boolean): Reply {
     const command = this.#reader.nextWrite(run.watchIndex > 0);
     const untouched = run.watchIndex === 0 || this.#isUntouchedSince(run.watchIndex);
@@ -466,7 +462,7 @@ export class Machine {
     return untouched ? replies : NULL_ARRAY;
   }
 
-  /** Whether no entry after `watchIndex` has touched a key that the write just read watches. */
+  /** True if none of the current write's watched keys has changed since `watchIndex`. */
   #isUntouchedSince(watchIndex: number): boolean {
     const { db, watch } = this.#reader;
     for (let i = 1; i < watch.length; i++) {

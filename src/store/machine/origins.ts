@@ -22,10 +22,7 @@ export class OriginRow {
     this.lastSeq = lastSeq;
   }
 
-  /**
-   * Whether the write is the next one of its origin, which must run now. False for a repeat, and
-   * for a write after a gap (the origin sends it again, in order).
-   */
+  /** Accepts only the next sequence number. After a gap, the origin resends its writes in order. */
   admit(seq: number): boolean {
     if (seq !== this.lastSeq + 1) return false;
     this.lastSeq = seq;

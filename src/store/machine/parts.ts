@@ -1,27 +1,27 @@
 // The state of the machine besides the keys, in named parts. A snapshot carries all of them, and
 // the digest of the state covers them.
 //
-// A part that is new has a feature level. Below it the part is empty, and neither a snapshot nor
-// the digest mentions it, so that members of the version before can be in the same cluster.
+// A new part has a feature level. Below that level, snapshots and digests omit the part, so that
+// members of the previous version can stay in the cluster.
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 /** A part of the state. Its dump is equal on members that have applied the same entries. */
 export interface Part {
   readonly name: string;
-  /** The feature level from which on it exists; 1 by default. */
+  /** The feature level that introduced the part; 1 by default. */
   readonly since?: number;
-  /** A JSON value. `index`: of the last entry applied. */
+  /** Returns a JSON value. `index` is the last applied index. */
   dump(index: number): unknown;
-  /** Replaces the part by one that `dump` gave; undefined: by an empty one. */
+  /** Restores a result of `dump`. Undefined resets the part. */
   load(dump: unknown): void;
 }
 
-/** Programs refuse a snapshot with a field that begins so and that they do not know. */
+/** A node rejects a snapshot that has an unknown field with this prefix. */
 const FIRST = 'helios-part-';
-/** These they pass over: the feature level, which they read next, says why they cannot load it. */
+/** Unknown fields with this prefix are skipped: the feature level check gives a clearer error. */
 const LATER = 'helios-level-';
 
-/** The field of a snapshot that has the part. */
+/** The name of the snapshot field that stores the part. */
 export function fieldOf({ name, since = BASE_LEVEL }: Part): string {
   return since === BASE_LEVEL ? FIRST + name : `${LATER}${since}-${name}`;
 }

@@ -32,10 +32,7 @@ export interface WriteBytes {
   readonly db: number;
   /** Database selected after it: differs from db only for a transaction with SELECT inside. */
   readonly endDb: number;
-  /**
-   * 0, or the applied index up to which this node saw the WATCHed keys untouched
-   * (WriteRun.watchIndex).
-   */
+  /** The applied index up to which the watched keys were unchanged; 0 without WATCH. */
   readonly watchIndex: number;
   /** Number of the user who sent it (WriteRun.user). */
   readonly user: number;
@@ -134,10 +131,7 @@ export class PayloadReader {
     this.db = 0;
   }
 
-  /**
-   * The next write, `guarded` by a WATCH or not: the arguments of its command, the name first; null
-   * for a transaction, whose commands nextInTransaction reads.
-   */
+  /** Returns the next command, or null for a transaction. `guarded`: a WATCH precedes it. */
   nextWrite(guarded: boolean): readonly string[] | null {
     let args = this.#commands.next();
     while (isSelect(args)) {
@@ -151,7 +145,7 @@ export class PayloadReader {
     return isWord(args[0]!, 'multi') ? null : args;
   }
 
-  /** The next command of a transaction, a SELECT that has been carried out, or null at its end. */
+  /** Returns the transaction's next command, or null at EXEC. A SELECT also updates `db`. */
   nextInTransaction(): readonly string[] | null {
     const args = this.#commands.next();
     if (isWord(args[0]!, 'exec')) return null;
@@ -159,7 +153,7 @@ export class PayloadReader {
     return args;
   }
 
-  /** Whether `test` holds for a command of the transaction that nextInTransaction is to read. */
+  /** True if a remaining command of the transaction passes `test`. Keeps the cursor in place. */
   transactionHas(test: (args: readonly string[]) => boolean): boolean {
     const { db } = this;
     const at = this.#commands.at;
@@ -211,9 +205,7 @@ export function checkPayload(
 class Checker {
   readonly #bytes: Buffer;
   #at = 0;
-  /**
-   * Lower-case name of the command just read, when it is short, and its first argument if SELECT.
-   */
+  /** The lower-case name of the last command; empty if too long to be a keyword. */
   #word = '';
   #argument = '';
   #db = '0';

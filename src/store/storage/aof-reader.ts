@@ -22,10 +22,7 @@ export class AofReader {
   #rest: Buffer = Buffer.alloc(0);
   /** Offset in the file of the first byte of #rest. */
   #offset: number;
-  /**
-   * Parsing is not tried again before this many bytes are buffered, so that a large command is not
-   * parsed once for each chunk.
-   */
+  /** Bytes to buffer before parsing again, so that a large command is not reparsed per chunk. */
   #wanted = 0;
   #db = 0;
   /** Commands since MULTI; null outside a transaction. */
@@ -44,7 +41,7 @@ export class AofReader {
     return this.#transaction === null ? this.#offset : this.#transactionStart;
   }
 
-  /** The database that is selected there. */
+  /** The currently selected database. */
   get db(): number {
     return this.#db;
   }
@@ -70,10 +67,7 @@ export class AofReader {
     this.push(Buffer.alloc(0));
   }
 
-  /**
-   * Reads a command or annotation at `at`. Returns the offset of the next one, or -1 when it is
-   * incomplete.
-   */
+  /** Parses a command or annotation. Returns the offset after it, or -1 if it is incomplete. */
   #parse(at: number): number {
     const rest = this.#rest;
     if (at >= rest.length) return -1;

@@ -1,5 +1,5 @@
-// Finds out what a backup holds: files of a Helios node, which may have been copied while it was
-// running, or files of a Redis or Valkey server. Only reads.
+// Identifies the files of a backup without changing them. They come from Redis, Valkey or a Helios
+// node, which may have been running while they were copied.
 
 import { basename, dirname, resolve } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
@@ -93,7 +93,7 @@ async function fileBackup(disk: Disk, path: string): Promise<OwnBackup | Foreign
   return { directory: dirname(path), files: { base, incr: [] } };
 }
 
-/** The data that belongs to a redis.conf: beside it, as in a copy, or else where it says. */
+/** Looks for the data files next to a redis.conf, then in its `dir`. */
 async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
   const directives = { ...(await readRedisConf(disk, conf)), by: basename(conf) };
   const beside = dirname(conf);

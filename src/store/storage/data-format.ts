@@ -8,7 +8,7 @@ import { seqOfIncr } from './manifest.js';
 /** Increase it whenever an older program would misread the new format. */
 export const DATA_FORMAT = 4;
 
-/** That of the first release. 2 and 3 were never released. */
+/** The format of 0.1.0. Formats 2 and 3 were never released. */
 export const FIRST_FORMAT = 1;
 
 const SEGMENT_START = /^#HELIOS-SEGMENT\/([1-9][0-9]{0,5}) /;
@@ -18,10 +18,7 @@ export function isReadable(format: number): boolean {
   return format === DATA_FORMAT || format === FIRST_FORMAT;
 }
 
-/**
- * Reads the format version of a log segment from its first bytes; null when it is not a Helios
- * segment.
- */
+/** Reads the format version from a segment's first bytes; null if Helios did not write it. */
 export function formatOfSegment(bytes: Buffer): number | null {
   const match = SEGMENT_START.exec(bytes.subarray(0, SEGMENT_START_BYTES).latin1Slice());
   return match === null ? null : Number(match[1]);

@@ -16,7 +16,7 @@ export async function discardLog(disk: Disk, dataDirectory: string): Promise<str
   if (await disk.exists(to)) {
     for (const name of await disk.list(to)) await disk.remove(`${to}/${name}`);
   } else await disk.makeDirectory(to);
-  // Otherwise its data would be taken for that of a Redis server at the next start.
+  // Otherwise the next start would import dump.rdb as Redis data.
   if (await isOwnDump(disk, dataDirectory)) {
     await disk.rename(`${dataDirectory}/${DUMP_NAME}`, `${to}/${DUMP_NAME}`);
     await disk.syncDirectory(dataDirectory);

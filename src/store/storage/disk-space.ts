@@ -41,15 +41,9 @@ const RESERVE_NAME = 'helios.reserve';
 const CHUNK = Buffer.alloc(1024 * 1024);
 const CHECK_MS = 500;
 const RETRY_MS = 200;
-/**
- * How long the disk counts as full after a write failed for lack of space. A failed write is more
- * reliable than statfs.
- */
+/** How long the disk counts as full after a failed write, which is more reliable than statfs. */
 const FULL_MS = 2000;
-/**
- * The free space must exceed the limit by this factor before writes are accepted again; otherwise
- * the state could change every moment.
- */
+/** Hysteresis: writes resume once the free space exceeds the limit by this factor. */
 const RECOVERED = 1.1;
 
 export class DiskSpace implements Space {
@@ -123,10 +117,7 @@ export class DiskSpace implements Space {
     this.#timer = null;
   }
 
-  /**
-   * Called for each write, because a burst between two measurements could use up the space kept for
-   * deletes.
-   */
+  /** Called per write: a burst between measurements could use up the space kept for deletes. */
   spend(bytes: number): void {
     this.#freeBytes -= bytes;
     const freeBytes = this.#freeBytes;

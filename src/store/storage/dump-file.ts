@@ -1,5 +1,4 @@
-// dump.rdb in the data directory, where backup scripts for Redis look for it. It is another name of
-// the newest snapshot, so it takes neither time nor room.
+// Hard-links the newest snapshot as dump.rdb, where Redis backup scripts expect it.
 
 import type { Disk } from '../../platform/disk.js';
 import { isOwnBase } from './foreign-files.js';
@@ -11,7 +10,7 @@ export async function isOwnDump(disk: Disk, directory: string): Promise<boolean>
   return (await disk.exists(path)) && (await isOwnBase(disk, path).catch(() => false));
 }
 
-/** The file of a Redis server that was taken over keeps its data under another name. */
+/** An imported Redis dump.rdb is preserved as dump.rdb.imported. */
 export async function nameDump(disk: Disk, directory: string, snapshot: string): Promise<void> {
   if (disk.link === undefined) return;
   const path = `${directory}/${DUMP_NAME}`;

@@ -158,9 +158,7 @@ export class Adoption {
   }
 }
 
-/**
- * Moves a complete new directory into place. Also called on start, in case a crash interrupted it.
- */
+/** Moves a complete staging directory into place. Also runs at startup, in case of a crash. */
 export async function finishAdoption(disk: Disk, directory: string): Promise<void> {
   const staging = `${directory}/${STAGING}`;
   if (!(await disk.exists(`${staging}/${MANIFEST_NAME}`))) return;

@@ -1,6 +1,5 @@
-// Finds the files that hold the data of a Redis or Valkey server: those that it would load itself,
-// as far as its configuration or the files tell. Where it would begin empty although there is data,
-// the data is taken. Only reads.
+// Finds the data files that a Redis or Valkey server would load, without changing them. If the
+// server would ignore the only data present and start empty, that data is still chosen.
 
 import { basename } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
@@ -15,19 +14,18 @@ export interface ForeignData {
   /** Names the files in log messages. */
   readonly description: string;
   readonly files: readonly string[];
-  /** Why these: "redis.conf says appendonly no". */
+  /** Why these files were chosen, such as "redis.conf says appendonly no". */
   readonly why: string;
 }
 
-/** What was said about the files, and by whom: `the command line` or `redis.conf`. */
+/** File directives and their source: `the command line` or `redis.conf`. */
 export interface Directives extends FileDirectives {
   readonly by: string;
 }
 
 /**
- * The files of a Redis or Valkey server in the directory; null when there are none. `given` wins
- * over a configuration that lies there. Rejects with an OperationalError, which is E_FOREIGN_DATA
- * if there are several RDB files and none has the usual name.
+ * Finds Redis or Valkey files in the directory, or returns null. `given` overrides a redis.conf
+ * there. Rejects with E_FOREIGN_DATA if there are several RDB files and none is dump.rdb.
  */
 export async function plainFiles(
   disk: Disk,
@@ -62,7 +60,7 @@ export async function plainFiles(
 
 type Found = Omit<ForeignData, 'why'>;
 
-/** What the configuration does not name has the name that Redis uses by default. */
+/** Finds the append-only files. Unset directives have Redis's defaults. */
 async function logFiles(
   disk: Disk,
   directory: string,
@@ -79,7 +77,7 @@ async function findManifest(disk: Disk, log: string, file?: string): Promise<str
   return (await disk.exists(log)) ? manifestAmong(await disk.list(log), file) : null;
 }
 
-/** The manifest of the append-only file `file`, or of any. A crash may leave a temporary one. */
+/** Finds the manifest of `file`, or any manifest except a temporary one left by a crash. */
 export function manifestAmong(names: readonly string[], file?: string): string | null {
   const isManifest = (name: string): boolean =>
     file === undefined ? /^(?!temp-).*\.manifest$/.test(name) : name === `${file}.manifest`;
@@ -90,7 +88,7 @@ function inDirectory(directory: string, name: string): Found {
   return { description: name, files: [`${directory}/${name}`] };
 }
 
-/** A server may have been told another name than dump.rdb. */
+/** Finds an RDB file with a custom dbfilename. */
 function otherRdbFile(directory: string, names: readonly string[]): Found | null {
   const others = names.filter((name) => /^(?!temp-).*(?<!\.base)\.rdb$/.test(name));
   if (others.length < 2) return others.map((name) => inDirectory(directory, name))[0] ?? null;
@@ -101,13 +99,13 @@ function otherRdbFile(directory: string, names: readonly string[]): Found | null
   );
 }
 
-/** Redis writes the time into the file, where it survives copying. */
+/** Prefers the timestamp inside the RDB file, which survives copying. */
 async function savedAt(disk: Disk, path: string): Promise<number> {
   const start = await readAux(disk, path).catch(() => null);
   return 1000 * Number(start?.aux.get('ctime') ?? 0) || disk.modifiedAt(path);
 }
 
-/** What the manifest in an append-only directory lists; null if it is a log of Helios. */
+/** The files that an AOF manifest lists; null if Helios wrote them. */
 export async function foreignLog(
   disk: Disk,
   aof: string,

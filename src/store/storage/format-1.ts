@@ -1,5 +1,5 @@
-// What the first release, 718ad9e, stored in another way than format 4, and functions that turn it
-// into format 4. Members had no keys, and there were no users, shared settings or feature levels.
+// Converts the data of 0.1.0 (format 1) to format 4. That release had no member keys, users,
+// cluster settings or feature levels.
 //
 //   record     #HELIOS/1 ..., without oom= and without users in the runs (record.ts reads both)
 //   config     a roster without removedKeys, level and vouchers, of members without a key

@@ -1,5 +1,5 @@
-// The files of an older format as they were before an upgrade: a complete data directory for the
-// program that wrote them. It is kept until this node has the present state of its cluster.
+// Keeps the data directory from before a format upgrade, so that the old version can still open it.
+// It is deleted once this node has caught up with its cluster.
 
 import type { Disk } from '../../platform/disk.js';
 import { DATA_FORMAT } from './data-format.js';
@@ -12,14 +12,14 @@ export function legacyDirectory(dataDirectory: string): string {
   return `${dataDirectory}/${LEGACY_DIRECTORY}`;
 }
 
-/** Moves the log of `format` away, which is about to be replaced. */
+/** Moves the log aside before it is replaced. */
 export async function keepLegacyLog(
   disk: Disk,
   dataDirectory: string,
   format: number,
 ): Promise<void> {
   const log = `${dataDirectory}/${AOF_DIRECTORY}`;
-  // An earlier step of the same upgrade wrote this one.
+  // This log is an intermediate result of the same upgrade.
   if (format === DATA_FORMAT && (await hasLegacyLog(disk, dataDirectory))) {
     await disk.removeDirectory(log);
     return;
@@ -33,7 +33,7 @@ export function hasLegacyLog(disk: Disk, dataDirectory: string): Promise<boolean
   return disk.exists(`${legacyDirectory(dataDirectory)}/${AOF_DIRECTORY}`);
 }
 
-/** Keeps term and vote, from which the old program makes the rest of its raft directory. */
+/** Saves the term and vote, from which the old version rebuilds its Raft directory. */
 export async function keepTermAndVote(
   disk: Disk,
   dataDirectory: string,

@@ -24,9 +24,7 @@ const FIRST_MANIFEST = 'MANIFEST-000001';
 /** Directory for the files of a damaged LevelDB. One copy is kept. */
 export const DAMAGED_LEVEL = 'damaged-leveldb';
 
-/**
- * Describes the damage in LevelDB's files in `directory`; empty when there is none, or no files.
- */
+/** Describes any damage to the LevelDB files in `directory`; empty if there is none. */
 export async function findLevelDamage(disk: Disk, directory: string): Promise<string> {
   const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name)).sort();
   if (!names.includes('CURRENT')) {
@@ -47,10 +45,7 @@ export async function findLevelDamage(disk: Disk, directory: string): Promise<st
   return '';
 }
 
-/**
- * Removes the files of a LevelDB that cannot be opened because its creation did not end. LevelDB
- * deletes its first manifest before it takes a value.
- */
+/** Removes a half-created LevelDB. It holds no data as long as its first manifest exists. */
 export async function removeUnfinishedLevel(disk: Disk, directory: string): Promise<void> {
   const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name));
   if (!names.includes(FIRST_MANIFEST) || (await findLevelDamage(disk, directory)) === '') return;
@@ -71,9 +66,7 @@ export async function setLevelAside(disk: Disk, directory: string): Promise<stri
   return aside;
 }
 
-/**
- * A manifest has the format of a log. An incomplete record at its end is a torn write, not damage.
- */
+/** A manifest uses the log format. An incomplete last record is a torn write, not damage. */
 export function manifestDamage(bytes: Buffer): string {
   let at = 0;
   let records = 0;
@@ -174,9 +167,7 @@ function readHandle(
   return offset + size + TRAILER_BYTES <= footer ? { offset, size } : null;
 }
 
-/**
- * Returns NaN, which fails every comparison, when the number extends past `end` or exceeds 2^53.
- */
+/** Returns NaN, which fails every comparison, if the number is truncated or too large. */
 function readVarint(bytes: Buffer, cursor: { at: number }, end: number): number {
   let value = 0;
   for (let shift = 1; cursor.at < end && shift <= 2 ** 49; shift *= 128) {

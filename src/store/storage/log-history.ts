@@ -18,7 +18,7 @@ export interface HistoryFile {
   readonly bytes: number;
 }
 
-/** Read at a time. Each read takes a turn of the event loop, which is long under load. */
+/** Reads are large because each costs an event loop turn, which is slow under load. */
 const WINDOW_BYTES = 4 * 2 ** 20;
 const LINE_FEED = 10;
 
@@ -46,9 +46,7 @@ export class HistoryReader {
     this.#pacer = pacer;
   }
 
-  /**
-   * Size of the files that contain `index` and later records; null when no file contains `index`.
-   */
+  /** Total size of the files from record `index` on; null if no file contains it. */
   bytesFrom(index: number): number | null {
     const at = this.#fileWith(index);
     if (at < 0) return null;
@@ -86,7 +84,7 @@ export class HistoryReader {
     const isNext = (index: number): boolean =>
       index <= through && this.#fileWith(index) === fileAt && starts[index - first] !== undefined;
     while (ends[last - first]! - begin < maxBytes && isNext(last + 1)) last++;
-    // Replaced records may lie between those that are wanted.
+    // The range may also contain truncated records.
     const raw = await readBytes(scan.file, begin, ends[last - first]! - begin);
     const records: LoggedRecord[] = [];
     for (let index = from; index <= last; index++) {
@@ -107,9 +105,7 @@ export class HistoryReader {
     await scan?.file.close();
   }
 
-  /**
-   * The newest file written at `index` holds the valid record: later records replace earlier ones.
-   */
+  /** Searches the newest file first, because later records replace earlier ones. */
   #fileWith(index: number): number {
     for (let at = this.#files.length - 1; at >= 0; at--) {
       const { minIndex, maxIndex } = this.#files[at]!;
@@ -132,7 +128,7 @@ export class HistoryReader {
       if (found === 'incomplete') break;
       if (!('record' in found)) throw damaged(wanted.path, offset);
       const at = found.record.index - wanted.minIndex;
-      // What comes before the lowest record is truncated by it.
+      // The record with the lowest index truncates all records written before it.
       if (starts.length === 0 && at > 0) {
         offset += found.end;
         continue;

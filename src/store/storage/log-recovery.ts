@@ -94,10 +94,7 @@ async function create(
   return { store, snapshot: null, records: [], cut: null };
 }
 
-/**
- * Without a manifest, only a first segment without records may exist: a crash interrupted the first
- * start.
- */
+/** Without a manifest, only an empty first segment may exist, from an interrupted first start. */
 async function refuseOrphans(options: LogStoreOptions, aof: string): Promise<void> {
   const { disk, owner } = options;
   for (const name of await disk.list(aof)) {
@@ -128,8 +125,7 @@ async function recover(
     options.owner,
   );
   await refuseUnlisted(options, aof, manifest);
-  // After a killed process, names and records may exist only in the page cache. This process
-  // answers for what it has read, so sync them first.
+  // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
   const history = await historyIn(options, aof, manifest);
@@ -176,7 +172,7 @@ async function openLast(
     await writeManifest(disk, aof, manifest.base?.seq ?? 0, segments, history);
     return file;
   }
-  // The one written last may be followed by one that was made before it was needed.
+  // An empty spare segment may follow the last written segment.
   const written = segments.findLastIndex(({ maxIndex }) => maxIndex > 0);
   for (const { name } of manifest.incr.slice(Math.max(written, 0), -1)) {
     await (await openSynced(disk, `${aof}/${name}`, cut)).close();

@@ -54,9 +54,7 @@ export interface SnapshotPosition {
 }
 
 export interface SnapshotFile extends SnapshotPosition {
-  /**
-   * A complete RDB file. A DiskFile already open stays readable after a newer snapshot replaces it.
-   */
+  /** A complete RDB file. Open handles stay readable after a newer snapshot replaces it. */
   readonly path: string;
   readonly bytes: number;
 }
@@ -92,7 +90,7 @@ export interface LogState {
 }
 
 export class LogStore {
-  /** The first entry that other members need. The history has it even if that exceeds its limit. */
+  /** The first entry that other members need. It is retained even beyond the history limit. */
   neededFrom: () => number = () => Number.POSITIVE_INFINITY;
   /** The first entry that each running data copy needs; retained like `neededFrom`. */
   readonly copies = new Set<{ readonly from: number }>();
@@ -395,7 +393,7 @@ export class LogStore {
   /**
    * The first segment with a record after `index` that no later segment has truncated. A segment
    * with only truncated records is not kept: without the later segment that truncated them, they
-   * would become valid again. It is kept if the next one begins behind `index` + 1, which recovery
+   * would become valid again. It is kept if the next one begins after `index` + 1, which recovery
    * would take for a gap.
    */
   #neededAfter(index: number): number {
@@ -440,10 +438,7 @@ function bytesOf(segments: readonly SegmentState[]): number {
   return bytes;
 }
 
-/**
- * The newest segments that fit in `bytesMax` together, and those with the entry `neededFrom` or
- * later ones, without empty ones.
- */
+/** The newest non-empty segments that fit in `bytesMax`, plus all from entry `neededFrom` on. */
 function newest(
   segments: readonly SegmentState[],
   bytesMax: number,
@@ -477,10 +472,7 @@ export function writeManifest(
   return disk.replaceFile(`${directory}/${MANIFEST_NAME}`, formatManifest(manifest));
 }
 
-/**
- * Creates a segment with its first line and syncs both the file and its name. The manifest does not
- * list it yet.
- */
+/** Durably creates a segment with its header line. The manifest does not list it yet. */
 export async function createSegmentFile(
   options: LogStoreOptions,
   directory: string,

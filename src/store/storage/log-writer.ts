@@ -21,17 +21,12 @@ export type FsyncPolicy = 'every' | 'interval' | 'none';
 export type Done = () => void;
 
 const SYNC_INTERVAL_MS = 1000;
-/**
- * Bytes of a large round that are written and synced first. A disk that takes an election timeout
- * for them hangs.
- */
+/** Size of a large round's first piece. A disk that takes an election timeout for it is stalled. */
 export const PIECE_BYTES = 4 * 2 ** 20;
-/** The next piece is twice as long after one that took fewer ms: each sync has its own cost. */
+/** If a piece is written faster than this, the piece size doubles to save syncs. */
 const QUICK_MS = 50;
 
-/**
- * What was appended since the last write began, and optionally a step to run once it is durable.
- */
+/** One group commit, and an optional step to run once it is durable. */
 interface Round {
   buffers: Uint8Array[];
   done: Done[];
@@ -133,7 +128,7 @@ export class LogWriter {
     this.#file = file;
   }
 
-  /** Stops writing for good and reports the error. */
+  /** Stops writing permanently and reports the error. */
   fail(error: Error): void {
     if (this.#failed) return;
     this.#failed = true;

@@ -65,9 +65,7 @@ export function manifestFrom(names: readonly string[]): Manifest | null {
   return base === null && incr.length === 0 ? null : { base, history: [], incr: incr.sort(bySeq) };
 }
 
-/**
- * Whether this store creates files with this name, and may delete them when no manifest lists them.
- */
+/** True for file names that this store creates, and may delete if no manifest lists them. */
 export function isOwnName(name: string): boolean {
   return /^appendonly\.aof\.[0-9]+\.(?:base\.rdb|incr\.aof)$/.test(name) || isTemporary(name);
 }

@@ -56,7 +56,7 @@ export async function readLog(
   return { snapshot, segments, records, lastIndex: next - 1, cut, owner: writer };
 }
 
-/** The last segment that has more than a first line: the next one is made before it is needed. */
+/** The last segment with records. An empty spare segment may follow it. */
 async function lastWritten(disk: Disk, aof: string, incr: Manifest['incr']): Promise<number> {
   for (const { name, seq } of [...incr].reverse()) {
     if (!(await isWithoutRecords(disk, `${aof}/${name}`))) return seq;

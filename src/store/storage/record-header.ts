@@ -18,10 +18,7 @@ export class HeaderReader {
   /** The format version when it is not the current one; 0 otherwise. */
   version = 0;
 
-  /**
-   * Finds the end of the header at `offset`. Returns 'whole', 'incomplete', or a description of the
-   * error.
-   */
+  /** Finds the end of the header at `offset`. Returns 'whole', 'incomplete' or an error message. */
   begin(buffer: Buffer, offset: number, prefix: string): string {
     this.#buffer = buffer;
     this.at = offset;

@@ -82,9 +82,8 @@ export function encodeRecord(
 }
 
 /**
- * Decodes the record at `offset`. 'incomplete': the buffer ends inside the record. The payload is a
- * view into `buffer` (a copy for `config`). `format`: of the file; format-1.ts has the rest of what
- * differs.
+ * Decodes the record at `offset` of a file in `format`. Returns 'incomplete' if the buffer ends
+ * inside the record. The payload is a view into `buffer` (a copy for `config`).
  */
 export function decodeRecord(
   buffer: Buffer,

@@ -1,4 +1,4 @@
-// What a configuration of Redis or Valkey says about the files of its data.
+// Reads the data file locations from a Redis or Valkey configuration.
 
 import { dirname, resolve } from 'node:path';
 import { globMatches } from '../../base/glob.js';
@@ -6,7 +6,7 @@ import { asciiText, linesOf } from '../../base/text-encoding.js';
 import type { Disk } from '../../platform/disk.js';
 import { splitWords } from './manifest.js';
 
-/** The directives about files, by their names there. Those that are not given have defaults. */
+/** The redis.conf directives that locate data files. */
 export interface FileDirectives {
   readonly dir?: string;
   readonly dbfilename?: string;
@@ -16,13 +16,10 @@ export interface FileDirectives {
 }
 
 const NAMES = /^(?:dir|dbfilename|appendonly|appendfilename|appenddirname)$/;
-/** Names under which it may lie beside the data. */
+/** The configuration files to look for in a data directory. */
 export const CONF_NAMES = ['redis.conf', 'valkey.conf'];
 
-/**
- * Reads the file, and each once of those that it includes and that are here. Rejects with
- * DiskError.
- */
+/** Reads the file and its includes, skipping missing or repeated ones. Rejects with DiskError. */
 export async function readRedisConf(
   disk: Disk,
   path: string,

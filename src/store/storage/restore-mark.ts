@@ -1,5 +1,4 @@
-// A file that a data directory has while a backup is being restored to it. If the restore is
-// interrupted, the file stays, and no node starts on half of the data.
+// A marker file that exists during a restore, so that no node starts on partly restored data.
 
 import { OperationalError } from '../../base/errors.js';
 import type { Disk } from '../../platform/disk.js';
@@ -17,7 +16,7 @@ export async function endRestore(disk: Disk, dataDirectory: string): Promise<voi
   await disk.syncDirectory(dataDirectory);
 }
 
-/** Rejects with E_RESTORE if the directory has that file. */
+/** Rejects with E_RESTORE if the marker exists. */
 export async function refuseUnfinishedRestore(disk: Disk, dataDirectory: string): Promise<void> {
   if (!(await disk.exists(`${dataDirectory}/${NAME}`))) return;
   throw new OperationalError(

@@ -15,7 +15,7 @@ import { foreignOwner, LogCorruptError } from './storage-errors.js';
 const PREFIX = `#HELIOS-SEGMENT/${DATA_FORMAT} crc=`;
 const HEADER =
   /^#HELIOS-SEGMENT\/[1-9]\d* crc=([0-9a-f]{8})( seq=([1-9][0-9]{0,14}) owner=([\x21-\x7e]{1,200})\r\n)/;
-/** No first line is longer. */
+/** Maximum length of a segment's header line. */
 export const HEADER_MAX = 300;
 /** A disk writes a sector completely or not at all. */
 const SECTOR_BYTES = 512;
@@ -42,9 +42,7 @@ export function segmentHeader(seq: number, owner: string): Buffer {
   return Buffer.from(`${PREFIX}${crc}${covered}`, 'latin1');
 }
 
-/**
- * Collects the records of all segments in order. Each record continues or truncates the log so far.
- */
+/** Collects the records of all segments in order. Each record extends or truncates the log. */
 export class LogAssembler {
   /** All records after the snapshot, without gaps. */
   readonly records: RecoveredRecord[] = [];

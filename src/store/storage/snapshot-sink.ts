@@ -1,6 +1,5 @@
-// Writes a snapshot to a temporary file; LogStore then makes it the base. An error of the disk only
-// makes the snapshot fail: the log has all that is in it. One write at a time, in the order of the
-// calls. The file is synced in parts, so that a sync of the log never waits for a whole snapshot.
+// Writes a snapshot to a temporary file, which LogStore then makes the base. Disk errors are not
+// fatal, because the log has the same data. Incremental syncs keep the log's own syncs fast.
 
 import { assert } from '../../base/assert.js';
 import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
@@ -31,10 +30,7 @@ export class SnapshotSink {
     return this.#finished;
   }
 
-  /**
-   * Appends chunks. Wait for it before the next call. Rejects with DiskError; then only abort is
-   * allowed.
-   */
+  /** Appends chunks; calls must not overlap. After a DiskError, only `abort` is allowed. */
   async write(chunks: readonly Uint8Array[]): Promise<void> {
     assert(!this.#finished && !this.#writing, 'one snapshot write at a time, before finish');
     this.#writing = true;
@@ -57,7 +53,7 @@ export class SnapshotSink {
     this.#finished = true;
   }
 
-  /** Deletes the file. If the disk does not let it, the next start does. */
+  /** Deletes the file. If that fails, the next startup deletes it. */
   async abort(): Promise<void> {
     const file = this.#file;
     this.#file = null;

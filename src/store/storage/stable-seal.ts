@@ -13,10 +13,7 @@ const NAME = 'stable.seal';
 /** When the file would exceed this size, it is replaced by the new line. */
 const BYTES_MAX = 64 * 1024;
 
-/**
- * What is wrong with a copy. `torn`: it ends with a torn write; `damaged`: bytes in it changed;
- * `absent`: it does not exist.
- */
+/** The defect of a stable store copy; empty if the copy is intact. */
 export type CopyFlaw = '' | 'torn' | 'damaged' | 'absent';
 
 export interface SealScan {

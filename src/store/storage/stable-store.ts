@@ -33,10 +33,7 @@ import { foreignOwner } from './storage-errors.js';
 export interface StableStore {
   load(): Promise<StableState>;
   saveHardState(term: number, vote: string): Promise<void>;
-  /**
-   * Rejects with E_FOREIGN_DATA when another identity is stored. An empty cluster id may be set
-   * once.
-   */
+  /** Rejects with E_FOREIGN_DATA if the identity differs. An empty cluster id may be set once. */
   saveIdentity(identity: NodeIdentity): Promise<void>;
   saveMembership(text: string): Promise<void>;
   /**
@@ -53,12 +50,9 @@ export interface StableStore {
    * are kept.
    */
   beginRejoin(nodeId: string, uuid: string): Promise<void>;
-  /**
-   * Leaves the cluster: forgets everything except the number of starts, and is a new node with this
-   * UUID, whose log is still to be discarded.
-   */
+  /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
   forget(uuid: string): Promise<void>;
-  /** This data directory is that of a node with another id now, which is in no cluster yet. */
+  /** Changes the node id and clears the cluster membership. */
   rename(nodeId: string): Promise<void>;
   close(): Promise<void>;
 }
@@ -78,12 +72,9 @@ export interface StableOptions {
 const KEY = 'state';
 /** A fence applies to the data of one UUID. */
 const UNFENCED: FenceState = { fence: undefined, bootstrapped: undefined };
-/** In place of a seal that is missing. */
+/** Placeholder content for a missing seal file. */
 const MISSING = Buffer.from('missing\n');
-/**
- * 2020-01-01 in ms since 1970. The first incarnation of a directory is the number of seconds since
- * then.
- */
+/** 2020-01-01 in Unix ms. Incarnations start at the number of seconds since then. */
 const INCARNATION_EPOCH_MS = 1_577_836_800_000;
 
 interface Copy {
@@ -132,7 +123,7 @@ export async function setStableAside({ disk, directory }: StableOptions): Promis
   const lock = await disk.lock(`${directory}/raft.lock`);
   try {
     const seal = new SealFile(disk, directory);
-    // It is moved last and shows from then on what happened, so there has to be one.
+    // The seal is moved last and marks the operation as complete, so it must exist.
     if (!(await disk.exists(seal.path))) await disk.replaceFile(seal.path, MISSING);
     const aside = await setLevelAside(disk, directory);
     await disk.rename(seal.path, `${aside}/stable.seal`);

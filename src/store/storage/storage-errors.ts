@@ -7,7 +7,7 @@ const REPLACE =
 
 /** A file is damaged or missing. */
 export class DamageError extends OperationalError {
-  /** The message without the advice, which is for a node that starts. */
+  /** The message without the advice, which applies only at startup. */
   readonly damage: string;
 
   constructor(code: string, damage: string, advice = REPLACE, options?: ErrorOptions) {
@@ -38,7 +38,6 @@ export class LogCorruptError extends DamageError {
   }
 }
 
-/** `cause`: the error from reading it. */
 export function damagedSnapshot(path: string, cause: Error): DamageError {
   return new DamageError('E_RDB', `${path} is damaged: ${cause.message}`, REPLACE, { cause });
 }

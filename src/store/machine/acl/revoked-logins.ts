@@ -1,21 +1,21 @@
-// The logins of one user over HTTP that ended before their tokens expire. They are beside the keys,
-// so that no command for keys, as FLUSHALL, makes such a token valid again.
+// A user's HTTP logins that were revoked before their tokens expire. They are stored outside the
+// keyspace, so that FLUSHALL cannot make a revoked token valid again.
 
 export interface EndedLoginsDump {
   readonly generation: number;
   readonly expiries: readonly (readonly [id: string, expires: number])[];
 }
 
-/** Remembered for each user. */
+/** Maximum number of revoked logins per user. */
 const MAX = 1000;
 
 export class EndedLogins {
-  /** Grows when too many would have to be remembered. That ends all logins until then. */
+  /** Incremented when the list overflows, which revokes all earlier logins. */
   generation = 0;
-  /** ms since 1970 by id. */
+  /** Token expiry in Unix ms, by login id. */
   readonly #expiries = new Map<string, number>();
 
-  /** `generation`: that of the time when the login began. */
+  /** `generation` is the value from when the login began. */
   has(id: string, generation: number): boolean {
     return generation !== this.generation || this.#expiries.has(id);
   }

@@ -1,5 +1,5 @@
-// A set of rights: which commands may be run, on which keys, and with which channels. A user has
-// one, and further ones that are written in brackets. One of them must allow all of a command.
+// An ACL selector: the allowed commands, keys and channels. A user has a root selector and any
+// number of others in parentheses. A single selector must allow the whole command.
 
 import { ACL_LOOKUP_LEVEL, EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
@@ -28,10 +28,10 @@ const AFTER_ALL_CHANNELS =
   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not " +
   "have any effect. Try 'resetchannels' to start with an empty list of channels";
 
-/** What C calls a space, and NUL. */
+/** Matches NUL and the characters of C's isspace(). */
 export const HAS_SPACE = /[ \t\n\v\f\r\0]/;
 
-/** Longer names match only a pattern that begins like them: another one would take seconds. */
+/** Longer names never match a pattern with an inner `*`: the search would take seconds. */
 const SEARCHED_LENGTH_MAX = 16 * 1024;
 
 function matches(pattern: string, name: string): boolean {
@@ -40,29 +40,29 @@ function matches(pattern: string, name: string): boolean {
   return !(searches && name.length > SEARCHED_LENGTH_MAX) && globMatches(pattern, name);
 }
 
-/** What is done to a key, as rights. Asking whether it exists needs none beyond a pattern. */
+/** The rights that a key access requires. An existence check needs only a matching pattern. */
 function rightsFor(use: KeyUse): number {
   const writes = use.includes('insert') || use.includes('update') || use.includes('delete');
   return (use.includes('access') ? READ : 0) | (writes ? WRITE : 0);
 }
 
 export interface SelectorDump {
-  /** Whether the commands without a rule are allowed, also those of later versions. */
+  /** Whether commands without a rule are allowed, including those of later versions. */
   readonly allCommands: boolean;
-  /** Such as `+get` and `-@write`, in the order in which they count. */
+  /** Rules such as `+get` and `-@write`, in the order in which they apply. */
   readonly commands: readonly string[];
   /** Patterns with their rights; null: all keys. */
   readonly keys: readonly (readonly [pattern: string, rights: number])[] | null;
   /** Null: all channels. */
   readonly channels: readonly string[] | null;
-  /** Only these; missing for all. */
+  /** The allowed databases; absent if all are allowed. */
   readonly databases?: readonly number[];
 }
 
 export class Selector {
   readonly #catalogue: Catalogue;
   #allCommands = false;
-  /** Rules by what they are about: the sign is the value. */
+  /** The sign of each rule, by command or category. */
   readonly #rules = new Map<string, '+' | '-'>();
   /** The commands for which the opposite of `#allCommands` holds. */
   readonly #exceptions = new Set<Command>();
@@ -70,7 +70,7 @@ export class Selector {
   readonly #firstArguments = new Map<Command, Set<string>>();
   #keys: Map<string, number> | null = new Map();
   #channels: Set<string> | null = new Set();
-  /** Null: all. */
+  /** Null allows all databases. */
   #databases: readonly number[] | null = null;
 
   constructor(catalogue: Catalogue, dump?: SelectorDump) {
@@ -93,7 +93,7 @@ export class Selector {
     };
   }
 
-  // What it allows.
+  // Permission checks.
 
   get allowsAll(): boolean {
     const allowsCommands = this.#allCommands && this.#exceptions.size === 0;
@@ -102,7 +102,7 @@ export class Selector {
     );
   }
 
-  /** Whoever may change users can take every right. */
+  /** A user who may run ACL SETUSER can grant themselves any permission. */
   get #changesUsers(): boolean {
     const command = this.#catalogue.get('acl|setuser');
     return command !== undefined && this.#allows(command, []);
@@ -139,7 +139,7 @@ export class Selector {
     return this.#firstArguments.get(command)?.has((args[1] ?? '').toLowerCase()) === true;
   }
 
-  /** `mustBeNamed`: a pattern of nothing but stars does not count. */
+  /** With `mustBeNamed`, catch-all patterns such as `*` are ignored. */
   #allowsKey(key: string, rights: number, mustBeNamed: boolean): boolean {
     if (this.#keys === null) return !mustBeNamed;
     for (const [pattern, given] of this.#keys) {
@@ -158,7 +158,7 @@ export class Selector {
     return null;
   }
 
-  /** A pattern to subscribe to must be among the rules letter for letter. */
+  /** A PSUBSCRIBE pattern must equal one of the allowed patterns exactly. */
   allowsChannel(name: string, isPattern: boolean): boolean {
     if (this.#channels === null || (isPattern && this.#channels.has(name))) return true;
     return !isPattern && [...this.#channels].some((pattern) => matches(pattern, name));
@@ -166,10 +166,7 @@ export class Selector {
 
   // Rules.
 
-  /**
-   * Applies a rule of ACL SETUSER; returns what is wrong with it, or null. `level`: the feature
-   * level of the cluster.
-   */
+  /** Applies an ACL SETUSER rule at a feature level. Returns an error message, or null. */
   apply(rule: string, level: number): string | null {
     switch (rule.toLowerCase()) {
       case '+@all':
@@ -278,7 +275,7 @@ export class Selector {
     }
   }
 
-  /** Remembers a rule as the last one, without those that it replaces. */
+  /** Appends a rule and drops the rules that it overrides. */
   #note(about: string, sign: '+' | '-'): void {
     this.#rules.delete(about);
     if (!/[@|]/.test(about)) {
@@ -289,7 +286,7 @@ export class Selector {
     this.#rules.set(about, sign);
   }
 
-  // What ACL LIST and GETUSER show.
+  // Formatting for ACL LIST and ACL GETUSER.
 
   get commandsText(): string {
     const rules = [...this.#rules].map(([about, sign]) => sign + about);
@@ -324,7 +321,7 @@ function databasesOf(command: Command, args: Args, db: number): readonly number[
   return command.keys.length > 0 ? [db] : [];
 }
 
-/** What `alldbs`, `resetdbs` or `db=0,1` allows, null for all; undefined for another rule. */
+/** Parses `alldbs` (null), `resetdbs` or `db=0,1`. Returns undefined for any other rule. */
 function databaseRule(rule: string): readonly number[] | null | undefined {
   const word = rule.toLowerCase();
   if (word === 'alldbs') return null;

@@ -1,6 +1,5 @@
-// The rules of one user, as ACL SETUSER gives them: whether and how one may log in, and the rights.
-// Rules that were applied to a copy replace the old ones as a whole, so each SETUSER does all or
-// nothing.
+// One user's ACL rules: credentials and permissions. ACL SETUSER edits a copy and then swaps it in,
+// which makes the command atomic.
 
 import type { Catalogue } from '../../commands/catalogue.js';
 import { isReservedKey } from '../../commands/reserved-keys.js';
@@ -17,16 +16,16 @@ export interface RulesDump {
   readonly sanitizes: boolean;
   /** SHA-256 in hexadecimal digits. */
   readonly passwords: readonly string[];
-  /** The first one is the user's own, the others are those in brackets. */
+  /** The root selector, followed by the selectors in parentheses. */
   readonly selectors: readonly SelectorDump[];
 }
 
 export class UserRules {
   readonly #catalogue: Catalogue;
   enabled = false;
-  /** Any password will do. */
+  /** True if any password is accepted. */
   noPassword = false;
-  /** Shown only: RESTORE always checks what it gets. */
+  /** For display only: RESTORE always validates its payload. */
   #sanitizes = true;
   readonly #passwords = new Set<string>();
   /** A rule about passwords was applied to this object. */
@@ -63,17 +62,14 @@ export class UserRules {
     return [this.#own, ...this.#others];
   }
 
-  /**
-   * Null if everything is allowed. `guardsOwnKeys`: those of commands/reserved-keys.ts must be
-   * named.
-   */
+  /** Null if unrestricted. With `guardsOwnKeys`, reserved keys need an explicit pattern. */
   permissionsOf(userName: string, guardsOwnKeys = true): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;
     return new SomePermissions(userName, selectors, this.#catalogue, guardsOwnKeys);
   }
 
-  /** Applies a rule; returns what is wrong with it, or null. `level`: of the cluster. */
+  /** Applies a rule at a feature level. Returns an error message, or null. */
   apply(rule: string, level: number): string | null {
     if (/^(?:[#!]|nopass$|reset(?:pass)?$)/i.test(rule)) this.setsPassword = true;
     if (rule.startsWith('#') || rule.startsWith('!')) return this.#setPassword(rule);
@@ -170,7 +166,7 @@ class SomePermissions implements Permissions {
     this.#guardsOwnKeys = guardsOwnKeys;
   }
 
-  /** The most specific one of all selectors, as Redis tells it. */
+  /** Like Redis, reports the most specific denial among the selectors. */
   denial(command: Command, args: readonly string[], db = 0): Denial | null {
     let found: Denial | null = null;
     for (const selector of this.#selectors) {

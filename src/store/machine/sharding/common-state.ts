@@ -77,7 +77,7 @@ export class CommonState {
     return JSON.stringify([...access, only === 'users' ? null : (this.#functions?.dump() ?? [])]);
   }
 
-  /** Loads those of `sections` from a dump that are older here. */
+  /** Loads the given sections from a dump, if the local copies are older. */
   adopt(version: number, text: string, sections: readonly Section[] = SECTIONS): Reply {
     const outdated = sections.filter((section) => this.versions[section] < version);
     if (outdated.length === 0) return OK;
@@ -148,7 +148,7 @@ export class CommonState {
     return this.adopt(version, text, [section]);
   }
 
-  /** Empty if `version` says it all, so that snapshots and digests match those of 0.3.0. */
+  /** Empty if nothing is in progress, so that snapshots and digests match those of 0.3.0. */
   dumpProgress(): { readonly commonProgress?: CommonProgress } {
     const receipts = this.receipts.dump();
     const isSettled = this.version === this.completeVersion && this.#transfers.size === 0;

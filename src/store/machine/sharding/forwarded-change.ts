@@ -14,7 +14,7 @@ import { NODE, type User, type Users } from '../acl/users.js';
 import type { ChangeOutcome } from './change-receipts.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
-/** Has no row: only nodes write it to the log. Its reply is a ChangeOutcome as JSON. */
+/** An internal command, absent from the command table. It replies with a JSON ChangeOutcome. */
 export const FORWARDED_COMMAND = 'FORWARDED';
 
 type Args = readonly string[];
@@ -39,7 +39,7 @@ const TOO_MANY = new ErrorReply('TRYAGAIN too many recent changes');
 const MALFORMED = refusal('malformed message between shards');
 const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
 
-/** Each command follows the count of its words, so no argument grows by escaping. */
+/** Prefixes each command with its argument count, which avoids escaping. */
 export function encodeChange({ id, epoch, expiresAt, user, db, commands }: ForwardedChange): Args {
   const head = [id, epoch, expiresAt, db, user.number, user.name].map(String);
   return head.concat(commands.flatMap((args) => [String(args.length), ...args]));

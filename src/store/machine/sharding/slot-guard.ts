@@ -54,9 +54,7 @@ export class SlotGuard {
     return refused === null || refused instanceof Undecided ? refused : NOT_LOCAL;
   }
 
-  /**
-   * Fast path for `refusalInScript`: the command's only key is known to be in the script's slot.
-   */
+  /** Fast path for `refusalInScript`: the command's only key is in the script's slot. */
   isLikeScript({ onlyKeyAt }: Command, args: readonly string[]): boolean {
     return onlyKeyAt > 0 && this.#writable.has(args[onlyKeyAt]!);
   }

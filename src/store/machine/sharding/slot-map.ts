@@ -8,7 +8,7 @@ export interface MemberLocation {
   readonly id: string;
   readonly host: string;
   readonly port: number;
-  /** 0 for none. */
+  /** 0 if TLS is off. */
   readonly tlsPort: number;
   /** The port for Raft traffic within its shard. */
   readonly peerPort: number;
@@ -74,7 +74,7 @@ export class SlotMap {
     return [...this.#owners.keys()].filter((slot) => this.#owners[slot] === shard);
   }
 
-  /** `0-100,200` */
+  /** Formats a shard's slots, such as `0-100,200`. */
   textOf(shard: string): string {
     return formatSlots(this.slotsOf(shard));
   }

@@ -42,7 +42,7 @@ export interface Leaving extends Migration {
 export interface Arriving extends Migration {
   /** Number of the next piece. */
   readonly next: number;
-  /** A value that is too long for one piece, until its last part is here. */
+  /** A partly received value that spans several pieces. */
   readonly begun: ArrivingValue | null;
   /** The target has every key and awaits the source's decision. */
   readonly complete: boolean;
@@ -147,7 +147,7 @@ export class SlotState implements Part {
     this.common = common;
   }
 
-  /** `run` is called after each change, also by a snapshot. It must not change the state. */
+  /** Calls `run` after each change or snapshot load. It must not change the state. */
   onChange(run: () => void): void {
     this.#listeners.push(run);
   }

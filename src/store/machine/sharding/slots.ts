@@ -54,7 +54,7 @@ import { changesAll, SlotGuard } from './slot-guard.js';
 import type { Owned, ShardLocation } from './slot-map.js';
 import { COMMON_SLOT, GONE, REMOVED, refusal, SlotState, type SlotsDump } from './slot-state.js';
 
-/** The command that changes this part. It has no row: only nodes write it to the log. */
+/** An internal command, absent from the command table: only nodes write it to the log. */
 export const SLOTS_COMMAND = 'SLOTS';
 
 const MALFORMED = refusal('malformed message between shards');

@@ -5,7 +5,7 @@ import { crc32 } from '../../../platform/checksum.js';
 export class Crc32 {
   #crc = 0;
 
-  /** Adds the bytes from `start` to before `end`. */
+  /** Adds the bytes in [start, end). */
   update(bytes: Uint8Array, start = 0, end = bytes.length): void {
     this.#crc = crc32(bytes.subarray(start, end), this.#crc);
   }

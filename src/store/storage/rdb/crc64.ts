@@ -15,7 +15,7 @@ export class Crc64 {
   #low = 0;
   #high = 0;
 
-  /** Adds the bytes from `start` to before `end`. */
+  /** Adds the bytes in [start, end). */
   update(bytes: Uint8Array, start = 0, end = bytes.length): void {
     let low = this.#low;
     let high = this.#high;

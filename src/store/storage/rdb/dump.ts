@@ -1,5 +1,4 @@
-// The format of DUMP and FUNCTION DUMP: what an RDB file has for a value or for all libraries, the
-// RDB version (u16), and the CRC-64 of all of these.
+// DUMP and FUNCTION DUMP payloads: RDB data, the RDB version (u16), and a CRC-64 of both.
 
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { finish } from '../../../base/steps.js';
@@ -24,9 +23,9 @@ export { UnsupportedValue } from './unsupported.js';
 
 const FOOTER_BYTES = 10;
 
-/** Up to here a value leaves its output as small as it was. */
+/** Values below this size do not grow the output buffer, so it can be reused. */
 const SHORT_BYTES = 64 * 1024;
-/** The next value is written to its memory: most are much shorter than that. */
+/** Reused between calls, because most values are much smaller than an output buffer. */
 let spare: RdbOutput | null = null;
 
 /**
@@ -53,7 +52,7 @@ export function dumpValue(value: Value): string | null {
 
 export interface RestoreValueOptions {
   readonly limits: Readonly<PackingLimits>;
-  /** Ms since 1970. Fields of a hash that have expired by then are left out. */
+  /** Unix ms. Hash fields that have expired by then are skipped. */
   readonly now: number;
   /** Accept only the versions that Redis and Valkey have in common. */
   readonly onlyShared: boolean;
@@ -90,7 +89,7 @@ export function restoreValue(
   }
 }
 
-// Libraries of functions: as in an RDB file.
+// Function libraries.
 
 /** `codes` and the result are latin1. */
 export function dumpLibraries(codes: readonly string[]): string {
@@ -133,7 +132,7 @@ export function restoreLibraries(payload: string): readonly string[] | string {
   return codes;
 }
 
-// The end of both.
+// The payload footer.
 
 /** Version and checksum, latin1. */
 function footerOf(body: Uint8Array, version: number): string {

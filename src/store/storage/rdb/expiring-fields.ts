@@ -1,5 +1,5 @@
-// Hashes whose fields can expire, in the formats of Redis, which is also ours, and of Valkey. From
-// a file of another program, fields that have expired are left out.
+// Reads and writes hashes with field expiry, in the Redis format (which Helios uses) and the Valkey
+// format. Imports skip expired fields.
 
 import type { Steps } from '../../../base/steps.js';
 import { HashValue } from '../../keyspace/hash.js';
@@ -9,7 +9,7 @@ import { once, type RdbInput, type Reading, repeat } from './input.js';
 import { type RdbOutput, writeEach } from './output.js';
 import { packed, readListpack } from './packed-input.js';
 
-/** -1 as the time of a field in Valkey. */
+/** Valkey stores -1 for a field without an expiry. */
 const NEVER = '\xff'.repeat(8);
 
 class Fields {
@@ -29,14 +29,14 @@ class Fields {
     if (expireAt > 0) this.#hash.setExpireAt(field, expireAt);
   }
 
-  /** Null if nothing is left. */
+  /** Null if all fields have expired. */
   finish(): HashValue | null {
     countEdits(this.#hash.size);
     return this.#hash.size === 0 ? null : this.#hash;
   }
 }
 
-/** Redis: the first time at which a field expires, then each field behind its distance to that. */
+/** Redis format: the earliest expiry, then each field preceded by its offset from that time. */
 export function* readExpiringFields(
   input: RdbInput,
   origin: ValueOrigin,
@@ -54,7 +54,7 @@ export function* readExpiringFields(
   return fields.finish();
 }
 
-/** Writes what readExpiringFields reads, or readValkeyFields. */
+/** Writes the Redis or the Valkey format, depending on `out`. */
 export function writeExpiringFields(out: RdbOutput, hash: HashValue): Steps {
   if (out.isForValkey) return writeValkeyFields(out, hash);
   const first = hash.nextExpiry;
@@ -77,7 +77,7 @@ function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
   });
 }
 
-/** Redis: that time, and a listpack of fields, values and times. */
+/** Redis format: the earliest expiry, then a listpack of fields, values and expiries. */
 export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): HashValue | null {
   time(input);
   const items = packed(input, readListpack);

@@ -5,17 +5,15 @@ import type { PackingLimits } from '../../keyspace/packing-limits.js';
 
 /** The version written. Redis 7.0 and 7.2 read it. It has no listpack sets, which came with 11. */
 export const RDB_VERSION = 10;
-/** Written instead if fields of a hash expire: the first version that has them, of Redis 7.4. */
+/** Written instead if any hash field has an expiry. Requires Redis 7.4. */
 export const RDB_VERSION_EXPIRING = 12;
 /** The last version that Redis and Valkey have in common. */
 export const RDB_VERSION_SHARED = 11;
-/**
- * The first version of Valkey's own. A later one of either is read as long as all of it is known.
- */
+/** The first Valkey-only version. Newer files load if all their types and opcodes are known. */
 export const RDB_VERSION_VALKEY = 80;
 
 export const OPCODE = {
-  /** Metadata of modules in Redis, a move of slots in Valkey. */
+  /** Module metadata in Redis; a slot migration in Valkey. */
   keyMeta: 243,
   slotInfo: 244,
   function2: 245,
@@ -38,7 +36,7 @@ export const TYPE = {
   zset: 3,
   hash: 4,
   zset2: 5,
-  /** A value of a module, which can be passed over without it. */
+  /** A module value, which can be skipped without the module. */
   module: 7,
   hashZipmap: 9,
   listZiplist: 10,
@@ -50,25 +48,25 @@ export const TYPE = {
   hashListpack: 16,
   zsetListpack: 17,
   listQuicklist2: 18,
-  /** With counters and deleted ids. */
+  /** Adds counters and the highest deleted id. */
   stream2: 19,
   setListpack: 20,
-  /** With the times when consumers were active. */
+  /** Adds each consumer's active time. */
   stream3: 21,
-  /** With a time for each field, counted from the first of them. */
+  /** Stores each field's expiry relative to the earliest expiry. */
   hashExpiring: 24,
   hashExpiringListpack: 25,
-  /** With the ids by which producers repeat an entry. */
+  /** Adds the producers' idempotency ids. */
   stream4: 26,
-  /** With the entries that consumers gave back. */
+  /** Adds the entries released with XNACK. */
   stream5: 27,
   /** Valkey's 22; see `typeOf`. */
   hashExpiringValkey: 0x116,
 } as const;
 
 /**
- * Redis and Valkey give the types after those they share other meanings: the ones of Valkey have
- * 0x100 added. 255, which is no type, for one that came later than the version.
+ * Maps a type byte to TYPE. Redis and Valkey number their newer types differently, so Valkey's get
+ * 0x100 added. Returns the invalid type 255 if the type is too new for `version`.
  */
 export function typeOf(byte: number, version: number): number {
   if (byte <= TYPE.stream3) return byte;
@@ -86,21 +84,18 @@ export const NODE = { plain: 1, packed: 2 } as const;
  */
 export const ENCODING_HINT = 'helios-encoding';
 
-/** What is known of a value besides its RDB type. */
+/** The context for decoding a value. */
 export interface ValueOrigin {
   /** The ENCODING_HINT before the key, or empty. */
   readonly hint: string;
-  /** Whether Helios has written it, in a file whose checksum is verified. */
+  /** True if the value comes from a checksummed file that Helios wrote. */
   readonly isOwn: boolean;
   readonly limits: Readonly<PackingLimits>;
-  /** Ms since 1970. Fields of hashes that have expired by then are left out. */
+  /** Unix ms. Hash fields that have expired by then are skipped. */
   readonly now: number;
 }
 
-/**
- * AUX field with the libraries of functions. In a file its value is empty, and they follow
- * the fields as Redis writes them, with OPCODE.function2.
- */
+/** AUX field for function libraries. On disk it is empty: they follow as OPCODE.function2. */
 export const FUNCTIONS = 'helios-level-3-functions';
 
 /** AUX field with the cached scripts. In a file its value is a JSON array. */
@@ -110,10 +105,7 @@ export const SCRIPTS = 'helios-part-scripts';
 export type AuxValue = string | readonly string[];
 export type AuxFields = ReadonlyMap<string, AuxValue>;
 
-/**
- * AUX field after SELECTDB: slot count and free slots of the database's table, each as u32 little
- * endian.
- */
+/** AUX field after SELECTDB: the key table's slot count and free slots, as little-endian u32. */
 export const LAYOUT = 'helios-layout';
 
 /**
@@ -122,10 +114,7 @@ export const LAYOUT = 'helios-layout';
  */
 export const DIGEST = 'helios-digest';
 
-/**
- * The first AUX field, `crc32`: the file has the CRC-32 in DIGEST. A load relies on it, since the
- * CRC-64 at the end takes ten times as long.
- */
+/** The first AUX field. It announces a CRC-32 in DIGEST, ten times faster than the CRC-64. */
 export const CHECKSUM = 'helios-checksum';
 
 export class RdbError extends OperationalError {

@@ -23,8 +23,8 @@ const STEP_BYTES = 2048;
 export type Reading<T> = Generator<typeof NEED_MORE | undefined, T>;
 
 /**
- * Calls `read`, which reads a part of a value, `count` times. The call for which the window was too
- * short is repeated with more input, so it changes nothing until it has read everything it needs.
+ * Calls `read` `count` times. A call that runs out of input is retried with more, so `read` must
+ * have no side effects until it has read everything it needs.
  */
 export function* repeat(input: RdbInput, count: number, read: () => void): Reading<void> {
   for (let left = count; left > 0; ) {
@@ -45,7 +45,7 @@ export function* repeat(input: RdbInput, count: number, read: () => void): Readi
   input.mark();
 }
 
-/** Reads a part of a value in the same way, and returns what `read` does. */
+/** Like `repeat` for a single call. Returns the result of `read`. */
 export function* once<T>(input: RdbInput, read: () => T): Reading<T> {
   let result: T | undefined;
   yield* repeat(input, 1, () => {
@@ -57,13 +57,12 @@ export function* once<T>(input: RdbInput, read: () => T): Reading<T> {
 export class RdbInput {
   #window: Buffer;
   #at = 0;
-  /** See `mark`. */
   #marked = 0;
   /** Offset of the window in the source. */
   #origin = 0;
   readonly #total: number;
   readonly #crc32 = new Crc32();
-  /** Null if nobody needs it: it takes ten times as long. */
+  /** Null if omitted, because it is ten times slower than the CRC-32. */
   #crc64: Crc64 | null = new Crc64();
 
   /** `total`: size of the source; `window`: its first bytes. */
@@ -95,7 +94,7 @@ export class RdbInput {
     this.#at = offset - this.#origin;
   }
 
-  /** What is before the cursor has been used, and need not be read again. */
+  /** Marks the bytes before the cursor as consumed. */
   mark(): void {
     this.#marked = this.offset;
   }
@@ -122,7 +121,6 @@ export class RdbInput {
     this.#window = window;
   }
 
-  /** Computes no CRC-64. */
   omitCrc64(): void {
     this.#crc64 = null;
   }
@@ -200,9 +198,7 @@ export class RdbInput {
     throw this.fail(`a string has the unknown encoding ${-1 - length}`);
   }
 
-  /**
-   * Reads a string object without copying it, unless it is encoded. Valid until the window moves.
-   */
+  /** Reads a string, without copying unless it is encoded. Valid until the window moves. */
   span(span: Span): void {
     const start = this.offset;
     const length = this.#lengthOrEncoding();

@@ -1,6 +1,5 @@
-// A value on its way to another group that shares the keys, with all that a snapshot has of it,
-// which is more than DUMP returns: its ENCODING_HINT, type and content. A large one is written and
-// read in parts, so that others do not wait for it.
+// Serializes a value for a slot migration: its ENCODING_HINT (which DUMP lacks), type and content.
+// Large values are processed in parts, so that they do not block other clients.
 
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { frozen, isLarge, type Value } from '../../keyspace/value.js';
@@ -10,16 +9,15 @@ import { RdbOutput } from './output.js';
 import { readValue } from './value-reader.js';
 import { hintFor, rdbType, writeLarge, writeValue } from './value-writer.js';
 
-/** A part of a large value. */
 const PART_BYTES = 512 * 1024;
-/** Up to here a value leaves its output as small as it was. */
+/** Values below this size do not grow the output buffer, so it can be reused. */
 const SHORT_BYTES = 64 * 1024;
-/** The next value is written to its memory: most are much shorter than that. */
+/** Reused between calls, because most values are much smaller than an output buffer. */
 let spare: RdbOutput | null = null;
 
 /**
- * Yields each part of a large value but the last, which it returns, and null after other steps. The
- * value may change in between. `timeShift`: ms to add to the times in it.
+ * Yields each full part, or null to pause, and returns the last part. The value may change between
+ * steps. `timeShift` is added to its timestamps, in ms.
  */
 export function* movedParts(value: Value, timeShift: number): Generator<string | null, string> {
   const out = spare ?? new RdbOutput();
@@ -52,13 +50,13 @@ function drained(out: RdbOutput): string {
   return text;
 }
 
-/** A value of which the end is missing. */
+/** Decodes a migrated value incrementally, as its parts arrive. */
 export class ArrivingValue {
-  /** What has arrived. */
+  /** All parts received so far. */
   text = '';
   readonly #input = new RdbInput(Number.POSITIVE_INFINITY, Buffer.alloc(0));
   readonly #reading: Reading<Value | null>;
-  /** The end of the text, which was not read yet. */
+  /** The suffix of `text` that has not been decoded yet. */
   #unread = '';
   #value: Value | null = null;
 
@@ -71,7 +69,7 @@ export class ArrivingValue {
   add(part: string): void {
     this.text += part;
     this.#unread += part;
-    // A long string is not copied each time.
+    // Wait until the input has doubled, so that a long string is not copied for every part.
     if (this.#unread.length >= this.#input.buffered) this.#read();
   }
 
@@ -109,7 +107,7 @@ function* readMoved(input: RdbInput, limits: Readonly<PackingLimits>): Reading<V
     } catch (error) {
       if (error !== NEED_MORE) throw error;
     }
-    // Not even its beginning is there.
+    // The value's header has not arrived yet.
     yield NEED_MORE;
   }
 }

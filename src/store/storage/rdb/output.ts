@@ -30,7 +30,7 @@ export function* writeEach<T>(out: RdbOutput, items: Iterable<T>, write: (item: 
 export class RdbOutput {
   /** Valkey 9 and Redis 7.4 have different types for hashes with fields that expire. */
   readonly isForValkey: boolean;
-  /** Ms that `time` adds. */
+  /** The offset in ms that `time` adds to each timestamp. */
   timeShift = 0;
   #chunks: Buffer[] = [];
   #buffer: Buffer = Buffer.allocUnsafe(CHUNK_BYTES);

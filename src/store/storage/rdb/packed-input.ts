@@ -1,12 +1,11 @@
-// Reads packed collections, which are strings in RDB data. The error for a wrong one names its
-// offset.
+// Reads packed collections, which RDB stores as strings.
 
 import type { Span } from '../../../base/latin1.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';
 import type { RdbInput } from './input.js';
 import { PackedError, type PackedReader } from './packed.js';
 
-/** Decodes a blob. The error of a wrong one names its offset. */
+/** Decodes a blob. Errors include its offset. */
 export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
   const start = input.offset;
   const blob = input.blob();
@@ -21,7 +20,7 @@ export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
 
 const blob: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
-/** Reads a blob without copying it, if there is nothing wrong with it. */
+/** Reads and validates a blob without copying it. */
 export function checked(input: RdbInput, check: (blob: Span) => string | null, span = blob): Span {
   const start = input.offset;
   input.span(span);

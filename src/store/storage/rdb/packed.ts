@@ -41,7 +41,7 @@ function readZiplistEntry(bytes: Buffer, start: number, limit: number, out: stri
   return end;
 }
 
-/** From the encoding byte to the size of the integer. */
+/** Integer width in bytes, by encoding byte. */
 const ZIPLIST_INTEGERS: ReadonlyMap<number, number> = new Map([
   [0xc0, 2],
   [0xd0, 4],

@@ -41,10 +41,7 @@ export interface LoadReport {
   /** Digest of the keys, if the file was only verified: a load relies on the checksum. */
   readonly digest: Digest | null;
   readonly bytes: number;
-  /**
-   * Size of the RDB part. It is smaller than the file when an AOF follows (aof-use-rdb-preamble of
-   * Redis 4 to 6).
-   */
+  /** Size of the RDB part. Smaller than the file if an AOF follows (aof-use-rdb-preamble). */
   readonly rdbBytes: number;
   /** The code of each library of functions; latin1. */
   readonly libraries: readonly string[];
@@ -60,10 +57,7 @@ export function loadRdb(
   return readRdb(disk, path, keyspace, pacer, 0);
 }
 
-/**
- * As loadRdb, with an error that names the file. Fields of hashes that have expired by `now` (ms
- * since 1970) are left out; with others that expire the file is refused (E_UNSUPPORTED).
- */
+/** Like loadRdb, but errors name the file. Imports skip hash fields that expired by `now`. */
 export async function loadRdbFile(
   disk: FilesToRead,
   path: string,
@@ -109,7 +103,7 @@ const NO_BYTES = Buffer.alloc(0);
 /** A type, the lengths of a key and a value, and a byte of each. */
 const KEY_BYTES_MIN = 5;
 const CRC64_BYTES = 8;
-/** How much is passed over at a time. */
+/** Bytes skipped per step. */
 const PASSED_BYTES = 64 * 1024;
 /** Only snapshots of Helios have this AUX field. */
 const OWN_FIELD = 'helios-index';
@@ -133,7 +127,7 @@ class Loader {
   #hint = '';
   readonly #keySpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
   readonly #valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-  /** The value of the key if only a part of it has been read. */
+  /** The reader of a partly read value. */
   #unfinished: Reading<Value | null> | null = null;
   #scripts: JsonListReader | null = null;
 
@@ -171,7 +165,7 @@ class Loader {
     return true;
   }
 
-  /** Reads on after a value whose end is not known: the checksum tells whether there is damage. */
+  /** Skips to the checksum after a value of unknown length, to rule out corruption. */
   #passOver(): boolean {
     const left = this.#input.remaining - CRC64_BYTES;
     if (left > 0) {
@@ -182,7 +176,7 @@ class Loader {
     return false;
   }
 
-  /** Notes what Helios cannot hold: the file is refused at its end. In an own file it is damage. */
+  /** Records unsupported data, to be reported at the end. In a Helios file it means corruption. */
   refuse(what: string, isRead: boolean): void {
     if (this.#isOwn) throw this.#input.fail(`it holds ${what}`);
     this.unsupported.add(what, isRead);
@@ -207,11 +201,11 @@ class Loader {
     if (name === OWN_FIELD) this.#isOwn = true;
   }
 
-  /** Compares the CRC-32 that comes next with that of all before it. */
+  /** Verifies the stored CRC-32 against all preceding bytes. */
   #checkSum(): void {
     const input = this.#input;
     const at = input.offset;
-    // To have all of it before the input moves on.
+    // Read the whole field first, because checksums() discards input and prevents a retry.
     const stored = input.string().split(' ')[2];
     input.seek(at);
     if (!this.aux.has(CHECKSUM) || stored === input.checksums().crc32) return;
@@ -241,7 +235,7 @@ class Loader {
     table?.setLayout(slotCount, free);
   }
 
-  /** Uses the number of keys that follow if there can be so many. */
+  /** Presizes the key table, if the announced key count is plausible. */
   readSizes(): void {
     const keys = this.#input.length();
     this.#input.length();
@@ -277,7 +271,7 @@ class Loader {
     if (this.digest !== null && digest !== undefined && digest !== String(this.digest)) {
       throw input.fail(`the digest of the keys is ${this.digest}, but the file has ${digest}`);
     }
-    // A load of an own file relies on a checksum, so it must have one.
+    // Helios files are loaded without full validation, so they must have a checksum.
     if (this.#isOwn && digest === undefined) throw input.fail('it has no digest');
     if (this.#version >= 5) this.#checkCrc64();
   }
@@ -338,7 +332,7 @@ class Loader {
     if (next.value === NEED_MORE) throw NEED_MORE;
   }
 
-  /** A value that Helios cannot hold counts as read. It does not matter if the key has expired. */
+  /** Advances the reader. An unsupported value is recorded, unless its key has expired. */
   #next(reading: Reading<Value | null>): ReturnType<typeof reading.next> {
     try {
       return reading.next();
@@ -352,7 +346,7 @@ class Loader {
     }
   }
 
-  /** The window moves on before the value is complete. */
+  /** Copies the key, because the window will move before the value is complete. */
   #keepKey(): void {
     const key = this.#keySpan;
     key.bytes = Buffer.from(key.bytes.subarray(key.start, key.end));
@@ -373,7 +367,7 @@ class Loader {
     return this.#keyspace?.database(this.#db).load(key, value, this.#expireAt) ?? true;
   }
 
-  /** Most values are bytes that are copied. */
+  /** Fast path for values whose bytes can be copied without decoding. */
   #loadRecord(kind: ByteKind): boolean {
     const key = this.#keySpan;
     const value = this.#valueSpan;
@@ -402,7 +396,7 @@ const HANDLERS: ReadonlyMap<number, (loader: Loader, input: RdbInput) => void> =
   [OPCODE.keyMeta, stopAt('metadata of a module, or slots that were being moved')],
 ]);
 
-/** Whether the slots are below the slot count and occur once. A Set has at most 2^24 of them. */
+/** True if the slots are unique and in range. Avoids a Set, which holds at most 2^24 items. */
 function areDistinct(slots: Uint32Array, slotCount: number): boolean {
   const seen = new Uint8Array(slotCount);
   for (const slot of slots) {
@@ -412,7 +406,7 @@ function areDistinct(slots: Uint32Array, slotCount: number): boolean {
   return true;
 }
 
-/** What cannot be passed over. */
+/** A handler for an unsupported opcode whose data cannot be skipped. */
 function stopAt(what: string): (loader: Loader) => void {
   return (loader) => loader.refuse(what, false);
 }

@@ -56,9 +56,7 @@ interface Walk {
   renumbering: Renumbering | null;
   /** The next slot to write. */
   next: number;
-  /**
-   * Slots from `next` on that have changed: what they had, or NOTHING for a slot that was free.
-   */
+  /** The original contents of changed slots from `next` on; NOTHING if the slot was free. */
   readonly saved: Map<number, Buffer | FrozenKey>;
 }
 

@@ -9,9 +9,9 @@ import { NEED_MORE, RdbInput } from './input.js';
 
 /** About three thousand small keys, which take a few milliseconds. */
 const CHUNK_BYTES = 128 * 1024;
-/** If nobody waits for the event loop. */
+/** The chunk size without a pacer, when latency does not matter. */
 const LONG_CHUNK_BYTES = 2 ** 20;
-/** Room before a chunk for the rest of the one before, which is rarely longer. */
+/** Space reserved before a chunk for the unread tail of the previous chunk. */
 const REST_BYTES = 4096;
 
 export class RdbSource {
@@ -21,7 +21,7 @@ export class RdbSource {
   #room: Buffer;
   /** Memory for the chunk after the window, which begins at REST_BYTES. */
   #spare: Buffer = Buffer.alloc(0);
-  /** Reads that chunk while the window is used, and returns its length. */
+  /** The pending read-ahead. Resolves with the chunk's length. */
   #reading: Promise<number> = Promise.resolve(0);
 
   private constructor(file: FileToRead, input: RdbInput, room: Buffer) {
@@ -61,7 +61,7 @@ export class RdbSource {
       } catch (error) {
         if (error !== NEED_MORE) throw error;
         this.input.rewind();
-        // As much as there is of a large object, so that it is not started too often.
+        // Grow the reads with a large object, so that its parsing restarts only a few times.
         const rest = await this.#widen();
         this.#readAhead(Math.max(chunk, rest));
         pacer?.begin();
@@ -74,7 +74,7 @@ export class RdbSource {
     const end = REST_BYTES + Math.min(bytes, this.size - windowEnd);
     if (end > this.#spare.length) this.#spare = Buffer.allocUnsafeSlow(end);
     this.#reading = this.#read(windowEnd, this.#spare.subarray(REST_BYTES, end));
-    // Only who needs the chunk gets the error.
+    // A failure is reported only when the chunk is awaited.
     this.#reading.catch(() => {});
   }
 
@@ -84,7 +84,7 @@ export class RdbSource {
     throw new RdbError(position, 'the file became shorter while it was read');
   }
 
-  /** Puts the chunk that was read behind the rest of the window. Returns the length of the rest. */
+  /** Appends the prefetched chunk to the window's unread tail. Returns the tail's length. */
   async #widen(): Promise<number> {
     const end = REST_BYTES + (await this.#reading);
     const { input } = this;

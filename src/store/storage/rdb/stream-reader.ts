@@ -1,5 +1,5 @@
-// Reads streams. Nodes that Helios has written are copied. Those of others are checked entry by
-// entry and encoded anew: a wrong one would end every member when a command meets it.
+// Reads streams. Stream nodes that Helios wrote are copied. Imported nodes are validated and
+// re-encoded, because a malformed node would later crash every member.
 
 import { parseInt64, parseSafeInteger } from '../../../base/numbers.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
@@ -21,18 +21,14 @@ import { PackedError } from './packed.js';
 import { ownListpack, packed, readListpack } from './packed-input.js';
 
 const KEY_BYTES = 16;
-/** At least that, with a time and the number of deliveries. */
+/** Minimum size of a pending entry: id, time and delivery count. */
 const PENDING_BYTES = KEY_BYTES + 9;
-/** At least that: name, time and number of entries. */
+/** Minimum size of a consumer: name, time and entry count. */
 const CONSUMER_BYTES = 10;
-/** Higher counts become this one, as in the arguments of commands. */
+/** Counts are clamped to this value, as in command arguments. */
 const COUNT_MAX = 2 ** 52;
 
-/**
- * 1: Redis 5; 2: Redis 7.0, with counters; 3: Redis 7.2, with the times of consumers; 4: Redis 8.6,
- * with the ids by which producers repeat an entry; 5: Redis 8.8, with the entries that consumers
- * gave back.
- */
+/** The formats of Redis 5, 7.0, 7.2, 8.6 and 8.8. TYPE in format.ts lists what each adds. */
 export type StreamFormat = 1 | 2 | 3 | 4 | 5;
 
 export function* readStream(
@@ -56,9 +52,9 @@ export function* readStream(
   return stream;
 }
 
-/** Their ids serve for some seconds, and only commands that Helios does not have use them. */
+/** Skips idempotency ids, which are short-lived and which no Helios command uses. */
 function* passOverProducers(input: RdbInput): Reading<void> {
-  // How long and how many ids are kept; then the producers, and two counters.
+  // Layout: retention time, maximum id count, the producers, and two counters.
   const producers = yield* once(input, () => [input.length(), input.length(), input.count(2)][2]!);
   for (let left = producers; left > 0; left--) {
     const ids = yield* once(input, () => [input.blob().length, input.count(3)][1]!);
@@ -146,7 +142,7 @@ function integerIn(elements: readonly string[], at: number): number | bigint {
   return value;
 }
 
-/** Takes the times of its consumers, if there are any, from `activeTimes`. */
+/** Consumes one item of `activeTimes` per consumer, if available. */
 function* readGroup(
   input: RdbInput,
   stream: StreamValue,
@@ -173,10 +169,7 @@ function* readGroup(
   if (owned !== group.pending.size) throw input.fail('a pending entry has no consumer');
 }
 
-/**
- * Entries that a consumer gave back (XNACK) are pending for nobody, and XPENDING names nobody. Here
- * they belong to a consumer without a name, from whom others can claim them.
- */
+/** Entries released with XNACK have no owner. An unnamed consumer holds them until claimed. */
 function* readReturned(input: RdbInput, group: ConsumerGroup): Reading<number> {
   const count = yield* once(input, () => input.count(KEY_BYTES));
   if (count === 0) return 0;
@@ -232,13 +225,13 @@ function readCount(input: RdbInput): number {
   return Math.min(Number(input.wideLength()), COUNT_MAX);
 }
 
-/** Redis writes -1 if it is not known. */
+/** Redis writes -1 for an unknown count. */
 function readEntriesRead(input: RdbInput): number | null {
   const count = input.wideLength();
   return count === 2n ** 64n - 1n ? null : Math.min(Number(count), COUNT_MAX);
 }
 
-/** In ms, at least `first`. */
+/** Reads a Unix time in ms, clamped to at least `first`. */
 function readTime(input: RdbInput, first = 0): number {
   const time = Number(input.bytes(8).readBigInt64LE(0));
   return Math.max(first, Math.min(time, Number.MAX_SAFE_INTEGER));

@@ -26,10 +26,7 @@ export function* writeStream(out: RdbOutput, stream: StreamValue): Steps {
   for (const group of stream.groups) yield* writeGroup(out, group);
 }
 
-/**
- * When the consumers were active, or nothing if that is when they were seen last. The format of
- * Redis 7.0 has no place for it. `shift`: ms to add.
- */
+/** Consumers' active times plus `shift` ms, which RDB 10 lacks. Empty if equal to seen times. */
 export function activeTimes({ groups }: StreamValue, shift = 0): string {
   const consumers = groups.flatMap((group) => group.consumers);
   if (consumers.every(({ seenAt, activeAt }) => seenAt === activeAt)) return '';

@@ -1,10 +1,9 @@
-// Valid values that Helios cannot hold. They are named, and the reader goes on behind them, so that
-// an operator learns of all of them at once.
+// Collects valid RDB values that Helios does not support, so that one error can list them all.
 
 import { OperationalError } from '../../../base/errors.js';
 import { once, type RdbInput, type Reading } from './input.js';
 
-/** Thrown once the value has been read, unless it cannot be passed over. */
+/** `isRead` is true if the value was skipped, so that reading can continue. */
 export class UnsupportedValue extends Error {
   readonly isRead: boolean;
 
@@ -15,7 +14,7 @@ export class UnsupportedValue extends Error {
   }
 }
 
-/** Types that cannot be passed over, by number. Their layout is not known here. */
+/** Types that cannot be skipped because their layout is unknown. */
 const NAMES: ReadonlyMap<number, string> = new Map([
   [6, 'a value of a module, from a release candidate of Redis 4.0'],
   [22, 'a hash with fields that expire, from a release candidate of Redis 7.4'],
@@ -51,14 +50,14 @@ function readModuleItem(input: RdbInput): boolean {
   return true;
 }
 
-/** Passes over a value of a module. */
+/** Skips a module value, then reports it as unsupported. */
 export function* readModule(input: RdbInput): Reading<never> {
   const name = yield* once(input, () => readModuleName(input));
   while (yield* once(input, () => readModuleItem(input)));
   throw new UnsupportedValue(`a value of the module "${name}"`, true);
 }
 
-/** Passes over what a module keeps beside the keys, and names it. */
+/** Skips a module's auxiliary data and returns a description of it. */
 export function readModuleData(input: RdbInput): string {
   const name = readModuleName(input);
   while (readModuleItem(input));
@@ -67,11 +66,11 @@ export function readModuleData(input: RdbInput): string {
 
 const NAMED_MAX = 5;
 
-/** What a file holds that Helios cannot. */
+/** The unsupported data found in one file. */
 export class Unsupported {
   readonly #named: string[] = [];
   #count = 0;
-  /** The reader cannot find what follows. */
+  /** True after a value that could not be skipped. */
   isEnd = false;
 
   add(what: string, isRead: boolean): void {
@@ -79,7 +78,7 @@ export class Unsupported {
     if (!isRead) this.isEnd = true;
   }
 
-  /** Throws E_UNSUPPORTED if there is anything. */
+  /** Throws E_UNSUPPORTED if any unsupported data was found. */
   refuse(path: string): void {
     if (this.#count === 0) return;
     const more = this.#count - this.#named.length;
@@ -92,7 +91,7 @@ export class Unsupported {
   }
 }
 
-/** As a message shows it: quoted, without control characters, cut at 60 characters. */
+/** Formats a key for messages: quoted, without control characters, at most 60 characters. */
 export function keyName(key: Buffer): string {
   const text = key.toString();
   const cut = text.length > 60 ? `${text.slice(0, 57)}...` : text;

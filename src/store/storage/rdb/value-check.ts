@@ -1,5 +1,4 @@
-// Computes the digest of a large value from an own file without building the value, so that a
-// snapshot is read back without taking the memory of its largest value once more.
+// Digests a large value without building it, so that verifying a snapshot needs little memory.
 
 import type { Span } from '../../../base/latin1.js';
 import type { Digest } from '../../keyspace/digest.js';
@@ -12,7 +11,7 @@ const NO_BYTES = Buffer.alloc(0);
 const name: Span = { bytes: NO_BYTES, start: 0, end: 0 };
 const content: Span = { bytes: NO_BYTES, start: 0, end: 0 };
 
-/** A key in an own file: what is known before its value. */
+/** The metadata that precedes a value in a Helios snapshot. */
 export interface KeyHead {
   readonly db: number;
   readonly key: Span;
@@ -21,7 +20,7 @@ export interface KeyHead {
   readonly hint: string;
 }
 
-/** Adds a key to a digest and returns true, or reads nothing if its value has to be built. */
+/** Adds a key to the digest. Returns false, without reading, if the value must be built. */
 export function* checkValue(
   input: RdbInput,
   type: number,

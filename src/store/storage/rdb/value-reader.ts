@@ -1,6 +1,6 @@
 // Reads the values of an RDB file: all types that Redis 4 to 8.8 and Valkey write for strings,
 // lists, sets, hashes, sorted sets and streams. A value that Helios has written gets the encoding
-// it had, and packed ones are copied. Others are decoded and built anew, so that only bytes that
+// it had, and packed ones are copied. Others are decoded and rebuilt, so that only bytes that
 // this program has packed are in memory. Invalid data throws RdbError; lengths are checked before
 // memory is allocated. A large collection is read in parts, so that it need not fit in a buffer.
 
@@ -25,7 +25,7 @@ import { checked, ownListpack, packed, readListpack } from './packed-input.js';
 import { readStream } from './stream-reader.js';
 import { readModule, unsupportedType } from './unsupported.js';
 
-/** Read a value. They return null for an empty collection, which Redis ignores too. */
+/** Readers return null for an empty collection, which Redis also ignores. */
 type TypeReader = (input: RdbInput, origin: ValueOrigin) => Value | null;
 type PartsReader = (input: RdbInput, origin: ValueOrigin) => Reading<Value | null>;
 
@@ -76,10 +76,7 @@ export function* readValue(
   throw unsupportedType(type) ?? input.fail(`the value type ${type & 0xff} is unknown`);
 }
 
-/**
- * Reads a text, or a packed collection of an own file, whose bytes only need to be copied. Returns
- * null and reads nothing if the value has to be built.
- */
+/** Reads a string or trusted packed value as bytes. For others, returns null without reading. */
 export function readRecord(
   input: RdbInput,
   type: number,

@@ -22,7 +22,7 @@ import { fitsSetListpack } from './value-reader.js';
 /** Size limit of a list node, as in Redis with list-max-listpack-size -2. */
 const NODE_BYTES = 8192;
 
-/** Writes all that comes before the value. `expireAt`: ms since 1970, 0 for none. */
+/** Writes the expiry, encoding hint, type and key. `expireAt`: Unix ms, or 0 for none. */
 export function writeKey(out: RdbOutput, key: Span, value: Value, expireAt: number): void {
   writeExpiry(out, expireAt);
   const hint = hintFor(value);
@@ -36,7 +36,7 @@ export function writeKey(out: RdbOutput, key: Span, value: Value, expireAt: numb
   out.span(key);
 }
 
-/** Writes a key with a text that is already bytes. */
+/** Writes a key and its string value from raw bytes. */
 export function writeText(out: RdbOutput, key: Span, text: Span, expireAt: number): void {
   writeExpiry(out, expireAt);
   out.byte(TYPE.string);
@@ -44,7 +44,7 @@ export function writeText(out: RdbOutput, key: Span, text: Span, expireAt: numbe
   out.span(text);
 }
 
-/** The code of a library of functions; latin1. */
+/** Writes a function library. `code` is latin1. */
 export function writeLibrary(out: RdbOutput, code: string): void {
   out.byte(OPCODE.function2);
   out.string(code);
@@ -105,7 +105,7 @@ function writePacked(out: RdbOutput, value: PackableValue): void {
   }
 }
 
-/** As writeValue, in steps. The value must not change before the last one. */
+/** Incremental writeValue. The value must not change until the last step. */
 export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
   switch (value.type) {
     case 'list':
@@ -134,9 +134,8 @@ export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
 }
 
 /**
- * For a set whose encoding is not the one that it would have with the default limits: listpacks and
- * hashtables have the same RDB type. For a stream, what only the type of Redis 7.2 has. For a large
- * list its length, which its digest begins with. `timeShift`: ms to add to times.
+ * Returns the ENCODING_HINT: a set's encoding if the default limits imply another, a stream's
+ * consumer active times plus `timeShift` ms, or a large list's length, which its digest needs.
  */
 export function hintFor(value: Value, timeShift = 0): string {
   if (value instanceof ListValue && value.packed === null) return String(value.length);
