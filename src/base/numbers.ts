@@ -129,3 +129,8 @@ function layOut(digits: string, exponent: number): string {
   const fraction = count > 1 ? `.${digits.slice(1)}` : '';
   return `${digits[0]}${fraction}e${exponent < 0 ? '-' : '+'}${size}`;
 }
+
+/** True for a non-negative safe integer. */
+export function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}

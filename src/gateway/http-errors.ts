@@ -1,7 +1,7 @@
 // Maps store and queue errors to HTTP errors.
 
 import { OperationalError } from '../base/errors.js';
-import { EnqueueLimited } from '../client/jobs/jobs.js';
+import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { HttpError } from '../platform/http.js';
 import { ReplyError } from './resp-pipeline.js';
@@ -28,7 +28,7 @@ const STATUS: Readonly<Record<string, number>> = {
 
 /** Converts a known error to an HttpError, and returns any other error unchanged. */
 export function toHttpError(error: unknown): unknown {
-  if (error instanceof EnqueueLimited) {
+  if (error instanceof EnqueueLimitedError) {
     const seconds = String(Math.ceil(error.retryAfterMs / 1000));
     return new HttpError(429, error.message, { 'retry-after': seconds });
   }

@@ -57,8 +57,3 @@ export function intervalTimes(everyMs: number): Times {
   const latest = (ms: number): number => Math.floor(ms / everyMs) * everyMs;
   return { next: (ms) => latest(ms) + everyMs, latest };
 }
-
-/** Such as 2026-03-29T01:00:00.000Z. */
-export function isoOf(ms: number): string {
-  return new Date(ms).toISOString();
-}

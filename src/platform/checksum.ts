@@ -38,7 +38,7 @@ export function hmac(secret: string, text: string): string {
 }
 
 /** Constant-time string comparison. It reveals only the lengths. */
-export function sameText(a: string, b: string): boolean {
+export function constantTimeEqual(a: string, b: string): boolean {
   const one = Buffer.from(a);
   const other = Buffer.from(b);
   return one.length === other.length && timingSafeEqual(one, other);

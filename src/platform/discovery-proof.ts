@@ -7,7 +7,7 @@
 // challenge to a real node has a different address or key, so the exchange fails.
 
 import { createHash, type X509Certificate } from 'node:crypto';
-import { hmac, sameText } from './checksum.js';
+import { constantTimeEqual, hmac } from './checksum.js';
 
 /** Any host on the network can obtain a proof and test guesses against it offline. */
 export const DISCOVERY_SECRET_LENGTH_MIN = 16;
@@ -72,7 +72,7 @@ export function answerChallenge(
 ): string | null {
   const secret = secrets.find((each) => {
     const expected = proofOf(each, challenge, 'client');
-    return proofs.split(',').some((proof) => sameText(proof, expected));
+    return proofs.split(',').some((proof) => constantTimeEqual(proof, expected));
   });
   if (secret === undefined) return null;
   const body = Buffer.from(JSON.stringify(identity)).toString('base64');
@@ -86,6 +86,8 @@ export function verifyAnswer(
   answer: string,
 ): ProvenIdentity | null {
   const [proof = '', body = ''] = answer.split(' ');
-  const isProven = secrets.some((each) => sameText(proof, proofOf(each, challenge, 'node', body)));
+  const isProven = secrets.some((each) =>
+    constantTimeEqual(proof, proofOf(each, challenge, 'node', body)),
+  );
   return isProven ? (JSON.parse(Buffer.from(body, 'base64').toString()) as ProvenIdentity) : null;
 }

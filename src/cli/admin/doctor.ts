@@ -8,7 +8,7 @@ import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { amountText, wrapText } from './table.js';
+import { pluralize, wrapText } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
@@ -35,7 +35,7 @@ async function examine(session: CliSession, namespace: string | null): Promise<A
       ...wrapText(advice, 4),
     ]);
     const count =
-      findings.length === 0 ? 'nothing is wrong' : amountText(findings.length, 'finding');
+      findings.length === 0 ? 'nothing is wrong' : pluralize(findings.length, 'finding');
     const lines = [summary(view), ...found, '', `${CHECK_COUNT} checks per member: ${count}.`];
     const isBad = findings.some(({ level }) => level === 'problem');
     return { lines, data: { findings }, status: isBad ? STATUS.failed : STATUS.done };

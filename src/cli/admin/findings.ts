@@ -11,7 +11,7 @@ import {
   LAG_MAX,
   replicates,
 } from './failures.js';
-import { amountText, bytesText, countText, spanText } from './table.js';
+import { bytesText, countText, formatDuration, pluralize } from './table.js';
 
 export interface Finding {
   /** A `problem` affects clients now, or will after the next failure. */
@@ -260,7 +260,7 @@ function lag(info: Info, member: MemberView): Found {
   return [
     isBehind ? 'problem' : 'warning',
     `is ${entries === 0 ? '' : `${countText(entries)} entries `}behind` +
-      `${isOld ? ` (${spanText(seconds * 1_000)})` : ''}` +
+      `${isOld ? ` (${formatDuration(seconds * 1_000)})` : ''}` +
       `${isBehind ? ', and refuses clients' : ''}`,
     'It catches up automatically. If the lag does not shrink, its disk or network is too slow.',
   ];
@@ -274,7 +274,7 @@ function clocks({ members }: StoreView): Finding[] {
     const ahead = clockAhead - median;
     if (Math.abs(ahead) - clockError < CLOCK_MS_MAX) return [];
     const shortOffset = Math.abs(ahead) < 10_000 ? `${(Math.abs(ahead) / 1_000).toFixed(1)} s` : '';
-    const what = `its clock is ${shortOffset || spanText(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
+    const what = `its clock is ${shortOffset || formatDuration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
     const advice =
       'Synchronise it (chronyc tracking, timedatectl). Key expiry follows the clocks of a quorum.';
     return [{ level: 'warning', member: id, what, advice }];
@@ -288,7 +288,7 @@ function expiryClock(info: Info): Found {
   const [place, effect] = ahead > 0 ? ['behind', 'only half'] : ['ahead of', 'twice'];
   return [
     'warning',
-    `the clock for key expiry is ${spanText(Math.abs(ahead))} ${place} the system clocks`,
+    `the clock for key expiry is ${formatDuration(Math.abs(ahead))} ${place} the system clocks`,
     `A system clock was wrong or has jumped. Until the clocks converge, a key may live ${effect} as long as it should.`,
   ];
 }
@@ -422,7 +422,7 @@ function certificate(info: Info): Found {
     days < 0 ? 'problem' : 'warning',
     days < 0
       ? 'its certificate has expired'
-      : `its certificate expires ${days < 1 ? 'within a day' : `in ${amountText(days, 'day')}`}`,
+      : `its certificate expires ${days < 1 ? 'within a day' : `in ${pluralize(days, 'day')}`}`,
     'Replace tls-cert-file and tls-key-file, then send SIGHUP. Clients stay connected.',
   ];
 }

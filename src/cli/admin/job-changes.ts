@@ -9,7 +9,7 @@ import { CliError } from './errors.js';
 import { JOB_STATES, PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { amountText } from './table.js';
+import { pluralize } from './table.js';
 import { wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
@@ -93,7 +93,7 @@ async function changed(
   for (const place of places ?? []) count += await admin.eachIn(place, run);
   const results = ids.length === 0 ? [] : await run(ids);
   count += results.filter(Boolean).length;
-  const text = `${amountText(count, 'job')} ${done}`;
+  const text = `${pluralize(count, 'job')} ${done}`;
   const missing = ids.filter((_, at) => results[at] !== true);
   if (missing.length === 0) return { lines: [`${text}.`], data: { changed: count } };
   const why = `not found, or in another state: ${missing.join(', ')}`;

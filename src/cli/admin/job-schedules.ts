@@ -3,7 +3,7 @@
 import { JobQueue } from '../../client/jobs/queue.js';
 import { NoResultError } from '../../client/jobs/results.js';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
-import { isoOf } from '../../platform/calendar.js';
+import { isoTime } from '../../platform/iso-time.js';
 import { CliError } from './errors.js';
 import { PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { CliSession } from './session.js';
@@ -70,7 +70,7 @@ async function list(
   const now = await queue.admin.now();
   const found = all.map((each) => ({ ...each, next: nextRunAt(each, now) }));
   if (found.length === 0) return { lines: [`${name} has no schedules.`], data: [] };
-  const timeText = (ms: number | null): string => (ms === null ? 'never' : isoOf(ms));
+  const timeText = (ms: number | null): string => (ms === null ? 'never' : isoTime(ms));
   const rows = found.map(({ name: schedule, plan, last, next }) => {
     const { cron, timeZone = 'UTC', everyMs, job } = plan;
     const times = cron === undefined ? `every ${everyMs} ms` : `${cron} ${timeZone}`;
@@ -92,7 +92,7 @@ async function schedule(
   const { slots, admin } = new JobQueue(await session.store(), queue, { prefix: prefixIn(given) });
   await slots.keep(name, plan);
   const next = nextRunAt({ name, plan, last: null }, await admin.now());
-  const when = next === null ? 'never' : isoOf(next);
+  const when = next === null ? 'never' : isoTime(next);
   return {
     lines: [`The next job is due ${when}. Nodes that serve the HTTP API enqueue it.`],
     data: { next },

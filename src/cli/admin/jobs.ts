@@ -7,7 +7,7 @@ import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { amountText, countText, spanText, table } from './table.js';
+import { countText, formatDuration, pluralize, table } from './table.js';
 import { wholeNumber, wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
@@ -153,9 +153,9 @@ async function stats(
   const age =
     oldest === null
       ? []
-      : [`The oldest job has been waiting for ${spanText(Date.now() - oldest)}.`];
+      : [`The oldest job has been waiting for ${formatDuration(Date.now() - oldest)}.`];
   const names = workers.map(
-    ({ name: who, jobs }) => `${who} has ${amountText(jobs.length, 'job')}.`,
+    ({ name: who, jobs }) => `${who} has ${pluralize(jobs.length, 'job')}.`,
   );
   return {
     lines: [...table(['', ' '], rows).slice(1), ...age, ...names],
@@ -204,7 +204,7 @@ function jobTable(jobs: readonly JobInfo[]): string[] {
     id,
     place,
     String(tries),
-    spanText(now - enqueuedAt),
+    formatDuration(now - enqueuedAt),
     reason.slice(0, 60),
   ]);
   return table(['JOB', 'STATE', ' TRIES', ' AGE', 'LAST ERROR'], rows);
@@ -219,7 +219,7 @@ async function replay(
   const count =
     ids.length === 0 ? await admin.retryDead() : requireAllChanged(await admin.retry(ids), ids);
   return {
-    lines: [`${amountText(count, 'job')} ${count === 1 ? 'runs' : 'run'} again.`],
+    lines: [`${pluralize(count, 'job')} ${count === 1 ? 'runs' : 'run'} again.`],
     data: { replayed: count },
   };
 }
@@ -232,7 +232,7 @@ async function purge(
   const { admin } = await queueNamed(session, name, given);
   const count =
     ids.length === 0 ? await admin.purgeDead() : requireAllChanged(await admin.purge(ids), ids);
-  return { lines: [`${amountText(count, 'dead job')} deleted.`], data: { purged: count } };
+  return { lines: [`${pluralize(count, 'dead job')} deleted.`], data: { purged: count } };
 }
 
 /** Returns the number of jobs, or throws if any of them was not changed. */

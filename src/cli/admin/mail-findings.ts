@@ -8,7 +8,7 @@ import { LegacyQueue } from '../../mail/queue/legacy/legacy-queue.js';
 import type { DestinationStatus } from '../../mail/queue/mail-entry.js';
 import type { Finding } from './findings.js';
 import type { CliSession } from './session.js';
-import { amountText, spanText } from './table.js';
+import { formatDuration, pluralize } from './table.js';
 
 const ADVICE =
   'Start helios-smtp, or bring a node back into service: helios-cli smtp return NODE. ' +
@@ -34,7 +34,7 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
   const isTaken = ready === 0 || (leased > 0 && failed.length === 0);
   const count = (isTaken ? 0 : ready + leased + delayed) + (legacyNodes === 0 ? legacyWaiting : 0);
   if (count === 0) return [...failed, ...reported];
-  const what = `${amountText(count, 'message')} in the mail queue, and no SMTP node in service`;
+  const what = `${pluralize(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...reported];
 }
 
@@ -49,7 +49,7 @@ export function pauseFindings(destinations: readonly DestinationStatus[], now: n
 
 function faultyNode(id: string, destinations: readonly DestinationStatus[]): Finding {
   const [first, ...others] = destinations.filter(({ nodes }) => nodes?.includes(id));
-  const more = others.length === 0 ? '' : ` and ${amountText(others.length, 'other destination')}`;
+  const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other destination')}`;
   return {
     level: 'warning',
     member: '',
@@ -63,7 +63,7 @@ function faultyNode(id: string, destinations: readonly DestinationStatus[]): Fin
 function sharedPauses(destinations: readonly DestinationStatus[], now: number): Finding[] {
   const [first, ...others] = destinations.filter(({ until }) => until !== null && until > now);
   if (first === undefined) return [];
-  const more = others.length === 0 ? '' : ` and ${amountText(others.length, 'other destination')}`;
+  const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other destination')}`;
   const what = `mail delivery is paused for ${first.name}${more}`;
   const advice = 'The mail stays queued. helios-cli queue destinations shows the reasons.';
   return [{ level: 'warning', member: '', what, advice }];
@@ -86,7 +86,7 @@ function failure({ id, until }: ClusterNode, isServed: boolean): Finding {
   return {
     level: 'problem',
     member: '',
-    what: `SMTP node ${id} has failed: silent for ${spanText(Math.max(0, Date.now() - until))}`,
+    what: `SMTP node ${id} has failed: silent for ${formatDuration(Math.max(0, Date.now() - until))}`,
     advice:
       'Restart it. The end of its log shows why it exited. ' +
       (isServed ? 'The other nodes deliver its mail. ' : '') +

@@ -8,7 +8,7 @@ import type { Finding } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
-import { amountText, countText, table } from './table.js';
+import { countText, pluralize, table } from './table.js';
 
 export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',
@@ -42,7 +42,7 @@ async function show(
   ]);
   const heading = ['LIMIT', 'AT', 'TYPE', ' REFUSED', ...(isDry ? [' ONLY WARNED (DRY RUN)'] : [])];
   const count = (all: readonly ClusterNode[], what: string): string =>
-    amountText(all.filter(({ isRunning }) => isRunning).length, what);
+    pluralize(all.filter(({ isRunning }) => isRunning).length, what);
   const who = `${count(nodes, 'SMTP node')} and ${count(postfix, 'Postfix server')}`;
   const nothing = refusals.every(({ refused }) => refused === 0)
     ? 'Nothing was refused by limits'

@@ -12,7 +12,7 @@ import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { amountText, spanText, table } from './table.js';
+import { formatDuration, pluralize, table } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
@@ -103,7 +103,7 @@ async function remove(
 /** Formats a node's state, such as `failed 5 m ago`. */
 function stateText({ state, isRunning, until }: ClusterNode): string {
   if (isRunning) return state;
-  const ago = spanText(Math.max(0, Date.now() - until));
+  const ago = formatDuration(Math.max(0, Date.now() - until));
   return state === 'failed' ? `failed ${ago} ago` : `${state}, stopped`;
 }
 
@@ -122,6 +122,6 @@ async function show(session: CliSession, _args: readonly string[], given: Given)
   });
   const heading = ['NODE', 'STATE', ' CLIENTS', ' DELIVERIES', 'REGION', 'SMTP'];
   const active = view.nodes.filter(({ state }) => state === 'active').length;
-  const last = `${active} of ${amountText(view.nodes.length, 'node')} in service.`;
+  const last = `${active} of ${pluralize(view.nodes.length, 'node')} in service.`;
   return { lines: [...table(heading, rows), last], data: view };
 }

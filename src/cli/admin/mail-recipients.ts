@@ -8,7 +8,7 @@ import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
-import { amountText } from './table.js';
+import { pluralize } from './table.js';
 
 export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   name: 'smtp forget-recipients',
@@ -54,7 +54,7 @@ async function clear(
       cursor = next;
     } while (cursor !== '0');
   }
-  return { lines: [`Cleared ${amountText(cleared, 'cached result')}.`], data: { cleared } };
+  return { lines: [`Cleared ${pluralize(cleared, 'cached result')}.`], data: { cleared } };
 }
 
 function selectorFor(who: string): (address: string) => boolean {

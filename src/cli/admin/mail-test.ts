@@ -21,7 +21,7 @@ import { type NodeVisit, visitProblems } from './mail-test-problems.js';
 import type { CliSession } from './session.js';
 import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { amountText, countText, table } from './table.js';
+import { countText, pluralize, table } from './table.js';
 
 export const MAIL_TEST_SUBCOMMAND: Subcommand = {
   name: 'smtp test',
@@ -159,7 +159,7 @@ function answerOf({ visits, failures }: SmtpTest, nodes: readonly ClusterNode[])
     ...(rows.length === 0 ? [] : table(HEADING, rows)),
     ...untested.map(({ id, state }) => `Not tested: ${id} (${state}).`),
     ...problems.map((problem) => `Problem: ${problem}`),
-    problems.length === 0 ? passed : `Failed: ${amountText(problems.length, 'problem')}.`,
+    problems.length === 0 ? passed : `Failed: ${pluralize(problems.length, 'problem')}.`,
   ];
   const status = problems.length === 0 ? STATUS.done : STATUS.failed;
   return { lines, data: { visits, untested, problems }, status };

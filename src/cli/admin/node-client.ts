@@ -4,6 +4,8 @@ import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
+import { systemClock } from '../../platform/clock.js';
+import { within } from '../../platform/deadline.js';
 import { LoginRejectedError, UnreachableError } from './errors.js';
 
 export interface NodeAddress {
@@ -65,7 +67,7 @@ export class NodeClient {
   /** Rejects with UnreachableError if the connection or the login fails. */
   async connect(): Promise<void> {
     try {
-      await within(this.#connectMs, this.#redis.connect());
+      await withTimeout(this.#connectMs, this.#redis.connect());
     } catch (error) {
       throw this.#unreachable(this.#lastError || (error as Error).message);
     }
@@ -84,7 +86,7 @@ export class NodeClient {
 
   async #reply<Reply>(withinMs: number, reply: Promise<Reply>): Promise<Reply> {
     try {
-      return await within(withinMs, reply);
+      return await withTimeout(withinMs, reply);
     } catch (error) {
       if ((error as Error).name === 'ReplyError') throw error;
       const why = this.#lastError || (error as Error).message;
@@ -113,14 +115,6 @@ export class NodeClient {
   }
 }
 
-async function within<T>(ms: number, work: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer for ${ms / 1000} s`)), ms);
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
+  return within(systemClock, work, ms, () => new Error(`no answer for ${ms / 1000} s`));
 }

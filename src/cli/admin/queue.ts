@@ -18,7 +18,7 @@ import { CliError } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { amountText, bytesText, countText, spanText, table } from './table.js';
+import { bytesText, countText, formatDuration, pluralize, table } from './table.js';
 import { span, wholeNumber, wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
@@ -136,16 +136,18 @@ function entryLines(entry: MailEntry, now: number): string[] {
   const { id, state, from, to, bytes, receivedAt, attempts, reason } = entry;
   const more = to.length > RECIPIENTS_SHOWN ? ` and ${to.length - RECIPIENTS_SHOWN} more` : '';
   const recipients = to.slice(0, RECIPIENTS_SHOWN).join(', ') + more;
-  const tried = attempts === 0 ? '' : ` after ${amountText(attempts, 'attempt')}`;
+  const tried = attempts === 0 ? '' : ` after ${pluralize(attempts, 'attempt')}`;
   const lines = [
     `${id}  ${state}${tried}${dueText(entry, now)}`,
-    `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${spanText(now - receivedAt)} old`,
+    `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
   return reason === '' ? lines : [...lines, `    ${reason}`];
 }
 
 function dueText({ state, at }: MailEntry, now: number): string {
-  return state === 'deferred' && at !== null ? `, next in ${spanText(Math.max(0, at - now))}` : '';
+  return state === 'deferred' && at !== null
+    ? `, next in ${formatDuration(Math.max(0, at - now))}`
+    : '';
 }
 
 function totalLine({ total, messages }: MailList): string {
@@ -156,7 +158,7 @@ function totalLine({ total, messages }: MailList): string {
     const count = messages.filter((entry) => entry.state === state).length;
     return count === 0 ? '' : `${countText(count)} ${state}`;
   });
-  return `${amountText(total, 'message')}${most}: ${counts.filter((text) => text !== '').join(', ')}.`;
+  return `${pluralize(total, 'message')}${most}: ${counts.filter((text) => text !== '').join(', ')}.`;
 }
 
 async function summary(
@@ -192,7 +194,7 @@ async function destinations(
 function destinationLines(found: readonly DestinationStatus[]): string[] {
   const now = Date.now();
   const rows = found.map(({ name, state, connections, until, reason }) => {
-    const probe = until === null || until <= now ? '' : `, probe in ${spanText(until - now)}`;
+    const probe = until === null || until <= now ? '' : `, probe in ${formatDuration(until - now)}`;
     return [name, state + probe, String(connections), reason];
   });
   return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
@@ -210,7 +212,7 @@ async function show(
 
 function detailLines(found: MailDetails, now: number): string[] {
   const { id, state, from, to, bytes, receivedAt, attempts, reason, failures, header } = found;
-  const time = `${new Date(receivedAt).toISOString()}, ${spanText(now - receivedAt)} ago`;
+  const time = `${new Date(receivedAt).toISOString()}, ${formatDuration(now - receivedAt)} ago`;
   const client = found.client === '' ? 'composed' : `from ${found.client} (${found.helo})`;
   const login = found.user === '' ? '' : ` as ${found.user}`;
   const rows = [
@@ -257,7 +259,7 @@ async function changeByIds(
   if (others.length === 0) return changedText(count, done);
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
   const why = others.map((id, at) => `${id} is ${states[at] ?? 'not in the queue'}`);
-  throw new CliError([...why, `${amountText(count, 'message')} ${done}`].join('\n'));
+  throw new CliError([...why, `${pluralize(count, 'message')} ${done}`].join('\n'));
 }
 
 async function changeAll(
@@ -268,10 +270,10 @@ async function changeAll(
 ): Promise<Answer> {
   const control = await controlOf(session, given);
   const onProgress = (count: number): void =>
-    session.progress(`${amountText(count, 'message')} ${done}`);
+    session.progress(`${pluralize(count, 'message')} ${done}`);
   return changedText(await control.changeAll(what, filterOf(given), onProgress), done);
 }
 
 function changedText(count: number, done: string): Answer {
-  return { lines: [`${amountText(count, 'message')} ${done}.`], data: { changed: count } };
+  return { lines: [`${pluralize(count, 'message')} ${done}.`], data: { changed: count } };
 }

@@ -30,7 +30,7 @@ export function countText(count: number): string {
 }
 
 /** Pluralizes: `1 job`, `2 jobs`. */
-export function amountText(count: number, what: string): string {
+export function pluralize(count: number, what: string): string {
   return `${countText(count)} ${what}${count === 1 ? '' : 's'}`;
 }
 
@@ -42,7 +42,7 @@ const SPANS = [
 ] as const;
 
 /** Formats a duration in one unit, rounded down, such as `3 h`. */
-export function spanText(ms: number): string {
+export function formatDuration(ms: number): string {
   const [unit, name] = SPANS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
   return `${Math.floor(ms / unit)} ${name}`;
 }

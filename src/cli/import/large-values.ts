@@ -7,7 +7,7 @@ import type { HashValue } from '../../store/keyspace/hash.js';
 import { StreamValue } from '../../store/keyspace/stream.js';
 import { formatId } from '../../store/keyspace/stream-id.js';
 import { type CollectionValue, type Value, valueBytes } from '../../store/keyspace/value.js';
-import { dumpValue, restoreValue, UnsupportedValue } from '../../store/storage/rdb/dump.js';
+import { dumpValue, restoreValue, UnsupportedValueError } from '../../store/storage/rdb/dump.js';
 import { CliError } from '../admin/errors.js';
 
 type Args = readonly string[];
@@ -32,7 +32,7 @@ export function decodeDump(key: string, payload: string): Value | undefined {
     const value = restoreValue(payload);
     if (value !== null) return value;
   } catch (error) {
-    if (!(error instanceof UnsupportedValue)) throw error;
+    if (!(error instanceof UnsupportedValueError)) throw error;
     throw new CliError(`cannot import the key ${quoteKey(key)}: it is ${error.message}`);
   }
   throw new CliError(`cannot import the key ${quoteKey(key)}: its DUMP format is not supported`);

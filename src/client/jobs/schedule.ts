@@ -11,8 +11,9 @@ import {
   type OptionKinds,
   oneOf,
 } from '../../base/options.js';
-import { cronTimes, intervalTimes, isoOf, type Times } from '../../platform/calendar.js';
+import { cronTimes, intervalTimes, type Times } from '../../platform/calendar.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { isoTime } from '../../platform/iso-time.js';
 import {
   checkIdentifier,
   invalidJobError,
@@ -187,7 +188,7 @@ export function serverSidePlan(name: string, times: PlanTimes, job: KeptJob): Sc
 }
 
 function idAt(name: string, at: number): string {
-  return `${name}@${isoOf(at)}`;
+  return `${name}@${isoTime(at)}`;
 }
 
 export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {

@@ -2,7 +2,7 @@
 // (store/replica/boot/seed-node.ts). Proofs derive from this node's `requirepass`, not from the
 // replicated password hash, which anyone with a backup could read.
 
-import { sameText, sha256 } from '../../platform/checksum.js';
+import { constantTimeEqual, sha256 } from '../../platform/checksum.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
 import {
@@ -68,7 +68,7 @@ export class PasswordProofs {
     const body = (await request.body(BODY_MAX)).toString();
     const path = [request.path, ...request.query].join();
     const expected = proofOfRequest(key, { nonce, method: request.method, path, body });
-    if (!sameText(proof, expected) || !this.isNew({ nonce, proof })) return null;
+    if (!constantTimeEqual(proof, expected) || !this.isNew({ nonce, proof })) return null;
     this.#used.add(proof);
     return { givenHash: hash, prove: (answer: string) => proofOfAnswer(key, proof, answer) };
   }

@@ -3,12 +3,12 @@
 import { z } from 'zod';
 import type { JobQueue } from '../../client/jobs/jobs.js';
 import {
-  EnqueueLimited,
+  EnqueueLimitedError,
   type Job,
   JsonText,
   type Lease,
   type NewJob,
-  NoResult,
+  NoResultError,
 } from '../../client/jobs/jobs.js';
 import { HttpError } from '../../platform/http.js';
 import { jobsResponse, jobText } from '../job-text.js';
@@ -309,7 +309,7 @@ async function resultOf(call: Call<ResultQuery>): Promise<object> {
     const result = await from.result(id, { waitMs, onProgress, signal: request.left });
     return { done: true, result: result ?? null };
   } catch (error) {
-    if (!(error instanceof NoResult)) throw error;
+    if (!(error instanceof NoResultError)) throw error;
     if (error.code === 'E_JOB_LATE') return { done: false, progress };
     throw new HttpError(error.code === 'E_JOB_DEAD' ? 409 : 404, error.message);
   }
@@ -319,7 +319,7 @@ async function enqueueOrError(to: JobQueue, job: NewJob): Promise<object> {
   try {
     return { job_id: await to.enqueue(job) };
   } catch (error) {
-    if (!(error instanceof EnqueueLimited)) throw error;
+    if (!(error instanceof EnqueueLimitedError)) throw error;
     return { error: error.message, retry_after_ms: error.retryAfterMs };
   }
 }

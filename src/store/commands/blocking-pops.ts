@@ -20,10 +20,8 @@ import {
   rpoplpush,
 } from './lists/moves.js';
 import { popFirstSortedSet, popMembers, SCORE_ENDS, type ScoreEnd } from './sorted-sets/pops.js';
-import { type Command, type CommandContext, type Run, rowsOf } from './spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from './spec.js';
 import { editList, editSortedSet } from './typed-lookup.js';
-
-type Args = readonly string[];
 
 // Wait conditions. All commands that block on the same value type share a wait queue.
 

@@ -6,9 +6,7 @@ import { ErrorReply, OK, type Reply, SimpleString } from '../resp/reply.js';
 import { keyspaceDigest, valueDigest } from './digest.js';
 import { NO_SUCH_KEY } from './errors.js';
 import { encodingOf } from './keys/object.js';
-import { type Command, type CommandContext, type CommandFlag, rowsOf } from './spec.js';
-
-type Args = readonly string[];
+import { type Args, type Command, type CommandContext, type CommandFlag, rowsOf } from './spec.js';
 
 const NOT_LISTPACK = new ErrorReply('ERR Not a listpack encoded object.');
 const LISTPACK_SEEN = new SimpleString('The value is a listpack');

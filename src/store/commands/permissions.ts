@@ -3,9 +3,7 @@
 import { SCRIPT_DATABASE_LEVEL } from '../../base/feature-levels.js';
 import { ErrorReply } from '../resp/reply.js';
 import { arityMatches } from './catalogue.js';
-import type { Command, CommandContext, Denial, Permissions } from './spec.js';
-
-type Args = readonly string[];
+import type { Args, Command, CommandContext, Denial, Permissions } from './spec.js';
 
 /** Why the user of the running script may not call a command; null if the call is allowed. */
 export function denialInScript(

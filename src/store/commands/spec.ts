@@ -15,6 +15,9 @@ import type { MemoryBudget } from './memory-budget.js';
 import type { ScriptCache } from './scripting/script-cache.js';
 import type { CachedScript, ScriptRights } from './scripting/shebang.js';
 
+/** The arguments of a command, as latin1 strings. */
+export type Args = readonly string[];
+
 /** Redis' names, in the order in which COMMAND INFO prints them. */
 export const COMMAND_FLAGS = [
   'write',

@@ -20,7 +20,7 @@ export interface AuditEntry {
 type Dump = readonly (readonly [ms: number, seq: number, ...items: string[]])[];
 
 export const AUDIT_DATABASE = DATABASE_COUNT - 1;
-const KEPT = 10_000;
+const ENTRIES_MAX = 10_000;
 /** Limits all entries together, because a snapshot stores them as one value. */
 const BYTES_MAX = 4 * 1024 * 1024;
 /** Larger than any entry that a node writes. */
@@ -28,7 +28,7 @@ const ENTRY_BYTES_MAX = 32 * 1024;
 
 /** The command with which a node adds an entry. */
 export function auditCommand(items: readonly string[]): readonly string[] {
-  return ['XADD', AUDIT_KEY, 'MAXLEN', '~', String(KEPT), '*', ...items];
+  return ['XADD', AUDIT_KEY, 'MAXLEN', '~', String(ENTRIES_MAX), '*', ...items];
 }
 
 export class AuditLog implements Part {
@@ -64,15 +64,15 @@ export class AuditLog implements Part {
   setLevel(level: number, now: number): void {
     const wasOn = this.#isOn;
     this.#isOn = level >= this.since;
-    if (this.#isOn && !wasOn) this.#takeOver(now);
+    if (this.#isOn && !wasOn) this.#importLegacyStream(now);
   }
 
   /** Imports and deletes the legacy stream. Skips future ids, which no node can have written. */
-  #takeOver(now: number): void {
+  #importLegacyStream(now: number): void {
     const database = this.#keyspace.database(AUDIT_DATABASE);
     const stream = database.peek(AUDIT_KEY, now);
     if (!(stream instanceof StreamValue)) return;
-    for (const entry of stream.read(ID_MIN, ID_MAX, KEPT, true).reverse()) {
+    for (const entry of stream.read(ID_MIN, ID_MAX, ENTRIES_MAX, true).reverse()) {
       if (entry.id.ms <= now) this.#append(entry);
     }
     database.delete(AUDIT_KEY);
@@ -83,7 +83,7 @@ export class AuditLog implements Part {
     if (bytes > ENTRY_BYTES_MAX) return;
     this.#entries.push(entry);
     this.#bytes += bytes;
-    while (this.#entries.length > KEPT || this.#bytes > BYTES_MAX) {
+    while (this.#entries.length > ENTRIES_MAX || this.#bytes > BYTES_MAX) {
       this.#bytes -= sizeOf(this.#entries.shift()!);
     }
   }

@@ -9,7 +9,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { work } from '../keyspace/work.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 
-export interface ToldCommand {
+export interface PropagatedCommand {
   /** The database in which the command runs. */
   readonly db: number;
   readonly args: readonly string[];
@@ -23,7 +23,7 @@ export interface EffectsListener {
   /** Chooses DEL or UNLINK. */
   deletionFor(cause: DeletionCause): Deletion;
   /** Receives commands that must be applied atomically. */
-  changed(commands: readonly ToldCommand[]): void;
+  changed(commands: readonly PropagatedCommand[]): void;
   /** A change cannot be expressed as commands, so replicas need a full resync. */
   lost(why: string): void;
 }
@@ -32,7 +32,7 @@ export class EffectRecorder implements KeyspaceListener {
   readonly #keyspace: Keyspace;
   readonly #listener: EffectsListener;
   /** The effects of the current write so far. */
-  #told: ToldCommand[] = [];
+  #propagated: PropagatedCommand[] = [];
   /** Keys changed by the current command, or outside any command. */
   #keys: ChangedKey[] = [];
   /** The value of `keyspace.dirty` up to which changes have been propagated. */
@@ -44,7 +44,7 @@ export class EffectRecorder implements KeyspaceListener {
     this.#listener = listener;
     keyspace.addListener(this);
     keyspace.onFieldExpired = (db, key, field) => {
-      this.#tell(['HDEL', key, field], keyspace.database(db));
+      this.#propagate(['HDEL', key, field], keyspace.database(db));
     };
   }
 
@@ -58,7 +58,7 @@ export class EffectRecorder implements KeyspaceListener {
     if (event === 'expired' || event === 'evicted' || event === 'left') {
       const cause =
         event === 'expired' ? 'expire' : event === 'evicted' ? 'eviction' : 'server-del';
-      this.#tell([this.#listener.deletionFor(cause), key], db);
+      this.#propagate([this.#listener.deletionFor(cause), key], db);
       this.#dirty++;
     } else if (event === 'hexpired') {
       this.#dirty++;
@@ -72,7 +72,7 @@ export class EffectRecorder implements KeyspaceListener {
   }
 
   /** Runs a change that may affect any key, without forcing a full resync. */
-  passOver(run: () => Reply): Reply {
+  withoutResync(run: () => Reply): Reply {
     this.#depth++;
     const reply = run();
     this.#depth--;
@@ -88,32 +88,35 @@ export class EffectRecorder implements KeyspaceListener {
       // The number of arguments has not been checked yet.
       const expireAt = at < args.length ? db.expireAt(args[at]!) : 0;
       if (expireAt === 0 || expireAt > now) continue;
-      this.#tell([this.#listener.deletionFor('expire'), args[at]!], db);
+      this.#propagate([this.#listener.deletionFor('expire'), args[at]!], db);
     }
   }
 
   end(command: Command, context: CommandContext, args: readonly string[], reply: Reply): void {
     this.#depth--;
     const { keys, effects } = command;
-    const isNews = effects !== null && keys.every(({ use }) => use === 'not_key');
-    const tells = isNews
+    const isKeyless = effects !== null && keys.every(({ use }) => use === 'not_key');
+    const propagates = isKeyless
       ? !(reply instanceof ErrorReply)
       : this.#keyspace.dirty !== this.#dirty && !command.flags.includes('readonly');
     const changed = this.#keys;
     this.#keys = [];
     this.#dirty = this.#keyspace.dirty;
-    if (!tells) return;
-    const tell: Propagate = (told, db = context.db) => this.#tell(told, db);
+    if (!propagates) return;
+    const propagate: Propagate = (propagated, db = context.db) => this.#propagate(propagated, db);
     this.#guard(command.name, () => {
       const deletion = this.#listener.deletionFor('server-del');
-      (effects ?? defaultEffects(command))({ context, args, reply, keys: changed, deletion }, tell);
+      (effects ?? defaultEffects(command))(
+        { context, args, reply, keys: changed, deletion },
+        propagate,
+      );
     });
   }
 
   /** Propagates an entry's expirations one by one, since they need not be atomic. */
   endExpiry(): void {
-    for (const command of this.#told) this.#listener.changed([command]);
-    this.#told = [];
+    for (const command of this.#propagated) this.#listener.changed([command]);
+    this.#propagated = [];
   }
 
   /** Flushes the effects of a write, or of the start of an entry. `now` is replicated time. */
@@ -121,15 +124,17 @@ export class EffectRecorder implements KeyspaceListener {
     if (this.#keys.length > 0) {
       const changed = this.#keys;
       this.#keys = [];
-      this.#guard('', () => propagateValues(changed, now, (args, db) => this.#tell(args, db!)));
+      this.#guard('', () =>
+        propagateValues(changed, now, (args, db) => this.#propagate(args, db!)),
+      );
     }
-    if (this.#told.length === 0) return;
-    this.#listener.changed(this.#told);
-    this.#told = [];
+    if (this.#propagated.length === 0) return;
+    this.#listener.changed(this.#propagated);
+    this.#propagated = [];
   }
 
-  #tell(args: readonly string[], db: Database): void {
-    this.#told.push({ db: db.index, args });
+  #propagate(args: readonly string[], db: Database): void {
+    this.#propagated.push({ db: db.index, args });
   }
 
   /** A failure forces a full resync. The work is not counted, since other members skip it. */

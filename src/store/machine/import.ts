@@ -15,7 +15,9 @@ type RunForeign = (args: readonly string[], db: number) => Reply;
 /** The stream id during the initial copy, when offsets count batches. */
 const COPY = 'copy';
 
-const NONE = new ErrorReply('IMPORTGONE there is no such import: it has ended, or another began');
+const NO_SUCH_IMPORT = new ErrorReply(
+  'IMPORTGONE there is no such import: it has ended, or another began',
+);
 
 export class Import implements ImportHost, Part {
   readonly name = 'import';
@@ -60,14 +62,14 @@ export class Import implements ImportHost, Part {
     commands: readonly ImportedCommand[],
   ): Reply {
     const { status } = this;
-    if (status?.id !== id) return NONE;
+    if (status?.id !== id) return NO_SUCH_IMPORT;
     if (status.fault !== '') return new ErrorReply(`ERR ${status.fault}`);
     if (status.offset !== from) {
       return new ErrorReply(`IMPORTOFFSET the import is at ${status.offset}, not at ${from}`);
     }
-    this.#setTaking(false);
-    const failed = this.#carryOut(commands, status);
-    this.#setTaking(true);
+    this.#setImporting(false);
+    const failed = this.#execute(commands, status);
+    this.#setImporting(true);
     if (failed !== null) {
       const fault = `the import has to begin anew: ${failed}`;
       this.status = { ...status, fault };
@@ -93,7 +95,7 @@ export class Import implements ImportHost, Part {
   }
 
   /** Stops at the first failing command and returns its error; null on success. */
-  #carryOut(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
+  #execute(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
     for (const command of commands) {
       const refusal = this.#refusal(command, status);
       if (refusal !== null) return refusal;
@@ -105,13 +107,13 @@ export class Import implements ImportHost, Part {
   }
 
   follow(id: string, stream: string, offset: number): Reply {
-    if (this.status?.id !== id) return NONE;
+    if (this.status?.id !== id) return NO_SUCH_IMPORT;
     this.status = { ...this.status, stream, offset };
     return OK;
   }
 
   end(id: string, offset: number): Reply {
-    if (this.status?.id !== id) return NONE;
+    if (this.status?.id !== id) return NO_SUCH_IMPORT;
     if (this.status.offset !== offset || this.status.stream === COPY) {
       return new ErrorReply(
         `IMPORTOFFSET the import is at ${this.status.offset}, not at ${offset}`,
@@ -122,7 +124,7 @@ export class Import implements ImportHost, Part {
   }
 
   cancel(): Reply {
-    if (this.status === null) return NONE;
+    if (this.status === null) return NO_SUCH_IMPORT;
     this.#empty();
     this.load(null);
     return OK;
@@ -133,9 +135,9 @@ export class Import implements ImportHost, Part {
   }
 
   load(status: ImportStatus | null | undefined): void {
-    this.#setTaking(false);
+    this.#setImporting(false);
     this.status = status ?? null;
-    this.#setTaking(true);
+    this.#setImporting(true);
   }
 
   #empty(): void {
@@ -143,9 +145,9 @@ export class Import implements ImportHost, Part {
     this.#keyspace.flush(databases.map((index) => this.#keyspace.database(index)));
   }
 
-  #setTaking(takes: boolean): void {
+  #setImporting(isImporting: boolean): void {
     for (const index of this.status?.databases ?? []) {
-      this.#keyspace.database(index).isImporting = takes;
+      this.#keyspace.database(index).isImporting = isImporting;
     }
   }
 }

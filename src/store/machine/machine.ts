@@ -243,7 +243,7 @@ export class Machine {
   }
 
   /** Sets the listener for the effects of writes. Null removes it. */
-  tellEffects(listener: EffectsListener | null): void {
+  setEffectsListener(listener: EffectsListener | null): void {
     this.#effects?.stop();
     this.#effects = listener === null ? null : new EffectRecorder(this.keyspace, listener);
   }
@@ -546,7 +546,7 @@ export class Machine {
     // Libraries that another shard has accepted must load here too, whatever they cost.
     this.scripting?.running.budget.end();
     const run = (): Reply => this.slots.change(args, this.#writeContext);
-    return this.#effects === null ? run() : this.#effects.passOver(run);
+    return this.#effects === null ? run() : this.#effects.withoutResync(run);
   }
 
   /** The error that prevents a command from running on this shard; null if it may run. */

@@ -17,20 +17,20 @@ export interface Part {
 }
 
 /** A node rejects a snapshot that has an unknown field with this prefix. */
-const FIRST = 'helios-part-';
+const BASE_PREFIX = 'helios-part-';
 /** Unknown fields with this prefix are skipped: the feature level check gives a clearer error. */
-const LATER = 'helios-level-';
+const LEVEL_PREFIX = 'helios-level-';
 
 /** The name of the snapshot field that stores the part. */
 export function fieldOf({ name, since = BASE_LEVEL }: Part): string {
-  return since === BASE_LEVEL ? FIRST + name : `${LATER}${since}-${name}`;
+  return since === BASE_LEVEL ? BASE_PREFIX + name : `${LEVEL_PREFIX}${since}-${name}`;
 }
 
 export function isPartField(field: string): boolean {
-  return field.startsWith(FIRST) || field.startsWith(LATER);
+  return field.startsWith(BASE_PREFIX) || field.startsWith(LEVEL_PREFIX);
 }
 
 /** Whether a program that does not know the field must refuse the snapshot. */
 export function mustBeKnown(field: string): boolean {
-  return field.startsWith(FIRST);
+  return field.startsWith(BASE_PREFIX);
 }

@@ -3,7 +3,7 @@
 // looks for a match. A key comes with vouchers from the leaders that admitted it, for peers that do
 // not know the key yet.
 
-import { hmac, sameText } from '../../platform/checksum.js';
+import { constantTimeEqual, hmac } from '../../platform/checksum.js';
 import type { LinkIdentity, MemberKeys } from '../../platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../platform/member-net.js';
 import type { Voucher } from '../raft/types.js';
@@ -161,7 +161,7 @@ export class PeerNet {
     const given = greeting.proofs.split(',', PROOFS_MAX);
     const proves = (secret: string): boolean => {
       const expected = proofOf(secret, link.binding, side);
-      return given.some((proof) => sameText(proof, expected));
+      return given.some((proof) => constantTimeEqual(proof, expected));
     };
     return {
       key: link.key,

@@ -1,6 +1,7 @@
 // Parses a membership from the JSON of a config entry, a snapshot or a snapshot stream, checking
 // each field.
 
+import { isCount } from '../../base/numbers.js';
 import { DEFAULT_PRIORITY, withPlacement, withReplication } from './placement.js';
 import { isTimeline } from './timeline.js';
 import type { Membership, Roster, RosterMember, Voucher } from './types.js';
@@ -51,10 +52,6 @@ function memberFrom(value: unknown): RosterMember | null {
   if (typeof zone !== 'string' || !isCount(priority) || typeof spare !== 'boolean') return null;
   const member = withPlacement({ id, uuid, key, address, promote }, { zone, priority });
   return spare ? { ...member, spare } : member;
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

@@ -4,13 +4,33 @@ import { OperationalError } from '../../base/errors.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
 import type { Setting } from '../../config/setting.js';
 import type { Loaded, Rule } from '../../config/sources.js';
-import type { AtlasValues } from './atlas-settings.js';
-import { type AtlasSettings, atlasSettings } from './atlas-settings.js';
+import { DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
+import { type AtlasSettings, type AtlasValues, atlasSettings } from './atlas-settings.js';
 import { TLS_RULES } from './client-ports.js';
-import { DISCOVERY_RULE } from './discovery-rules.js';
 
 type Atlas = Loaded<AtlasSettings>;
 type Key = keyof AtlasSettings;
+
+const EXPECTED_SECRET = `expected at least ${DISCOVERY_SECRET_LENGTH_MIN} random characters (openssl rand -hex 16)`;
+
+const DISCOVERY_RULE: Rule<AtlasSettings> = {
+  about: ['discoveryMdns', 'discoverySecret', 'clusterSecret', 'requirepass', 'listen', 'tlsPort'],
+  check({ values, origins, problems }) {
+    const { discoveryMdns, discoverySecret: secrets, clusterSecret, requirepass } = values;
+    const { label } = origins.discoverySecret;
+    if (secrets.some(({ length }) => length < DISCOVERY_SECRET_LENGTH_MIN)) {
+      problems.add(label, `is too short; ${EXPECTED_SECRET}`);
+    } else if (secrets.some((secret) => secret === requirepass || clusterSecret.includes(secret))) {
+      problems.add(label, 'equals cluster_secret or requirepass; expected a separate secret');
+    }
+    if (!discoveryMdns) return;
+    if (secrets.length === 0)
+      problems.add(label, `is required for multicast discovery; ${EXPECTED_SECRET}`);
+    if (values.listen.port === 0 && values.tlsPort === 0) {
+      problems.add(origins.listen.label, 'has no port to advertise; expected a fixed TCP port');
+    }
+  },
+};
 
 export const RULES: readonly Rule<AtlasSettings>[] = [
   { about: ['maxmemory'], check: memorySizesHaveUnits },

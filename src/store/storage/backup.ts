@@ -7,10 +7,10 @@ import { type Disk, readStart } from '../../platform/disk.js';
 import { DiskError } from '../../platform/disk-fault.js';
 import {
   type ForeignData,
+  findRedisFiles,
   foreignLog,
   isOwnBase,
   manifestAmong,
-  plainFiles,
 } from './foreign-files.js';
 import {
   AOF_DIRECTORY,
@@ -43,7 +43,7 @@ export async function findBackup(disk: Disk, path: string): Promise<OwnBackup | 
   const log = manifest === null ? null : await foreignLog(disk, directory, manifest);
   if (log !== null && !nested) return { ...log, why: '' };
   const isOwn = manifest !== null && log === null;
-  const foreign = isOwn ? null : await plainFiles(disk, path);
+  const foreign = isOwn ? null : await findRedisFiles(disk, path);
   if (foreign !== null) return foreign;
   const files = await filesOf(disk, directory, inside, isOwn);
   if (files === null) throw noBackup(path, 'has no such data');
@@ -99,7 +99,7 @@ async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
   const beside = dirname(conf);
   const place = directives.dir === undefined ? beside : resolve(beside, directives.dir);
   for (const directory of [beside, place]) {
-    const found = await plainFiles(disk, directory, directives);
+    const found = await findRedisFiles(disk, directory, directives);
     if (found !== null) return found;
   }
   throw noBackup(conf, `names files that are neither beside it nor in ${place}`);

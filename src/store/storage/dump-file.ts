@@ -11,7 +11,7 @@ export async function isOwnDump(disk: Disk, directory: string): Promise<boolean>
 }
 
 /** An imported Redis dump.rdb is preserved as dump.rdb.imported. */
-export async function nameDump(disk: Disk, directory: string, snapshot: string): Promise<void> {
+export async function linkDump(disk: Disk, directory: string, snapshot: string): Promise<void> {
   if (disk.link === undefined) return;
   const path = `${directory}/${DUMP_NAME}`;
   const isForeign = (await disk.exists(path)) && !(await isOwnDump(disk, directory));

@@ -12,8 +12,8 @@ import { oldestFormatIn } from './data-format.js';
 import {
   type Directives,
   type ForeignData,
+  findRedisFiles,
   foreignLog,
-  plainFiles,
   startsWithRdb,
 } from './foreign-files.js';
 import { keepLegacyLog } from './legacy-data.js';
@@ -54,7 +54,7 @@ export async function findForeignData(
   const isLog = await disk.exists(`${aof}/${MANIFEST_NAME}`);
   const log = isLog ? await foreignLog(disk, aof) : null;
   if (isLog && log === null) return null;
-  if (!used) return plainFiles(disk, directory, given);
+  if (!used) return findRedisFiles(disk, directory, given);
   return log === null ? null : { ...log, why: 'it took the place of the log' };
 }
 

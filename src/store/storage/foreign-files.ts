@@ -27,7 +27,7 @@ export interface Directives extends FileDirectives {
  * Finds Redis or Valkey files in the directory, or returns null. `given` overrides a redis.conf
  * there. Rejects with E_FOREIGN_DATA if there are several RDB files and none is dump.rdb.
  */
-export async function plainFiles(
+export async function findRedisFiles(
   disk: Disk,
   directory: string,
   given: Directives = { by: '' },

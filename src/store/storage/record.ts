@@ -18,6 +18,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { EntryKind, LogRecord, OriginRun } from '../../base/log-entry.js';
+import { isCount } from '../../base/numbers.js';
 import { crc32 } from '../../platform/checksum.js';
 import { DATA_FORMAT, FIRST_FORMAT } from './data-format.js';
 import { HeaderReader } from './record-header.js';
@@ -227,10 +228,6 @@ function withJson(start: string, chunks: readonly Uint8Array[]): string {
   }
   assert(!text.endsWith(' +'), 'membership JSON ends with a bracket');
   return text;
-}
-
-function isCount(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0;
 }
 
 function hex8(value: number): string {

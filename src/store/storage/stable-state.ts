@@ -5,6 +5,7 @@
 // that a damaged version number is not mistaken for a newer one. Decoding never throws: a line is
 // valid, torn or damaged.
 
+import { isCount } from '../../base/numbers.js';
 import { crc32 } from '../../platform/checksum.js';
 import { DATA_FORMAT } from './data-format.js';
 
@@ -130,8 +131,4 @@ function fromJson(json: string): SealedState | null {
 
 function crcOf(text: string): string {
   return crc32(Buffer.from(text, 'utf8')).toString(16).padStart(8, '0');
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }

@@ -3,8 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeEvent } from '../../../src/dashboard/event-text.js';
 import { bytes, count, duration, latency, list, rate } from '../../../src/dashboard/format.js';
-import { nodeFacts } from '../../../src/dashboard/node-facts.js';
-import { isHigh, isRare } from '../../../src/dashboard/odd.js';
+import { isHigh, isRare, nodeFacts } from '../../../src/dashboard/node-facts.js';
 import { payloadIn } from '../../../src/dashboard/payload.js';
 import { shardsText, summaryOf } from '../../../src/dashboard/summary.js';
 import type { Member, Overview } from '../../../src/gateway/api-types.js';

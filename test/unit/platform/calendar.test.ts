@@ -1,7 +1,8 @@
 // Cron times around changes of daylight saving time, compared with a minute-by-minute model.
 
 import { describe, expect, test } from 'vitest';
-import { cronTimes, isoOf } from '../../../src/platform/calendar.js';
+import { cronTimes } from '../../../src/platform/calendar.js';
+import { isoTime } from '../../../src/platform/iso-time.js';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -41,7 +42,7 @@ describe.each(CHANGES)('the daylight saving change in %s at %s', (zone, when, be
     for (let at = change - 2 * DAY; at < change + 2 * DAY; at += 5 * MINUTE) {
       const local = at + (at < change ? before : after) * MINUTE;
       for (let time = isFixed ? reached + 5 * MINUTE : local; time <= local; time += 5 * MINUTE) {
-        if (pattern.test(isoOf(time).slice(11, 16))) runs.add(at);
+        if (pattern.test(isoTime(time).slice(11, 16))) runs.add(at);
       }
       reached = Math.max(reached, local);
     }
@@ -53,8 +54,8 @@ describe.each(CHANGES)('the daylight saving change in %s at %s', (zone, when, be
     const times = cronTimes(expression, zone);
     for (let at = change - 90 * MINUTE; at <= change + 90 * MINUTE; at += 15 * MINUTE) {
       const expected = [runs.findLast((run) => run <= at)!, runs.find((run) => run > at)!];
-      expect([times.latest(at)!, times.next(at)!].map(isoOf), isoOf(at)).toEqual(
-        expected.map(isoOf),
+      expect([times.latest(at)!, times.next(at)!].map(isoTime), isoTime(at)).toEqual(
+        expected.map(isoTime),
       );
     }
   });

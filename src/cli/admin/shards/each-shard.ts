@@ -2,7 +2,7 @@
 
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
-import { amountText } from '../table.js';
+import { pluralize } from '../table.js';
 import { addressOf, askAboutShards } from './shard-view.js';
 
 /** Cluster-wide information should be shown only if `isFirst` is true. */
@@ -18,7 +18,7 @@ export async function atEachShard(session: CliSession, run: Run): Promise<Answer
     const there = isFirst ? session : session.at(members.split(',').map(addressOf));
     try {
       const answer = await run(there, isFirst);
-      const heading = `Shard ${id.slice(0, 8)}, ${amountText(Number(count), 'slot')}`;
+      const heading = `Shard ${id.slice(0, 8)}, ${pluralize(Number(count), 'slot')}`;
       answers.push({ ...answer, id, lines: [...(isFirst ? [] : ['']), heading, ...answer.lines] });
     } catch (error) {
       const why = `Shard ${id.slice(0, 8)} is unavailable: ${(error as Error).message}`;

@@ -9,7 +9,7 @@ import { pause } from '../../../platform/deadline.js';
 import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { amountText, bytesText, countText, table } from '../table.js';
+import { bytesText, countText, pluralize, table } from '../table.js';
 import { nameOf, ShardClients } from './shard-view.js';
 
 const POLL_MS = 200;
@@ -207,7 +207,7 @@ async function showStatus(
 }
 
 function headline({ state, problem, remaining_slots }: RebalanceStatus): string {
-  const left = `${amountText(remaining_slots, 'slot')} left`;
+  const left = `${pluralize(remaining_slots, 'slot')} left`;
   switch (state) {
     case 'idle':
       return 'No rebalance is running.';
@@ -221,5 +221,5 @@ function headline({ state, problem, remaining_slots }: RebalanceStatus): string 
 }
 
 export function transferText({ from, to, count, slots }: SlotTransfer): string {
-  return `${nameOf(from)} -> ${nameOf(to)}: ${amountText(count, 'slot')} (${slots})`;
+  return `${nameOf(from)} -> ${nameOf(to)}: ${pluralize(count, 'slot')} (${slots})`;
 }

@@ -15,7 +15,7 @@ import { pause } from '../../../platform/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { amountText, bytesText, countText, table } from '../table.js';
+import { bytesText, countText, pluralize, table } from '../table.js';
 import { wordsOf } from '../values.js';
 import {
   controlRebalancer,
@@ -260,7 +260,7 @@ async function remove(
 ): Promise<Answer> {
   const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
-    const has = `${nameOf(id)} has ${amountText(slots.length, 'slot')}`;
+    const has = `${nameOf(id)} has ${pluralize(slots.length, 'slot')}`;
     throw new CliError(
       `${has}: run "shards drain ${nameOf(id)}" first. If the shard is permanently lost, ` +
         `restore its backup, or abandon its keys: "shards claim ${formatSlots(slots)} --force"`,
@@ -288,7 +288,7 @@ async function claim(
   if (status !== null) words.push(...shardLogin(session, given));
   const slots = String(await session.ask(words, SILENCE_MS));
   const claimed =
-    slots === '' ? 'no slots' : `${amountText(parseSlots(slots)!.length, 'slot')} (${slots})`;
+    slots === '' ? 'no slots' : `${pluralize(parseSlots(slots)!.length, 'slot')} (${slots})`;
   const line = `Claimed ${claimed}. Remove lost shards with "shards remove".`;
   const [lost] = (await statusOf(session.ask(['GROUPS', 'STATUS']))).flatMap(
     (each) => each.lost ?? [],
@@ -335,7 +335,7 @@ async function cancelMigrations({ clients, all }: ShardContext): Promise<Answer>
   const count = ended.filter((each) => each === 1).length;
   const problems = ended.filter((each) => typeof each === 'string');
   return withProblems(
-    { lines: [`${amountText(count, 'migration')} cancelled.`], data: { count } },
+    { lines: [`${pluralize(count, 'migration')} cancelled.`], data: { count } },
     problems,
   );
 }
@@ -449,11 +449,11 @@ async function executePlan(
       const part = slots.slice(at, at + BATCH_SLOTS);
       await migrateBatch(session, clients, source, to, part);
       done += part.length;
-      session.progress(`${countText(done)} of ${amountText(total, 'slot')} moved`);
+      session.progress(`${countText(done)} of ${pluralize(total, 'slot')} moved`);
     }
   }
   for (const { from } of planned) await waitForKeyCleanup(clients, clients.find(all, from));
-  return { lines: [`${amountText(total, 'slot')} moved.`], data };
+  return { lines: [`${pluralize(total, 'slot')} moved.`], data };
 }
 
 async function warnOfReplicas(

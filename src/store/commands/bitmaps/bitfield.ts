@@ -7,11 +7,10 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { type KeyUse, key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { bytesOf, editRaw, editString, lengthOf, readStringValue } from '../typed-lookup.js';
 import { bitOffset } from './bits.js';
 
-type Args = readonly string[];
 type Overflow = 'wrap' | 'sat' | 'fail';
 
 const BAD_TYPE = new ErrorReply(

@@ -10,7 +10,7 @@ import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import {
   bytesOf,
   editRaw,
@@ -21,8 +21,6 @@ import {
 } from '../typed-lookup.js';
 import { bitfieldCommands } from './bitfield.js';
 import { bitOffset, countBits, findBit } from './bits.js';
-
-type Args = readonly string[];
 
 const BIT_NOT_INTEGER = new ErrorReply('ERR bit is not an integer or out of range');
 const BIT_NOT_BINARY = new ErrorReply('ERR The bit argument must be 1 or 0.');

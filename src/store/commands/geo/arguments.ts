@@ -2,9 +2,8 @@
 
 import { DoubleReply, ErrorReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
+import type { Args } from '../spec.js';
 import { type GeoPoint, isOnMap } from './geohash.js';
-
-type Args = readonly string[];
 
 const NO_UNIT = new ErrorReply('ERR unsupported unit provided. please use M, KM, FT, MI');
 const NO_RADIUS = new ErrorReply('ERR need numeric radius');

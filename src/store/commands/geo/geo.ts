@@ -6,13 +6,11 @@ import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { zaddWith } from '../sorted-sets/sorted-sets.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
 import { coordinates, parsePoint, unitOf } from './arguments.js';
 import { decodeScore, distance, type GeoPoint, geohashText, scoreOf } from './geohash.js';
 import { geoSearchCommands } from './search.js';
-
-type Args = readonly string[];
 
 const zadd = zaddWith(false);
 

@@ -8,12 +8,10 @@ import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
 import { coordinates, parseBox, parsePoint, parseRadius, type Size } from './arguments.js';
 import { type Area, decodeScore, distanceWithin, type GeoPoint, rangesFor } from './geohash.js';
-
-type Args = readonly string[];
 
 const NO_MEMBER = new ErrorReply('ERR could not decode requested zset member');
 const NO_COUNT = new ErrorReply('ERR COUNT must be > 0');

@@ -5,8 +5,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
 import type { ClientTimes } from '../client-times.js';
 import { printable } from '../errors.js';
-
-type Args = readonly string[];
+import type { Args } from '../spec.js';
 
 const NO_FIELDS = new ErrorReply(
   'ERR Mandatory argument FIELDS is missing or not at the right position',

@@ -11,12 +11,10 @@ import { deadline, type TimeUnit } from '../deadlines.js';
 import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { allowed, type Condition, isCondition } from '../keys/expiry.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editHash, readHash } from '../typed-lookup.js';
 import { fieldsAmongOptions, onlyFields, timesAmongOptions } from './field-arguments.js';
 import { asFields } from './field-effects.js';
-
-type Args = readonly string[];
 
 const NEGATIVE_TIME = new ErrorReply('ERR invalid expire time, must be >= 0');
 const NO_COUNT = new ErrorReply('ERR Parameter `numFields` should be greater than 0');

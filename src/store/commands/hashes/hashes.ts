@@ -10,7 +10,7 @@ import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../elem
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editHash, readHash, readStoredHash } from '../typed-lookup.js';
 import { asField } from './field-effects.js';
 import { fieldExpiryCommands } from './field-expiry.js';
@@ -18,8 +18,6 @@ import { fieldExpiryCommands } from './field-expiry.js';
 const VALUE_NOT_INTEGER = new ErrorReply('ERR hash value is not an integer');
 const VALUE_NOT_FLOAT = new ErrorReply('ERR hash value is not a float');
 const INFINITE_INCREMENT = new ErrorReply('ERR value is NaN or Infinity');
-
-type Args = readonly string[];
 
 /** HSET and HMSET: the number of new fields, or an error. */
 function setFields(context: CommandContext, args: Args): number | ErrorReply {

@@ -8,11 +8,9 @@ import { countBytes, countEdits } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { printable } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { bytesOf, editString, readStringValue } from '../typed-lookup.js';
 import { estimate, REGISTERS, Registers } from './registers.js';
-
-type Args = readonly string[];
 
 const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
 const NO_KEY = new ErrorReply('ERR The specified key does not exist');

@@ -6,7 +6,12 @@ import { HashValue } from '../../keyspace/hash.js';
 import type { Value } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
-import { dumpValue, functionsRdb, restoreValue, UnsupportedValue } from '../../storage/rdb/dump.js';
+import {
+  dumpValue,
+  functionsRdb,
+  restoreValue,
+  UnsupportedValueError,
+} from '../../storage/rdb/dump.js';
 import { argument, integer } from '../arguments.js';
 import type { ClientTimes } from '../client-times.js';
 import { asValues } from '../effects.js';
@@ -75,7 +80,7 @@ function decoded({ keyspace, now, level }: CommandContext, payload: string): Val
     const value = restoreValue(payload, { limits: keyspace.limits, now, onlyShared: isOldCluster });
     if (value !== null) return value;
   } catch (error) {
-    if (!(error instanceof UnsupportedValue)) throw error;
+    if (!(error instanceof UnsupportedValueError)) throw error;
     if (!isOldCluster)
       throw new ErrorReply(`ERR Helios does not have such values: ${error.message}`);
   }

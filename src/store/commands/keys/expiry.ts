@@ -8,9 +8,8 @@ import { deadline, type TimeUnit } from '../deadlines.js';
 import { asExpiry } from '../effects.js';
 import { printable } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 
-type Args = readonly string[];
 export type Condition = 'nx' | 'xx' | 'gt' | 'lt';
 
 const NX_WITH_OTHERS = new ErrorReply(

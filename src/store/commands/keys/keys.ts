@@ -1,17 +1,19 @@
 // Commands on keys with any type of value. KEYS, SCAN and RANDOMKEY are in scan.ts, expiry in
 // expiry.ts, OBJECT in object.ts.
 
+import { BASE_LEVEL, BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
 import type { Database } from '../../keyspace/database.js';
-import { typeName, valueBytes } from '../../keyspace/value.js';
+import { RawString } from '../../keyspace/raw-string.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import { type StringValue, typeName, type Value, valueBytes } from '../../keyspace/value.js';
+import { countBytes, countCopy } from '../../keyspace/work.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { argument, database } from '../arguments.js';
 import { asValues } from '../effects.js';
 import { NO_SUCH_KEY, SAME_OBJECT, SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
-import { copyOf } from './copy-value.js';
-
-type Args = readonly string[];
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
+import { lengthOf } from '../typed-lookup.js';
 
 function del(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
@@ -166,3 +168,16 @@ export const keyCommands: readonly Command[] = [
     docs: ['6.2.0', 'O(N) for N elements', 'Copies a value and its expiry to another key.'],
   }),
 ];
+
+/** Copies a value with its order and encoding. The feature level determines the work charged. */
+export function copyOf(value: Value, level = BASE_LEVEL): Value {
+  if (typeof value !== 'object' || value instanceof RawString) return copyOfString(value);
+  // Copying a stream takes time in proportion to its size.
+  if (value instanceof StreamValue && level >= BULK_WORK_LEVEL) countBytes(value.bytes);
+  return value.copy();
+}
+
+function copyOfString(value: StringValue): StringValue {
+  countCopy(2 * lengthOf(value));
+  return value instanceof RawString ? new RawString(value.toString()) : value;
+}

@@ -10,10 +10,8 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { NOT_FROM_SCRIPTS, SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
-
-type Args = readonly string[];
 
 /** The longest string that Redis calls embstr. */
 const EMBEDDED_BYTES_MAX = 44;

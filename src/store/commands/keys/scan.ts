@@ -12,9 +12,7 @@ import { ErrorReply, type Reply, TextsReply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { matches } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
-
-type Args = readonly string[];
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 
 const INVALID_CURSOR = new ErrorReply('ERR invalid cursor');
 const UINT64_MAX = 2n ** 64n - 1n;

@@ -15,10 +15,9 @@ import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
 
-type Args = readonly string[];
 type Sortable = ListValue | SetValue | SortedSetValue;
 
 const NOT_DOUBLES = new ErrorReply("ERR One or more scores can't be converted into double");

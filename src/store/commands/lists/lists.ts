@@ -13,7 +13,7 @@ import {
 } from '../collection-arguments.js';
 import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editList, readList } from '../typed-lookup.js';
 import { type ListEnd, listMoveCommands, POPPED, PUSHED, popMany } from './moves.js';
 
@@ -23,8 +23,6 @@ const ZERO_RANK = new ErrorReply(
 );
 const NEGATIVE_COUNT = new ErrorReply("ERR COUNT can't be negative");
 const NEGATIVE_MAXLEN = new ErrorReply("ERR MAXLEN can't be negative");
-
-type Args = readonly string[];
 
 function push(end: ListEnd, onlyExisting: boolean): Run {
   return (context, args) => {

@@ -6,12 +6,10 @@ import { type PopRequest, parsePop, updateOrDelete } from '../collection-argumen
 import { asPopFrom, LIST_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editList } from '../typed-lookup.js';
 
 export type ListEnd = 'left' | 'right';
-
-type Args = readonly string[];
 
 function listEnd(text: string): ListEnd {
   const word = text.toLowerCase();

@@ -10,10 +10,9 @@ import { type Reply, SetReply } from '../../resp/reply.js';
 import { atLeastOne, nonNegative, store } from '../collection-arguments.js';
 import { NEGATIVE_LIMIT, NO_NUMKEYS, SYNTAX, TOO_MANY_KEYS } from '../errors.js';
 import { countedKeys, key, keysFrom } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSet } from '../typed-lookup.js';
 
-type Args = readonly string[];
 type Sets = readonly (SetValue | undefined)[];
 type Limits = Readonly<PackingLimits>;
 

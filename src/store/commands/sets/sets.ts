@@ -17,11 +17,9 @@ import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../elem
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
-import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editSet, readSet } from '../typed-lookup.js';
 import { setAlgebraCommands } from './algebra.js';
-
-type Args = readonly string[];
 
 /** An empty set with the encoding that Redis chooses for `count` members, `first` among them. */
 function newSet(limits: Readonly<PackingLimits>, first: string, count: number): SetValue {

@@ -10,11 +10,10 @@ import { argument, double, integer } from '../arguments.js';
 import { nonNegative, store } from '../collection-arguments.js';
 import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 
 const NOT_WEIGHT = new ErrorReply('ERR weight value is not a float');
 
-type Args = readonly string[];
 type Operation = 'union' | 'intersection' | 'difference';
 type Purpose = 'reply' | 'store' | 'count';
 type Combine = (a: number, b: number) => number;

@@ -6,12 +6,10 @@ import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../colle
 import { asPopFrom, SCORE_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet } from '../typed-lookup.js';
 
 export type ScoreEnd = 'min' | 'max';
-
-type Args = readonly string[];
 
 /** Removes up to `count` members from one end. Returns member, score, member, score... */
 export function popMembers(

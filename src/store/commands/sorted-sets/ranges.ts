@@ -7,7 +7,7 @@ import { argument, integer } from '../arguments.js';
 import { indexRange, store, updateOrDelete } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
 import { memberRange, type RangeFinder, type RankRange, scoreRange } from './scores.js';
 
@@ -18,7 +18,6 @@ const NO_LEX_SCORES = new ErrorReply(
   'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
 );
 
-type Args = readonly string[];
 type RangeKind = 'rank' | 'score' | 'member';
 
 /** The parts of a range query that the command name fixes. Options supply the rest. */

@@ -11,7 +11,7 @@ import { EMPTY_SCAN, matchesScanPattern, scanOptions } from '../element-scan.js'
 import { SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
 import { sortedSetAlgebraCommands } from './algebra.js';
 import { sortedSetPopCommands } from './pops.js';
@@ -27,8 +27,6 @@ const SCORE_NAN = new ErrorReply('ERR resulting score is not a number (NaN)');
 
 /** Options start with a letter and most scores do not, which ends option parsing early. */
 const FIRST_LETTER = 'A'.charCodeAt(0);
-
-type Args = readonly string[];
 
 interface AddOptions {
   nx: boolean;

@@ -10,7 +10,7 @@ import { argument, counter, int64, integer } from '../arguments.js';
 import { atLeastOne } from '../collection-arguments.js';
 import { printable, SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
 import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
 import { consumerFor } from './consumer-groups.js';
@@ -23,8 +23,6 @@ const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 const ATTEMPTS = 10;
 const COUNT = 100;
 const COUNT_MAX = 2n ** 59n - 1n;
-
-type Args = readonly string[];
 
 function noGroup(args: Args): ErrorReply {
   const key = printable(args[1]!);

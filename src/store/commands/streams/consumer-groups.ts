@@ -8,7 +8,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { counter } from '../arguments.js';
 import { printable } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream } from '../typed-lookup.js';
 import { idOrEdge, streamId, streamIds } from './arguments.js';
 
@@ -18,8 +18,6 @@ const NO_STREAM = new ErrorReply(
 );
 const GROUP_EXISTS = new ErrorReply('BUSYGROUP Consumer Group name already exists');
 const READ_NEGATIVE = new ErrorReply('ERR value for ENTRIESREAD must be positive or -1');
-
-type Args = readonly string[];
 
 export function wrongSubcommand(args: Args): ErrorReply {
   const name = args[0]!.toUpperCase();

@@ -8,7 +8,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, int64 } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editStream } from '../typed-lookup.js';
 import { streamIds } from './arguments.js';
 import { propagateForIds, streamAt } from './effects.js';
@@ -18,8 +18,6 @@ import {
   isReferencePolicy,
   type ReferencePolicy,
 } from './references.js';
-
-type Args = readonly string[];
 
 const BAD_COUNT = new ErrorReply('ERR Number of IDs must be a positive integer');
 const TOO_FEW_IDS = new ErrorReply('ERR The `numids` parameter must match the number of arguments');

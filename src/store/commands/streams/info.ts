@@ -12,15 +12,13 @@ import { newRows, type Row } from '../../resp/rows-reply.js';
 import { integer } from '../arguments.js';
 import { NO_SUCH_KEY } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readStream } from '../typed-lookup.js';
 import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
 import { entryRow } from './streams.js';
 
 /** The default COUNT of XINFO STREAM FULL. */
 const DEFAULT_COUNT = 10;
-
-type Args = readonly string[];
 
 function streamFor(context: CommandContext, args: Args): StreamValue {
   const stream = readStream(context, args[2]!);

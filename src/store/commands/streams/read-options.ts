@@ -3,6 +3,7 @@
 import { ErrorReply } from '../../resp/reply.js';
 import { integer, milliseconds } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
+import type { Args } from '../spec.js';
 
 const GROUP_IN_XREAD = new ErrorReply(
   'ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.',
@@ -11,8 +12,6 @@ const NOACK_IN_XREAD = new ErrorReply(
   'ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.',
 );
 const NO_GROUP_OPTION = new ErrorReply('ERR Missing GROUP option for XREADGROUP');
-
-type Args = readonly string[];
 
 interface ReadOptions {
   /** Maximum number of entries per stream. */

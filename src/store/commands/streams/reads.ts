@@ -19,7 +19,7 @@ import { countEdits, countLookups } from '../../keyspace/work.js';
 import { EntriesReply, ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { printable } from '../errors.js';
 import { streamKeys } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
 import { streamId } from './arguments.js';
 import { consumerFor } from './consumer-groups.js';
@@ -39,8 +39,6 @@ const LAST_IN_GROUP = new ErrorReply(
 );
 
 const END_IN_GROUP = new ErrorReply(LAST_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
-
-type Args = readonly string[];
 
 function xread(context: CommandContext, args: Args): Reply {
   const { keys, ids, count } = parseRead(args, false, context.inScript);

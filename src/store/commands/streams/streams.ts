@@ -18,7 +18,7 @@ import { newRows, type Row } from '../../resp/rows-reply.js';
 import { argument, counter, integer } from '../arguments.js';
 import { NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
 import {
   INVALID_ID,
@@ -56,8 +56,6 @@ const BELOW_LENGTH = new ErrorReply(
 
 /** Maximum total size of an entry's fields and values. */
 const ENTRY_BYTES_MAX = 2 ** 30;
-
-type Args = readonly string[];
 
 export function entryRow({ id, items }: StreamEntry): Row {
   return [formatId(id), items];

@@ -8,10 +8,8 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, NOT_INTEGER, OVERFLOW } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editString, textOf } from '../typed-lookup.js';
-
-type Args = readonly string[];
 
 const DECREMENT_OVERFLOW = new ErrorReply('ERR decrement would overflow');
 const INT64_MIN = -(2n ** 63n);

@@ -12,7 +12,7 @@ import { asCommand, asExpiry, asValues } from '../effects.js';
 import { STRING_TOO_LONG, SYNTAX, wrongArity } from '../errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from '../key-specifications.js';
 import { noPermission } from '../permissions.js';
-import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import {
   editRaw,
   editString,
@@ -32,8 +32,6 @@ import {
 } from './set-options.js';
 import { throttleCommand } from './throttle.js';
 import { conditionHolds, isValueCondition, stringDigest } from './value-conditions.js';
-
-type Args = readonly string[];
 
 const OFFSET_OUT_OF_RANGE = new ErrorReply('ERR offset is out of range');
 const BAD_NUMKEYS = new ErrorReply('ERR invalid numkeys value or out of range');

@@ -7,9 +7,7 @@ import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
 import { isReservedKey } from '../../commands/reserved-keys.js';
-import { CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
-
-type Args = readonly string[];
+import { type Args, CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
 
 const READ = 1;
 const WRITE = 2;
@@ -86,7 +84,7 @@ export class Selector {
   dump(): SelectorDump {
     return {
       allCommands: this.#allCommands,
-      commands: [...this.#rules].map(([about, sign]) => sign + about),
+      commands: [...this.#rules].map(([subject, sign]) => sign + subject),
       keys: this.#keys === null ? null : [...this.#keys],
       channels: this.#channels === null ? null : [...this.#channels],
       ...(this.#databases === null ? {} : { databases: this.#databases }),
@@ -231,39 +229,43 @@ export class Selector {
   /** A rule with a sign, for a command, a subcommand, a category or a first argument. */
   #setCommand(rule: string, level = Number.POSITIVE_INFINITY): string | null {
     const sign = rule.startsWith('+') ? '+' : '-';
-    const about = rule.slice(1).toLowerCase();
-    if (about.startsWith('@')) {
-      const category = CATEGORIES.find((each) => each === about.slice(1));
+    const subject = rule.slice(1).toLowerCase();
+    if (subject.startsWith('@')) {
+      const category = CATEGORIES.find((each) => each === subject.slice(1));
       if (category === undefined) return UNKNOWN;
       for (const command of this.#catalogue.inCategory(category)) this.#set(command, sign);
     } else {
-      const command = this.#catalogue.get(about);
-      if (command === undefined && level >= EXTENDED_ACL_RULES_LEVEL && absentCommands.has(about)) {
-        this.#note(about, sign);
+      const command = this.#catalogue.get(subject);
+      if (
+        command === undefined &&
+        level >= EXTENDED_ACL_RULES_LEVEL &&
+        absentCommands.has(subject)
+      ) {
+        this.#recordRule(subject, sign);
         return null;
       }
       if (command === undefined)
-        return sign === '+' ? this.#addFirstArgument(about, level) : UNKNOWN;
+        return sign === '+' ? this.#addFirstArgument(subject, level) : UNKNOWN;
       if (command.level > level) return UNKNOWN;
       this.#set(command, sign);
     }
-    this.#note(about, sign);
+    this.#recordRule(subject, sign);
     return null;
   }
 
   /** `+select|0`: the command is allowed with this first argument. */
-  #addFirstArgument(about: string, level: number): string | null {
-    const at = about.lastIndexOf('|');
-    const command = at < 0 ? undefined : this.#catalogue.get(about.slice(0, at));
+  #addFirstArgument(subject: string, level: number): string | null {
+    const at = subject.lastIndexOf('|');
+    const command = at < 0 ? undefined : this.#catalogue.get(subject.slice(0, at));
     if (command === undefined || command.level > Math.max(level, ACL_LOOKUP_LEVEL)) return UNKNOWN;
     if (command.name.includes('|')) return NESTED_ARGUMENT;
-    const argument = about.slice(at + 1);
+    const argument = subject.slice(at + 1);
     if (argument === '' || HAS_SPACE.test(argument)) return SYNTAX_ERROR;
     if (this.#catalogue.childrenOf(command).length > 0) return UNKNOWN;
     const known = this.#firstArguments.get(command);
     if (known === undefined) this.#firstArguments.set(command, new Set([argument]));
     else known.add(argument);
-    this.#note(about, '+');
+    this.#recordRule(subject, '+');
     return null;
   }
 
@@ -276,20 +278,20 @@ export class Selector {
   }
 
   /** Appends a rule and drops the rules that it overrides. */
-  #note(about: string, sign: '+' | '-'): void {
-    this.#rules.delete(about);
-    if (!/[@|]/.test(about)) {
+  #recordRule(subject: string, sign: '+' | '-'): void {
+    this.#rules.delete(subject);
+    if (!/[@|]/.test(subject)) {
       for (const other of this.#rules.keys()) {
-        if (other.startsWith(`${about}|`)) this.#rules.delete(other);
+        if (other.startsWith(`${subject}|`)) this.#rules.delete(other);
       }
     }
-    this.#rules.set(about, sign);
+    this.#rules.set(subject, sign);
   }
 
   // Formatting for ACL LIST and ACL GETUSER.
 
   get commandsText(): string {
-    const rules = [...this.#rules].map(([about, sign]) => sign + about);
+    const rules = [...this.#rules].map(([subject, sign]) => sign + subject);
     return [this.#allCommands ? '+@all' : '-@all', ...rules].join(' ');
   }
 

@@ -66,7 +66,7 @@ export class UserRules {
   permissionsOf(userName: string, guardsOwnKeys = true): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;
-    return new SomePermissions(userName, selectors, this.#catalogue, guardsOwnKeys);
+    return new RestrictedPermissions(userName, selectors, this.#catalogue, guardsOwnKeys);
   }
 
   /** Applies a rule at a feature level. Returns an error message, or null. */
@@ -148,7 +148,7 @@ export class UserRules {
   }
 }
 
-class SomePermissions implements Permissions {
+class RestrictedPermissions implements Permissions {
   readonly userName: string;
   readonly #selectors: readonly Selector[];
   readonly #catalogue: Catalogue;

@@ -2,6 +2,7 @@
 // loaded. The check applies at all feature levels: it accepts everything that a released node
 // sends.
 
+import { isCount } from '../../../base/numbers.js';
 import { InvalidValue } from '../../../config/problem.js';
 import {
   clusterSettings,
@@ -9,7 +10,7 @@ import {
   readClusterSetting,
 } from '../../settings/cluster-settings.js';
 import type { UsersDump } from '../acl/users.js';
-import { type Check, isCount, isText, listOf, objectOf } from './slot-arguments.js';
+import { type Check, isText, listOf, objectOf } from './slot-arguments.js';
 
 export type CommonDump = readonly [
   settings: readonly NamedText[] | null,

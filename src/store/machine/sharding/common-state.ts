@@ -9,6 +9,7 @@ import type { Users } from '../acl/users.js';
 import type { ClusterSettings } from '../cluster-settings.js';
 import { type ChangeReceipt, ChangeReceipts } from './change-receipts.js';
 import { type CommonDump, parseCommonDump } from './common-dump.js';
+import { isNumeral } from './slot-arguments.js';
 
 /** `users` includes the cluster settings. */
 export const SECTIONS = ['users', 'functions'] as const;
@@ -163,8 +164,4 @@ export class CommonState {
     this.#transfers = new Map(progress?.transfers);
     this.receipts.load(progress?.receipts);
   }
-}
-
-function isNumeral(text: string): boolean {
-  return /^\d{1,15}$/.test(text);
 }

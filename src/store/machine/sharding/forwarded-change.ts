@@ -9,6 +9,7 @@ import { sha1Hex } from '../../../base/sha1.js';
 import { arityMatches, type Catalogue } from '../../commands/catalogue.js';
 import { noPermission } from '../../commands/permissions.js';
 import type { FunctionLibraries } from '../../commands/scripting/function-libraries.js';
+import type { Args } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { NODE, type User, type Users } from '../acl/users.js';
 import type { ChangeOutcome } from './change-receipts.js';
@@ -16,8 +17,6 @@ import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
 /** An internal command, absent from the command table. It replies with a JSON ChangeOutcome. */
 export const FORWARDED_COMMAND = 'FORWARDED';
-
-type Args = readonly string[];
 
 export interface ForwardedChange {
   readonly id: string;

@@ -6,10 +6,12 @@
 
 import { REBALANCER_LEVEL, SHARD_CONDITION_LEVEL } from '../../../base/feature-levels.js';
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { isCount } from '../../../base/numbers.js';
+import type { Args } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { startMigration } from './migration-source.js';
 import type { FullTarget, RebalancePolicy } from './rebalance-state.js';
-import { isCount, isText, jsonOf, listOf, objectOf } from './slot-arguments.js';
+import { isText, jsonOf, listOf, objectOf } from './slot-arguments.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
 /** Bounds the size of the policy, which travels in one message. */
@@ -21,7 +23,6 @@ const NO_SUCH_SHARD = refusal('there is no such shard');
 const STALE = new ErrorReply('GONE the rebalancing plan is out of date');
 const NOT_THE_OWNER = new ErrorReply('TRYAGAIN Slot 0 is migrating. The command was not executed');
 
-type Args = readonly string[];
 type Edit = Partial<RebalancePolicy> | ErrorReply;
 
 const isFlag = (value: unknown): boolean => typeof value === 'boolean';

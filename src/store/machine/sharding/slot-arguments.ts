@@ -3,20 +3,19 @@
 // applies at all feature levels: it accepts everything that a released node generates.
 
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { isCount } from '../../../base/numbers.js';
+import type { Args } from '../../commands/spec.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 
 /** Replaces the expiry of a key whose value continues in the next piece. */
 export const MORE = '+';
 
-type Args = readonly string[];
 export type Check<T> = (value: T) => boolean;
 
 export const isText = (value: unknown): boolean => typeof value === 'string';
 const isName = (value: unknown): boolean => isText(value) && value !== '';
-export const isCount = (value: unknown): boolean =>
-  Number.isSafeInteger(value) && Number(value) >= 0;
 const isPort = (value: unknown): boolean => isCount(value) && Number(value) <= 65_535;
-const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
+export const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
 const isSlotList = (text: string): boolean => parseSlots(text) !== null;
 const isDatabase = (text: string): boolean => isNumeral(text) && Number(text) < DATABASE_COUNT;
 const isExpiry = (text: string): boolean => text === MORE || /^\d{1,19}(?:\.\d+)?$/.test(text);

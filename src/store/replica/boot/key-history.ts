@@ -19,7 +19,7 @@ import { PayloadReader } from '../../machine/payload.js';
 import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
-import { recordsIn } from '../../storage/read-records.js';
+import { recordsIn } from '../../storage/read-log.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
 import { luaOf } from './own-data.js';

@@ -20,13 +20,16 @@ import type {
   SnapshotMeta,
 } from '../../raft/types.js';
 import type { Config } from '../../settings/load.js';
+import { findBackup } from '../../storage/backup.js';
 import { oldestFormatIn } from '../../storage/data-format.js';
 import { discardLog } from '../../storage/discard-log.js';
 import { DiskSpace } from '../../storage/disk-space.js';
 import { openLogStore, type RecoveredLog } from '../../storage/log-recovery.js';
 import type { LogStore, LogStoreOptions } from '../../storage/log-store.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';
+import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdb } from '../../storage/rdb/reader.js';
+import { readLog } from '../../storage/read-log.js';
 import { refuseUnfinishedRestore } from '../../storage/restore-mark.js';
 import type { StableState } from '../../storage/stable-state.js';
 import {
@@ -37,10 +40,9 @@ import {
 } from '../../storage/stable-store.js';
 import { damagedSnapshot } from '../../storage/storage-errors.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
-import { parseAux } from '../snapshots/snapshot-aux.js';
+import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
 import { entryOf } from '../writes/core-entry.js';
 import { importPlainDirectory } from './import.js';
-import { loggedMembership } from './logged-membership.js';
 import { luaOf } from './own-data.js';
 import { renameIfNeeded } from './rename.js';
 import { upgradeData } from './upgrade-data.js';
@@ -407,5 +409,20 @@ async function loadSnapshot(
     return meta;
   } catch (error) {
     throw isDamage(error) ? damagedSnapshot(path, error) : error;
+  }
+}
+
+/** Reads the latest membership without opening the log for writing. Null if it is unreadable. */
+async function loggedMembership(disk: Disk, dataDir: string): Promise<Membership | null> {
+  try {
+    const data = await findBackup(disk, dataDir);
+    if (!('directory' in data)) return null;
+    const { snapshot, records } = await readLog(disk, data.directory, data.files, null);
+    const logged = records.flatMap((record) => entryOf(record).membership ?? []);
+    if (logged.length > 0) return logged.at(-1)!;
+    if (snapshot === null) return null;
+    return membershipOfSnapshot((await readAux(disk, snapshot.path)).aux, snapshot.path);
+  } catch {
+    return null;
   }
 }

@@ -2,7 +2,7 @@
 // ends prove that they know the cluster password without sending it.
 
 import { asciiText } from '../../../base/text-encoding.js';
-import { sameText } from '../../../platform/checksum.js';
+import { constantTimeEqual } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';
 import { type HttpReply, type HttpTarget, httpRequest } from '../../../platform/http-client.js';
 import {
@@ -48,7 +48,7 @@ export class SeedNode {
     const reply = await this.#send(request, `Proof ${nonce}:${proof}`);
     const text = reply.body.toString();
     const found = String(reply.headers['authentication-info'] ?? '');
-    if (sameText(found, proofOfAnswer(key, proof, text))) return text;
+    if (constantTimeEqual(found, proofOfAnswer(key, proof, text))) return text;
     throw new Error('the node that answers does not know the password');
   }
 

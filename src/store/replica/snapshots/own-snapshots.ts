@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
-import { nameDump } from '../../storage/dump-file.js';
+import { linkDump } from '../../storage/dump-file.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
@@ -328,10 +328,10 @@ export class OwnSnapshots {
     }
   }
 
-  async #nameDump(path: string): Promise<void> {
+  async #linkDump(path: string): Promise<void> {
     const { disk, logger } = this.#parts;
     const directory = dirname(dirname(path));
-    await nameDump(disk, directory, path).catch((error: unknown) => {
+    await linkDump(disk, directory, path).catch((error: unknown) => {
       logger.warn('dump.rdb is not the newest snapshot', { error });
     });
   }
@@ -375,7 +375,7 @@ export class OwnSnapshots {
       assert(walk.digest !== '', 'a snapshot is verified before it replaces the log');
       await store.replaceBase(meta, sink);
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
-      await this.#nameDump(store.snapshot!.path);
+      await this.#linkDump(store.snapshot!.path);
       base.meta = meta;
       this.#extraBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
       this.#written = { index: meta.index, digest: walk.digest };

@@ -3,6 +3,7 @@
 import { REBALANCER_LEVEL } from '../../../base/feature-levels.js';
 import { SLOTS } from '../../../base/key-slot.js';
 import { SYNTAX } from '../../commands/errors.js';
+import type { Args } from '../../commands/spec.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { RefusedError } from '../sharding/link.js';
@@ -14,7 +15,6 @@ import { forOperators, forShards } from './shards.js';
 
 const row = rowsOf('cluster');
 
-type Args = readonly string[];
 /** Normalizes an argument. Throws RefusedError. */
 type Parser = (shards: Shards, text: string) => string;
 

@@ -2,7 +2,7 @@
 // (REPLCONF, SYNC, PSYNC).
 
 import { printable, SYNTAX } from '../../commands/errors.js';
-import type { CommandFlag } from '../../commands/spec.js';
+import type { Args, CommandFlag } from '../../commands/spec.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { NOTHING, type ServerCommand, type ServerResult } from '../command.js';
@@ -14,8 +14,6 @@ import { ask } from './raft.js';
 import { refusal, rowsOf } from './row.js';
 
 const serverRow = rowsOf('server');
-
-type Args = readonly string[];
 
 function role(client: Client, _args: Args, server: Server): Reply {
   const { group, topology, replication } = server;

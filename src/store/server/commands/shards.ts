@@ -11,9 +11,9 @@ import {
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import { sameText } from '../../../platform/checksum.js';
+import { constantTimeEqual } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
-import type { CommandFlag } from '../../commands/spec.js';
+import type { Args, CommandFlag } from '../../commands/spec.js';
 import { JOINED } from '../../machine/sharding/shard-membership.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { REMOVED } from '../../machine/sharding/slot-state.js';
@@ -57,7 +57,6 @@ const NOT_AN_ADMINISTRATOR = new ErrorReply(
   'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
 );
 
-type Args = readonly string[];
 type Work = (shards: Shards, args: Args, client: Client) => Promise<Reply>;
 
 /** Answers when `work` is done; what it throws becomes an error reply. */
@@ -422,7 +421,7 @@ function prove(client: Client, [, , proof]: Args, server: Server): Reply {
   if (handshake === undefined || shards === null || shards.slots.map === null) return NOT_A_SHARD;
   const [theirs, ours] = handshake.nonces;
   const secret = shards.keyring.forLinks.accepted.find((each) =>
-    sameText(proof!, proofOf(each, 'question', handshake.shard, ours, theirs)),
+    constantTimeEqual(proof!, proofOf(each, 'question', handshake.shard, ours, theirs)),
   );
   if (secret === undefined) return NOT_A_SHARD;
   shards.inbound.add(client, secret);

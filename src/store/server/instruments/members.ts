@@ -1,5 +1,6 @@
 // Queries the leader for the members' replication progress, for RAFT.LISTPEERS and WAIT.
 
+import { nextBackoffMs } from '../../../base/backoff.js';
 import type { Clock } from '../../../platform/clock.js';
 import { within } from '../../../platform/deadline.js';
 import type { Group, MemberInfo } from '../../replica/group.js';
@@ -65,7 +66,7 @@ export class MemberWatch {
     this.#asking = this.#watchers.size > 0;
     if (!this.#asking) return;
     this.#clock.after(this.#pause, () => void this.#ask());
-    this.#pause = Math.min(2 * this.#pause, PAUSE_MAX);
+    this.#pause = nextBackoffMs(this.#pause, PAUSE_MIN, PAUSE_MAX);
   }
 }
 

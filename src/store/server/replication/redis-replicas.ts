@@ -150,14 +150,14 @@ export class RedisReplicas implements Replication {
     const { clock, group } = this.#server;
     this.#neededAt = clock.monotonic();
     if (this.#server.replication !== null) return;
-    group.machine.tellEffects(this.#stream);
+    group.machine.setEffectsListener(this.#stream);
     this.#server.replication = this;
     this.#timer = clock.every(CHECK_MS, () => this.#check());
   }
 
   /** Stops recording and drops the backlog. A returning replica then needs a full resync. */
   #stop(): void {
-    this.#server.group.machine.tellEffects(null);
+    this.#server.group.machine.setEffectsListener(null);
     this.#server.replication = null;
     this.#timer?.cancel();
     this.#stream = this.#newStream();

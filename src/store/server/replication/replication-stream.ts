@@ -1,7 +1,7 @@
 // The command stream for Redis replicas, with its byte offset and a backlog for partial resyncs.
 
 import type { Deletion } from '../../commands/spec.js';
-import type { DeletionCause, EffectsListener, ToldCommand } from '../../machine/effects.js';
+import type { DeletionCause, EffectsListener, PropagatedCommand } from '../../machine/effects.js';
 import { encodeReply } from '../../resp/encoder.js';
 
 /** Pending text is converted to a buffer once it reaches this length. */
@@ -36,7 +36,7 @@ export class ReplicationStream implements EffectsListener {
     this.deletionFor = deletionFor;
   }
 
-  changed(commands: readonly ToldCommand[]): void {
+  changed(commands: readonly PropagatedCommand[]): void {
     if (this.#text === '' && this.#parts.length === 0) this.onFirst();
     if (commands.length > 1) this.#add(['MULTI']);
     for (const command of commands) {

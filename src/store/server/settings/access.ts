@@ -2,7 +2,7 @@
 // Until the default user has had a password there, the node enforces its own `requirepass`.
 
 import { isLoopback, splitHostPort } from '../../../base/host-port.js';
-import { sameText, sha256 } from '../../../platform/checksum.js';
+import { constantTimeEqual, sha256 } from '../../../platform/checksum.js';
 import type { User, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from './settings.js';
@@ -66,7 +66,7 @@ export class Access {
     const hashes = this.#hashesOf(user);
     if (!enabled) return false;
     if (noPassword && hashes.length === 0) return true;
-    return hashes.filter((each) => sameText(each, hash)).length > 0;
+    return hashes.filter((each) => constantTimeEqual(each, hash)).length > 0;
   }
 
   /** `password` is a latin1 byte string. */

@@ -3,7 +3,7 @@
 
 import RedisParser from 'redis-parser';
 import { reasonOf } from '../../../base/errors.js';
-import { hmac, sameText } from '../../../platform/checksum.js';
+import { constantTimeEqual, hmac } from '../../../platform/checksum.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Connection, Net } from '../../../platform/net.js';
 import { encodeCommand } from '../../resp/request.js';
@@ -123,7 +123,7 @@ export class ShardLink {
     const hello = await this.ask('GROUPS', 'HELLO', self, nonce);
     const [theirs = '', proof = '', id = '', generation, ...proofs] = hello.split(' ');
     const answerFor = (secret: string): string => proofOf(secret, 'answer', id, nonce, theirs);
-    if (!sameText(proof, answerFor(secrets.founding))) {
+    if (!constantTimeEqual(proof, answerFor(secrets.founding))) {
       throw new Error('it does not know the secret of these groups');
     }
     if (other !== null && id !== other) throw new Error('it is a node of another group');
@@ -131,7 +131,7 @@ export class ShardLink {
     const offered = generation === undefined ? [proof] : proofs;
     const secret = secrets.accepted.find((each) => {
       const expected = answerFor(each);
-      return offered.some((answer) => sameText(answer, expected));
+      return offered.some((answer) => constantTimeEqual(answer, expected));
     });
     if (secret === undefined) throw new NoSharedSecretError(id, Number(generation ?? 0));
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));

@@ -11,7 +11,7 @@ import type { Database } from '../../keyspace/database.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import { MORE } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
-import { movedParts } from '../../storage/rdb/migrated-value.js';
+import { migrationParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { FailedAttempts, ShardsHost } from './host.js';
 import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from './link.js';
@@ -338,7 +338,7 @@ export class SlotMigration {
     if (value === undefined) return this.#add(head, '0', '');
     const expireAt = db.expireAt(key);
     const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);
-    const parts = movedParts(value, this.#offset.ms);
+    const parts = migrationParts(value, this.#offset.ms);
     const first = parts.next();
     if (first.done !== true) return this.#sendLong(head, String(deadline), parts, first);
     const text = first.value;

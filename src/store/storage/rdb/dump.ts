@@ -19,7 +19,7 @@ import { RdbOutput } from './output.js';
 import { readValue } from './value-reader.js';
 import { rdbType, writeLibrary, writeValue } from './value-writer.js';
 
-export { UnsupportedValue } from './unsupported.js';
+export { UnsupportedValueError } from './unsupported.js';
 
 const FOOTER_BYTES = 10;
 
@@ -66,7 +66,7 @@ const ANY_VERSION: RestoreValueOptions = {
 
 /**
  * Decodes a DUMP payload. Returns null when it is damaged or too new, and undefined when all its
- * fields have expired. Throws UnsupportedValue.
+ * fields have expired. Throws UnsupportedValueError.
  */
 export function restoreValue(
   payload: string,

@@ -19,7 +19,7 @@ let spare: RdbOutput | null = null;
  * Yields each full part, or null to pause, and returns the last part. The value may change between
  * steps. `timeShift` is added to its timestamps, in ms.
  */
-export function* movedParts(value: Value, timeShift: number): Generator<string | null, string> {
+export function* migrationParts(value: Value, timeShift: number): Generator<string | null, string> {
   const out = spare ?? new RdbOutput();
   spare = null;
   out.timeShift = timeShift;

@@ -30,7 +30,7 @@ import {
 import { NEED_MORE, type RdbInput, type Reading } from './input.js';
 import { JsonListReader } from './json-list.js';
 import { RdbSource } from './source.js';
-import { keyName, readModuleData, Unsupported, UnsupportedValue } from './unsupported.js';
+import { keyName, readModuleData, Unsupported, UnsupportedValueError } from './unsupported.js';
 import { checkValue } from './value-check.js';
 import { readRecord, readValue } from './value-reader.js';
 
@@ -104,7 +104,7 @@ const NO_BYTES = Buffer.alloc(0);
 const KEY_BYTES_MIN = 5;
 const CRC64_BYTES = 8;
 /** Bytes skipped per step. */
-const PASSED_BYTES = 64 * 1024;
+const SKIP_BYTES = 64 * 1024;
 /** Only snapshots of Helios have this AUX field. */
 const OWN_FIELD = 'helios-index';
 
@@ -150,10 +150,10 @@ class Loader {
     }
     if (this.#scripts?.step()) return true;
     if (this.#unfinished !== null) {
-      this.#readOn(this.#unfinished);
+      this.#continueValue(this.#unfinished);
       return true;
     }
-    if (this.unsupported.isEnd) return this.#passOver();
+    if (this.unsupported.isEnd) return this.#skipToChecksum();
     const opcode = input.byte();
     if (opcode === OPCODE.eof) {
       this.#finish();
@@ -166,10 +166,10 @@ class Loader {
   }
 
   /** Skips to the checksum after a value of unknown length, to rule out corruption. */
-  #passOver(): boolean {
+  #skipToChecksum(): boolean {
     const left = this.#input.remaining - CRC64_BYTES;
     if (left > 0) {
-      this.#input.bytes(Math.min(left, PASSED_BYTES));
+      this.#input.bytes(Math.min(left, SKIP_BYTES));
       return true;
     }
     this.#checkCrc64();
@@ -299,7 +299,7 @@ class Loader {
     }
     const limits = this.#keyspace?.limits ?? DEFAULT_LIMITS;
     const origin = { hint: this.#hint, isOwn: this.#isOwn, limits, now: this.#now };
-    this.#readOn(this.#readValue(type, origin));
+    this.#continueValue(this.#readValue(type, origin));
   }
 
   /** Reads a value and adds it to the digest. */
@@ -318,7 +318,7 @@ class Loader {
     return value;
   }
 
-  #readOn(reading: Reading<Value | null>): void {
+  #continueValue(reading: Reading<Value | null>): void {
     const next = this.#next(reading);
     if (next.done === true) {
       this.#unfinished = null;
@@ -337,7 +337,7 @@ class Loader {
     try {
       return reading.next();
     } catch (error) {
-      if (!(error instanceof UnsupportedValue)) throw error;
+      if (!(error instanceof UnsupportedValueError)) throw error;
       const { bytes, start, end } = this.#keySpan;
       const key = keyName(bytes.subarray(start, end));
       const isGone = error.isRead && this.#expireAt > 0 && this.#expireAt <= this.#now;

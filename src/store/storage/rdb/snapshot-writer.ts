@@ -153,14 +153,14 @@ export class SnapshotWriter implements ChangeObserver {
     let budget = maxKeys;
     while (this.#steps !== null) {
       if (budget <= 0 || this.#out.bytes >= limit) return false;
-      budget -= this.#goOn(this.#steps);
+      budget -= this.#advance(this.#steps);
     }
     while (this.#position < this.#queue.length) {
       const walk = this.#queue[this.#position]!;
       if (!walk.begun) this.#beginDatabase(walk);
       while (walk.next < walk.slots || this.#steps !== null) {
         if (budget <= 0 || this.#out.bytes >= limit) return false;
-        budget -= this.#steps === null ? this.#writeSlot(walk) : this.#goOn(this.#steps);
+        budget -= this.#steps === null ? this.#writeSlot(walk) : this.#advance(this.#steps);
       }
       this.#walks.delete(walk.table);
       this.#position++;
@@ -292,7 +292,7 @@ export class SnapshotWriter implements ChangeObserver {
     yield* this.#digest.addLarge(db, key, value, expireAt);
   }
 
-  #goOn(steps: Steps): number {
+  #advance(steps: Steps): number {
     if (steps.next().done === true) this.#steps = null;
     return STEP_KEYS;
   }

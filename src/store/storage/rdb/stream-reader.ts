@@ -48,12 +48,12 @@ export function* readStream(
   for (let left = yield* once(input, () => input.count(4)); left > 0; left--) {
     yield* readGroup(input, stream, format, activeTimes);
   }
-  if (format >= 4) yield* passOverProducers(input);
+  if (format >= 4) yield* skipProducers(input);
   return stream;
 }
 
 /** Skips idempotency ids, which are short-lived and which no Helios command uses. */
-function* passOverProducers(input: RdbInput): Reading<void> {
+function* skipProducers(input: RdbInput): Reading<void> {
   // Layout: retention time, maximum id count, the producers, and two counters.
   const producers = yield* once(input, () => [input.length(), input.length(), input.count(2)][2]!);
   for (let left = producers; left > 0; left--) {
@@ -106,7 +106,7 @@ function decodeNode(id: StreamId, blob: Buffer): StreamNode {
 function checkNode(id: StreamId, elements: readonly string[]): void {
   const [live, deleted, fieldCount] = [0, 1, 2].map((at) => countIn(elements, at));
   let at = 3 + fieldCount!;
-  if (elements[at++] !== '0' || live! + deleted! === 0) throw wrongNode();
+  if (elements[at++] !== '0' || live! + deleted! === 0) throw invalidNode();
   let marked = 0;
   let before = idBefore(id)!;
   for (let left = live! + deleted!; left > 0; left--) {
@@ -117,28 +117,28 @@ function checkNode(id: StreamId, elements: readonly string[]): void {
     };
     const hasSameFields = (flags & SAME_FIELDS) !== 0;
     const size = hasSameFields ? 3 + fieldCount! : 4 + 2 * countIn(elements, at + 3);
-    if (flags > (DELETED | SAME_FIELDS) || !isBefore(before, next)) throw wrongNode();
-    if (countIn(elements, at + size) !== size) throw wrongNode();
+    if (flags > (DELETED | SAME_FIELDS) || !isBefore(before, next)) throw invalidNode();
+    if (countIn(elements, at + size) !== size) throw invalidNode();
     marked += flags & DELETED;
     before = next;
     at += size + 1;
   }
-  if (at !== elements.length || marked !== deleted) throw wrongNode();
+  if (at !== elements.length || marked !== deleted) throw invalidNode();
 }
 
-function wrongNode(): PackedError {
+function invalidNode(): PackedError {
   return new PackedError('the entries in a node of a stream are invalid');
 }
 
 function countIn(elements: readonly string[], at: number): number {
   const count = parseSafeInteger(elements[at] ?? '');
-  if (count === null || count < 0) throw wrongNode();
+  if (count === null || count < 0) throw invalidNode();
   return count;
 }
 
 function integerIn(elements: readonly string[], at: number): number | bigint {
   const value = parseInt64(elements[at] ?? '');
-  if (value === null) throw wrongNode();
+  if (value === null) throw invalidNode();
   return value;
 }
 
@@ -165,12 +165,12 @@ function* readGroup(
   for (let left = yield* once(input, () => input.count(CONSUMER_BYTES)); left > 0; left--) {
     owned += yield* readConsumer(input, group, format, activeTimes);
   }
-  if (format >= 5) owned += yield* readReturned(input, group);
+  if (format >= 5) owned += yield* readReleased(input, group);
   if (owned !== group.pending.size) throw input.fail('a pending entry has no consumer');
 }
 
 /** Entries released with XNACK have no owner. An unnamed consumer holds them until claimed. */
-function* readReturned(input: RdbInput, group: ConsumerGroup): Reading<number> {
+function* readReleased(input: RdbInput, group: ConsumerGroup): Reading<number> {
   const count = yield* once(input, () => input.count(KEY_BYTES));
   if (count === 0) return 0;
   const nobody = group.consumer('') ?? group.addConsumer('', 0);

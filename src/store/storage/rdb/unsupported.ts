@@ -4,7 +4,7 @@ import { OperationalError } from '../../../base/errors.js';
 import { once, type RdbInput, type Reading } from './input.js';
 
 /** `isRead` is true if the value was skipped, so that reading can continue. */
-export class UnsupportedValue extends Error {
+export class UnsupportedValueError extends Error {
   readonly isRead: boolean;
 
   /** `what` names the value: "an array". */
@@ -23,9 +23,9 @@ const NAMES: ReadonlyMap<number, string> = new Map([
 ]);
 
 /** `type`: as `typeOf` returns it. */
-export function unsupportedType(type: number): UnsupportedValue | null {
+export function unsupportedType(type: number): UnsupportedValueError | null {
   const name = NAMES.get(type);
-  return name === undefined ? null : new UnsupportedValue(name, false);
+  return name === undefined ? null : new UnsupportedValueError(name, false);
 }
 
 const NAME_CHARACTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
@@ -54,7 +54,7 @@ function readModuleItem(input: RdbInput): boolean {
 export function* readModule(input: RdbInput): Reading<never> {
   const name = yield* once(input, () => readModuleName(input));
   while (yield* once(input, () => readModuleItem(input)));
-  throw new UnsupportedValue(`a value of the module "${name}"`, true);
+  throw new UnsupportedValueError(`a value of the module "${name}"`, true);
 }
 
 /** Skips a module's auxiliary data and returns a description of it. */

@@ -62,7 +62,7 @@ const PARTS_READERS: ReadonlyMap<number, PartsReader> = new Map<number, PartsRea
 
 /**
  * Reads a value of the given RDB type, as `typeOf` returns it. A packed one is valid until the
- * input moves on. Throws UnsupportedValue if Helios cannot hold it.
+ * input moves on. Throws UnsupportedValueError if Helios cannot hold it.
  */
 export function* readValue(
   input: RdbInput,

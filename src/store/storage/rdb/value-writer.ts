@@ -186,7 +186,7 @@ function* writeList(out: RdbOutput, list: ListValue): Steps {
 
 const PLAIN = -1;
 /** Elements that are counted in a step. */
-const COUNTED = 1024;
+const ELEMENTS_PER_STEP = 1024;
 
 /** Number of elements in each node; PLAIN for a single large element. */
 function* nodeSizes(list: ListValue): Steps<number[]> {
@@ -195,7 +195,7 @@ function* nodeSizes(list: ListValue): Steps<number[]> {
   let bytes = 0;
   let seen = 0;
   for (const item of list) {
-    if (++seen % COUNTED === 0) yield;
+    if (++seen % ELEMENTS_PER_STEP === 0) yield;
     const size = item.length + 11;
     if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
       sizes.push(count);

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { keyspaceDigest } from '../../../../src/store/commands/digest.js';
-import { copyOf } from '../../../../src/store/commands/keys/copy-value.js';
+import { copyOf } from '../../../../src/store/commands/keys/keys.js';
 import { MemoryBudget } from '../../../../src/store/commands/memory-budget.js';
 import { dataCommands } from '../../../../src/store/commands/registry.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';

@@ -5,7 +5,8 @@ import type { JobQueue as AnyQueue } from '../../../../src/client/jobs/queue.js'
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { JobSchedule, type ScheduleOptions } from '../../../../src/client/jobs/schedule.js';
 import { JobWorker } from '../../../../src/client/jobs/worker.js';
-import { cronTimes, isoOf } from '../../../../src/platform/calendar.js';
+import { cronTimes } from '../../../../src/platform/calendar.js';
+import { isoTime } from '../../../../src/platform/iso-time.js';
 import { MemoryJobStore } from '../../../../src/testing/memory-store.js';
 import { TestClock } from '../../../../src/testing/test-clock.js';
 
@@ -38,7 +39,7 @@ describe('schedules', () => {
   const added = async (): Promise<string[]> => {
     const jobs = await queue.lease({ max: 1_000 });
     await Promise.all(jobs.map((job) => queue.ack(job)));
-    return jobs.map(({ payload }) => isoOf(payload as number).slice(8, 16));
+    return jobs.map(({ payload }) => isoTime(payload as number).slice(8, 16));
   };
 
   it('enqueue one job per occurrence, even when several processes run the schedule', async () => {
@@ -54,7 +55,7 @@ describe('schedules', () => {
     expect(await added()).toEqual(['28T01:30', '29T01:00', '30T00:30']);
     const autumn = cronTimes('30 2 * * *', 'Europe/Berlin');
     const first = autumn.next(Date.UTC(2026, 9, 24, 12))!;
-    expect([first, autumn.next(first)!].map(isoOf)).toEqual([
+    expect([first, autumn.next(first)!].map(isoTime)).toEqual([
       '2026-10-25T00:30:00.000Z',
       '2026-10-26T01:30:00.000Z',
     ]);

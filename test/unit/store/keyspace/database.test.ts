@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
-import { copyOf } from '../../../../src/store/commands/keys/copy-value.js';
+import { copyOf } from '../../../../src/store/commands/keys/keys.js';
 import type { Database } from '../../../../src/store/keyspace/database.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { keyBytes } from '../../../../src/store/keyspace/memory.js';

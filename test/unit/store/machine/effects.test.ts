@@ -14,7 +14,7 @@ const SELF = { node: 'a', incarnation: 1 };
 function propagated(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
   const machine = new Machine(SELF, null, dataCommands, 3);
   let heard: string[][] = [];
-  machine.tellEffects({
+  machine.setEffectsListener({
     deletionFor: () => deletion,
     changed: (changes) => heard.push(...changes.map(({ args }) => [...args])),
     lost: (why) => expect.unreachable(why),

@@ -13,7 +13,7 @@ import { SLOT_CHANGES } from '../../../../src/store/machine/sharding/slot-argume
 import { SLOTS_COMMAND } from '../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
-import { movedParts } from '../../../../src/store/storage/rdb/migrated-value.js';
+import { migrationParts } from '../../../../src/store/storage/rdb/migrated-value.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { SCALE } from '../../../harness/scale.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
@@ -55,7 +55,11 @@ class Subject extends LoneMachine {
     super();
     this.raise(level);
     // As with a Redis replica attached, which runs more code for each write.
-    this.machine.tellEffects({ deletionFor: () => 'DEL', changed: () => {}, lost: () => {} });
+    this.machine.setEffectsListener({
+      deletionFor: () => 'DEL',
+      changed: () => {},
+      lost: () => {},
+    });
     this.write('function', 'load', LIBRARY);
     this.write('acl', 'setuser', 'u', 'on', '~a', '&b', '+get', '(db=1 +set)');
     this.write('config', 'set', 'list-max-listpack-size', '2');
@@ -118,7 +122,7 @@ function shardLifecycle({ machine, time }: Subject, rng: Rng): readonly Call[] {
     POLICY: JSON.stringify({ ...machine.slots.rebalance.policy, version: 9 }),
     HEX: 'a'.repeat(64),
     SLOT: String(keySlot('k')),
-    VALUE: [...movedParts(value, 0)].join(''),
+    VALUE: [...migrationParts(value, 0)].join(''),
   }).map((step) => [SLOTS_COMMAND, ...step]);
 }
 

@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import { expect, it } from 'vitest';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { findBackup } from '../../../../src/store/storage/backup.js';
-import { plainFiles } from '../../../../src/store/storage/foreign-files.js';
+import { findRedisFiles } from '../../../../src/store/storage/foreign-files.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const SAVED = Date.UTC(2026, 5, 1) / 1000;
@@ -102,7 +102,7 @@ it.each(CASES)(
   'selects the right data file in a directory with %s',
   async (_, files, changed, taken, why) => {
     const directory = directoryWith(files, changed);
-    const found = await plainFiles(systemDisk, directory);
+    const found = await findRedisFiles(systemDisk, directory);
     expect(found?.files.map((path) => basename(path))).toEqual([taken]);
     expect(found?.why).toMatch(why);
     expect(await findBackup(systemDisk, directory)).toEqual(found);
@@ -112,7 +112,7 @@ it.each(CASES)(
 it('the command line takes precedence over redis.conf', async () => {
   const directory = directoryWith({ ...BOTH, 'redis.conf': 'appendonly yes' });
   const given = { by: 'the command line', appendonly: 'false' };
-  expect(await plainFiles(systemDisk, directory, given)).toMatchObject({
+  expect(await findRedisFiles(systemDisk, directory, given)).toMatchObject({
     description: 'dump.rdb',
     why: 'the command line says appendonly no',
   });
@@ -120,18 +120,18 @@ it('the command line takes precedence over redis.conf', async () => {
 
 it('ignores an RDB file other than the one that redis.conf names', async () => {
   const directory = directoryWith({ 'old.rdb': rdb(), 'redis.conf': 'dbfilename new.rdb' });
-  expect(await plainFiles(systemDisk, directory)).toBeNull();
+  expect(await findRedisFiles(systemDisk, directory)).toBeNull();
 });
 
 it('never treats an AOF as Redis data if its manifest says that Helios wrote it', async () => {
   const own = { ...PARTS, 'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n') };
-  expect(await plainFiles(systemDisk, directoryWith(own))).toBeNull();
-  expect(await plainFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
+  expect(await findRedisFiles(systemDisk, directoryWith(own))).toBeNull();
+  expect(await findRedisFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
 });
 
 it('refuses to choose between several RDB files without configuration', async () => {
   const directory = directoryWith({ 'monday.rdb': rdb(), 'tuesday.rdb': rdb() });
-  await expect(plainFiles(systemDisk, directory)).rejects.toMatchObject({
+  await expect(findRedisFiles(systemDisk, directory)).rejects.toMatchObject({
     code: 'E_FOREIGN_DATA',
     message: expect.stringMatching(/monday.rdb, tuesday.rdb.*redis.conf/),
   });

@@ -9,7 +9,7 @@ import { keyPositions } from '../../../../../src/store/commands/key-specificatio
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, OK } from '../../../../../src/store/resp/reply.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
-import { movedParts } from '../../../../../src/store/storage/rdb/migrated-value.js';
+import { migrationParts } from '../../../../../src/store/storage/rdb/migrated-value.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 
@@ -28,7 +28,7 @@ const textOf = (reply: unknown): string => (reply instanceof ErrorReply ? reply.
 /** A source key's value, serialized for a migration chunk. */
 function serializedValue(key: string): string {
   const value = source.machine.keyspace.database(0).peek(key, source.time)!;
-  return movedParts(value, 0).next().value!;
+  return migrationParts(value, 0).next().value!;
 }
 
 /** Copies the key, freezes the slot, and has the target confirm that the copy is complete. */

@@ -19,7 +19,10 @@ import { ID_MIN, idAfter } from '../../../../../src/store/keyspace/stream-id.js'
 import type { CollectionValue, Value } from '../../../../../src/store/keyspace/value.js';
 import { dumpValue, restoreValue } from '../../../../../src/store/storage/rdb/dump.js';
 import type { AuxFields } from '../../../../../src/store/storage/rdb/format.js';
-import { ArrivingValue, movedParts } from '../../../../../src/store/storage/rdb/migrated-value.js';
+import {
+  ArrivingValue,
+  migrationParts,
+} from '../../../../../src/store/storage/rdb/migrated-value.js';
 import { loadRdb, verifyRdb } from '../../../../../src/store/storage/rdb/reader.js';
 import { tries } from '../../../../harness/scale.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../store-fixture.js';
@@ -358,7 +361,7 @@ it('a migrating value can arrive in chunks of any size', () => {
 });
 
 function* partsOf(value: Value): Generator<string> {
-  const parts = movedParts(value, 0);
+  const parts = migrationParts(value, 0);
   for (;;) {
     const { done, value: part } = parts.next();
     if (part !== null) yield part;
