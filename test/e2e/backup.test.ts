@@ -69,7 +69,7 @@ async function runBlock(lines: readonly string[], directory: string): Promise<st
   return output;
 }
 
-it('a follower that writes to its log and its snapshot is copied and restored', async () => {
+it('restores a copy taken while a follower writes its log and snapshot', async () => {
   old = await Cluster.start(3, ['-snapshot-min-interval=100ms', '-snapshot-interval-cmds=100']);
   const directory = old.directory;
   symlinkSync(join(REPOSITORY, 'bin'), join(directory, 'bin'));

@@ -36,7 +36,7 @@ function tracked<T extends Closable & { on(name: 'error', run: () => void): T }>
   return opened;
 }
 
-it('completes every job once, also when the leader is killed', async () => {
+it('completes every job once, even if the leader is killed', async () => {
   const leader = await cluster.leader();
   const [port] = cluster.others(leader).map((daemon) => daemon.port);
   const connection = { host: '127.0.0.1', port: port!, maxRetriesPerRequest: null };

@@ -103,7 +103,7 @@ it.each(Object.keys(CHANGES))('no command fails while the leader is %s', async (
   }
 });
 
-it('a leader that stops accepts clients until others name another one', async () => {
+it('a stopping leader accepts clients until its peers report a new leader', async () => {
   const leader = await cluster.leader();
   // This client does not move when it is told to, and the node waits for it.
   const client = new RawClient(leader.port);
@@ -121,7 +121,7 @@ it('a leader that stops accepts clients until others name another one', async ()
   await cluster.leader();
 });
 
-it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])('%s tells of a new leader', async (line) => {
+it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])('%s announces a new leader', async (line) => {
   const leader = await cluster.leader();
   const clients = cluster.ports.map((port) => new RawClient(port).lines('HELLO 3', line));
   await Promise.all(clients.map((client) => client.answer(/subscribe[^:]*:1\r\n$/)));
@@ -165,7 +165,7 @@ it('answers Sentinel clients at a second port', async () => {
   await alone.kill();
 });
 
-it('by Sentinel, a replica takes writes too', async () => {
+it('in Sentinel mode, a replica also accepts writes', async () => {
   const replica = bySentinel({ role: 'slave' });
   expect(await replica.role()).toContain('slave');
   expect(await replica.set('written at', 'a replica')).toBe('OK');
@@ -178,7 +178,7 @@ it('in Cluster mode, a command may use several slots, and replicas answer reads'
   await eventually('replicas have it', async () => (await client.get('b')) === '2' || null);
 });
 
-it.skipIf(!hasPrograms('redis-cli'))('redis-cli --cluster check is content', async () => {
+it.skipIf(!hasPrograms('redis-cli'))('redis-cli --cluster check passes', async () => {
   for (const port of cluster.ports) {
     const at = `127.0.0.1:${port}`;
     const { code, output } = await run('redis-cli', ['--cluster', 'check', at]);

@@ -93,7 +93,7 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     expect(await cli(port, 'GET', 'only5')).toBe('');
   });
 
-  it('--rdb fails clearly or gives a file, and the node goes on', async () => {
+  it('--rdb fails clearly or writes a file, and the node keeps running', async () => {
     const { code, output } = await run('redis-cli', [...at(), '--rdb', '-']);
     if (code !== 0) expect(output).toMatch(/ERR|failed|error/i);
     else expect(output).toContain('REDIS');
@@ -198,7 +198,7 @@ describe.each(PLACES)('ioredis at the %s', (place) => {
     await expect(client.call('NOSUCH')).rejects.toThrow(/unknown command/);
   });
 
-  it('pipelines, by hand and automatically', async () => {
+  it('explicit pipelines and auto-pipelining', async () => {
     const client = connect(portOf(place), { enableAutoPipelining: true });
     await client.del('n', 'text');
     const results = await client.pipeline().incr('n').lpush('n', 'x').incr('n').get('n').exec();

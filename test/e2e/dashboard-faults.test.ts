@@ -243,7 +243,7 @@ describe.skipIf(!isWanted)('the dashboard under load', () => {
     600_000,
   );
 
-  it('had no error but requests that were not answered', () => {
+  it('logs no errors other than unanswered requests', () => {
     const usual = /Failed to load resource|net::ERR|CORS|Content Security/;
     expect(watched.errors.filter((text) => !usual.test(text))).toEqual([]);
   });

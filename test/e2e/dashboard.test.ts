@@ -137,7 +137,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('opens a queue and its jobs, and changes them there', async () => {
+  it('opens a queue and edits its jobs', async () => {
     const [node] = cluster.daemons as [Daemon];
     const add = (payload: unknown, more: object = {}) =>
       http(node, 'POST', '/v1/queues/reports/enqueue', { payload, max_retries: 1, ...more });
@@ -179,7 +179,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('tells two operators who press the same button what became of it', async () => {
+  it('shows the outcome to both operators who press the same button', async () => {
     const [node] = cluster.daemons as [Daemon];
     await failedMailNode(node.port, 'smtp-8');
     await failJob(node, 'both');
@@ -218,7 +218,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await Promise.all(pages.map((page) => page.close()));
   });
 
-  it('shows the first of many queues, and finds the others', async () => {
+  it('truncates a long queue list, and finds the rest by search', async () => {
     const [node] = cluster.daemons as [Daemon];
     const names = Array.from({ length: 30 }, (_, at) => `tenant-${at + 10}`);
     const add = (name: string) => http(node, 'POST', `/v1/queues/${name}/enqueue`, { payload: 1 });
@@ -234,7 +234,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('takes a mail node out of service and back, and shows what its limits refuse', async () => {
+  it('toggles maintenance mode on a mail node, and shows its rate limit rejections', async () => {
     const node = await startNode({
       id: 'smtp-1',
       storeUrl: `valkey://127.0.0.1:${cluster.ports[0]}`,
@@ -255,7 +255,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await Promise.all([page.close(), node.stop()]);
   });
 
-  it('shows mail that waits, changes it, and names and removes a mail node that died', async () => {
+  it('shows and edits queued mail, and reports and removes a dead mail node', async () => {
     const [port = 0] = cluster.ports;
     const plan = { id: 'smtp-2', storeUrl: `valkey://127.0.0.1:${port}`, nextHopPort: 1 };
     const node = await startNode(plan);
@@ -299,7 +299,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('works below a path of a reverse proxy', async () => {
+  it('works under a reverse proxy path prefix', async () => {
     const node = { host: '127.0.0.1', port: httpPort(cluster.daemons[0]!) };
     const proxy = createServer(({ url = '', method, headers }, outgoing) => {
       const path = url.replace('/helios', '');
@@ -317,7 +317,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     proxy.close();
   });
 
-  it('shows the new leader when the old one is killed, and goes on at another node', async () => {
+  it('shows the new leader after a kill, and fails over to another node', async () => {
     const leader = await cluster.leader();
     const { page } = await open(cluster.daemons.indexOf(leader));
     await says(page, 'All 3 nodes answer');
@@ -353,7 +353,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('is opened without a password by an address that logs in once', async () => {
+  it('opens without a password through a one-time login URL', async () => {
     const plan = { host: '127.0.0.1', atlas: [{ httpPort: httpPort(cluster.daemons[0]!) }] };
     const address = await dashboardAddress({ ...plan, password: 'secret' });
     const first = await openPage(browser, address);

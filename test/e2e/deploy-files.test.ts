@@ -36,7 +36,7 @@ async function run(program: string, argv: readonly string[]): Promise<string> {
   return stdout + stderr;
 }
 
-describe('the program that a file is for accepts it', () => {
+describe('deployment files pass validation', () => {
   it('haproxy -c', async (context) => {
     if (noHaproxy !== null) context.skip(noHaproxy);
     await run('haproxy', ['-c', '-f', 'examples/haproxy.cfg']);
@@ -84,7 +84,7 @@ describe('examples', () => {
     }
   });
 
-  it('fail with a reason when nobody answers', async () => {
+  it('fail with a reason when the server is unreachable', async () => {
     const port = await freePort();
     for (const name of ['set-get.mjs', 'send-mail.mjs']) {
       const sent = run(process.execPath, [`examples/${name}`, `127.0.0.1:${port}`]);
@@ -151,7 +151,7 @@ describe('examples/kubernetes', () => {
     return { manifests, env, argv: container.args.map(fill) };
   }
 
-  it('starts nodes that know each other by the names of a service', () => {
+  it('starts nodes that find each other by service DNS names', () => {
     const { manifests, env, argv } = containerOf('store.yaml', 'helios');
     const { HELIOS_REQUIREPASS_FILE: _, HELIOS_CLUSTER_SECRET_FILE: __, ...plain } = env;
     const loaded = loadConfig({ argv, env: plain });

@@ -70,7 +70,7 @@ async function end({ child }: Running): Promise<void> {
   expect(child.exitCode).toBe(0);
 }
 
-it('has an SMTP server with limits, relay rules, sessions and the queue', async () => {
+it('supports an SMTP server with rate limits, relay rules, sessions and a queue', async () => {
   const server = run('smtp-server', '0', String(sink.port));
   const [, port] = await server.prints(/Ready \[.*smtp (\d+)/);
   const client = SmtpClient.open(Number(port));
@@ -92,7 +92,7 @@ it('has an SMTP server with limits, relay rules, sessions and the queue', async 
   await end(server);
 });
 
-it('has workers that share a leader, a lock and a configuration', async () => {
+it('supports workers that share a leader, a lock and a configuration', async () => {
   const first = run('workers', 'one');
   await first.prints(/one leads in term 1/);
   const second = run('workers', 'two');
@@ -103,7 +103,7 @@ it('has workers that share a leader, a lock and a configuration', async () => {
   await end(second);
 });
 
-it('has a campaign that sends each mail once, and tells how far it is', async () => {
+it('supports a campaign that sends each message once and reports progress', async () => {
   const before = sink.received.length;
   const campaign = run('campaign', `127.0.0.1:${sink.port}`);
   await campaign.prints(/3 of 3 sent/);
@@ -119,7 +119,7 @@ function linesOnPage(before: string): string[] {
   return [...rows].filter(([, words]) => words === before).map(([, , code]) => code!);
 }
 
-it('has settings and options for what others have', () => {
+it('offers equivalents of the settings and options of other products', () => {
   for (const code of linesOnPage('settings ')) {
     expect(() => mailConfigFrom(runInNewContext(`({ ${code} })`), 'machine'), code).not.toThrow();
   }
@@ -130,7 +130,7 @@ it('has settings and options for what others have', () => {
   }
 });
 
-it('has types for strict programs, and what the page says runs', async () => {
+it('type-checks in strict mode, and the documented examples run', async () => {
   const statements = linesOnPage('').filter((code) => code.endsWith(';'));
   expect(statements.length).toBeGreaterThan(10);
   const program = `

@@ -43,7 +43,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
 
   const followers = async (): Promise<Daemon[]> => cluster.others(await cluster.leader());
 
-  it('gives one leader and two followers that name it', async () => {
+  it('starts one leader and two followers that agree on it', async () => {
     const states = await Promise.all(
       ports.map((port) => shell(`redis-cli -p ${port} INFO | tr -d '\\r' | grep raft_state`)),
     );
@@ -167,7 +167,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
     expect(await cli(b, 'LRANGE', 'elemta:metrics:recent_errors', '0', '9')).toBe('e3\ne2');
   });
 
-  it('answers the commands of monitoring', async () => {
+  it('answers monitoring commands', async () => {
     for (const port of ports) {
       expect(await shell(`redis-cli -p ${port} INFO memory | grep used_memory_human`)).toMatch(
         /^used_memory_human:[\d.]+[BKMG]\s*$/,

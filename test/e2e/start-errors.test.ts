@@ -44,17 +44,17 @@ async function failedStart(status: number, ...flags: string[]): Promise<string> 
   return stderr;
 }
 
-describe('wrong settings', () => {
+describe('invalid settings', () => {
   it.each([
     [['-no-such-flag=1'], /-no-such-flag/],
     [['-config=/no/such/file.yaml'], /no\/such\/file.*ENOENT/],
     [['-maxmemory=lots', '-databases=0'], /-maxmemory[\s\S]*-databases/],
-  ])('%j end with status 2 and leave nothing on disk', async (flags, message) => {
+  ])('%j exit with status 2 and leave nothing on disk', async (flags, message) => {
     expect(await failedStart(2, ...flags)).toMatch(message);
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it('are not those that redis-server has as well', async () => {
+  it('do not include options that redis-server accepts', async () => {
     const { port } = await start(
       '--appendonly',
       'yes',
@@ -93,7 +93,7 @@ it.each([
   ['-data-dir=/proc/helios', /E_DISK: mkdir of \/proc\/helios failed: ENOENT/],
   ['-log-file=/proc/helios/log', /E_LOG_FILE: -log-file: mkdir of \/proc\/helios failed/],
   ['-log-file=/tmp', /E_LOG_FILE: -log-file: open of \/tmp failed: EISDIR\. It is a directory/],
-])('a path that cannot be written ends the start at once: %s', async (flag, message) => {
+])('an unwritable path fails startup immediately: %s', async (flag, message) => {
   expect(await failedStart(1, flag)).toMatch(message);
 });
 
@@ -105,7 +105,7 @@ it('helios-cluster names a data directory that cannot be made', async () => {
   expect(code).toBe(2);
 });
 
-it('the last line is in the log file and on standard error, in the format of the log', async () => {
+it('the fatal error goes to the log file and stderr, in the log format', async () => {
   const logFile = join(directory, 'logs/node.log');
   const path = join(directory, 'file');
   writeFileSync(path, '');
@@ -185,13 +185,13 @@ describe('a data directory', () => {
     expect(await failedStart(1)).toMatch(/E_(?:RDB|DISK): .*dump\.rdb/);
   });
 
-  it('that is a file, or inside one, is named', async () => {
+  it('that is a file, or is below a file, is reported by path', async () => {
     writeFileSync(dataDir, 'x');
     expect(await failedStart(1)).toMatch(/E_[A-Z]+: .*data/);
     expect(await failedStart(1, `-data-dir=${dataDir}/below`)).toMatch(/E_[A-Z]+: .*data/);
   });
 
-  it('of the last member keeps the membership although only removed members are named', async () => {
+  it('of the last member keeps its membership if the peers list only removed members', async () => {
     const cluster = await Cluster.start(3);
     const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
     await voters(first, 3);

@@ -40,7 +40,7 @@ async function compose(): Promise<Cluster> {
   return new Cluster(directory, daemons);
 }
 
-it('a node without peers joins the cluster of those that name it, also when it starts last', async () => {
+it('a node without peers joins the nodes that list it, even if it starts last', async () => {
   cluster = await compose();
   const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
   await Promise.all(others.map((daemon) => daemon.start()));
@@ -53,7 +53,7 @@ it('a node without peers joins the cluster of those that name it, also when it s
   await expectOneCluster();
 });
 
-it('a node that served alone keeps its data, and takes in those that name it', async () => {
+it('a standalone node keeps its data and admits nodes that list it as a peer', async () => {
   cluster = await compose();
   const [first, second] = cluster.daemons as [Daemon, Daemon];
   await first.start();

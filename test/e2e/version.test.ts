@@ -40,7 +40,7 @@ function builtCommit(cwd: string, env: Record<string, string> = {}): string | nu
   return existsSync(file) ? readFileSync(file, 'utf8') : null;
 }
 
-it('has the commit of the checkout, and says if files have changed', () => {
+it('includes the commit of the checkout, and marks a dirty tree', () => {
   const path = packageAt('checkout');
   git(path, 'init', '-q');
   git(path, 'add', 'scripts/write-commit.mjs', 'package.json');
@@ -61,7 +61,7 @@ it('has the commit of the checkout, and says if files have changed', () => {
   expect(builtCommit(packageAt('checkout/vendor'))).toBeNull();
 });
 
-it('takes the commit from the build argument without git, and none that is left over', () => {
+it('takes the commit from the build argument without git, never from an older build', () => {
   const path = packageAt('archive');
   expect(builtCommit(path, { HELIOS_COMMIT: COMMIT })).toBe(COMMIT.slice(0, 7));
   expect(builtCommit(path, { PATH: '' })).toBeNull();

@@ -154,7 +154,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await forgetLimit();
   });
 
-  it('the balancer passes over a node that stopped or was killed', async () => {
+  it('the load balancer skips a stopped or killed node', async () => {
     await eventually('web3 is back', async () => (await nodeName()) === 'web3');
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
       await endProcess(web[0]!, signal);
@@ -164,7 +164,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it('a session that began at one node holds at all', async () => {
+  it('a session created on one node is valid on all nodes', async () => {
     expect((await call('users', { body: USER })).status).toBe(201);
     expect((await call('users', { body: USER })).status).toBe(409);
     const token = await login();
@@ -212,7 +212,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     for (const client of clients) expect(await client.keys('ledger_cache:*')).toEqual([]);
   });
 
-  it('one node computes what all ask for', async () => {
+  it('only one node computes a value that all nodes request', async () => {
     const locks = clients.map((client, at) => client.set('lock:x', at, 'PX', 5000, 'NX'));
     expect((await Promise.all(locks)).filter((reply) => reply === 'OK')).toHaveLength(1);
     await clients[0]!.del('web:cache:report');
@@ -220,7 +220,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     expect(new Set(reports.map(({ content }) => content.data.at)).size).toBe(1);
   });
 
-  it('one limit over all nodes', async () => {
+  it('all nodes share one rate limit', async () => {
     await forgetLimit();
     const answers = await Promise.all(Array.from({ length: 130 }, () => call('report')));
     const refused = answers.filter(({ status }) => status === 429);
@@ -279,7 +279,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     client.close();
   });
 
-  it('four members need three', async () => {
+  it('four members need a quorum of three', async () => {
     const [place] = await freePlaces(join(cluster.directory, 'fourth'), 1);
     const env = { HELIOS_CLUSTER_SECRET: 'secret of the tests' };
     const named = { ...place!, id: 'node-4' };
@@ -293,7 +293,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await fourth.kill();
   });
 
-  it('a web node whose store has no majority is alive but not ready', async () => {
+  it('a web node whose store has no quorum is live but not ready', async () => {
     const [first, ...others] = cluster.daemons;
     await Promise.all(others.map((daemon) => daemon.kill()));
     const ready = await eventually('not ready', async () => {

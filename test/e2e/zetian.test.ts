@@ -59,7 +59,7 @@ it('all parts of a message are saved or none, at every member', async () => {
   ]);
 });
 
-it('a stream has the same ids at every member, also after it was trimmed', async () => {
+it('a stream has the same IDs on every member, even after trimming', async () => {
   const [client] = clients;
   const add = (at: number) => client!.xadd('smtp:stream', '*', 'MessageId', `m${at}`);
   await Promise.all(Array.from({ length: 1_500 }, (_, at) => add(at)));
@@ -88,7 +88,7 @@ it('scores beyond 2^53 are rounded as in Redis, and found by range', async () =>
   expect(await clients[1]!.zremrangebyscore('smtp:ticks', 0, ticks)).toBe(1);
 });
 
-it('one member is the master, and after its death another one, which takes writes', async () => {
+it('one member is the master, and its successor accepts writes after a failover', async () => {
   const masters = async (): Promise<Redis[]> => {
     const roles = clients.map((client) => client.info('replication').catch(() => ''));
     const texts = await Promise.all(roles);
@@ -119,7 +119,7 @@ it('a node with another secret does not join', async () => {
   expect(answer).toContain('do not have the same secret');
 });
 
-it('with one of three members away quorum succeeds and all fails, with two both', async () => {
+it('"quorum" survives one of three members down but not two; "all" survives neither', async () => {
   const leader = await cluster.leader();
   const redis = new Redis(leader.port, '127.0.0.1');
   const shared = new SharedState(new RedisJobStore(redis), 'test:', null, systemClock);

@@ -18,7 +18,7 @@ import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
 import { startProxy, untilNodes } from './proxy.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
-describe('a node with ports for servers and users', () => {
+describe('a node with MX and submission ports', () => {
   let store: Daemon;
   let sink: Sink;
   let node: SmtpNode;
@@ -80,7 +80,7 @@ describe('a node with ports for servers and users', () => {
     return client;
   };
 
-  it('understands devices and scripts', async () => {
+  it('accepts non-standard input from devices and scripts', async () => {
     const client = await greet('EHLO HP LaserJet 400');
     const senders = [
       '<ilo.@host.test>',
@@ -107,7 +107,7 @@ describe('a node with ports for servers and users', () => {
     expect(paragraphs).toEqual(['UPS on battery\r\nLoad: 41 %', 'Site: Hall 3\r\n']);
   });
 
-  it('adds and removes fields of what is submitted only', async () => {
+  it('adds and removes header fields only for submitted mail', async () => {
     const body = 'Bcc: secret@ours.test\r\nSubject: bcc\r\n\r\n';
     const device = await greet();
     expect(await device.message({ body: `${body}device\r\n` })).toMatch(/^250 /);
@@ -184,7 +184,7 @@ describe('a node with ports for servers and users', () => {
         });
       });
 
-    it('users log in, and write as themselves', async () => {
+    it('users authenticate and may send only as themselves', async () => {
       const connection = await connect();
       expect(await send(connection, 'ann@ours.test', 'x')).toMatch(/^530 5\.7\.0 /);
       await new Promise<void>((resolve, reject) => {
@@ -204,7 +204,7 @@ describe('a node with ports for servers and users', () => {
     });
   });
 
-  it('a balancer may stand in front of a port with TLS', async () => {
+  it('an implicit TLS port works behind a load balancer', async () => {
     const behind = await startProxyAt('submissions:0', '--smtp-proxy-from=127.0.0.1');
     await untilNodes(behind, 1);
     const socket = connectSocket(behind.smtpPort, '127.0.0.1');
@@ -216,7 +216,7 @@ describe('a node with ports for servers and users', () => {
     await behind.stop();
   });
 
-  it('has no login before STARTTLS, and no mail before the login', async () => {
+  it('requires STARTTLS before AUTH, and AUTH before MAIL', async () => {
     const client = SmtpClient.open(portFor('submission'));
     await client.reply();
     const offered = await client.say('EHLO client.test');

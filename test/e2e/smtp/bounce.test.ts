@@ -77,7 +77,7 @@ describe('a message that cannot be delivered', () => {
       return queue.pending === 0 && queue.leased === 0;
     });
 
-  it('comes back at once for the recipients that were refused, and only for these', async () => {
+  it('bounces immediately, only for the rejected recipients', async () => {
     const node = await start('{ retry_schedule: [200ms] }');
     const to = ['good@x.test', 'bad1@x.test', 'full@x.test', 'bad2@x.test'];
     const id = queueIdOf(
@@ -118,7 +118,7 @@ describe('a message that cannot be delivered', () => {
     ]);
   });
 
-  it('comes back when it has its maximum age, with the true error', async () => {
+  it('bounces at its maximum age, with the actual delivery error', async () => {
     const port = await freePort();
     const node = await start('{ max_age: 300ms }', port);
     const id = queueIdOf(await sendOne(node.smtpPort));
@@ -135,7 +135,7 @@ describe('a message that cannot be delivered', () => {
     ]);
   });
 
-  it('does not come back because an operator has flushed the queue too often', async () => {
+  it('does not bounce early after repeated queue flushes', async () => {
     const metrics = '{ host: 127.0.0.1, token: pw }';
     const node = await start('{ retry_schedule: [1h] }', sink.port, { metrics });
     const id = queueIdOf(await sendOne(node.smtpPort, { to: ['full@x.test'] }));
@@ -153,7 +153,7 @@ describe('a message that cannot be delivered', () => {
     expect(about(id).at(-1)?.retryInMs).toBeGreaterThan(3_000_000);
   });
 
-  it('causes no second bounce if the bounce fails, which is kept and logged', async () => {
+  it('causes no double bounce: a failed bounce is kept and logged', async () => {
     const node = await start('{}');
     const id = queueIdOf(await sendOne(node.smtpPort, { from: 'bad@y.test', to: ['bad@x.test'] }));
     const failed = await eventually('the bounce has failed', () => {
@@ -171,7 +171,7 @@ describe('a message that cannot be delivered', () => {
     expect(last_failed).toMatchObject([{ id: failed.id }, { id }]);
   });
 
-  it('comes back if a part of it is missing in the store', async () => {
+  it('bounces if a body part is missing from the store', async () => {
     const accepting = await start('{ concurrency: 0 }');
     const body = largeMessage(100_000);
     const id = queueIdOf(await sendOne(accepting.smtpPort, { body }));
@@ -183,7 +183,7 @@ describe('a message that cannot be delivered', () => {
     expect(bounces()[0]?.text).toContain('part 0 of the message is not in the store');
   });
 
-  it('is neither lost nor returned twice when nodes are killed again and again', async () => {
+  it('is neither lost nor bounced twice when nodes are killed repeatedly', async () => {
     const directory = temporaryDirectory();
     const yamlFile = join(directory, 'node.yaml');
     writeFileSync(yamlFile, testYaml({ queue: '{ lease: 500ms }' }));

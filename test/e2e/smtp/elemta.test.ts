@@ -37,7 +37,7 @@ async function same<T>(ask: (member: Redis) => Promise<T>): Promise<T> {
   return first!;
 }
 
-it('all members list the same counters, also that of ::1', async () => {
+it('all members list the same counters, including the one for ::1', async () => {
   const smtp = '{ host: "::", hostname: mx.test, drain_timeout: 1s }';
   const limits = '[{ name: ip, of: connections, by: client, max: 100, per: 1m }]';
   const yaml = testYaml({ smtp, limits, store: '{ command_timeout: 10s }' });
@@ -68,7 +68,7 @@ it('all members list the same counters, also that of ::1', async () => {
 });
 
 // The client speaks RESP3, where a member and its score are a pair.
-it('the commands of its limiter have the replies of Valkey', async () => {
+it('rate limiter commands get the same replies as from Valkey', async () => {
   const key = 'elemta:ratelimit:ip:1.2.3.4';
   const now = 1_800_000_000;
   const hit = (member: Redis, at: number, number: string): Promise<unknown[]> =>
@@ -86,7 +86,7 @@ it('the commands of its limiter have the replies of Valkey', async () => {
   expect(await same((member) => member.zcard(key))).toBe(1);
 });
 
-it('one node leads until its time is up, then another one', async () => {
+it('one node leads until its lease expires, then another takes over', async () => {
   const lead = (at: number): Promise<unknown> =>
     members[at]!.set('elemta:cluster:leader', `node${at}`, 'EX', 30, 'NX');
   const answers = await Promise.all([0, 1, 2].map(lead));
@@ -103,7 +103,7 @@ it('one node leads until its time is up, then another one', async () => {
   expect(await lead(leader)).toBe(null);
 });
 
-it('a node that is silent disappears for all at the same moment', async () => {
+it('a silent node expires on all members at the same time', async () => {
   const key = 'elemta:cluster:nodes:n1';
   const facts = JSON.stringify({ id: 'n1', role: 'worker' });
   await members[0]!.set(key, facts, 'EX', 30);
@@ -140,7 +140,7 @@ it('its counters and last errors are kept', async () => {
   expect(newest).toEqual(errors.slice(-10).reverse());
 });
 
-it('what a thousand tracked addresses take', async () => {
+it('memory usage of 1,000 tracked addresses', async () => {
   const keys = Array.from({ length: 1000 }, (_, i) => `track:ip:10.0.${i >> 8}.${i & 255}`);
   await Promise.all(keys.map((key) => members[0]!.zadd(key, 1_800_000_000, 'req_1800000000_001')));
   const sizes = await Promise.all(keys.map((key) => members[0]!.memory('USAGE', key)));
@@ -162,7 +162,7 @@ it('its test with go-redis gets the same answers', async () => {
   expect(await third.decrby('test:counter', 2)).toBe(6);
 });
 
-it('the tokens of its buckets are kept as they were written', async () => {
+it('token bucket values are stored exactly as written', async () => {
   expect(await members[0]!.setex('elemta:ratelimit:k:tokens', 60, '19.000000')).toBe('OK');
   expect(await same((member) => member.get('elemta:ratelimit:k:tokens'))).toBe('19.000000');
   const ttl = await members[2]!.ttl('elemta:ratelimit:k:tokens');
@@ -170,7 +170,7 @@ it('the tokens of its buckets are kept as they were written', async () => {
   expect(ttl).toBeLessThanOrEqual(60);
 });
 
-it('when a node is killed, the others go on and no counter is lost', async () => {
+it('killing a node loses no counter, and the other nodes keep serving', async () => {
   const [killed, ...left] = [await cluster.leader()].flatMap((each) => [
     each,
     ...cluster.others(each),
@@ -198,7 +198,7 @@ it('when a node is killed, the others go on and no counter is lost', async () =>
   await cluster.ready();
 });
 
-it('a member takes the options of its Valkey, its URL, and has its metrics', async () => {
+it("a member accepts Elemta's Valkey options and URL, and exports its metrics", async () => {
   const metrics = await freePort();
   const flags = [
     '--appendonly',

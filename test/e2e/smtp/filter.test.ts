@@ -76,7 +76,7 @@ async function start(filter: string, log: LogLine[] = []): Promise<number> {
 const send = (port: number, subject: string, more = ''): Promise<string> =>
   sendOne(port, { body: `X-Old: 1\r\nSubject: ${subject}\r\n${more}\r\nhello\r\n` });
 
-it('refuses, marks and drops what the filter says', async () => {
+it('rejects, tags or discards mail according to the filter verdict', async () => {
   const log: LogLine[] = [];
   const port = await start('', log);
   expect(await send(port, 'reject')).toBe('554 5.7.1 Spam message rejected\r\n');
@@ -115,7 +115,7 @@ it('holds quarantined mail until an operator releases it', async () => {
   await sink.until(() => sink.counts().has(id));
 });
 
-it('mail waits while the filter fails, unless it may pass', async () => {
+it('defers mail while the filter is down, unless set to fail open', async () => {
   const strict = await start('');
   expect(await send(strict, 'broken')).toMatch(/^451 4\.7\.1 The content filter/);
   const away = `url: "http://127.0.0.1:${await freePort()}"`;

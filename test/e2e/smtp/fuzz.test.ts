@@ -128,7 +128,7 @@ describe('the ports of a mail node', () => {
     });
   });
 
-  it('keep little for clients that never finish a line', async () => {
+  it('buffer little data for clients that never finish a line', async () => {
     const sockets = await Promise.all(Array.from({ length: 300 }, () => dial(ports.smtp_port)));
     await sleep(150);
     const part = Buffer.alloc(15_000, 'x');

@@ -98,7 +98,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     },
   );
 
-  it('asks for many events at once, and each gets its own answer', async () => {
+  it('checks many events in one batch, with a separate verdict for each', async () => {
     const limits = await open(
       `{ name: all, of: connections, by: cluster, max: 60, per: 720h },
        { name: each, of: connections, by: client, max: 1, per: 720h, lockout: 1h }`,
@@ -113,7 +113,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(isAllowed(await connect(limits, '192.0.2.77'))).toBe(true);
   });
 
-  it('takes nothing of a limit if another one refuses', async () => {
+  it('consumes no quota if another limit rejects the event', async () => {
     const limits = await open(
       `{ name: wide, of: connections, by: cluster, max: 3, per: 1h },
        { name: count, of: connections, by: cluster, max: 3, per: 720h, algorithm: fixed-window },
@@ -131,7 +131,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(isAllowed(await connect(limits, '192.0.2.4'))).toBe(false);
   });
 
-  it('counts bytes, and refuses for good what never fits', async () => {
+  it('counts bytes, and permanently rejects a size above the whole limit', async () => {
     const limits = await open(
       '{ name: volume, of: bytes, by: client, max: 10kb, per: 720h, burst: 20kb }',
     );
@@ -141,7 +141,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(String((await send(limits, 20_481)).refusal)).toMatch(/5\.3\.4 This is more than the l/);
   });
 
-  it('has room again when the window has passed', async () => {
+  it('allows events again after the window has passed', async () => {
     const limits = await open(
       `{ name: a, of: connections, by: client, max: 1, per: 300ms },
        { name: b, of: connections, by: client, max: 1, per: 300ms, algorithm: fixed-window },
@@ -152,7 +152,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     }
   });
 
-  it('lets clients of a leaky bucket wait for their turn, and refuses those after 10 s', async () => {
+  it('delays clients with a leaky bucket, and rejects delays above 10 s', async () => {
     const limits = await open(
       '{ name: q, of: connections, by: client, max: 1, per: 8s, algorithm: leaky-bucket }',
     );
@@ -179,7 +179,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(isAllowed(await connect(limits))).toBe(true);
   });
 
-  it('frees the places of closed connections, and those of a node that died', async () => {
+  it('frees the slots of closed connections and of a dead node', async () => {
     const row = '{ name: open, of: open-connections, by: client, max: 2 }';
     const first = await open(row);
     const second = await open(row);
@@ -197,7 +197,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     redis.disconnect();
   });
 
-  it('replaces a value that is no counter, and reports it', async () => {
+  it('replaces and reports a value that is not a counter', async () => {
     const lines: LogLine[] = [];
     const limits = await open(
       `{ name: ip, of: connections, by: client, max: 1, per: 1h },
@@ -212,7 +212,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(lines[0]).toMatchObject({ event: 'Deleted foreign data from a rate limit key' });
   });
 
-  it('without the store does what each row says', async () => {
+  it("applies each limit's failure mode while the store is unavailable", async () => {
     const away = 'of: connections, per: 1h, when_store_is_away';
     let alone = 0;
     const onLocalFallback = (): void => {
@@ -237,7 +237,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(alone).toBe(20);
   });
 
-  it('counts a named unit once, also in a limit that knows no names', async () => {
+  it('counts a unit with an ID once, even in a limit that stores no IDs', async () => {
     const limits = await open(
       `{ name: tokens, of: messages, by: cluster, max: 2, per: 720h, algorithm: token-bucket },
        { name: window, of: messages, by: cluster, max: 9, per: 720h }`,
@@ -250,7 +250,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(taken).toEqual([true, true, true, false, true]);
   });
 
-  it('does not count what was refused because the answer was late', async () => {
+  it('does not count an event rejected because the store timed out', async () => {
     const all = 'of: messages, by: cluster, max: 9, per: 1h, when_store_is_away: closed';
     const limits = await open(`{ name: all, ${all} }`);
     const slow = stores.at(-1)!;

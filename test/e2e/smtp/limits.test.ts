@@ -124,7 +124,7 @@ describe('limits of SMTP nodes', () => {
     client.end();
   });
 
-  it('free the place of a connection that is closed', async () => {
+  it('free the slot of a closed connection', async () => {
     await start({ limits: '[{ name: open, of: open-connections, by: client, max: 1 }]' });
     const client = await greet();
     expect(await sendOne(portOf(0))).toMatch(
@@ -134,7 +134,7 @@ describe('limits of SMTP nodes', () => {
     await eventually('there is a place', async () => (await sendOne(portOf(0))).startsWith('250'));
   });
 
-  it('stop the guessing of passwords, and do not count those who know theirs', async () => {
+  it('block password guessing without counting successful logins', async () => {
     await start({
       smtp: `{ ${STRANGERS}, auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes } }`,
       limits: perClient(2, 'of: failed-logins, per: 1h, lockout: 2h'),
@@ -154,7 +154,7 @@ describe('limits of SMTP nodes', () => {
     expect(await login('pw')).toBe('421');
   });
 
-  it('do not apply to clients of smtp.allow, and those of smtp.deny are refused', async () => {
+  it('exempt clients in smtp.allow, and reject clients in smtp.deny', async () => {
     const limits = perClient(1, 'of: connections, per: 1h');
     const smtp = 'host: 127.0.0.1, drain_timeout: 1s';
     await start({ limits, smtp: `{ ${smtp}, allow: [127.0.0.0/8], deny: [127.0.0.1, bad.test] }` });
@@ -181,7 +181,7 @@ describe('limits of SMTP nodes', () => {
     expect(await sendOne(portOf(0), { to: ['bob@ours.test'] })).toMatch(/^250 /);
   });
 
-  it('are those of this node alone while the store is away', async () => {
+  it('fall back to per-node counters while the store is unavailable', async () => {
     const limits = perClient(3, 'of: connections, per: 1h');
     const node = await start({ limits, store: '{ command_timeout: 500ms }' });
     await store.kill();

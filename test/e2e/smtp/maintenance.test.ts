@@ -60,7 +60,7 @@ describe('maintenance', () => {
   const stateOf = async ({ httpPort }: SmtpNode): Promise<number> =>
     (await fetch(`http://127.0.0.1:${httpPort}/health/readyz`)).status;
 
-  it('a node finishes its transactions, gives back its leases, and comes back', async () => {
+  it('a node finishes its transactions, releases its leases, and later resumes', async () => {
     const first = await start('a');
     holds = true;
     const id = queueIdOf(await sendOne(first.smtpPort));
@@ -88,7 +88,7 @@ describe('maintenance', () => {
     expect(await sendOne(first.smtpPort)).toMatch(/^250 /);
   });
 
-  it('is a matter of helios-cli too, which only needs the store', async () => {
+  it('can be set with helios-cli, which needs only the store', async () => {
     const node = await start('a');
     const cli = (...args: string[]) => at(store, 'smtp', ...args);
     expect(await cli('leave', 'a')).toMatchObject({ code: 0, out: 'a is out of service.' });
@@ -99,7 +99,7 @@ describe('maintenance', () => {
     expect(await cli('leave', 'b')).toMatchObject({ code: 1 });
   });
 
-  it('is only for this machine, or for those who have the token', async () => {
+  it('requires a local client or the token', async () => {
     const open = await start('a');
     const guarded = await start('b', { metrics: '{ host: 127.0.0.1, token: secret }' });
     const path = '/maintenance/exit';
@@ -113,18 +113,21 @@ describe('maintenance', () => {
     .flatMap((each) => each ?? [])
     .find((each) => !each.internal && each.family === 'IPv4')?.address;
 
-  it.skipIf(outside === undefined)('shows mail addresses to nobody else either', async () => {
-    const { httpPort } = await start('a', { metrics: '{ host: 0.0.0.0 }' });
-    const statusAt = async (host: string, path: string): Promise<number> =>
-      (await fetch(`http://${host}:${httpPort}${path}`)).status;
-    for (const path of ['/sessions', '/queue']) {
-      expect(await statusAt('127.0.0.1', path)).toBe(200);
-      expect(await statusAt(outside ?? '', path)).toBe(401);
-    }
-    expect(await statusAt(outside ?? '', '/metrics')).toBe(200);
-  });
+  it.skipIf(outside === undefined)(
+    'hides mail addresses from remote clients without the token',
+    async () => {
+      const { httpPort } = await start('a', { metrics: '{ host: 0.0.0.0 }' });
+      const statusAt = async (host: string, path: string): Promise<number> =>
+        (await fetch(`http://${host}:${httpPort}${path}`)).status;
+      for (const path of ['/sessions', '/queue']) {
+        expect(await statusAt('127.0.0.1', path)).toBe(200);
+        expect(await statusAt(outside ?? '', path)).toBe(401);
+      }
+      expect(await statusAt(outside ?? '', '/metrics')).toBe(200);
+    },
+  );
 
-  it('the addresses that probes know answer', async () => {
+  it('the usual health probe paths respond', async () => {
     const { httpPort, smtpPort } = await start('a');
     expect(await sendOne(smtpPort)).toMatch(/^250 /);
     for (const path of ['/health', '/health/livez', '/cluster/status', '/cluster/nodes']) {
@@ -138,7 +141,7 @@ describe('maintenance', () => {
   });
 });
 
-it('no client notices that all nodes are restarted, and no message is lost or doubled', async () => {
+it('a rolling restart is invisible to clients, and loses or duplicates no message', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'helios-rolling-'));
   const file = join(directory, 'node.yaml');
   writeFileSync(file, testYaml({}));

@@ -61,14 +61,14 @@ afterAll(async () => {
   await Promise.all([one.close(), two.close(), removeStore(store)]);
 });
 
-it('a node warns if its own name will be refused', () => {
+it('a node warns if receivers will reject its hostname', () => {
   expect(lines).toContainEqual({
     event: expect.stringMatching(/not fully qualified/),
     hostname: 'pc',
   });
 });
 
-it('each recipient gets the message from the servers of its own domain', async () => {
+it("delivers to the MX hosts of each recipient's domain", async () => {
   const to = ['x@a.test', 'y@b.test', 'z@nomail.test', 'z@nosuch.test'];
   expect(await sendOne(node.smtpPort, { from: 'me@a.test', to })).toMatch(/^250 /);
   await two.until(() => two.received.length === 1);
@@ -81,7 +81,7 @@ it('each recipient gets the message from the servers of its own domain', async (
   expect(bounces.join('')).toMatch(/domain nosuch\.test does not exist/);
 });
 
-it('mail does not go round among nodes with one queue while a server is away', async () => {
+it('mail does not loop among nodes that share a queue while an MX host is down', async () => {
   const yaml = testYaml({
     queue: '{ concurrency: 0 }',
     smtp: `{ host: 127.0.0.5, hostname: peer.test, ports: ["relay:${port}"] }`,
@@ -100,7 +100,7 @@ it('mail does not go round among nodes with one queue while a server is away', a
   expect([event, reply]).toEqual(['deferred', expect.stringContaining('127.0.0.4')]);
 });
 
-it('a slow server holds up nobody else', async () => {
+it('a slow server does not delay other destinations', async () => {
   let release = (): void => undefined;
   free = new Promise((resolve) => {
     release = resolve;

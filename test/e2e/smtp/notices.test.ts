@@ -33,7 +33,7 @@ afterAll(async () => {
   await removeStore(store);
 });
 
-it('a sender learns of delays once, of successes if asked, and of nothing with NEVER', async () => {
+it('sends one delay DSN, a success DSN on request, and none with NOTIFY=NEVER', async () => {
   const client = SmtpClient.open(node.smtpPort);
   await client.reply();
   expect(await client.say('EHLO client.test')).toMatch(/^250[ -]DSN\r$/m);

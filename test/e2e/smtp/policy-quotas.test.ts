@@ -242,28 +242,31 @@ describe('the greylist', () => {
     expect(await attempt(1)).toEqual([true, false, false, false]);
   });
 
-  it.skipIf(!hasRelease('0.3.0'))('and the counters of 0.3.0 still count', async () => {
-    const rows = ['user', 'client', 'sender-domain'].map(
-      (by, n) => `name=${by} of=recipients by=${by} max=8 per=720h algorithm=${ALGORITHMS[n]}`,
-    );
-    const flags = ['-smtp-greylist=1s', `-limits=${rows.join()}`];
-    const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('0.3.0'));
-    onTestFinished(() => released.end());
-    const before = new PolicyClient(released.port);
-    const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };
-    expect(await offer(before, message(used), 6)).toBe(6);
-    const tagged = { sender: 'List+17@far.test' };
-    expect(await passes(before, '10.0.1.1')).toBe(false);
-    expect(await passes(before, '10.0.2.1', tagged)).toBe(false);
-    await untilDelayIsOver(before);
+  it.skipIf(!hasRelease('0.3.0'))(
+    'honors greylist entries and counters written by 0.3.0',
+    async () => {
+      const rows = ['user', 'client', 'sender-domain'].map(
+        (by, n) => `name=${by} of=recipients by=${by} max=8 per=720h algorithm=${ALGORITHMS[n]}`,
+      );
+      const flags = ['-smtp-greylist=1s', `-limits=${rows.join()}`];
+      const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('0.3.0'));
+      onTestFinished(() => released.end());
+      const before = new PolicyClient(released.port);
+      const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };
+      expect(await offer(before, message(used), 6)).toBe(6);
+      const tagged = { sender: 'List+17@far.test' };
+      expect(await passes(before, '10.0.1.1')).toBe(false);
+      expect(await passes(before, '10.0.2.1', tagged)).toBe(false);
+      await untilDelayIsOver(before);
 
-    const after = await start(...flags);
-    expect(await passes(after, '10.0.1.1')).toBe(true);
-    expect(await passes(after, '10.0.2.1', tagged)).toBe(true);
-    expect(await passes(after, '10.99.0.2', { sender: 'new@far.test' })).toBe(true);
-    const fresh = { sasl_username: 'bob', client_address: '192.0.2.9', sender: 'a@fresh.test' };
-    for (const [name, value] of Object.entries(used)) {
-      expect(await remaining({ ...fresh, [name]: value })).toBe(2);
-    }
-  });
+      const after = await start(...flags);
+      expect(await passes(after, '10.0.1.1')).toBe(true);
+      expect(await passes(after, '10.0.2.1', tagged)).toBe(true);
+      expect(await passes(after, '10.99.0.2', { sender: 'new@far.test' })).toBe(true);
+      const fresh = { sasl_username: 'bob', client_address: '192.0.2.9', sender: 'a@fresh.test' };
+      for (const [name, value] of Object.entries(used)) {
+        expect(await remaining({ ...fresh, [name]: value })).toBe(2);
+      }
+    },
+  );
 });

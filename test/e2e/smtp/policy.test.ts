@@ -73,7 +73,7 @@ describe('helios-policy', () => {
     [servers, clients, lines] = [[], [], []];
   });
 
-  it(`lets exactly ${LIMIT} messages pass, whichever server is asked, and says how many it refused`, async () => {
+  it(`allows exactly ${LIMIT} messages across all servers, and reports the rejections`, async () => {
     const row = limit(`of=messages by=user max=${LIMIT}`);
     const all = [await start(row), await start(row), await start(row)];
     const count = LIMIT + 50;
@@ -138,17 +138,24 @@ describe('helios-policy', () => {
 
   // doctor is about Helios only.
   const other = process.env.HELIOS_TEST_STORE !== undefined;
-  it.skipIf(other)('is missed by doctor after a kill, but not after a stop', async () => {
-    await start();
-    await servers.pop()!.stop();
-    expect((await at(store, 'doctor')).out).not.toMatch(/helios-policy/);
-    const redis = inspect(store);
-    await redis.hset('helios:mail:policy:{cluster}:nodes', 'mx9', `${Date.now()} active start {}`);
-    redis.disconnect();
-    expect((await at(store, 'doctor')).out).toMatch(/WARNING {2}helios-policy at mx9 has failed/);
-  });
+  it.skipIf(other)(
+    'is reported missing by doctor after a kill, but not after a clean stop',
+    async () => {
+      await start();
+      await servers.pop()!.stop();
+      expect((await at(store, 'doctor')).out).not.toMatch(/helios-policy/);
+      const redis = inspect(store);
+      await redis.hset(
+        'helios:mail:policy:{cluster}:nodes',
+        'mx9',
+        `${Date.now()} active start {}`,
+      );
+      redis.disconnect();
+      expect((await at(store, 'doctor')).out).toMatch(/WARNING {2}helios-policy at mx9 has failed/);
+    },
+  );
 
-  it('counts a message once also if another server is asked about it', async () => {
+  it('counts a message once, even if a second server checks it', async () => {
     const row = limit('of=messages by=user max=2');
     const first = await start(row);
     const second = await start(row);
@@ -170,7 +177,7 @@ describe('helios-policy', () => {
     expect(await client.ask(end(20_000))).toMatch(/^552 5\.3\.4 /);
   });
 
-  it('greylists strangers on all servers, and counts only what passes', async () => {
+  it('greylists unknown clients on all servers, and counts only accepted mail', async () => {
     const flags = ['-smtp-greylist=1s', limit('of=messages by=client max=1')];
     const first = await start(...flags);
     const second = await start(...flags);
@@ -184,7 +191,7 @@ describe('helios-policy', () => {
     expect(await first.ask(stranger())).toMatch(/^450 4\.7\.1 Too many messages from 192\.0\.2\.1/);
   });
 
-  it('takes other limits while it runs', async () => {
+  it('reloads its limits at run time', async () => {
     const client = await start(limit('of=messages by=user max=1'));
     expect(await client.ask(next())).toBe('DUNNO');
     expect(await client.ask(next())).toMatch(TOO_MANY);
@@ -197,7 +204,7 @@ describe('helios-policy', () => {
     expect(String(kept?.settings)).toMatch(/^node_id /);
   });
 
-  it('only warns in a dry run, and lets those in smtp.allow pass', async () => {
+  it('only warns in a dry run, and exempts clients in smtp.allow', async () => {
     const row = limit('of=messages by=user max=1');
     const client = await start(row, '-policy-dry-run', '-smtp-allow=192.0.2.7,good.test');
     expect(lines.map(({ event }) => event)).toContain(
@@ -215,7 +222,7 @@ describe('helios-policy', () => {
     expect(await client.ask(next({ client_name: 'mx.good.test' }))).toBe('DUNNO');
   });
 
-  it('answers or closes whatever it is sent', async () => {
+  it('replies or closes the connection on any input', async () => {
     const client = await start(limit('of=messages by=user max=3'));
     expect(await client.raw('\n')).toBe('action=DUNNO');
     expect(await client.raw('protocol_state=VRFY\nnew=1\n\n')).toBe('action=DUNNO');
@@ -241,7 +248,7 @@ describe('helios-policy', () => {
     expect(await client.ask(next())).toBe('DUNNO');
   });
 
-  it('listens on a Unix socket, also where a killed process has left one', async () => {
+  it('listens on a Unix socket, replacing a stale socket file', async () => {
     const directory = temporaryDirectory();
     const path = join(directory, 'policy');
     const other = createServer().listen(path);
@@ -270,7 +277,7 @@ describe('helios-policy', () => {
     expect(reasons()).toEqual(['its address is not in policy.trusted']);
   });
 
-  it('does what each limit says while the store is away', async () => {
+  it("applies each limit's failure mode while the store is unavailable", async () => {
     const row = (away: string): string =>
       `name=${away} of=messages by=sender-domain max=2 per=1h when_store_is_away=${away}`;
     const start1 = (away: string): Promise<PolicyClient> =>

@@ -67,14 +67,14 @@ describe('helios-proxy', () => {
     return child;
   };
 
-  it('passes on a message', async () => {
+  it('forwards a message', async () => {
     await start('a');
     proxy = await startProxy(store);
     expect(await sendOne(proxy.smtpPort)).toMatch(/^250 2\.0\.0 Ok: queued as /);
     await sink.until(() => sink.received.length === 1);
   });
 
-  it('answers pipelined commands in their order, also those after a message', async () => {
+  it('answers pipelined commands in order, including those after a message', async () => {
     await start('a');
     proxy = await startProxy(store);
     const client = SmtpClient.open(proxy.smtpPort);
@@ -88,7 +88,7 @@ describe('helios-proxy', () => {
     for (const code of ['250', '500', '221', '']) expect(await client.reply()).toContain(code);
   });
 
-  it('takes only CR LF for the end of a line, so no stranger can smuggle a message', async () => {
+  it('accepts only CRLF as a line ending, which prevents SMTP smuggling', async () => {
     const smtp = '{ host: 127.0.0.1, mynetworks: [192.0.2.0/24], relay_domains: [example.net] }';
     await start('a', testYaml({ smtp }));
     proxy = await startProxy(store);
@@ -145,7 +145,7 @@ describe('helios-proxy', () => {
     expect(await client.message()).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
   });
 
-  it('reaches nodes while others open connections to their port for proxies', async () => {
+  it('reaches nodes while other connections occupy their proxy port', async () => {
     await start('a');
     proxy = await startProxy(store);
     const [{ port }] = (await nodesOf(proxy)) as [ListedNode];
@@ -163,7 +163,7 @@ describe('helios-proxy', () => {
     for (const socket of strangers) socket.destroy();
   });
 
-  it('is the only one who can use that port: others do not have the key', async () => {
+  it('has exclusive use of the proxy port, which requires the shared key', async () => {
     await start('a');
     proxy = await startProxy(store);
     const [{ port }] = (await nodesOf(proxy)) as [ListedNode];
@@ -180,7 +180,7 @@ describe('helios-proxy', () => {
     expect(await attempt({ rejectUnauthorized: false })).toContain('alert');
   });
 
-  it('goes on when another program has overwritten the key of the nodes', async () => {
+  it('keeps working after another program overwrites the shared key', async () => {
     const redis = inspect(store);
     await redis.lpush('helios:mail:proxy-key', 'x');
     await start('a');
@@ -189,7 +189,7 @@ describe('helios-proxy', () => {
     redis.disconnect();
   });
 
-  it('learns from a balancer who the client is', async () => {
+  it('gets the client address from a load balancer', async () => {
     await start('a');
     proxy = await startProxy(store, ['--smtp-proxy-from=127.0.0.1']);
     const bytes = '\x21\x11\0\x0c\xc0\0\x02\x07\x0a\0\0\x01\x12\x67\0\x19';
@@ -209,7 +209,7 @@ describe('helios-proxy', () => {
     }
   });
 
-  it('a client that comes back gets the same node, until that is gone', async () => {
+  it('routes a returning client to the same node while that node is available', async () => {
     const running = new Map([
       ['a', await start('a')],
       ['b', await start('b')],
@@ -236,7 +236,7 @@ describe('helios-proxy', () => {
     for (const client of clients) client.end();
   });
 
-  it('repeats a session at another node, also a message that it has in a file', async () => {
+  it('replays a session on another node, including a message spooled to disk', async () => {
     for (const id of ['a', 'b', 'c', 'd']) launch(id);
     proxy = await startProxy(store);
     await untilNodes(proxy, 4);
@@ -271,7 +271,7 @@ describe('helios-proxy', () => {
     expect(openFiles().filter((name) => SPOOLED.test(name))).toEqual([]);
   });
 
-  it('has one message if a node dies between storing it and answering', async () => {
+  it('queues a message once if a node dies between storing it and replying', async () => {
     const acceptOnly = testYaml({ queue: '{ concurrency: 0, commit_timeout: 30s }' });
     for (const id of ['a', 'b']) launch(id, acceptOnly);
     proxy = await startProxy(store);

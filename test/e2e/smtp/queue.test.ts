@@ -47,7 +47,7 @@ describe('mail queue', () => {
     return keys.filter((key) => /:(job:.*|state)$/.test(key)).sort();
   };
 
-  it('delivers with a trace, the queue id, and header lines that were missing', async () => {
+  it('adds a Received header, the queue ID and missing headers', async () => {
     sink = await startSink();
     const node = await start('node-1', sink.port);
     const reply = await sendOne(node.smtpPort, { to: ['a@example.net', 'b@example.net'] });
@@ -68,7 +68,7 @@ describe('mail queue', () => {
     await eventually('nothing is left', async () => (await leftovers()).length === 0);
   });
 
-  it('keeps a null sender and an address in another script', async () => {
+  it('preserves a null sender and an internationalized address', async () => {
     sink = await startSink();
     const node = await start('node-1', sink.port);
     const client = SmtpClient.open(node.smtpPort);
@@ -234,7 +234,7 @@ describe('mail queue', () => {
     expect(sink.received.length).toBe(1);
   });
 
-  it('waits at a stop for the answer to a whole message, which nobody else sends meanwhile', async () => {
+  it('waits at shutdown for the reply to the final dot, while no other node resends', async () => {
     let release = (): void => undefined;
     const gate = new Promise<void>((resolve) => {
       release = resolve;

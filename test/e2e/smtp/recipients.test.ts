@@ -64,7 +64,7 @@ async function start(recipients: string, nextHopPort = mailboxes.port, own = '')
 
 const to = (port: number, address: string): Promise<string> => sendOne(port, { to: [address] });
 
-it('the next hop is asked once for all nodes', async () => {
+it('shares one verification probe among all nodes', async () => {
   const one = await start('{}');
   expect(await to(one, 'ann@ours.test')).toMatch(/^250 /);
   expect(await to(one, 'eve@ours.test')).toMatch(
@@ -77,14 +77,14 @@ it('the next hop is asked once for all nodes', async () => {
   expect(mailboxes.received).toEqual([]);
 });
 
-it('a full mailbox is not called an unknown one', async () => {
+it('does not report a full mailbox as an unknown recipient', async () => {
   expect(await to(await start('{}'), 'full@ours.test')).toMatch(/^250 /);
   const strict = await start('{ ask_next_hop: always }');
   expect(await to(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
   expect(asked).toEqual(['full@ours.test', 'full@ours.test']);
 });
 
-it('a refused probe that 0.3.0 has cached does not count', async () => {
+it('ignores a refused probe cached by 0.3.0', async () => {
   const redis = inspect(store);
   const cached = `${Date.now()} 554 5.7.1 <>: Sender address rejected`;
   await redis.set('helios:mail:recipient:ann@ours.test', cached);
@@ -92,7 +92,7 @@ it('a refused probe that 0.3.0 has cached does not count', async () => {
   expect(await to(await start('{}'), 'ann@ours.test')).toMatch(/^250 /);
 });
 
-it('a next hop that gives no answer does not stop mail, unless it must be asked', async () => {
+it('accepts mail if the next hop does not answer, unless verification is required', async () => {
   const port = await start('{}');
   expect(await to(port, 'busy@ours.test')).toMatch(/^250 /);
   const strict = await start('{ ask_next_hop: always }');
@@ -106,7 +106,7 @@ it('a next hop that gives no answer does not stop mail, unless it must be asked'
   expect(await to(without, 'ann@ours.test')).toMatch(/^250 /);
 });
 
-it('own clients learn it from a bounce, and nobody is asked about', async () => {
+it('skips verification for trusted clients, who get a bounce instead', async () => {
   const port = await start('{}', mailboxes.port, '127.0.0.1');
   expect(await to(port, 'eve@ours.test')).toMatch(/^250 /);
   const never = await start('{ ask_next_hop: never }');
@@ -114,7 +114,7 @@ it('own clients learn it from a bounce, and nobody is asked about', async () => 
   expect(asked).toEqual([]);
 });
 
-it('lists decide about their domains, whoever sends', async () => {
+it('recipient lists are authoritative for their domains, for every sender', async () => {
   const file = join(directory, 'relay_recipients');
   writeFileSync(file, '# who has a mailbox\r\nbob@ours.test OK\r\n');
   const lists = `{ list: [eve@ours.test], file: "hash:${file}" }`;

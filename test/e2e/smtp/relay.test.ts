@@ -77,7 +77,7 @@ describe('relaying', () => {
     expect(await sendOne(port, { host, to: ['b@ours.test'] })).toMatch(/^250 /);
   });
 
-  it('is no matter for the postmaster, whose mail goes to the first of the own domains', async () => {
+  it('rules exempt postmaster, whose mail goes to the first local domain', async () => {
     const port = await start(
       '{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [], relay_domains: [ours.test, b.test] }',
     );
@@ -96,7 +96,7 @@ describe('relaying', () => {
     expect(await throughProxy(port, 'PROXY UNKNOWN')).toMatch(/^554 5\.7\.1 /);
   });
 
-  it('is refused to strangers on public lists of bad clients', async () => {
+  it('is refused to unauthenticated clients listed on a DNSBL', async () => {
     const zones = {
       '9.113.0.203.bl.test': { addresses: ['127.0.0.2'], txt: 'see http://bl.test/' },
     };
@@ -118,7 +118,7 @@ describe('relaying', () => {
     dns.close();
   });
 
-  it('does not believe a PROXY line of anybody else', async () => {
+  it('does not trust a PROXY header from an untrusted address', async () => {
     const port = await start(
       '{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [192.0.2.0/24], proxy_from: [127.0.0.2] }',
     );
@@ -127,7 +127,7 @@ describe('relaying', () => {
     expect(await sendOne(port)).toMatch(/^554 5\.7\.1 .* 127\.0\.0\.1 is not in smtp\.mynetworks/);
   });
 
-  it('is open to users, whose passwords are in no log', async () => {
+  it('is allowed for authenticated users, whose passwords are never logged', async () => {
     const lines: LogLine[] = [];
     const users = `auth: { users: ["${userWith('alice', 's3cret')}"], allow_without_tls: yes }`;
     const own = 'host: 127.0.0.1, drain_timeout: 1s, mynetworks: [192.0.2.0/24]';
@@ -147,7 +147,7 @@ describe('relaying', () => {
     expect(JSON.stringify(lines)).not.toContain('s3cret');
   });
 
-  it('is open to a user whose hash the program has made, of a file that Windows has saved', async () => {
+  it('is allowed with a password hash generated from a file saved on Windows', async () => {
     const input = Buffer.from('\ufeffs3cret\r\n', 'utf16le');
     const options = { input, encoding: 'utf8' } as const;
     const hash = execFileSync('bin/helios-smtp', ['-hash-password'], options).trim();

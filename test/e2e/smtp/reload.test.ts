@@ -83,7 +83,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it('sessions go on, and follow the new rules', async () => {
+it('open sessions continue under the new rules', async () => {
   const client = SmtpClient.open(port);
   await client.reply();
   await client.say('EHLO pc.test');

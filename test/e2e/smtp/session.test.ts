@@ -105,7 +105,7 @@ describe('SMTP node', () => {
     return client;
   };
 
-  it('answers what is wrong and goes on serving', async () => {
+  it('replies to invalid commands with errors and keeps serving', async () => {
     const node = await start();
     for (const [what, line, expected] of WRONG) {
       const client = await greet(node.smtpPort);
@@ -115,7 +115,7 @@ describe('SMTP node', () => {
     }
   });
 
-  it('refuses a message over the limit after its data and keeps the conversation', async () => {
+  it('rejects an oversized message after DATA and keeps the session open', async () => {
     const smtp =
       '{ host: 127.0.0.1, hostname: mx.test, max_message_size: 200kb, max_recipients: 2 }';
     const node = await start({ smtp });
@@ -177,7 +177,7 @@ describe('SMTP node', () => {
     redis.disconnect();
   });
 
-  it('offers STARTTLS with the given certificate only, and logins only behind it', async () => {
+  it('offers STARTTLS only with a configured certificate, and AUTH only after it', async () => {
     const { cert, key } = certificate(directory, 'mx.test');
     const tls = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
     const startWith = (more: string, id: string): Promise<SmtpNode> => {
@@ -226,7 +226,7 @@ describe('SMTP node', () => {
     await sink.until(() => sink.received.some((one) => one.text.includes('with ESMTPSA id')));
   });
 
-  it('shows a session on every node while it lives', async () => {
+  it('lists an open session on every node', async () => {
     const first = await start();
     const second = await start({}, { id: 'node-2' });
     const client = await greet(first.smtpPort);
@@ -282,7 +282,7 @@ describe('SMTP node', () => {
     client.end();
   });
 
-  it('goes on after SIGHUP; on SIGTERM it finishes a transaction and exits with 0', async () => {
+  it('survives SIGHUP; on SIGTERM it finishes a transaction and exits with 0', async () => {
     const child = launch('stopping', testYaml({}));
     const { smtp_port } = await registeredPorts('stopping', store);
     const idle = await greet(smtp_port);
@@ -304,7 +304,7 @@ describe('SMTP node', () => {
     redis.disconnect();
   });
 
-  it('names a port in use, a wrong setting and a wrong flag, and does not start', async () => {
+  it('reports a port in use, an invalid setting or an invalid flag, and does not start', async () => {
     const node = await start();
     const outcome = async (child: ChildProcess): Promise<[number | null, string]> => {
       let text = '';

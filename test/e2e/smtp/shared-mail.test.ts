@@ -118,7 +118,7 @@ it('share limits with helios-smtp, and have health checks and metrics', async ()
   expect(await sendOne(portOf(own))).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
 });
 
-it('keep the port at which they listen already', async () => {
+it('keep their existing listening port', async () => {
   const mail = new SharedMail({
     node_id: 'own-4',
     store: { url: urlOf(store), cluster: IS_CLUSTER },

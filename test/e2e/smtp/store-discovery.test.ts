@@ -8,7 +8,7 @@ import { sendOne } from './client.js';
 import { startNode, testYaml } from './node.js';
 import { removeStore, startStore } from './store.js';
 
-it('finds the store by its SRV records, also when it moves', async () => {
+it('finds the store by its SRV records, even after it moves', async () => {
   const [first, second] = await Promise.all([startStore(), startStore()]);
   const dead = await freePort();
   const name = '_redis._tcp.helios.test';

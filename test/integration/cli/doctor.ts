@@ -126,7 +126,7 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       expect(code).toBe(0);
     });
 
-    it.each(FAULTS)('finds $name, and that it is over', async (fault) => {
+    it.each(FAULTS)('detects $name, and the recovery from it', async (fault) => {
       const node = await follower();
       const asked = members().find((daemon) => daemon !== node)!;
       await fault.cause(node);

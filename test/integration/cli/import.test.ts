@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => sentinel.close());
 
-it('asks the next Sentinel, also one that does not know the user', async () => {
+it('tries the next Sentinel, including one that does not know the user', async () => {
   const sentinels = [await freePort(), sentinel.port].map((port) => ({ host: '127.0.0.1', port }));
   const access = { username: 'mover', password: 'secret', tls: null };
   const { host, port } = sentinel.server.topology.leader;

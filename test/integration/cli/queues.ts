@@ -77,7 +77,7 @@ export function queueTests(asked: () => Daemon): void {
       expect((await at(asked(), 'queue', 'list', '--state', 'late')).code).toBe(2);
     });
 
-    it('counts them by domain and age', async () => {
+    it('counts messages by domain and age', async () => {
       const { out } = await at(asked(), 'queue', 'summary');
       const [heading, ...rows] = out.split('\n');
       expect(heading).toMatch(/^DOMAIN +TOTAL +5 +10 .* 1280\+$/);
@@ -87,7 +87,7 @@ export function queueTests(asked: () => Daemon): void {
       ]);
     });
 
-    it('shows one', async () => {
+    it('shows a single message', async () => {
       const { out } = await at(asked(), 'queue', 'show', ids[0]!);
       expect(out).toMatch(/^Recipients +<a@one\.example>$/m);
       expect(out).toMatch(/^Subject: hello$/m);
@@ -101,7 +101,7 @@ export function queueTests(asked: () => Daemon): void {
       });
     });
 
-    it('shows text of strangers without obeying it, and gives it to a pipe as it is', async () => {
+    it('escapes untrusted text on a terminal, and writes it unchanged to a pipe', async () => {
       const body = `Subject: ${EVIL}\r\n\r\n${EVIL}\r\n`;
       const sent = await sendOne(node.smtpPort, { body: Buffer.from(body).toString('latin1') });
       const id = queueIdOf(sent);
@@ -176,7 +176,7 @@ export function queueTests(asked: () => Daemon): void {
       );
     });
 
-    it('does the same over HTTP, with a password', async () => {
+    it('works over HTTP with a password', async () => {
       isOpen = false;
       const large = BODY + 'one of many lines\r\n'.repeat(10_000);
       const id = queueIdOf(await sendOne(node.smtpPort, { body: large }));

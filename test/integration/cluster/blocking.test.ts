@@ -29,7 +29,7 @@ async function wait({ port }: Daemon, command: string): Promise<unknown> {
   return reply;
 }
 
-it('clients keep their places when the leader is killed, and WAIT tells who has a write', async () => {
+it('blocked clients keep their order across a failover, and WAIT counts replicas', async () => {
   for (const daemon of cluster.daemons) expect(await wait(daemon, 'WAIT 2 0')).toBe(2);
   expect(await wait(others[0]!, 'WAITAOF 1 2 0')).toEqual([1, 2]);
 

@@ -151,7 +151,7 @@ describe('a command that is refused', () => {
     expect(error).toContain(`${there} is the address of node-2`);
   });
 
-  it('asks the port that is named, whatever the variable VALKEY_URL says', async () => {
+  it('prefers an explicit port over VALKEY_URL', async () => {
     const port = await freePort();
     const env = { VALKEY_URL: `valkey://127.0.0.1:${daemons[0]!.port}` };
     expect((await cli(['--port', String(port), 'queue'], env)).error).toContain(`:${port} cannot`);
@@ -173,7 +173,7 @@ describe('a command that is refused', () => {
   });
 });
 
-describe('a wrong command line', () => {
+describe('an invalid command line', () => {
   it.each([
     [['addpeer', 'node-9'], /missing required argument 'addr'/],
     [['removepeer'], /missing required argument 'id'/],
@@ -223,7 +223,7 @@ describe('without a leader', () => {
   });
 });
 
-it('completion makes bash offer the verbs and options that fit', async () => {
+it('bash completion offers the matching subcommands and options', async () => {
   const lines = ['--host queue', '-p 6380 queue', 'queue list', 'get'];
   const script = `eval "$(${join(REPOSITORY, 'bin/helios-cli')} completion bash)"
     for line in "$@"; do

@@ -116,7 +116,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     expect(await redis.info('server')).toMatch(/tls_certificate_days_left:89/);
   });
 
-  it('is where clients with TLS are sent by SENTINEL and CLUSTER', async () => {
+  it('SENTINEL and CLUSTER advertise the TLS port to TLS clients', async () => {
     await start('-tls-auth-clients=no', '-cluster-enabled=yes');
     const redis = connect();
     for (const question of ['SENTINEL MASTER x', 'CLUSTER NODES']) {
@@ -149,7 +149,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     }
   });
 
-  it('asks for certificates, unless they are optional or off', async () => {
+  it('requires client certificates, unless they are optional or off', async () => {
     await start(`-tls-ca-cert-file=${authority.cert}`);
     expect(await connect(client).ping()).toBe('PONG');
     await expect(connect().ping()).rejects.toThrow();
@@ -162,7 +162,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     expect(await connect(stranger).ping()).toBe('PONG');
   });
 
-  it('gets a new certificate by SIGHUP and CONFIG SET, and keeps the old one if it is wrong', async () => {
+  it('reloads the certificate on SIGHUP and CONFIG SET, unless the new one is invalid', async () => {
     await start('-tls-auth-clients=no');
     const redis = connect();
     expect(await shownName()).toBe('server');

@@ -14,7 +14,7 @@ import { eventually } from '../../harness/waiting.js';
 let cluster: Cluster;
 afterEach(() => cluster?.stop(/was removed from the cluster|E_FOREIGN_DATA/));
 
-it('three members of which two lose everything go on with the data of the third', async () => {
+it("three members recover from the survivor's data after two lose their disks", async () => {
   cluster = await Cluster.start(3);
   const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
   for (let i = 0; i < 20; i++) await ask(kept.port, `SET key:${i} ${i}`);
@@ -37,7 +37,7 @@ it('three members of which two lose everything go on with the data of the third'
   expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
 });
 
-it('after a recovery, the old data of the others accepts no writes beside the new cluster', async () => {
+it('after a recovery, members with the old data accept no writes', async () => {
   cluster = await Cluster.start(3, [], { env: { HELIOS_CLUSTER_SECRET: '' } });
   const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.killAll();
@@ -73,7 +73,7 @@ describe('one node with data', () => {
     await before.end('SIGTERM');
   }
 
-  it('grows to three after it was a Redis server, was without -raft, and had another address', async () => {
+  it('grows to three after running as Redis, without -raft, and at another address', async () => {
     cluster = await Cluster.prepare([[], [], []]);
     const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
     if (HAS_REDIS) {
@@ -95,7 +95,7 @@ describe('one node with data', () => {
     for (const { port } of others) expect(await ask(port, 'GET starts')).toBe('2');
   });
 
-  it('gets its name only later', async () => {
+  it('can be given its node ID later', async () => {
     cluster = await Cluster.prepare([[]]);
     const [unnamed] = cluster.daemons as [Daemon];
     await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
@@ -116,7 +116,7 @@ describe('one node with data', () => {
   });
 });
 
-describe('three nodes that each served alone, and are started again with peers', () => {
+describe('three standalone nodes restarted as peers', () => {
   /** `withData`: numbers of the nodes that get a key, counted from 1. */
   async function restart(withData: readonly number[]): Promise<Daemon[]> {
     cluster = await Cluster.prepare([[], [], []]);
@@ -135,7 +135,7 @@ describe('three nodes that each served alone, and are started again with peers',
     return daemons;
   }
 
-  it('are one cluster if none has data', async () => {
+  it('form one cluster if none has data', async () => {
     const daemons = await restart([]);
     await cluster.leader();
     for (const daemon of daemons) await voters(daemon, 3);
@@ -143,7 +143,7 @@ describe('three nodes that each served alone, and are started again with peers',
     expect(await ask(cluster.ports[1]!, 'GET new')).toBe('1');
   });
 
-  it('are one cluster with the data of the one that has some', async () => {
+  it('form one cluster that keeps the data if only one has data', async () => {
     const daemons = await restart([2]);
     for (const daemon of daemons) await voters(daemon, 3);
     for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
@@ -152,7 +152,7 @@ describe('three nodes that each served alone, and are started again with peers',
     for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
   });
 
-  it('answer nobody while two have data, and name the command that chooses', async () => {
+  it('serve no clients if two have data, and suggest the command that resolves it', async () => {
     const [one, two, three] = (await restart([1, 2])) as [Daemon, Daemon, Daemon];
     for (const [daemon, other] of [
       [one, two],
@@ -175,8 +175,8 @@ describe('three nodes that each served alone, and are started again with peers',
   });
 });
 
-describe('a node that the others do not name', () => {
-  it('joins while the cluster forms, and not by itself after it was removed', async () => {
+describe("a node missing from the other nodes' peer lists", () => {
+  it('joins during bootstrap, but does not rejoin by itself after removal', async () => {
     const same = [2, 3];
     cluster = await Cluster.prepare([same, same, same], [], { env: { HELIOS_CLUSTER_SECRET: '' } });
     const [unnamed, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];

@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.stop());
 
-it('a token of one node is valid on all, also when that node is dead, until the logout', async () => {
+it('a token is valid on all nodes until logout, even if its issuer is down', async () => {
   const [first, second, third] = cluster.daemons;
   await ask(first!.port, 'ACL SETUSER ann on >secret ~* +@all');
   const login = await http(first!, 'POST', '/api/v1/auth/login', {
@@ -45,7 +45,7 @@ it('a token of one node is valid on all, also when that node is dead, until the 
   });
 });
 
-it('all nodes name the same leader, and tell who is dead', async () => {
+it('all nodes report the same leader and the dead members', async () => {
   const [first, ...others] = cluster.daemons;
   interface Info {
     readonly leader: string;
@@ -73,7 +73,7 @@ it('all nodes name the same leader, and tell who is dead', async () => {
   }
 });
 
-it('the overview of each node has what all members say of themselves', async () => {
+it("each node's overview includes the status of every member", async () => {
   interface Overview {
     readonly answered_by: string;
     readonly cluster: Readonly<Record<string, unknown>>;
@@ -102,7 +102,7 @@ it('the overview of each node has what all members say of themselves', async () 
   }
 });
 
-it('a change at one node is in the events and the audit log of all, and so is a new leader', async () => {
+it('changes and elections appear in the events and audit log of every node', async () => {
   const before = await cluster.leader();
   const others = cluster.daemons.filter((daemon) => daemon !== before);
   const [first, second] = others;

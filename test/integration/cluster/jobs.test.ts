@@ -51,7 +51,7 @@ function run(args: readonly string[], lines: string[], env = {}): ChildProcess {
   return child;
 }
 
-it('does each job at least once, and twice only where a lease ran out', async () => {
+it('runs each job at least once, and twice only after a lease expires', async () => {
   const leader = await cluster.leader();
   const done: string[] = [];
   const workers = cluster.ports.map((port) =>

@@ -24,7 +24,7 @@ function opened(client: Redis): Redis {
   return client;
 }
 
-it('a member that cannot answer yet answers what needs no data, and the rest when it can', async () => {
+it('a loading member answers commands that need no data, and defers the rest', async () => {
   cluster = await Cluster.start(2, ['-write-timeout=60s']);
   const [node, other] = cluster.daemons as [Daemon, Daemon];
   await eventually('a write', async () => (await ask(node.port, 'SET n 7')) === 'OK');
@@ -43,7 +43,7 @@ it('a member that cannot answer yet answers what needs no data, and the rest whe
   expect(await ask(node.port, 'GET n')).toBe('7');
 });
 
-it('a member that has just started refuses nothing, and clients of a removed leader move', async () => {
+it('a freshly started member rejects nothing, and clients leave a removed leader', async () => {
   cluster = await Cluster.start(3);
   const leader = await cluster.leader();
   const [late] = cluster.others(leader) as [Daemon];
@@ -66,20 +66,23 @@ it('a member that has just started refuses nothing, and clients of a removed lea
   expect((await raftInfo(late.port)).raft_leader).not.toBe(leader.id);
 });
 
-it.skipIf(!hasPrograms('openssl'))('its port for TLS answers as soon as the other', async () => {
-  const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 2);
-  const { cert, key } = certificate(directory, 'server');
-  const [port = 0] = await freePorts(1);
-  const files = [`-tls-cert-file=${cert}`, `-tls-key-file=${key}`, '-tls-auth-clients=no'];
-  const flags = [`-tls-port=${port}`, ...files];
-  const env = { HELIOS_RAFT_PEERS: peerList(places) };
-  // The other member never comes.
-  const node = new Daemon(places[0]!, [...memberFlags(places[0]!), ...flags], { env });
-  cluster = new Cluster(directory, [node]);
-  await node.start();
-  const tls = { rejectUnauthorized: false };
-  const client = opened(new Redis(port, '127.0.0.1', { enableReadyCheck: false, tls }));
-  expect(await client.ping()).toBe('PONG');
-  expect(await client.info('persistence')).toContain('loading:1');
-});
+it.skipIf(!hasPrograms('openssl'))(
+  'the TLS port answers as early as the plaintext port',
+  async () => {
+    const directory = temporaryDirectory();
+    const places = await freePlaces(directory, 2);
+    const { cert, key } = certificate(directory, 'server');
+    const [port = 0] = await freePorts(1);
+    const files = [`-tls-cert-file=${cert}`, `-tls-key-file=${key}`, '-tls-auth-clients=no'];
+    const flags = [`-tls-port=${port}`, ...files];
+    const env = { HELIOS_RAFT_PEERS: peerList(places) };
+    // The other member never comes.
+    const node = new Daemon(places[0]!, [...memberFlags(places[0]!), ...flags], { env });
+    cluster = new Cluster(directory, [node]);
+    await node.start();
+    const tls = { rejectUnauthorized: false };
+    const client = opened(new Redis(port, '127.0.0.1', { enableReadyCheck: false, tls }));
+    expect(await client.ping()).toBe('PONG');
+    expect(await client.info('persistence')).toContain('loading:1');
+  },
+);

@@ -67,7 +67,7 @@ async function nothingFailed(): Promise<void> {
   expect(await judge(cluster.ports[0]!, tally)).toEqual({ lost: [], doubled: [] });
 }
 
-it('a secret is changed under load without a failed command', async () => {
+it('the secret rotates under load without a failed command', async () => {
   const fileOf = (id: string, directory = cluster.directory) => join(directory, `${id}.secret`);
   await start(3, (id, directory) => {
     writeFileSync(fileOf(id, directory), 'the first secret\n');
@@ -82,7 +82,7 @@ it('a secret is changed under load without a failed command', async () => {
   expect(await newcomer(['-cluster-secret=the second secret'])).toContain('is a learner');
 });
 
-describe.skipIf(!hasPrograms('openssl'))('certificates of an own authority', () => {
+describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', () => {
   let authority: Certificate;
 
   function flags(id: string, directory: string, signer = authority): string[] {
@@ -101,14 +101,14 @@ describe.skipIf(!hasPrograms('openssl'))('certificates of an own authority', () 
     }),
   );
 
-  it('of another authority are refused', async () => {
+  it('are rejected if another CA issued them', async () => {
     const { directory } = cluster;
     const other = certificate(directory, 'other-authority');
     expect(await newcomer(flags('node-4', directory, other))).toContain(UNTRUSTED);
     expect(await newcomer(flags('node-4', directory))).toContain('is a learner');
   });
 
-  it('make members known to each other, also after they were renewed under load', async () => {
+  it('authenticate members, even after renewal under load', async () => {
     const leader = await cluster.leader();
     await voters(leader, 3);
     const keys = async () =>

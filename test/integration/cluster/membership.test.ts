@@ -83,7 +83,7 @@ describe('nodes without peers', () => {
   });
 });
 
-it('a node with the password of the cluster is added, though it has written that itself', async () => {
+it('a node can be added if it has stored only the same password as the cluster', async () => {
   const password = ['-requirepass=pw'];
   cluster = await Cluster.prepare([[], []], password);
   const [one, two] = cluster.daemons as [Daemon, Daemon];
@@ -105,7 +105,7 @@ it('a node with the password of the cluster is added, though it has written that
   await eventually('it has the data', async () => (await at(two, 'GET kept')) === '1');
 });
 
-it('a node that cannot serve clients ends before others hear of it', async () => {
+it('a node that cannot serve clients exits before contacting its peers', async () => {
   cluster = await Cluster.prepare([[], [1, 2]]);
   const [one, two] = cluster.daemons as [Daemon, Daemon];
   await one.start();
@@ -114,7 +114,7 @@ it('a node that cannot serve clients ends before others hear of it', async () =>
   expect(await raft(one, 'LISTPEERS')).not.toContain('node-2');
 });
 
-it('members that wait for one that serves alone name the command that helps', async () => {
+it('members waiting for a standalone node suggest the command that fixes it', async () => {
   cluster = await Cluster.prepare([[], [1, 2]]);
   const [one, two] = cluster.daemons as [Daemon, Daemon];
   await one.start();
@@ -137,7 +137,7 @@ it('refuse SAVE before they are in a cluster', async () => {
   expect(await ask(daemon.port, 'PING')).toBe('PONG');
 });
 
-it('two nodes that name a third join its cluster, also when that one had no peers', async () => {
+it('two nodes join the cluster of a peer they list, even if it lists no peers', async () => {
   cluster = await Cluster.prepare([[], ALL, ALL]);
   const [one, two, three] = cluster.daemons as [Daemon, Daemon, Daemon];
   await one.start();

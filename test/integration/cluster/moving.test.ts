@@ -89,7 +89,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     await Promise.all([old.kill(), next.kill(), cluster.stop()]);
   });
 
-  it('loses and doubles no write', async () => {
+  it('loses and duplicates no write', async () => {
     await old.client.set('soon', '1', 'PX', 90_000_000);
     const writer = new Writer([old.port]);
     const leader = await cluster.leader();
@@ -154,7 +154,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     expect(Number(await next.client.get('counter'))).toBe(writer.acknowledged);
   });
 
-  it('renews the file that backup scripts copy', async () => {
+  it('refreshes the file that backup scripts copy', async () => {
     const { port } = cluster.daemons.find(({ running }) => running)!;
     const before = await ask(port, 'LASTSAVE');
     expect(await ask(port, 'BGSAVE')).toBe('Background saving started');
@@ -172,7 +172,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     expect(counter).toBe(await ask(port, 'GET counter'));
   });
 
-  it('goes on with replicas after a failover, with the same data', async () => {
+  it('keeps replicas in sync after a failover', async () => {
     const leader = await cluster.startAll();
     const [follower] = cluster.others(leader) as [typeof leader];
     await Promise.all(cluster.ports.map((port) => ask(port, 'CLIENT UNPAUSE')));

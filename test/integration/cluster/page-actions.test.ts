@@ -306,7 +306,7 @@ it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
   expect(await seen?.(last)).toEqual(change);
 });
 
-it('a user who may only read sees as much with helios-cli', async () => {
+it('a read-only user sees the same information with helios-cli', async () => {
   const id = await addJob();
   for (const words of [
     ['status'],

@@ -59,7 +59,7 @@ function health({ port }: Daemon): Promise<string | null> {
 }
 
 describe('three members', () => {
-  it('all change their password when it is changed at one, and keep it', async () => {
+  it('replicate and persist a password change made on one member', async () => {
     cluster = await Cluster.start(3, ['-snapshot-min-interval=0s']);
     const { daemons } = cluster;
     const [one, two, three] = daemons as [Daemon, Daemon, Daemon];
@@ -96,7 +96,7 @@ describe('three members', () => {
     }
   });
 
-  it('ask for the password before they know the state of the cluster again', async () => {
+  it('require the password after a restart, before they have caught up', async () => {
     cluster = await Cluster.start(3);
     const { daemons } = cluster;
     const [one] = daemons as [Daemon];
@@ -115,7 +115,7 @@ describe('three members', () => {
     expect(await health(one)).toMatch(/LOADING|CLUSTERDOWN/);
   });
 
-  it('begin with the password of their configuration, which counts for nothing later', async () => {
+  it('use the configured password only as the initial password', async () => {
     const peers = [1, 2, 3];
     const env = { HELIOS_REQUIREPASS: 'configured-secret' };
     cluster = await Cluster.prepare([peers, peers, peers], [], { env });
@@ -139,7 +139,7 @@ describe('three members', () => {
 });
 
 describe('a secret', () => {
-  it('can be in a file, which SIGHUP reads again', async () => {
+  it('can be read from a file, which SIGHUP reloads', async () => {
     const file = join(directory, 'password');
     writeFileSync(file, 'from file\n');
     daemon = await startAlone(join(directory, 'data'), [`-requirepass-file=${file}`]);
@@ -154,7 +154,7 @@ describe('a secret', () => {
     expect(await connect(port, 'from file').get('a')).toBe('1');
   });
 
-  it('that was given as a flag is not in the list of processes', async () => {
+  it('passed as a flag is hidden from the process list', async () => {
     const flags = ['-requirepass=hush-hush', '-requirepass', 'hush-hush'];
     daemon = await startAlone(join(directory, 'data'), flags);
     const line = readFileSync(`/proc/${daemon.pid}/cmdline`, 'latin1');
@@ -163,7 +163,7 @@ describe('a secret', () => {
     expect(daemon.output).not.toContain('hush');
   });
 
-  it('is in no message about the configuration', () => {
+  it('never appears in configuration messages', () => {
     const bad = join(directory, 'bad');
     writeFileSync(bad, 'hush\nhush\n');
     mkdirSync(join(directory, 'empty'));

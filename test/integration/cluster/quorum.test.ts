@@ -23,7 +23,7 @@ function connect(port: number): Redis {
   return client;
 }
 
-describe('a node without a majority', () => {
+describe('a node without a quorum', () => {
   beforeAll(async () => {
     cluster = await Cluster.start(3);
   });
@@ -78,7 +78,7 @@ describe('three nodes', () => {
   });
   afterAll(() => cluster?.stop());
 
-  it('lose no update to a key that clients of all of them WATCH', async () => {
+  it('lose no update to a key that clients WATCH on every node', async () => {
     let wins = 0;
     let losses = 0;
     const contend = async (port: number): Promise<void> => {
@@ -101,7 +101,7 @@ describe('three nodes', () => {
     expect(new Set(await cluster.digests()).size).toBe(1);
   });
 
-  it('expire a key at the same place of the log, and it stays expired after a restart', async () => {
+  it('expire a key at the same log index, and it stays expired after a restart', async () => {
     const client = connect((await cluster.leader()).port);
     const names = Array.from({ length: 20 }, (_, i) => `short:${i}`);
     for (const [i, name] of names.entries()) await client.set(name, 'x', 'PX', 100 + i * 20);

@@ -30,7 +30,7 @@ function allSay(what: RegExp, daemon: Daemon, metricsPort: number): Promise<true
   });
 }
 
-it('a node is ready exactly while there is a majority', async () => {
+it('a node is ready if and only if there is a quorum', async () => {
   const directory = temporaryDirectory();
   const places = await freePlaces(directory, 3);
   const [metricsPort = 0] = await freePorts(1);

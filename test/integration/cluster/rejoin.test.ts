@@ -61,7 +61,7 @@ describe('three members', () => {
     ['a damaged log', damageLog, 'appendonlydir.discarded'],
     ['a damaged term and vote', damageVotes, 'raft/damaged-leveldb'],
     ['a term and vote that were set aside as damaged', setVotesAside, 'raft/damaged-leveldb'],
-  ] as const)('admit a member again that has %s', async (_, harm, kept) => {
+  ] as const)('readmit a member that has %s', async (_, harm, kept) => {
     await voters(cluster.daemons[0]!, 3);
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader) as [Daemon, Daemon];

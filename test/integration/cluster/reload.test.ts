@@ -43,7 +43,7 @@ it('SIGHUP changes the log level and the election timeout', async () => {
   expect(await setting('raft-election-timeout')).toContain('1000');
 });
 
-it('over HTTP it tells what has changed, and what another value takes', async () => {
+it('an HTTP reload reports what changed, and what other changes require', async () => {
   const same = 'raft: { election_timeout: 1s }';
   const others = 'write_timeout: 7s, log_segment_size: 32mb, maxmemory: 100mb';
   write(`${same}, ${others}`, 'log_level: debug');
@@ -59,7 +59,7 @@ it('over HTTP it tells what has changed, and what another value takes', async ()
   await eventually('it is written', async () => (await setting('maxmemory')).includes('104857600'));
 });
 
-it('nothing changes if anything is wrong', async () => {
+it('an invalid configuration changes nothing', async () => {
   write('write_timeout: 9s, raft: { election_timeout: 1ms }');
   const { status, body } = await reload();
   expect(status).toBe(409);

@@ -60,7 +60,7 @@ it('all nodes can be killed at once, with and without a snapshot', async () => {
   }
 });
 
-it('a member that was away catches up by snapshot, or by log when little is missing', async () => {
+it('a returning member catches up by snapshot, or from the log if the gap is small', async () => {
   cluster = await Cluster.start(3, [
     '-snapshot-interval-cmds=200',
     '-snapshot-min-interval=0s',

@@ -51,7 +51,7 @@ async function metric(line: string, at = nodes[0]): Promise<number> {
   return Number(found?.slice(line.length));
 }
 
-it('a job that one node took is leased at another and acknowledged at the third', async () => {
+it('a job can be enqueued, leased and acknowledged on three different nodes', async () => {
   const payload = { to: 'user@example.com', subject: 'Hello' };
   const id = await enqueue('emails', { payload, priority: 7, delay_ms: 0, max_retries: 3 });
   expect(id).toMatch(/^[0-9a-f-]{36}$/);
@@ -70,7 +70,7 @@ it('a job that one node took is leased at another and acknowledged at the third'
   expect(body).toMatchObject({ queues: [{ name: 'emails', totals: { acked: 1 } }] });
 });
 
-it('jobs come by priority, and those of the same by age', async () => {
+it('jobs are leased by priority, then by age', async () => {
   for (const [payload, priority] of Object.entries([2, 9, 5, 9])) {
     await enqueue('order', { payload, priority });
   }
@@ -78,7 +78,7 @@ it('jobs come by priority, and those of the same by age', async () => {
   expect(jobs.map(({ payload }) => payload)).toEqual(['1', '3', '2', '0']);
 });
 
-it('a delayed job holds up no other, and ends a wait when it is due', async () => {
+it('a delayed job blocks no other job, and wakes a long poll when due', async () => {
   await enqueue('delayed', { payload: 'later', priority: 9, delay_ms: 300 });
   await enqueue('delayed', { payload: 'now', priority: 1 });
   expect(await lease('delayed', { max_jobs: 2 })).toMatchObject([{ payload: 'now' }]);
@@ -86,7 +86,7 @@ it('a delayed job holds up no other, and ends a wait when it is due', async () =
   expect(later).toMatchObject([{ payload: 'later' }]);
 });
 
-it('a job whose lease has ended goes to somebody else, unless it was extended', async () => {
+it('a job is redelivered when its lease expires, unless the lease was extended', async () => {
   await enqueue('expiring', { payload: 1 });
   const [first] = await lease('expiring', { visibility_ms: 50 });
   const [second] = await lease('expiring', { wait_ms: 20_000, visibility_ms: 20_000 });
@@ -100,7 +100,7 @@ it('a job whose lease has ended goes to somebody else, unless it was extended', 
   await post('/v1/ack', proof(second!));
 });
 
-it('a job that fails too often is dead; dead jobs are listed, tried again and deleted', async () => {
+it('a job that keeps failing is dead-lettered, and can be listed, retried and deleted', async () => {
   const id = await enqueue('failing', { payload: 1, max_retries: 2 });
   for (const reason of ['first', 'no such host']) {
     const [job] = await lease('failing', { wait_ms: 20_000 });
@@ -119,7 +119,7 @@ it('a job that fails too often is dead; dead jobs are listed, tried again and de
   expect(await stats('failing')).toMatchObject({ ready: 0, inflight: 0, dlq: 0 });
 });
 
-it('jobs with the same idempotency key are one, also from several nodes at once', async () => {
+it('jobs are deduplicated by idempotency key, even across nodes', async () => {
   const job = { payload: 1, idempotency_key: 'order-7' };
   const ids = await Promise.all(nodes.map((node) => enqueue('once', job, node)));
   expect(new Set(ids).size).toBe(1);
@@ -141,7 +141,7 @@ it('beyond the rate limit jobs are refused with 429 and counted', async () => {
   await eventually('all nodes count them', async () => (await metric(refused, nodes[2])) === 50);
 });
 
-it('a batch is one request, and tells of each job', async () => {
+it('a batch takes one request and returns a result per job', async () => {
   const jobs = Array.from({ length: 300 }, (_, payload) => ({ payload }));
   const { jobs: added } = (await post('/v1/queues/batch/enqueue_batch', { jobs })) as {
     jobs: readonly { job_id: string }[];
@@ -153,7 +153,7 @@ it('a batch is one request, and tells of each job', async () => {
   expect(results.filter(Boolean)).toHaveLength(300);
 });
 
-it('a job can be looked at and cancelled, and a queue paused', async () => {
+it('a job can be inspected and cancelled, and a queue paused', async () => {
   const id = await enqueue('looked-at', { payload: 'x', headers: { trace: '1' } });
   const at = `/v1/queues/looked-at/jobs/${id}`;
   expect((await http(nodes[1], 'GET', at)).body).toMatchObject({
@@ -168,7 +168,7 @@ it('a job can be looked at and cancelled, and a queue paused', async () => {
   expect(await http(nodes[2], 'GET', at)).toMatchObject({ status: 404 });
 });
 
-it('the metrics of RivetQ tell of three nodes and one leader', async () => {
+it('RivetQ metrics report three nodes and one leader', async () => {
   const of = (name: string): Promise<number[]> =>
     Promise.all(nodes.map((node) => metric(name, node)));
   expect(await of('rivetq_cluster_nodes')).toEqual([3, 3, 3]);
@@ -198,7 +198,7 @@ it('no acknowledged job is lost or comes back when the leader or all nodes are k
   expect((await http(nodes[1], 'GET', '/v1/queues/limited/rate_limit')).body).toEqual(limit);
 });
 
-it('a node without a majority refuses jobs, and takes them again when there is one', async () => {
+it('a node rejects jobs without a quorum, and accepts them once it is restored', async () => {
   const [alone, ...others] = nodes;
   await Promise.all(others.map((node) => node.kill()));
   const job = { payload: 1 };

@@ -49,7 +49,7 @@ async function endAll(daemons: readonly Daemon[]): Promise<string> {
   return [...marks][0]!;
 }
 
-it('is skipped by the members that are told to, and ends the others', async () => {
+it('is skipped by members with the flag, and crashes the others', async () => {
   cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
   first = [...cluster.daemons];
   const client = strictClient(cluster.ports[0]!);
@@ -81,7 +81,7 @@ it('is skipped by the members that are told to, and ends the others', async () =
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-it('is in no log any more after a snapshot, so that neither members nor new nodes need the flag', async () => {
+it('is compacted away by a snapshot, so no node needs the flag afterwards', async () => {
   cluster = await Cluster.prepare([[1, 2], [1, 2], []], [], { command: FAULT_DAEMON });
   const founders = cluster.daemons.slice(0, 2);
   await Promise.all(founders.map((daemon) => daemon.start()));

@@ -31,7 +31,7 @@ it('a node without a majority stops on SHUTDOWN SAVE, without a snapshot, and on
   expect(leader.output).toMatch(/Stopped/);
 });
 
-it('in the middle of a snapshot it is broken off on SIGTERM, and finished on SHUTDOWN SAVE', async () => {
+it('a running snapshot is aborted on SIGTERM, and completed on SHUTDOWN SAVE', async () => {
   const written = /Snapshot written \[index \d+/g;
   cluster = await Cluster.start(1);
   const [daemon] = cluster.daemons as [Daemon];

@@ -72,7 +72,7 @@ async function publish(port: number, acknowledged: string[], isOver: () => boole
   client.close();
 }
 
-test('messages are neither lost nor doubled when the leader is killed', async () => {
+test('messages are neither lost nor duplicated when the leader is killed', async () => {
   const leader = await cluster.leader();
   const stream = new Stream();
   const { ports } = cluster;
@@ -104,7 +104,7 @@ test('messages are neither lost nor doubled when the leader is killed', async ()
   expect(acknowledged.filter((message) => !received.includes(message))).toEqual([]);
 });
 
-test('a node that is cut off lets its subscribers go', async () => {
+test('a partitioned node disconnects its subscribers', async () => {
   const [one, other] = cluster.daemons.filter(({ running }) => running);
   expect(await ask(one!.port, 'CONFIG SET helios-write-timeout-ms 300')).toBe('OK');
   const subscriber = new Subscriber(one!.port, new Stream());

@@ -90,7 +90,7 @@ it.skipIf(!hasPrograms('systemd-notify', 'python3'))(
   },
 );
 
-it('the configuration on the page is one for three nodes and the programs that use them', () => {
+it('the documented configuration is valid for three nodes and their client programs', () => {
   const home = join(directory, 'etc');
   mkdirSync(home);
   const written = (name: string, text: string): string => {

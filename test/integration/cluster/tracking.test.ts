@@ -18,7 +18,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-it('a client is told of an acknowledged write before its node answers it again', async () => {
+it('a client gets the invalidation for an acknowledged write before its next reply', async () => {
   const leader = await cluster.leader();
   const [near, far] = cluster.others(leader);
   const cache = new RawClient(near!.port).lines('HELLO 3', 'CLIENT TRACKING ON');

@@ -28,7 +28,7 @@ function connect({ port }: Daemon, username: string): Redis {
   return client;
 }
 
-it('members stay equal while users are narrowed and deleted under load', async () => {
+it('members stay consistent while users are restricted and deleted under load', async () => {
   cluster = await Cluster.start(3);
   const { daemons } = cluster;
   const [one, two, three] = daemons as [Daemon, Daemon, Daemon];
@@ -70,7 +70,7 @@ it('members stay equal while users are narrowed and deleted under load', async (
   await cluster.digests();
 });
 
-it('a member that lost its disk gets the users in a snapshot, and has them when it goes on alone', async () => {
+it('a wiped member gets the users from a snapshot, and keeps them when run standalone', async () => {
   cluster = await Cluster.start(3, [
     '-snapshot-interval-cmds=20',
     '-snapshot-min-interval=0s',

@@ -217,7 +217,7 @@ describe('files of a stopped node', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('let a daemon start, or end with one line that says why', async () => {
+  it('either let the daemon start, or make it exit with a one-line reason', async () => {
     const random = new RandomSource('fuzz-disk daemons');
     const wrong: string[] = [];
     let starts = 0;

@@ -118,7 +118,7 @@ function lengthOnly(bytes: number): Buffer {
 }
 
 describe('a connection without a key', () => {
-  it('is closed whatever it sends, also in the middle of the handshake', async () => {
+  it('is closed whatever it sends, even in the middle of the handshake', async () => {
     await repeat(async () => {
       const client = new RawClient(target.raftPort);
       open.push(client);
@@ -150,7 +150,7 @@ describe('a connection before its greeting', () => {
     expect(await large.closes()).toBe(true);
   });
 
-  it('is closed when it sends nothing, also when there are 200', async () => {
+  it('is closed if it stays silent, even with 200 such connections', async () => {
     const clients = Array.from({ length: 200 }, () => connect());
     await Promise.all(clients.map((client) => client.deliver(Buffer.from([9]))));
     const ends = await Promise.all(clients.map((client) => client.closes()));
@@ -216,7 +216,7 @@ describe('a connection of a member', () => {
     expect(await more.closes()).toBe(true);
   });
 
-  it('survives frames that are cut short', async () => {
+  it('survives truncated frames', async () => {
     const whole = Buffer.concat(encodeRaft(heartbeat(1)));
     for (let at = 0; at < whole.length; at += 3) {
       const client = await greeted();

@@ -94,7 +94,7 @@ function connectionsAt(port: number): number {
   return open.filter(([, address]) => address!.endsWith(local)).length;
 }
 
-describe.skipIf(!CAN_RUN)('a stranger', () => {
+describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', () => {
   it('sends random bytes and damaged commands', async () => {
     const commands = ['AUTH x', 'HELLO 3 AUTH default x', 'GET a', 'RAFT.READY', 'RESET', 'PING'];
     await repeat(async () => {
@@ -136,11 +136,11 @@ describe.skipIf(!CAN_RUN)('a stranger', () => {
     });
   });
 
-  it('runs out of time for a handshake', async () => {
+  it('lets its handshake time out', async () => {
     expect(await silent.closes()).toBe(true);
   });
 
-  it('begins more handshakes than are allowed, and those in between are served', async () => {
+  it('exceeds the handshake limit while other clients connect', async () => {
     const sockets: Socket[] = [];
     while (sockets.length < 1500) {
       sockets.push(connect(tlsPort, '127.0.0.1').on('error', () => {}));

@@ -63,7 +63,7 @@ async function greetAs(member: Daemon, to: Daemon, kind: LinkKind, holder?: Daem
   });
 }
 
-it('a node at the address of a member that is down cannot tell the others that they were removed', async () => {
+it("an impostor at a stopped member's address cannot announce removals", async () => {
   const leader = await cluster.leader();
   const [victim] = cluster.others(leader) as [Daemon];
   await victim.kill();
@@ -89,7 +89,7 @@ it('a node at the address of a member that is down cannot tell the others that t
   await cluster.leader();
 });
 
-it('a node that asks another one to join cannot pass for a member', async () => {
+it('a node that sends a join invitation cannot impersonate a member', async () => {
   const leader = await cluster.leader();
   const [other] = cluster.others(leader) as [Daemon];
   const before = await raftInfo(other.port);
@@ -99,7 +99,7 @@ it('a node that asks another one to join cannot pass for a member', async () => 
   });
 });
 
-it('a removed member that kept its data cannot come back as another one', async () => {
+it('a removed member that kept its data cannot rejoin under another identity', async () => {
   const leader = await cluster.leader();
   const [removed, other] = cluster.others(leader) as [Daemon, Daemon];
   expect(await raft(leader, `REMOVEPEER ${removed.id}`)).toBe('OK');

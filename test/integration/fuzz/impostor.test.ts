@@ -104,7 +104,7 @@ class Wiretap {
   }
 }
 
-it('a capture between members shows no id, key or value', async () => {
+it('captured peer traffic reveals no ID, key or value', async () => {
   cluster = await Cluster.prepare([
     [1, 2],
     [1, 2],
@@ -161,7 +161,7 @@ describe('three members without a secret', () => {
     expect(await ask(leader.port, 'SET after 1')).toBe('OK');
   });
 
-  it('need the operator for a new disk', async () => {
+  it('require an operator to readmit a member with a new disk', async () => {
     const leader = await cluster.leader();
     const [victim] = cluster.others(leader) as [Daemon];
     await ask(leader.port, 'SET kept 1');
@@ -177,7 +177,7 @@ describe('three members without a secret', () => {
     expect(readFileSync(join(victim.dataDir, 'raft/member.key'), 'utf8')).toContain('PRIVATE KEY');
   });
 
-  it('readmit one that lost its disk and its address at the new one', async () => {
+  it('readmit a wiped member at a new address', async () => {
     const leader = await cluster.leader();
     const [victim] = cluster.others(leader) as [Daemon];
     await victim.kill();
@@ -194,7 +194,7 @@ describe('three members without a secret', () => {
     expect(await ask(leader.port, 'RAFT.LISTPEERS')).toContain(`:${again.raftPort} `);
   });
 
-  it('readmit one that lost only its key with its data', async () => {
+  it('readmit a member that lost only its key, keeping its data', async () => {
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader) as [Daemon, Daemon];
     const file = join(victim.dataDir, 'raft/member.key');

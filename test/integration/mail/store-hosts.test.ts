@@ -10,7 +10,7 @@ afterEach(() => {
   dns = null;
 });
 
-it('the server that names the hosts also tells their addresses', async () => {
+it('resolves host addresses with the DNS server that listed the hosts', async () => {
   dns = await DnsServer.start({
     'valkey.service.consul': {
       srv: [

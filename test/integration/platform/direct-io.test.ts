@@ -57,7 +57,7 @@ describe('a connection', () => {
     expect((await textOf(client)) === `${sent}last`).toBe(true);
   });
 
-  it('goes on at once after the client has read everything', async () => {
+  it('resumes as soon as the client has read everything', async () => {
     const { client, connection } = await connected();
     for (let round = 0; round < 3; round++) {
       let size = 0;
@@ -72,7 +72,7 @@ describe('a connection', () => {
     }
   });
 
-  it('counts what the system has not taken, from the first text on', async () => {
+  it('counts bytes that the kernel has not accepted, from the first write', async () => {
     const { client, connection } = await connected();
     const write = vi.spyOn(Socket.prototype, 'write');
     while (connection.pendingBytes === 0) connection.write('x'.repeat(10_000));
@@ -82,7 +82,7 @@ describe('a connection', () => {
     client.resume();
   });
 
-  it('ends when the client goes away with output unread', async () => {
+  it('closes when the client disconnects with output unread', async () => {
     const { client, connection } = await connected();
     const closed = new Promise((resolve) => connection.onClose(resolve));
     connection.onData(() => {});
@@ -160,7 +160,7 @@ it('a connection with TLS delivers nothing while it is paused, and all of it lat
   expect(early).toBe(0);
 });
 
-describe('a socket without the private parts', () => {
+describe("a socket without Node's internal APIs", () => {
   it('is read and written as a stream', () => {
     const socket = new Socket();
     const chunks: Buffer[] = [];

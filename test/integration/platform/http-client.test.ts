@@ -6,7 +6,7 @@ import { type HttpHandler, listenHttp } from '../../../src/platform/http.js';
 import { httpRequest, resolveTargets } from '../../../src/platform/http-client.js';
 import { DnsServer } from '../../harness/dns-server.js';
 
-it('the name of a service stands for all places in its SRV records', async () => {
+it('resolves a service name to all targets of its SRV records', async () => {
   const service = '_http._tcp.helios.example';
   const dns = await DnsServer.start({
     [service]: {

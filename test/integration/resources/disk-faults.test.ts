@@ -35,7 +35,7 @@ function ended(daemon: Daemon): Promise<true> {
 it.each([
   ['fail-sync', 'fdatasync'],
   ['fail-write', 'write'],
-])('a disk error ends the process with one line: %s', async (command, operation) => {
+])('a disk error exits the process with a one-line message: %s', async (command, operation) => {
   const cluster = await start(1);
   const [daemon] = cluster.daemons as [Daemon];
   const client = connect(daemon);
@@ -50,7 +50,7 @@ it.each([
   await cluster.stop(/E_DISK/);
 });
 
-it('a key that a node without others has shown as expired does not come back', async () => {
+it('a key that a single node has reported as expired does not reappear', async () => {
   const cluster = await start(1);
   const [daemon] = cluster.daemons as [Daemon];
   const holder = connect(daemon);
@@ -109,7 +109,7 @@ describe('three members', () => {
     expect(await judge(leader.port, tally)).toEqual({ lost: [], doubled: [] });
   });
 
-  it('have another leader while the disk of the leader is stalled', async () => {
+  it("fail over while the leader's disk is stalled", async () => {
     await whole();
     const client = connect(one);
     await playFault(leader, 'stall');
@@ -140,7 +140,7 @@ describe('three members', () => {
     expect((await raftInfo(leader.port)).raft_term).toBe(term);
   });
 
-  it('go on when a disk error ends a snapshot, and the next one works', async () => {
+  it('survive a disk error during a snapshot, and the next snapshot succeeds', async () => {
     await whole();
     const client = connect(leader);
     await playFault(leader, 'fail-snapshot');
@@ -155,7 +155,7 @@ describe('three members', () => {
     expect(leader.running).toBe(true);
   });
 
-  it('have another leader while the disk of the leader is full', async () => {
+  it("fail over while the leader's disk is full", async () => {
     await whole();
     const client = connect(one);
     await playFault(leader, 'full');

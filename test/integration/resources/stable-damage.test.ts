@@ -155,7 +155,7 @@ describe('every file of LevelDB', () => {
     60_000,
   );
 
-  it('damaged without the seal gives a state or a clear error', async () => {
+  it('either opens or fails clearly when corrupted without the seal', async () => {
     expect(await tryAll(image, false)).toEqual([]);
   });
 });

@@ -37,7 +37,7 @@ afterAll(async () => {
 
 const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'shards');
 
-it('adds a group and evens out', async () => {
+it('adds a shard and rebalances', async () => {
   const { out: alone } = await at(first, 'shards');
   expect(alone).toMatch(/^The cluster is not sharded\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s);
   expect((await at(second, 'shards')).out).toBe('The cluster is not sharded.');
@@ -69,7 +69,7 @@ it('accepts and completes the legacy names', async () => {
   expect(out).toContain("groups) words='list add even move empty ");
 });
 
-it('has the queues of both groups over HTTP, at any node', async () => {
+it('serves the queues of both shards over HTTP on any node', async () => {
   const queues = ['a', 'b', 'c', 'd'];
   for (const queue of queues) {
     const added = await http(first, 'POST', `/v1/queues/${queue}/enqueue`, { payload: queue });
@@ -87,7 +87,7 @@ it('has the queues of both groups over HTTP, at any node', async () => {
   expect(await jsonAt<object[]>(first, 'jobs')).toHaveLength(queues.length);
 });
 
-it('has the same users, functions and settings in both groups, and passes messages on', async () => {
+it('shares users, functions and settings between shards, and forwards messages', async () => {
   const subscriber = new Redis(second.port, '127.0.0.1');
   const received = new Promise((resolve) => subscriber.once('message', (...all) => resolve(all)));
   await subscriber.subscribe('news');
@@ -110,7 +110,7 @@ it('has the same users, functions and settings in both groups, and passes messag
   expect(await ask(second.port, 'FUNCTION FLUSH')).toBe('OK');
 });
 
-it('empties a group and removes it', async () => {
+it('drains and removes a shard', async () => {
   const before = await shown();
   const [, other] = before;
   const tooEarly = await at(first, 'shards', 'remove', other!.id);
@@ -123,14 +123,14 @@ it('empties a group and removes it', async () => {
   expect(await ask(first.port, 'DBSIZE')).toBe(String(keys));
 });
 
-it('says what it does not know', async () => {
+it('reports unknown arguments', async () => {
   const { code, error } = await at(first, 'shards', 'move', '0-99', 'nobody');
   expect(error).toBe('helios-cli: there is no shard nobody; "shards" lists them');
   expect(code).toBe(1);
   expect((await at(first, 'shards', 'move', '5-2', 'x')).error).toContain('invalid slots');
 });
 
-it('lists the groups and ends their moves while one is away', async () => {
+it('lists shards and ends their migrations while one shard is down', async () => {
   const address = `127.0.0.1:${second.port}`;
   const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: that node belongs to this shard/);

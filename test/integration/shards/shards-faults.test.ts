@@ -30,7 +30,7 @@ const owners = (key: string): Promise<string[]> => valuesAt([first, second, thir
 const move = (slots: number | string, to: Daemon): ReturnType<typeof at> =>
   at(first, 'groups', 'move', String(slots), addressOf(to));
 
-it('groups that are added get the users from before', async () => {
+it('new shards receive the existing users', async () => {
   for (const { port } of [second, third]) {
     await eventually('it', async () => (await ask(port, 'ACL USERS')).includes('early'), 10_000);
   }
@@ -42,7 +42,7 @@ it('a wrong address adds nothing', async () => {
   expect(await jsonAt(first, 'groups')).toHaveLength(3);
 });
 
-it('of two operators who move the same slots to different groups one is refused', async () => {
+it('rejects one of two concurrent migrations of the same slots to different shards', async () => {
   const key = keyIn(1, 99);
   await ask(first.port, `SET ${key} value`);
   const ends = await Promise.all([move('1-99', second), move('1-99', third)]);
@@ -54,7 +54,7 @@ it('of two operators who move the same slots to different groups one is refused'
   ]);
 });
 
-it('a key of 30 MB moves', async () => {
+it('migrates a 30 MB key', async () => {
   const key = keyIn(100, 199);
   await call(first, ['SET', key, `${'x'.repeat(30_000_000)}end`]);
   expect((await move(keySlot(key), third)).out).toBe('1 slot moved.');
@@ -74,7 +74,7 @@ it('slots stay while the disk of the target is full, and move when it has room',
   expect(await owners(key)).toEqual(['MOVED', 'meanwhile', 'MOVED']);
 });
 
-it('a node with an old map sends clients to one that knows better', async () => {
+it('a node with a stale slot map redirects clients to a node with a newer map', async () => {
   const key = keyIn(300, 399);
   await ask(first.port, `SET ${key} value`);
   third.pause();
@@ -88,7 +88,7 @@ it('a node with an old map sends clients to one that knows better', async () => 
   expect(reply).toBe('value');
 });
 
-it('all groups forget one that is removed, whichever is asked', async () => {
+it('all shards forget a removed shard, whichever shard gets the request', async () => {
   expect((await at(third, 'groups', 'empty', addressOf(third))).code).toBe(0);
   expect((await at(third, 'groups', 'remove', addressOf(third))).error).toBe('');
   const counts = [first, second, third].map(async (node) => {

@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all(groups.map((group) => group.stop())));
 
-it('queues are spread over the groups, and outlive the leader of each', async () => {
+it('queues are spread across shards, and survive a failover in each', async () => {
   const nodes = groups.flatMap(({ daemons }) => daemons);
   const holders = new Set<string>();
   for (const queue of QUEUES) {

@@ -62,7 +62,7 @@ async function expectOwners(
   }
 }
 
-it('a restored group gets the slots that its former one had in the end', async () => {
+it('a restored shard gets the slots that its predecessor last owned', async () => {
   await at(first, 'groups', 'move', '100-199', addressOf(second));
   await at(first, 'groups', 'move', '9000', addressOf(first));
   await ask(first.port, 'ACL SETUSER later on');
@@ -92,7 +92,7 @@ it('a restored group gets the slots that its former one had in the end', async (
   await eventually('its end', async () => (await ask(second.port, 'ACL USERS')) === 'default');
 });
 
-it('all groups come back from their backups', async () => {
+it('restores all shards from their backups', async () => {
   await Promise.all([first.kill(), second.kill()]);
   const [one, other] = await Promise.all([
     restored('one', backups[0]!),
@@ -109,7 +109,7 @@ it('all groups come back from their backups', async () => {
   expect(await valuesAt([one, other], HIGH)).toEqual(['MOVED', 'high']);
 });
 
-it('two of three groups come back from their backups', async () => {
+it('restores two of three shards from their backups', async () => {
   const third = await nodes.start('third');
   await at(first, 'groups', 'add', addressOf(third));
   await at(first, 'groups', 'move', '100-199', addressOf(third));
@@ -147,7 +147,7 @@ it('a backup fails if slots move meanwhile', async () => {
   expect(failed.out).toContain('Slots migrated during the backup');
 });
 
-it('the slots of a group without a backup go to another one, without their keys', async () => {
+it('reassigns the slots of a shard without a backup, without their keys', async () => {
   expect((await at(first, 'groups', 'claim', '8192-16383', '--force')).error).toContain('serves');
   await second.kill();
   const { error } = await at(first, 'groups', 'remove', ids[1]!);
@@ -157,7 +157,7 @@ it('the slots of a group without a backup go to another one, without their keys'
   expect(await ask(first.port, `MGET ${LOW} ${HIGH}`)).toBe('low,');
 });
 
-it('the backup of one group can be read beside the groups, which notice nothing', async () => {
+it("one shard's backup can be opened without affecting the live shards", async () => {
   const list = await cli(['backup', 'list', '--from', join(nodes.directory, 'backups')]);
   for (const id of ids) expect(list.out).toContain(id.slice(0, 8));
   const copy = await restored('copy', backups[0]!, '--alone');

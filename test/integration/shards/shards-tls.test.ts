@@ -61,7 +61,7 @@ describe.skipIf(!CAN_RUN)('helios-cli with TLS', () => {
     expect((await withTls('listpeers')).out).toContain(`resp=127.0.0.1:${ports[1]}`);
   });
 
-  it('adds a group, evens out, and asks each group', async () => {
+  it('adds a shard, rebalances, and queries each shard', async () => {
     const at = `127.0.0.1:${ports[2]}`;
     expect((await withTls('groups', 'add', at)).out).toMatch(/ was added\./);
     expect((await withTls('groups', 'even')).out).toBe('8,192 slots moved.');

@@ -43,7 +43,7 @@ async function still(): Promise<void> {
   });
 }
 
-it('clients in Cluster mode notice nothing of moves, whoever dies', async () => {
+it('slot migrations are invisible to Cluster clients, whichever node dies', async () => {
   const [first] = source.ports as [number];
   const [other] = target.ports as [number];
   for (let i = 0; i < KEYS; i++) await client.set(`large:${i}`, VALUE);

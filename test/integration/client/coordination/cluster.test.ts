@@ -62,7 +62,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     return store.setTime(now);
   };
 
-  it('tells its members who joins, leads, fails and leaves', async () => {
+  it('notifies members of joins, leader changes, failures and departures', async () => {
     const [a, events] = await join('a');
     const seen = (): string[] => events.splice(0);
     expect(seen()).toEqual(['nodeJoined a', 'leaderChanged a 1', 'stateChanged healthy']);
@@ -97,7 +97,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect([a.view.leader, a.view.state]).toEqual([null, 'rebalancing']);
   });
 
-  it('gives a leader that was away a new term, and a node that was started again', async () => {
+  it('assigns a new term to a returning leader and to a restarted node', async () => {
     const [a] = await join('a');
     await pass(5_000);
     await a.announce('active');
@@ -110,7 +110,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect((await lookAtCluster(store, PREFIX)).leader?.term).toBe(3);
   });
 
-  it('gives no term twice after the store has lost its data', async () => {
+  it('never reuses a term after the store loses its data', async () => {
     const [a] = await join('a');
     await store.redis.flushall();
     await store.setTime(now);
@@ -124,7 +124,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect([a.term, b.term]).toEqual([null, 3]);
   });
 
-  it('ends the lease of a dead leader in time if the clock of the store goes back', async () => {
+  it("expires a dead leader's lease on time if the store clock goes back", async () => {
     const [a] = await join('a');
     const [b] = await join('b');
     await pass(-3_600_000);
@@ -147,7 +147,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect([b.view.state, b.view.leader]).toEqual(['degraded', null]);
   });
 
-  it('is gone after it has left, also if it changes the configuration', async () => {
+  it('does not re-register a departed member that changes the configuration', async () => {
     const [a] = await join('a');
     await a.leave();
     await a.configure({ limit: 1 });
@@ -155,7 +155,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect((await lookAtCluster(store, PREFIX)).nodes).toEqual([]);
   });
 
-  it('runs work while it leads, again if that fails, and ends it at once', async () => {
+  it('runs a task while leader, restarts it on failure, and cancels it promptly', async () => {
     const [a] = await join('a');
     const runs: [number, AbortSignal][] = [];
     const end = a.lead(async (term, signal) => {
@@ -193,7 +193,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect([a, b, late].map((one) => one.configuration)).toEqual(Array(3).fill({ limit: 5 }));
   });
 
-  it('tells a node what is wanted of it', async () => {
+  it('notifies a node of its requested state', async () => {
     const told: string[] = [];
     const [a] = await join('a', { onWanted: (state: string) => told.push(state) });
     await wantState(store, PREFIX, 'a', 'maintenance');
@@ -203,7 +203,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(told).toEqual(['active', 'maintenance', 'active']);
   });
 
-  it('lists those that failed or are out of service until somebody removes them', async () => {
+  it('lists failed and out-of-service nodes until they are removed', async () => {
     const [a] = await join('a');
     const [b] = await join('b');
     const states = async (): Promise<unknown[]> =>
@@ -276,7 +276,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect((await locks.acquire('x', 60_000))!.token).toBeGreaterThan(lock!.token);
   });
 
-  it('of two nodes that compare and swap, one wins; increments count once', async () => {
+  it('only one concurrent compare-and-swap wins, and increments apply once', async () => {
     const [{ shared }] = await join('a');
     const [{ shared: others }] = await join('b');
     store.losesReply = () => true;
@@ -292,7 +292,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(await store.redis.pttl('test:{cluster}:value:k')).toBeGreaterThan(50_000);
   });
 
-  it('refuses values and options that nobody can mean', async () => {
+  it('rejects invalid values and options', async () => {
     const [{ shared }] = await join('a');
     const set = (value: unknown, options = {}): Promise<void> =>
       shared.set('k', value as string, options);
@@ -313,7 +313,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     );
   });
 
-  it('tells who watches a value what it is and becomes', async () => {
+  it('sends watchers the current value and later changes', async () => {
     const [{ shared }] = await join('a');
     const seen: (string | null)[] = [];
     const other = new SharedState(store, PREFIX, null, systemClock);
@@ -332,7 +332,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(seen).toHaveLength(2);
   });
 
-  it('goes on when another program has overwritten its keys', async () => {
+  it('recovers after another program overwrites its keys', async () => {
     const [a] = await join('a');
     for (const name of ['nodes', 'leader', 'config', 'wanted', 'clock']) {
       await store.redis.del(`test:{cluster}:${name}`);
@@ -347,7 +347,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
   });
 });
 
-it('a cluster whose store is frozen knows it, and does not lead', async () => {
+it('a member detects a frozen store and stops leading', async () => {
   const server = await SERVERS[0]![1]();
   const { store } = server;
   const errors: unknown[] = [];

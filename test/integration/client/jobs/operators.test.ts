@@ -29,7 +29,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
   const ids = async (from: JobQueue, place: 'ready' | 'delayed' | 'leased'): Promise<string[]> =>
     (await from.admin.briefs(place)).map(({ id }) => id).sort();
 
-  it('sees jobs without their payloads, and those whose time has come as ready', async () => {
+  it('lists jobs without payloads, and sees due jobs as ready', async () => {
     await queue.enqueue({ id: 'small', payload: { a: ',"headers":{' }, headers: { at: '1' } });
     await queue.enqueue({ id: 'large', payload: `é${'x'.repeat(5_000)}`, priority: 1, group: 'g' });
     await queue.enqueue({ id: 'later', payload: 3, delayMs: 500 });
@@ -46,7 +46,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect((await queue.admin.stats()).ready).toBe(3);
   });
 
-  it('learns since when the oldest job waits, whatever its group and priority', async () => {
+  it('sees the age of the oldest waiting job across groups and priorities', async () => {
     expect(await queue.admin.oldest()).toBeNull();
     const at = async (time: number, more: object): Promise<void> => {
       const clock = { now: () => time };
@@ -59,7 +59,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await queue.admin.oldest()).toBe(1_000);
   });
 
-  it('moves jobs to another queue as they are, but none that somebody works on', async () => {
+  it('moves jobs unchanged to another queue, except leased jobs', async () => {
     const payload = new JsonText('12345678901234567890');
     await queue.enqueue({ id: 'one', payload, headers: { a: 'b' }, priority: 7, attempts: 5 });
     await queue.parts.put('parts', 0, Buffer.from([1, 2]), 60_000);
@@ -82,7 +82,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await other.parts.get('parts', 0)).toEqual(Buffer.from([1, 2]));
   });
 
-  it('keeps what the other queue does not take', async () => {
+  it('keeps jobs that the target queue rejects', async () => {
     await other.admin.limit('enqueue', { rate: { capacity: 1, perSecond: 0.001 } });
     for (const id of ['1', '2']) await queue.enqueue({ id, payload: id });
     await expect(moveJobs(queue, other, ['1', '2'])).rejects.toThrow('1 job stays in a');
@@ -91,7 +91,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect([left.ready, left.held, moved.ready]).toEqual([1, 0, 1]);
   });
 
-  it('changes all jobs of a place, also more than fit into a step', async () => {
+  it('bulk-updates all jobs in a state, across several batches', async () => {
     const jobs = Array.from({ length: 1_200 }, (_, at) => ({ payload: at, delayMs: 60_000 }));
     await Promise.all(jobs.map((job) => queue.enqueue(job)));
     expect(await queue.admin.eachIn('delayed', (some) => queue.admin.runNow(some))).toBe(1_200);
@@ -114,7 +114,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await queue.lease()).toHaveLength(1);
   });
 
-  it('sees who works on a queue', async () => {
+  it('lists the workers of a queue', async () => {
     const presence = queue.presence('worker "1"');
     presence.took('job-1', 60_000);
     presence.took('job-2', 60_000);

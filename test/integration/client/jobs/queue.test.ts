@@ -56,7 +56,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     return keys.filter((key) => !usual.test(key)).sort();
   };
 
-  it('gives jobs by priority and age, with all that was said of them', async () => {
+  it('leases jobs by priority and age, with all their attributes', async () => {
     await add('low', { priority: 2 });
     await add('first', { priority: 9, headers: { from: 'test' }, attempts: 7, group: 'a.example' });
     await add({ text: 'zwei\n"Wörter"' }, { priority: 5 });
@@ -83,7 +83,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('serves workers that ask in the same turn in one step, each with jobs of its own', async () => {
+  it('batches lease requests from one event loop turn, giving each worker distinct jobs', async () => {
     for (let i = 0; i < 5; i++) await add(i);
     let steps = 0;
     store.onStep = () => steps++;
@@ -106,7 +106,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await payloads()).toEqual(['later']);
   });
 
-  it('adds a job once for its idempotency key and its id', async () => {
+  it('deduplicates jobs by idempotency key and by ID', async () => {
     const ids = await Promise.all([1, 2].map((n) => add(n, { idempotencyKey: 'k' })));
     expect(ids[1]).toBe(ids[0]);
     expect(await add(3, { idempotencyKey: 'k', id: 'other' })).toBe(ids[0]);
@@ -121,7 +121,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await payloads()).toEqual([]);
   });
 
-  it('gives a job again after its lease, and refuses the holder from then on', async () => {
+  it('redelivers a job after its lease expires, and rejects the previous holder', async () => {
     await add('job');
     const old = await only();
     await pass(LEASE_MS);
@@ -148,7 +148,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await counts()).toBe('0 ready, 0 delayed, 1 leased, 0 dead');
   });
 
-  it('keeps a lease that is extended, and no other of the same step', async () => {
+  it('extends one lease without extending the others in its batch', async () => {
     await add('job');
     await add('other');
     const [job] = await lease();
@@ -161,7 +161,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('goes on with the leases of a former version', async () => {
+  it('honors leases created by an older version', async () => {
     const key = (name: string): string => `helios:jobs:{emails}:${name}`;
     await queue.admin.limit('groups', { concurrency: 2 });
     for (const id of ['a', 'b', 'c']) await add(id, { id, group: 'g' });
@@ -194,7 +194,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     ]);
   });
 
-  it('varies the delay by a tenth, and has a longest one', async () => {
+  it('adds 10% jitter to the backoff, and caps it', async () => {
     const delayOf = async (random: number, tries: number): Promise<number> => {
       const slow = new JobQueue(store, 'slow', {
         random: () => random,
@@ -215,7 +215,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     ]);
   });
 
-  it('does not count an attempt that was released, and gives the job its place again', async () => {
+  it("does not count a released attempt, and restores the job's position", async () => {
     await add('a');
     await add('b');
     const [a] = await lease(1);
@@ -224,7 +224,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await lease()).toMatchObject([{ payload: 'a', tries: 0 }, { payload: 'b' }]);
   });
 
-  it('gives back the jobs whose data the store has not sent', async () => {
+  it('releases jobs whose payload the store did not return', async () => {
     // Shorter ones come with the lease.
     const long = 'a'.repeat(2_000);
     await add(long);
@@ -273,7 +273,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('goes through thousands of jobs without their payloads', async () => {
+  it('iterates over thousands of jobs without their payloads', async () => {
     const payload = { name: 'job', text: 'x'.repeat(200) };
     await Promise.all(Array.from({ length: 2_000 }, (_, n) => add(payload, { id: `job-${n}` })));
     const [leased] = await lease(1);
@@ -293,7 +293,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await queue.admin.beginnings(['job-7', 'x'], 13)).toEqual(['{"name":"job"', '']);
   });
 
-  it('lets groups take turns', async () => {
+  it('serves groups round-robin', async () => {
     for (let n = 0; n < 5; n++) await add(`many ${n}`, { group: 'many' });
     await add('few 0', { group: 'few' });
     await add('few 1', { group: 'few' });
@@ -312,7 +312,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     ]);
   });
 
-  it('holds back a group at its limits, and no other', async () => {
+  it('throttles only the group that is at its limit', async () => {
     await queue.admin.limit('groups', { concurrency: 2 });
     await queue.admin.limit({ group: 'free' }, { concurrency: 100 });
     for (let n = 0; n < 4; n++) {
@@ -332,7 +332,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await queue.admin.limits({ group: 'slow' })).toBeNull();
   });
 
-  it('keeps to rates, also if the clock is set back', async () => {
+  it('enforces rate limits, even if the clock is set back', async () => {
     await queue.admin.limit({ group: 'g' }, { rate: { capacity: 3, perSecond: 2 } });
     for (let n = 0; n < 20; n++) await add(n, { group: 'g' });
     await add('other');
@@ -355,7 +355,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await work()).toEqual([8]);
   });
 
-  it('limits the whole queue, and what is added to it', async () => {
+  it('applies queue-wide limits to leasing and adding jobs', async () => {
     await queue.admin.limit('queue', { concurrency: 2 });
     await queue.admin.limit('enqueue', { rate: { capacity: 4, perSecond: 10 } });
     const results = await Promise.allSettled([1, 2, 3, 4, 5, 6].map((n) => add(n)));
@@ -374,7 +374,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await payloads()).toEqual([3]);
   });
 
-  it('keeps small data with the state of a job, and large data in a key of their own', async () => {
+  it('stores small payloads inline and large payloads in a separate key', async () => {
     const key = 'helios:jobs:{emails}:job:a';
     const small = 'é';
     const large = 'é'.repeat(600);
@@ -391,7 +391,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('is paused for programs of former versions, which would not find the data', async () => {
+  it('appears paused to older versions, which cannot find the payloads', async () => {
     await add('a');
     expect(await store.redis.hexists('helios:jobs:{emails}:settings', 'paused')).toBe(1);
     expect((await queue.admin.stats()).paused).toBe(false);
@@ -428,7 +428,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('sets damaged jobs aside and goes on', async () => {
+  it('quarantines corrupt jobs and continues', async () => {
     const told: string[] = [];
     queue = new JobQueue(store, 'emails', { onDamage: (id) => told.push(id) });
     for (const id of ['no-data', 'odd-data']) await add('x'.repeat(1_000), { id });
@@ -457,7 +457,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await store.redis.zscore('helios:jobs:{emails}:leased', 'former')).toBeNull();
   });
 
-  it('sets keys aside that others have overwritten, and finds its jobs again', async () => {
+  it('quarantines overwritten keys and recovers its jobs', async () => {
     const told: string[] = [];
     queue = new JobQueue(store, 'emails', { onDamage: (key) => told.push(key) });
     const key = (name: string): string => `helios:jobs:{emails}:${name}`;
@@ -479,7 +479,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect((await payloads()).sort()).toEqual(['a', 'b', 'leased']);
   });
 
-  it('refuses what is not valid', async () => {
+  it('rejects invalid arguments', async () => {
     const deep: unknown = JSON.parse(`${'['.repeat(100_000)}${']'.repeat(100_000)}`);
     const wrong: Partial<NewJob>[] = [
       { payload: undefined },

@@ -218,7 +218,7 @@ describe.each(SERVERS)('random steps on %s', (_, start) => {
   });
   afterAll(() => server.close());
 
-  it(`do what the model does (HELIOS_FUZZ_SEED=${SEED})`, async () => {
+  it(`match the model (HELIOS_FUZZ_SEED=${SEED})`, async () => {
     await new Trial(server).run();
   });
 });

@@ -14,7 +14,7 @@ interface Sum {
   readonly numbers: readonly number[];
 }
 
-describe.each(SERVERS)('those who wait on %s', (_, start) => {
+describe.each(SERVERS)('job results on %s', (_, start) => {
   let server: TestServer;
   let queue: JobQueue<Sum, number>;
   let other: JobQueue<Sum, number>;
@@ -33,7 +33,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     };
   });
 
-  it('know the types of payloads and results', () => {
+  it('payloads and results are typed', () => {
     expectTypeOf(queue.result).returns.resolves.toEqualTypeOf<number>();
     expectTypeOf(queue.lease).returns.resolves.toEqualTypeOf<Job<Sum>[]>();
     expectTypeOf(queue.admin.get).returns.resolves.toEqualTypeOf<JobInfo<Sum> | null>();
@@ -57,7 +57,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     return keys.filter((key) => !usual.test(key));
   };
 
-  it('get what handlers return, before and after the end', async () => {
+  it("callers get the handler's result, whether they wait before or after completion", async () => {
     const worker = new JobWorker(other, ({ payload }) => {
       if (payload.numbers.length === 0) throw new Error('nothing to add');
       return payload.numbers.reduce((sum, each) => sum + each);
@@ -71,7 +71,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     await worker.stop();
   });
 
-  it('learn of progress, of a time limit, of the deletion, and of a result that is not kept', async () => {
+  it('callers are notified of progress, timeout, deletion and an unretained result', async () => {
     const payload = { numbers: [1] };
     const id = await queue.enqueue({ payload, keepResult: true });
     const job = await next();
@@ -99,7 +99,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('get large results, and a reason for what is no JSON', async () => {
+  it('callers get large results, and an error for a result that is not JSON', async () => {
     const texts = new JobQueue<string, unknown>(server.store, 'q');
     const results: Readonly<Record<string, unknown>> = {
       large: 'x'.repeat(100_000),
@@ -124,7 +124,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     texts.close();
   });
 
-  it('hear events by name and in order, and jobs cost nothing afterwards', async () => {
+  it('listeners get named events in order, with no overhead after they unsubscribe', async () => {
     const stop = new AbortController();
     const all: JobEvent<number>[] = [];
     const events = queue.events.read({ signal: stop.signal });
@@ -159,7 +159,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     expect(queue.events.listenerCount('completed')).toBe(0);
   });
 
-  describe('with children', () => {
+  describe('parent jobs', () => {
     const payload = { numbers: [] };
     const children = ['a', 'b'].map((id) => ({ id, payload, attempts: 1 }));
     const places = async (): Promise<string> => {
@@ -172,7 +172,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
       return job.id;
     };
 
-    it('begin when these are done, and get their results', async () => {
+    it('start when their children complete, and get the results', async () => {
       const deep = { id: 'c', payload, children, keepResult: true };
       await queue.enqueue({ id: 'parent', payload, children: [deep] });
       expect(await places()).toBe('held ready ready');
@@ -188,7 +188,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
       expect(await leftovers()).toEqual(['helios:jobs:{q}:result:c']);
     });
 
-    it('die with the first one, and go on when it is done after all', async () => {
+    it('fail with the first dead child, and resume if it later completes', async () => {
       await queue.enqueue({ id: 'parent', payload, children, keepResult: true });
       const result = queue.result('parent').catch((error: Error) => error.message);
       await other.nack(await next(), { reason: 'no' });
@@ -200,7 +200,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
       expect((await next()).id).toBe('parent');
     });
 
-    it('begin without one that died or was deleted, if they may', async () => {
+    it('can be allowed to start despite a dead or deleted child', async () => {
       await queue.enqueue({ id: 'parent', payload, children, evenIfChildrenDie: true });
       await other.nack(await next(), { reason: 'no' });
       await queue.cancel('b');
@@ -213,7 +213,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
       expect(await leftovers()).toEqual([]);
     });
 
-    it('are added once, however often that is repeated', async () => {
+    it('are added idempotently', async () => {
       const family = { id: 'parent', payload, children };
       await queue.enqueue(family);
       await finish(1);
@@ -225,7 +225,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     });
   });
 
-  it('change and cancel only jobs that wait', async () => {
+  it('only waiting jobs can be updated or cancelled', async () => {
     const payload = { numbers: [1] };
     const ids = ['a', 'b', 'c', 'd'];
     expect(await queue.enqueueAll(ids.map((id) => ({ id, payload, headers: { id } })))).toEqual(
@@ -248,7 +248,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     expect((await queue.admin.list('delayed')).map(({ id }) => id)).toEqual(['a']);
   });
 
-  it('add all jobs or none, also if there are more than the limit ever allows', async () => {
+  it('a batch is added atomically, even if it exceeds the whole limit', async () => {
     await queue.admin.limit('enqueue', { rate: { capacity: 2, perSecond: 0.01 } });
     const three = [1, 2, 3].map((number) => ({ payload: { numbers: [number] } }));
     expect(await queue.enqueueAll(three)).toHaveLength(3);

@@ -39,7 +39,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
       return clients.split('cmd=bzpopmin').length > count;
     });
 
-  it('learn of new, delayed, returned and released jobs while they wait', async () => {
+  it('wake up for new, delayed, returned and released jobs', async () => {
     const first = queue.lease(WAIT);
     await waiting(1);
     await other.enqueue({ payload: 'new' });
@@ -61,7 +61,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(await payloads(freed)).toEqual([2]);
   });
 
-  it('get a job of their own process in the step that adds it, and nobody else looks', async () => {
+  it('lease a job from their own process as it is added, without waking other workers', async () => {
     const elsewhere = other.lease(WAIT);
     await waiting(1);
     const own = queue.lease(WAIT);
@@ -76,7 +76,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(steps).toEqual(['jobs_hand_over', 'jobs_enqueue', 'jobs_lease']);
   });
 
-  it('are all woken, in one process or in several, also for the jobs of one that died', async () => {
+  it("are all woken, across processes, including for a dead worker's jobs", async () => {
     const leases = [queue, queue, other, other].map((each) =>
       each.lease({ ...WAIT, leaseMs: 60_000 }),
     );
@@ -91,7 +91,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(await payloads(queue.lease(WAIT))).toEqual(['left']);
   });
 
-  it('stop waiting when they are told to', async () => {
+  it('stop waiting when cancelled', async () => {
     const stop = new AbortController();
     const leased = queue.lease({ ...WAIT, signal: stop.signal });
     await waiting(1);
@@ -103,7 +103,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(await closed).toEqual([]);
   });
 
-  it('do jobs, record failures, and give back what they cannot finish', async () => {
+  it('process jobs, record failures, and release unfinished jobs', async () => {
     const done: unknown[] = [];
     const errors: unknown[] = [];
     const worker = new JobWorker(
@@ -132,7 +132,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(errors.map(String)).toEqual(['Error: cannot do this']);
   });
 
-  it('take what a handler returns for the end of the job, unless it is left', async () => {
+  it('complete a job when its handler returns, unless the handler leaves it', async () => {
     const handler = ({ payload }: Job): unknown => {
       if (payload === 'thrown') throw new Error('at once');
       return payload === 'left' ? LEFT : payload;
@@ -170,7 +170,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     own.close();
   });
 
-  it('may do many jobs that listen for the stop', async () => {
+  it('can run many jobs that listen for the abort signal', async () => {
     const warnings: Error[] = [];
     const warned = (warning: Error): void => void warnings.push(warning);
     process.on('warning', warned);
@@ -185,7 +185,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
   });
 });
 
-it('a queue whose store is away gives up in time', async () => {
+it('a queue times out while its store is unavailable', async () => {
   const redis = new Redis(1, '127.0.0.1', { retryStrategy: () => 60_000 });
   redis.on('error', () => undefined);
   const queue = new JobQueue(new RedisJobStore(redis), 'q', { timeoutMs: 100 });
@@ -206,7 +206,7 @@ it('a queue whose store is away gives up in time', async () => {
   redis.disconnect();
 });
 
-it('the default delays outlast an hour', async () => {
+it('the default retry delays add up to more than an hour', async () => {
   const server = await SERVERS[0]![1]();
   let now = 1_700_000_000_000;
   await server.store.setTime(now);

@@ -46,7 +46,7 @@ next_hop: { dns: ["${dns.address}"] }`,
   return (await lists.refusal(client))?.message ?? null;
 }
 
-it('refuse a client whom enough of them have', async () => {
+it('reject a client that is on enough lists', async () => {
   const text = '5.7.1 Service unavailable; Client host [192.0.2.9] blocked using';
   expect(await ask('bad.test')).toBe(`${text} bad.test`);
   expect(await ask('bad.test, worse.test*2')).toBe(`${text} worse.test; sent 250 spam`);
@@ -59,7 +59,7 @@ it('refuse a client whom enough of them have', async () => {
   expect(await ask('bad.test', '192.0.2.8')).toBe(null);
 });
 
-it('without an answer, or with one for everybody, let mail pass', async () => {
+it('fail open if they do not answer or list every address', async () => {
   const log: LogLine[] = [];
   expect(await ask('error.test, sold.test, broken.test, dead.test', '192.0.2.9', 1, log)).toBe(
     null,
@@ -93,4 +93,4 @@ it.each([
   'x.test=127.0.0',
   'x.test=127.0.0.[9..2]',
   'x.test*a',
-])('%j is none', (text) => expect(dnsZone.parse(text)).toBeInstanceOf(InvalidValue));
+])('%j is not a valid zone', (text) => expect(dnsZone.parse(text)).toBeInstanceOf(InvalidValue));

@@ -7,7 +7,7 @@ import { ClientConnection } from '../../../../src/mail/proxy/client-connection.j
 import { replyOf } from '../../../../src/mail/proxy/reply.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 
-it('gives up a client that reads no replies', async () => {
+it('disconnects a client that reads no replies', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect((server.address() as { port: number }).port, '127.0.0.1');

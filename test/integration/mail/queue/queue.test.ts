@@ -55,7 +55,7 @@ function storeAt(
   });
 }
 
-it('a store that is frozen is logged once for each reason, in words of an operator', async () => {
+it('logs a frozen store once per cause, in plain language', async () => {
   const frozen = createServer(() => {}).listen(0, '127.0.0.1');
   await once(frozen, 'listening');
   const { port } = frozen.address() as AddressInfo;
@@ -70,7 +70,7 @@ it('a store that is frozen is logged once for each reason, in words of an operat
   expect(lines.map(({ reason }) => reason)).toEqual(['no answer in time']);
 });
 
-it('many can wait for a store that is down, without a warning', async () => {
+it('many callers can wait for an unavailable store without a warning', async () => {
   const warnings: Error[] = [];
   const note = (warning: Error): void => void warnings.push(warning);
   process.on('warning', note);
@@ -147,7 +147,7 @@ describe('MailQueue', () => {
     expect(await bodyOf(await one())).toEqual(Buffer.concat([BODY, BODY]));
   });
 
-  it('lists nothing while there is nothing', async () => {
+  it('lists nothing for an empty queue', async () => {
     const control = new QueueControl(store, 'none:', systemClock);
     expect(await control.list({}, 10)).toEqual({ total: 0, messages: [] });
   });
@@ -173,7 +173,7 @@ describe('MailQueue', () => {
     expect(await redis.keys('t:*job:*')).toEqual([]);
   });
 
-  it('has a job for each destination, which share a large body', async () => {
+  it('creates one job per destination, all sharing a large body', async () => {
     const to = ['a@one', 'b@two', 'c@one', 'd@three'];
     const facts = { ...FACTS, envelope: { ...FACTS.envelope, to } };
     const body = Buffer.alloc(PART_BYTES / 2, 'x');
@@ -193,7 +193,7 @@ describe('MailQueue', () => {
     expect(await redis.keys('t:{bodies}:job:*')).toEqual([]);
   });
 
-  it('divides many recipients of a destination', async () => {
+  it('splits a long recipient list for one destination', async () => {
     const to = Array.from({ length: 250 }, (_, at) => `r${at}@one`);
     await queue.commit('m', { ...FACTS, envelope: { ...FACTS.envelope, to } }, BODY);
     const parts = (await lease()).map((job) => queue.message(job).facts.envelope.to);
@@ -201,7 +201,7 @@ describe('MailQueue', () => {
     expect(parts.flat()).toEqual(to);
   });
 
-  it('finds a body whose jobs ended without deleting it', async () => {
+  it('finds an orphaned body', async () => {
     await queue.putPart('m', 0, BODY);
     await queue.putPart('n', 0, BODY);
     await queue.commit('m', FACTS, 1);

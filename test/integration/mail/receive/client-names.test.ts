@@ -35,11 +35,11 @@ it.each([
   ['192.0.2.10', ''],
   ['127.0.0.1', 'localhost'],
   ['', ''],
-])('%s is %j, if that name has the address', async (client, name) => {
+])('%s resolves to %j with forward confirmation', async (client, name) => {
   expect(await names.nameOf(client)).toBe(name);
 });
 
-it('are asked for again after five minutes', async () => {
+it('are looked up again after five minutes', async () => {
   const count = async (): Promise<number> => {
     await names.nameOf('192.0.2.7');
     return dns.asked.filter((one) => one === '7.2.0.192.in-addr.arpa PTR').length;

@@ -49,7 +49,7 @@ it('each reply has one enhanced code, as EHLO promises', async () => {
   ]);
 });
 
-it('a refused MAIL leaves nothing for the next', async () => {
+it('a rejected MAIL leaves no state for the next transaction', async () => {
   envelopes.length = 0;
   await client.say('MAIL FROM:<early@x.test> SMTPUTF8 ENVID=one');
   expect(await client.say('MAIL FROM:<b@x.test>')).toMatch(/^250 2\.1\.0 /);

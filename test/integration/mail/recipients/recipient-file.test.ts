@@ -50,7 +50,7 @@ describe('a list', () => {
     ['ann@example.org # was eve@example.org'],
     [',,\rann@example.org\r;;'],
     ['team@example.org bob@example.org,\n  ann@example.org, joe@example.net'],
-  ])('has ann in %j', (line) => {
+  ])('finds ann in %j', (line) => {
     const { table, warnings } = readRecipients(`# people\n${line}\n`);
     expect(table.has('ann@example.org')).toBe(true);
     expect(table.has('ANN+news@Example.Org')).toBe(true);
@@ -59,15 +59,18 @@ describe('a list', () => {
     expect(warnings).toEqual([]);
   });
 
-  it.each([['@example.org'], ['example.org OK'], ['@EXAMPLE.ORG\tx']])('has all in %j', (line) => {
-    const { table } = readRecipients(
-      `${line}\nold@example.org REJECT gone\nold2@example.org 550 no`,
-    );
-    expect(table.has('eve@example.org')).toBe(true);
-    expect(table.has('old@example.org')).toBe(false);
-    expect(table.has('old2@example.org')).toBe(false);
-    expect(table.has('eve@below.example.org')).toBe(null);
-  });
+  it.each([['@example.org'], ['example.org OK'], ['@EXAMPLE.ORG\tx']])(
+    'treats %j as a catch-all',
+    (line) => {
+      const { table } = readRecipients(
+        `${line}\nold@example.org REJECT gone\nold2@example.org 550 no`,
+      );
+      expect(table.has('eve@example.org')).toBe(true);
+      expect(table.has('old@example.org')).toBe(false);
+      expect(table.has('old2@example.org')).toBe(false);
+      expect(table.has('eve@below.example.org')).toBe(null);
+    },
+  );
 
   it('names the lines without a recipient', () => {
     const text =
@@ -112,7 +115,7 @@ describe('a list', () => {
     expect(warnings).toMatchObject([{ line: 1 }]);
   });
 
-  it('has names that are not ASCII, however they are written', () => {
+  it('matches non-ASCII names in any equivalent spelling', () => {
     const { table } = readRecipients('jos\u00e9@b\u00fccher.example\nmax@xn--bcher-kva.example\n');
     expect(table.has('JOSE\u0301@xn--bcher-kva.example')).toBe(true);
     expect(table.has('max@B\u00dcCHER.example')).toBe(true);
@@ -136,7 +139,7 @@ describe('a file', () => {
   };
   const many = Array.from({ length: 30 }, (_, at) => `user${at}@example.org\n`);
 
-  it('is read again when it has changed and is no longer being written', () => {
+  it('is reloaded once it has changed and is no longer being written', () => {
     const { path, file } = open('changes', Buffer.from('\ufeffann@example.org\r\n', 'utf16le'));
     expect(file.has('ann@example.org')).toBe(true);
     writeFileSync(path, 'bob@example.org\n');
@@ -147,7 +150,7 @@ describe('a file', () => {
     expect(file.has('bob@example.org')).toBe(true);
   });
 
-  it('counts as it was while it is gone, empty, or ends within a line', () => {
+  it('keeps its previous contents in effect while missing, empty or truncated', () => {
     const { path, file, log } = open('half', 'ann@example.org\n');
     rmSync(path);
     for (let look = 0; look < 3; look += 1) file.look();
@@ -170,7 +173,7 @@ describe('a file', () => {
     expect(file.problem).toBe('');
   });
 
-  it('without an end of its last line is taken when it stays so', () => {
+  it('without a final newline is loaded once it stops changing', () => {
     const { path, file } = open('unended', 'ann@example.org');
     writeFileSync(path, 'bob@example.org');
     for (let look = 0; look < 11; look += 1) file.look();

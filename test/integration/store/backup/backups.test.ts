@@ -102,13 +102,13 @@ afterAll(async () => {
 });
 
 describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
-  it('have the keys as they were before a mistake, and as they are now', async () => {
+  it('restore both the state before a mistake and the latest state', async () => {
     const place = places.get(kind)!;
     expect(await valuesAt(await findBackupCovering(place, before), before)).toEqual(['1', '2']);
     expect(await valuesAt(await findBackupCovering(place, null), null)).toEqual(['new', '']);
   });
 
-  it('lead from one to the next with the digests that the member had', async () => {
+  it('replay from one backup to the next with matching digests', async () => {
     const { backups, broken } = await listBackups(places.get(kind)!);
     expect([backups.length, broken]).toEqual([2, []]);
     const [first, second] = backups as [StoredBackup, StoredBackup];
@@ -120,7 +120,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
     );
   });
 
-  it('say what happened to a key', async () => {
+  it('show the history of a key', async () => {
     const env: Variables = (name) => store.env[name];
     const events = await keyHistory(
       { platform: systemPlatform, env, commands: allCommands },
@@ -133,7 +133,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
     ]);
   });
 
-  it('have nothing of members but public facts', async () => {
+  it('contain only public information about members', async () => {
     const place = places.get(kind)!;
     const key = readFileSync(join(group.nodes[0]!.dataDir, 'raft/member.key'), 'latin1');
     const secret = (JSON.parse(key) as { pem: string }).pem.split('\n')[1]!;
@@ -148,7 +148,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
   });
 });
 
-it('a data directory in use says what happened to a key before its snapshot', async () => {
+it('a live data directory shows the history of a key from before its snapshot', async () => {
   const options = { platform: systemPlatform, env: NO_VARIABLES, commands: allCommands };
   const events = await keyHistory(options, group.nodes[0]!.dataDir, 'b');
   expect(events.map(({ command }) => command)).toEqual([['set', 'b', '2'], ['flushall']]);
@@ -184,7 +184,7 @@ it('the log says when a key and fields of a hash have expired', async () => {
   expect(await happened('stays')).toEqual(['set', 'persist']);
 });
 
-describe('a place', () => {
+describe('a backup target', () => {
   /** A copy of the directory that was changed. */
   async function changed(change: (path: string, folders: string[]) => void): Promise<BackupTarget> {
     const path = join(directory, `changed-${randomBytes(4).toString('hex')}`);
@@ -247,7 +247,7 @@ describe('a place', () => {
     await expect(findBackupCovering(await changed(change), null)).rejects.toThrow(message);
   });
 
-  it('has nothing from before its first backup', async () => {
+  it('cannot restore to a time before its first backup', async () => {
     const moment = { time: Date.UTC(2020, 0) };
     await expect(findBackupCovering(places.get('a directory')!, moment)).rejects.toThrow(
       /^.* begins at entry/,
@@ -270,7 +270,7 @@ describe('a place', () => {
     );
   });
 
-  it('that is full keeps nothing of a backup', async () => {
+  it('that is full keeps no partial backup', async () => {
     const full = new FullDisk();
     const path = join(directory, 'full');
     mkdirSync(path);
@@ -287,7 +287,7 @@ describe('an object store', () => {
   it.each<[string, readonly [number, string], RegExp]>([
     ['is full', [507, 'X'], /refuses s3:.*: it is full, or the quota is used up$/],
     ['knows another time', [403, 'RequestTimeTooSkewed'], /: the clock of this machine is wrong/],
-  ])('that %s keeps nothing of a backup', async (_, failure, message) => {
+  ])('that %s keeps no partial backup', async (_, failure, message) => {
     const kept = names();
     const place = places.get('a bucket')!;
     store.failures.push(failure);
@@ -309,7 +309,7 @@ describe('an object store', () => {
     expect(skipped).toEqual([expect.stringContaining(`${newer.folder} is unreadable`)]);
   });
 
-  it('is asked again when it is busy', async () => {
+  it('is retried when it is busy', async () => {
     store.failures.push([503, 'SlowDown']);
     expect(await places.get('a bucket')!.folders()).toHaveLength(2);
   });

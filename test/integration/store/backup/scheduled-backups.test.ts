@@ -77,7 +77,7 @@ async function areWhole(from: Directory): Promise<number> {
   return backups.length;
 }
 
-it('another member makes them while one cannot reach the place', async () => {
+it('another member takes over while one cannot reach the backup target', async () => {
   const [{ client }] = group.nodes as [TestNode];
   await client.set('a', '0');
   const { node } = (await newest(() => true)).about;
@@ -95,7 +95,7 @@ it('another member makes them while one cannot reach the place', async () => {
   for (const { log } of group.nodes) log.lines.length = 0;
 });
 
-it('another member goes on when the one that makes them ends', async () => {
+it('another member takes over when the member running backups stops', async () => {
   const { client } = group.nodes[0]!;
   await client.set('a', '1');
   const first = await newest(() => true);
@@ -188,7 +188,7 @@ it.each<[string, MemberInfo[], string | null, string[]?]>([
   ],
   ['the first, if none reaches it', [member('a'), member('b', { leader: true })], 'a', ['a', 'b']],
   ['nobody without a leader', [member('a'), member('b')], null],
-])('%s makes them', (_, members, expected, failing = []) => {
+])('%s runs the backups', (_, members, expected, failing = []) => {
   const problems = new Map(failing.map((id) => [id, 'away']));
   expect(backupMember(members, problems)).toBe(expected);
 });

@@ -11,13 +11,16 @@ let group: NodeGroup;
 
 afterEach(() => group.stop());
 
-it.each([1, 3])('hides an expired key before the log does only if alone: %i', async (size) => {
-  group = await NodeGroup.start(size);
-  for (const { client, parts } of group.nodes) {
-    await client.get('k');
-    expect(new ServerPort(parts).safeExpiryTime(parts.time.now()) > 0).toBe(size === 1);
-  }
-});
+it.each([1, 3])(
+  'only a single node hides an expired key before the expiry is logged (nodes: %i)',
+  async (size) => {
+    group = await NodeGroup.start(size);
+    for (const { client, parts } of group.nodes) {
+      await client.get('k');
+      expect(new ServerPort(parts).safeExpiryTime(parts.time.now()) > 0).toBe(size === 1);
+    }
+  },
+);
 
 it('does not wake up for each tick', async () => {
   const timers = new Set<{ readonly ms: number }>();

@@ -35,7 +35,7 @@ async function logged({ log }: TestNode, pattern: RegExp): Promise<string> {
 }
 
 describe('three members with different files', () => {
-  it('have the settings of the first leader, and those of the others are warned', async () => {
+  it("adopt the first leader's settings, and warn where their files differ", async () => {
     group = await NodeGroup.start(3, [], undefined, (id) => OWN[id]!);
     await group.nodes[0]!.client.set('a', '1');
     const maxmemory = await agreed('maxmemory');
@@ -49,7 +49,7 @@ describe('three members with different files', () => {
     }
   });
 
-  it('stay equal when they are changed at each of them under load', async () => {
+  it('stay consistent when settings are changed on each member under load', async () => {
     group = await NodeGroup.start(3, [], undefined, (id) => OWN[id]!);
     let loaded = true;
     const load = group.nodes.map(async ({ client }, at) => {
@@ -73,7 +73,7 @@ describe('three members with different files', () => {
 });
 
 describe('a lone node', () => {
-  it('has the settings it is started with, also at a later start', async () => {
+  it('applies its startup settings on every start', async () => {
     group = await NodeGroup.start(1, ['-maxmemory=100mb']);
     expect(await shown(group.nodes[0]!, 'maxmemory')).toBe(`${100 * 2 ** 20}`);
     expect(await group.nodes[0]!.client.config('SET', 'maxmemory', '5mb')).toBe('OK');

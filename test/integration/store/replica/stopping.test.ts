@@ -28,7 +28,7 @@ async function nodeOnFullDisk() {
   return node!;
 }
 
-it('stops without a snapshot while one waits for room', async () => {
+it('stops without a snapshot while a snapshot waits for disk space', async () => {
   const { client, parts, node, log } = await nodeOnFullDisk();
   await client.bgsave();
   await eventually('the snapshot waits', async () => (parts.space.blocked ? true : null));
@@ -36,7 +36,7 @@ it('stops without a snapshot while one waits for room', async () => {
   expect(log.lines.at(-1)).toMatch(/^Stopped/);
 });
 
-it('stops while a write waits for room, also with a last snapshot', async () => {
+it('stops while a write waits for disk space, even with a final snapshot', async () => {
   const { client, parts, node, log } = await nodeOnFullDisk();
   const waiting = client.set('key', 'not acknowledged').catch(String);
   await eventually('the write waits', async () => (parts.space.blocked ? true : null));

@@ -8,7 +8,7 @@ import { NodeGroup } from './in-process-nodes.js';
 let group: NodeGroup;
 afterEach(() => group?.stop());
 
-it('a write that waits is not given up after a long pause of the node', async () => {
+it('a pending write does not time out because the node was paused', async () => {
   let skipped = 0;
   const clock = { ...systemPlatform.clock, monotonic: () => performance.now() + skipped };
   const platform = { ...systemPlatform, clock };

@@ -39,7 +39,7 @@ async function timeAhead({ client }: TestNode): Promise<number> {
   return Number(seconds) * 1000 + Number(micros) / 1000 - Date.now();
 }
 
-it('a lock neither vanishes nor stays when a member with a wrong clock leads', async () => {
+it('a lock expires on time under a leader with a skewed clock', async () => {
   ahead.set('node-2', HOUR);
   ahead.set('node-3', -HOUR);
   group = await start(3);
@@ -65,7 +65,7 @@ it('a lock neither vanishes nor stays when a member with a wrong clock leads', a
   while ((await client.exists('short:node-1', 'short:node-2', 'short:node-3')) > 0);
 });
 
-it('keys of a lone node live on, and die, when its clock is set', async () => {
+it('keys on a single node expire on time when its clock is changed', async () => {
   group = await start(1);
   const [node] = group.nodes;
   const { client } = node!;
@@ -91,7 +91,7 @@ it('keys of a lone node live on, and die, when its clock is set', async () => {
   }
 });
 
-it('a restart with a clock that is behind goes on from the last entry', async () => {
+it('a node restarted with a slow clock resumes from the time of the last entry', async () => {
   group = await start(1);
   await group.nodes[0]!.client.set('long', 'x', 'PX', 600_000);
   await group.nodes[0]!.client.set('short', 'x', 'PX', 500);

@@ -9,7 +9,7 @@ import { mailConfigOf } from '../../../../harness/settings.js';
 
 const SETTINGS = mailConfigOf('');
 
-describe('the servers of a domain', () => {
+describe('MX lookup', () => {
   let dns: DnsServer;
   beforeEach(async () => {
     dns = await DnsServer.start({
@@ -35,7 +35,7 @@ describe('the servers of a domain', () => {
     return error instanceof SendError ? `${error.code} ${error.message}` : `none: ${String(error)}`;
   };
 
-  it('are its mail exchangers by preference, IPv4 first', async () => {
+  it('orders hosts by preference, IPv4 first', async () => {
     dns.zones['x.test'] = {
       mx: [
         [20, 'two.test'],
@@ -46,7 +46,7 @@ describe('the servers of a domain', () => {
     expect(await find('x.test')).toEqual(expected);
   });
 
-  it('with the same preference are in random order', async () => {
+  it('shuffles hosts of equal preference', async () => {
     dns.zones['x.test'] = {
       mx: [
         [10, 'two.test'],
@@ -64,7 +64,7 @@ describe('the servers of a domain', () => {
     ]);
   });
 
-  it('are not all of one host if there is another', async () => {
+  it('does not fill the result with one host if there are others', async () => {
     const addresses = Array.from({ length: 9 }, (_, at) => `192.0.2.${10 + at}`);
     dns.zones['many.test'] = { addresses };
     const exchangers = ['many.test', 'two.test'].map((name, at) => [at, name] as const);
@@ -72,18 +72,18 @@ describe('the servers of a domain', () => {
     expect((await find('x.test')).at(-1)).toBe('two.test 192.0.2.2');
   });
 
-  it('are its own addresses if it has no mail exchanger', async () => {
+  it("falls back to the domain's address records without an MX record", async () => {
     expect(await find('two.test')).toEqual(['two.test 192.0.2.2']);
   });
 
-  it('are those of the name that the domain is an alias of', async () => {
+  it('follows a CNAME', async () => {
     dns.zones['alias.test'] = { alias: 'two.test' };
     expect(await find('alias.test')).toEqual(['alias.test 192.0.2.2']);
     dns.zones['two.test'] = { mx: [[1, 'three.test']] };
     expect(await find('alias.test')).toEqual(['three.test 192.0.2.3']);
   });
 
-  it('are found for a name in another script', async () => {
+  it('resolves an internationalized domain name', async () => {
     dns.zones['xn--exmple-cua.test'] = { mx: [[1, 'two.test']] };
     expect(await find('EXÄMPLE.test')).toEqual(['two.test 192.0.2.2']);
   });
@@ -91,12 +91,12 @@ describe('the servers of a domain', () => {
   it.each([
     ['[192.0.2.9]', '192.0.2.9'],
     ['[IPv6:2001:db8::9]', '2001:db8::9'],
-  ])('are the address itself in %s', async (domain, address) => {
+  ])('uses the address literal %s directly', async (domain, address) => {
     expect(await find(domain)).toEqual([`${address} ${address}`]);
     expect(dns.asked).toEqual([]);
   });
 
-  it('leave out one without an address, unless it is the only one', async () => {
+  it('skips a host without an address, unless it is the only host', async () => {
     dns.zones['x.test'] = {
       mx: [
         [1, 'bare.test'],
@@ -115,7 +115,7 @@ describe('the servers of a domain', () => {
     expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
   });
 
-  it('end where this node is one of them', async () => {
+  it('returns only hosts that are preferred over this node', async () => {
     const zone = (...names: string[]) => ({
       mx: names.map((name, at) => [at, name] as const),
     });
@@ -129,7 +129,7 @@ describe('the servers of a domain', () => {
     expect(await failure('x.test', 25)).toMatch(/^554 5\.4\.6 /);
   });
 
-  it('are no nodes with the same queue, among which a message would go round', async () => {
+  it('excludes nodes that share the queue, to prevent mail loops', async () => {
     dns.zones['mx2.us.test'] = { addresses: ['192.0.2.8'] };
     const addresses = Array.from({ length: 4 }, (_, at) => `192.0.2.${10 + at}`);
     dns.zones['peer.test'] = { addresses };
@@ -139,7 +139,7 @@ describe('the servers of a domain', () => {
     expect(await find('x.test')).toEqual(['three.test 192.0.2.3']);
   });
 
-  it('are looked for again later if this node is the backup of one that DNS does not find', async () => {
+  it('fails temporarily on a backup MX if the primary does not resolve', async () => {
     const mx = (first: number) => [[first, 'broken.test'] as const, [2, 'mx.us.test'] as const];
     dns.zones['x.test'] = { mx: mx(1) };
     expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
@@ -153,16 +153,16 @@ describe('the servers of a domain', () => {
     ['broken.test', /^0 4\.4\.3 MX of broken\.test: .*SERVFAIL/],
     ['a b', /^550 5\.1\.2 the address has no valid domain$/],
     ['[nowhere]', /^550 5\.1\.2 the address has no valid domain$/],
-  ])('do not exist for %s, and why is told', async (domain, expected) => {
+  ])('fails with a reason for %s', async (domain, expected) => {
     expect(await failure(domain)).toMatch(expected);
   });
 
-  it('are none if the domain says that it takes no mail', async () => {
+  it('returns no hosts for a null MX', async () => {
     dns.zones['x.test'] = { mx: [[0, '.']] };
     expect(await failure('x.test')).toBe('556 5.1.10 x.test accepts no mail (null MX)');
   });
 
-  it('are looked for again later if DNS does not answer', async () => {
+  it('fails temporarily if DNS does not answer', async () => {
     const { address } = dns;
     dns.close();
     const own = { ownNames: () => ['us'], ownPort: () => 0, random: Math.random };

@@ -231,7 +231,7 @@ describe('DANE', () => {
     expect(await send(chain)).toMatch(expected);
   });
 
-  it('counts if all of it is signed', async () => {
+  it('applies only if all records are DNSSEC-signed', async () => {
     dns.zones.tlsa = { tlsa: [byKey], isSigned: true };
     expect(await send('valid')).toMatch(/encrypted/);
     sign('x.test');
@@ -254,7 +254,7 @@ describe('DANE', () => {
     expect(await send('own')).toMatch(NOT_IT);
   });
 
-  it('that cannot be looked up lets mail wait', async () => {
+  it('defers mail if the lookup fails', async () => {
     sign('x.test', 'mx.x.test');
     dns.zones.tlsa = { fails: true };
     expect(await send('valid')).toMatch(/4\.4\.3 TLSA of _\d+\._tcp\.mx\.x\.test: .*SERVFAIL/);
@@ -267,7 +267,7 @@ describe('MTA-STS', () => {
     dns.zones['_mta-sts.x.test'] = { txt: `v=STSv1; id=${id};` };
   };
 
-  it('that is enforced wants a known server with a valid certificate', async () => {
+  it('in enforce mode requires a listed MX with a valid certificate', async () => {
     expect(await send('own')).toMatch(/encrypted/);
     publish('enforce');
     expect(await send('valid')).toMatch(/encrypted/);
@@ -281,7 +281,7 @@ describe('MTA-STS', () => {
     expect(await send('valid')).toMatch(/mx\.x\.test: the MTA-STS policy of x\.test does not list/);
   });
 
-  it('that is tested only tells what it would refuse', async () => {
+  it('in testing mode only reports violations', async () => {
     publish('testing');
     expect(await send('valid')).toMatch(/encrypted/);
     expect(lines).toEqual([]);
@@ -291,7 +291,7 @@ describe('MTA-STS', () => {
     expect(reasons).toEqual([expect.stringMatching(/SELF_SIGNED|self-signed/), 'it has no TLS']);
   });
 
-  it('is known to all nodes, and does not end when somebody hides it', async () => {
+  it('is cached for all nodes, and still applies if the policy is suppressed', async () => {
     publish('enforce');
     await send('valid');
     await send('valid');
@@ -311,7 +311,7 @@ describe('MTA-STS', () => {
     expect(await send('own')).toMatch(/self-signed/);
   });
 
-  it('is nothing but text', async () => {
+  it('accepts only a plain-text policy', async () => {
     publish('enforce');
     web.type = 'text/html';
     expect(await send('own')).toMatch(/encrypted/);
@@ -331,7 +331,7 @@ describe('MTA-STS', () => {
     ['version: STSv1\nmode: enforced\nmx: a.test\nmax_age: 60', null],
     ['version: STSv1\nmode: enforce\nmx: a.test\nmax_age: soon', null],
     ['', null],
-  ])('with the text %j has the servers %j', (text, expected) => {
+  ])('the policy %j lists the MX hosts %j', (text, expected) => {
     expect(parsePolicy(text)?.mx ?? null).toEqual(expected);
   });
 });

@@ -36,7 +36,7 @@ afterAll(() => {
   udp.close();
 });
 
-it('an answer that is too long for UDP comes over TCP', async () => {
+it('retries over TCP if the UDP answer is truncated', async () => {
   await new Promise<void>((resolve) => {
     tcp.listen(0, '127.0.0.1', resolve);
   });

@@ -188,14 +188,14 @@ async function failure(hop: Hop): Promise<{ code: number; text: string }> {
   return { code: error.code, text: error.message };
 }
 
-describe('the error of the next hop', () => {
-  it('is that it refuses connections', async () => {
+describe('a delivery error', () => {
+  it('reports a refused connection', async () => {
     const port = await freePort();
     const text = `127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`;
     expect(await failure({ port })).toEqual({ code: 0, text });
   });
 
-  it('is that its name cannot be resolved', async () => {
+  it('reports an unresolvable hostname', async () => {
     const { code, text } = await failure({ host: 'nosuch.invalid', timeoutMs: 5_000 });
     expect(code).toBe(0);
     expect(text).toMatch(/^nosuch\.invalid:25: .*nosuch\.invalid/);
@@ -205,11 +205,11 @@ describe('the error of the next hop', () => {
   it.each([
     ['a greeting', { '': '' }, /^127\.0\.0\.1:\d+: (?:Greeting never received|Timeout)$/],
     ['an answer', { ...GREETING, MAIL: '' }, /^127\.0\.0\.1:\d+: Timeout$/],
-  ])('is that it does not send %s in time', async (_what, replies, expected) => {
+  ])('reports a timeout waiting for %s', async (_what, replies, expected) => {
     expect((await failure({ port: await serve(replies) })).text).toMatch(expected);
   });
 
-  it('is its certificate', async () => {
+  it('reports an invalid certificate', async () => {
     const { cert, key } = certificate(directory, 'unknown');
     const port = await serveTls({ cert: readFileSync(cert), key: readFileSync(key) });
     const { code, text } = await failure({ port, tls: 'required', timeoutMs: 5_000 });
@@ -217,7 +217,7 @@ describe('the error of the next hop', () => {
     expect(text).toMatch(/self-signed certificate/);
   });
 
-  it('is that it has no TLS if that is required', async () => {
+  it('reports that required TLS is not offered', async () => {
     const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
     expect(await failure({ port, tls: 'required' })).toMatchObject({
       code: 0,
@@ -235,7 +235,7 @@ describe('the error of the next hop', () => {
       554,
       /^554-5\.6\.0 bad 554 5\.6\.0 message$/,
     ],
-  ])('is its reply when it %s', async (_what, replies, code, expected) => {
+  ])('quotes the reply when the server %s', async (_what, replies, code, expected) => {
     const found = await failure({ port: await serve(replies) });
     expect(found.code).toBe(code);
     expect(found.text).toMatch(expected);
@@ -256,18 +256,18 @@ describe('the error of the next hop', () => {
     ],
     ['an endless reply', { MAIL: '250-more\r\n'.repeat(150_000) }, /the reply is too long$/],
     ['no code', { MAIL: 'hello' }, /: no SMTP reply: hello$/],
-  ])('is no reason to give up or to forget the message if it is %s', async (_, replies, text) => {
+  ])('leaves the message to be retried if it is %s', async (_, replies, text) => {
     const error = await failure({ port: await serve({ ...GREETING, ...replies }) });
     expect(error).toEqual({ code: 0, text: expect.stringMatching(text) });
   });
 
-  it('is that it closed the connection', async () => {
+  it('reports a closed connection', async () => {
     const { code, text } = await failure({ port: await serve({ ...GREETING, RCPT: 'close' }) });
     expect(code).toBe(0);
     expect(text).toMatch(/^127\.0\.0\.1:\d+: Connection closed unexpectedly$/);
   });
 
-  it('is not permanent if it only takes no more recipients at once', async () => {
+  it('is temporary if the server reports too many recipients', async () => {
     const replies = ['250 ok', '552 5.5.3 too many', '550 5.1.1 unknown'];
     const port = await serve({ ...GREETING, DATA: '354 go' }, [], replies);
     const result = await nextHop({ port }).send(message('a@x.test', 'b@x.test', 'c@x.test'));
@@ -278,7 +278,7 @@ describe('the error of the next hop', () => {
     });
   });
 
-  it('is permanent if the message is larger than it accepts', async () => {
+  it("is permanent if the message exceeds the server's size limit", async () => {
     const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 SIZE 10' });
     const { code, text } = await failure({ port });
     expect(code).toBe(552);
@@ -288,7 +288,7 @@ describe('the error of the next hop', () => {
   it.each([
     ['the text', { DATA: '354 go', '.': '554 5.7.1 spam' }, '554 5.7.1 spam'],
     ['DATA', { DATA: '451 4.3.0 no' }, '451 4.3.0 no'],
-  ])('is not that of recipients who had their own before %s is refused', async (_, end, text) => {
+  ])('does not replace earlier per-recipient errors when %s is refused', async (_, end, text) => {
     const first = '250-hop\r\n250 PIPELINING';
     const port = await serve({ ...GREETING, EHLO: first, ...end }, [], ['450 4.2.0 later', '250']);
     const { accepted, refused } = await nextHop({ port }).send(message('a@x.test', 'b@x.test'));
@@ -299,7 +299,7 @@ describe('the error of the next hop', () => {
     });
   });
 
-  it('is that of each recipient if it refuses all of them', async () => {
+  it('is reported per recipient if all recipients are rejected', async () => {
     let count = 0;
     const server = new SMTPServer({
       disabledCommands: ['AUTH', 'STARTTLS'],
@@ -363,7 +363,7 @@ describe('a second server', () => {
     expect(await send()).toMatchObject(sent);
   });
 
-  it('is another host rather than another address, and the last one', async () => {
+  it('is preferably a different host, and is the last server tried', async () => {
     const busy = { RCPT: '450 4.2.0 first' };
     const { send, serverAt } = await sendTo([
       ['one', busy],
@@ -378,7 +378,7 @@ describe('a second server', () => {
   it.each([
     ['may have the message', { '.': 'close' }, /Connection closed unexpectedly$/],
     ['refuses it for good', { MAIL: '550 5.7.1 no' }, /^550 5\.7\.1 no$/],
-  ])('is not asked if the first %s', async (_, answers, reason) => {
+  ])('is not tried if the first %s', async (_, answers, reason) => {
     const { send } = await sendTo([
       ['one', answers],
       ['two', {}],
@@ -386,7 +386,7 @@ describe('a second server', () => {
     await expect(send()).rejects.toThrow(reason);
   });
 
-  it('that cannot be reached does not hide what the first said', async () => {
+  it("that is unreachable does not mask the first server's reply", async () => {
     const { send } = await sendTo([
       ['one', { MAIL: '451 4.3.0 later' }],
       ['two', { '': 'close' }],
@@ -395,7 +395,7 @@ describe('a second server', () => {
   });
 });
 
-describe('the time limit', () => {
+describe('the timeout', () => {
   const replies = { ...GREETING, DATA: '354 go' };
 
   it.each<[keyof PhaseLimits, Readonly<Record<string, string>>]>([
@@ -406,7 +406,7 @@ describe('the time limit', () => {
     ['dataMs', { ...replies, DATA: '' }],
     ['blockMs', { ...replies, DATA: READS_NOTHING }],
     ['endMs', { ...replies, '.': '' }],
-  ])('%s is one of its own', async (phase, answers) => {
+  ])('%s is separate from the others', async (phase, answers) => {
     const port = await serve(answers);
     async function* body(): AsyncGenerator<Buffer> {
       const count = phase === 'blockMs' ? 400 : 1;
@@ -417,14 +417,14 @@ describe('the time limit', () => {
     await expect(sending).rejects.toThrow(/: (?:Greeting never received|Timeout)$/);
   });
 
-  it('of the reply to the text is not that of other phases, so that nothing is sent twice', async () => {
+  it('for the reply to the final dot is separate, to avoid duplicate delivery', async () => {
     const port = await serve({ ...replies, '.': `${LATE}250 ok` });
     expect(await nextHop({ port, timeoutMs: 100 }).send(message('b@x.test'))).toMatchObject({
       accepted: ['b@x.test'],
     });
   });
 
-  it('of the greeting is not that of connecting', async () => {
+  it('for the greeting is separate from the connect timeout', async () => {
     const port = await serve({ ...replies, '': `${LATE}220 hop` });
     const hop = nextHop({ port, timeoutMs: 0, limits: { connectMs: 100 } });
     expect(await hop.send(message('b@x.test'))).toMatchObject({ accepted: ['b@x.test'] });
@@ -448,7 +448,7 @@ describe('TLS', () => {
     expect(await replyOf({ ...hop, port, tls })).toMatch(expected);
   });
 
-  it('is not given up if the server offers it and it fails', async () => {
+  it('does not fall back to plaintext if the offered STARTTLS fails', async () => {
     const reason = /\(TLS failed; next_hop\.tls_fallback can allow plaintext\)$/;
     const offer = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
     const ports = [
@@ -571,7 +571,7 @@ describe('a password', () => {
     ['required', false],
     ['opportunistic', false],
     ['none', true],
-  ])('that needs TLS (%s) is not sent without', async (tls, isSent) => {
+  ])('that requires TLS (%s) is never sent in plaintext', async (tls, isSent) => {
     const commands: string[] = [];
     const port = await serve({ ...replies, AUTH: '235 ok' }, commands);
     const hop = nextHop({ port, tls: 'none', login: { ...ANN, tls } });
@@ -580,7 +580,7 @@ describe('a password', () => {
     if (!isSent) expect(result).toMatch(/: no TLS; refusing to send the password in plaintext$/);
   });
 
-  it('is not in the reason if the server repeats what it got', async () => {
+  it('is redacted from the error if the server echoes it', async () => {
     const word = Buffer.from('\0ann\0s3cret').toString('base64');
     const port = await serve({ ...replies, AUTH: `535 5.7.8 no AUTH PLAIN ${word} (s3cret)` });
     const { code, text } = await failure({ port, login: { ...ANN, tls: 'none' } });
@@ -649,7 +649,7 @@ describe('a message', () => {
     ]);
   });
 
-  it('goes without SMTPUTF8 only to addresses that can do without', async () => {
+  it('is sent without SMTPUTF8 only to addresses that do not need it', async () => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, DATA: '354 go' }, commands);
     const result = await nextHop({ port }).send(message('a@exämple.test', 'ü@x.test'));
@@ -672,7 +672,7 @@ describe('a message', () => {
     expect(commands).toContain(`MAIL FROM:<a@x.test>${expected}`);
   });
 
-  it('with a header in UTF-8 only goes to servers that take it', async () => {
+  it('with a UTF-8 header is sent only to servers that support it', async () => {
     const commands: string[] = [];
     const offer = { ...GREETING, EHLO: '250-hop\r\n250 SMTPUTF8', DATA: '354 go' };
     const sent = { ...message('b@x.test'), hasUtf8Header: true };
@@ -695,7 +695,7 @@ describe('a message', () => {
   it.each([
     ['250-hop\r\n250 8BITMIME', '8bit', 'é'],
     ['250 hop', 'quoted-printable', '=C3=A9'],
-  ])('with 8-bit text has after %j the encoding %s', async (offer, encoding, text) => {
+  ])('with 8-bit text, given %j, is encoded as %s', async (offer, encoding, text) => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, EHLO: offer, DATA: '354 go' }, commands);
     async function* body(): AsyncGenerator<Buffer> {

@@ -110,7 +110,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       );
   };
 
-  it('is listed as it is before and after', async () => {
+  it('is listed identically before and after migration', async () => {
     await writeFormerMail(store.redis, Date.now());
     const before = await whole();
     expect(before).toMatchObject([
@@ -141,7 +141,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await takeOver()).toEqual([]);
   });
 
-  it('is neither lost nor doubled if nodes are killed at any moment', async () => {
+  it('is neither lost nor duplicated if nodes are killed at any moment', async () => {
     const readAt = Date.now() - MINUTE;
     await writeFormerMail(store.redis, readAt);
     const before = await whole();
@@ -177,7 +177,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await bodyOf(id)).toBe(body);
   });
 
-  it('is taken over once by nodes that start together', async () => {
+  it('is migrated once by nodes that start concurrently', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
     const before = await whole();
     const logs = await Promise.all([takeOver(), takeOver(), takeOver()]);
@@ -185,7 +185,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await whole()).toEqual(before);
   });
 
-  it('goes to nobody again whom a node of 0.1.0 has delivered it to meanwhile', async () => {
+  it('is not resent to recipients that a 0.1.0 node has delivered to meanwhile', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
     const { large } = FORMER_IDS;
     const facts = await store.redis.hget(`${Q}msg:${large}`, 'facts');
@@ -214,7 +214,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await store.redis.zscore(`${Q}done`, FORMER_IDS.waits)).not.toBeNull();
   });
 
-  it('is found again if nodes of later versions have called it damaged', async () => {
+  it('is recovered if later versions have marked it as corrupt', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
     const { active } = FORMER_IDS;
     await store.redis.zrem(`${Q}leased`, active);
@@ -229,7 +229,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await store.redis.zscore(`${Q}dead`, active)).toBeNull();
   });
 
-  it('can be changed before it is taken over', async () => {
+  it('can be modified before migration', async () => {
     await writeFormerMail(store.redis, Date.now());
     const { waits, large, part, deferred, active } = FORMER_IDS;
     expect(await control.change('hold', [waits, deferred, active])).toEqual([true, true, false]);
@@ -250,7 +250,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await control.change('release', [waits])).toEqual([true]);
   });
 
-  it('does not hold up a lease that a node of 0.1.0 has taken for a message', async () => {
+  it('does not block on a lease that a 0.1.0 node mistook for a message', async () => {
     const jobs = new JobQueue(store, 'q', { prefix: NAMESPACE });
     await jobs.enqueue({ payload: 'x', id: 'extended' });
     await jobs.enqueue({ payload: 'x', id: 'usual' });
@@ -270,7 +270,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     jobs.close();
   });
 
-  it('says that an empty next_hop.host had another meaning', async () => {
+  it('warns that the meaning of an empty next_hop.host has changed', async () => {
     await writeFormerMail(store.redis, Date.now());
     const [, line] = await takeOver(store, '');
     expect(line?.event).toMatch(/set next_hop.host: 127\.0\.0\.1 to keep it$/);

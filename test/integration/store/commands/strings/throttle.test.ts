@@ -27,7 +27,7 @@ describe('CL.THROTTLE', () => {
     expect(throttle(15, 30, 60)).toEqual([0, 16, 0, -1, 32]);
   });
 
-  it('limits at rates above one for each ms', () => {
+  it('enforces rates above one per millisecond', () => {
     const { one, throttle } = subject();
     const passed = () => {
       let count = 0;
@@ -62,7 +62,7 @@ describe('CL.THROTTLE', () => {
     expect(member.read('get', 'k')).toBe('1800000051400000100');
   });
 
-  it('goes on with the state of redis-cell and Dragonfly, and expires with it', () => {
+  it('continues from redis-cell and Dragonfly state, and expires the key', () => {
     const { one, run, throttle } = subject();
     run('set', 'k', `${BigInt(one.now + 5000) * 1_000_000n}`);
     expect(throttle(9, 1, 1)).toEqual([0, 10, 4, -1, 6]);
@@ -94,7 +94,7 @@ describe('CL.THROTTLE', () => {
     expect(member.write('eval', script, '1', 'k')).toEqual([0, 2, 0, -1, 20]);
   });
 
-  it('equals an exact bucket, whatever the numbers', () => {
+  it('matches an exact token bucket for any parameters', () => {
     const rng = new Rng(1);
     const { one, run, throttle } = subject();
     let compared = 0;

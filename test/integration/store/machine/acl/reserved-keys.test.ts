@@ -26,13 +26,13 @@ describe('a key of the mail proxies', () => {
     [MAIL, true, false],
     [['~*', '+@all', '-flushall'], true, true],
     [[...RULES.user, '(~helios:* +@read)'], true, false],
-  ])('is for %s: %s, and that of another namespace: %s', (rules, own, other) => {
+  ])('access for %s is %s, and in another namespace %s', (rules, own, other) => {
     expect(isAllowed(rules, 'GET', KEY)).toBe(own);
     expect(isAllowed(rules, 'GET', 'acme/proxy-key')).toBe(other);
     expect(isAllowed(rules, 'GET', 'helios:mail:sessions')).toBe(true);
   });
 
-  it('is denied wherever it stands among other keys, and not as a value', () => {
+  it('is denied in any key position, but allowed as a value', () => {
     expect(isAllowed(RULES.user, 'MGET', 'a', KEY)).toBe(false);
     expect(isAllowed(RULES.user, 'COPY', KEY, 'a')).toBe(false);
     expect(isAllowed(RULES.user, 'EVAL', 'return 1', '1', KEY)).toBe(false);
@@ -48,7 +48,7 @@ describe('a server', () => {
   });
   afterAll(() => gateway.close());
 
-  it('does not show it over HTTP', async () => {
+  it('hides the reserved key over HTTP', async () => {
     gateway.group.machine.keyspace.database(0).set(KEY, 'secret');
     const headers = gateway.user('eve', ...RULES.readonly);
     const path = `/api/v1/kv/${encodeURIComponent(KEY)}`;
@@ -56,7 +56,7 @@ describe('a server', () => {
     expect((await gateway.call('GET', path)).body.value).toBe('secret');
   });
 
-  it('shows it to no script and to no SORT, from feature level 3 on', () => {
+  it('hides the reserved key from scripts and SORT from feature level 3', () => {
     const { machine } = gateway.group;
     machine.keyspace.database(0).set(KEY, 'secret');
     gateway.user('ann', ...RULES.user, '+sort_ro');

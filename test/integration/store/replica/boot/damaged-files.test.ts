@@ -160,7 +160,7 @@ function lastSegmentOf(kind: Kind): string {
   return filesOf(kind).findLast((name) => name.endsWith('.incr.aof'))!;
 }
 
-it('a member rejoins each time it loses term and vote, also if the seal is missing', async () => {
+it('a member rejoins whenever it loses its term and vote, even without the seal', async () => {
   const directory = join(root, 'twice');
   cpSync(join(root, 'member'), directory, { recursive: true });
   const uuids = new Set([healthy.get('member')!.uuid]);
@@ -184,7 +184,7 @@ function garbleStable(directory: string, isMissing: boolean): void {
   }
 }
 
-it('a node that was alone keeps its data, also if it is started with peers then', async () => {
+it('a standalone node keeps its data, even if restarted with peers', async () => {
   const directory = join(root, 'peers');
   cpSync(join(root, 'alone'), directory, { recursive: true });
   const log = join(directory, 'appendonlydir');

@@ -151,7 +151,7 @@ describe('a data directory of another format', () => {
     }
   });
 
-  it('stays as it is when it is older', async () => {
+  it('is left unmodified if its format is older', async () => {
     const directory = mkdtempSync(join(root, 'copy-'));
     cpSync(image, directory, { recursive: true });
     KINDS[0]![1](directory, 2);

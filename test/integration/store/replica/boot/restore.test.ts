@@ -151,7 +151,7 @@ describe('a restored directory', () => {
     expect((await contentsOf(dataDir)).membership!.voters).toEqual(['node-1']);
   });
 
-  it('lacks a write that was only half copied', async () => {
+  it('omits a partially copied write', async () => {
     const whole = await restore(log, newDirectory());
     const torn = changedLog((copy) => {
       const segment = readdirSync(copy)
@@ -165,7 +165,7 @@ describe('a restored directory', () => {
 });
 
 describe('a backup', () => {
-  it('is only read', async () => {
+  it('is not modified by a restore', async () => {
     const writes: string[] = [];
     const disk = new Proxy(systemPlatform.disk, {
       get(target, name: keyof Disk) {

@@ -65,7 +65,7 @@ function seed(password = PASSWORD, known = keys): SeedNode {
 
 const members = (): Promise<string> => seed().ask('GET', '/v1/cluster/members', '');
 
-it('joins without showing the password, and what was heard does not work again', async () => {
+it('joins without revealing the password, and the exchange cannot be replayed', async () => {
   expect(JSON.parse(await members())).toMatchObject([{ key: 'key-1' }, { key: 'key-2' }]);
   expect(await seed().ask('POST', JOIN, NODE)).toContain('joined');
   const asked = [['addpeer', 'node-9', '10.0.0.9:7000']];
@@ -77,20 +77,20 @@ it('joins without showing the password, and what was heard does not work again',
   expect(member.group.asked).toEqual(asked);
 });
 
-it('is refused if somebody changes what it asks for', async () => {
+it('is rejected if its request is tampered with', async () => {
   const before = member.group.asked.length;
   changeRequest = (body) => body.replace('10.0.0.9', '10.0.0.66');
   await expect(seed().ask('POST', JOIN, NODE)).rejects.toThrow('401');
   expect(member.group.asked).toHaveLength(before);
 });
 
-it('gives no proof for a request that a false seed has put into the challenge', () => {
+it('does not sign a request that a fake seed embeds in the challenge', () => {
   const asked = { nonce: 'n\nGET\n/api/v1/kv/a\n.', method: 'GET', path: '/', body: '' };
   const wanted = { nonce: 'n', method: 'GET', path: '/api/v1/kv/a', body: '.\nGET\n/\n' };
   expect(proofOfRequest('key', asked)).not.toBe(proofOfRequest('key', wanted));
 });
 
-it('believes no answer that the password does not prove', async () => {
+it('rejects a reply that is not authenticated by the password', async () => {
   await members();
   const { answer, proof } = passed.at(-1)!;
   const headers = { 'authentication-info': proof };

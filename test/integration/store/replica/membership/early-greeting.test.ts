@@ -43,7 +43,7 @@ function slowPlatform(): Platform {
   };
 }
 
-it('two nodes form a cluster although such an answer is the last that one hears', async () => {
+it('two nodes form a cluster even if an early handshake reply arrives last', async () => {
   const group = await NodeGroup.start(2, [], (id) =>
     id === 'node-1' ? slowPlatform() : systemPlatform,
   );

@@ -123,7 +123,7 @@ describe('a member that is behind', () => {
     expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
   });
 
-  it('refuses a snapshot while the one before waits for its disk', async () => {
+  it('refuses a snapshot while the previous one is waiting for the disk', async () => {
     const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
     const { durable, transfer } = late.parts;
     const submit = durable.submit.bind(durable);

@@ -92,7 +92,7 @@ describe('members with equal data', () => {
   });
 });
 
-describe('a member that differs', () => {
+describe('a diverged member', () => {
   it.each(['follower', 'leader'])(
     'as %s is found, refuses clients, and gets the right data',
     async (role) => {

@@ -132,7 +132,7 @@ function file(megabytes: number): { path: string; bytes: number; sum: string } {
 }
 
 describe('a stream', () => {
-  it('that breaks several times continues where it broke', async () => {
+  it('resumes from its offset after each disconnect', async () => {
     const source = file(24);
     const to = receiving();
     const cuts = [3 * MEGABYTE, 0.3 * MEGABYTE, 7 * MEGABYTE, 1, 6 * MEGABYTE, 0];
@@ -148,7 +148,7 @@ describe('a stream', () => {
     expect(to.sinks).toBe(1);
   });
 
-  it('that breaks while the member loads gets the outcome on the next connection', async () => {
+  it('that disconnects during loading gets the result on the next connection', async () => {
     const source = file(1);
     let finish: (reason: string) => void = () => {};
     const loaded = new Promise<string>((resolve) => {
@@ -281,7 +281,7 @@ describe('a receiver refuses', () => {
     await eventually('nothing is left', () => temporaries().length === 0);
   });
 
-  it('the stream of another sender while one is under way, unless its term is newer', async () => {
+  it("a second sender's stream during a transfer, unless its term is newer", async () => {
     const to = receiving();
     const first = new HandLink('a');
     await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
@@ -297,7 +297,7 @@ describe('a receiver refuses', () => {
     expect(first.closed).toBe(true);
   });
 
-  it('to continue one snapshot with another, or with that of another sender', async () => {
+  it('to resume with a different snapshot or sender', async () => {
     const others: [string, SnapshotBegin][] = [
       ['a', { ...BEGIN, checksum: 'ffffffffffffffff' }],
       ['a', { ...BEGIN, bytes: 31 }],

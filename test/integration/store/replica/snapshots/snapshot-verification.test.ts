@@ -79,7 +79,7 @@ describe('a snapshot that is damaged', () => {
 });
 
 describe('a snapshot of a node that stops', () => {
-  it('ends before the node does: the next life uses the same files', async () => {
+  it('finishes before shutdown, because a restart reuses the same files', async () => {
     group = await NodeGroup.start(1);
     const [{ client, node, dataDir, log }] = group.nodes as [(typeof group.nodes)[0]];
     await client.mset(Array.from({ length: 300_000 }, (_, i) => `key:${i >> 1}:${i & 1}`));

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { until } from '../../../../harness/waiting.js';
 import { makeServer } from '../test-server.js';
 
-it('is ignored when a single bit of it is wrong', async () => {
+it('is ignored if a single bit is flipped', async () => {
   const directory = temporaryDirectory();
   const path = join(directory, 'users');
   const { server } = makeServer();

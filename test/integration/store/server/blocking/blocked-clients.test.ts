@@ -54,7 +54,7 @@ const EMPTY = '*-1\r\n';
 const pair = (key: string, value: string) =>
   `*2\r\n$${key.length}\r\n${key}\r\n$${value.length}\r\n${value}\r\n`;
 
-test('one push of several elements serves several clients, the first ones first', async () => {
+test('a multi-element push serves blocked clients in FIFO order', async () => {
   const first = await blocks('BLPOP k 0');
   const second = await blocks('BRPOP k 0');
   const third = await blocks('BLPOP k 0');
@@ -66,7 +66,7 @@ test('one push of several elements serves several clients, the first ones first'
   await pusher.lines('LRANGE k 0 -1').expect('*1\r\n$1\r\nc\r\n');
 });
 
-test('BLMOVE wakes the next in a chain', async () => {
+test('BLMOVE wakes the next client in a chain', async () => {
   const last = await blocks('BLPOP c 0');
   const middle = await blocks('BRPOPLPUSH b c 0');
   const first = await blocks('BLMOVE a b LEFT RIGHT 0');
@@ -76,7 +76,7 @@ test('BLMOVE wakes the next in a chain', async () => {
   await last.expect(pair('c', 'x'));
 });
 
-test('who pushes does not see what others take, also by commands that wake each other', async () => {
+test('the pushing client never sees elements that blocked clients pop, even in a chain', async () => {
   await blocks('BLMOVE a b LEFT RIGHT 0');
   await blocks('BLMOVE b c LEFT RIGHT 0');
   const pusher = client();
@@ -96,7 +96,7 @@ test('who pushes does not see what others take, also by commands that wake each 
   await pusher.expect(':0\r\n:0\r\n:1\r\n');
 });
 
-test('who pushes may read while there is no leader for what others take', async () => {
+test('the pushing client can read while blocked pops wait for a leader', async () => {
   await blocks('BLPOP k 0');
   const pusher = client();
   const { group } = it;
@@ -111,7 +111,7 @@ test('who pushes may read while there is no leader for what others take', async 
   await pusher.expect(':1\r\n');
 });
 
-test('the wrong type ends a command that begins, and not one that waits', async () => {
+test('WRONGTYPE fails a new command, but not one that is already blocked', async () => {
   const waiter = await blocks('BLPOP a b 0');
   const other = client();
   await other.lines('SET a 1', 'BLPOP x a 0').expect('+OK\r\n-WRONGTYPE ');
@@ -127,13 +127,13 @@ test.each([
   [['MULTI', 'RPUSH k a', 'EXEC']],
   [['SELECT 1', 'RPUSH k a', 'MOVE k 0']],
   [['SELECT 1', 'RPUSH k a', 'SWAPDB 0 1']],
-])('%j gives an element to a client that waits', async (lines) => {
+])('%j serves a blocked client', async (lines) => {
   const waiter = await blocks('BLPOP k 0');
   client().lines('RPUSH l a', ...lines);
   await waiter.expect(pair('k', 'a'));
 });
 
-test('elements that come with RESTORE or in a snapshot are noticed', async () => {
+test('RESTORE and snapshot installation wake blocked clients', async () => {
   const waiter = await blocks('BLPOP k 0', 'BLPOP k 0');
   const other = client().lines('RPUSH l a', 'DUMP l');
   const dump = /\$\d+\r\n(.+)\r\n/s.exec(await other.answer(/\$\d+\r\n.{10,}\r\n/s))![1]!;
@@ -149,7 +149,7 @@ test('elements that come with RESTORE or in a snapshot are noticed', async () =>
   await waiter.expect(pair('k', 'b'));
 });
 
-test('a timeout, also one of a millisecond, and CLIENT UNBLOCK', async () => {
+test('a timeout, even of 1 ms, or CLIENT UNBLOCK unblocks a client', async () => {
   await client()
     .lines('BLPOP k 0.001', 'BLMOVE k l LEFT LEFT 0.01')
     .expect(EMPTY + EMPTY);
@@ -164,7 +164,7 @@ test('a timeout, also one of a millisecond, and CLIENT UNBLOCK', async () => {
   await other.lines(`CLIENT UNBLOCK ${id}`).expect(':0\r\n');
 });
 
-test('a client that has gone takes nothing', async () => {
+test('a disconnected client pops nothing', async () => {
   const gone = await blocks('BLPOP k 0');
   const stays = await blocks('BLPOP k 0');
   gone.destroy();
@@ -173,7 +173,7 @@ test('a client that has gone takes nothing', async () => {
   await stays.expect(pair('k', 'a'));
 });
 
-test('a client does not wait after it has ended its output', async () => {
+test('a half-closed client does not block', async () => {
   it.group.automatic = false;
   const gone = client().lines('SET a 1', 'BLPOP k 0');
   await until(() => it.group.writes.length === 1);
@@ -184,7 +184,7 @@ test('a client does not wait after it has ended its output', async () => {
   expect([it.server.clients.size, it.server.waits.keys]).toEqual([0, 0]);
 });
 
-test('a client that waits for many keys comes and leaves in several turns', async () => {
+test('blocking and unblocking on many keys is spread over several event loop turns', async () => {
   const names = Array.from({ length: 5000 }, (_, i) => `k${i}`);
   const greedy = client().lines(`BLPOP ${names.join(' ')} 0`);
   expect(await keysOnTheWayTo(5000)).toBeGreaterThan(4);
@@ -196,7 +196,7 @@ test('a client that waits for many keys comes and leaves in several turns', asyn
   expect(await keysOnTheWayTo(0)).toBeGreaterThan(4);
 });
 
-test('in a transaction and in a script it is one attempt', async () => {
+test('a command does not block in a transaction or script', async () => {
   const one = client();
   one.lines('RPUSH k a', 'MULTI', 'BLPOP k 0', 'BLPOP k 0', 'BLMOVE k l LEFT LEFT 0', 'EXEC');
   await one.expect(`:1\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n${pair('k', 'a')}${EMPTY}$-1\r\n`);
@@ -219,7 +219,7 @@ test('a pop that another node wins leaves its client waiting', async () => {
   await waiter.expect(pair('k', 'b'));
 });
 
-test('an element that comes while several clients begin is given to one of them', async () => {
+test('an element pushed while several clients start blocking goes to one of them', async () => {
   const { group } = it;
   group.automatic = false;
   group.canReadNow = false;
@@ -232,7 +232,7 @@ test('an element that comes while several clients begin is given to one of them'
   await waiters[0]!.expect(pair('k', 'a'));
 });
 
-test('a timeout waits for the attempt under way', async () => {
+test('a timeout waits for the in-flight pop', async () => {
   const waiter = await blocks('BLPOP k 0.01');
   const { group } = it;
   group.automatic = false;
@@ -245,7 +245,7 @@ test('a timeout waits for the attempt under way', async () => {
   await waiter.expect(pair('k', 'a'));
 });
 
-test('a node that cannot serve its clients sends them away, and starts no attempt', async () => {
+test('an unavailable node turns blocked clients away and proposes no pop', async () => {
   const waiter = await blocks('BLPOP k 0');
   const { group } = it;
   group.refused = new ErrorReply('CLUSTERDOWN No leader');

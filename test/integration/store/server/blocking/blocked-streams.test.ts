@@ -42,7 +42,7 @@ function entries(key: string, ...pairs: readonly (readonly [id: string, value: s
   return `*1\r\n*2\r\n${bulk(key)}*${pairs.length}\r\n${each.join('')}`;
 }
 
-test('all readers get an entry that is added after the last one when they began', async () => {
+test('all readers get an entry added after they blocked', async () => {
   const other = client();
   await other.lines('XADD s 5-1 f a').expect(bulk('5-1'));
   const two = [
@@ -57,13 +57,13 @@ test('all readers get an entry that is added after the last one when they began'
   await later.expect(entries('s', ['6-1', 'c']));
 });
 
-test('entries that are there are returned at once, and nothing after the time', async () => {
+test('returns existing entries immediately, and nothing on timeout', async () => {
   const one = client();
   one.lines('XADD s 5-1 f a', 'XREAD BLOCK 0 STREAMS s 0', 'XREAD BLOCK 1 STREAMS s $');
   await one.expect(`${bulk('5-1')}${entries('s', ['5-1', 'a'])}*-1\r\n`);
 });
 
-test('consumers get new entries in the order in which they came', async () => {
+test('consumers get new entries in the order in which they blocked', async () => {
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
   const first = await blocks('XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >');
@@ -82,7 +82,7 @@ test('consumers get new entries in the order in which they came', async () => {
   await third.expect(entries('s', ['1-3', 'c'], ['1-4', 'd']));
 });
 
-test('a consumer that waits exists', async () => {
+test('a consumer is created when it blocks', async () => {
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
   await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
@@ -94,7 +94,7 @@ test.each([
   ['DEL s', '-NOGROUP '],
   ['FLUSHALL', '-NOGROUP '],
   ['SET s 1', '-WRONGTYPE '],
-])('%s ends the wait of a consumer', async (command, error) => {
+])('%s unblocks a consumer', async (command, error) => {
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
   const waiters = [
@@ -105,7 +105,7 @@ test.each([
   for (const waiter of waiters) await waiter.expect(error);
 });
 
-test('a stream that gets the key by RENAME serves its consumers, or ends their wait', async () => {
+test('RENAME onto the key serves or unblocks its consumers', async () => {
   const other = client();
   other.lines('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE t g 0 MKSTREAM', 'XADD t 1-1 f a');
   await other.expect(`+OK\r\n+OK\r\n${bulk('1-1')}`);
@@ -117,7 +117,7 @@ test('a stream that gets the key by RENAME serves its consumers, or ends their w
   await ended.expect('-NOGROUP ');
 });
 
-test('what does not wait is refused or answered at once', async () => {
+test('commands that cannot block are rejected or answered immediately', async () => {
   const one = client();
   one.lines('XGROUP CREATE s g 0 MKSTREAM', 'XREADGROUP GROUP g a BLOCK 0 STREAMS s 0');
   await one.expect(`+OK\r\n*1\r\n*2\r\n${bulk('s')}*0\r\n`);

@@ -26,7 +26,7 @@ afterEach(async () => {
   await it.close();
 });
 
-test('CONFIG SET changes shared settings and those of the node, all or none', async () => {
+test('CONFIG SET changes shared and local settings atomically', async () => {
   client.lines('CONFIG SET timeout 7 maxmemory 1gb', 'CONFIG SET maxmemory 5 timeout x', 'PING');
   await client.expect(
     "+OK\r\n-ERR CONFIG SET failed (possibly related to argument 'timeout') - " +
@@ -37,7 +37,7 @@ test('CONFIG SET changes shared settings and those of the node, all or none', as
   expect(it.group.log.map(String).join()).not.toContain('timeout');
 });
 
-test('CONFIG SET of a shared setting is refused while writes are, and inside MULTI', async () => {
+test('CONFIG SET of a shared setting fails while writes are refused, and inside MULTI', async () => {
   it.group.refused = new ErrorReply('CLUSTERDOWN no leader');
   client.lines('MULTI', 'CONFIG SET timeout 3', 'CONFIG SET maxmemory 5', 'EXEC');
   await client.expect(

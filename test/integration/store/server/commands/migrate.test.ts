@@ -61,7 +61,7 @@ it('moves a key with its expiry', async () => {
   expect(await migrate('list')).toBe('NOKEY');
 });
 
-it('moves the keys that the other server takes', async () => {
+it('moves the keys that the target accepts', async () => {
   await here.call(['MSET', 'a', '1', 'b', '2', 'c', '3']);
   await there.call(['SET', 'b', 'old']);
   const refused = 'ERR Target instance replied with error: BUSYKEY Target key name already exists.';
@@ -72,14 +72,14 @@ it('moves the keys that the other server takes', async () => {
   expect(await here.call(['GET', 'b'])).toBe('2');
 });
 
-it('logs in there', async () => {
+it('authenticates with the target', async () => {
   await there.call(['ACL', 'SETUSER', 'mover', 'on', '>secret', '+@all', '~*']);
   await here.call(['SET', 'k', 'v']);
   expect(await migrate('k', 'AUTH2', 'mover', 'wrong')).toMatch(/replied with error: WRONGPASS/);
   expect(await migrate('k', 'AUTH2', 'mover', 'secret')).toBe('OK');
 });
 
-it('connects to no address that the operator has not named', async () => {
+it('connects only to allowlisted addresses', async () => {
   await here.call(['SET', 'k', 'v']);
   for (const settings of [settingsOf(), settingsOf(`-migrate-to=${HOST}:${source!.port}`)]) {
     source!.settings.values = settings.values;
@@ -112,7 +112,7 @@ it('keeps a key that changes while it is sent', async () => {
   listener.close();
 });
 
-it('answers IOERR when the other server says nothing', async () => {
+it('returns IOERR when the target does not reply', async () => {
   await here.call(['SET', 'k', 'v']);
   const listener = createServer(() => {});
   await new Promise<void>((resolve) => listener.listen(0, HOST, resolve));

@@ -40,7 +40,7 @@ async function field(command: string, pattern: RegExp): Promise<string> {
   return pattern.exec(one.received)?.[1] ?? '';
 }
 
-describe('CLIENT KILL of the own connection', () => {
+describe('CLIENT KILL of the calling connection', () => {
   test('replies, then closes the connection', async () => {
     client.lines('CLIENT KILL SKIPME NO', 'PING');
     expect(await client.closed()).toBe(':1\r\n');
@@ -87,7 +87,7 @@ test('a blocking command that ends with an error counts as failed', async () => 
   expect(await field('INFO commandstats', /cmdstat_blpop:.*failed_calls=(\d+)/)).toBe('1');
 });
 
-test('a client that has waited is told of its own change after the reply', async () => {
+test('an unblocked client gets the invalidation for its own write after the reply', async () => {
   const waiter = another().lines('HELLO 3', 'CLIENT TRACKING ON', 'GET none', 'LRANGE l 0 -1');
   await waiter.answer(/_\r\n\*0\r\n$/);
   await waiter.expect(waiter.received);
@@ -97,7 +97,7 @@ test('a client that has waited is told of its own change after the reply', async
   await waiter.expect('$1\r\na\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nl\r\n');
 });
 
-test('keys whose deletion ends a wait are counted', async () => {
+test('counts keys whose deletion would unblock a client', async () => {
   client.lines('XGROUP CREATE s g $ MKSTREAM', 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
   another().lines('XREAD BLOCK 0 STREAMS s $');
   await until(() => [...it.server.clients.values()].filter((one) => one.blocked).length === 2);
@@ -107,12 +107,12 @@ test('keys whose deletion ends a wait are counted', async () => {
   expect(it.server.waits.keys).toBe(1);
 });
 
-test('the name of a subcommand is no command', async () => {
+test('a subcommand name is not a command', async () => {
   client.lines('CONFIG|GET x');
   await client.expect("-ERR unknown command 'CONFIG|GET', with args beginning with: 'x' \r\n");
 });
 
-test('CLIENT LIST counts the bytes of the command that asks', async () => {
+test('CLIENT LIST counts the bytes of its own request', async () => {
   const line = await new Promise<string>((resolve) => {
     client.send(resp('client', 'list'));
     client.length(100).then(() => resolve(client.received));
@@ -133,20 +133,23 @@ describe('maxmemory', () => {
   test.each([
     ['allkeys-lru', 'IDLETIME 1000', 'IDLETIME', /^:100[01]\r\n$/],
     ['allkeys-lfu', 'FREQ 100', 'FREQ', /^:100\r\n$/],
-  ])('under %s RESTORE %s is what OBJECT %s tells', async (policy, option, question, answer) => {
-    setConfig(it.settings, ['maxmemory-policy', policy]);
-    new MemoryPolicy(it.server, new Rng(1));
-    client.lines('SET k v', 'DUMP k');
-    await client.length(8);
-    await until(() => client.received.startsWith('+OK\r\n$') && client.received.endsWith('\r\n'));
-    const payload = /\r\n\$\d+\r\n([\s\S]*)\r\n$/.exec(client.received)![1]!;
-    const restored = another();
-    restored.send(resp('RESTORE', 'r', '0', payload, ...option.split(' ')));
-    await restored.expect('+OK\r\n');
-    restored.lines(`OBJECT ${question} r`);
-    await until(() => restored.received.endsWith('\r\n'));
-    expect(restored.received).toMatch(answer);
-  });
+  ])(
+    'under %s, RESTORE %s sets the value that OBJECT %s reports',
+    async (policy, option, question, answer) => {
+      setConfig(it.settings, ['maxmemory-policy', policy]);
+      new MemoryPolicy(it.server, new Rng(1));
+      client.lines('SET k v', 'DUMP k');
+      await client.length(8);
+      await until(() => client.received.startsWith('+OK\r\n$') && client.received.endsWith('\r\n'));
+      const payload = /\r\n\$\d+\r\n([\s\S]*)\r\n$/.exec(client.received)![1]!;
+      const restored = another();
+      restored.send(resp('RESTORE', 'r', '0', payload, ...option.split(' ')));
+      await restored.expect('+OK\r\n');
+      restored.lines(`OBJECT ${question} r`);
+      await until(() => restored.received.endsWith('\r\n'));
+      expect(restored.received).toMatch(answer);
+    },
+  );
 
   test('RESTORE takes IDLETIME or FREQ, not both', async () => {
     client.lines('RESTORE r 0 x IDLETIME 1 FREQ 1', 'RESTORE r 0 x FREQ 1 IDLETIME 1');

@@ -82,7 +82,7 @@ describe('without a password', () => {
 });
 
 describe('a password', () => {
-  it('is asked of new connections, and those that are open stay', async () => {
+  it('is required for new connections, while existing connections stay open', async () => {
     const open = connect('127.0.0.1:5');
     expect(await ask(open, 'CONFIG SET requirepass pw timeout 9')).toBe('OK');
     expect(made.settings.values.timeout).toBe(9);
@@ -94,7 +94,7 @@ describe('a password', () => {
     expect(await ask(late, 'PING')).toBe('PONG');
   });
 
-  it('is needed to keep a connection when all are in use', async () => {
+  it('is required to keep a connection at maxclients', async () => {
     const friend = connect('127.0.0.1:5');
     await ask(friend, 'CONFIG SET requirepass pw maxclients 3');
     const strangers = [6, 7, 8, 9].map((port) => connect(`127.0.0.1:${port}`));
@@ -106,7 +106,7 @@ describe('a password', () => {
     expect([friend.closed, late.closed]).toEqual([false, false]);
   });
 
-  it('is asked for again when a restarted node learns of a new one', async () => {
+  it('is required again when a restarted node learns that it has changed', async () => {
     const { server } = made;
     const before = connect('127.0.0.1:5');
     await sleep(2);
@@ -126,7 +126,7 @@ describe('a password', () => {
     expect([before.closed, friend.closed]).toEqual([false, false]);
   });
 
-  it('is not shown by CONFIG GET, and what that shows cannot be set', async () => {
+  it('is masked by CONFIG GET, and the mask cannot be set as a password', async () => {
     const open = connect('127.0.0.1:5');
     expect(await ask(open, 'CONFIG GET requirepass')).toBe('requirepass,');
     await ask(open, 'CONFIG SET requirepass pw');
@@ -141,7 +141,7 @@ describe('a password', () => {
     expect(log).not.toContain('hunter2');
   });
 
-  it('is not needed to ask whether the node is ready', async () => {
+  it('is not required for a readiness check', async () => {
     await ask(connect('127.0.0.1:5'), 'CONFIG SET requirepass pw');
     expect(await ask(connect('127.0.0.1:6'), 'RAFT.READY')).toBe('OK');
   });

@@ -25,7 +25,7 @@ function sends(text: string): Wire {
   return wire;
 }
 
-test('the first of a turn runs at once, and the others at its end, in order', async () => {
+test('the first input of a turn runs immediately, and the rest in order at its end', async () => {
   const wires = ['a', 'b', 'c'].map((name) => sends(resp('ECHO', name)));
   expect(begun).toEqual(['a']);
   await until(() => wires[2]!.replies.length > 0);
@@ -34,14 +34,14 @@ test('the first of a turn runs at once, and the others at its end, in order', as
   expect(begun).toEqual(['a', 'b', 'c', 'd']);
 });
 
-test('what waits runs although the first input asks for no end of the turn', async () => {
+test('queued input runs even if the first input schedules no end-of-turn work', async () => {
   sends('*2\r\n');
   const wire = sends(resp('ECHO', 'b'));
   await until(() => wire.replies.length > 0);
   expect(wire.replies).toEqual(['b']);
 });
 
-test('much input does not wait, nor pass what came before it', () => {
+test('large input runs immediately, but never before earlier input', () => {
   sends(resp('ECHO', 'a'));
   sends(resp('ECHO', 'b'));
   sends(resp('SET', 'c', 'v'.repeat(5000)));

@@ -32,7 +32,7 @@ async function holding(bytes: number, ...first: string[]): Promise<RawClient> {
   return client;
 }
 
-test('the largest is closed first, and one that is exempt never', async () => {
+test('evicts the largest client first, and never an exempt client', async () => {
   setConfig(it.settings, ['maxmemory-clients', '40mb']);
   const exempt = await holding(30 * MIB, 'CLIENT NO-EVICT ON');
   const small = await holding(5 * MIB);
@@ -44,7 +44,7 @@ test('the largest is closed first, and one that is exempt never', async () => {
   expect(it.warnings).toHaveLength(1);
 });
 
-test('replies that are not taken count', async () => {
+test('counts unread replies', async () => {
   setConfig(it.settings, ['maxmemory-clients', '20mb']);
   const lazy = new RawClient(it.port);
   open.push(lazy);
@@ -57,7 +57,7 @@ test('replies that are not taken count', async () => {
   expect(other.ended).toBe(false);
 });
 
-test('a command that is longer than the bound is refused when it is announced', async () => {
+test('rejects an oversized command as soon as its length is announced', async () => {
   setConfig(it.settings, ['maxmemory', '100mb', 'maxmemory-clients', '5%']);
   const client = new RawClient(it.port);
   open.push(client);
@@ -65,7 +65,7 @@ test('a command that is longer than the bound is refused when it is announced', 
   expect(await client.closed()).toMatch(/^-ERR Protocol error: too big request: .* 5242880 bytes/);
 });
 
-test('a command that waits counts', async () => {
+test('counts a waiting command', async () => {
   setConfig(it.settings, ['maxmemory-clients', '40mb']);
   const command = resp('SET', 'k', 'v'.repeat(15 * MIB));
   const clients = Array.from({ length: 3 }, () => new RawClient(it.port));

@@ -39,7 +39,7 @@ function replies(): readonly unknown[] {
   return wire.replies.splice(0);
 }
 
-test('the replies wait for the group, and show the state that it confirms', () => {
+test('replies wait for Raft confirmation, and reflect the confirmed state', () => {
   send('GET a', 'STRLEN a');
   made.group.runEarly();
   write('newer');
@@ -48,7 +48,7 @@ test('the replies wait for the group, and show the state that it confirms', () =
   expect(replies()).toEqual(['old', 3]);
 });
 
-test('on a state that was too old they run again, and count once', () => {
+test('reads of stale state run again, but are counted once', () => {
   made.group.foreign('SET', 'a', 'new');
   send('GET a', 'GET none');
   made.group.runEarly();
@@ -59,14 +59,14 @@ test('on a state that was too old they run again, and count once', () => {
   expect(made.server.stats.commands.get('get')?.calls).toBe(2);
 });
 
-test('a request that fails sends none of them', () => {
+test('a failed read request discards the speculative replies', () => {
   send('GET a');
   made.group.runEarly();
   made.group.failRead(new ErrorReply('CLUSTERDOWN no leader'));
   expect(String(replies())).toMatch(/CLUSTERDOWN/);
 });
 
-test('none follows a reply from a later state', () => {
+test('no speculative reply follows a reply from a newer state', () => {
   send('GET a');
   const first = made.group.reads.shift()!;
   send('GET a');
@@ -77,7 +77,7 @@ test('none follows a reply from a later state', () => {
   expect(replies()).toEqual(['new', 'new']);
 });
 
-test('a long read waits, and so do those behind it', () => {
+test('a slow read waits, as do the reads behind it', () => {
   send('GET a', 'GETRANGE a 0 -1', 'GET a');
   made.group.runEarly();
   write('new');
@@ -85,7 +85,7 @@ test('a long read waits, and so do those behind it', () => {
   expect(replies()).toEqual(['old', 'new', 'new']);
 });
 
-test('none runs behind a long reply', () => {
+test('no read runs early behind a large reply', () => {
   const long = 'x'.repeat(5000);
   write(long);
   send('GET a', 'GET a');
@@ -95,7 +95,7 @@ test('none runs behind a long reply', () => {
   expect(replies()).toEqual([long, 'new']);
 });
 
-test('those of a new connection wait', () => {
+test('reads on a new connection wait', () => {
   wire = new Wire();
   made.server.accept(wire);
   send('GET a');
@@ -108,7 +108,7 @@ test('those of a new connection wait', () => {
 test.each([
   ['a cache', 'CLIENT TRACKING ON OPTIN'],
   ['a subscription', 'SUBSCRIBE news'],
-])('those of a client with %s wait', (_, command) => {
+])('reads from a client with %s wait', (_, command) => {
   // The parser of the wire knows only RESP2.
   wire.write = () => true;
   send('HELLO 3', command);
@@ -122,14 +122,14 @@ test.each([
 test.each([
   ['misses are announced', () => Object.assign(made.group.keyspace, { onMiss() {} })],
   ['the slice is used up', () => Object.assign(made.server.slices, { over: true })],
-])('none runs while %s', (_, change) => {
+])('no read runs early while %s', (_, change) => {
   send('GET a');
   change();
   made.group.runEarly();
   expect(made.group.keyspace.stats.hits).toBe(0);
 });
 
-test('none is sent once the data has turned out to be wrong', () => {
+test('no speculative reply is sent once the data is known to be wrong', () => {
   send('GET a');
   made.group.runEarly();
   Object.assign(made.group, { quarantine: new ErrorReply('CLUSTERDOWN in quarantine') });

@@ -45,7 +45,7 @@ function bulk(length: number): string {
 }
 
 describe('a client may send everything before it reads', () => {
-  test('a long reply and a long value behind it', async () => {
+  test('a large reply followed by a large value', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(10 * MIB))).expect('+OK\r\n');
     await sendAll(client, resp('GET', 'k'), resp('SET', 'k', 'w'.repeat(20 * MIB)), 'STRLEN k\r\n');
@@ -62,7 +62,7 @@ describe('a client may send everything before it reads', () => {
     await client.expect(`${bulk(100).repeat(count)}$3\r\nend\r\n`);
   });
 
-  test('writes with long replies, which are fewer at a time', async () => {
+  test('writes with large replies, which run in smaller batches', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(100_000))).expect('+OK\r\n');
     const count = 2500;
@@ -78,7 +78,7 @@ describe('a client may send everything before it reads', () => {
     expect(client.received.length).toBe(size);
   });
 
-  test('behind a blocking command that another connection of it ends', async () => {
+  test('behind a blocking command that its second connection unblocks', async () => {
     const client = connect();
     await sendAll(client, 'BLPOP q 0\r\n', resp('SET', 'k', 'v'.repeat(20 * MIB)));
     await connect().lines('RPUSH q 1').expect(':1\r\n');
@@ -86,7 +86,7 @@ describe('a client may send everything before it reads', () => {
     await client.expect('*2\r\n$1\r\nq\r\n$1\r\n1\r\n+OK\r\n');
   });
 
-  test('and may end its output then', async () => {
+  test('and may then half-close the connection', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(MIB))).expect('+OK\r\n');
     const gets = resp('GET', 'k').repeat(20);
@@ -98,7 +98,7 @@ describe('a client may send everything before it reads', () => {
   });
 });
 
-describe('what waits is bounded', () => {
+describe('buffered input is bounded', () => {
   const ECHOES = 'ECHO x\r\n'.repeat(2 * MIB);
 
   /** Clients that take no replies and send many commands, once no more of those are received. */
@@ -124,7 +124,7 @@ describe('what waits is bounded', () => {
     setConfig(it.settings, ['maxmemory-clients', '30mb']);
   });
 
-  test('and only who takes no output then is disconnected, after a minute', async () => {
+  test('only a client that reads nothing is disconnected, after a minute', async () => {
     const [client] = await filling(1);
     const session = sessionOf(client!);
     expect(session.inputBytes).toBeGreaterThan(8 * MIB);
@@ -154,7 +154,7 @@ describe('what waits is bounded', () => {
     ]);
   });
 
-  test('and what waits of several clients does not lead to the limit', async () => {
+  test('input buffered for several clients does not reach the limit', async () => {
     const clients = await filling(5);
     const used = clients.reduce((sum, client) => sum + sessionOf(client).memory, 0);
     expect(used).toBeLessThan(30 * MIB);
@@ -174,7 +174,7 @@ describe('what waits is bounded', () => {
     expect(total).toBeGreaterThanOrEqual(session.inputBytes + session.outputBytes);
   });
 
-  test('a client without its password gets little', async () => {
+  test('an unauthenticated client gets a small buffer', async () => {
     setConfig(it.settings, ['requirepass', 'secret']);
     const client = connect();
     client.socket.pause();

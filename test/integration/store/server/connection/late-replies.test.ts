@@ -82,14 +82,14 @@ test('a command tries again until it has a reply, and later commands wait for it
   expect(retries).toHaveLength(0);
 });
 
-test('a write that fails ends the command with its error', async () => {
+test('a failed write returns its error as the reply', async () => {
   taker.lines('TEST TAKE list', 'PING');
   while (it.group.writes.length === 0) await new Promise(setImmediate);
   it.group.failWrite(new ErrorReply('UNKNOWN outcome'));
   await taker.expect('-UNKNOWN outcome\r\n+PONG\r\n');
 });
 
-test('a write may end after its client has disconnected', async () => {
+test('a write may complete after its client has disconnected', async () => {
   taker.lines('TEST TAKE list');
   while (it.group.writes.length === 0) await new Promise(setImmediate);
   taker.destroy();

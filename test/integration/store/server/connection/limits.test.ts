@@ -46,8 +46,8 @@ function onlySession(): Client {
   return [...it.server.clients.values()][0]!;
 }
 
-describe('large and many', () => {
-  test('a value of 30 MB goes in and out', async () => {
+describe('large values and many connections', () => {
+  test('a 30 MB value round-trips', async () => {
     const redis = new Redis({ port: it.port, host: '127.0.0.1', enableReadyCheck: false });
     const value = Buffer.alloc(30 << 20, 'ab\xff\0', 'latin1');
     expect(await redis.set('big', value)).toBe('OK');
@@ -110,7 +110,7 @@ describe('large and many', () => {
   });
 });
 
-describe('bounds', () => {
+describe('limits', () => {
   test('maxclients', async () => {
     setConfig(it.settings, ['maxclients', '2']);
     await client().lines('PING').expect('+PONG\r\n');
@@ -205,7 +205,7 @@ describe('bounds', () => {
     await one.expect(`+OK\r\n+QUEUED\r\n${refused}${aborted}`);
   });
 
-  test('idle connections end after the timeout, blocked ones stay', async () => {
+  test('idle connections time out, but blocked connections do not', async () => {
     setConfig(it.settings, ['timeout', '1']);
     const idle = client();
     const waits = client();
@@ -250,7 +250,7 @@ describe('waiting', () => {
     await other.lines(`CLIENT UNBLOCK ${waiting[0]!.id}`).expect(':0\r\n');
   });
 
-  test('inside MULTI it does not wait', async () => {
+  test('a command does not block inside MULTI', async () => {
     await client()
       .lines('MULTI', 'SET a 1', 'TEST WAIT', 'EXEC')
       .expect('+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n');
@@ -307,7 +307,7 @@ describe('replies', () => {
   });
 });
 
-describe('a client that ends its output', () => {
+describe('a client that half-closes its connection', () => {
   test('gets the replies to what it sent before the connection closes', async () => {
     it.group.automatic = false;
     const one = client();

@@ -31,7 +31,7 @@ async function replies(wire: Wire, count: number): Promise<string[]> {
   return wire.replies.map(String);
 }
 
-it('commands that need no data are answered, and the others when it is loaded', async () => {
+it('commands that need no data run immediately, and the rest after loading', async () => {
   const lines = ['PING', 'INFO persistence', 'SELECT 1', 'SET a 1', 'GET a', 'PING'];
   const wire = connect(...lines);
   expect(await replies(wire, 3)).toEqual(['PONG', expect.stringContaining('loading:1'), 'OK']);
@@ -48,7 +48,7 @@ it('commands that need no data are answered, and the others when it is loaded', 
   expect((await replies(connect('INFO persistence'), 1))[0]).toContain('loading:0');
 });
 
-it('a command of a feature level that is not known yet waits, and is not called too new', async () => {
+it('a command waits instead of failing while the feature level is unknown', async () => {
   made.group.machine.level = 1;
   const wire = connect('GROUPS CROSSSLOT');
   await sleep(20);
@@ -58,7 +58,7 @@ it('a command of a feature level that is not known yet waits, and is not called 
   expect(await replies(wire, 1)).toEqual(['']);
 });
 
-it('after five seconds they are refused', async () => {
+it('waiting commands are rejected after five seconds', async () => {
   const wire = connect('SET a 1', 'GET a');
   skipped = 3000;
   await sleep(150);
@@ -71,12 +71,12 @@ it('after five seconds they are refused', async () => {
   expect((await replies(wire, 3))[2]).toBe('0');
 });
 
-it('errors that loading does not end are told at once', async () => {
+it('errors unrelated to loading are returned immediately', async () => {
   made.group.refused = new ErrorReply('CLUSTERDOWN No leader');
   expect((await replies(connect('SET a 1'), 1))[0]).toMatch(/CLUSTERDOWN No leader/);
 });
 
-it('another server goes on with the connections of the time without a group', async () => {
+it('a new server takes over connections accepted before the Raft group existed', async () => {
   const { server } = made;
   server.readiness.opening = true;
   const wires = ['PING', 'SELECT 3\r\nCLIENT SETNAME me\r\nSET a 1\r\nGET a\r\nSE', 'ROLE'];
@@ -102,7 +102,7 @@ it('another server goes on with the connections of the time without a group', as
   next.server.close();
 });
 
-it('a node that was removed ends connections after its answer', async () => {
+it('a removed node closes connections after replying', async () => {
   await made.server.readiness.tryLoaded();
   const idle = connect('PING');
   await replies(idle, 1);

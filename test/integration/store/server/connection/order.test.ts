@@ -75,7 +75,7 @@ interface Sent {
 }
 
 describe('in any schedule', () => {
-  test('commands keep their order and reads see all that was complete before them', () => {
+  test('commands keep their order, and reads see all previously completed writes', () => {
     fc.assert(
       fc.property(steps, fc.option(fc.nat()), (schedule, seed) => run(schedule, seed)),
       { numRuns: tries(400) },
@@ -300,7 +300,7 @@ describe('one connection', () => {
     await client.expect('+OK\r\n');
   });
 
-  test('local reads make no read request, but keep their place', async () => {
+  test('local reads make no read request, but keep their order', async () => {
     const client = await manual();
     client.lines('READONLY', 'GET a', 'SET a 1', 'GET a');
     await client.expect('+OK\r\n$-1\r\n');
@@ -324,7 +324,7 @@ describe('one connection', () => {
     other.destroy();
   });
 
-  test('a refused write keeps its place', async () => {
+  test('a rejected write is answered in order', async () => {
     const client = await manual();
     client.lines('SET a 1');
     await written(1);

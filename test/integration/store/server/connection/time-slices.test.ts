@@ -71,7 +71,7 @@ describe.each([
     it.group.canReadNow = canReadNow;
   });
 
-  test('small commands do not wait behind the long ones of others', async () => {
+  test("fast commands do not wait behind other clients' slow commands", async () => {
     const small = client();
     await small.lines('SET a 1').expect('+OK\r\n');
     const others = await busyClients(['HGETALL h', 'HGETALL h']);
@@ -106,7 +106,7 @@ describe.each([
     },
   );
 
-  test('a write behind long reads of its connection does not make them run at once', async () => {
+  test('a write pipelined behind slow reads does not force them into one slice', async () => {
     const small = client();
     await small.lines('SET a 1').expect('+OK\r\n');
     const others = await busyClients(['HGETALL h']);
@@ -120,7 +120,7 @@ describe.each([
     await Promise.all(others.map((each) => each.expect('*0\r\n+OK\r\n')));
   });
 
-  test('a command that takes longer than all others gets its turn', async () => {
+  test('the slowest command is not starved', async () => {
     const slow = client();
     for (let i = 0; i < 4; i++) await slow.lines('KEYS *').expect('*0\r\n');
     let going = true;
@@ -137,7 +137,7 @@ describe.each([
     expect(longRuns()).toBeLessThan(before + 60);
   });
 
-  test('reads of clients that have left are not executed, their writes are', async () => {
+  test('drops the reads of disconnected clients, but runs their writes', async () => {
     const others = await busyClients(['HGETALL h']);
     await Promise.all(others.map((each) => each.expect('*0\r\n')));
     const before = longRuns();
@@ -149,7 +149,7 @@ describe.each([
     await reader.expect(`+OK\r\n$2\r\n${CLIENTS}\r\n$-1\r\n`);
   });
 
-  test('a client that ends its output and waits for nobody gets its replies', async () => {
+  test('a half-closed client that is not blocked gets its replies', async () => {
     const one = client();
     one.socket.end(resp('HGETALL', 'h').repeat(5));
     expect(await one.closed()).toBe('*0\r\n'.repeat(5));
@@ -172,7 +172,7 @@ test('a write does not make all long reads of a new connection run at once', asy
   expect(most).toBeLessThan(CLIENTS / 4);
 });
 
-test('a client that asks for large values does not pass for one with small commands', async () => {
+test('a client that reads large values is not scheduled as a light client', async () => {
   const value = 'x'.repeat(2 * MIB);
   const one = client();
   await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
@@ -181,7 +181,7 @@ test('a client that asks for large values does not pass for one with small comma
   expect(session!.meanMicros).toBeGreaterThan(SMALL_MICROS);
 });
 
-test('long commands that arrive do not keep small ones waiting', async () => {
+test('newly arriving slow commands do not starve fast commands', async () => {
   const small = client();
   await small.lines('SET a 1').expect('+OK\r\n');
   const size = 8 * MIB;
@@ -196,7 +196,7 @@ test('long commands that arrive do not keep small ones waiting', async () => {
   expect(stats.bytesIn - before).toBeLessThan((CLIENTS * MIB) / 2);
 });
 
-test('long writes of others are not all in the log ahead of a small one', async () => {
+test('a fast write is not logged behind all slow writes of other clients', async () => {
   const { machine } = it.group;
   const apply = machine.apply.bind(machine);
   let longWrites = 0;
@@ -223,7 +223,7 @@ test('long writes of others are not all in the log ahead of a small one', async 
   expect(longWrites - 2 * CLIENTS).toBeLessThanOrEqual(CLIENTS / 2);
 });
 
-test('connections that come together are not accepted two for each slice', async () => {
+test('a burst of connections is not limited to two accepts per slice', async () => {
   const runs = (): number => it.server.stats.commands.get('strlen')?.calls ?? 0;
   client().send(resp('STRLEN', 'a').repeat(5000));
   await until(() => runs() > 0);
@@ -247,7 +247,7 @@ test('a slice begins although connections keep coming', () => {
   expect(begun).toBe(1);
 });
 
-test('a write that takes longer than all others gets its turn', () => {
+test('the slowest write is not starved', () => {
   const due: (() => void)[] = [];
   const slices = new TimeSlices(
     { ...systemClock, endOfTurn: (run) => void due.push(run) },

@@ -37,7 +37,7 @@ async function proposed(): Promise<string[]> {
 
 const QUEUED = '+QUEUED\r\n';
 
-describe('what is proposed', () => {
+describe('a transaction proposes', () => {
   test('the bytes as they were received, when no other command is between them', async () => {
     const text = resp('MULTI') + resp('SET', 'a', '1') + resp('GET', 'a') + resp('EXEC');
     client.send(text);
@@ -49,7 +49,7 @@ describe('what is proposed', () => {
     await client.expect(`+OK\r\n${QUEUED}${QUEUED}*2\r\n+OK\r\n$1\r\n1\r\n`);
   });
 
-  test('one write, however it arrived; without server commands', async () => {
+  test('a single write without server commands, however the input was split', async () => {
     await client.lines('MULTI').expect('+OK\r\n');
     await client.lines('set a 1').expect(QUEUED);
     await client.lines('ping', 'select 2', 'incr n', 'select 77').expect(QUEUED.repeat(4));
@@ -65,7 +65,7 @@ describe('what is proposed', () => {
     await client.expect(':2\r\n');
   });
 
-  test('nothing for a transaction that only reads', async () => {
+  test('nothing if it is read-only', async () => {
     await client.lines('MULTI', 'GET a', 'EXEC').expect(`+OK\r\n${QUEUED}*1\r\n$-1\r\n`);
     it.group.canReadNow = false;
     client.lines('MULTI', 'GET a', 'PING', 'EXEC');
@@ -77,7 +77,7 @@ describe('what is proposed', () => {
     expect(it.group.writes).toHaveLength(0);
   });
 
-  test('a transaction that only reads runs right after the write before it', async () => {
+  test('nothing for reads that follow a write, and runs them right after it', async () => {
     client.lines('SET a 1', 'MULTI', 'GET a', 'EXEC', 'SET a 2');
     await until(() => it.group.writes.length === 2);
     it.group.step(2);
@@ -97,7 +97,7 @@ describe('WATCH', () => {
     expect(it.server.watches.size).toBe(0);
   });
 
-  test('a change between the check on this node and the entry stops the transaction', async () => {
+  test('a change between the local check and the log entry aborts the transaction', async () => {
     await client.lines('WATCH a', 'MULTI', 'SET a 1').expect(`+OK\r\n+OK\r\n${QUEUED}`);
     it.group.foreign('SET', 'a', 'theirs');
     client.lines('EXEC');
@@ -107,7 +107,7 @@ describe('WATCH', () => {
     await client.lines('GET a').expect('$6\r\ntheirs\r\n');
   });
 
-  test('a write of the same connection that is in progress stops it too', async () => {
+  test('an in-flight write on the same connection aborts the transaction', async () => {
     client.lines('WATCH a', 'SET a own', 'MULTI', 'SET a 1', 'EXEC', 'GET a');
     await until(() => it.group.writes.length === 2);
     it.group.step(2);

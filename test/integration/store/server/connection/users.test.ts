@@ -43,7 +43,7 @@ async function logIn(name: string, ...rules: string[]): Promise<Wire> {
 }
 
 describe('a user', () => {
-  it('logs in with AUTH or HELLO, and not when switched off or with a wrong password', async () => {
+  it('logs in with AUTH or HELLO, unless disabled or the password is wrong', async () => {
     const wire = await logIn('ann', '+@all', '~*');
     expect(await ask(wire, 'ACL WHOAMI')).toBe('ann');
     expect(await ask(wire, 'CLIENT INFO')).toContain('user=ann');
@@ -59,7 +59,7 @@ describe('a user', () => {
     expect(await ask(other, 'ACL WHOAMI')).toBe('default');
   });
 
-  it('logs in within MULTI, and writes as before until EXEC is over', async () => {
+  it('can log in within MULTI, but writes as the previous user until EXEC completes', async () => {
     await logIn('ann', '+@all', '~own');
     const wire = connect();
     const lines = ['MULTI', 'AUTH ann no', 'AUTH ann pw', 'SET a 1', 'EXEC', 'GET a'];
@@ -69,7 +69,7 @@ describe('a user', () => {
     expect(await ask(wire, 'SET a 2')).toMatch(/NOPERM/);
   });
 
-  it('is closed when deleted, also by itself, after the reply', async () => {
+  it('is disconnected when deleted, after the reply if it deletes itself', async () => {
     const ann = await logIn('ann', '+@all');
     const bob = await logIn('bob');
     expect(await ask(ann, 'ACL DELUSER ann bob carl')).toBe('2');
@@ -81,7 +81,7 @@ describe('a user', () => {
     expect(await ask(admin, 'ACL DELUSER default')).toMatch(/'default' user cannot be removed/);
   });
 
-  it('gets an error about a rule as it was written, without a change', async () => {
+  it('is left unchanged by an invalid rule, which the error quotes', async () => {
     const text = await ask(admin, 'ACL SETUSER ann on <secret');
     expect(text).toMatch(/modifier '<secret': The password you are trying to remove from the user/);
     expect(await ask(admin, 'ACL GETUSER ann')).toBe('null');
@@ -89,7 +89,7 @@ describe('a user', () => {
     expect(await ask(admin, 'ACL SETUSER "a b"')).toMatch(/Usernames can't contain spaces/);
   });
 
-  it('cannot end logins over HTTP by name', async () => {
+  it('cannot revoke HTTP sessions by name', async () => {
     expect(await ask(admin, 'ACL DELUSER "login 0 id 9999999999999" ann')).toBe('0');
     expect(Buffer.concat(made.group.log).toString('latin1')).not.toContain('login');
   });
@@ -162,7 +162,7 @@ describe('rules are checked', () => {
     }
   });
 
-  it('when a write is applied, if the user was changed while it was on its way', async () => {
+  it('when a write is applied, if the user changed while it was in flight', async () => {
     const ann = await logIn('ann', '+@all', '~*');
     made.group.automatic = false;
     ann.send('SET a 1\r\nSET b 2\r\n');
@@ -194,7 +194,7 @@ describe('rules are checked', () => {
     expect(String(ann.replies.at(-1))).toMatch(/NOPERM No permissions to access a key/);
   });
 
-  it('for a client that waits, when it is served', async () => {
+  it('when a blocked client is served', async () => {
     const ann = await logIn('ann', '+blpop', '~*');
     ann.send('BLPOP l 0\r\n');
     await ask(admin, 'ACL SETUSER ann resetkeys');
@@ -207,7 +207,7 @@ describe('rules are checked', () => {
     );
   });
 
-  it('for channels, and a subscriber that loses one is closed', async () => {
+  it('for channels, and a subscriber that loses access is disconnected', async () => {
     const ann = await logIn('ann', '+@pubsub', '&a*', '&b', '&p?');
     expect(await ask(ann, 'PUBLISH a 1')).toBe('0');
     expect(await ask(ann, 'SPUBLISH c 1')).toMatch(/NOPERM No permissions to access a channel/);
@@ -238,7 +238,7 @@ describe('rules are checked', () => {
 });
 
 describe('ACL LOG', () => {
-  it('has what this node refused, equal ones together', async () => {
+  it("lists this node's denials, merging identical entries", async () => {
     const ann = await logIn('ann', '+set', '+multi', '~a');
     await askAll(ann, 'GET a', 'GET a', 'SET secret 1', 'MULTI', 'SET secret 1');
     await ask(connect(), 'AUTH ann wrong');

@@ -133,7 +133,7 @@ test('only the leader evicts, and the others refuse nothing meanwhile', async ()
   await until(() => it.group.keyspace.size === 0);
 });
 
-test('without room for another key memory is full, also while there is none', async () => {
+test('memory counts as full whenever another key would not fit', async () => {
   limit(40, 'noeviction');
   await client
     .lines('SET a 1')
@@ -142,7 +142,7 @@ test('without room for another key memory is full, also while there is none', as
   await client.lines('SET a 1').expect('+OK\r\n');
 });
 
-test('an eviction that was lost is made again', async () => {
+test('a lost eviction is retried', async () => {
   await client.lines('SET a 1').expect('+OK\r\n');
   it.group.automatic = false;
   limit(1, 'allkeys-lru');
@@ -185,7 +185,7 @@ test('a client with many writes does not keep the others waiting', async () => {
   expect(client.received.length).toBeLessThan(2500);
 });
 
-describe('when much is on its way to the data', () => {
+describe('with a large backlog of unapplied writes', () => {
   beforeEach(() => {
     limit(100 * KIB, 'allkeys-lru');
     it.group.waitingBytes = 2 ** 30;
@@ -202,7 +202,7 @@ describe('when much is on its way to the data', () => {
     await client.expect('+OK\r\n$1\r\n1\r\n');
   });
 
-  test('writes go on if they would be refused, or far from any limit', async () => {
+  test('writes do not wait if they would be rejected, or if memory is far below the limit', async () => {
     it.group.refused = UNKNOWN_OUTCOME;
     policy.check();
     await client.lines('SET a 1').expect(`-${UNKNOWN_OUTCOME.text}\r\n`);

@@ -23,7 +23,7 @@ afterEach(async () => {
   await server.close();
 });
 
-it('a node that stops sends them to another member, and waits until they have gone', async () => {
+it('a stopping node redirects clients to another member and waits for them to leave', async () => {
   client.send(resp(...ON, 'internal-ip'));
   await client.answer(/\+OK\r\n$/);
   const moved = MaintenanceNotifications.of(server.server).moveClients();
@@ -34,14 +34,14 @@ it('a node that stops sends them to another member, and waits until they have go
   await moved;
 });
 
-it('without a type of address they choose where to go', async () => {
+it('clients without an endpoint type choose their own target', async () => {
   client.send(resp(...ON, 'none'));
   await client.answer(/\+OK\r\n$/);
   void MaintenanceNotifications.of(server.server).moveClients();
   expect(await client.answer(/_\r\n$/)).toMatch(/MOVING\r\n:1\r\n:2\r\n_\r\n$/);
 });
 
-it('disconnects clients that cannot be told, behind the reply to all they have sent', async () => {
+it('disconnects clients without notifications after answering their pending commands', async () => {
   const moved = MaintenanceNotifications.of(server.server).moveClients();
   client.send(resp('SET', 'a', '1') + resp('ECHO', 'one') + resp('ECHO', 'two'));
   expect(await client.closes()).toBe(true);
@@ -62,7 +62,7 @@ it('redirects clients in Cluster mode that come back', async () => {
   await moved;
 });
 
-it('tells of the time without a leader, until OFF or RESET', async () => {
+it('notifies clients of leaderless periods, until OFF or RESET', async () => {
   const { group, server: running } = server;
   const lead = (leaderId: string): void => {
     group.current = { ...LEADER, leaderId };

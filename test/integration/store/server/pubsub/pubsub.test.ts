@@ -68,7 +68,7 @@ test('a node that cannot find out whether it is up to date closes the connection
   expect(await one.closed()).toBe('');
 });
 
-test('connections that subscribe are closed where messages may be missing', async () => {
+test('disconnects subscribers that may have missed messages', async () => {
   const one = await subscriber('a');
   const other = client().lines('PING');
   await other.expect('+PONG\r\n');
@@ -78,7 +78,7 @@ test('connections that subscribe are closed where messages may be missing', asyn
   expect(it.server.subscriptions.channels).toBe(0);
 });
 
-test('a client that closes is subscribed to nothing', async () => {
+test('closing a client removes its subscriptions', async () => {
   const one = client().lines('SUBSCRIBE a b', 'PSUBSCRIBE a*', 'SSUBSCRIBE s');
   await one.answer(/ssubscribe/);
   expect(it.server.subscriptions).toMatchObject({ channels: 2, patterns: 1, shardChannels: 1 });
@@ -99,7 +99,7 @@ test('messages that a client caused itself come after the reply', async () => {
   await one.expect(`${queued}*2\r\n:1\r\n:1\r\n${push('1')}${push('2')}`);
 });
 
-test('a subscriber that does not read is closed at its limit, and the others get all', async () => {
+test('a slow subscriber is disconnected at its limit, and the others miss nothing', async () => {
   setConfig(it.settings, ['client-output-buffer-limit', 'pubsub 4mb 0 0']);
   const lazy = await subscriber('a');
   lazy.socket.pause();
@@ -114,7 +114,7 @@ test('a subscriber that does not read is closed at its limit, and the others get
   expect(it.server.subscriptions.channels).toBe(1);
 });
 
-test('the memory of subscriptions counts, and one client cannot take all of it', async () => {
+test('subscription memory is accounted for, and capped per client', async () => {
   setConfig(it.settings, ['maxmemory-clients', '20mb']);
   const modest = await subscriber('a');
   const greedy = client();
@@ -138,21 +138,24 @@ test('the subscriptions of a client that has gone are removed in several turns',
   await until(() => it.server.subscriptions.channels + it.server.subscriptions.patterns === 0);
 });
 
-test.each([['UNSUBSCRIBE'], ['RESET']])('%s of many takes several turns', async (command) => {
-  const greedy = client();
-  const names = Array.from({ length: 5000 }, (_, i) => `news:${i}`);
-  await greedy.lines(`SUBSCRIBE ${names.join(' ')}`).answer(/:5000\r\n$/);
-  greedy.lines(command, 'PING');
-  const counts = new Set<number>();
-  do {
-    counts.add(it.server.subscriptions.channels);
-    await new Promise(setImmediate);
-  } while (it.server.subscriptions.channels > 0);
-  expect(counts.size).toBeGreaterThan(4);
-  await greedy.answer(/\+PONG\r\n$/);
-});
+test.each([['UNSUBSCRIBE'], ['RESET']])(
+  '%s of many channels is spread over several event loop turns',
+  async (command) => {
+    const greedy = client();
+    const names = Array.from({ length: 5000 }, (_, i) => `news:${i}`);
+    await greedy.lines(`SUBSCRIBE ${names.join(' ')}`).answer(/:5000\r\n$/);
+    greedy.lines(command, 'PING');
+    const counts = new Set<number>();
+    do {
+      counts.add(it.server.subscriptions.channels);
+      await new Promise(setImmediate);
+    } while (it.server.subscriptions.channels > 0);
+    expect(counts.size).toBeGreaterThan(4);
+    await greedy.answer(/\+PONG\r\n$/);
+  },
+);
 
-test('notifications are made at each node, of the writes of all', async () => {
+test('each node emits keyspace notifications for writes from all nodes', async () => {
   await client().lines('CONFIG SET notify-keyspace-events K$m').expect('+OK\r\n');
   const one = await subscriber('__keyspace@0__:k');
   const event = (name: string): string =>
@@ -167,7 +170,7 @@ test('notifications are made at each node, of the writes of all', async () => {
   await one.expect(event('keymiss'));
 });
 
-test('no notification is made of a key that belongs to another group', async () => {
+test('emits no notification for a key of another shard', async () => {
   await client().lines('CONFIG SET notify-keyspace-events E$').expect('+OK\r\n');
   const one = await subscriber('__keyevent@0__:set');
   it.group.machine.keyspace.isElsewhere = (key) => key === 'a';
@@ -175,7 +178,7 @@ test('no notification is made of a key that belongs to another group', async () 
   await one.expect('*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nb\r\n');
 });
 
-test('a missing key is reported where a client has asked for it, also in writes', async () => {
+test('a key miss is reported on the node that the client asked, even for writes', async () => {
   await client().lines('CONFIG SET notify-keyspace-events Em').expect('+OK\r\n');
   const one = await subscriber('__keyevent@0__:keymiss');
   const missed = (key: string): string =>

@@ -35,7 +35,7 @@ function connected(): number {
   return running.group.status().peers.filter((peer) => peer.connected).length;
 }
 
-it('refuses writes while fewer members are connected, and nothing else', async () => {
+it('rejects only writes while too few members are connected', async () => {
   await say('CONFIG', 'SET', 'min-replicas-to-write', String(connected()));
   expect(await say('SET', 'k', 'w')).toBe('OK');
   await say('CONFIG', 'SET', 'min-replicas-to-write', String(connected() + 1));

@@ -42,7 +42,7 @@ async function write(...lines: string[]): Promise<void> {
 }
 
 describe('a client', () => {
-  test('is told once of a change of a key that it has read', async () => {
+  test('gets one invalidation when a key that it has read changes', async () => {
     await track(reader);
     await write('SET a 1', 'SET b 1');
     reader.lines('GET a', 'GET absent');
@@ -53,7 +53,7 @@ describe('a client', () => {
     await reader.expect('+PONG\r\n');
   });
 
-  test('is told of its own write after the reply, unless it does not want to know', async () => {
+  test('gets the invalidation for its own write after the reply, unless NOLOOP is set', async () => {
     await track(reader);
     reader.lines('GET a', 'SET a 1', 'GET a', 'CLIENT TRACKING ON NOLOOP', 'SET a 2');
     await reader.expect(`_\r\n${OK}${changed('a')}$1\r\n1\r\n${OK}${OK}`);
@@ -61,7 +61,7 @@ describe('a client', () => {
     await reader.expect(changed('a'));
   });
 
-  test('is told of what a transaction or script has read and changed', async () => {
+  test('gets invalidations for keys that a transaction or script read and changed', async () => {
     await track(reader);
     reader.lines('MULTI', 'GET a', 'SET a 1', 'GET b', 'EXEC');
     await reader.expect(`${OK}${'+QUEUED\r\n'.repeat(3)}*3\r\n_\r\n${OK}_\r\n${changed('a')}`);
@@ -69,21 +69,24 @@ describe('a client', () => {
     await reader.expect(changed('b'));
   });
 
-  test.each(['', 'BCAST'])('%s is told before a reply shows the change', async (mode) => {
-    await track(reader, mode);
-    reader.lines('GET a');
-    await reader.expect('_\r\n');
-    it.group.automatic = false;
-    it.group.canReadNow = false;
-    it.group.foreign('MSET', 'a', '1', 'b', '1');
-    reader.lines('GET b');
-    while (it.group.reads.length === 0) await new Promise(setImmediate);
-    it.group.applyNext();
-    it.group.admitReads();
-    await reader.expect(`${mode === '' ? changed('a') : changed('a', 'b')}$1\r\n1\r\n`);
-  });
+  test.each(['', 'BCAST'])(
+    '%s gets the invalidation before any reply shows the change',
+    async (mode) => {
+      await track(reader, mode);
+      reader.lines('GET a');
+      await reader.expect('_\r\n');
+      it.group.automatic = false;
+      it.group.canReadNow = false;
+      it.group.foreign('MSET', 'a', '1', 'b', '1');
+      reader.lines('GET b');
+      while (it.group.reads.length === 0) await new Promise(setImmediate);
+      it.group.applyNext();
+      it.group.admitReads();
+      await reader.expect(`${mode === '' ? changed('a') : changed('a', 'b')}$1\r\n1\r\n`);
+    },
+  );
 
-  test('is told of everything when a database is swapped or emptied', async () => {
+  test('gets a full invalidation when a database is swapped or flushed', async () => {
     await track(reader);
     await write(`MSET ${Array.from({ length: 600 }, (_, i) => `key${i} 1`).join(' ')}`);
     reader.lines('GET absent');
@@ -93,7 +96,7 @@ describe('a client', () => {
     expect(it.server.tracking).toMatchObject({ clients: 1, keys: 0, items: 0 });
   });
 
-  test('is told once that several databases are emptied, even if they had nothing', async () => {
+  test('gets one invalidation when several databases are flushed, even if empty', async () => {
     await track(reader);
     await write('FLUSHALL');
     await write('MSET a 1 b 2');
@@ -102,7 +105,7 @@ describe('a client', () => {
     await reader.expect(`${ALL_CHANGED}${ALL_CHANGED}+PONG\r\n`);
   });
 
-  test('is told of keys that expire', async () => {
+  test('gets invalidations for expired keys', async () => {
     await track(reader);
     await write('SET a 1 EX 1000');
     reader.lines('GET a');
@@ -122,7 +125,7 @@ describe('a client', () => {
   });
 });
 
-describe('the keys that count', () => {
+describe('tracked keys', () => {
   test('with OPTIN are those read after CLIENT CACHING YES', async () => {
     await track(reader, 'OPTIN');
     reader.lines('GET a', 'CLIENT CACHING YES', 'GET b', 'GET c', 'CLIENT CACHING YES');
@@ -141,7 +144,7 @@ describe('the keys that count', () => {
     await reader.expect(changed('a') + changed('c'));
   });
 
-  test('with BCAST are all with the prefixes, told once for each turn', async () => {
+  test('with BCAST are all keys matching the prefixes, invalidated once per turn', async () => {
     await track(reader, 'BCAST PREFIX a PREFIX bb');
     await write('MULTI', 'SET a1 1', 'SET b1 1', 'SET bb 1', 'SET a1 2', 'SET a2 1', 'EXEC');
     await reader.answer(/bb\r\n/);
@@ -185,7 +188,7 @@ describe('redirection', () => {
     return id;
   }
 
-  test('tells a RESP2 client that subscribes, as a message', async () => {
+  test('sends invalidations to a RESP2 subscriber as Pub/Sub messages', async () => {
     await redirect('2');
     writer.lines('SUBSCRIBE __redis__:invalidate');
     await writer.expect(`*3\r\n${bulk('subscribe')}${bulk('__redis__:invalidate')}:1\r\n`);
@@ -196,7 +199,7 @@ describe('redirection', () => {
     );
   });
 
-  test('that is broken is told to the client itself', async () => {
+  test('notifies the tracking client if the target is gone', async () => {
     const id = await redirect('3');
     writer.destroy();
     while (it.server.clients.size > 1) await new Promise(setImmediate);
@@ -207,8 +210,8 @@ describe('redirection', () => {
   });
 });
 
-describe('too many keys', () => {
-  test('are forgotten, and the clients told, after the reply', async () => {
+describe('keys above the tracking table limit', () => {
+  test('are evicted and invalidated after the reply', async () => {
     await write('CONFIG SET tracking-table-max-keys 2');
     await track(reader);
     reader.lines('MGET a b c d e');
@@ -231,7 +234,7 @@ describe('valkey-go', () => {
     'CLIENT SETINFO LIB-VER 1.0.76',
   ];
 
-  test('connects with one pipeline, and takes the node for a server without cluster', async () => {
+  test('connects with one pipeline, and detects a standalone server', async () => {
     reader.send(commands(...connect));
     await reader.answer(/(?:\+OK\r\n){3}$/);
     expect(reader.received).toMatch(/^%7\r\n[\s\S]*\$5\r\nproto\r\n:3\r\n/);
