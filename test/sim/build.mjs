@@ -23,7 +23,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
-/** What the simulator is made of. */
+/** The simulator's source folders. */
 const FOLDERS = ['src', 'test/sim', 'test/harness'];
 const CACHE = join(ROOT, 'node_modules/.cache/helios-sim');
 /** Builds kept in the cache; older ones are deleted. */

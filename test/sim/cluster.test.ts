@@ -1,6 +1,6 @@
-// The part of the whole-node simulation that the tests include: a short seed of every profile, one
-// seed run twice, and a mutant. Each runs in a process of its own, because a simulation replaces
-// global functions (cluster/guard.ts).
+// The subset of the whole-node simulation in the test suite: one short seed per profile, one seed
+// run twice, and one mutant. Each runs in its own process, because the simulator replaces global
+// functions (cluster/guard.ts).
 
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -28,8 +28,8 @@ function sim(...args: string[]): Promise<{ code: number | null; output: string }
   });
 }
 
-describe('whole nodes', { timeout: 900_000 }, () => {
-  it('lose, repeat and invent no write, and recover, whatever goes wrong', async () => {
+describe('simulated clusters', { timeout: 900_000 }, () => {
+  it('recover from every fault profile without lost, duplicated or phantom writes', async () => {
     const seeds = String(PROFILE_NAMES.length);
     const { code, output } = await sim('--seeds', seeds, '--profile', 'all', '--ms', '300');
     expect(output).toContain('lost 0, duplicated 0, stale 0, wrong 0\nfailed seeds: 0\n');
@@ -44,7 +44,7 @@ describe('whole nodes', { timeout: 900_000 }, () => {
   });
 
   it.runIf(WITH_SLOW)('fail when a mutant is built in', async () => {
-    // A second process would go on with its seeds after the first one has found it.
+    // With more jobs, the other processes would keep running after the mutant is caught.
     const args = ['--mutants', '--mutant', SAMPLE, '--ms', '1500', '--jobs', '1'];
     const { code, output } = await sim(...args);
     expect(output).toContain('1 mutants, alive: none');
@@ -53,7 +53,7 @@ describe('whole nodes', { timeout: 900_000 }, () => {
 });
 
 describe('mutants', () => {
-  it('change exactly one place each', () => {
+  it('each patch exactly one source location', () => {
     const wrong = MUTANTS.filter(({ file, from }) => {
       return readFileSync(`src/${file}`, 'utf8').split(from).length !== 2;
     });
@@ -64,7 +64,7 @@ describe('mutants', () => {
 });
 
 describe('probes', () => {
-  it('stand at exactly one place each', () => {
+  it('each match exactly one source location', () => {
     const wrong = PLACES.filter(({ file, at }) => {
       return readFileSync(`src/${file}`, 'utf8').split(at).length !== 2;
     });

@@ -27,7 +27,7 @@ async function check(line: Tried, box: Box): Promise<void> {
   }
 }
 
-describe.skipIf(reason !== null).each(SCENES)('the documents', ({ files, documents }) => {
+describe.skipIf(reason !== null).each(SCENES)('guides of other systems', ({ files, documents }) => {
   let directory: string;
   let box: Box;
 
@@ -36,7 +36,7 @@ describe.skipIf(reason !== null).each(SCENES)('the documents', ({ files, documen
     for (const name of ['bin', 'examples', 'node_modules', 'package.json']) {
       symlinkSync(join(REPOSITORY, name), join(directory, name));
     }
-    // Names that the documents have for programs and folders of ours.
+    // Provide our programs and folders under the names that the guides use.
     symlinkSync('bin/helios-atlasd', join(directory, 'rivetqd'));
     symlinkSync('examples/web-nodes', join(directory, 'scripts'));
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);

@@ -1,19 +1,19 @@
-// Multinode Deployment Guide of Elemta: mail nodes that share a Valkey, in whose place Helios is.
-// Its containers are processes here, so `docker exec` runs a command beside them.
+// Elemta's Multinode Deployment Guide: mail nodes that share a Valkey server, replaced here by
+// Helios. The guide's containers are local processes, so `docker exec` runs a local command.
 
 import type { Line } from './line.js';
 
 const STARTED = 'docs/start/installation.md';
 const EXEC = 'docker exec elemta-valkey valkey-cli';
 
-/** Commands of containers run beside them, and `valkey-cli` is there as in the image. */
+/** Shell setup that runs container commands locally and provides `valkey-cli`. */
 export const CONTAINERS = [
   `docker() { [ "$1" = exec ] && shift 2 && "$@"; }`,
   'valkey-cli() { redis-cli "$@"; }',
   'command -v nc >/dev/null || nc() { : <>/dev/tcp/$2/$3; }',
 ];
 
-/** In front of the mail nodes. What its document leaves out has the defaults of HAProxy. */
+/** The load balancer for the mail nodes. Settings that the guide omits keep their defaults. */
 const HAPROXY = `frontend smtp_front
     bind *:25
     mode tcp

@@ -1,4 +1,4 @@
-// RivetQ Clustering Guide: a node that begins a cluster, others that join it over HTTP, and queues.
+// RivetQ Clustering Guide: bootstrapping a cluster, joining it over HTTP, and using queues.
 
 import type { Line } from './line.js';
 
@@ -7,7 +7,7 @@ const ALONE = 'docs/migrate/other-systems.md';
 const REBALANCING = 'docs/migrate/other-systems.md';
 const ZONES = 'integration/cluster/zones.test.ts';
 
-/** The files that it shows. */
+/** The configuration files shown in the guide. */
 export const JOINING_FILES = {
   'config.yaml': `cluster:
   enabled: true
@@ -225,7 +225,7 @@ const leave = (id: string): Line => ({
   change: ALONE,
 });
 
-/** One node goes on alone, and begins a cluster again. */
+/** Shrinks the cluster to a single node, then forms a cluster again. */
 export const MIGRATION: readonly Line[] = [
   leave('node3'),
   leave('node2'),

@@ -10,7 +10,7 @@ import { JOINING_FILES, MIGRATION, QUEUES } from './rivetq.js';
 import { WEB } from './web-guide.js';
 import { ZETIAN } from './zetian.js';
 
-/** The files of the document have the lines of ours, except for the port for clients. */
+/** The guide's configuration files equal ours, except for the client port. */
 const CLUSTER_FILES = Object.fromEntries(
   [1, 2, 3].map((number) => {
     const name = `cluster-node${number}.yaml`;

@@ -1,6 +1,6 @@
-// Runs the commands of docs/operate/backup.md as they stand: keys are deleted by mistake, and come
-// back as they were a second before. With HELIOS_TEST_WEED, the program of SeaweedFS, the backups
-// are in that object store (npm run tool -- object-store).
+// Runs the commands of docs/operate/backup.md verbatim: deletes keys, then restores the state of
+// one second earlier. If HELIOS_TEST_WEED names the SeaweedFS binary, backups go to that object
+// store (npm run tool -- object-store).
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,13 +16,13 @@ import { Box, FAULT, whyNoBox } from './box.js';
 const WEED = process.env.HELIOS_TEST_WEED;
 const PLACE = WEED === undefined ? 'backups' : 's3://bucket/some/backups';
 const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
-/** test/e2e/backup.test.ts runs them while clients write. */
+/** The copy commands are covered by test/e2e/backup.test.ts, under write load. */
 const OF_A_COPY = /^cp /;
 
 let directory: string;
 let box: Box;
 
-/** The command of the page that begins so. */
+/** Finds the page's command with this prefix. */
 function command(start: string): string {
   const found = commandsOf('docs/operate/backup.md').find((each) =>
     each.startsWith(`bin/${start}`),
@@ -38,7 +38,7 @@ async function run(line: string): Promise<string> {
 }
 
 async function startNode(line: string): Promise<void> {
-  // What it logs would be among what the other commands print.
+  // Keep the node's log out of the output of later commands.
   await run(line.replace(/&$/, '>>nodes.log 2>&1 &'));
   const [, port] = /-listen=:(\d+)/.exec(line)!;
   await box.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
@@ -65,7 +65,7 @@ async function startStore(): Promise<void> {
   await box.until(`node ${program}`, /^200$/m);
 }
 
-describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
+describe.skipIf(reason !== null || !WITH_SLOW)('the backup guide', () => {
   beforeEach(() => {
     directory = temporaryDirectory();
     const env =
@@ -83,7 +83,7 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('brings back what was deleted by mistake', async () => {
+  it('restores accidentally deleted keys', async () => {
     const starts = commandsOf('docs/operate/backup.md').filter((each) => each.endsWith(' &'));
     if (WEED !== undefined) await startStore();
     await startNode(starts[0]!.replace('restored1', 'node1'));

@@ -1,5 +1,5 @@
-// A shell with a network and processes of its own, so that commands of the manual can use the ports
-// that it names. Everything that they start ends with the shell.
+// A shell in its own network and PID namespaces, so that the manual's commands can use their
+// documented ports. Closing the shell kills everything that they started.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,11 +11,11 @@ const UNSHARE = [...USER, ...NAMESPACES];
 const LOOPBACK = 'ip link set lo up';
 const MS_MAX = 60_000;
 
-/** What redis-cli and curl print when a node refuses something: their status is 0 then. */
+/** Matches error replies printed by redis-cli and curl, which still exit with status 0. */
 export const FAULT =
   /^(?:\(error\) )?(?:ERR|NOAUTH|WRONG\w+|CLUSTERDOWN|MISCONF|UNKNOWN) |"error":/m;
 
-/** Why there are no boxes here; null if there are. */
+/** The reason why this machine cannot create a sandbox, or null if it can. */
 export function whyNoBox(): string | null {
   const { status, stderr, error } = spawnSync('unshare', [...UNSHARE, 'sh', '-c', LOOPBACK]);
   if (status === 0) return null;
@@ -40,7 +40,7 @@ export class Box {
     this.#shell.stdin!.write(`${LOOPBACK}\n`);
   }
 
-  /** Runs a command as somebody types it. */
+  /** Runs a command as if it were typed into the shell. */
   async run(command: string): Promise<Ended> {
     this.#output = '';
     const word = `'${command.replaceAll("'", "'\\''")}'`;
@@ -56,20 +56,20 @@ export class Box {
   }
 
   /**
-   * Starts a command that goes on, and returns its output once that has something like `pattern`.
-   * `cause` is repeated meanwhile.
+   * Starts a long-running command and returns its output once it matches `pattern`. Runs `cause`
+   * repeatedly while waiting.
    */
   async start(command: string, pattern: RegExp, cause = 'true'): Promise<string> {
     await this.run(`${command} >printed 2>&1 &`);
     return this.until(`${cause} >/dev/null; cat printed`, pattern);
   }
 
-  /** Ends what was started last. */
+  /** Stops the most recently started command. */
   async end(): Promise<void> {
     await this.run('kill $!; wait $!');
   }
 
-  /** Repeats a command until its output is like `pattern`. */
+  /** Repeats a command until its output matches `pattern`. */
   async until(command: string, pattern: RegExp): Promise<string> {
     let last = '';
     const found = eventually(

@@ -1,5 +1,5 @@
-// Runs the commands of README.md and of the manual as they stand, in their order, on a fresh
-// installation of the package. installation.test.ts has those that install something.
+// Runs the commands of README.md and the manual verbatim and in order, on a fresh installation of
+// the package. installation.test.ts covers the installation commands.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { Box, FAULT, whyNoBox } from './box.js';
 
-/** Pages about the cluster that `npm start` of README.md has started. */
+/** Pages that use the cluster from the README's `npm start`. */
 const WITH_CLUSTER = [
   'README',
   'docs/reference/configuration',
@@ -55,7 +55,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
     'needs a container engine: test/e2e/deploy-files.test.ts reads its file',
 };
 
-/** Commands that go on until they are ended, and what they print when they work. */
+/** Long-running commands, and the output that shows they work. */
 const ENDLESS: Readonly<Record<string, RegExp>> = {
   'npm start': /^Dashboard: http/m,
   'bin/helios-atlasd -tls': /Ready to accept connections/,
@@ -67,10 +67,10 @@ const ENDLESS: Readonly<Record<string, RegExp>> = {
   'bin/helios-policy ': /Ready .*policy 10031/,
 };
 
-/** What such a command waits for. */
+/** Commands that trigger the expected output of a long-running command. */
 const CAUSES: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'redis-cli BGSAVE' };
 
-/** Those that the next commands need. */
+/** Long-running commands that stay up because later commands need them. */
 const NEEDED = /^npm start|^bin.helios-atlasd /;
 
 const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes('=node-3 '))!;
@@ -78,7 +78,7 @@ const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes
 const ALL_READY =
   'for port in 6379 6380 6381; do until redis-cli -p $port RAFT.READY | grep -q OK; do sleep 0.1; done; done';
 
-/** What has happened when somebody needs a command. */
+/** Setup steps that create the situation in which a command is used. */
 const BEFORE: Readonly<Record<string, readonly string[]>> = {
   'bin/helios-cli import --from redis://127.0.0.1:6390 --cut-over': [
     "redis-server --port 6390 --save '' --daemonize yes",
@@ -88,10 +88,10 @@ const BEFORE: Readonly<Record<string, readonly string[]>> = {
       `until redis-cli -p ${port} RAFT.READY | grep -q OK; do sleep 0.1; done`,
     ]),
   ],
-  // A command before has killed the leader, which is started again.
+  // An earlier command killed the leader. Wait for it to restart.
   'bin/helios-cli status': [ALL_READY],
   'bin/helios-cli doctor': [ALL_READY],
-  // Somebody who types is slower than the mail.
+  // Wait for delivery. A person typing the commands would not need to.
   'ls data/mailbox': ['until ls data/mailbox | grep -q eml; do sleep 0.1; done'],
   'bin/helios-cli -p 6379 readmit node-3': [
     'redis-cli -p 6381 SHUTDOWN NOSAVE; wait %3; rm -r data/node3',
@@ -101,10 +101,10 @@ const BEFORE: Readonly<Record<string, readonly string[]>> = {
   'bin/helios-cli -p 6379 recover node-1': [
     'redis-cli -p 6380 SHUTDOWN NOSAVE',
     'redis-cli -p 6381 SHUTDOWN NOSAVE',
-    // It may have led, and notices a moment later that it is alone.
+    // If node-1 was the leader, it takes a moment to notice the loss of quorum.
     "until redis-cli -p 6379 INFO raft | grep -q '^raft_leader:.$'; do sleep 0.1; done",
     'for port in 7001 7002; do while (: </dev/tcp/127.0.0.1/$port) 2>/dev/null; do sleep 0.1; done; done',
-    // They close these ports before their connections.
+    // The nodes close their listeners before their open connections.
     "while grep -qE ':1B5[9A] 0[18] ' /proc/net/tcp; do sleep 0.1; done",
   ],
 };
@@ -114,7 +114,7 @@ const OUTPUT: Readonly<Record<string, RegExp>> = {
   'ls data/mailbox': /\.eml$/m,
 };
 
-/** Without Postfix its commands are left out. */
+/** The postconf commands are skipped if Postfix is not installed. */
 const HAS_POSTFIX = hasPrograms('postconf');
 const reason = hasPrograms('redis-cli', 'curl', 'openssl') ? whyNoBox() : 'a program is missing';
 let directory: string;
@@ -138,7 +138,7 @@ async function ready(commands: readonly string[]): Promise<void> {
   }
 }
 
-/** Returns what the commands printed that go on. */
+/** Runs the pages' commands and returns the output of the long-running ones. */
 async function runPages(pages: readonly string[]): Promise<string> {
   let printed = '';
   const commands = pages
@@ -165,9 +165,10 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
     installed = installPackage(directory);
   });
   beforeEach(() => {
-    // The package is built, so npm start need not do that. The meter of curl would break a line.
+    // The package is already built, so npm start can skip the build. curl's progress meter would
+    // split output lines.
     writeFileSync(join(directory, '.curlrc'), 'no-progress-meter\n');
-    // Commands of Postfix change this file, and not that of the machine.
+    // Make postconf edit this file instead of the system's main.cf.
     writeFileSync(join(directory, 'main.cf'), '');
     const places = { CURL_HOME: directory, MAIL_CONFIG: directory };
     box = new Box(installed, { npm_config_ignore_scripts: 'true', ...places });
@@ -178,7 +179,7 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('work after npm start, and so do those that it prints', async () => {
+  it('work after npm start, including the commands that it suggests', async () => {
     for (const page of WITH_CLUSTER) {
       const printed = await runPages([page]);
       if (page !== 'README.md') continue;
@@ -197,13 +198,13 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
   });
 });
 
-it('are all run, or there is a reason', () => {
+it('every command in the manual is either run or explicitly excluded', () => {
   const known = [...WITH_CLUSTER, ...ALONE.flat(), GRPC_PAGE, ...Object.keys(OTHER_TESTS)];
   expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
   expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(LEFT_OUT)));
 });
 
-it('have no comments, which zsh takes for arguments', () => {
+it('commands contain no comments, which zsh would treat as arguments', () => {
   const all = PAGES.flatMap(commandsOf);
   expect(all.filter((command) => /(?:^| )# /.test(command))).toEqual([]);
 });

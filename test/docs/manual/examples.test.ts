@@ -1,4 +1,4 @@
-// The library pages show the examples as they are; `vitest -u` writes them.
+// Checks that the library pages quote the example files verbatim. `vitest -u` updates the pages.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,14 +7,14 @@ import { readPage } from '../../harness/manual.js';
 import { REPOSITORY } from '../../harness/repository.js';
 
 const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md'];
-/** A link to an example, and the next code. */
+/** Matches a link to an example and the code block that follows it. */
 const SHOWN = /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;
 
 it.each(PAGES)('%s shows its example', async (page) => {
   const shown = new Set<string>();
   const text = readPage(page).replace(SHOWN, (_, before: string, file: string) => {
     shown.add(file);
-    // The comment at the beginning is for those who only have the file.
+    // Omit the header comment, which is meant for readers of the standalone file.
     return before + readFileSync(join(REPOSITORY, file), 'utf8').replace(/^(?:\/\/.*\n)+\n/, '');
   });
   expect(shown.size).toBe(1);

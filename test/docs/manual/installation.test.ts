@@ -25,7 +25,7 @@ async function runIn(name: string, command: string): Promise<void> {
   expect(code, `${command}\n${output}`).toBe(0);
 }
 
-/** Starts a command that starts a cluster. */
+/** Checks that the command starts a cluster. */
 async function startsCluster(name: string, command: string): Promise<void> {
   const box = new Box(join(home, name));
   try {
@@ -36,7 +36,7 @@ async function startsCluster(name: string, command: string): Promise<void> {
 }
 
 describe.skipIf(reason !== null)(
-  'Helios is installed',
+  'Helios installs',
   () => {
     beforeAll(() => {
       home = temporaryDirectory();
@@ -47,12 +47,12 @@ describe.skipIf(reason !== null)(
     });
     afterAll(() => rmSync(home, { recursive: true }));
 
-    it('as a clone', async () => {
+    it('from a clone', async () => {
       await runIn('clone', ci!);
       await startsCluster('clone', start!);
     });
 
-    it('as a package that the clone makes', async () => {
+    it('from a package built in the clone', async () => {
       await runIn('clone', pack!);
       await runIn('project', install!);
       await startsCluster('project', cluster!);

@@ -18,7 +18,7 @@ function withoutCode(text: string): string {
   return text.replace(/^```.*?^```$/gms, '').replace(/^ {4}.*$/gm, '');
 }
 
-/** As GitHub makes them of headings. */
+/** The anchors that GitHub generates for the headings. */
 function anchorsOf(text: string): readonly string[] {
   return [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
     heading
@@ -34,13 +34,13 @@ function linksOf(text: string): readonly string[] {
     .filter((target) => !/^\w+:/.test(target));
 }
 
-/** What a link leads to: a path in the repository, and an anchor or nothing. */
+/** Resolves a link to a repository path and an anchor, which may be empty. */
 function targetOf(file: string, link: string): readonly [string, string] {
   const [path = '', anchor = ''] = link.split('#');
   return [path === '' ? file : normalize(join(dirname(file), path)), anchor];
 }
 
-it('links lead to files and headings', () => {
+it('links point to existing files and headings', () => {
   const broken = [...texts].flatMap(([file, text]) =>
     linksOf(text).filter((link) => {
       const [path, anchor] = targetOf(file, link);

@@ -18,7 +18,7 @@ interface Step {
   readonly after?: readonly Condition[];
 }
 
-/** By a part of the command. */
+/** Keyed by a substring of the command. */
 const STEPS: Readonly<Record<string, Step>> = {
   'SET order:1': {
     before: [['redis-cli -p 6379 INFO raft', /raft_state:Leader/]],

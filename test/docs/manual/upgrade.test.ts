@@ -1,5 +1,5 @@
-// What docs/operate/upgrade.md says, on the data of released versions: test/releases/upgrade does
-// the same with the old programs still running.
+// Runs the commands of docs/operate/upgrade.md on data written by released versions.
+// test/releases/upgrade covers upgrades with the old programs still running.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** The commands of the page, which are about node 3, for another node. */
+/** Adapts the page's commands, which are written for node 3, to the given node. */
 function commandsFor(node: number): string[] {
   return commandsOf('docs/operate/upgrade.md').map((command) =>
     command
@@ -28,8 +28,8 @@ function commandsFor(node: number): string[] {
   );
 }
 
-describe.skipIf(reason !== null || !WITH_SLOW)('the page about upgrades', () => {
-  it.each(RELEASES)('leads from %s to this version', async (release) => {
+describe.skipIf(reason !== null || !WITH_SLOW)('the upgrade guide', () => {
+  it.each(RELEASES)('upgrades %s to the current version', async (release) => {
     const home = join(directory, release);
     mkdirSync(home);
     const installed = installPackage(home);
@@ -43,7 +43,7 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about upgrades', () => 
     try {
       const peers = [1, 2, 3].map((node) => `node-${node}:127.0.0.1:${6999 + node}`);
       await box.run(`export HELIOS_RAFT_PEERS=${peers.join(',')}`);
-      // The members were killed, as the first command of the page would have stopped them.
+      // The nodes are already down, so skip the page's first command, which stops a node.
       for (const node of [1, 2, 3]) await box.run(commandsFor(node)[1]!);
       const [, , wait] = commandsFor(1);
       expect(await box.run(wait!)).toMatchObject({ status: 0 });

@@ -1,4 +1,4 @@
-// What helios-cli offers: its verbs, their options, and the fields of what --json prints.
+// Lists the interface of helios-cli: subcommands, options and the fields of --json output.
 
 import { fieldsOf } from './json.js';
 import { type Offer, offer } from './offer.js';
@@ -6,7 +6,7 @@ import { type Offer, offer } from './offer.js';
 /** Runs a command line of helios-cli, and returns the lines that it prints. */
 export type Cli = (args: readonly string[]) => Promise<readonly string[]>;
 
-/** `verbs` are command lines that can be asked for their answers in JSON. */
+/** `verbs` are the command lines to run with --json. */
 export async function cliOffers(cli: Cli, verbs: readonly (readonly string[])[]): Promise<Offer[]> {
   const offers = await helpOffers(cli, []);
   for (const args of verbs) {
@@ -21,7 +21,7 @@ export async function cliOffers(cli: Cli, verbs: readonly (readonly string[])[])
   return offers;
 }
 
-/** The verbs below `words`, with their arguments and options. */
+/** The subcommands of `words`, with their arguments and options. */
 async function helpOffers(cli: Cli, words: readonly string[]): Promise<Offer[]> {
   const help = (await cli([...words, '--help'])).join('\n');
   const [, usage = ''] = /^Usage: helios-cli (.*)$/m.exec(help) ?? [];

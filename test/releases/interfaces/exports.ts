@@ -1,5 +1,5 @@
-// What the libraries of the package export, from their declarations: one offer for each export and
-// for each member of it, those that it inherits included.
+// Lists the library exports from their type declarations: one entry per export and per member,
+// including inherited members.
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -33,7 +33,7 @@ function memberOffer(owner: string, text: string): Offer {
   });
 }
 
-/** The declaration without its members, and the members with those of the classes above it. */
+/** Splits a declaration into its header and its members, including inherited ones. */
 function partsOf({ text, file }: Declaration): string[] {
   const [first = '', ...lines] = text.trimEnd().split('\n');
   const kind = first.replace(/^(?:export |declare )+/, '');
@@ -68,7 +68,7 @@ function nameOf(member: string): string {
   return /^(?:readonly |get )*([\w$]+|[([])/.exec(member)?.[1] ?? member;
 }
 
-/** Follows imports and exports to the file that declares `name`; null if the language does. */
+/** Follows imports and exports to the declaration of `name`. Returns null for built-ins. */
 function find(name: string, file: string): Declaration | null {
   const own = new RegExp(
     `^(?:export |declare |abstract )*(?:class|interface|type|const|function) ${name}\\b`,

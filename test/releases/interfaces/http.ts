@@ -1,5 +1,4 @@
-// What the HTTP ports offer: the fields of each route's requests and answers. Answers are those of
-// requests that are sent one after the other.
+// Lists the request and response fields of each HTTP route, by sending a sequence of requests.
 
 import { fieldsOf } from './json.js';
 import { type Offer, offer } from './offer.js';
@@ -8,14 +7,14 @@ import { type Offer, offer } from './offer.js';
 export type Request = readonly [route: string, fields?: Readonly<Record<string, unknown>>];
 
 export interface Port {
-  /** Of the program in the list. */
+  /** The program's name in the interface list. */
   readonly program: string;
   readonly port: number;
-  /** Empty: none is needed. */
+  /** Empty if no token is required. */
   readonly token: string;
 }
 
-/** A request that is refused offers nothing. `last`: the answer before. */
+/** Rejected requests produce no entry. `last` is the previous response. */
 export async function routeOffers(
   at: Port,
   requests: readonly (Request | ((last: unknown) => Request))[],
@@ -75,7 +74,7 @@ export interface OpenApi {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
-/** The routes that a document describes, with what they take and need. */
+/** The routes of an OpenAPI document, with their accepted and required fields. */
 export function documentOffers(program: string, { paths }: OpenApi): Offer[] {
   return Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, { parameters = [], requestBody }]) => {

@@ -1,8 +1,8 @@
-// The fields of answers in JSON, with their types, as `members[].id:string`.
+// Lists the fields of a JSON response with their types, such as `members[].id:string`.
 
-/** Names that the answers have because of what the list's own requests say. */
+/** Keys that come from the test data, not from the response schema. */
 const OWN_NAMES = ['work', 'node-1', 'node-2', 'mail-1'];
-/** Its fields are in the list already. */
+/** The INFO fields are listed separately. */
 const INFO = 'info';
 
 export function fieldsOf(value: unknown, path = ''): string[] {

@@ -1,4 +1,4 @@
-// The whole list of what a checkout offers.
+// Builds the complete list of a checkout's public interfaces.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ const TABLES = [
   ['cluster', 'CLUSTER', 'cli/cluster-options.js'],
 ] as const;
 
-/** What programs import, with the declarations of each. */
+/** The package's entry points and their declaration files. */
 function librariesOf(root: string): (readonly [name: string, file: string])[] {
   const text = readFileSync(join(root, 'package.json'), 'utf8');
   const { exports = {} } = JSON.parse(text) as { exports?: Readonly<Record<string, string>> };
@@ -42,7 +42,7 @@ function librariesOf(root: string): (readonly [name: string, file: string])[] {
   ]);
 }
 
-/** The lines of the list, sorted. `root`: a checkout that is built. */
+/** The sorted interface list of the built checkout at `root`. */
 export async function linesOf(root: string): Promise<string[]> {
   const offers = [...(await tableOffers(root)), ...(await sceneOffers(root))];
   return offers.map(textOf).sort();
@@ -200,7 +200,7 @@ async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Off
   return [...routes, ...(await eventOffers(cluster.daemons[0]!))];
 }
 
-/** What has happened until now is sent again to a new listener. No leader has changed. */
+/** Relies on past events being replayed to a new listener. They include no leader change. */
 async function eventOffers(daemon: Daemon): Promise<Offer[]> {
   const kinds = ['action', 'member', 'snapshot'];
   const leave = new AbortController();

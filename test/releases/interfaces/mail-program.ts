@@ -12,7 +12,7 @@ export interface MailProgram {
   end(): Promise<void>;
 }
 
-/** Resolves when it is ready, which it may be before it has reached the store. */
+/** Resolves when the program is ready, which may be before it has connected to the store. */
 export async function startMail(
   program: string,
   flags: readonly string[],

@@ -1,4 +1,4 @@
-// Prints the list of what a checkout offers. It must be built:
+// Prints the public interfaces of a built checkout:
 //
 //     npm run -s tool -- interfaces DIRECTORY
 

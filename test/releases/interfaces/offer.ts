@@ -1,5 +1,5 @@
-// A line of a released list: a thing that users can name, and facts about it, separated by two
-// spaces. Each fact is a word and its values, which `|` separates:
+// One entry of an interface list: a public name and its attributes, separated by two spaces. Each
+// attribute is a keyword followed by `|`-separated values:
 //
 //     atlasd setting atlas.timeout  flag -timeout  takes 0..2147483647  default 0
 
@@ -24,14 +24,14 @@ export function textOf({ name, facts }: Offer): string {
   return [name, ...[...facts].map(([word, values]) => `${word} ${values.join('|')}`)].join('  ');
 }
 
-/** Lines that begin with # are for people. */
+/** Parses an interface list. Lines that start with # are comments. */
 export function readOffers(text: string): Offer[] {
   const lines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
   return lines.map((line) => {
     const [name = '', ...columns] = line.split(/ {2,}/);
     const facts = columns.map((column): [string, string[]] => {
       const [word = '', values = ''] = split(column);
-      // The types of an export have ` | `.
+      // Do not split at ` | `, which is part of a union type.
       return [word, values.split(/(?<! )\|(?! )/)];
     });
     return { name, facts: new Map(facts) };
@@ -43,7 +43,7 @@ function split(column: string): string[] {
   return at < 0 ? [column] : [column.slice(0, at), column.slice(at + 1)];
 }
 
-/** What of `released` is no longer true, as `name` or `name  fact: values`. */
+/** The breaking changes since `released`, each as `name` or `name  fact: values`. */
 export function lossesIn(released: readonly Offer[], present: readonly Offer[]): string[] {
   const byName = new Map(present.map((each) => [each.name, each]));
   return released.flatMap(({ name, facts }) => {
@@ -58,7 +58,7 @@ export function lossesIn(released: readonly Offer[], present: readonly Offer[]):
         values.filter((value) => !others.some((other) => covers(other, value))),
       ] as const;
     });
-    // What a request must have was optional, or unknown, before.
+    // Required fields that used to be optional or did not exist.
     const needs = now.facts.get('needs')?.filter((field) => !facts.get('needs')?.includes(field));
     if (needs !== undefined) wrong.push(['needs', needs]);
     return wrong
@@ -74,10 +74,10 @@ function hasAlias({ name, facts }: Offer, released: string): boolean {
   return name.startsWith(`${program} ${kind} `) && isListed;
 }
 
-/** `?` are the labels of a metric without values. */
+/** Wildcards. `?` stands for the unknown labels of a metric that has no samples. */
 const ANYTHING = ['any', 'text', 'password', '?'];
 
-/** A range takes the numbers in it, and an empty field can have any. */
+/** A range covers the numbers within it. A field that was empty may now have any type. */
 function covers(now: string, before: string): boolean {
   if (now === before || before === '?' || ANYTHING.includes(now)) return true;
   if (isPartOf(now, before) || isPartOf(before, now)) return true;
@@ -85,7 +85,7 @@ function covers(now: string, before: string): boolean {
   return least !== undefined && least <= from! && most! >= to!;
 }
 
-/** `a.b:string` of `a:null`. */
+/** True if `field` refines an empty field, as `a.b:string` refines `a:null`. */
 function isPartOf(field: string, empty: string): boolean {
   const [, path = ''] = /^(.+):null$/.exec(empty) ?? [];
   return path !== '' && field.startsWith(path) && /^[.:[]/.test(field.slice(path.length));

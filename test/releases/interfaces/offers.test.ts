@@ -1,4 +1,4 @@
-// What released versions offered is still there and means the same, or exceptions.txt has a reason.
+// Every released interface must still exist with the same meaning, unless exceptions.txt lists it.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ function read(name: string): string {
   return readFileSync(join(DIRECTORY, `${name}.txt`), 'utf8');
 }
 
-/** Reasons by what they are for. */
+/** Maps each accepted breaking change to its reason. */
 const exceptions = new Map(
   [...read('exceptions').matchAll(/^([^#\s].*)\n {2}(\S.*)$/gm)].map(([, loss, why]) => [
     loss,
@@ -27,22 +27,22 @@ beforeAll(async () => {
   present = readOffers((await linesOf(REPOSITORY)).join('\n'));
 });
 
-it.each(RELEASES)('what %s offers', (version) => {
+it.each(RELEASES)('keeps every interface of %s', (version) => {
   const losses = lossesIn(readOffers(read(version)), present);
   expect(losses.filter((loss) => !exceptions.has(loss))).toEqual([]);
 });
 
-it('has a version that no release has', () => {
+it('the package version differs from every released version', () => {
   const { version } = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
   expect(RELEASES).not.toContain(version);
 });
 
-it('has no exception without need', () => {
+it('exceptions.txt has no unused entries', () => {
   const losses = RELEASES.flatMap((version) => lossesIn(readOffers(read(version)), present));
   expect([...exceptions.keys()].filter((loss) => !losses.includes(loss!))).toEqual([]);
 });
 
-it('has only exceptions of the accepted kinds', () => {
+it('exceptions.txt gives only accepted kinds of reason', () => {
   const latest = lossesIn(readOffers(read(RELEASES.at(-1)!)), present);
   for (const [loss, why] of exceptions) {
     expect(why, loss).toMatch(/^(?:Wrong result|Unsafe default|Superseded): /);

@@ -51,7 +51,7 @@ describe('0.1.0', () => {
   });
   afterAll(() => remove(here));
 
-  it('has keys, mail, and what nodes tell about themselves', async () => {
+  it('a program that uses keys, mail and node status still works', async () => {
     const { store, node } = here;
     const cli = join(BUILD, 'bin/helios-cli');
     expect(await linesOf('0.1.0/visit.mjs', store.port, node.smtpPort, node.httpPort, cli)).toEqual(
@@ -76,7 +76,7 @@ describe('0.2.0', () => {
   });
   afterAll(() => remove(here));
 
-  it('has the HTTP API', async () => {
+  it('a program that uses the HTTP API still works', async () => {
     const { store, node } = here;
     expect(await linesOf('0.2.0/requests.mjs', httpPort(store), node.httpPort)).toEqual([
       'color green, for a while',
@@ -88,7 +88,7 @@ describe('0.2.0', () => {
     ]);
   });
 
-  it('has the libraries', async () => {
+  it('programs that use the libraries still work', async () => {
     const { port } = here.store;
     const orders = [
       { item: 'apples', count: 2 },

@@ -1,4 +1,4 @@
-// What a node offers to Redis clients: commands, parameters of CONFIG, and fields of INFO.
+// Lists a node's Redis interface: commands, CONFIG parameters and INFO fields.
 
 import type { Redis } from 'ioredis';
 import { type Offer, offer } from './offer.js';
@@ -15,17 +15,17 @@ export async function redisOffers(client: Redis): Promise<Offer[]> {
 function commandOffers(row: readonly unknown[]): Offer[] {
   const [name, arity, flags] = row as [string, number, string[]];
   const below = (row[9] ?? []) as unknown[][];
-  // Whether it can be forwarded, cached or repeated follows from these.
+  // These flags determine whether a command can be forwarded, cached or retried.
   const kept = ['readonly', 'write', 'blocking', 'pubsub'];
   const own = offer(`command ${name.replace('|', ' ')}`, {
-    // At least so many words, or just so many.
+    // A negative arity is a minimum; a positive arity is exact.
     words: arity < 0 ? `${-arity}..` : String(arity),
     flags: flags.map(String).filter((flag) => kept.includes(flag)),
   });
   return [own, ...below.flatMap(commandOffers)];
 }
 
-/** Where the node listens and has its data. */
+/** Parameters whose values depend on the test run, such as addresses and paths. */
 const OF_THE_RUN = ['port', 'bind', 'dir', 'requirepass', 'maxmemory', 'logfile'];
 
 async function configOffers(client: Redis): Promise<Offer[]> {
@@ -49,7 +49,7 @@ function infoOffers(text: string): Offer[] {
   for (const section of text.split(/^# /m).slice(1)) {
     const [name = '', ...lines] = section.trim().split('\r\n');
     const fields = lines.map((line) => line.slice(0, line.indexOf(':')));
-    // Those of one command, error, database or member.
+    // Normalize the per-command, per-error, per-database and per-member fields.
     const named = fields.map((field) =>
       field.replace(/^(cmdstat_|errorstat_|latency_percentiles_usec_|db).*/, '$1*'),
     );

@@ -1,5 +1,5 @@
-// A small installation from one checkout: a member that another one joins, an SMTP node with mail
-// that waits, and a proxy in front of it. It shows what the programs of that checkout offer.
+// A small deployment used to list a checkout's interfaces: a store node that a second node joins,
+// an SMTP node with queued mail, and a proxy.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { freePort } from '../../harness/ports.js';
 import { eventually } from '../../harness/waiting.js';
 import { type MailProgram, startMail } from './mail-program.js';
 
-/** For the listings of the SMTP node. */
+/** Authorizes requests to the SMTP node's listing routes. */
 export const TOKEN = 'token-of-the-list';
 
 export interface Scene {
@@ -22,20 +22,20 @@ export interface Scene {
   readonly gatewayPort: number;
   readonly metricsPort: number;
   readonly node: MailProgram;
-  /** Null in versions without one. */
+  /** Null for versions that have no proxy. */
   readonly proxy: MailProgram | null;
   /** The ids of two messages in the queue. */
   readonly messages: readonly [string, string];
   close(): Promise<void>;
 }
 
-/** helios-atlasd of a checkout that is built. All versions print that they are ready. */
+/** Options to run helios-atlasd from a built checkout of any version. */
 export function daemonOf(root: string): DaemonOptions {
   const command = [join(root, 'bin/helios-atlasd')];
   return { command, printsWhenOpen: 'Ready to accept connections' };
 }
 
-/** `root`: a checkout that is built. */
+/** Starts the deployment from the built checkout at `root`. */
 export async function openScene(root: string): Promise<Scene> {
   const metricsPort = await freePort();
   const flags = (node: number): string[] => [
@@ -43,7 +43,7 @@ export async function openScene(root: string): Promise<Scene> {
     FREE_HTTP_PORT,
     ...(node === 0 ? [`-metrics-port=127.0.0.1:${metricsPort}`] : []),
   ];
-  // The defaults are among the offers.
+  // Clear the test overrides, because defaults are part of the interface.
   const env = { HELIOS_RAFT_HEARTBEAT_TIMEOUT: '', HELIOS_RAFT_ELECTION_TIMEOUT: '' };
   const cluster = await Cluster.prepare([[1], []], flags, { ...daemonOf(root), env });
   const [first, second] = cluster.daemons as [Cluster['daemons'][0], Cluster['daemons'][0]];
@@ -85,10 +85,10 @@ export async function openScene(root: string): Promise<Scene> {
   };
 }
 
-/** In a minute, by default. */
+/** The default connection limit per minute. */
 const CONNECTIONS_MAX = 100;
 
-/** Waits for a delivery that fails, and for a refusal: their metrics have no labels before. */
+/** Waits for a failed delivery and a rejection, so that their metrics have labels. */
 async function fillMetrics({ smtpPort, httpPort }: MailProgram): Promise<void> {
   const metrics = async (): Promise<string> =>
     (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();

@@ -26,7 +26,7 @@ export function settingOffers(program: string, table: Program<Rows>): Offer[] {
   return [file, ...settings];
 }
 
-/** Others are known to refuse them with a reason. */
+/** False for settings that are recognized only to be rejected with an explanation. */
 function isOffered({ fixed, fallback }: Setting): boolean {
   return fixed === undefined || fallback !== '';
 }
@@ -38,7 +38,7 @@ const READ_APART: Readonly<Record<string, readonly string[]>> = {
   '-appendonly': ['no', 'yes'],
 };
 
-/** Some follow from others: `<3s; at once with bootstrap>`. */
+/** Some defaults depend on other settings, such as `<3s; at once with bootstrap>`. */
 function defaultOf({ fallback }: Setting): string {
   return fallback.startsWith('<') ? (/^<(\w+);/.exec(fallback)?.[1] ?? '') : fallback;
 }
@@ -47,7 +47,7 @@ function valuesOf({ fixed, kind, fallback }: Setting): readonly string[] {
   return fixed === undefined ? takenBy(kind) : [fallback];
 }
 
-/** Words and ranges that a kind accepts, which its refusals name; otherwise its name. */
+/** The values and ranges that a kind accepts, parsed from its error text, or else its name. */
 export function takenBy({ name, expected }: Pick<Kind<unknown>, 'name' | 'expected'>): string[] {
   if (name.endsWith('...')) return [name];
   const [, words] = /^one of ([^()]+)/.exec(expected) ?? [];

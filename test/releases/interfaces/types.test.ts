@@ -126,7 +126,7 @@ describe.skipIf(!hasRelease('0.2.0'))('the types of 0.2.0', () => {
     expect(await errorsOf('0.2.0', CHANGED_IN_0_3_0)).toBe('');
   });
 
-  it('show that the comparison finds a new required field and a wider union', async () => {
+  it('fail the comparison on a new required field and a wider union', async () => {
     const errors = await errorsOf('0.2.0', []);
     expect(errors).toContain('payloadText, keepsResult, children');
     expect(errors).toContain(`'"three"' is not assignable`);

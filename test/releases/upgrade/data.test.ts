@@ -52,7 +52,7 @@ describe.each(directories)('a %s of %s', (name, release) => {
     expect(node.errorLines).toEqual([]);
   });
 
-  it.each(['snapshot', 'log'])('has the functions and values of its %s', async (part) => {
+  it.each(['snapshot', 'log'])('loads the functions and values from its %s', async (part) => {
     expect(await redis.call('FCALL', part, 0)).toBe(`from ${part}`);
     const fields = ['FIELDS', 2, 'permanent', 'expiring'];
     expect(await redis.call('HPEXPIRETIME', `${part}:hash`, ...fields)).toEqual([-1, EXPIRES_AT]);
@@ -65,7 +65,7 @@ describe.each(directories)('a %s of %s', (name, release) => {
     const store = new RedisJobStore(redis);
     const queue = new JobQueue(store, 'work');
     onTestFinished(() => queue.close());
-    // Leases and delays end as the fixture ages, so those jobs have no fixed place.
+    // Leases and delays expire as the fixture ages, so the state of those jobs is not checked.
     const expected = {
       dead: { place: 'dead', reason: 'permanent failure' },
       retried: { tries: 1, reason: 'temporary failure' },
@@ -88,7 +88,7 @@ describe.each(directories)('a %s of %s', (name, release) => {
     expect(await queue.childResults(parent)).toEqual(['child is done']);
   });
 
-  it('delivers its mail, and held mail once that is released', async () => {
+  it('delivers queued mail, and delivers held mail after its release', async () => {
     const sink = await startSink();
     const storeUrl = `valkey://127.0.0.1:${node.port}`;
     const mail = await startNode({ id: 'mx-2', storeUrl, nextHopPort: sink.port });

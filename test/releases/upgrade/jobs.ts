@@ -1,5 +1,4 @@
-// Jobs that are added and done with the library of a released version, while the cluster below is
-// upgraded.
+// Enqueues and processes jobs with a released library version while the cluster is upgraded.
 
 import { pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
@@ -57,7 +56,7 @@ export class Jobs {
   async #add(): Promise<void> {
     for (let n = 0; !this.#isOver; n++) {
       this.#open.add(n);
-      // An id for each job, so that it may be added again after a lost reply.
+      // The idempotency key makes it safe to retry after a lost reply.
       const job = { payload: { n }, idempotencyKey: `job-${n}` };
       await eventually('the job is added', () => this.#queue.enqueue(job).then(() => true), 60_000);
       await sleep(PAUSE_MS);
@@ -65,7 +64,7 @@ export class Jobs {
   }
 }
 
-/** A client that goes to the next node when its own is gone. */
+/** A client that fails over to the next node. */
 function clientOf(ports: readonly number[], first: number): Redis {
   let at = first;
   const client = new Redis({ port: ports[at]!, maxRetriesPerRequest: null });

@@ -1,5 +1,5 @@
-// Clients that work on a cluster while it is upgraded: each element of a list is pushed once, and
-// those that were acknowledged must be there once in the end.
+// Write load during an upgrade. Clients push unique elements to a list, and each acknowledged
+// element must appear exactly once at the end.
 
 import { RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
@@ -13,7 +13,7 @@ export class Load {
   readonly #running: Promise<void>[];
   #isOver = false;
 
-  /** Begins with a writer for each port. */
+  /** Starts one writer per port. */
   constructor(ports: readonly number[]) {
     this.#ports = ports;
     this.#acknowledged = ports.map(() => []);
@@ -29,7 +29,7 @@ export class Load {
     await Promise.all(this.#running);
   }
 
-  /** What was lost or applied twice. */
+  /** Describes the lost and duplicated writes. */
   async faults(port: number): Promise<string[]> {
     const client = await RespClient.connect('127.0.0.1', port, TIMEOUT_MS);
     const faults: string[] = [];
@@ -44,7 +44,7 @@ export class Load {
     return faults;
   }
 
-  /** At its own node, or at another one while that does not answer. */
+  /** Writes to the writer's own node, or to another node while it is unavailable. */
   async #write(writer: number): Promise<void> {
     let client: RespClient | null = null;
     for (let value = 0, tries = 0; !this.#isOver; value++) {

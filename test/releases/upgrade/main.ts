@@ -58,7 +58,7 @@ class Service {
     return this.#places.map(({ port }) => port);
   }
 
-  /** Starts a member with this version, instead of the one that runs. */
+  /** Starts or restarts a member with the given checkout. */
   async run(at: number, checkout: string): Promise<void> {
     await this.members[at]?.end('SIGTERM');
     const member = memberOf(checkout, this.#places[at]!, this.#places);
@@ -128,7 +128,7 @@ async function upgradeAtOnce(release: Release): Promise<void> {
   await service.stop();
 }
 
-/** Replaces member by member under load, one of them back to the old version in between. */
+/** Performs a rolling upgrade under load, and rolls one member back along the way. */
 async function upgradeOneByOne(release: Release): Promise<void> {
   const old = builtRelease(release);
   const service = await Service.start(release);
@@ -193,7 +193,7 @@ async function checkData(service: Service, held: readonly string[]): Promise<voi
   expect(new Set(await digestsOfOneIndex(members)).size, 1, 'different data');
 }
 
-/** Once the feature level has risen, the old version leaves the data as it is. */
+/** Checks that the old version refuses the data, unchanged, once the feature level has risen. */
 async function refusesOldVersion(service: Service, old: string): Promise<void> {
   const member = service.members[0]!;
   await member.end('SIGTERM');

@@ -21,7 +21,7 @@ import { memberOf, startMailNode } from './released-nodes.js';
 import { storeData, storedData } from './stored-data.js';
 
 const MESSAGES = 3;
-/** Nothing listens there. */
+/** A closed port. */
 const NOWHERE = 1;
 
 export async function makeData(release: Release): Promise<void> {
@@ -72,7 +72,7 @@ async function makeOne(release: Release, directory: string): Promise<string[]> {
   return lines;
 }
 
-/** Resolves when all were accepted. */
+/** Resolves when all messages have been accepted. */
 async function sendMail(port: number, count: number): Promise<void> {
   const client = await eventually('the mail node listens', async () => {
     const opened = SmtpClient.open(port);

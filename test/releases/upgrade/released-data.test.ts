@@ -1,5 +1,5 @@
-// Data directories of released versions open whole. `npm run tool -- upgrade --make-data` has made
-// them with these versions.
+// Checks that data directories written by released versions load without loss. `npm run tool --
+// upgrade --make-data` generates them.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
@@ -48,7 +48,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
   const file = join(REPOSITORY, `test/releases/fixtures/${release}.json`);
   const held = JSON.parse(readFileSync(file, 'utf8')) as Held;
 
-  it('opens at a single node, and its mail is delivered once', async () => {
+  it('loads on a single node, and its mail is delivered once', async () => {
     const node = await startAlone(unpack(release, 'one'));
     expect(await contentsAt(node.port)).toEqual(held.one);
     const sink = await startSink();
@@ -64,10 +64,10 @@ describe.each(RELEASES)('data of version %s', (release) => {
     expect(node.errorLines).toEqual([]);
   });
 
-  it('opens at three members that were killed', async () => {
+  it('loads on a three-node cluster that was killed', async () => {
     const data = unpack(release, 'three');
     const places = await freePlaces(data, 3);
-    // As an operator of 0.1.0 has it: each node had a limit of its own.
+    // In 0.1.0, operators set the memory limit on each node.
     const limit = '-maxmemory=500mb';
     const members = places.map((place) => memberOf(REPOSITORY, place, places, limit));
     const cluster = new Cluster(data, members);
@@ -75,7 +75,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
     await cluster.ready();
     for (const port of cluster.ports) {
       expect(await contentsAt(port)).toEqual(held.three);
-      await eventually('the limit counts', async () => {
+      await eventually('the memory limit applies', async () => {
         return (await ask(port, 'CONFIG GET maxmemory')) === 'maxmemory,524288000';
       });
     }
@@ -94,7 +94,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
   });
 });
 
-it('has the users as they were last, also without a leader', async () => {
+it('loads the latest users from 0.2.0 data, even without a leader', async () => {
   const data = unpack('0.2.0', 'three');
   const places = await freePlaces(data, 3);
   const member = memberOf(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
@@ -102,14 +102,14 @@ it('has the users as they were last, also without a leader', async () => {
   await member.prints('Listening');
   expect(await ask(member.port, 'AUTH reader changed')).toBe('OK');
   for (const wrong of ['reader secret', 'gone secret']) {
-    // It asks for the present state before it refuses.
+    // The node needs the leader's current state before it rejects a login.
     expect(await ask(member.port, `AUTH ${wrong}`)).toMatch(/^CLUSTERDOWN/);
   }
   await member.kill();
 });
 
-describe('an upgrade from 0.1.0 that does not end', () => {
-  it('leaves the old files of a node that gets its name and its peers with it', async () => {
+describe('an interrupted upgrade from 0.1.0', () => {
+  it('keeps the old files if the upgrade also renames the node and adds peers', async () => {
     const dataDir = unpack('0.1.0', 'one');
     const log = 'appendonlydir/appendonly.aof.1.incr.aof';
     const before = readFileSync(join(dataDir, log));
@@ -122,7 +122,7 @@ describe('an upgrade from 0.1.0 that does not end', () => {
     expect(readFileSync(join(dataDir, 'before-upgrade', log))).toEqual(before);
   });
 
-  it('leaves the old files until the member has the state of its cluster', async () => {
+  it('keeps the old files until the member has received the cluster state', async () => {
     const data = unpack('0.1.0', 'three');
     const places = await freePlaces(data, 3);
     const [first] = places.map((place) => memberOf(REPOSITORY, place, places)) as [Daemon];

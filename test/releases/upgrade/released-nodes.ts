@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { peerList } from '../../harness/cluster.js';
 import { Daemon, END_WITH_PARENT, memberFlags, type Place } from '../../harness/daemon.js';
 
-/** A member of a cluster. `checkout`: of the version that it runs. */
+/** A cluster member that runs the version in `checkout`. */
 export function memberOf(
   checkout: string,
   place: Place,
@@ -15,21 +15,21 @@ export function memberOf(
   const command = [join(checkout, 'bin/helios-atlasd')];
   const env = { HELIOS_RAFT_PEERS: peerList(places) };
   const all = [...memberFlags(place), '-metrics-enabled=false', ...flags];
-  // Every version says so.
+  // Every version logs this line.
   const printsWhenOpen = 'Ready to accept connections';
   return new Daemon(place, all, { command, env, printsWhenOpen });
 }
 
 export interface MailPlan {
   readonly id: string;
-  /** Of the store, `host:port` joined by commas. */
+  /** The store's addresses, as comma-separated `host:port` pairs. */
   readonly stores: string;
   readonly smtpPort: number;
   readonly nextHopPort: number;
   readonly flags?: readonly string[];
 }
 
-/** A mail node with flags and a variable that all versions know. It listens after a moment. */
+/** Starts a mail node with settings that all versions support. Does not wait for it to listen. */
 export function startMailNode(checkout: string, plan: MailPlan): ChildProcess {
   const flags = [
     `--node-id=${plan.id}`,

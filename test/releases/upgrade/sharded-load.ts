@@ -18,7 +18,7 @@ export interface Workload {
   finish(): Promise<void>;
 }
 
-/** Between two operations of a workload. Nine processes share the machine with other tests. */
+/** Pause between operations, because nine processes share the machine with other tests. */
 const PAUSE_MS = 400;
 /** Longer than the lease of a job or message whose worker was stopped. */
 const DRAIN_MS = 120_000;
@@ -55,7 +55,7 @@ function repeat(step: (n: number) => Promise<unknown>): () => Promise<void> {
   };
 }
 
-/** Enqueues with the library of one checkout, and works with that of another. */
+/** Runs the producer from one checkout and the worker from another. */
 export async function jobLoad(
   ports: readonly number[],
   name: string,

@@ -1,4 +1,4 @@
-// A little of everything that a version knows, to store with it and to look for after an upgrade.
+// Sample data of every type that a release supports, written before an upgrade and checked after.
 
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
@@ -30,14 +30,14 @@ const EVERY_VERSION: readonly Command[] = [
   ['RPUSH', 'list:large', ...many(2000, (i) => [`item ${i}`])],
   ['ZADD', 'zset:large', ...many(200, (i) => [i / 3, `m${i}`])],
   ['SADD', 'set:large', ...many(600, (i) => [`s${i}`])],
-  // What random commands and scripts did is the same after an upgrade.
+  // The effects of random commands and scripts must survive an upgrade unchanged.
   ['SPOP', 'set:large', 50],
   ['SPOP', 'set:words'],
   ['EVAL', "redis.call('SADD', KEYS[1], redis.call('RANDOMKEY'))", 1, 'set:random'],
   ['EVAL', "redis.call('RPUSH', KEYS[1], unpack(redis.call('KEYS', '*')))", 1, 'list:keys'],
   ['SCRIPT', 'LOAD', SCRIPT],
 ];
-/** What 0.1.0 does not have. */
+/** Commands that 0.1.0 does not support. */
 const LATER_VERSIONS: readonly Command[] = [
   ['XADD', 'stream', '1-1', 'a', '1'],
   ['XADD', 'stream', '2-1', 'b', '2'],
@@ -57,8 +57,8 @@ export async function storeData(redis: Redis, isFirst: boolean): Promise<void> {
 }
 
 /**
- * A line for each key, without those that mail nodes keep for a while. Of long values it has the
- * SHA-256.
+ * Returns one line per key, except the mail nodes' temporary keys. Long values are replaced by
+ * their SHA-256.
  */
 export async function storedData(redis: Redis): Promise<string[]> {
   const lines: string[] = [];

@@ -1,7 +1,6 @@
-// Clients that keep what they have read until they are told that it has changed (CLIENT TRACKING).
-// A closed connection empties the cache. They read keys again that they have already. Checked is:
-// a reply never shows another value than the cache. For if the value has changed, the node has to
-// say so before it sends a reply from the new state.
+// Clients that cache values until the server invalidates them (CLIENT TRACKING) or the connection
+// closes. They re-read cached keys and check that each reply equals the cached value: a node must
+// send the invalidation before any reply that reflects the change.
 
 import type { FeatureClients } from './features.js';
 import { type Listener, ListeningClient, type Send } from './listening-client.js';
@@ -11,7 +10,7 @@ import type { Simulation } from './simulation.js';
 const CLIENTS_PER_NODE = 2;
 /** Longest pause between two reads, ms. */
 const PAUSE_MS = 100;
-/** When all nodes serve, each client has read all keys after this time, ms. */
+/** Once all nodes are available, each client must read all keys within this time. */
 const SERVED_MS = 5000;
 
 class Cache implements Listener {
@@ -19,7 +18,7 @@ class Cache implements Listener {
   readonly #simulation: Simulation;
   readonly #send: Send;
   readonly #values = new Map<string, string>();
-  /** Keys of the command that is not answered yet. */
+  /** Keys of the pending command. */
   #asked: readonly string[] = [];
 
   constructor(simulation: Simulation, send: Send) {
@@ -48,7 +47,7 @@ class Cache implements Listener {
     this.#send(['MGET', ...this.#asked]);
   }
 
-  /** A null instead of keys means all. */
+  /** A null key list invalidates every key. */
   #forget(keys: readonly string[]): void {
     if (keys[0] === '_') this.#values.clear();
     for (const key of keys) this.#values.delete(key);
@@ -67,7 +66,7 @@ class Cache implements Listener {
   }
 }
 
-/** The texts in an array, also in those inside of it; `_` for null. */
+/** Flattens an array reply into its strings, with `_` for null. */
 function textsOf(reply: string): string[] {
   return reply.split('\r\n').filter((word) => word !== '' && !/^[$*>]\d+$/.test(word));
 }

@@ -81,9 +81,9 @@ export class SimClient implements Actor {
   readonly #history: Operation[];
   #connection: Connection | null = null;
   #connectionNumber = 0;
-  /** A burst that was planned for the last connection may come before this one is open. */
+  /** A burst scheduled for the previous connection may fire before this one is open. */
   #isOpen = false;
-  /** Replies to the attempts. */
+  /** Replies to the AUTH attempts. */
   #logins: string[] = [];
   #reader = new ReplyReader();
   readonly #waiting: Waiting[] = [];
@@ -242,8 +242,9 @@ export class SimClient implements Actor {
   }
 
   /**
-   * The password may change between two of the attempts, the node's note of it be damaged, or the
-   * user not exist. Then the client connects again, and what it has sent is not executed.
+   * True if every AUTH attempt failed: the password changed between attempts, the node's stored
+   * copy is damaged, or the user does not exist. The client reconnects, and the commands it sent
+   * are not executed.
    */
   get #isRefused(): boolean {
     return this.#logins.length === this.#attempts.length && !this.#logins.includes('+OK\r\n');

@@ -19,7 +19,7 @@ export interface ClockFaults {
   readonly rate: number;
   /** Ms by which the wall clock is ahead. Changes when an operator or NTP steps it. */
   offset: number;
-  /** Of the wall clock: at 2 it goes twice as fast as the monotonic one. */
+  /** Speed of the wall clock relative to the monotonic clock. */
   wallSpeed: number;
   /** Microseconds by which each reading advances the clock. */
   readingCost: number;

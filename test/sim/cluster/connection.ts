@@ -35,7 +35,7 @@ export class SimConnection implements Connection {
   closed = false;
   /** The other end; null until the handshake is over. */
   other: SimConnection | null = null;
-  /** Of connections between members: fingerprint of the dialer's key; see member-net.ts. */
+  /** Fingerprint of the dialer's key, for peer connections; see member-net.ts. */
   key = '';
   onProof: ((proof: LinkProof) => void) | null = null;
 

@@ -1,8 +1,7 @@
-// Consumers of one group of a stream. They read new entries, acknowledge them, and claim those that
-// others have kept for some time. Their commands contain numbers of their own, so the witness
-// checks the replies. Checked is besides:
-// - An entry is delivered as a new one once. Who gets it later has claimed it.
-// - No entry is delivered after it was acknowledged, and in the end all are.
+// A stream consumer group whose consumers read, acknowledge and claim entries. Each command
+// contains a unique number, so the witness can check its reply. Additional checks:
+// - An entry is delivered as new only once. Any later delivery is a claim.
+// - No entry is delivered after its acknowledgement, and all are eventually acknowledged.
 
 import type { Operation, SimClient } from './client.js';
 import type { FeatureClients } from './features.js';
@@ -10,9 +9,9 @@ import { type Command, write } from './operations.js';
 import type { Simulation } from './simulation.js';
 
 const CLIENTS_PER_NODE = 2;
-/** Others may claim an entry after this time, ms. */
+/** Idle time after which another consumer may claim an entry. */
 const KEPT_MS = 300;
-/** When all nodes serve, all entries are acknowledged after this time, ms. */
+/** Once all nodes are available, all entries must be acknowledged within this time. */
 const SERVED_MS = 5000;
 const GROUP = ['jobs', 'workers'];
 const ID = /\d+-\d+/g;
@@ -104,11 +103,11 @@ export class Consumers implements FeatureClients {
   }
 }
 
-/** Of the entries that a consumer has got. */
+/** The ids of the entries that an operation delivered. */
 function idsOf({ plan, reply }: Operation): readonly string[] {
   const name = plan.commands[0]![0]!;
   if (reply === null || !reply.startsWith('*')) return [];
-  // The first id in the reply to XAUTOCLAIM is where to go on.
+  // The first id in an XAUTOCLAIM reply is the cursor.
   if (name === 'XAUTOCLAIM') return (reply.match(ID) ?? []).slice(1);
   return name === 'XREADGROUP' ? (reply.match(ID) ?? []) : [];
 }

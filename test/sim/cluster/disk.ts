@@ -11,7 +11,7 @@ import type { Actor, Events } from './events.js';
 import { type CrashStyle, Inode } from './inode.js';
 
 export interface DiskOptions {
-  /** Duration of a sync in microseconds, least and most. */
+  /** Minimum and maximum duration of a sync, in microseconds. */
   readonly syncMin: number;
   readonly syncMax: number;
   /** Bytes that a sync writes in a ms; Infinity for no limit. */
@@ -135,7 +135,7 @@ export class SimDisk {
     return this.#names.get(path);
   }
 
-  // What a view does to the files.
+  // File operations used by DiskView.
 
   lookUp(path: string): Inode | undefined {
     return this.#names.get(path);
@@ -149,7 +149,7 @@ export class SimDisk {
     this.#change({ kind: 'rename', from, to, inode: this.#names.get(from)! });
   }
 
-  /** At once and durable, with the names in it as they are. */
+  /** Renames a directory immediately and durably, leaving its entries unchanged. */
   renameDirectory(from: string, to: string): void {
     const paths = this.files().filter((path) => path.startsWith(`${from}/`));
     for (const path of paths) this.rename(path, to + path.slice(from.length));

@@ -14,7 +14,7 @@ export class DurableLog {
   readonly #disk: SimDisk;
   #terms = new Map<number, number>();
   last = 0;
-  /** An entry that was durable before its term; 0 if there was none. */
+  /** Index of an entry that became durable before its term was persisted; 0 if none did. */
   beforeItsTerm = 0;
   #checkedTerm = 0;
   /** Offset of the next record to read in each segment. */

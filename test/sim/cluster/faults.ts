@@ -8,7 +8,7 @@ import type { Simulation } from './simulation.js';
 
 const SECTOR = 512;
 const IMPOSTOR = '10.8.0.1';
-/** Between two attempts of the operator to readmit a host that lost its key. */
+/** Interval between the operator's attempts to readmit a host that lost its key. */
 const READMIT_MS = 3000;
 /** Directory of the files with term and vote. */
 const STABLE = '/data/raft/';
@@ -47,7 +47,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
   restart: (simulation, host) => {
     if (host.process?.ready !== true || host.process.paused) return false;
     host.stop();
-    // As long as a supervisor waits before it kills the process.
+    // A supervisor's grace period before it kills the process.
     simulation.later(20_000, () => {
       if (host.process?.stopping === true) crash(simulation, host, false);
     });
@@ -249,7 +249,7 @@ function rotFile(simulation: Simulation, host: SimHost, path: string): void {
   simulation.line(`${host.id} rot in ${path}`);
 }
 
-/** One member is away while the leader takes a snapshot, which rots before it is sent. */
+/** The leader takes a snapshot while a member is unavailable. It is corrupted before transfer. */
 function rotBase(simulation: Simulation): boolean {
   const { rng, options, net } = simulation;
   const leader = simulation.leaderHost();
@@ -272,8 +272,8 @@ function rotBase(simulation: Simulation): boolean {
 }
 
 /**
- * One member is away while the leader commits entries with the other one. Then that one loses all
- * its data and the leader is away, so that only members without the entries are left.
+ * The leader commits entries with one follower while the other is unavailable. The first follower
+ * then loses its data and the leader becomes unavailable, so no remaining member has the entries.
  */
 function wipeWitness(simulation: Simulation): boolean {
   const { rng, options, net, hosts } = simulation;
@@ -348,8 +348,8 @@ function pause(simulation: Simulation, host: SimHost): boolean {
 }
 
 /**
- * A leader is stopped, and is isolated when it continues, in a large group with a follower.
- * Meanwhile there is another leader that it does not know of.
+ * Pauses the leader and isolates it, together with one follower in a large cluster. It resumes
+ * unaware that a new leader has been elected.
  */
 function pauseIsolated(simulation: Simulation): boolean {
   const { rng, options } = simulation;
@@ -498,7 +498,7 @@ function misroute(simulation: Simulation): boolean {
   return true;
 }
 
-/** The operator says that the host's new key is its own, until the members know it. */
+/** Repeats the operator's readmit command until the members accept the host's new key. */
 export function readmitLater(simulation: Simulation, host: SimHost): void {
   const { rng, hosts } = simulation;
   // The operator does not fall for an impostor.
@@ -520,8 +520,8 @@ export function readmitLater(simulation: Simulation, host: SimHost): void {
 }
 
 /**
- * While a member is down, a node without data and without the secret says that it is that member,
- * at its address. The cluster must not take it in.
+ * While a member is down, a node with no data and no secret impersonates it at its address. The
+ * cluster must reject the impostor.
  */
 function impersonate(simulation: Simulation, host: SimHost): boolean {
   const { rng, net, hosts, options } = simulation;

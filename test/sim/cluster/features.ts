@@ -13,7 +13,7 @@ import { Zones } from './zones.js';
 
 export interface FeatureClients {
   start(): void;
-  /** When all nodes serve: waits until the clients have what they are owed. */
+  /** Waits for the clients' outstanding results. Called once all nodes are available. */
   untilServed(): Promise<void>;
   close(): void;
   onLog?(process: SimProcess, event: string, fields?: LogFields): void;

@@ -1,7 +1,7 @@
-// One run of nodes that become a cluster: they start in any order, with equal or different lists of
-// peers, some after a time in which they served alone, some with data, while paths between them are
-// cut and clients write. At no time do two clusters of them serve clients, none serves without the
-// data that one of its members had, and no acknowledged write is lost.
+// Simulates cluster formation under partitions and write load. Nodes start in any order, with equal
+// or different peer lists. Some ran standalone first, and some have data. Invariants: two clusters
+// never serve clients at once, no cluster serves without a member's earlier data, and no
+// acknowledged write is lost.
 
 import { allMembers } from '../../../src/store/raft/membership.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
@@ -11,13 +11,13 @@ import { configOf, type NodePlace, placesOf } from './node-config.js';
 import type { Plan } from './operations.js';
 import { Stage } from './stage.js';
 
-/** All have the same list; nobody names the first node; each has a list of its own. */
+/** The peer lists are identical, omit the first node, or differ per node. */
 type Lists = 'same' | 'unnamed' | 'partial';
 
 interface Candidate {
   readonly place: NodePlace;
   readonly host: SimHost;
-  /** It served alone before. */
+  /** True if the node ran standalone first. */
   readonly wasAlone: boolean;
   readonly hadData: boolean;
 }
@@ -74,7 +74,7 @@ export class FormationRun extends Stage {
     this.counts.set('acknowledged', this.#acknowledged.length);
   }
 
-  /** Before the nodes get peers. */
+  /** Runs the standalone phase, before peers are configured. */
   async #serveAlone(): Promise<void> {
     const alone = this.#candidates.filter(({ wasAlone }) => wasAlone);
     for (const { place, host, hadData } of alone) {
@@ -93,7 +93,7 @@ export class FormationRun extends Stage {
     await this.runFor(10, () => false);
   }
 
-  /** Otherwise an operator has to choose. */
+  /** True if the cluster must form without an operator's intervention. */
   get #mustForm(): boolean {
     const holders = this.#candidates.filter(({ hadData }) => hadData).length;
     // The second of two is alone in its list, and may take writes before the first reaches it.
@@ -102,7 +102,7 @@ export class FormationRun extends Stage {
     return this.#lists === 'same' && holders < 2;
   }
 
-  /** At the nodes that are not a cluster yet, too. */
+  /** Writes to any node, including nodes that have not joined a cluster yet. */
   #writeAnywhere(number: number): void {
     let count = 0;
     const places = this.#candidates.map(({ place }) => place.address);
@@ -126,7 +126,7 @@ export class FormationRun extends Stage {
     return this.#written.filter(({ reply }) => reply === '+OK\r\n');
   }
 
-  /** One that no node has. */
+  /** Finds an acknowledged write that no node has. */
   #lostWrite(): Operation | undefined {
     const running = this.#candidates.flatMap(({ host }) => host.active?.parts ?? []);
     return this.#acknowledged.find(({ plan }) => !running.some((one) => hasKey(one, plan.key)));
@@ -158,7 +158,7 @@ export class FormationRun extends Stage {
     return others.length > 0 ? others : places;
   }
 
-  /** Looks often who serves clients, and with what data. */
+  /** Periodically checks which nodes serve clients, and with what data. */
   #look(): void {
     const serving = this.#candidates.flatMap(({ host }) => {
       const parts = host.active?.parts;
@@ -192,7 +192,7 @@ export class FormationRun extends Stage {
     this.fail(`two clusters serve: ${allMembers(a).join()} and ${allMembers(b).join()}`);
   }
 
-  /** One cluster of all nodes, which are voters. */
+  /** True if all nodes are voters in one cluster. */
   #isFormed(): boolean {
     return this.#candidates.every(({ host }) => {
       const core = host.active?.parts?.core;
@@ -213,7 +213,7 @@ export class FormationRun extends Stage {
     });
   }
 
-  /** Parts the nodes in two for a while. */
+  /** Schedules a temporary two-way network partition. */
   #cutLater(): void {
     this.later(this.rng.below(CUT_MS_MAX), () => {
       if (!this.#faults) return;

@@ -27,7 +27,7 @@ import type { Options } from './options.js';
 export interface HostEvents {
   /** The process ended itself because of an error. It no longer exists when this is called. */
   onFatal(process: SimProcess, error: unknown): void;
-  /** The process shut down in order. */
+  /** The process shut down gracefully. */
   onStopped(process: SimProcess): void;
   onLog(process: SimProcess, level: string, event: string, fields?: LogFields): void;
 }
@@ -38,9 +38,7 @@ export const CORRUPT_KEY = 'corrupt';
 /** Thrown where a real process would exit. */
 export class ProcessEnded {}
 
-/**
- * The second thread of a process (platform/liveness.ts). It goes on while the main thread is busy.
- */
+/** The liveness thread (platform/liveness.ts), which runs even while the main thread is busy. */
 class SecondThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;
@@ -119,7 +117,7 @@ export class SimHost {
   inForce: Membership | null = null;
   /** It belongs to another cluster, so the checks of the group do not apply to it. */
   readonly stranger: boolean;
-  /** Its wall clock may show anything. */
+  /** The host's wall clock may be arbitrarily wrong. */
   wrongClock = false;
   /** It has been a full member, now or in an earlier process, and still has its data. */
   admitted = false;
@@ -241,7 +239,7 @@ export class SimHost {
     this.#events.resume(process.second);
   }
 
-  /** A command takes so many ms: the main thread does nothing else. */
+  /** Blocks the main thread for `ms`, as a slow command would. */
   beBusy(ms: number): void {
     const { process } = this;
     if (process === null || process.paused) return;

@@ -1,6 +1,6 @@
-// What the profiles `recovery` and `removal` share. Of three shards, the first sends a slot to the
-// second and gets it back, while clients write new keys. The seed picks the steps of these two
-// migrations at which something else happens.
+// Shared setup of the `recovery` and `removal` profiles. The first of three shards migrates a slot
+// to the second and back, while clients write new keys. The seed picks the steps at which these
+// migrations are interrupted.
 
 import type { Slots } from '../../../src/store/machine/sharding/slots.js';
 import type { Operation, SimClient } from './client.js';

@@ -18,7 +18,7 @@ function numberAfter(name: string, output: string): number {
 }
 
 describe('npm run tool -- chaos', () => {
-  it('finds nothing wrong while nodes and links fail', { timeout: RUN_MS_MAX }, async () => {
+  it('finds no anomalies while nodes and links fail', { timeout: RUN_MS_MAX }, async () => {
     const { code, output } = await chaos(
       '--minutes',
       '0.15',
@@ -39,7 +39,7 @@ describe('npm run tool -- chaos', () => {
   });
 
   it('finds stale reads when nodes do not ask the leader', { timeout: RUN_MS_MAX }, async () => {
-    // On a busy machine clients may send too little in one run to meet one.
+    // Retry: on a busy machine, one run may send too few requests to hit a stale read.
     const findErrors = async (): Promise<Ended | null> => {
       const options = ['--minutes', '0.1', '--epoch', '6', '--faults', 'none'];
       const ended = await chaos(...options, '--sabotage', 'local-reads');

@@ -127,7 +127,7 @@ describe('linearizability', () => {
     ).toBe('violation');
   });
 
-  it('lets a key expire at its deadline, not before, and for good', () => {
+  it('requires expiry to be permanent and no earlier than the deadline', () => {
     const start = [op(0, 1, 'SET k v', ['OK']), op(2, 3, 'PEXPIRE k 100', [1])];
     const get = (at: number, reply: Reply, settled = false): Operation =>
       op(at, at + 1, 'GET k', [reply], { settled });
@@ -139,7 +139,7 @@ describe('linearizability', () => {
     expect(verdictOf(...start, op(10, 11, 'PTTL k', [-1]))).toBe('violation');
   });
 
-  it('reports when its budget is spent', () => {
+  it('reports undecided when the search budget runs out', () => {
     const many = Array.from({ length: 12 }, (_, i) => op(0, 100, `SADD k ${i}`, [1]));
     const wrong = op(101, 102, 'SMEMBERS k', [['none']]);
     expect(checkLinearizable([...many, wrong], redisModel(0), 100).verdict).toBe('undecided');
