@@ -29,6 +29,8 @@ export class ClientConnection {
   /** Timeout for reads and for blocked writes. */
   readonly #idleMs: number;
   readonly #onClose: () => void;
+  /** Why the TLS handshake failed; null if the client only disconnected or stalled. */
+  tlsError: Error | null = null;
   #socket: Socket;
   #rest: Buffer = NOTHING;
   #ended = false;
@@ -119,6 +121,9 @@ export class ClientConnection {
     const secure = new TLSSocket(plain, { isServer: true, secureContext });
     this.#socket = secure;
     this.#listen(secure);
+    secure.once('error', (error) => {
+      this.tlsError = error;
+    });
     let isReady = false;
     secure.once('secure', () => {
       isReady = true;

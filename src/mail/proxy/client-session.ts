@@ -6,6 +6,7 @@ import type { SecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { CLOSED_IN_HANDSHAKE, isTlsError, logFailedHandshake } from '../receive/handshake-log.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
 import type { Purpose } from '../settings/ports.js';
 import { type ClientConnection, SessionClosedError } from './client-connection.js';
@@ -41,6 +42,7 @@ export class ClientSession {
   readonly #options: SessionOptions;
   #isStopping = false;
   #isReading = false;
+  #address = '';
 
   constructor(options: SessionOptions) {
     this.#options = options;
@@ -84,8 +86,9 @@ export class ClientSession {
   async #serveRequests(): Promise<NodeReply | null> {
     const { client, conversation, remote, purpose, tls } = this.#options;
     const origin = remote ?? (await client.origin());
+    this.#address = origin.address;
     if (purpose === 'submissions' && tls !== null) {
-      await client.startTls(tls, true);
+      await this.#handshake(tls, true);
       conversation.restart();
     }
     const greeting = await conversation.open({ ...origin, purpose });
@@ -139,9 +142,20 @@ export class ClientSession {
     if (tls === null) return replyOf(502, '5.5.1 TLS is not available');
     if (client.isSecure) return replyOf(503, '5.5.1 TLS is active');
     await client.send(replyOf(220, '2.0.0 Ready to start TLS'));
-    await client.startTls(tls);
+    await this.#handshake(tls, false);
     conversation.restart();
     return null;
+  }
+
+  async #handshake(tls: SecureContext, isImplicit: boolean): Promise<void> {
+    const { client, log } = this.#options;
+    try {
+      await client.startTls(tls, isImplicit);
+    } catch (error) {
+      const cause = client.tlsError ?? new Error(CLOSED_IN_HANDSHAKE);
+      if (!isImplicit || isTlsError(cause)) logFailedHandshake(log, this.#address, cause);
+      throw error;
+    }
   }
 
   /** Passes on a message. Resolves with the reply, or with null if the client has gone. */

@@ -9,6 +9,7 @@ import { listenOrExplain } from '../../platform/listen.js';
 import { isSubmission, type MailPort, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import type { SmtpCallbacks } from './callbacks.js';
+import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handshake-log.js';
 import { MailServer } from './mail-server.js';
 import type { ProxiedClient } from './proxy-link.js';
 import type { SessionRegistry } from './sessions.js';
@@ -148,8 +149,11 @@ export class SmtpListener {
 
   /** An unhandled error event would crash the process when a client resets its connection. */
   #listenForErrors(server: SMTPServer): void {
-    server.on('error', (error: Error) => {
-      this.#options.log.debug('SMTP connection failed', { reason: error.message });
+    const { log } = this.#options;
+    server.on('error', (error: HandshakeFailure) => {
+      const client = error.remoteAddress ?? error.meta?.remoteAddress ?? 'unknown';
+      if (isTlsError(error)) logFailedHandshake(log, client, error);
+      else log.debug('SMTP connection failed', { reason: error.message });
     });
   }
 

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { SMTPServer, type SMTPServerOptions, type SMTPServerSession } from 'smtp-server';
 import { SMTPConnection, type SMTPConnectionOptions } from 'smtp-server/lib/smtp-connection.js';
 import { readPath } from '../address/path.js';
+import { CLOSED_IN_HANDSHAKE, isTlsError } from './handshake-log.js';
 import { probeTokenIn } from './test-probe.js';
 
 /** A refused command, or CONNECT. */
@@ -73,6 +74,7 @@ class MailConnection extends SMTPConnection {
   /** The command that is awaiting its reply. */
   #command: RefusedCommand | null = { verb: 'CONNECT', address: '' };
   #isGreeting = false;
+  #hasTlsError = false;
 
   constructor(server: MailServer, socket: Socket, options?: SMTPConnectionOptions) {
     super(server, socket, options);
@@ -95,6 +97,20 @@ class MailConnection extends SMTPConnection {
     // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
     this.#onRefused(this.session, command, code, String(data));
+  }
+
+  override _onError(error: Error): void {
+    if (this.#hasTlsError) return;
+    this.#hasTlsError = isTlsError(error);
+    super._onError(error);
+  }
+
+  /** The library reports nothing if a client gives up after STARTTLS. */
+  override _onClose(): void {
+    if (this._upgrading) {
+      this._onError(Object.assign(new Error(CLOSED_IN_HANDSHAKE), { code: 'ERR_TLS_CLOSED' }));
+    }
+    super._onClose();
   }
 
   override _onCommand(command: Buffer, callback?: Done): void {

@@ -14,6 +14,7 @@ export async function startProxy(
   store: Daemon,
   flags: readonly string[] = [],
   tls: SecureContext | null = null,
+  log = silentLogger,
 ): Promise<SmtpProxy> {
   const usual = [`--valkey-url=${urlOf(store)}`, '--metrics-port=0'];
   if (!flags.some((flag) => flag.startsWith('--smtp-ports='))) usual.push('--smtp-port=0');
@@ -24,7 +25,7 @@ export async function startProxy(
     chooser: null,
     storeTls: { ca: undefined, cert: undefined, key: undefined, verify: true },
     clock: systemClock,
-    log: silentLogger,
+    log,
   });
   await proxy.start();
   return proxy;
