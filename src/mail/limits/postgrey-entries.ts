@@ -56,17 +56,37 @@ const TRANSLATIONS: Readonly<Record<string, string>> = {
   '[:xdigit:]': 'a-f\\d',
 };
 
+const DEPTH_MAX = 32;
+const GROUPS_MAX = 500;
+
+/** V8 aborts the process, instead of throwing, if its regex compiler runs out of stack. */
+function isTooComplex(source: string): boolean {
+  let depth = 0;
+  let groups = 0;
+  for (const character of source.replace(/\\./g, '_').replace(/\[[^\]]*\]/g, '_')) {
+    if (character === ')') depth -= 1;
+    if (character !== '(') continue;
+    depth += 1;
+    groups += 1;
+    if (depth > DEPTH_MAX || groups > GROUPS_MAX) return true;
+  }
+  return false;
+}
+
 function parsePerlRegex(text: string): RegExp | InvalidValue {
   const wrong = new InvalidValue(`${shown(text)} is not a supported regular expression`);
   const [, perl] = /^\/(\S+)\/i?$/.exec(text) ?? [];
-  if (perl === undefined) return wrong;
+  if (perl === undefined || isTooComplex(perl)) return wrong;
   const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in TRANSLATIONS);
   if (perl.match(PERL_ONLY)?.some(isUnknown)) return wrong;
   try {
-    return new RegExp(
+    const pattern = new RegExp(
       perl.replace(PERL_ONLY, (part) => TRANSLATIONS[part] ?? part),
       'i',
     );
+    // V8 compiles lazily, and only then reports a pattern that is too large.
+    pattern.test('');
+    return pattern;
   } catch {
     return wrong;
   }

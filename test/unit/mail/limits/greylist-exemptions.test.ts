@@ -75,3 +75,17 @@ it.each([
 ])('the senders %s and %s match: %s', (one, other, expected) => {
   expect(stableSender(`${one}@a.test`) === stableSender(`${other}@a.test`)).toBe(expected);
 });
+
+it('skips patterns that would overwhelm the regex compiler', () => {
+  const file = join(directory, 'complex');
+  const patterns = [
+    `${'(?:a|'.repeat(20_000)}b${')+'.repeat(20_000)}`,
+    '(a|b)'.repeat(20_000),
+    'a?'.repeat(100_000),
+    'a'.repeat(100_000),
+  ];
+  writeFileSync(file, patterns.map((pattern) => `/${pattern}/`).join('\n'));
+  const complex = exemptionsOf(`client_files: [${file}]`);
+  expect(complex.covers('192.0.2.1', 'a.test', 'x@ours.test')).toBe(false);
+  expect(complex.warnings).toHaveLength(patterns.length);
+});
