@@ -8,10 +8,14 @@ import { InvalidValue, shown } from './problem.js';
 const BYTES_MAX = 64 * 1024;
 
 /** Reads a secret without its trailing blank lines. `hasAnyBytes` skips the encoding check. */
-export function readSecret(file: string, hasAnyBytes = false): string | InvalidValue {
+export function readSecret(
+  file: string,
+  hasAnyBytes = false,
+  bytesMax = BYTES_MAX,
+): string | InvalidValue {
   try {
-    const bytes = readSmallFile(file, BYTES_MAX);
-    if (bytes === null) return invalidFile(`${shown(file)} is longer than ${BYTES_MAX} bytes`);
+    const bytes = readSmallFile(file, bytesMax);
+    if (bytes === null) return invalidFile(`${shown(file)} is longer than ${bytesMax} bytes`);
     const text = hasAnyBytes ? bytes.toString() : decodeText(bytes);
     const secret = withoutEmptyLines(text);
     return secret === '' ? invalidFile(`${shown(file)} is empty`) : secret;

@@ -41,6 +41,8 @@ export interface Setting<T = unknown> {
   readonly secret?: boolean;
   /** Allows binary content in the secret's file. Only members compare such secrets. */
   readonly hasAnyBytes?: boolean;
+  /** The size limit of the secret's file, if 64 KB is too small. */
+  readonly fileBytesMax?: number;
   /** For a `-NAME-file` setting: the secret that the file contains. */
   readonly fileOf?: Setting;
   /** CONFIG GET finds it by its full name only. */

@@ -202,7 +202,7 @@ export class Sources<R extends Rows> {
 
   /** Sets a secret from the file that the source names. */
   #giveFile(secret: Setting, { source, label, text: file }: SettingSource): void {
-    const text = readSecret(file, secret.hasAnyBytes);
+    const text = readSecret(file, secret.hasAnyBytes, secret.fileBytesMax);
     if (text instanceof InvalidValue) {
       this.problems.add(label, text.what);
       this.#invalid.add(secret);

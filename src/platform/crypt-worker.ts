@@ -4,9 +4,8 @@ import { timingSafeEqual } from 'node:crypto';
 import { parentPort } from 'node:worker_threads';
 import apacheMd5 from 'apache-md5';
 import { argon2Verify, bcryptVerify } from 'hash-wasm';
-import { sha512 } from 'sha512-crypt-ts';
-import { encrypt } from 'unixcrypt';
 import type { CryptRequest } from './crypt-thread.js';
+import { shaCrypt } from './sha-crypt.js';
 
 // The package exports the function itself, though its types declare a default export.
 const md5crypt = apacheMd5 as unknown as typeof apacheMd5.default;
@@ -27,18 +26,6 @@ async function verify({ scheme, password, hash }: CryptRequest): Promise<boolean
     case 'sha-crypt':
       return haveSameDigest(shaCrypt(bytes, salt), hash);
   }
-}
-
-/**
- * unixcrypt is much faster than sha512-crypt-ts. But it refuses salts with `+`, and its
- * result is wrong if the length of the password is a multiple of the digest size.
- */
-function shaCrypt(password: Buffer, salt: string): string {
-  const isUnusual = password.length % 64 === 0 || !/\$[./0-9A-Za-z]+$/.test(salt);
-  const hasFallback = /^\$6\$(?:.*\$)?[^$]{8,}$/.test(salt);
-  return isUnusual && hasFallback
-    ? sha512.crypt(password.toString('latin1'), salt)
-    : encrypt(password.toString(), salt);
 }
 
 function haveSameDigest(one: string, other: string): boolean {

@@ -8,7 +8,10 @@ import { matches, type PasswordHash } from './password-hash.js';
 
 export interface AuthUser {
   readonly name: string;
-  readonly password: PasswordHash;
+  /** Null for a disabled account. */
+  readonly password: PasswordHash | null;
+  /** Why the account is disabled. */
+  readonly problem?: string;
 }
 
 /** Kept low, because hashing shares the thread pool with DNS lookups and file reads. */
@@ -17,10 +20,10 @@ const CHECKS_WAITING_MAX = 100;
 const WRONG_GUESSES_CACHED = 5_000;
 
 export class UserList {
-  readonly #users: ReadonlyMap<string, PasswordHash>;
+  readonly #users = new Map<string, PasswordHash | null>();
   /** Names by their case-folded form; null where several names share it. */
   readonly #folded = new Map<string, string | null>();
-  /** Verified in place of the hash of an unknown user. */
+  /** Verified in place of the hash of an unknown or disabled user. */
   readonly #decoy: PasswordHash | undefined;
   /** The fingerprint of each user's last successful login. */
   readonly #correct = new Map<string, string>();
@@ -28,8 +31,11 @@ export class UserList {
   readonly #checks = new Semaphore(CHECKS_AT_ONCE);
 
   constructor(users: readonly AuthUser[]) {
-    this.#users = new Map(users.map(({ name, password }) => [name, password]));
-    this.#decoy = users[0]?.password;
+    for (const { name, password } of users) {
+      // A second entry must not enable a disabled account.
+      if (this.#users.get(name) !== null) this.#users.set(name, password);
+    }
+    this.#decoy = users.find(({ password }) => password !== null)?.password ?? undefined;
     for (const name of this.#users.keys()) {
       this.#folded.set(fold(name), this.#folded.has(fold(name)) ? null : name);
     }
@@ -60,7 +66,7 @@ export class UserList {
     if (hash === undefined || this.#wrong.has(fingerprint)) return false;
     if (this.#checks.waiting >= CHECKS_WAITING_MAX) return null;
     const isMatch = await this.#checks.take(() => matches(password, hash));
-    const isCorrect = isMatch && this.#users.has(name);
+    const isCorrect = isMatch && this.#users.get(name) === hash;
     if (isCorrect) this.#correct.set(name, fingerprint);
     else this.#wrong.add(fingerprint);
     return isCorrect;

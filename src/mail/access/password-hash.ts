@@ -37,11 +37,8 @@ const ARGON2 =
 /** These bound the work: a bcrypt cost of 16, and fewer than a million rounds of SHA-crypt. */
 const CRYPT_FORMS: readonly (readonly [CryptScheme, RegExp])[] = [
   ['bcrypt', /^\$2[aby]\$(?:0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}$/],
-  [
-    'sha-crypt',
-    /^\$6\$(?:rounds=[1-9]\d{3,5}\$)?(?:[!-#%-~]{8,16}|[./A-Za-z0-9]{1,7})\$[./A-Za-z0-9]{86}$/,
-  ],
-  ['sha-crypt', /^\$5\$(?:rounds=[1-9]\d{3,5}\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{43}$/],
+  ['sha-crypt', /^\$6\$(?:rounds=[1-9]\d{3,5}\$)?[!-#%-~]{1,16}\$[./A-Za-z0-9]{86}$/],
+  ['sha-crypt', /^\$5\$(?:rounds=[1-9]\d{3,5}\$)?[!-#%-~]{1,16}\$[./A-Za-z0-9]{43}$/],
   ['md5-crypt', /^\$(?:1|apr1)\$[!-#%-~]{1,8}\$[./A-Za-z0-9]{22}$/],
 ];
 const CRYPT_PREFIX = /^\{(?:(?:(?:BLF|SHA512|SHA256|MD5)-)?CRYPT|MD5|ARGON2(?:ID?)?)\}/i;

@@ -8,14 +8,19 @@ import type { AuthUser } from './auth.js';
 import { parseHash } from './password-hash.js';
 
 /** Ignoring one of these extra fields of Dovecot would admit a user whom Dovecot refuses. */
-const RESTRICTION = /(?<!\S)(?:nologin|fail|allow_nets|allow_real_nets)(?![^\s=])/;
+const RESTRICTION = /(?<!\S)(?:nologin|noauthenticate|fail|allow_nets|allow_real_nets)(?![^\s=])/;
+/** `passwd -l` puts `!` before the hash. `*`, `x` and an empty field stand for no usable password. */
+const LOCKED = /^(?:\{[\w.-]+\})?(?:[!*]|x?$)/;
+/** A whole line, or the text after the hash. In later fields, `#` is data, as in "Room #5". */
+const COMMENT = /#(?<=^\s*#|^[^:]*:[^:]*\s#)/;
+const WARNINGS_SHOWN = 20;
 
 export const userList: Kind<readonly AuthUser[]> = kind(
   'user:hash,...',
   'name:hash, with the hash that helios-smtp -hash-password prints, or bcrypt, SHA-crypt, MD5-crypt, Argon2 or {SSHA}',
   (text) => {
     const users: AuthUser[] = [];
-    for (const line of listLines(text)) {
+    for (const line of listLines(text, COMMENT)) {
       const user = parseUser(line.text);
       if (!(user instanceof InvalidValue)) users.push(user);
       else return /[\r\n]/.test(text) ? new InvalidValue(`line ${line.number} ${user.what}`) : user;
@@ -26,12 +31,25 @@ export const userList: Kind<readonly AuthUser[]> = kind(
 );
 
 function parseUser(line: string): AuthUser | InvalidValue {
-  const [name = '', hash = '', ...fields] = line.split(':');
-  const password = parseHash(hash.trim());
-  if (name === '' || password === null)
-    return new InvalidValue('is not a user name with a supported hash');
+  const [name = '', hash, ...fields] = line.split(':');
+  const invalid = 'is not a user name with a supported hash';
+  if (name === '' || hash === undefined) return new InvalidValue(invalid);
+  if (LOCKED.test(hash.trim()))
+    return { name, password: null, problem: 'its password is locked or missing' };
   const [restriction] = RESTRICTION.exec(fields.join(' ')) ?? [];
   if (restriction !== undefined)
-    return new InvalidValue(`has the unsupported field ${restriction}`);
-  return { name, password };
+    return { name, password: null, problem: `it has the field ${restriction}` };
+  const password = parseHash(hash.trim());
+  return password === null ? new InvalidValue(invalid) : { name, password };
+}
+
+export function disabledUserWarnings(users: readonly AuthUser[]): string[] {
+  const disabled = users.filter(({ password }) => password === null);
+  const warnings = disabled
+    .slice(0, WARNINGS_SHOWN)
+    .map(({ name, problem }) => `smtp.auth.users: the account ${name} is disabled: ${problem}`);
+  const rest = disabled.length - warnings.length;
+  return rest === 0
+    ? warnings
+    : [...warnings, `smtp.auth.users: further disabled accounts: ${rest}`];
 }

@@ -1,13 +1,36 @@
-// Completes a From field whose address has no domain, such as cron's `From: root (Cron Daemon)`.
-// Receivers refuse such a field, and DKIM has no domain to sign for.
+// Edits the addresses in a From field, and leaves its display names and comments as they are.
 
 const QUOTED_OR_COMMENT = /"(?:[^"\\]|\\.)*"|\((?:[^()\\]|\\.)*\)/g;
 const BARE = /^[^:]*:\s*[\w.+=$-]+(?=\s*$)/;
 const BRACKETED = /^[^<]*<[\w.+=$-]+(?=>\s*$)/;
+/** An address in angle brackets, or one that makes up a whole item of the list. */
+const ADDRESS =
+  /(?<=<\s*)[^\s<>@]+(?:@[^\s<>]+)?(?=\s*>)|(?<=[:,]\s*)[^\s<>@,:;]+(?:@[^\s<>,;]+(?=\s*(?:[,;]|$))|(?=\s*$))/g;
 
-/** `field` includes its name. Anything but a single address without a domain stays unchanged. */
+/**
+ * Completes a single address without a domain, such as cron's `From: root (Cron Daemon)`. Receivers
+ * refuse such a field, and DKIM has no domain to sign for. `field` includes its name.
+ */
 export function withAuthorDomain(field: string, domain: string): string {
-  const masked = field.replace(QUOTED_OR_COMMENT, (text) => ' '.repeat(text.length));
+  const masked = maskText(field);
   const end = (BARE.exec(masked) ?? BRACKETED.exec(masked))?.[0].length;
   return end === undefined ? field : `${field.slice(0, end)}@${domain}${field.slice(end)}`;
+}
+
+/** `rewrite` returns null to keep an address. */
+export function withRewrittenAuthors(
+  field: string,
+  rewrite: (address: string) => string | null,
+): string {
+  let result = '';
+  let done = 0;
+  for (const { 0: address, index } of maskText(field).matchAll(ADDRESS)) {
+    result += field.slice(done, index) + (rewrite(address) ?? address);
+    done = index + address.length;
+  }
+  return result + field.slice(done);
+}
+
+function maskText(field: string): string {
+  return field.replace(QUOTED_OR_COMMENT, (text) => ' '.repeat(text.length));
 }

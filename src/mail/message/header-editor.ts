@@ -1,7 +1,7 @@
 // A streaming editor for the header of an incoming message. Like Postfix, it copes with messages
 // that have no header, or that start with an mbox separator line.
 
-import { withAuthorDomain } from './author-domain.js';
+import { withAuthorDomain, withRewrittenAuthors } from './author-domain.js';
 
 const LF = 10;
 /** A longer From field is passed on unchanged. */
@@ -28,6 +28,8 @@ export interface HeaderRules {
   readonly removed: ReadonlySet<string>;
   /** Completes the address in the first From field if it has no domain. */
   readonly authorDomain?: string | undefined;
+  /** Replaces addresses in that field if `authorDomain` is set. HeaderFacts keeps the originals. */
+  readonly rewriteAuthor?: (address: string) => string | null;
   /** The fields to add at the end, each with CR LF. It may throw, which refuses the message. */
   readonly added: (facts: HeaderFacts) => string;
 }
@@ -121,12 +123,14 @@ export class HeaderEditor {
 
   #releaseAuthor(): Buffer {
     const [field = ''] = this.#from;
-    const { authorDomain = '' } = this.#rules;
-    const completed =
-      field.length > AUTHOR_BYTES_MAX ? field : withAuthorDomain(field, authorDomain);
-    this.#from[0] = completed;
+    const { authorDomain = '', rewriteAuthor = () => null } = this.#rules;
     this.#holdsAuthor = false;
-    return Buffer.from(completed, 'latin1');
+    if (field.length > AUTHOR_BYTES_MAX) return Buffer.from(field, 'latin1');
+    const completed = withAuthorDomain(field, authorDomain);
+    this.#from[0] = completed;
+    const rewritten = withRewrittenAuthors(field, rewriteAuthor);
+    if (rewritten !== field || completed === field) return Buffer.from(rewritten, 'latin1');
+    return Buffer.from(withRewrittenAuthors(completed, rewriteAuthor), 'latin1');
   }
 
   #read(line: Buffer): void {

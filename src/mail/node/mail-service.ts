@@ -11,6 +11,7 @@ import { systemProcess } from '../../platform/process.js';
 import { UserList } from '../access/auth.js';
 import { RelayPolicy } from '../access/relay-policy.js';
 import { SenderRules } from '../access/sender-rules.js';
+import type { SenderRewriter } from '../address/sender-rewriting.js';
 import { Dane } from '../deliver/dns/dane.js';
 import { MtaSts } from '../deliver/dns/mta-sts.js';
 import { MxLookup } from '../deliver/dns/mx-lookup.js';
@@ -60,6 +61,7 @@ export interface MailFiles {
   readonly storeTls: StoreTls;
   readonly nextHopCa: string | undefined;
   readonly clientCertificate: { readonly cert: string; readonly key: string } | null;
+  readonly rewriter: SenderRewriter;
   readonly dkimKeys: readonly DkimKey[];
   readonly recipientFile: FileContents | null;
   readonly greylistExemptions: GreylistExemptions;
@@ -433,6 +435,7 @@ export class MailService {
         log,
         hostname,
         maxMessageBytes,
+        rewriter: this.#parts.rewriter,
         dkim: new DkimKeys(dkimKeys),
         defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
         isCrowded: () => sessions.size > config.maxClients / 2,

@@ -12,6 +12,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { domainOf } from '../address/domains.js';
+import type { SenderRewriter } from '../address/sender-rewriting.js';
 import { changeHeader } from '../filter/header-changes.js';
 import type { Rspamd } from '../filter/rspamd.js';
 import type { DkimKeys, Signature } from '../message/dkim.js';
@@ -36,6 +37,7 @@ export interface IntakeOptions {
   /** Completes a From field without a domain, unless the envelope sender's domain has a key. */
   readonly defaultDomain: string;
   readonly maxMessageBytes: number;
+  readonly rewriter: SenderRewriter;
   readonly dkim: DkimKeys;
   readonly filter: Rspamd;
   /** True when connections are scarce, which makes slow clients time out sooner. */
@@ -117,6 +119,7 @@ class MessageWriter {
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
     this.#editor = new HeaderEditor({
       authorDomain: origin.isOwn ? authorDomain : undefined,
+      rewriteAuthor: (address) => options.rewriter.author(address, origin.envelope.from),
       removed: origin.isOwn ? STRIPPED_ON_SUBMISSION : new Set(),
       added: (facts) => this.#addedFields(facts),
     });
@@ -260,8 +263,10 @@ class MessageWriter {
     // Many clients omit BODY=8BITMIME, and without it the next hop may strip the high bit.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;
     const envelope = { ...this.#origin.envelope, eightBit };
+    const rewrittenFrom = this.#origin.isOwn ? this.#options.rewriter.sender(envelope.from) : null;
     return {
       envelope,
+      ...(rewrittenFrom !== null && { rewrittenFrom }),
       sizeBytes: this.#sizeBytes,
       isAscii: this.#isAscii,
       receivedAt: this.#receivedAt,

@@ -6,7 +6,8 @@ import { createSecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
 import type { StoreTls } from '../../client/connection/store.js';
-import { ConfigError } from '../../config/problem.js';
+import { ConfigError, InvalidValue } from '../../config/problem.js';
+import { parseRewriteTable, rewriteRuleKind, SenderRewriter } from '../address/sender-rewriting.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
 import { type DkimKey, isSigningKey } from '../message/dkim.js';
 import { type FileContents, readRecipientFile } from '../recipients/recipient-file.js';
@@ -22,9 +23,26 @@ export function readFiles(config: MailConfig) {
     nextHopCa: readNextHopCa(config),
     clientCertificate: readClientCertificate(config),
     dkimKeys: readDkimKeys(config),
+    rewriter: readRewriter(config),
     recipientFile: readRecipients(config),
     greylistExemptions: new GreylistExemptions(config),
   };
+}
+
+function readRewriter(config: MailConfig): SenderRewriter {
+  const { path } = mailSettings.rewriteFiles;
+  const fromFiles = config.rewriteFiles.flatMap((file) => {
+    const rules = parseRewriteTable(readText(file, path));
+    if (!(rules instanceof InvalidValue)) return rules;
+    throw new ConfigError([
+      `${path}: ${file}: ${rules.what}; expected ${rewriteRuleKind.expected}`,
+    ]);
+  });
+  return new SenderRewriter(
+    [...config.rewriteSenders, ...fromFiles],
+    config.hostname,
+    config.rewriteFromHeader,
+  );
 }
 
 function readRecipients({ recipientFile: path }: MailConfig): FileContents | null {

@@ -185,6 +185,17 @@ export interface SharedMailSettings {
      */
     readonly keys?: Items<'domain' | 'selector' | 'file'> | undefined;
   };
+  readonly rewrite?: {
+    /**
+     * Replacements for envelope senders of mynetworks and authenticated users:
+     * root@host.local:ops@example.org.
+     */
+    readonly senders?: Items<'sender' | 'replacement'> | undefined;
+    /** More replacements, in the format of Postfix's generic and sender_canonical tables. */
+    readonly sender_files?: Texts | undefined;
+    /** Also rewrite the From header, before DKIM signing. Default: false */
+    readonly from_header?: boolean | undefined;
+  };
   readonly recipients?: {
     /**
      * Valid recipients in smtp.relay_domains: ann@example.org, or example.org for all; others in

@@ -27,6 +27,7 @@ import { userList } from '../access/user-setting.js';
 import { listed } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { type Network, parseNetwork } from '../address/networks.js';
+import { rewriteRuleKind } from '../address/sender-rewriting.js';
 import { logins } from '../deliver/routing/logins.js';
 import { nextHopName } from '../deliver/routing/next-hop-name.js';
 import { routeKind, TLS_RULES, tlsRuleKind } from '../deliver/routing/route-kinds.js';
@@ -281,7 +282,7 @@ export const mailSettings = {
     userList,
     '',
     'users for SMTP AUTH; empty: AUTH is not offered',
-    { secret: true },
+    { secret: true, fileBytesMax: 64 * 1024 * 1024 },
   ),
   authSenders: setting(
     'smtp.auth.senders',
@@ -398,6 +399,24 @@ export const mailSettings = {
     list(dkimKey),
     '',
     "DKIM keys by author's domain, for mail from mynetworks and authenticated users: example.org:mail:/etc/helios/dkim.pem",
+  ),
+  rewriteSenders: setting(
+    'rewrite.senders',
+    list(rewriteRuleKind),
+    '',
+    'replacements for envelope senders of mynetworks and authenticated users: root@host.local:ops@example.org',
+  ),
+  rewriteFiles: setting(
+    'rewrite.sender_files',
+    list(text('path', 'the path of a text file')),
+    '',
+    "more replacements, in the format of Postfix's generic and sender_canonical tables",
+  ),
+  rewriteFromHeader: setting(
+    'rewrite.from_header',
+    boolean(),
+    'false',
+    'also rewrite the From header, before DKIM signing',
   ),
   recipients: setting(
     'recipients.list',

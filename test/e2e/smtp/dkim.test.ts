@@ -41,7 +41,9 @@ beforeAll(async () => {
     response.end(JSON.stringify(text.includes('\nSubject: buy') ? spam : { action: 'no action' }));
   });
   await new Promise<void>((resolve) => filter.listen(0, '127.0.0.1', resolve));
+  writeFileSync(join(directory, 'generic'), 'root@host.local ops@a.test\n');
   const yaml = testYaml({
+    rewrite: `{ sender_files: [${join(directory, 'generic')}], from_header: true }`,
     dkim: `{ keys: [{ domain: a.test, selector: s1, file: ${file} }, "a.test:s2:${edFile}"] }`,
     smtp: '{ hostname: mx.a.test, relay_domains: [a.test] }',
     filter: `{ url: "127.0.0.1:${(filter.address() as AddressInfo).port}" }`,
@@ -174,4 +176,40 @@ it('refuses a key that receivers do not know', () => {
   expect(() => readDkimKeys(config)).toThrow(
     /dkim\.keys: .*ec\.pem is not a usable key; expected .* RSA/,
   );
+});
+
+it('signs the rewritten From, and bounces to the original sender', async () => {
+  const body = 'From: root (Cron Daemon)\r\nSubject: job\r\n\r\ndone\r\n';
+  await sendOne(node.smtpPort, {
+    from: 'root@host.local',
+    to: ['cron@c.test', 'bad@c.test'],
+    body,
+  });
+  const sentTo = (address: string) => sink.received.find(({ to }) => to.includes(address));
+  await sink.until(() => sentTo('root@host.local') !== undefined);
+  const { from, text } = sentTo('cron@c.test')!;
+  expect([from, check(text)]).toEqual(['ops@a.test', 'valid']);
+  expect(text).toContain('\r\nFrom: ops@a.test (Cron Daemon)\r\n');
+  expect(sentTo('root@host.local')?.from).toBe('');
+});
+
+it('does not rewrite mail from a client that may not relay', async () => {
+  const yaml = testYaml({
+    rewrite:
+      '{ senders: [{ sender: root@host.local, replacement: ops@a.test }], from_header: true }',
+    smtp: '{ mynetworks: [192.0.2.0/24], relay_domains: [a.test] }',
+  });
+  const mx = await startNode({ id: 'mx', storeUrl: urlOf(store), nextHopPort: sink.port, yaml });
+  const count = sink.received.length;
+  await sendOne(mx.smtpPort, {
+    from: 'root@host.local',
+    to: ['ann@a.test'],
+    body: 'From: root@host.local\r\n\r\n',
+  });
+  await sink.until(() => sink.received.length > count);
+  await mx.stop();
+  expect(sink.received[count]).toMatchObject({
+    from: 'root@host.local',
+    text: expect.stringContaining('From: root@host.local'),
+  });
 });

@@ -1,15 +1,18 @@
 // Users of an SMTP node and the hashes of their passwords.
 
-import { describe, expect, it } from 'vitest';
-import { UserList } from '../../../../src/mail/access/auth.js';
+import { rmSync, writeFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { type AuthUser, UserList } from '../../../../src/mail/access/auth.js';
 import {
   hashPassword,
   matches,
   type PasswordHash,
   parseHash,
 } from '../../../../src/mail/access/password-hash.js';
-import { userList } from '../../../../src/mail/access/user-setting.js';
+import { disabledUserWarnings, userList } from '../../../../src/mail/access/user-setting.js';
+import { mailConfigOf } from '../../../harness/settings.js';
 import { userWith } from '../../../harness/smtp-user.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 function parsed(text: string): PasswordHash {
   const hash = parseHash(text);
@@ -47,6 +50,12 @@ describe('a password hash', () => {
       'ä'.repeat(32),
     ],
     ['{crypt}$5$rounds=1000$saltsalt$7HVgmMSPEZsG7YgFzru1pv9/EePh5Xb9tigemOxlAU0'],
+    ['$5$rounds=1000$salt$.jVhXXujwXcIvFVvxohIGK1E5B.OpwW/ChBtph2mpZC', 'p'.repeat(32)],
+    ['$5$rounds=1000$a+b$RZ.qFoCLVBudqrid0W/H3lkgOHwC12UwL6.IMs6rmcC', 'p'.repeat(64)],
+    [
+      '$6$rounds=1000$ab$Gwk7Jar5HqFnrGikP9mCy66GnuBTKPZWVFzcInyINEUua3qiok/TScTlNoV3FUjn/3k77DTochAzAvPhBUhZd.',
+      'p'.repeat(128),
+    ],
     ['{MD5-CRYPT}$1$saltsalt$Wk1dz1qyyYpy942o6z/AS/'],
     [
       '{ARGON2ID}$argon2id$v=19$m=64,t=3,p=1$c2FsdHNhbHQ$sTsXLUtP9rpW+u1M9FFJVXNGz8hS+Ewmj9KKTSb94Kk',
@@ -109,9 +118,40 @@ describe('UserList', () => {
     expect(read('c:secret')).toMatchObject({
       what: 'line 5 is not a user name with a supported hash',
     });
-    expect(read(`${userWith('c', 'x')}::::::nologin=y`)).toMatchObject({
-      what: 'line 5 has the unsupported field nologin',
-    });
+  });
+
+  it.each([
+    'HASH:1:1:Room #5:/home/c::nologin',
+    'HASH::::::allow_nets=::1,10.0.0.0/8',
+    '!HASH',
+    '{CRYPT}*:1:1',
+    '::::::nopassword',
+    '!\nc:HASH',
+  ])('disables only the account c:%j, with a warning', async (fields) => {
+    const text = `c:${fields}\nC:HASH:1:1:Room #6::/usr/sbin/nologin`.replaceAll('HASH', () =>
+      hash.join(':'),
+    );
+    const entries = userList.parse(text) as AuthUser[];
+    const users = new UserList(entries);
+    expect(await users.accepts(users.resolve('c'), 'pw')).toBe(false);
+    expect(await users.accepts('C', 'pw')).toBe(true);
+    expect(disabledUserWarnings(entries)).toEqual([
+      expect.stringContaining('account c is disabled'),
+    ]);
+  });
+
+  it('reads a file of 100,000 users', async () => {
+    const directory = temporaryDirectory();
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const lines = Array.from(
+      { length: 100_000 },
+      (_, at) => `u${at}:${hash.join(':')}:1:1::/home/u${at}`,
+    );
+    writeFileSync(`${directory}/users`, lines.join('\n'));
+    const { authUsers } = mailConfigOf(
+      `smtp: { auth: { users_file: ${directory}/users, allow_without_tls: true } }`,
+    );
+    expect(await new UserList(authUsers).accepts('u99999', 'pw')).toBe(true);
   });
 
   it('queues concurrent password checks up to a limit', async () => {

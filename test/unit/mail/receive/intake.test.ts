@@ -2,6 +2,7 @@
 
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
+import { SenderRewriter } from '../../../../src/mail/address/sender-rewriting.js';
 import { Rspamd } from '../../../../src/mail/filter/rspamd.js';
 import { DkimKeys } from '../../../../src/mail/message/dkim.js';
 import type { MailQueue } from '../../../../src/mail/queue/queue.js';
@@ -23,6 +24,7 @@ it.each([
     queue,
     clock: systemClock,
     log: silentLogger,
+    rewriter: new SenderRewriter([], 'x.test', false),
     dkim: new DkimKeys([]),
     filter: new Rspamd(config, silentLogger),
     defaultDomain: 'x.test',

@@ -193,7 +193,7 @@ describe('a destination', () => {
     ['a@x.test', 'relay.test:25', 'none'],
     ['a@OURS.test', '10.0.0.5:2525', 'opportunistic'],
     ['a@b.ours.test', 'b.ours.test', 'required'],
-    ['a@deep.ours.test', '[2001:db8::1]:25', 'opportunistic'],
+    ['a@deep.ours.test', '[2001:db8::1]:25', 'required'],
     ['a@very.deep.ours.test', 'very.deep.ours.test', 'required'],
     ['postmaster', 'relay.test:25', 'none'],
   ])('of %s is %s', (address, name, tls) => {

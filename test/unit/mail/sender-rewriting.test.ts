@@ -1,0 +1,65 @@
+// Sender rewriting tables, and their effect on the From field.
+
+import { expect, it } from 'vitest';
+import {
+  parseRewriteTable,
+  type RewriteRule,
+  SenderRewriter,
+} from '../../../src/mail/address/sender-rewriting.js';
+import { HeaderEditor } from '../../../src/mail/message/header-editor.js';
+
+const rules = parseRewriteTable(`# generic
+@host.local       @a.test
+Root@Host.local
+    Ops@a.test
+root@host.local   ignored@a.test
+www               web@a.test
+@mx.test          nobody`) as RewriteRule[];
+const rewriter = new SenderRewriter(rules, 'mx.test', true);
+
+it.each([
+  ['ROOT+cron@HOST.local', 'Ops@a.test'],
+  ['Www@host.local', 'Www@a.test'],
+  ['www', 'web@a.test'],
+  ['www@mx.test', 'web@a.test'],
+  ['ann', 'nobody@mx.test'],
+  ['www@other.test', null],
+  ['', null],
+])('maps the sender <%s> to %s', (sender, expected) => {
+  expect(rewriter.sender(sender)).toBe(expected);
+});
+
+it.each(['/.+/ a@a.test', '<> a@a.test', 'a', 'a b@a.test, c@a.test'])(
+  'rejects the line %s',
+  (line) => {
+    expect(parseRewriteTable(`\n${line}`)).toMatchObject({
+      what: expect.stringMatching(/^line 2: /),
+    });
+  },
+);
+
+it.each([
+  ['root (Cron Daemon)', 'Ops@a.test (Cron Daemon)'],
+  ['"root@host.local, x"\r\n <root@host.local>', '"root@host.local, x"\r\n <Ops@a.test>'],
+  ['root <b@b.test>, www', 'root <b@b.test>, www@a.test'],
+  ['Doe, John <root@host.local>', 'Doe, John <Ops@a.test>'],
+  ['"a b"@host.local', '"a b"@host.local'],
+])('turns From: %j into %j, and checks the original', (from, expected) => {
+  const editor = new HeaderEditor({
+    removed: new Set(),
+    authorDomain: 'default.test',
+    rewriteAuthor: (address) => rewriter.author(address, 'root@host.local'),
+    added(facts) {
+      expect(facts.from.join()).not.toContain('@a.test');
+      return '';
+    },
+  });
+  expect(String(editor.add(Buffer.from(`From: ${from}\r\n\r\n`)).header)).toBe(
+    `From: ${expected}\r\n\r\n`,
+  );
+});
+
+it('keeps From in notifications, and unless rewrite.from_header is set', () => {
+  expect(rewriter.author('root@host.local', '')).toBeNull();
+  expect(new SenderRewriter(rules, 'mx.test', false).author('www', 'www')).toBeNull();
+});
