@@ -31,8 +31,10 @@ interface Callable {
   readonly rights: ScriptRights;
 }
 
+type LibraryContents = Pick<Library, 'name' | 'code' | 'functions'>;
+
 /** Limits for all libraries together, each with what one library contributes. */
-const LIMITS: readonly { text: string; max: number; of: (library: Library) => number }[] = [
+const LIMITS: readonly { text: string; max: number; of: (library: LibraryContents) => number }[] = [
   { text: '5000 libraries', max: 5000, of: () => 1 },
   { text: '50000 functions', max: 50_000, of: ({ functions }) => functions.length },
   { text: '32 MB of functions', max: 32 * 2 ** 20, of: bytesOf },
@@ -224,18 +226,43 @@ export class FunctionLibraries implements FunctionHost {
     );
   }
 
-  /** Libraries from an earlier version may exceed a limit. They can change, but not grow. */
+  /** Checks the limits before a proposal. It does not run `codes`, so it counts no new functions. */
+  refusalToGrow(codes: readonly string[], policy: RestorePolicy): ErrorReply | null {
+    try {
+      const added = codes.map((code) => ({ name: headerOf(code).name, code, functions: [] }));
+      return this.#exceededLimit(added, policy);
+    } catch (error) {
+      // The command itself reports an invalid header.
+      if (error instanceof ErrorReply) return null;
+      throw error;
+    }
+  }
+
+  /** Like `refusalToGrow`, for a FUNCTION DUMP payload. */
+  refusalToRestore(payload: string, policy: RestorePolicy): ErrorReply | null {
+    const codes = restoreLibraries(payload);
+    return typeof codes === 'string' ? null : this.refusalToGrow(codes, policy);
+  }
+
   #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
-    if (!this.#isBounded) return;
+    const error = this.#isBounded ? this.#exceededLimit(added, policy) : null;
+    if (error !== null) throw error;
+  }
+
+  /** Libraries from an earlier version may exceed a limit. They can change, but not grow. */
+  #exceededLimit(added: readonly LibraryContents[], policy: RestorePolicy): ErrorReply | null {
     const before = [...this.#libraries.values()];
     const names = new Set(added.map(({ name }) => name));
     const kept = policy === 'flush' ? [] : before.filter(({ name }) => !names.has(name));
     for (const { text, max, of } of LIMITS) {
-      const total = (libraries: readonly Library[]): number =>
+      const total = (libraries: readonly LibraryContents[]): number =>
         libraries.reduce((sum, library) => sum + of(library), 0);
       if (total(kept) + total(added) <= Math.max(max, total(before))) continue;
-      throw new ErrorReply(`OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`);
+      return new ErrorReply(
+        `OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`,
+      );
     }
+    return null;
   }
 
   #clear(): void {
@@ -294,7 +321,7 @@ export class FunctionLibraries implements FunctionHost {
 }
 
 /** Names and descriptions count too, because a short library can generate long ones. */
-function bytesOf({ code, functions }: Library): number {
+function bytesOf({ code, functions }: LibraryContents): number {
   let bytes = code.length;
   for (const { name, description } of functions) bytes += name.length + (description?.length ?? 0);
   return bytes;

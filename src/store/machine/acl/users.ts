@@ -187,6 +187,11 @@ export class Users implements UsersHost {
     return OK;
   }
 
+  /** Checks the user limit before a proposal, because `set` has none below BOUNDED_STATE_LEVEL. */
+  refusalToCreate(name: string): ErrorReply | null {
+    return this.#selectors >= SELECTORS_MAX && !this.#byName.has(name) ? TOO_MANY : null;
+  }
+
   #apply(rules: UserRules, args: readonly string[]): string | null {
     const joined = joinBrackets(args);
     if (typeof joined === 'string') return joined;

@@ -200,7 +200,7 @@ function refusalOf(
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (machine.level < UNGUARDED_LEVEL) {
-    const unsafe = refusalDuringUpgrade(machine, session, entry, request);
+    const unsafe = refusalDuringUpgrade(group, session, entry, request);
     if (unsafe !== null) return unsafe;
   }
   if (quarantine !== null && usesData(entry)) return quarantine;

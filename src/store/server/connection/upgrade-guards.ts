@@ -1,15 +1,33 @@
 // Until every member is upgraded, `apply` must behave as in the older version, bugs included. This
 // node refuses the commands that would trigger such a bug, before they enter the log.
 
-import { FUNCTION_INDEX_LEVEL, SCRIPT_DATABASE_LEVEL } from '../../../base/feature-levels.js';
+import {
+  BOUNDED_STATE_LEVEL,
+  FUNCTION_INDEX_LEVEL,
+  SCRIPT_DATABASE_LEVEL,
+} from '../../../base/feature-levels.js';
 import type { Machine } from '../../machine/machine.js';
+import type { Group } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { CommandEntry } from './command-table.js';
 
 /** From this level on, no guard applies. */
-export const UNGUARDED_LEVEL = Math.max(FUNCTION_INDEX_LEVEL, SCRIPT_DATABASE_LEVEL);
+export const UNGUARDED_LEVEL = BOUNDED_STATE_LEVEL;
+
+/**
+ * Older members copy all scripts into one string for a snapshot, and crash if it does not fit. The
+ * cache may therefore take half of the hard memory limit, within these bounds.
+ */
+const SCRIPT_BYTES_MIN = 16 * 2 ** 20;
+const SCRIPT_BYTES_MAX = 256 * 2 ** 20;
+/** The memory of a cached script, in addition to its body. */
+const SCRIPT_OVERHEAD_BYTES = 200;
+
+const SCRIPT_CACHE_FULL = new ErrorReply(
+  'OOM the script cache is full, and evicts nothing until all members are upgraded; run SCRIPT FLUSH',
+);
 
 const UNCHECKED_SCRIPT = new ErrorReply(
   'NOPERM A user whose permissions differ between databases can run scripts once all members are ' +
@@ -17,11 +35,14 @@ const UNCHECKED_SCRIPT = new ErrorReply(
 );
 
 export function refusalDuringUpgrade(
-  machine: Machine,
+  group: Group,
   client: Client,
   entry: CommandEntry,
   request: RequestDecoder,
 ): ErrorReply | null {
+  const { machine } = group;
+  const full = refusalOfGrowth(group, entry, request);
+  if (full !== null) return full;
   if (entry.runsScript && machine.level < SCRIPT_DATABASE_LEVEL) {
     return gainsRightsOfDatabaseZero(machine, client) ? UNCHECKED_SCRIPT : null;
   }
@@ -29,6 +50,36 @@ export function refusalDuringUpgrade(
     return refusalOfRestore(machine, request.arguments());
   }
   return null;
+}
+
+/** Commands that are not applied yet do not count, so a pipeline can exceed a limit slightly. */
+function refusalOfGrowth(
+  group: Group,
+  { name }: CommandEntry,
+  request: RequestDecoder,
+): ErrorReply | null {
+  const { scripting, users } = group.machine;
+  if (name === 'acl|setuser') return users.refusalToCreate(request.argument(2));
+  if (scripting === null) return null;
+  if (name === 'eval' || name === 'script|load') {
+    const { cache } = scripting;
+    const limit = Math.min(
+      Math.max(group.capacities.hardLimit / 2, SCRIPT_BYTES_MIN),
+      SCRIPT_BYTES_MAX,
+    );
+    if (cache.bytes + cache.size * SCRIPT_OVERHEAD_BYTES < limit) return null;
+    const body = request.argument(name === 'eval' ? 1 : 2);
+    return cache.findBody(body) === undefined ? SCRIPT_CACHE_FULL : null;
+  }
+  if (name === 'function|load') {
+    return scripting.functions.refusalToGrow([request.argument(request.count - 1)], 'replace');
+  }
+  if (name !== 'function|restore') return null;
+  const [, , payload = '', policy = ''] = request.arguments();
+  return scripting.functions.refusalToRestore(
+    payload,
+    /^flush$/i.test(policy) ? 'flush' : 'replace',
+  );
 }
 
 /** True if a script can reach a database to which a selector for database 0 does not apply. */

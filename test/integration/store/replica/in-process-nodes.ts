@@ -75,6 +75,7 @@ export class NodeGroup {
     args: readonly string[] = [],
     platformOf: (id: string) => Platform = () => systemPlatform,
     argsOf: (id: string) => readonly string[] = () => [],
+    level = FEATURE_LEVEL,
   ): Promise<NodeGroup> {
     const group = new NodeGroup(mkdtempSync(join(tmpdir(), 'helios-nodes-')), platformOf);
     const ports = await freePorts(2 * size);
@@ -93,7 +94,7 @@ export class NodeGroup {
       );
       group.#configs.set(id, config);
     }
-    await Promise.all(ids.map((id) => group.run(id)));
+    await Promise.all(ids.map((id) => group.run(id, level)));
     return group;
   }
 

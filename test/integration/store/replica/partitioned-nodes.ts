@@ -19,12 +19,17 @@ export class PartitionedNodes {
   #links: DialedLink[] = [];
   #sides: readonly (readonly string[])[] | null = null;
 
-  async start(voters: number, replicas: number, args: readonly string[] = []): Promise<void> {
+  async start(
+    voters: number,
+    replicas: number,
+    args: readonly string[] = [],
+    level?: number,
+  ): Promise<void> {
     const size = voters + replicas;
     const common = ['-cluster-secret=secret of the tests', ...args];
     const roleOf = (id: string): string[] =>
       Number(id.replace('node-', '')) > voters ? ['-raft-role=replica'] : [];
-    this.group = await NodeGroup.start(size, common, (id) => this.#platformOf(id), roleOf);
+    this.group = await NodeGroup.start(size, common, (id) => this.#platformOf(id), roleOf, level);
     await eventually('the members have their roles', () =>
       this.group.nodes.every(({ parts }) => {
         const { learners, outgoing } = parts.core.committedMembership;
