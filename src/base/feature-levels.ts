@@ -139,3 +139,5 @@ export const SHARD_CONDITION_LEVEL = 5;
 export const STABLE_DOCS_LEVEL = 5;
 /** Adds RAFT.PRIMARY. Older members would refuse an ACL rule that names it. */
 export const PRIMARY_CHECK_LEVEL = 5;
+/** For WATCH, SWAPDB in a script changes every key, even if the databases are small. */
+export const SCRIPT_SWAP_LEVEL = 5;

@@ -143,9 +143,9 @@ export class Keyspace implements DatabaseOwner {
     }
   }
 
-  /** Swaps the contents of two databases. */
-  swap(a: Database, b: Database): void {
-    const keys = keysOf([a, b]);
+  /** Swaps the contents of two databases. `changesAll` reports one change to every possible key. */
+  swap(a: Database, b: Database, changesAll = false): void {
+    const keys = changesAll ? null : keysOf([a, b]);
     a.swapWith(b);
     this.dirty++;
     this.#changedAll([a, b], keys, 'swapdb');

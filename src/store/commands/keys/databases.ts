@@ -1,6 +1,6 @@
 // Commands on whole databases.
 
-import { KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
+import { KEY_LAYOUT_LEVEL, SCRIPT_SWAP_LEVEL } from '../../../base/feature-levels.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -59,7 +59,9 @@ function swapdb(context: CommandContext, args: Args): Reply {
   const a = keyspace.database(first);
   const b = keyspace.database(second);
   if (a.isImporting || b.isImporting) throw IMPORT_IN_PROGRESS;
-  if (a !== b) keyspace.swap(a, b);
+  // Reporting each key would take much longer than the work that a script pays for.
+  const changesAll = context.inScript && context.level >= SCRIPT_SWAP_LEVEL;
+  if (a !== b) keyspace.swap(a, b, changesAll);
   return OK;
 }
 
