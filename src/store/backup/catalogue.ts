@@ -21,6 +21,8 @@ export interface StoredBackup {
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
   /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
   readonly abandonedAfter?: number;
+  /** A recovery superseded this backup's timeline, but no backup records at which entry. */
+  readonly isForkUnknown?: boolean;
 }
 
 /** A folder that holds an unfinished, damaged or unreadable backup. */

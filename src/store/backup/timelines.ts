@@ -44,7 +44,7 @@ export function leadsTo(backup: TimelineTag, tip: TimelineTag): boolean {
  */
 export function survivingHistory<Backup extends Described>(
   sorted: readonly Backup[],
-): (Backup & { readonly abandonedAfter: number })[] {
+): (Backup & { readonly abandonedAfter: number; readonly isForkUnknown: boolean })[] {
   const tip = sorted.at(-1)!.about;
   const lineage = sorted.filter(
     ({ about }) => about.cluster === tip.cluster && leadsTo(about, tip),
@@ -52,6 +52,15 @@ export function survivingHistory<Backup extends Described>(
   return lineage.flatMap((backup, at) => {
     const later = lineage.slice(at).filter(({ about }) => about.timeline !== backup.about.timeline);
     const abandonedAfter = Math.min(...later.flatMap(({ about }) => about.forkIndex ?? []));
-    return backup.about.index > abandonedAfter ? [] : [{ ...backup, abandonedAfter }];
+    const isForkUnknown =
+      later.length > 0 && !later.some(({ about }) => recordsForkOf(about, backup.about));
+    return backup.about.index > abandonedAfter
+      ? []
+      : [{ ...backup, abandonedAfter, isForkUnknown }];
   });
+}
+
+/** A backup records only the fork from its direct parent, and only since version 0.5.0. */
+function recordsForkOf({ ancestors }: TimelineTag, { timeline = '' }: TimelineTag): boolean {
+  return ancestors?.split(',')[0] === timeline;
 }

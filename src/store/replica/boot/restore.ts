@@ -3,6 +3,7 @@
 // new. The backup is read completely before anything is written, and is never changed.
 
 import { OperationalError } from '../../../base/errors.js';
+import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Variables } from '../../backup/bucket.js';
 import { findBackupCovering, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
@@ -74,6 +75,8 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
   const { last, ...loaded } = await load(options, machine);
   const { slots } = machine;
+  // An older feature level would discard these keys, which may be the only copy.
+  if (slots.arriving?.complete && machine.level < SHARD_RECOVERY_LEVEL) machine.beginCluster();
   if (options.alone === true) slots.standAlone();
   else slots.disown();
   const keys = machine.keyspace.size;
@@ -96,6 +99,14 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
     const backup = await findBackupCovering(place, moment, (problem) =>
       options.logger.warn('Skipping a newer backup', { problem }),
     );
+    if (backup.isForkUnknown) {
+      options.logger.warn(
+        'The restored data may include writes that a disaster recovery discarded',
+        {
+          reason: 'no backup records where that recovery forked the log',
+        },
+      );
+    }
     const reached = await loadStoredData(options, backup, machine, moment);
     return { ...own, ...reached, cutBytes: 0, from: backup.title };
   }

@@ -1,13 +1,15 @@
 // RAFT.RECOVER: makes this voter or read replica the only voter, on a new timeline, after checking
 // that neither it nor any member that it reaches still has a leader.
 
-import { TIMELINES_LEVEL } from '../../../base/feature-levels.js';
+import { SHARD_RECOVERY_LEVEL, TIMELINES_LEVEL } from '../../../base/feature-levels.js';
 import { isoTime } from '../../../platform/iso-time.js';
 import { waitUntil } from '../../../platform/wait-until.js';
+import { SLOTS_COMMAND } from '../../machine/sharding/slots.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
 import { allMembers, isVoter } from '../../raft/membership.js';
 import { uuidOf } from '../../raft/roster.js';
 import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';
+import { CommandReader } from '../../resp/request.js';
 import type { Capacities } from '../capacity.js';
 import type { ClusterTime } from '../cluster-time.js';
 import type { GroupContext } from '../group-context.js';
@@ -42,6 +44,11 @@ const REPORT_MS = 2000;
 const DISCONNECT_MS = 5000;
 /** How long a recovery may take to be committed on this node's disk. */
 const COMMIT_MS = 15_000;
+
+const DROPS_ARRIVAL =
+  'this node may have the only copy of migrated slots, which a recovery deletes until all members ' +
+  'are upgraded: stop it and run helios-cli restore on its data directory, or add FORCE ' +
+  '(helios-cli: --force) to delete their keys';
 
 export class Recovery {
   readonly #parts: RecoveryParts;
@@ -89,7 +96,10 @@ export class Recovery {
     const refusal =
       this.#ownRefusal() ??
       recoveryRefusal({ nodeId, membership: core.membership, log: core, reports, force });
-    if (refusal !== null) return refused(refusal);
+    // FORCE overrides both refusals, so the operator must see both.
+    const reasons = refusal === null ? [] : [refusal];
+    if (!force && this.#wouldDropArrival()) reasons.push(DROPS_ARRIVAL);
+    if (reasons.length > 0) return refused(reasons.join('. Also, '));
     const silent = this.#connected().find((id) => !reports.has(id));
     if (silent !== undefined) {
       return refused(`${silent} is connected but does not answer: stop it, or try again`);
@@ -115,6 +125,27 @@ export class Recovery {
       'a replica of a shard can be promoted only after all members were upgraded: stop it, and ' +
       'use its data directory as the backup for helios-cli restore'
     );
+  }
+
+  /** True if the log ends with a complete incoming migration that this feature level discards. */
+  #wouldDropArrival(): boolean {
+    const { core, machine } = this.#parts;
+    if (!this.#hasTimelines || core.membership.roster.level >= SHARD_RECOVERY_LEVEL) return false;
+    const { arriving } = machine.slots;
+    let complete = arriving?.complete ? `${arriving.number} ${arriving.group}` : null;
+    // The recovery also commits the entries that this node has not applied yet.
+    for (const { kind, body } of core.tailFrom(machine.appliedIndex + 1)) {
+      if (kind !== 'batch') continue;
+      const commands = new CommandReader(body.record.payload);
+      while (commands.at < commands.payload.length) {
+        const [name, step, number, source] = commands.next();
+        if (name !== SLOTS_COMMAND) continue;
+        const migration = `${number} ${source}`;
+        if (step === 'complete') complete = migration;
+        else if (migration === complete && (step === 'take' || step === 'drop')) complete = null;
+      }
+    }
+    return complete !== null;
   }
 
   get #hasTimelines(): boolean {

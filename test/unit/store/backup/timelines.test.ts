@@ -34,3 +34,13 @@ it('orders the timelines of version 0.4.0 by their first backups', () => {
 it('treats separate recoveries as unrelated', () => {
   expect(leadsTo({ timeline: 'a', ancestors: '' }, { timeline: 'b', ancestors: '' })).toBe(false);
 });
+
+it.each<[string, Partial<Description>, boolean]>([
+  ['the next timeline', { ancestors: '', forkIndex: 20 }, false],
+  ['a timeline after two recoveries', { ancestors: 'b', forkIndex: 20 }, true],
+  ['version 0.4.0', {}, true],
+])('reports whether a backup of %s leaves the first fork unknown', (_, fields, isUnknown) => {
+  const all = [{ index: 10 }, { index: 30, timeline: 'c', ...fields }] as Description[];
+  const history = survivingHistory(all.map((about) => ({ about })));
+  expect(history.map(({ isForkUnknown }) => isForkUnknown)).toEqual([isUnknown, false]);
+});

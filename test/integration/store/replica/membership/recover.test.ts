@@ -1,12 +1,13 @@
 // Disaster recovery with whole nodes: who may be promoted, and what becomes of the other members.
 
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import type { StoreView } from '../../../../../src/cli/admin/cluster-view.js';
 import { recoveryFindings } from '../../../../../src/cli/admin/recovery-findings.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { listBackups } from '../../../../../src/store/backup/catalogue.js';
+import { DESCRIPTION } from '../../../../../src/store/backup/names.js';
 import { openTarget } from '../../../../../src/store/backup/open-target.js';
 import { fieldsOf } from '../../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
@@ -213,6 +214,14 @@ it('restores and retains the recovered timeline, although the lost site is ahead
   expect(await restore('earlier', '--at', lostAt)).toContain('Restored 1 keys');
   expect((await cli(['log', 'lost-0', '--from', place])).out).toContain('contains no writes');
   expect((await cli(['backup', 'verify', '--from', place])).code).toBe(0);
+
+  // Version 0.4.0 did not record the fork.
+  for (const { title, about } of (await listBackups(target)).backups) {
+    const released = { ...about, ancestors: undefined, forkIndex: undefined };
+    writeFileSync(`${title}/${DESCRIPTION}`, JSON.stringify(released));
+  }
+  const uncertain = ['--from', place, '--data-dir', `${directory}/uncertain`, '--at', lostAt];
+  expect((await cli(['restore', ...uncertain])).error).toContain('may include writes');
 
   nodes.group.reconfigure('node-1', { backupKeep: 1, backupInterval: 1 });
   const { log } = await nodes.group.run('node-1');
