@@ -28,12 +28,12 @@ function copyOf({ counts, pushed, set, ...rest }: Tally): Tally {
   return { ...rest, counts: [...counts], pushed: new Set(pushed), set: new Map(set) };
 }
 
-/** The blocks of the page in which these texts are. */
+/** Returns the code blocks of the manual page that contain these strings. */
 function linesWith(...texts: readonly string[]): string[][] {
   return texts.map((text) => blockWith('docs/operate/backup.md', text).trimEnd().split('\n'));
 }
 
-/** Puts a free port in place of each documented one, always the same. */
+/** Maps each documented port to a free port, consistently across calls. */
 async function withFreePorts(blocks: readonly string[][]): Promise<string[][]> {
   const documented = [
     ...new Set(

@@ -24,12 +24,12 @@ beforeAll(async () => {
   cluster = await Cluster.start(3);
 });
 afterAll(async () => {
-  // BullMQ may wait for ever for a worker whose node was killed, unless it is forced.
+  // Without a forced close, BullMQ may wait forever for a worker whose node was killed.
   await Promise.all(open.map((each) => each.close(true)));
   await cluster?.stop();
 });
 
-/** Remembers what is to be closed. Errors of connections are expected: nodes are killed. */
+/** Registers a resource for cleanup. Connection errors are expected because nodes are killed. */
 function tracked<T extends Closable & { on(name: 'error', run: () => void): T }>(opened: T): T {
   opened.on('error', () => {});
   open.push(opened);
@@ -52,7 +52,7 @@ it('completes every job once, even if the leader is killed', async () => {
   await events.waitUntilReady();
   events.on('completed', ({ jobId }) => count(completed, jobId));
 
-  // Priorities decide the order of what waits before a worker comes.
+  // Jobs queued before any worker starts run in priority order.
   const priorities = Array.from({ length: 20 }, (_, i) => 1 + ((i * 7) % 20));
   for (const priority of priorities) await queue.add('urgent', { priority }, { priority });
   for (const { port: at } of cluster.daemons) {

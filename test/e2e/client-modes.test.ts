@@ -14,7 +14,7 @@ import { ask, raftInfo } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
 
 const WRITERS = 4;
-/** Writes of each writer after the change. */
+/** Number of writes per writer after the leader change. */
 const AFTER = 20;
 
 let cluster: Cluster;
@@ -42,7 +42,7 @@ function bySentinel(options: object = {}): Redis {
   return opened(new Redis({ ...sentinel, ...options }));
 }
 
-/** Increments counters from before `change` until each has gone on after it. */
+/** Increments counters throughout `change`, until every writer has made progress after it. */
 async function writeDuring(
   clients: readonly (Redis | RedisCluster)[],
   change: () => Promise<unknown>,
@@ -105,7 +105,7 @@ it.each(Object.keys(CHANGES))('no command fails while the leader is %s', async (
 
 it('a stopping leader accepts clients until its peers report a new leader', async () => {
   const leader = await cluster.leader();
-  // This client does not move when it is told to, and the node waits for it.
+  // This client ignores the request to move, so the node waits for it.
   const client = new RawClient(leader.port);
   client.lines('HELLO 3', 'CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type none');
   await client.answer(/\+OK\r\n$/);
@@ -140,7 +140,7 @@ it('a leader that was paused does not say that it is the master', async () => {
   const client = new RawClient(leader.port);
   await client.lines('PING').expect('+PONG\r\n');
   leader.pause();
-  // It has this command before the news of another leader.
+  // The paused node receives this command before it learns of the new leader.
   client.lines('ROLE');
   await eventually('another leads', async () => {
     const { raft_leader: id } = await raftInfo(follower!.port);

@@ -21,7 +21,7 @@ const isWanted = process.env.HELIOS_TEST_DASHBOARD === 'all' && HAS_BROWSER;
 
 interface Step {
   readonly name: string;
-  /** `dying`: the store node that is killed meanwhile, which cannot be asked for anything. */
+  /** `dying` is the store node that is killed during the action, so it must not be queried. */
   readonly run: (page: Page, dying?: string) => Promise<void>;
 }
 
@@ -269,7 +269,7 @@ async function work(nodes: readonly Daemon[], hasEnded: () => boolean): Promise<
   }
 }
 
-/** Mail that the next hop does not take. */
+/** Sends mail that the next hop does not accept. */
 async function send(port: number, hasEnded: () => boolean): Promise<void> {
   while (!hasEnded()) {
     await sendOne(port, { to: ['ann@example.net'] }).catch(() => '');

@@ -21,7 +21,7 @@ const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch:
 
 describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   let cluster: Cluster;
-  /** Alone at first. */
+  /** Starts as a standalone node. */
   let spare: Daemon;
   let browser: Browser;
   let load: Promise<void>;
@@ -30,7 +30,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   beforeAll(async () => {
     browser = await openBrowser();
     const all = [1, 2, 3];
-    // The members tell each other where their pages are, which they cannot know of any free port.
+    // Members advertise their dashboard URLs to each other, so the ports must be known in advance.
     const ports = await freePorts(4);
     const flags = (node: number): string[] => [`-gateway-listen=127.0.0.1:${ports[node]}`];
     cluster = await Cluster.prepare([all, all, all, []], flags);
@@ -95,7 +95,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await says(page, 'All 4 nodes answer');
     const remove = page.getByRole('button', { name: 'Remove' });
     expect(await remove.nth(3).getAttribute('aria-description')).toBe(spare.id);
-    // Somebody else is about to do the same.
+    // A second operator is about to do the same.
     const other = await open(1);
     await says(other.page, 'All 4 nodes answer');
     await other.page.getByRole('button', { name: 'Remove' }).nth(3).click();
@@ -155,7 +155,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByRole('button', { name: '<img src=x' }).click();
     const details = page.getByRole('dialog');
     await details.getByText('"html": "<img src=x onerror=alert(1)>"').waitFor();
-    // Somebody else deletes it meanwhile.
+    // A second operator deletes the job in the meantime.
     await http(node, 'POST', '/v1/queues/reports/delete', { place: 'ready' });
     await details.getByText('there is no such job; it may be done').waitFor();
     await details.getByRole('button', { name: 'Close' }).click();
@@ -185,7 +185,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await failJob(node, 'both');
     const pages = (await Promise.all([open(0), open(1)])).map(({ page }) => page);
     const [first, second] = pages as [Page, Page];
-    /** Both have the dialog before them when the first one confirms it. Returns the other's. */
+    /** Both operators open the dialog, then the first confirms. Returns the second one's dialog. */
     const press = async (button: (page: Page) => Locator, verb: string): Promise<Locator> => {
       for (const page of pages) await button(page).click();
       for (const page of pages) {
@@ -324,7 +324,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await leader.kill();
     const next = await cluster.leader();
     await says(page, `${next.id} leads. ${leader.id} does not answer.`);
-    // The new leader has not heard from it, and does not take it for empty.
+    // The new leader has not heard from the dead node, and must not report it as empty.
     const lag = rowOf(page, 'Lag').nth(cluster.daemons.indexOf(leader));
     expect(await lag.textContent()).toBe('–');
     await leader.start();
@@ -364,7 +364,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   });
 });
 
-/** As a mail node that was killed leaves it. */
+/** Creates the registry entry that a killed mail node leaves behind. */
 async function failedMailNode(port: number, id: string): Promise<void> {
   const client = await RespClient.connect('127.0.0.1', port, 10_000);
   const record = `${Date.now() - 1000} active start-1 {}`;
@@ -382,7 +382,7 @@ async function failJob(node: Daemon, queue: string): Promise<void> {
   await http(node, 'POST', '/v1/nack', { job_id: job!.id, lease_id: job!.lease_id, reason });
 }
 
-/** Writes at all nodes until it has ended. A killed node answers nothing. */
+/** Writes to all nodes until stopped. Killed nodes do not reply. */
 async function work(ports: readonly number[], hasEnded: () => boolean): Promise<void> {
   for (let turn = 0; !hasEnded(); turn++) {
     await Promise.all(ports.map((port) => ask(port, `SET load:${turn % 100} x`).catch(() => '')));

@@ -140,7 +140,7 @@ describe('docker-compose.yml', () => {
 });
 
 describe('examples/kubernetes', () => {
-  /** The container of a workload, and its variables as for the first pod. */
+  /** Returns a workload's container, with the environment of its first pod. */
   function containerOf(file: string, name: string) {
     const manifests = manifestsOf(file);
     const [container] = manifests.filter(isWorkload)[0]!.spec.template.spec.containers;
@@ -180,7 +180,7 @@ describe('examples/kubernetes', () => {
 function smtpNode(name: string, port: number, received: string[]): Promise<SMTPServer> {
   const server = new SMTPServer({
     authOptional: true,
-    // It offers STARTTLS with a certificate that nobody has signed.
+    // The node offers STARTTLS with a self-signed certificate.
     disabledCommands: ['AUTH'],
     disableReverseLookup: true,
     onData(stream, _session, done) {

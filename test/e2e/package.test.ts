@@ -1,6 +1,5 @@
-// The package as others install it: npm pack makes it, and programs beside it import its libraries:
-// the examples, as they are and as strict TypeScript, and each line of code that the page about the
-// libraries has for something that Zetian.Clustering does.
+// Tests the package as users install it, from `npm pack`. Runs the examples, type-checks them in
+// strict mode, and runs each documented equivalent of a Zetian.Clustering feature.
 
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
@@ -23,7 +22,7 @@ import { removeStore, startStore, urlOf } from './smtp/store.js';
 
 interface Running {
   readonly child: ChildProcess;
-  /** Resolves with the groups of what it prints. */
+  /** Resolves with the regex capture groups from the program's output. */
   prints(pattern: RegExp): Promise<readonly string[]>;
 }
 
@@ -112,7 +111,7 @@ it('supports a campaign that sends each message once and reports progress', asyn
   await end(campaign);
 });
 
-/** The code on the page, by the words before it. */
+/** Returns the code snippets on the manual page that follow the given words. */
 function linesOnPage(before: string): string[] {
   const [, guide] = readPage('docs/migrate/other-systems.md').split('## From Zetian');
   const rows = guide!.matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);

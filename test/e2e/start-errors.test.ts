@@ -35,7 +35,7 @@ async function start(...flags: string[]): Promise<Daemon> {
   return daemon;
 }
 
-/** A start on `dataDir` that ends with `status` and no stack trace; what it printed as errors. */
+/** Expects a start on `dataDir` to exit with `status` and no stack trace. Returns stderr. */
 async function failedStart(status: number, ...flags: string[]): Promise<string> {
   const base = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
   const { code, stderr, output }: Ended = await atlasd([...base, ...flags]);
@@ -138,7 +138,7 @@ describe('a data directory', () => {
       expect(await failedStart(1, '-disk-reserve=0', ...flags)).toContain(message);
       expect(await ask(port, 'SET a 1')).toBe('OK');
     }
-    // The locks of a killed daemon do not count.
+    // Stale locks of a killed daemon are ignored.
     await daemon!.kill();
     await daemon!.start();
     expect(await ask(port, 'GET a')).toBe('1');

@@ -1,5 +1,5 @@
-// The programs start with the code that V8 has stored for them, also under the flags of
-// bin/node-with-heap, which leaves sizes of the heap to NODE_OPTIONS.
+// The programs start from V8's code cache, even with the flags of bin/node-with-heap. Heap sizes in
+// NODE_OPTIONS take precedence over those flags.
 
 import { expect, it } from 'vitest';
 import { run } from '../harness/programs.js';

@@ -1,5 +1,5 @@
-// Clusters as of a compose file in which the first node has no peers. documents/ has the other ways
-// to form one.
+// Cluster formation when the first node lists no peers, as in a Compose file. documents/ covers the
+// other topologies.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster, freePlaces } from '../harness/cluster.js';
@@ -13,7 +13,7 @@ import { eventually } from '../harness/waiting.js';
 let cluster: Cluster;
 afterEach(() => cluster?.stop());
 
-/** Writes at each node are read at all of them. */
+/** Checks that a write on any node is readable on every node. */
 async function expectOneCluster(): Promise<void> {
   // A member that starts late is a learner at first.
   await eventually('one leader and two followers', async () => {

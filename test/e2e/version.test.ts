@@ -32,7 +32,7 @@ function packageAt(name: string): string {
   return path;
 }
 
-/** What the step stores; null for nothing. */
+/** Returns what the build step stores, or null if it stores nothing. */
 function builtCommit(cwd: string, env: Record<string, string> = {}): string | null {
   const given = { ...process.env, HELIOS_COMMIT: '', GIT_CEILING_DIRECTORIES: '', ...env };
   execFileSync(process.execPath, ['scripts/write-commit.mjs'], { cwd, env: given });

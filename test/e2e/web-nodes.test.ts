@@ -29,7 +29,7 @@ const USER = {
 interface Answer {
   readonly status: number;
   readonly headers: Headers;
-  /** Each answer has some of these. */
+  /** Each response contains a subset of these fields. */
   readonly content: {
     readonly status: string;
     readonly timestamp: string;
@@ -71,12 +71,12 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     return {
       status: response.status,
       headers: response.headers,
-      // nginx has a page of its own when no node answers in time.
+      // nginx serves its own error page when no node answers in time.
       content: (await response.json().catch(() => ({}))) as Answer['content'],
     };
   }
   const nodeName = async (): Promise<string> => (await call('health')).content.node;
-  /** Tries until a node does it: those that have just started may refuse. */
+  /** Retries until the request succeeds, because freshly started nodes may reject it. */
   const forgetLimit = (): Promise<unknown> =>
     eventually('the limit is reset', async () => {
       const deletions = clients.map((client) => client.del('web:limit:127.0.0.1'));

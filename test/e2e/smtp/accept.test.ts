@@ -1,4 +1,4 @@
-// What a node takes from devices, scripts, users and strangers, and in which form it passes it on.
+// What a node accepts from devices, scripts, users and untrusted clients, and how it rewrites it.
 
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
@@ -34,7 +34,7 @@ describe('a node with MX and submission ports', () => {
     ca = readFileSync(cert, 'utf8');
     store = await startStore();
     sink = await startSink();
-    // 127.0.0.1 is a device; strangers come through a proxy at 127.0.0.2.
+    // 127.0.0.1 is a trusted device. Untrusted clients connect through a proxy at 127.0.0.2.
     const smtp = `{ host: 127.0.0.1, hostname: mx.test, relay_domains: [ours.test],
       proxy_from: [127.0.0.2], ports: [relay:0, submission:0, submissions:0],
       tls: { cert: ${cert}, key: ${key} },
@@ -70,7 +70,7 @@ describe('a node with MX and submission ports', () => {
     return find()!;
   };
 
-  /** A client that has said EHLO, as a stranger if `address` is given. */
+  /** Connects and sends EHLO, as an untrusted client if `address` is given. */
   const greet = async (hello = 'EHLO client.test', address = ''): Promise<SmtpClient> => {
     const from = address === '' ? '127.0.0.1' : '127.0.0.2';
     const client = SmtpClient.open(node.smtpPort, '127.0.0.1', from);

@@ -15,7 +15,7 @@ import { endProcess, perClient, startNode, testYaml } from './node.js';
 import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 
 const LIMIT_KEY = `${RATE_PREFIX}ip:127.0.0.1`;
-/** 50 checks a second and node. */
+/** 50 health checks per second per node. */
 const FAST_CHECKS = 'inter 20ms';
 const MANY_CHECKS_MS = 500;
 

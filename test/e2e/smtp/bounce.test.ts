@@ -1,5 +1,4 @@
-// Messages that cannot be delivered come back to their sender, once, and the mail log says what
-// became of each.
+// Undeliverable messages bounce exactly once, and the mail log records each outcome.
 
 import type { ChildProcess } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';

@@ -29,7 +29,7 @@ export class SmtpClient {
     });
   }
 
-  /** `localAddress`: of this machine, from which the client seems to come. */
+  /** `localAddress` is the source address of the connection. */
   static open(port: number, host = '127.0.0.1', localAddress?: string): SmtpClient {
     return new SmtpClient(connect({ port, host, ...(localAddress && { localAddress }) }));
   }
@@ -51,7 +51,7 @@ export class SmtpClient {
     this.#socket.write(text, 'latin1');
   }
 
-  /** MAIL to the reply after the data; stops at the first refusal and replies that. */
+  /** Runs one mail transaction. Returns the first rejection, or else the final reply. */
   async message(options: MessagePlan = {}): Promise<string> {
     for (const line of [
       `MAIL FROM:<${options.from ?? 'sender@example.org'}>`,
@@ -102,7 +102,6 @@ export async function sendOne(
   }
 }
 
-/** The queue id in a 250 reply. */
 /** A message of about this size, in lines of 72 bytes. */
 export function largeMessage(bytes: number): string {
   return `Subject: large\r\n\r\n${`${'x'.repeat(70)}\r\n`.repeat(bytes / 72)}`;

@@ -20,7 +20,7 @@ let sink: Sink;
 beforeAll(async () => {
   cluster = await Cluster.start(3);
   members = cluster.ports.map((port) => new Redis(port, '127.0.0.1'));
-  // One test kills one of them.
+  // One of the tests kills a member.
   for (const member of members) member.on('error', () => {});
   sink = await startSink();
 });
@@ -30,7 +30,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** What all members say, if it is the same. */
+/** Returns the reply on which all members agree. */
 async function same<T>(ask: (member: Redis) => Promise<T>): Promise<T> {
   const [first, ...others] = await Promise.all(members.map(ask));
   for (const other of others) expect(other).toEqual(first);

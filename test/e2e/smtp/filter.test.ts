@@ -22,7 +22,7 @@ const MILTER = {
   add_headers: { 'Authentication-Results': { value: 'mx.test; none', order: 0 } },
   remove_headers: { 'X-Old': 0 },
 };
-/** By the first word of the subject. */
+/** Filter verdicts, keyed by the first word of the subject. */
 const REPLIES: Readonly<Record<string, object | string>> = {
   reject: { action: 'reject', score: 20 },
   soft: { action: 'soft reject', messages: { smtp_message: 'Greylisted' } },

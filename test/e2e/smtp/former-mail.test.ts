@@ -1,4 +1,4 @@
-// Mail that nodes of version 0.1.0 have accepted is delivered by those of this version.
+// Current nodes deliver mail that 0.1.0 nodes have queued.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/admin/findings.js';

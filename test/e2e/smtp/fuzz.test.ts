@@ -1,5 +1,5 @@
-// No input of a client ends a mail node, makes it print a stack trace or keep memory. Other clients
-// are served meanwhile.
+// No client input makes a mail node crash, print a stack trace, leak memory or stop serving other
+// clients.
 
 import type { ChildProcess } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';

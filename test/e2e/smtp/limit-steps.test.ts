@@ -38,7 +38,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     await emptyStore(daemon);
   });
 
-  /** Limits as a node has them. */
+  /** Opens the rate limits as a mail node does. */
   const open = async (rows: string, more: Partial<LimitsOptions> = {}): Promise<RateLimits> => {
     const store = new Store({
       address: parseStoreUrl(urlOf(daemon)) as StoreAddress,
@@ -80,7 +80,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
   it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
     'a %s lets exactly 100 of 300 hits of 30 clients over three nodes through',
     async (algorithm) => {
-      // Longer than the test, so that no unit becomes free again.
+      // The window outlasts the test, so no quota is replenished.
       const per = 'per: 720h';
       const nodes = await openThree(
         `{ name: ip, of: connections, by: cluster, max: 100, algorithm: ${algorithm}, ${per} }`,

@@ -1,4 +1,4 @@
-// What clients of SMTP nodes see of limits, lists of clients and greylisting.
+// Rate limits, allow and deny lists, and greylisting, as SMTP clients see them.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -13,7 +13,7 @@ import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from
 const CLIENTS = 200;
 const LIMIT = 100;
 
-/** A node to which nobody is known, and whose own domain is ours.test. */
+/** A node that trusts no client and has the local domain ours.test. */
 const STRANGERS =
   'host: 127.0.0.1, drain_timeout: 1s, mynetworks: [192.0.2.0/24], relay_domains: [ours.test]';
 
@@ -74,7 +74,7 @@ describe('limits of SMTP nodes', () => {
     let hits = 0;
     for (const node of nodes) {
       const text = await node.metrics.registry.metrics();
-      // A node that has refused nobody has no such line.
+      // The line is absent on a node that has rejected no client.
       hits += Number(/^rate_limit_hits_total\{limit="ip",.*\} (\d+)$/m.exec(text)?.[1] ?? 0);
     }
     expect(hits).toBe(CLIENTS - LIMIT);

@@ -1,4 +1,4 @@
-// A node is taken out of service and comes back, and all nodes are restarted one after the other.
+// Maintenance mode and rolling restarts of mail nodes.
 
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -18,7 +18,7 @@ let port: number;
 let one: Sink;
 let two: Sink;
 const lines: LogLine[] = [];
-/** What server two waits for before it takes a message. */
+/** The second server awaits this before it accepts a message. */
 let free: Promise<void> = Promise.resolve();
 
 beforeAll(async () => {

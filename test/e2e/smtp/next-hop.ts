@@ -13,9 +13,9 @@ export interface Received {
 export interface Sink {
   readonly port: number;
   readonly received: Received[];
-  /** How many times each queue id came. */
+  /** Number of deliveries per queue ID. */
   counts(): Map<string, number>;
-  /** Resolves when `enough` holds; looked at after each message. */
+  /** Resolves when `enough` returns true. It is checked after each message. */
   until(enough: () => boolean): Promise<void>;
   close(): Promise<void>;
 }
@@ -25,7 +25,7 @@ export interface SinkRules {
   readonly at?: { readonly host: string; readonly port: number };
   /** Refuse a recipient by throwing SmtpReply. */
   readonly rcpt?: (address: string) => void | Promise<void>;
-  /** Before the message is kept; refuse by throwing. */
+  /** Called before the message is stored. Throw to reject it. */
   readonly data?: (message: Received) => void | Promise<void>;
 }
 

@@ -16,7 +16,7 @@ import { IS_CLUSTER, inspect } from './store.js';
 export interface NodePlan {
   readonly id: string;
   readonly storeUrl: string;
-  /** On this machine. Null: the configuration says where mail goes. */
+  /** Port of a local next hop, or null to use the configured routing. */
   readonly nextHopPort: number | null;
   readonly yaml?: string;
   /** For `startNode`. Default: none. */
@@ -38,7 +38,7 @@ limits: []
 log: { level: silent }
 `;
 
-/** The setting `limits` with one row for each client, as it is by default. */
+/** Builds a `limits` setting with a single per-client limit, like the default. */
 export function perClient(max: number, more = 'of: connections, per: 1m'): string {
   return `[{ name: ip, by: client, max: ${max}, ${more} }]`;
 }
@@ -46,7 +46,7 @@ export function perClient(max: number, more = 'of: connections, per: 1m'): strin
 function flagsOf(plan: NodePlan): string[] {
   const { nextHopPort: port } = plan;
   return [
-    // Nobody answers there, and the DNS of the system is not asked for the names of clients.
+    // An address without a DNS server, so that reverse lookups never reach the system resolver.
     ...(port === null ? [] : ['--next-hop-dns=127.0.0.1:9']),
     ...(port === null ? [] : ['--next-hop-host=127.0.0.1', `--next-hop-port=${port}`]),
     `--node-id=${plan.id}`,

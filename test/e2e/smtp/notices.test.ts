@@ -1,4 +1,4 @@
-// What senders are told about their mail, as they asked for it (RFC 3461).
+// Delivery status notifications (RFC 3461).
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';

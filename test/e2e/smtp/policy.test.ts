@@ -1,4 +1,4 @@
-// helios-policy asked as Postfix asks it: three servers over one store.
+// Sends Postfix policy requests to three helios-policy servers that share one store.
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { emptyStore, IS_CLUSTER, inspect, removeStore, startStore, urlOf } from 
 
 const LIMIT = 100;
 const TOO_MANY = /^450 4\.7\.1 Too many messages from ann, try again in (?:\d+ minutes|1 hour)$/;
-/** A request that does not end is given up after 10 s. */
+/** An incomplete request times out after 10 s. */
 const HURRIED: Clock = {
   ...systemClock,
   after: (ms, run) => systemClock.after(ms === 10_000 ? 10 : ms, run),
@@ -53,7 +53,7 @@ describe('helios-policy', () => {
     clients.push(client);
     return client;
   };
-  /** Of a new message. */
+  /** Each call stands for a new message. */
   const next = (more: Attributes = {}): Attributes => {
     messages += 1;
     return { instance: `1f2.65a0.${messages}.0`, sasl_username: 'ann', ...more };
@@ -136,7 +136,7 @@ describe('helios-policy', () => {
     },
   );
 
-  // doctor is about Helios only.
+  // doctor works only with a Helios store.
   const other = process.env.HELIOS_TEST_STORE !== undefined;
   it.skipIf(other)(
     'is reported missing by doctor after a kill, but not after a clean stop',

@@ -279,7 +279,7 @@ describe('helios-proxy', () => {
     const client = SmtpClient.open(proxy.smtpPort);
     await client.reply();
     await client.say('EHLO client.test');
-    // With its first message a node writes more than the message.
+    // A node makes additional writes when it stores its first message.
     expect(await client.message()).toMatch(/^250 /);
     await client.say('MAIL FROM:<a@b.test>');
     await client.say('RCPT TO:<one@c.test>');

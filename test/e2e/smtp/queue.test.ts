@@ -100,7 +100,7 @@ describe('mail queue', () => {
 
   it('keeps every message that got 250 when the store is killed and restarted', async () => {
     sink = await startSink();
-    // No lease ends while the store is away.
+    // No lease expires while the store is down.
     const queue = '{ concurrency: 4, lease: 60s }';
     const yaml = testYaml({ store: '{ command_timeout: 500ms }', queue });
     const ports: number[] = [];
@@ -159,7 +159,7 @@ describe('mail queue', () => {
     expect(metrics).toMatch(/queue_leases_recovered_total\{node_id="node-2"\} [1-9]/);
     const ids = new Set(replies.map(queueIdOf));
     expect(new Set(sink.counts().keys())).toEqual(ids);
-    // The sink answered none of the held ones, so none may come twice.
+    // The next hop acknowledged none of the held messages, so none may be duplicated.
     expect(Math.max(...sink.counts().values())).toBe(1);
     rmSync(directory, { recursive: true });
   });
@@ -269,7 +269,7 @@ describe('mail queue', () => {
       const { messages } = (await response.json()) as { messages: { readonly at: number }[] };
       return messages.filter(({ at }) => at > Date.now() + 500_000).length;
     };
-    // This one gives up, and leaves the message to its lease.
+    // This node stops waiting and lets the message's lease expire.
     await stopped('0');
     expect(await longLeases()).toBe(1);
     const patient = stopped('10s');

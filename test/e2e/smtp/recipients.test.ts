@@ -43,7 +43,7 @@ afterEach(async () => {
   nodes = [];
 });
 
-/** The port of a node for ours.test and other.test, whose clients are strangers. */
+/** Starts a node for ours.test and other.test that trusts no client. Returns its port. */
 async function start(recipients: string, nextHopPort = mailboxes.port, own = ''): Promise<number> {
   const smtp = `{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [${own}],
     relay_domains: [ours.test, other.test] }`;
@@ -101,7 +101,7 @@ it('accepts mail if the next hop does not answer, unless verification is require
   expect(await to(await start('{}', away), 'eve@ours.test')).toMatch(/^250 /);
   const without = await start('{ ask_next_hop: always }', away);
   expect(await to(without, 'eve@ours.test')).toMatch(/^450 4\.1\.1 .*ECONNREFUSED/);
-  // Another node has asked before.
+  // Another node has already probed this recipient.
   expect(await to(strict, 'ann@ours.test')).toMatch(/^250 /);
   expect(await to(without, 'ann@ours.test')).toMatch(/^250 /);
 });

@@ -31,7 +31,7 @@ describe('relaying', () => {
     nodes = [];
   });
 
-  /** `dns` answers questions about clients; by default nobody does. */
+  /** `dns` serves lookups of client addresses. By default there is no DNS server. */
   const start = async (smtp: string, lines: LogLine[] = [], dns = ''): Promise<number> => {
     const nextHopPort = dns === '' ? sink.port : null;
     const plan = { id: 'node-1', storeUrl: urlOf(store), nextHopPort };
@@ -43,7 +43,7 @@ describe('relaying', () => {
     return node.smtpPort;
   };
 
-  /** The reply to the recipient of a client that a proxy reports with `line`. */
+  /** Returns the RCPT reply for a client announced by the PROXY header `line`. */
   const throughProxy = async (port: number, line: string): Promise<string> => {
     const client = SmtpClient.open(port);
     try {

@@ -1,4 +1,4 @@
-// SIGHUP: a node uses its files as they are now, and clients stay connected.
+// On SIGHUP a node reloads its files without disconnecting clients.
 
 import type { ChildProcess } from 'node:child_process';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// A store gets its second group of nodes while mail nodes count: no counter begins anew.
+// Adding a second shard to the store resets no rate limit counter.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -211,7 +211,7 @@ describe('SMTP node', () => {
     const step = (run: (done: (error?: Error | null) => void) => void): Promise<unknown> =>
       new Promise((resolve) => run(resolve));
     expect(await step((done) => connection.connect(done))).toBeUndefined();
-    // Nobody promises that the next hops have TLS as well (RFC 8689).
+    // The node cannot guarantee TLS on later hops (REQUIRETLS, RFC 8689).
     expect(String(connection.lastServerResponse)).toMatch(/AUTH PLAIN LOGIN\n(?!.*REQUIRETLS)/s);
     const wrong = await step((done) => connection.login({ user: 'alice', pass: 'no' }, done));
     expect(String(wrong)).toContain('535 5.7.8');
@@ -347,7 +347,7 @@ describe('SMTP node', () => {
     const url = `valkey://127.0.0.1:${dead},${`127.0.0.1:${other.port}`},${host}`;
     const yaml = { store: '{ command_timeout: 300ms }', queue: '{ commit_timeout: 5s }' };
     const node = await start(yaml, { url });
-    // A store on a busy machine may be late for a command.
+    // On a busy machine a store command may time out.
     const accepts = (which: string): Promise<true> =>
       eventually(which, async () => (await sendOne(node.smtpPort)).startsWith('250 '));
     await accepts('the second host is in use');

@@ -1,4 +1,4 @@
-// Servers that a program has made with smtp-server are SMTP nodes like any other.
+// An application's own smtp-server instances can act as regular SMTP nodes.
 
 import { SMTPServer } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';

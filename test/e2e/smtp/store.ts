@@ -14,7 +14,7 @@ const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always'];
 const KIND = process.env.HELIOS_TEST_STORE ?? '';
 /** Whether nodes need the setting store.cluster. */
 export const IS_CLUSTER = KIND === 'redis-cluster';
-/** What the keys of limits begin with. */
+/** Key prefix of the rate limit counters. */
 export const RATE_PREFIX = IS_CLUSTER ? 'elemta:ratelimit:{l}:' : 'elemta:ratelimit:';
 
 export function startStore(): Promise<Daemon> {
@@ -38,7 +38,7 @@ export async function removeStore(store: Daemon): Promise<void> {
   rmSync(dirname(store.dataDir), { recursive: true });
 }
 
-/** Of all its members: any of them can have the queue. */
+/** Covers every member, because any of them may hold the queue. */
 export function portsOf(store: Daemon): readonly number[] {
   return store instanceof RedisCluster ? store.ports : [store.port];
 }

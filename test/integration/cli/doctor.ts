@@ -10,7 +10,7 @@ import { at, leaderOf } from './run-cli.js';
 
 interface Fault {
   readonly name: string;
-  /** What doctor says then about the node. */
+  /** The expected doctor finding for the node. */
   readonly finds: RegExp;
   readonly isProblem: boolean;
   readonly cause: (node: Daemon) => Promise<unknown>;
@@ -77,7 +77,7 @@ const FAULTS: readonly Fault[] = [
   },
 ];
 
-/** Writes one after the other until the median of the latest syncs is as wanted. */
+/** Writes sequentially until the median of recent fsync times meets the condition. */
 async function writeUntil(
   { port }: Daemon,
   isEnough: (medianMs: number, count: number) => boolean,
@@ -92,7 +92,7 @@ async function writeUntil(
   client.close();
 }
 
-/** What one write does is not waited for. */
+/** Does not wait for the outcome of the write. */
 function tryWrite({ port }: Daemon): void {
   ask(port, 'SET written 1').catch(() => {});
 }
@@ -102,14 +102,14 @@ async function findings(asked: Daemon): Promise<{ code: number; found: Finding[]
   return { code, found: (JSON.parse(out) as { findings: Finding[] }).findings };
 }
 
-/** On a busy machine it may find something else, such as a slow disk. */
+/** On a busy machine doctor may report unrelated findings, such as a slow disk. */
 async function isOver(asked: Daemon, finds: RegExp): Promise<void> {
   await eventually('it is over', async () => {
     return !(await findings(asked)).found.some(({ what }) => finds.test(what));
   });
 }
 
-/** For a cluster of three that is healthy. It is so again at the end. */
+/** Requires a healthy three-node cluster, and leaves it healthy. */
 export function doctorTests(members: () => readonly Daemon[]): void {
   const leading = (): Promise<Daemon> => leaderOf(members());
   const follower = async (): Promise<Daemon> => {

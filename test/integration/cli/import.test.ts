@@ -1,4 +1,4 @@
-// Finding the server whose data moves in.
+// How helios-cli locates the source server of an import.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Source } from '../../../src/cli/import/source.js';

@@ -1,5 +1,5 @@
-// The verbs about queued mail and jobs, with an SMTP node whose next hop refuses mail at first, and
-// the same over the HTTP port of the node.
+// The mail queue and job subcommands, run against the store and against an SMTP node's HTTP port.
+// The node's next hop refuses mail at first.
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -12,7 +12,7 @@ export interface Ended {
   readonly error: string;
 }
 
-/** `env` has the variables that it sees. `isTTY`: whether it prints on a terminal. */
+/** `env` is the CLI's environment. `isTTY` simulates output to a terminal. */
 export async function cli(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
@@ -33,19 +33,19 @@ function outputTo(isTTY: boolean): OutputStream & { text(): string } {
   };
 }
 
-/** Asks this node. */
+/** Runs helios-cli against this node. */
 export function at({ port }: Daemon, ...args: string[]): Promise<Ended> {
   return cli(['--port', String(port), ...args]);
 }
 
-/** What it prints with --json. Fails if it does not succeed. */
+/** Returns the parsed --json output. Throws if the command fails. */
 export async function jsonAt<T>(daemon: Daemon, ...args: string[]): Promise<T> {
   const { code, out, error } = await at(daemon, '--json', ...args);
   if (code !== 0) throw new Error(`${args.join(' ')} ended with ${code}: ${error}`);
   return JSON.parse(out) as T;
 }
 
-/** The member that leads, once all of these name it. */
+/** Returns the leader once all given nodes agree on it. */
 export function leaderOf(members: readonly Daemon[]): Promise<Daemon> {
   return eventually('a leader', async () => {
     const infos = await Promise.all(members.map(({ port }) => raftInfo(port)));

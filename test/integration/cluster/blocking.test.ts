@@ -54,7 +54,7 @@ it('blocked clients keep their order across a failover, and WAIT counts replicas
   expect(got.sort()).toEqual(elements);
   expect(await wait(last, 'WAIT 2 100')).toBe(1);
 
-  // Without a majority there will be no element.
+  // Without a quorum no element can arrive.
   await first.kill();
   expect(await forgotten.answer(/\n/)).toMatch(/^-UNBLOCKED No leader /);
 });

@@ -9,7 +9,7 @@ import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
 import { voters } from '../../harness/membership.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 
-/** Longer than a follower waits for its leader. */
+/** Longer than the election timeout. */
 const BUSY = 'busy 3000';
 
 let cluster: Cluster;
@@ -27,7 +27,7 @@ it.each([
   const { raft_term: term } = await raftInfo(leader.port);
   const busy = busyOf(leader);
   for (const daemon of busy) expect(await playFault(daemon, BUSY)).toBe(true);
-  // Answered when the daemon has time again.
+  // The daemon replies once its main thread is free.
   for (const daemon of busy) expect(await ask(daemon.port, 'PING')).toBe('PONG');
   for (const port of cluster.ports) {
     expect(await raftInfo(port)).toMatchObject({ raft_term: term, raft_leader: leader.id });

@@ -88,7 +88,7 @@ describe('a command that succeeds', () => {
 
   it('events shows a change of the leader', async () => {
     const shown = jsonAt<{ event: string }>(daemons[0]!, 'events', '--count', '1');
-    // It does not show what happened before its first look.
+    // `events` shows nothing from before its first poll.
     const event = await eventually('an event', async () => {
       const next = await follower();
       await at(next, 'transfer', next.id);
@@ -215,7 +215,7 @@ describe('without a leader', () => {
     const nobody = /^There is no leader\. 1 of 3 voters are up: no quorum, so writes are refused/;
     const { out: status } = await at(left, 'status');
     expect(status).toMatch(nobody);
-    // Nobody knows how far a member is that does not answer.
+    // The replication progress of an unreachable member is unknown.
     expect(status).toMatch(new RegExp(`${third.id} +down +\\S+ +- `));
     await Promise.all([leader.start(), third.start()]);
     await leaderOf(daemons.slice(0, 3));

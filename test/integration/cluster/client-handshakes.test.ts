@@ -22,7 +22,7 @@ afterAll(() => daemon?.kill());
 interface Recorded {
   /** No argument has a space. */
   readonly sends: readonly string[];
-  /** Without this the library gives up. */
+  /** The library fails to connect without this reply. */
   readonly needs: RegExp;
 }
 
@@ -114,7 +114,7 @@ const SENTINEL: Record<string, Recorded> = {
   },
 };
 
-/** All that comes before the reply to a last ECHO. */
+/** Returns everything received before the reply to a final ECHO. */
 async function repliesTo(port: number, lines: readonly string[]): Promise<string> {
   const client = new RawClient(port);
   client.send(...lines.map((line) => resp(...line.split(' '))), resp('ECHO', 'the end'));

@@ -23,7 +23,7 @@ it("three members recover from the survivor's data after two lose their disks", 
   });
   await cluster.killAll();
   for (const { dataDir } of lost) rmSync(dataDir, { recursive: true });
-  // The one with the data is away: the others must not take its place.
+  // The member with the data is down. The empty members must not form a cluster without it.
   await Promise.all(lost.map((daemon) => daemon.start()));
   await lost[0]!.prints('No first election yet');
   expect(lost[0]!.output).toMatch(new RegExp(`missing "${kept.id} `));
@@ -31,7 +31,7 @@ it("three members recover from the survivor's data after two lose their disks", 
   await Promise.all(lost.map((daemon) => daemon.prints('Another member has data')));
   for (const { port } of cluster.daemons) expect((await raftInfo(port)).raft_leader).toBe('');
   expect(await raft(kept, `RECOVER ${kept.id}`)).toContain('goes on alone');
-  // They return by the secret.
+  // The shared secret lets the wiped members rejoin.
   await voters(kept, 3);
   expect(new Set(await cluster.digests()).size).toBe(1);
   expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
@@ -50,7 +50,7 @@ it('after a recovery, members with the old data accept no writes', async () => {
     await eventually(`${id} refuses clients`, async () => {
       return (await ask(port, 'SET key old')).includes('removed from the cluster');
     });
-    // Its own data is what was removed: to take it in again would bring lost entries back.
+    // The node was removed with this data. Readmitting it would resurrect discarded entries.
     expect(await raft(kept, `READMIT ${id}`)).toContain(`RAFT.RESET ${id}`);
   }
   expect(await ask(kept.port, 'SET key new')).toBe('OK');
@@ -107,7 +107,7 @@ describe('one node with data', () => {
     expect(await raft(named, 'LISTPEERS')).toMatch(/^id=mail-1 role=leader/);
     await named.kill();
     await expect(unnamed.start()).rejects.toThrow('E_FOREIGN_DATA');
-    // As a single node it needs no name.
+    // A standalone node needs no node ID.
     await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
     rmSync(`${named.dataDir}/raft`, { recursive: true });
     for (const _ of ['first', 'second']) {

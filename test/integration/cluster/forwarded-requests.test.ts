@@ -13,14 +13,14 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop(/This node was removed from the cluster/));
 
-/** Of the members that are left. */
+/** Considers only the remaining members. */
 async function leaderAndFollowers(): Promise<[Daemon, Daemon[]]> {
   const leader = await cluster.leader();
   await voters(leader, cluster.daemons.length);
   return [leader, cluster.others(leader)];
 }
 
-/** Ends a member that was removed. */
+/** Stops a removed member. */
 async function forget(removed: Daemon): Promise<void> {
   await removed.kill();
   cluster.daemons.splice(cluster.daemons.indexOf(removed), 1);

@@ -1,4 +1,4 @@
-// The HTTP API of a cluster: one login for all nodes, and who is alive.
+// The HTTP API of a cluster: shared logins and member liveness.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

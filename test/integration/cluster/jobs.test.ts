@@ -76,7 +76,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   await leader.kill();
   await eventually('jobs are done without it', () => done.length > JOBS / 3);
   workers[cluster.daemons.indexOf(cluster.others(leader)[1]!)]!.kill('SIGKILL');
-  // Another one is away for longer than its lease.
+  // A second worker is paused for longer than its lease.
   const stopped = workers[cluster.daemons.indexOf(cluster.others(leader)[0]!)]!;
   stopped.kill('SIGSTOP');
   await leader.start();
@@ -96,7 +96,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
     runs.set(id, [...(runs.get(id) ?? []), Number(tries)]);
   }
   for (const [id, tries] of runs) {
-    // The worker that stood still may be the last one to end.
+    // The paused worker may be the last to finish.
     const expired = Math.max(...tries);
     expect(tries.length, `${id} was done again, and its lease ran out`).toBeLessThanOrEqual(
       expired + 1,
@@ -112,7 +112,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   });
 });
 
-/** The examples of the page that go on from each other, and the one that needs no store. */
+/** The manual's examples that build on each other, plus the example that needs no store. */
 const EXAMPLES = blocksOf('docs/jobs/library.md').filter(({ language }) => language === 'js');
 
 it('runs the examples of the manual', async () => {

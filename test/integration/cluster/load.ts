@@ -40,7 +40,7 @@ export async function outcome(reply: Promise<unknown>): Promise<string> {
 /** Time limit for pending commands at the end, before their connections are closed. */
 const STOP_MS_MAX = 15_000;
 
-/** Between two commands of a client, so that the nodes get the processor. */
+/** Pause between a client's commands, which leaves CPU time for the nodes. */
 const PAUSE_MS = 2;
 
 export class Load {

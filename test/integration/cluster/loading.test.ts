@@ -1,4 +1,4 @@
-// Nodes that start with much to do: they listen at once, and clients notice only a pause.
+// Nodes with a slow startup listen immediately, so clients notice only a pause.
 
 import { Redis } from 'ioredis';
 import { afterEach, expect, it } from 'vitest';

@@ -1,5 +1,4 @@
-// What an operator gives the members to know each other by: a secret, or certificates of an own
-// authority. Both are replaced while the cluster is under load.
+// Peer authentication with a shared secret or a private CA. Both are rotated under load.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +47,7 @@ async function reloadAll(change: (daemon: Daemon) => void): Promise<void> {
   }
 }
 
-/** Starts node-4 with these flags. Returns what the leader answers when it is to be added. */
+/** Starts node-4 with these flags, and returns the leader's reply to adding it. */
 async function newcomer(flags: readonly string[]): Promise<string> {
   await cluster.daemons[3]?.kill();
   const leader = await cluster.leader();

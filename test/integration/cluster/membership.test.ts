@@ -36,7 +36,7 @@ describe('nodes without peers', () => {
     await eventually('node-3 leads', async () => {
       return (await raftInfo(third.port)).raft_state === 'Leader';
     });
-    // What the leader would not even read is refused here, and the link to it stays.
+    // This node rejects a request that the leader would not read, so the link stays open.
     for (const words of [`ADDPEER ${'n'.repeat(1025)} 127.0.0.1:1`, `ADDPEER${' n'.repeat(9)}`]) {
       expect(await raft(second, words)).toMatch(
         /^ERR (an argument has more than|expected at most)/,
@@ -99,7 +99,7 @@ it('a node can be added if it has stored only the same password as the cluster',
   };
   await eventually('it serves alone', async () => (await at(two, 'DBSIZE')) === '0');
   expect(await at(one, 'SET kept 1')).toBe('OK');
-  // A snapshot without keys is no data either.
+  // A snapshot without keys does not count as data.
   expect(await at(two, 'SAVE')).toBe('OK');
   expect(await at(one, `RAFT.ADDPEER node-2 127.0.0.1:${two.raftPort}`)).toContain('is a learner');
   await eventually('it has the data', async () => (await at(two, 'GET kept')) === '1');

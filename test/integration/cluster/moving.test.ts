@@ -1,5 +1,5 @@
-// A redis-server moves into a cluster while a client writes and the leader is killed, and the data
-// moves out again: each write that was acknowledged counts once.
+// Migrates from redis-server to a cluster and back, while a client writes and the leader is killed.
+// Every acknowledged write is applied exactly once.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,7 +34,7 @@ class Writer {
     this.#done = this.#run();
   }
 
-  /** Where it goes when the present server refuses a write or ends the connection. */
+  /** The server to switch to when the current server rejects a write or disconnects. */
   next(port: number): void {
     this.#ports = [this.#ports[0]!, port];
   }
@@ -202,7 +202,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
         expect(await databaseContents(replica.client, 0)).toEqual(expected);
       });
     }
-    // The one whose node lived got only what it had missed.
+    // The replica whose node survived needed only a partial resync.
     expect(next.output.slice(begun)).toContain('accepted a Partial Resynchronization');
   });
 });

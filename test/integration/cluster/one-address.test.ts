@@ -1,5 +1,5 @@
-// examples/haproxy-store.cfg in front of three nodes with a password, with and without TLS to the
-// nodes: programs that know one address go on when the leader dies.
+// examples/haproxy-store.cfg in front of three password-protected nodes, with and without backend
+// TLS. Clients that know only the load balancer's address survive a failover.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -138,7 +138,7 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
         if (!/is DOWN\..* 1 sessions active/.test(output[way])) throw error;
         return count(at);
       };
-      // The first one may wait for the new leader; none is refused.
+      // The first connection may wait for the new leader, but no connection is refused.
       for (let next = 2; next < 8; next++) expect(await count(at).catch(onceMore), way).toBe(next);
       await isDown();
       // HAProxy prints it twice.

@@ -1,6 +1,5 @@
-// What can be done on the dashboard can be done with helios-cli and over HTTP, by the same users:
-// each action of the page has a row here. A lone node refuses what takes other members; then both
-// ways give the same reason.
+// Every dashboard action is available through helios-cli and HTTP, with the same permissions. A
+// single node rejects actions that need other members, with the same reason on both interfaces.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ACTIONS, type ActionName, requestOf } from '../../../src/dashboard/actions.js';
@@ -16,15 +15,17 @@ import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
 interface Row {
-  /** The first one may do it, the second one not. */
+  /** The first user is authorized, and the second is not. */
   readonly users: readonly [string, string];
-  /** Makes what the action is for, and resolves with its id. */
+  /** Creates the target of the action, and resolves with its ID. */
   readonly given?: () => Promise<string>;
   readonly input: (id: string) => Readonly<Record<string, unknown>>;
   readonly cli: (id: string) => readonly string[];
-  /** What has changed then; the same either way. Without it only the answers are compared. */
+  /**
+   * Reads the effect, which must match on both interfaces. If absent, only replies are compared.
+   */
   readonly seen?: (id: string) => Promise<unknown>;
-  /** The same at the HTTP port of a mail node, as `METHOD PATH`. */
+  /** The equivalent route on a mail node's HTTP port, as `METHOD PATH`. */
   readonly atMailNode?: (id: string) => string;
 }
 
@@ -62,7 +63,7 @@ afterAll(async () => {
   await daemon?.kill();
 });
 
-/** A second one is refused while the first is written. */
+/** A second snapshot is rejected while the first is being written. */
 async function noSnapshot(): Promise<string> {
   await eventually('none is written', async () =>
     String(await ask(daemon.port, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),
@@ -123,7 +124,7 @@ async function mailState(id: string): Promise<unknown> {
   return (body as { state?: string }).state ?? 'gone';
 }
 
-/** After a change of its state it is tried, and deferred again. */
+/** After a state change, the message is retried and deferred again. */
 async function triesOf(id: string): Promise<unknown> {
   return eventually('it was tried again', async () => {
     const { body } = await http(daemon, 'GET', `/v1/mail/queue/${id}`);
@@ -145,7 +146,7 @@ const duty = (verb: string) => async () => {
 const becomes = (state: string) => () =>
   eventually(`mx is ${state}`, async () => (await nodeStates()).mx === state);
 
-/** As a node that was killed leaves it. */
+/** Creates the registry entry that a killed node leaves behind. */
 async function deadNode(): Promise<string> {
   const record = `${Date.now() - 1000} active start-1 {}`;
   const client = await RespClient.connect('127.0.0.1', daemon.port, 10_000);
@@ -171,7 +172,7 @@ const changeJob = (verb: string, given: () => Promise<string>): Row => ({
   cli: (id) => ['jobs', verb, QUEUE, id],
   seen: placeOf,
 });
-/** One verb does all the steps of a test job. */
+/** One subcommand runs all steps of a test job. */
 const testJob = (input: Row['input'], given?: Row['given']): Row => ({
   users: BY_USER,
   input,

@@ -1,5 +1,5 @@
-// All members of a cluster have one password. Nothing shows it: neither the data, nor the log of a
-// process, INFO or the list of processes. A health check needs none.
+// All members share one password, which never appears in data files, logs, INFO or the process
+// list. Health checks need no password.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// The health check of the container, RAFT.READY and /readyz say the same: a node is ready when it
-// serves clients, which takes a majority.
+// The container health check, RAFT.READY and /readyz agree: a node is ready when it can serve
+// clients, which requires a quorum.
 
 import { afterEach, it } from 'vitest';
 import { probeStore } from '../../../src/cli/probe.js';
@@ -13,7 +13,7 @@ import { eventually } from '../../harness/waiting.js';
 let cluster: Cluster;
 afterEach(() => cluster?.stop());
 
-/** What each of the three says; `OK` for a node that is ready. */
+/** Returns the results of the three probes, each `OK` if the node is ready. */
 async function answers({ port }: Daemon, metricsPort: number): Promise<string[]> {
   const page = await fetch(`http://127.0.0.1:${metricsPort}/readyz`);
   return [

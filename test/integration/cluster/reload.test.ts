@@ -1,4 +1,4 @@
-// The configuration is read again while a node runs: by a signal, and over HTTP.
+// Configuration reload at run time, by SIGHUP and over HTTP.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,7 +50,7 @@ it('an HTTP reload reports what changed, and what other changes require', async 
   expect(await reload()).toEqual({
     status: 200,
     body: {
-      // The second is one of the cluster, and this node is all of it.
+      // maxmemory is a cluster-wide setting, but this node is the only member.
       changed: ['atlas.write_timeout', 'atlas.maxmemory'],
       kept: [{ setting: 'atlas.log_segment_size', needs: 'a restart of this node' }],
     },

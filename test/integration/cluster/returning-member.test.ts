@@ -1,6 +1,5 @@
-// A member that was stopped while the others went on tells its clients so until it has caught up:
-// no command that waited for it has an unknown outcome. It needs one snapshot at most, even if the
-// log moves on meanwhile.
+// A member that fell behind while stopped rejects commands until it has caught up, so no command
+// has an unknown outcome. It needs at most one snapshot, even if the log keeps growing.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -12,7 +11,7 @@ import { outcome, strictClient } from './load.js';
 
 const BIG = 'x'.repeat(1_000_000);
 const KEYS = 20;
-/** Members compact their logs at every turn, and keep nothing for those that are away. */
+/** Members compact their logs constantly, and retain no entries for offline members. */
 const FORGETFUL = [
   '-snapshot-interval-cmds=20',
   '-snapshot-min-interval=0s',

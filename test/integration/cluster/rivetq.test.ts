@@ -1,5 +1,4 @@
-// What RivetQ promises of its queues, over HTTP on three nodes.
-// test/README.md says where the others are.
+// RivetQ's queue guarantees, over HTTP on three nodes. test/README.md lists the other RivetQ tests.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,5 +1,5 @@
-// Nodes with a configuration of RivetQ: one begins the cluster, and the other finds it by a seed
-// node. It is started first, and another cluster answers before.
+// Nodes with a RivetQ configuration: one bootstraps the cluster, and the other joins through a seed
+// node. The joining node starts first, and reaches an unrelated cluster before the right one.
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

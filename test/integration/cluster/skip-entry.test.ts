@@ -1,5 +1,5 @@
-// An entry that every member fails to apply ends them all, and again at each restart. -skip-entry
-// passes over it. The failure is caused by fault-daemon.mjs.
+// An entry that fails to apply crashes every member, again on each restart, until -skip-entry skips
+// it. fault-daemon.mjs injects the failure.
 
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
@@ -18,21 +18,19 @@ let cluster: Cluster;
 let first: readonly Daemon[] = [];
 afterEach(() => cluster?.stop(EXPECTED));
 
-/** Replaces a daemon, which is not running, by one with these flags besides those it began with. */
+/** Replaces a stopped daemon with one that has these additional flags. */
 function setFlags(at: number, ...flags: string[]): Daemon {
   const daemon = first[at]!.with(...flags);
   cluster.daemons[at] = daemon;
   return daemon;
 }
 
-/** How often it has ended at the entry. */
+/** Number of times the daemon has crashed on the entry. */
 function ends({ errorLines }: Daemon): number {
   return errorLines.filter((line) => REFUSED.test(line)).length;
 }
 
-/**
- * Restarts the daemons as a supervisor does until each has ended at the entry. Returns its mark.
- */
+/** Restarts the daemons until each has crashed on the entry. Returns the -skip-entry value. */
 async function endAll(daemons: readonly Daemon[]): Promise<string> {
   const marks = new Set<string>();
   const before = daemons.map(ends);
@@ -59,7 +57,7 @@ it('is skipped by members with the flag, and crashes the others', async () => {
   client.disconnect();
   expect(await outcome(lost)).not.toContain('OK');
 
-  // Another CRC has no effect.
+  // The flag has no effect if the CRC does not match.
   const wrong = `${mark.slice(0, -8)}${'0'.repeat(8)}`;
   for (const at of [0, 1, 2]) setFlags(at, `-skip-entry=${wrong}`);
   expect(await endAll(cluster.daemons)).toBe(mark);

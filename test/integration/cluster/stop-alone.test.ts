@@ -1,5 +1,5 @@
-// SIGTERM ends a node at once, even if nothing can be committed any more or a snapshot is being
-// written. SHUTDOWN SAVE ends it with a last snapshot that has everything.
+// SIGTERM stops a node immediately, even without a quorum or during a snapshot. SHUTDOWN SAVE
+// writes a complete final snapshot first.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

@@ -19,7 +19,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop());
 
-/** What all subscribers receive, as far as the first of them has come. */
+/** The sequence that every subscriber must receive, up to the fastest subscriber's position. */
 class Stream {
   text = '';
 
@@ -111,7 +111,7 @@ test('a partitioned node disconnects its subscribers', async () => {
   await until(() => subscriber.hasAll);
   await other!.kill();
   await until(() => subscriber.closed);
-  // One that comes now is not told that it subscribes.
+  // A new subscriber gets no confirmation.
   const stream = new Stream();
   const late = new Subscriber(one!.port, stream);
   await until(() => late.closed);

@@ -1,5 +1,5 @@
-// The units of examples/systemd, as far as that can be seen where systemd is not process 1: it
-// accepts them, and a node tells it over its socket that it has started.
+// Tests examples/systemd without systemd as PID 1: the units pass validation, and a node reports
+// readiness on the notification socket.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,7 +32,7 @@ it.skipIf(!hasPrograms('systemd-analyze'))('systemd accepts the units', async ()
   expect(names).toHaveLength(4);
   for (const name of names) {
     const text = readFileSync(join(units, name), 'utf8');
-    // It looks for the program where npm puts it.
+    // systemd looks for the program in npm's install location.
     writeFileSync(join(units, name), text.replace('ExecStart=', `ExecStart=${REPOSITORY}/bin/`));
   }
   const env = { SYSTEMD_UNIT_PATH: `${units}:/lib/systemd/system` };
@@ -53,7 +53,7 @@ it('a reload needs no program but the shell', async () => {
   mkdirSync(programs);
   symlinkSync('/bin/sh', join(programs, 'sh'));
   const service = spawn('sleep', ['60']);
-  // As systemd does, it runs a program without a shell around it.
+  // Like systemd, run the program without a shell.
   const env = { PATH: programs, MAINPID: String(service.pid) };
   const reload = spawnSync('/bin/sh', ['-c', `exec ${command}`], { env, encoding: 'utf8' });
   if (reload.status !== 0) service.kill();

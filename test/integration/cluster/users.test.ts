@@ -33,7 +33,7 @@ it('members stay consistent while users are restricted and deleted under load', 
   const { daemons } = cluster;
   const [one, two, three] = daemons as [Daemon, Daemon, Daemon];
   expect(await ask(one.port, 'ACL SETUSER ann on >pw +@all -@admin ~*')).toBe('OK');
-  // At once, at another node.
+  // The user is available on another node immediately.
   expect(await ask(three.port, 'AUTH ann pw')).toBe('OK');
   const outcomes = { done: 0, denied: 0 };
   let ends = false;

@@ -63,7 +63,7 @@ function connect(daemon = target, pem = keyOf(cluster.others(daemon)[0]!)): RawC
   return client;
 }
 
-/** The identity of this member, or an invented one for a node that is no member. */
+/** Returns the member's identity, or a made-up identity for a non-member. */
 function identity(nodeId: string): Greeting {
   const member = cluster.daemons.find((node) => node.id === nodeId);
   if (member !== undefined) return identityOf(member);

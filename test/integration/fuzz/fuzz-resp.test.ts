@@ -1,5 +1,5 @@
-// No input of a client ends a node, makes it print a stack trace or keep memory, or gives a command
-// the reply of another one. Other clients are served meanwhile.
+// No client input makes a node crash, print a stack trace, leak memory, mix up replies or stop
+// serving other clients.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

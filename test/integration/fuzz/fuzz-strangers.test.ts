@@ -1,5 +1,5 @@
-// Clients without a password or certificate cannot end a node, and cost a bounded amount of memory.
-// Clients with the password are served meanwhile.
+// Unauthenticated clients cannot crash a node or lock out authenticated clients, and their memory
+// use is bounded.
 
 import { readFileSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
@@ -25,7 +25,7 @@ let tlsPort = 0;
 let residentMax = 0;
 let random: RandomSource;
 let friend: Redis;
-/** Begins no handshake at the TLS port. */
+/** Connects to the TLS port without starting a handshake. */
 let silent: RawClient;
 const open: RawClient[] = [];
 

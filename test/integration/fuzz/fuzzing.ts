@@ -1,12 +1,12 @@
-// What the fuzz tests share: random choices that can be repeated (the seed is printed, and taken
-// from HELIOS_FUZZ_SEED), damage to bytes, and how long to go on.
+// Shared fuzzing support: seeded randomness, byte corruption and run duration. The seed is printed,
+// and can be set with HELIOS_FUZZ_SEED.
 
 import { SCALE } from '../../harness/scale.js';
 
-/** Ms for which random steps are repeated; `npm run tool -- long` takes SCALE seconds for each. */
+/** Duration of each fuzz loop in ms. `npm run tool -- long` raises it to SCALE seconds. */
 const REPEAT_MS = SCALE === 1 ? 200 : 1000 * SCALE;
 
-/** Repeats `step` for a while, at least once. The number of times. */
+/** Repeats `step` until the time is up, at least once. Returns the number of iterations. */
 export async function repeat(step: () => void | Promise<void>): Promise<number> {
   const end = performance.now() + REPEAT_MS;
   let rounds = 0;

@@ -1,5 +1,5 @@
-// What a node can do to a cluster without being a member: answer at the address of a member that is
-// down, say that it is another one, or use what it has kept of the data of a member.
+// A non-member cannot harm a cluster by answering at a stopped member's address, impersonating a
+// member, or reusing a former member's data.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -1,5 +1,5 @@
-// A member is its key. A node that uses a member's id and address gets no data and no vote, and
-// nothing that members send each other can be read on the way.
+// Members are identified by their keys. A node that takes a member's ID and address gets no data
+// and no vote, and peer traffic is encrypted.
 
 import { copyFileSync, readFileSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
@@ -63,7 +63,7 @@ it('an impostor with a wrong secret gets no data and no vote, and the member com
   await cluster.stop();
 });
 
-/** Forwards connections and keeps what passes. */
+/** Forwards connections and records their traffic. */
 class Wiretap {
   readonly port: number;
   heard = '';
@@ -128,7 +128,7 @@ it('captured peer traffic reveals no ID, key or value', async () => {
   await cluster.stop();
 });
 
-/** Each test leaves three members that are well. */
+/** Each test leaves three healthy members. */
 describe('three members without a secret', () => {
   beforeAll(async () => {
     cluster = await Cluster.start(3, [], { env: NO_SECRET });
@@ -200,7 +200,7 @@ describe('three members without a secret', () => {
     const file = join(victim.dataDir, 'raft/member.key');
     const { raft_node_uuid: uuid } = await raftInfo(victim.port);
     await victim.kill();
-    // A copy of another member's key does not count.
+    // A copy of another member's key is not accepted.
     copyFileSync(join(other.dataDir, 'raft/member.key'), file);
     await victim.start();
     expect(await raft(leader, `READMIT ${victim.id}`)).toContain(`has the key of ${other.id}`);

@@ -1,4 +1,4 @@
-// Hosts of the store that DNS names. The server is one of the test.
+// Discovery of store hosts through a local DNS server.
 
 import { afterEach, expect, it } from 'vitest';
 import { resolveSrvHosts } from '../../../src/client/connection/store-hosts.js';

@@ -1,5 +1,5 @@
-// Connections whose client does not keep up: nothing is lost or out of order between what is
-// written at once, what the system takes later, and what waits in the stream.
+// Backpressure from slow clients: no data is lost or reordered between direct writes, writes that
+// the kernel accepts later, and the stream's buffer.
 
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
@@ -46,7 +46,7 @@ describe('a connection', () => {
   it('sends all that is written to a client that does not read, in order', async () => {
     const { client, connection } = await connected();
     let sent = '';
-    // The stream holds some of it only after the system has taken as much as it can.
+    // The stream buffers data only once the kernel's buffer is full.
     for (let i = 0; connection.pendingBytes < 100_000; i++) {
       const text = `${i}:${'\xff'.repeat(i % 3 === 0 ? 20_000 : 5000)}\n`;
       sent += text;

@@ -1,4 +1,4 @@
-// Requests from node to node, and the addresses behind a name.
+// The HTTP client, and resolution of service names.
 
 import { getServers, setServers } from 'node:dns/promises';
 import { expect, it, onTestFinished } from 'vitest';

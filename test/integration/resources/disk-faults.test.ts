@@ -113,7 +113,7 @@ describe('three members', () => {
     await whole();
     const client = connect(one);
     await playFault(leader, 'stall');
-    // The others commit it, whichever of them leads then.
+    // The other members commit the write, whichever of them becomes leader.
     expect(await client.set('during', '2')).toBe('OK');
     await eventually('another leader', async () => {
       const { raft_leader: id } = await raftInfo(one.port);

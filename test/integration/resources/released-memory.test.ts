@@ -1,4 +1,4 @@
-// A process that has handled much data and deleted it is as small as before.
+// A process returns to its original memory usage after a large data set is deleted.
 
 import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -11,7 +11,7 @@ const MB = 2 ** 20;
 
 it('gives memory back after large values and FLUSHALL', { timeout: 60_000 }, async () => {
   const directory = temporaryDirectory();
-  // The log of slow commands has the beginning of each value.
+  // The slow log retains a prefix of each value.
   const flags = ['-slowlog-log-slower-than=0', '-slowlog-max-len=100000'];
   const server = await startAlone(`${directory}/data`, flags);
   const used = async (): Promise<number> =>

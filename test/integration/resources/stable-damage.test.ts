@@ -28,7 +28,7 @@ const OPENER = fileURLToPath(new URL('open-stable.mjs', import.meta.url));
 const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'helios-stable-'));
 const image = join(root, 'image');
 const VOTE = { term: 41, vote: 'node-3' };
-/** Places tried in each file, evenly spread. */
+/** Number of evenly spaced offsets to corrupt in each file. */
 const PLACES = 12 * SCALE;
 
 interface Answer {
@@ -38,13 +38,13 @@ interface Answer {
   readonly vote?: string;
 }
 
-/** A child process that opens stores. It is started again when a store ended it. */
+/** A child process that opens stores. It is restarted if a store crashes it. */
 class Opener {
   #child: ChildProcess | null = null;
   #answers: AsyncIterator<string> | null = null;
   #stderr = '';
 
-  /** Its answer, or its output if it ended. */
+  /** Returns the child's reply, or its output if it crashed. */
   async open(directory: string): Promise<Answer | string> {
     if (this.#child === null) this.#start();
     this.#child!.stdin!.write(`${directory}\n`);

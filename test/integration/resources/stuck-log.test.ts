@@ -1,5 +1,4 @@
-// A node answers and ends although nobody reads what it prints, or the disk of its log file is
-// full.
+// A node keeps serving and can exit even if its output pipe or its log disk is full.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { closeSync, constants, openSync, rmSync, writeSync } from 'node:fs';

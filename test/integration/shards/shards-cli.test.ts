@@ -1,5 +1,5 @@
-// Two groups of one node: helios-cli adds, evens out, empties and removes them, and the HTTP API
-// has the queues of both.
+// Two single-node shards: helios-cli adds, rebalances, drains and removes them, and the HTTP API
+// serves the queues of both.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -115,7 +115,7 @@ it('drains and removes a shard', async () => {
   const [, other] = before;
   const tooEarly = await at(first, 'shards', 'remove', other!.id);
   expect(tooEarly.error).toMatch(/has 8,192 slots: run "shards drain [\da-f]{8}" first/);
-  // Any node of any group will do.
+  // Any node of any shard accepts the command.
   expect((await at(second, 'shards', 'drain', other!.id)).out).toBe('8,192 slots moved.');
   expect((await at(first, 'shards', 'remove', other!.id)).out).toMatch(/was removed\.$/);
   expect((await at(first, 'shards')).out).toMatch(/^The cluster is not sharded/);

@@ -1,4 +1,4 @@
-// Three groups, and what goes wrong with them: each case ends with one owner for each slot.
+// Faults in a three-shard cluster. After each fault, every slot has exactly one owner.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';

@@ -1,5 +1,5 @@
-// "Queue Distribution" of RivetQ's guide to clusters, with two groups of three: each node takes a
-// job, the name of its queue decides which group keeps it, and each member of that one has a copy.
+// "Queue Distribution" from RivetQ's clustering guide, on two three-node shards. Any node accepts a
+// job, the queue name selects the shard, and every member of that shard stores a copy.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -8,7 +8,7 @@ import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../cli/run-cli.js';
 
-/** The three of the guide are in the same half of the slots. */
+/** The guide's three queue names all hash to the same half of the slots. */
 const QUEUES = ['emails', 'orders', 'webhooks', 'invoices'];
 
 let groups: readonly [Cluster, Cluster];

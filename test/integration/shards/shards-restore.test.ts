@@ -1,4 +1,4 @@
-// Backups of several groups, and what an operator does when one of them is lost, or all.
+// Backups of a sharded cluster, and disaster recovery after the loss of some or all shards.
 
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ interface Shown {
   readonly slots: string;
 }
 
-/** Keys of the first group, which has 0-8191, and of the second. */
+/** Keys of the first shard (slots 0-8191) and of the second shard. */
 const LOW = keyIn(0, 99);
 const MIDDLE = keyIn(100, 199);
 const HIGH = keyIn(16000, 16383);
@@ -45,7 +45,7 @@ async function restored(name: string, backup: string, ...options: string[]): Pro
   return nodes.start(name);
 }
 
-/** Removes the groups that have ended, and waits until each of the others says the same. */
+/** Removes the lost shards, and waits until the remaining shards agree. */
 async function expectOwners(
   left: readonly Daemon[],
   ended: readonly string[],

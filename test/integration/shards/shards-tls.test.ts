@@ -1,4 +1,4 @@
-// helios-cli that connects with TLS reaches all members and groups at their ports with TLS.
+// With TLS enabled, helios-cli reaches every member and shard on its TLS port.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Asks the first member of the first group. */
+/** Runs helios-cli against the first member of the first shard. */
 function withTls(...args: readonly string[]): Promise<Ended> {
   const own = ['--tls', '--cacert', authority.cert, '--cert', node.cert, '--key', node.key];
   return cli(['-p', String(ports[0]), ...own, ...args]);

@@ -1,5 +1,5 @@
-// Two groups of real nodes share the keys. Slots move there and back while a client in Cluster mode
-// writes, reads and waits, and the leader of the source is killed in the middle.
+// Slots migrate back and forth between two shards while a Cluster client writes, reads and blocks.
+// The source's leader is killed mid-migration.
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,7 +10,7 @@ import { eventually } from '../../harness/waiting.js';
 
 const KEYS = 200;
 const WRITERS = 4;
-/** So much that the copy takes a while. */
+/** Enough data to make the copy take a while. */
 const VALUE = 'x'.repeat(20_000);
 const HALF = '0-8191';
 const CLUSTER = ['-cluster-enabled=yes'];
@@ -34,7 +34,7 @@ afterAll(async () => {
   await Promise.all([source?.stop(), target?.stop()]);
 });
 
-/** Waits until nothing moves, at either group. */
+/** Waits until neither shard has a migration in progress. */
 async function still(): Promise<void> {
   const ports = [...source.daemons, ...target.daemons].filter(({ running }) => running);
   await eventually('nothing moves', async () => {
@@ -82,7 +82,7 @@ it('slot migrations are invisible to Cluster clients, whichever node dies', asyn
   const counts = await Promise.all(
     Array.from({ length: KEYS }, async (_, i) => Number(await client.get(`n:${i}`))),
   );
-  // ioredis repeats what the killed node had not answered, and may have done.
+  // ioredis retries unanswered commands, which the killed node may already have applied.
   const repeated = counts.reduce((sum, count) => sum + count, 0) - writes;
   expect(repeated).toBeGreaterThanOrEqual(0);
   expect(repeated).toBeLessThanOrEqual(WRITERS);

@@ -19,7 +19,7 @@ async function found(): Promise<string[]> {
   return (await mailFindings(session, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
 }
 
-/** `ms`: from now until it has failed. */
+/** `ms` is the time from now until the node counts as failed. */
 async function node(id: string, ms: number, facts = {}): Promise<void> {
   const record = `${Date.now() + ms} active start-1 ${JSON.stringify(facts)}`;
   await server.store.command('hset', `${PREFIX}{cluster}:nodes`, id, record);
@@ -29,7 +29,7 @@ it('counts mail leased by the last node, and does not promise a takeover', async
   const queue = new JobQueue(server.store, 'q', { prefix: PREFIX });
   for (let i = 0; i < 3; i++) await queue.enqueue({ payload: i });
   await queue.lease({ max: 1, leaseMs: 60_000 });
-  // Whoever has taken it is no node, and delivers the others too.
+  // The lease holder is not a registered node, so it is assumed to deliver the other messages too.
   expect(await found()).toEqual([]);
   await node('a', -1000);
   expect(await found()).toEqual([

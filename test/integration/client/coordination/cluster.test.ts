@@ -1,4 +1,4 @@
-// Members of a cluster, on every server that can be their store. Time is what the test says.
+// Cluster coordination on every supported store, with a clock that the test controls.
 
 import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -14,10 +14,10 @@ import { systemClock } from '../../../../src/platform/clock.js';
 import { SERVERS, type TestServer, type TestStore } from '../jobs/test-store.js';
 
 const PREFIX = 'test:';
-/** There is a heartbeat when the test says so. */
+/** The test triggers heartbeats manually. */
 const clock = { ...systemClock, every: () => ({ cancel: () => undefined }) };
 
-/** As in `nodeJoined b`. */
+/** Events are recorded in the form `nodeJoined b`. */
 function briefly(event: ClusterEvent): string {
   if ('node' in event) return `${event.event} ${event.node.id}`;
   if ('leader' in event) return `${event.event} ${event.leader?.id} ${event.leader?.term}`;

@@ -1,4 +1,4 @@
-// A queue as simple as it can be said: the expected result of each step on it.
+// A minimal reference model of a job queue, which predicts the result of each operation.
 
 export interface ModelJob {
   readonly id: string;
@@ -8,7 +8,7 @@ export interface ModelJob {
   place: 'ready' | 'delayed' | 'held' | 'leased' | 'dead';
   /** When its delay or its lease ends. */
   until: number;
-  /** Of its last lease; '' when that was given back. */
+  /** Token of the job's latest lease, or '' if that lease was released. */
   token: string;
   tries: number;
   order: number;
@@ -16,7 +16,7 @@ export interface ModelJob {
 
 export class Model {
   readonly jobs = new Map<string, ModelJob>();
-  /** Most leases of each group but ''. */
+  /** Maximum concurrent leases per group. The default group '' is unlimited. */
   readonly limit: number;
   now = 0;
   paused = false;
@@ -36,7 +36,7 @@ export class Model {
     this.jobs.set(job.id, { ...job, ...rest } as ModelJob);
   }
 
-  /** What a lease step moves before it looks for jobs. */
+  /** Moves due jobs, as a lease step does before it selects jobs. */
   passTime(): void {
     for (const job of this.jobs.values()) {
       if (job.until > this.now) continue;
@@ -45,7 +45,7 @@ export class Model {
     }
   }
 
-  /** Ids that a lease step may give, best first, for each group. */
+  /** Returns the leasable job IDs of each group, in lease order. */
   choices(): Map<string, string[]> {
     const groups = new Map<string, string[]>();
     if (this.paused) return groups;
@@ -89,7 +89,7 @@ export class Model {
     return true;
   }
 
-  /** Takes it from workers. False unless it waits for one. */
+  /** Withholds a job from workers. Returns false unless the job is waiting. */
   hold(id: string): boolean {
     const job = this.jobs.get(id);
     if (job?.place !== 'ready' && job?.place !== 'delayed' && job?.place !== 'held') return false;

@@ -225,7 +225,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   });
 
   it('releases jobs whose payload the store did not return', async () => {
-    // Shorter ones come with the lease.
+    // Smaller payloads are returned inline with the lease.
     const long = 'a'.repeat(2_000);
     await add(long);
     vi.spyOn(store, 'command').mockRejectedValueOnce(new Error('Connection is closed.'));
@@ -411,7 +411,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await expect(add('job', { id: 'x', parts: 2 })).rejects.toThrow(/one of its parts/);
     for (const part of [0, 1]) await queue.parts.put('x', part, Buffer.from([part, 255]), 60_000);
     await add('job', { id: 'x', parts: 2 });
-    // Repeated by a process that was away.
+    // A process that was disconnected retries the request.
     await queue.parts.put('x', 1, Buffer.from([1, 255]), 60_000);
     expect(await store.redis.pttl('helios:jobs:{emails}:job:x:1')).toBe(-1);
     const job = await only();

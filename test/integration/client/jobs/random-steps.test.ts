@@ -206,7 +206,7 @@ class Trial {
   }
 }
 
-/** Some are so large that they have a key of their own. */
+/** Some payloads are large enough to be stored in a separate key. */
 function payloadOf(id: string): string {
   return id.endsWith('7') ? id.repeat(1_000) : id;
 }

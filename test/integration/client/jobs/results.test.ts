@@ -1,5 +1,4 @@
-// What a queue tells others about its jobs: results, progress and events, and jobs that wait for
-// others.
+// Job results, progress, events and flows.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, it } from 'vitest';
 import type { JobEvent } from '../../../../src/client/jobs/events.js';
@@ -207,7 +206,7 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
       const job = await next();
       expect([job.id, await other.childResults(job)]).toEqual(['parent', [undefined, undefined]]);
       await other.ack(job);
-      // It is nobody's child any more.
+      // The job no longer has a parent.
       expect(await queue.admin.retryDead()).toBe(1);
       expect(await finish(1)).toBe('a');
       expect(await leftovers()).toEqual([]);

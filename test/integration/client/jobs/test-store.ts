@@ -23,7 +23,7 @@ export class TestStore implements JobStore {
   #time: number | null = null;
   /** Whether the reply to the next step is lost, so that it is repeated. */
   losesReply: () => boolean = () => false;
-  /** Told of each step with its reply. */
+  /** Called with each step and its reply. */
   onStep: (script: Script, reply: string) => void = () => {};
 
   constructor(port: number) {
@@ -31,7 +31,7 @@ export class TestStore implements JobStore {
     this.#store = new RedisJobStore(this.redis);
   }
 
-  /** From now on time stands still unless it is set again. Null gives it back to the server. */
+  /** Freezes the clock at the given time. Null restores the server's clock. */
   async setTime(ms: number | null): Promise<void> {
     this.#time = ms;
     if (ms !== null) await this.redis.set(CLOCK_KEY, ms);

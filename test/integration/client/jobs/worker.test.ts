@@ -1,5 +1,5 @@
-// Waiting for jobs, and workers, with the real clock. Workers look for jobs after 5 s even if they
-// are not told, so waits here are shorter.
+// Workers and blocking leases, with the real clock. Workers poll every 5 s even without a
+// notification, so these tests wait for less than that.
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';

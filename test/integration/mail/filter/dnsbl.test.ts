@@ -1,4 +1,4 @@
-// Public lists of bad clients, asked at a DNS server of this test.
+// DNSBL lookups against a local DNS server.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { InvalidValue } from '../../../../src/config/problem.js';

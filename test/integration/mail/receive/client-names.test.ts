@@ -1,4 +1,4 @@
-// The names that clients have in DNS.
+// Reverse DNS lookup of client addresses.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ClientNames } from '../../../../src/mail/receive/client-names.js';

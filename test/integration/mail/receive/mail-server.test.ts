@@ -1,4 +1,4 @@
-// What the server of smtp-server says and remembers, beside its callbacks.
+// Replies and session state that smtp-server handles outside its callbacks.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MailServer } from '../../../../src/mail/receive/mail-server.js';

@@ -38,13 +38,13 @@ import { NodeGroup } from '../replica/in-process-nodes.js';
 
 const { disk } = systemPlatform;
 const NO_VARIABLES: Variables = () => undefined;
-/** More than one part of an object. */
+/** Large enough for a multipart upload. */
 const LARGE = randomBytes(9 * 2 ** 20);
 
 let directory: string;
 let store: ObjectStore;
 let group: NodeGroup;
-/** When the keys were whole, ms since 1970. */
+/** A time at which the keys were still intact, in Unix ms. */
 let before: RestorePoint;
 const places = new Map<string, BackupTarget>();
 
@@ -88,7 +88,7 @@ beforeAll(async () => {
   before = { index: parts.machine.appliedIndex };
   await client.flushall();
   await client.set('a', 'new');
-  // The log goes on with the first backup, and leads to the second one.
+  // The log continues from the first backup to the second.
   const log = parts.copies.follow(Math.min(...[...begun.values()].map(({ last }) => last.index)));
   for (const backup of begun.values()) await archiveLog(backup, log);
   log.close();

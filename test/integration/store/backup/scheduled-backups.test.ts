@@ -1,4 +1,4 @@
-// Backups on a schedule: who makes them when members end, and two schedules at once.
+// Scheduled backups: failover between members, and concurrent schedules.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,7 +41,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Members that cannot write where the backups are. */
+/** Members that cannot write to the backup target. */
 const cutOff = new Set<string>();
 
 function diskOf(id: string): Disk {
@@ -147,7 +147,7 @@ it('retention removes an abandoned backup, but not one that another shard is wri
   expect(await to.folders()).toContain(running);
 });
 
-/** Of a member that believes that it is alone. */
+/** Simulates a member that believes it is the only one. */
 function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): ScheduledBackups {
   const members = { list: async () => [member(id, { leader: true })] };
   return new ScheduledBackups({

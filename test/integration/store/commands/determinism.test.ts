@@ -129,7 +129,7 @@ class Member {
   }
 }
 
-/** A snapshot knows bytes, not how a string came about. */
+/** A snapshot stores the bytes of a string, not how the string was built. */
 function reloaded(value: Value): Value {
   if (typeof value === 'number') return String(value);
   return value instanceof RawString ? value.toString() : copyOf(value);

@@ -1,4 +1,4 @@
-// How long a frame a node may announce, by what it has proven.
+// The maximum frame length depends on how far the peer has authenticated.
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../../src/platform/clock.js';

@@ -1,4 +1,4 @@
-// A member answers what reads at another one wait for when it arrives, without a turn.
+// A member answers a peer's read request on arrival, without waiting for its next turn.
 
 import { afterEach, expect, it } from 'vitest';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
@@ -12,7 +12,7 @@ let group: NodeGroup;
 afterEach(() => group.stop());
 
 it('at the leader and at a follower', async () => {
-  /** Of each node, without one for each tick and poll. */
+  /** Counted per node, excluding one turn for each tick and poll. */
   const turns = new Map<string, number>();
   group = await NodeGroup.start(3, ['-raft-election-timeout=1s'], (id) => {
     const count = (more: number, run: () => void) => (): void => {

@@ -1,5 +1,5 @@
-// Goal: the settings that influence results are equal on all members, whatever their own files say
-// and wherever CONFIG SET is sent; a lone node goes by its own file.
+// Settings that affect results are equal on all members, regardless of their configuration files
+// and of which member receives CONFIG SET. A single node follows its own file.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { NodeGroup, type TestNode } from './in-process-nodes.js';
@@ -18,7 +18,7 @@ async function shown({ client }: TestNode, name: string): Promise<string> {
   return text;
 }
 
-/** Waits until all nodes show the same, and returns it. */
+/** Waits until all nodes report the same value, and returns it. */
 async function agreed(name: string): Promise<string> {
   for (;;) {
     const texts = await Promise.all(group.nodes.map((node) => shown(node, name)));

@@ -46,7 +46,7 @@ it('stops while a write waits for disk space, even with a final snapshot', async
 }, 15_000);
 
 it('stops although a client does not close its connection', async () => {
-  // The server's own time limit for such connections never ends.
+  // The server's own timeout for such connections never fires here.
   const after: Clock['after'] = (ms, run) => systemClock.after(ms < 5000 ? ms : 1e9, run);
   const clock = { ...systemClock, after };
   group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, clock }));

@@ -1,4 +1,4 @@
-// Time limits of clients do not count the time in which the event loop stood still.
+// Client timeouts exclude the time during which the event loop was stalled.
 
 import { afterEach, expect, it } from 'vitest';
 import { systemPlatform } from '../../../../src/platform/platform.js';
@@ -20,7 +20,7 @@ it('a pending write does not time out because the node was paused', async () => 
   const write = one!.client.set('key', 'after');
   await until(() => one!.parts.writes.proposals.bytes > 0);
   skipped = 60_000;
-  // Some looks at the time limits.
+  // Allow a few timeout checks to run.
   await sleep(300);
   await Promise.all([group.run('node-2'), group.run('node-3')]);
   expect(await write).toBe('OK');

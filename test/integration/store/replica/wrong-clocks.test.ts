@@ -7,7 +7,7 @@ import { NodeGroup, type TestNode } from './in-process-nodes.js';
 
 const HOUR = 3_600_000;
 
-/** How far the clock of each node is ahead, ms. */
+/** Clock offset of each node, in ms. */
 const ahead = new Map<string, number>();
 let group: NodeGroup;
 
@@ -33,7 +33,7 @@ async function leadBy(id: string): Promise<TestNode> {
   return node;
 }
 
-/** How far TIME is ahead of the clock here, ms. */
+/** Returns the offset of TIME from the test's clock, in ms. */
 async function timeAhead({ client }: TestNode): Promise<number> {
   const [seconds, micros] = await client.time();
   return Number(seconds) * 1000 + Number(micros) / 1000 - Date.now();
@@ -50,7 +50,7 @@ it('a lock expires on time under a leader with a skewed clock', async () => {
     await client.set(`short:${id}`, 'x', 'PX', 200);
   }
   for (const node of group.nodes) {
-    // It knows the time of the cluster when it has applied what the others wrote.
+    // The node learns the cluster time by applying the other members' writes.
     await node.client.get('long:node-1');
     expect(Math.abs(await timeAhead(node))).toBeLessThan(60_000);
     for (const id of ['node-1', 'node-2', 'node-3']) {
@@ -73,9 +73,9 @@ it('keys on a single node expire on time when its clock is changed', async () =>
     await client.set('long', 'x', 'PX', 600_000);
     await client.set('short', 'x', 'PX', 200);
     ahead.set('node-1', step);
-    // The node looks at its clock.
+    // Let the node notice the clock change.
     await until(() => Math.abs(node!.parts.machine.clocksAhead) > HOUR / 2);
-    // Clients compute times by the clock that is right now.
+    // Clients compute timestamps from the corrected clock.
     const moment = Date.now() + step + 600_000;
     await client.set('at', 'x', 'PXAT', moment);
     await client.multi().set('in multi', 'x').pexpireat('in multi', moment).exec();

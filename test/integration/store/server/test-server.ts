@@ -73,7 +73,7 @@ export function makeServer(
   return { group, server, blocked, settings, warnings };
 }
 
-/** The same on a free loopback port. */
+/** A server over a fake group, on a free loopback port. */
 export async function startServer(
   extra: readonly ServerCommand[] = [],
   lua: LuaInterpreter | null = null,

@@ -1,5 +1,4 @@
-// What domains demand of connections to their mail servers, by DANE and by MTA-STS, with servers
-// for DNS, HTTPS and SMTP on this machine.
+// DANE and MTA-STS policies, with local DNS, HTTPS and SMTP servers.
 
 import { createHash, X509Certificate } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
@@ -34,16 +33,16 @@ const presenting = (...chain: { cert: string }[]) => ({
   key: pem(leaf.key),
 });
 
-/** The certificates of mail servers, with all above them. */
+/** Mail server certificates, each with its chain. */
 const CHAINS = {
-  /** For mx.x.test, by the authority. */
+  /** Issued by the CA for mx.x.test. */
   valid: chainOf('mx.x.test'),
-  /** For another name, by the authority. */
+  /** Issued by the CA for another name. */
   other: chainOf('mx.other.test'),
   reversed: presenting(authority, intermediate),
   repeated: presenting(leaf, intermediate, authority),
   incomplete: presenting(authority),
-  /** By itself. */
+  /** Self-signed. */
   own: (({ cert, key }) => ({ cert: pem(cert), key: pem(key) }))(certificate(directory, 'own')),
 };
 
@@ -54,7 +53,7 @@ function chainOf(name: string): { readonly cert: string; readonly key: string } 
 
 type Tlsa = NonNullable<Zone['tlsa']>[number];
 
-/** The record that describes a certificate by the digest of its key or of itself. */
+/** Builds a TLSA record from the digest of the public key or of the whole certificate. */
 function tlsa(usage: number, selector: number, text: string): Tlsa {
   const it = new X509Certificate(text);
   const bytes = selector === 0 ? it.raw : it.publicKey.export({ type: 'spki', format: 'der' });
@@ -130,7 +129,7 @@ afterEach(() => {
   for (const one of opened) one.close();
 });
 
-/** Sends a message to x.test as a new node does. The server's reply, or the reason for none. */
+/** Sends a message to x.test from a fresh node. Returns the server's reply or the error. */
 async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<string> {
   mail?.close();
   mail = await serveMail(chain === null ? { disabledCommands: ['STARTTLS'] } : CHAINS[chain]);

@@ -1,4 +1,4 @@
-// Questions to a DNS server about signed records.
+// DNS queries for DNSSEC-signed records.
 
 import { createSocket } from 'node:dgram';
 import { type AddressInfo, createServer } from 'node:net';
@@ -19,7 +19,7 @@ function replyTo(question: Buffer, packet: Packet): Buffer {
   return encode({ type: 'response', id, questions, ...packet });
 }
 
-/** Answers over TCP, to which each question over UDP is referred after a wrong answer. */
+/** Answers over TCP. Each UDP query gets a wrong answer and then a truncated one. */
 const tcp = createServer((socket) => {
   socket.on('data', (bytes) => {
     const reply = replyTo(bytes.subarray(2), { flags: AUTHENTIC, answers });

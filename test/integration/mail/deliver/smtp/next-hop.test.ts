@@ -38,8 +38,8 @@ const READS_NOTHING = '354 but reads nothing';
 const LATE = 'late: ';
 
 /**
- * A server that answers each line by `replies`, keyed by its first word; '' is the greeting. The
- * first recipients get those of `toRecipients`.
+ * A server that answers each command from `replies`, keyed by verb ('' is the greeting).
+ * `toRecipients` overrides the replies to the first recipients.
  */
 async function serve(
   replies: Readonly<Record<string, string>>,
@@ -109,7 +109,7 @@ interface Hop {
   readonly tls?: TlsRule;
   readonly ca?: string;
   readonly timeoutMs?: number;
-  /** Instead of those that follow from `timeoutMs`. */
+  /** Overrides the timeouts derived from `timeoutMs`. */
   readonly limits?: Partial<PhaseLimits>;
   readonly login?: SmarthostLogin;
   readonly settings?: Partial<NextHopSettings>;

@@ -1,4 +1,4 @@
-// Taking over the mail of version 0.1.0, with a real store that can go away at any moment.
+// Migration of 0.1.0 mail, with a real store whose connection can fail at any step.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { StoreUnavailableError } from '../../../../../src/client/connection/store.js';
@@ -18,7 +18,7 @@ const NAMESPACE = 'helios:mail:';
 const Q = `${NAMESPACE}{q}:`;
 const MINUTE = 60_000;
 
-/** Gone after `changes` changes, as if the process had been killed then. */
+/** Fails after `changes` writes, as if the process had been killed. */
 function dyingStore(store: TestStore, changes: number): JobStore & { readonly isGone: boolean } {
   let left = changes;
   const reads = /^(?:time|exists|mget|hmget|hget|zmscore|zscan|hscan)$/;
@@ -59,7 +59,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   afterAll(() => server.close());
   beforeEach(() => store.redis.flushall());
 
-  /** Looks once, and resolves with the log. */
+  /** Runs one migration pass, and resolves with the log. */
   const takeOver = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
     const lines: LogLine[] = [];
     const takeover = new LegacyMigration({
@@ -87,7 +87,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     const keys = await store.redis.keys(`${Q}*`);
     return keys.filter((key) => /:(pending|failed|owners|attempts|lock|msg:.*|body:.*)$/.test(key));
   };
-  /** What must be the same before and after. A large message becomes one for each destination. */
+  /** The state that migration must preserve. A large message is split by destination. */
   const snapshot = async (): Promise<unknown[]> => {
     const entries = await listed();
     return Promise.all(
@@ -131,7 +131,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await whole()).toEqual(before);
     const detailsOf = await control.show(FORMER_IDS.part);
     expect(detailsOf?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
-    // The message that a node of 0.1.0 delivers now stays with it until its lease ends.
+    // A message that a 0.1.0 node is delivering stays with that node until its lease expires.
     expect((await former()).filter((key) => !key.includes(FORMER_IDS.active))).toEqual(
       expect.arrayContaining([`${Q}owners`, `${Q}attempts`]),
     );
@@ -256,7 +256,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     await jobs.enqueue({ payload: 'x', id: 'usual' });
     const [first] = [...(await jobs.lease()), ...(await jobs.lease())];
     await jobs.extend(first!, 60_000);
-    // It puts what has ended in `leased` into `pending`, and then into `failed`.
+    // A 0.1.0 node moves expired entries from `leased` to `pending`, and then to `failed`.
     const ends = (await store.redis.call('zrange', `${Q}leased`, '0', '-1')) as string[];
     await store.redis.del(`${Q}leased`);
     await store.redis.zadd(`${Q}pending`, 1, ends[0]!);

@@ -1,4 +1,4 @@
-// CL.THROTTLE: known answers, random limits beside an exact bucket, and how KumoMTA calls it.
+// CL.THROTTLE: documented replies, comparison with an exact bucket, and use by KumoMTA.
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
@@ -124,7 +124,7 @@ function anyNumber(rng: Rng): bigint {
   return (BigInt(rng.below(2 ** 53)) >> BigInt(rng.below(54))) << BigInt(rng.below(10));
 }
 
-/** Loses `count` in `period` seconds. It is measured in parts of which one request is `unit`. */
+/** Leaks `count` requests per `period` seconds. One request equals `unit` parts. */
 class Bucket {
   readonly limit: bigint;
   readonly count: bigint;
@@ -140,7 +140,7 @@ class Bucket {
     this.size = limit * this.unit;
   }
 
-  /** How long it takes to lose `parts`, rounded up. */
+  /** Time to leak `parts`, rounded up. */
   seconds(parts: bigint): bigint {
     const second = this.count * 1000n;
     return parts / second + (parts % second > 0n ? 1n : 0n);

@@ -1,5 +1,4 @@
-// The keys that give rights of their own are only for users with a rule that names them, whatever
-// command leads to them.
+// Reserved keys grant privileges, so every command requires an ACL rule that names them.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RULES } from '../../../../../src/gateway/access/roles.js';

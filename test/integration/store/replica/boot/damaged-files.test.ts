@@ -32,7 +32,7 @@ import {
 } from '../../../../unit/store/replica/boot/file-regions.js';
 import { NodeGroup } from '../in-process-nodes.js';
 
-/** In memory where there is such a place: a thousand opens are as many syncs. */
+/** Uses a RAM disk if available, because each of the thousand opens causes an fsync. */
 const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'helios-damage-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
@@ -114,7 +114,7 @@ beforeAll(async () => {
   }
 }, 60_000);
 
-/** Empty when the outcome is a right one. */
+/** Empty if the outcome is acceptable. */
 function judge(kind: Kind, found: Found, lastSegment: boolean): string {
   const right = healthy.get(kind)!;
   if (found.admission === 'joining') {
@@ -164,7 +164,7 @@ it('a member rejoins whenever it loses its term and vote, even without the seal'
   const directory = join(root, 'twice');
   cpSync(join(root, 'member'), directory, { recursive: true });
   const uuids = new Set([healthy.get('member')!.uuid]);
-  // Its log, from which it knows its cluster, is discarded the first time.
+  // The first rejoin discards the log, from which the node learns its cluster ID.
   let admission = 'joining';
   for (const isMissing of [false, true, true, false]) {
     garbleStable(directory, isMissing);

@@ -58,7 +58,7 @@ function replaced(bytes: Buffer, from: RegExp, to: string): Buffer {
   return Buffer.from(text.replace(from, to), 'latin1');
 }
 
-/** The last segment with records: the next one is made early. */
+/** Returns the last segment that has records. The following segment is preallocated. */
 function log(directory: string): string {
   const segments = join(directory, 'appendonlydir');
   const last = nameEnding(segments, '.incr.aof');
@@ -66,7 +66,7 @@ function log(directory: string): string {
   return last.replace(/\d+(?=\.incr)/, (seq) => String(Number(seq) - 1));
 }
 
-/** Changes the format that a file says it has, and its checksum with it. */
+/** Rewrites a file's format version and updates its checksum. */
 const KINDS: readonly [string, (directory: string, format: number) => void, string][] = [
   [
     'a log segment',

@@ -1,5 +1,5 @@
-// A backup of a node becomes the data directory of a new cluster's first node: from each kind of
-// file, from copies made at any moment, and never half of it.
+// Restores a backup as the first node of a new cluster. A restore is atomic, and works from every
+// file type and from copies taken at any moment.
 
 import {
   appendFileSync,
@@ -105,7 +105,7 @@ function fileEnding(directory: string, end: string): string {
   return join(directory, readdirSync(directory).find((name) => name.endsWith(end))!);
 }
 
-/** A copy of the log to which `change` was done. */
+/** Returns a copy of the log with `change` applied. */
 function changedLog(change: (directory: string) => void): string {
   const directory = newDirectory();
   cpSync(log, directory, { recursive: true });

@@ -1,5 +1,5 @@
-// A new node asks for its cluster over HTTP, where others may listen or answer. Method: a relay
-// between a new node and the HTTP API of a member, which keeps what passes and may change it.
+// Joining over HTTP resists eavesdropping and tampering. A relay between the new node and a
+// member's HTTP API records the traffic and can modify it.
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { systemEntropy } from '../../../../../src/platform/entropy.js';

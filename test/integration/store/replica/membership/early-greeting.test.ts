@@ -1,4 +1,4 @@
-// A node answers greetings from the moment it listens, which is before it takes part in its group.
+// A node answers peer handshakes as soon as it listens, before it has joined its Raft group.
 
 import { expect, it } from 'vitest';
 import { type Platform, systemPlatform } from '../../../../../src/platform/platform.js';
@@ -8,7 +8,7 @@ import { NodeGroup } from '../in-process-nodes.js';
 /** Longer than another node waits between two attempts to connect. */
 const STORING_MS = 600;
 
-/** It stores its peers slowly, and its answers come after its own first greeting. */
+/** Persists peers slowly, and delays handshake replies until after the node's own handshake. */
 function slowPlatform(): Platform {
   let hasStored = false;
   return {

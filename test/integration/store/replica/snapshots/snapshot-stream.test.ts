@@ -72,7 +72,7 @@ function receiving(outcome: () => Promise<string> = async () => ''): Receiving {
   return Object.assign(state, { receiver });
 }
 
-/** A listener whose connections are cut after so many bytes of chunks each; 0 for never. */
+/** A listener that drops each connection after the given number of chunk bytes (0: never). */
 async function listening(to: Receiving, cutAfter: readonly number[]) {
   const cuts = [...cutAfter];
   const stats = { port: 0, chunkBytes: 0, connections: 0 };

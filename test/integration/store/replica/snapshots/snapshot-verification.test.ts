@@ -63,7 +63,7 @@ describe('a snapshot that is damaged', () => {
       state.damageAt = at;
       await expect(client.save(), `byte ${at}`).rejects.toThrow(/Snapshot failed/);
       expect(parts.store.snapshot!.index).toBe(before);
-      // A manifest may be on its way.
+      // A manifest write may still be in progress.
       expect(files(dataDir).filter((name) => /^temp-(?!.*manifest)/.test(name))).toEqual([]);
     }
     expect(await client.info('persistence')).toMatch(/rdb_last_bgsave_status:err/);

@@ -1,4 +1,4 @@
-// The file with the users as a node last knew them.
+// The file in which a node caches its last known ACL users.
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

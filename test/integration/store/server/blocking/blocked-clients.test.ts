@@ -1,5 +1,5 @@
-// Clients that wait for an element: who gets it, what ends the wait, and what a change of the data
-// costs while many wait.
+// Blocked clients: the order in which they are served, what unblocks them, and the cost of a write
+// while many are blocked.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
@@ -41,7 +41,7 @@ async function blocks(...lines: string[]): Promise<RawClient> {
   return made;
 }
 
-/** How many numbers of keys waited for there are, one a turn, until it is `count`. */
+/** Samples the number of blocking keys each turn until it is `count`. Counts the values seen. */
 async function keysOnTheWayTo(count: number): Promise<number> {
   const seen = new Set<number>();
   for (; it.server.waits.keys !== count; await new Promise(setImmediate)) {

@@ -1,5 +1,5 @@
-// Every command, and every role that lacks one thing for it: the command itself, the right to one
-// of its keys, or to a channel. The table is made from the rows, so new commands are in it.
+// Runs every command as users who each lack one permission: for the command, a key or a channel.
+// The cases are generated from the command table, so new commands are covered.
 
 import { afterAll, describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
@@ -22,7 +22,7 @@ interface Denied {
 
 const samples = commandSamples().filter(({ row }) => !row.flags.includes('no_auth'));
 
-/** What is needed of a key, as Redis says it: the words of COMMAND INFO stand for rights. */
+/** Derives the permissions needed for a key from its COMMAND INFO flags, as Redis does. */
 function lacking(use: string): string[] {
   const writes = /insert|update|delete/.test(use);
   return [...(use.includes('access') ? ['%W~*'] : []), ...(writes ? ['%R~*'] : [])];
@@ -85,7 +85,7 @@ describe('nothing is reachable without the permission', () => {
     expect(roles.length).toBeGreaterThan(1000);
   });
 
-  /** A command may have to wait for its share of the time. */
+  /** A command may have to wait for its time slice. */
   async function replyTo(wire: Wire, text: string): Promise<string> {
     const before = wire.replies.length;
     wire.send(text);

@@ -1,4 +1,4 @@
-// When the input of several connections runs.
+// The order in which input from several connections is processed.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { resp } from '../../../../harness/raw-client.js';

@@ -1,5 +1,5 @@
-// Reads that run while the group is asked whether they may: when their replies are sent, and that
-// they are counted once.
+// Speculative reads, which run before Raft has confirmed the read index: when their replies are
+// sent, and that they are counted once.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
@@ -12,7 +12,7 @@ let made: ReturnType<typeof makeServer>;
 let wire: Wire;
 
 beforeEach(() => {
-  // No command takes time, so a connection is known for small ones after its first.
+  // Commands take no time here, so a connection is classified as fast after its first command.
   made = makeServer([], { ...systemClock, monotonic: () => 1 });
   made.group.automatic = false;
   made.group.canReadNow = false;
@@ -109,7 +109,7 @@ test.each([
   ['a cache', 'CLIENT TRACKING ON OPTIN'],
   ['a subscription', 'SUBSCRIBE news'],
 ])('reads from a client with %s wait', (_, command) => {
-  // The parser of the wire knows only RESP2.
+  // The test client parses only RESP2.
   wire.write = () => true;
   send('HELLO 3', command);
   made.group.admitReads();

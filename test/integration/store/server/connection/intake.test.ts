@@ -101,7 +101,7 @@ describe('a client may send everything before it reads', () => {
 describe('buffered input is bounded', () => {
   const ECHOES = 'ECHO x\r\n'.repeat(2 * MIB);
 
-  /** Clients that take no replies and send many commands, once no more of those are received. */
+  /** Clients that send many commands and read nothing. Resolves when the server stops reading. */
   async function filling(count: number): Promise<readonly RawClient[]> {
     const clients = Array.from({ length: count }, connect);
     await clients[0]!.send(resp('SET', 'k', 'v'.repeat(2 * MIB))).expect('+OK\r\n');
@@ -131,15 +131,15 @@ describe('buffered input is bounded', () => {
     expect(session.memory).toBeLessThan(30 * MIB);
     session.check(Date.now() + 50_000);
     expect(it.server.clients.has(session.id)).toBe(true);
-    // It takes some.
+    // The client reads some replies.
     const { unsentBytes } = session.connection;
     client!.socket.resume();
     await until(() => session.connection.unsentBytes !== unsentBytes);
     client!.socket.pause();
     session.check(Date.now() + 70_000);
     expect(it.server.clients.has(session.id)).toBe(true);
-    // It may have taken so much that the rest of its commands no longer fill its share. And the
-    // system may still take what the client has made room for.
+    // The client may have read so much that its remaining commands no longer fill its share. The
+    // kernel may also still accept output into the space that the client has freed.
     client!.send(ECHOES, ECHOES);
     let ms = 70_000;
     await until(() => {

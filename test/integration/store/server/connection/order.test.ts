@@ -65,7 +65,7 @@ const REPLIES: Readonly<Record<Op, number>> = {
 const WORDS: Readonly<Partial<Record<Op, string>>> = { ping: 'PONG', select: 'OK' };
 const WRITES: ReadonlySet<Op> = new Set<Op>(['incr', 'multi', 'watch']);
 
-/** By then every command has its reply, however long others take. */
+/** By this point every command must have its reply, however slow other commands are. */
 const TURNS_MAX = 5000;
 
 interface Sent {

@@ -1,4 +1,4 @@
-// Which requests a node of several groups takes. It finds their keys without decoding them.
+// Which requests a node in a sharded cluster accepts. It finds their keys without decoding them.
 
 import { afterAll, expect, it } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';

@@ -16,7 +16,7 @@ const LONG_MS = 12;
 const SMALL_MS = 0.2;
 const CLIENTS = 24;
 const MIB = 1024 * 1024;
-/** Long commands of others that may run between a small command and its reply. */
+/** Maximum number of other clients' slow commands between a fast command and its reply. */
 const LONG_AHEAD_MAX = 4;
 
 function spin(ms = LONG_MS): void {
@@ -214,7 +214,7 @@ test('a fast write is not logged behind all slow writes of other clients', async
   const small = client();
   await small.lines('SET a 1').expect('+OK\r\n');
   const others = Array.from({ length: CLIENTS }, () => client());
-  // After two of them a connection is known for long commands.
+  // After two slow commands, a connection is classified as slow.
   const twice = ['SUNIONSTORE t s', 'SUNIONSTORE t s'];
   for (const each of others) await each.lines(...twice).expect(':0\r\n:0\r\n');
   for (const each of others) each.lines('SUNIONSTORE t s');

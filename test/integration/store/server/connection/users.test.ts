@@ -1,5 +1,5 @@
-// Users as connections meet them: logging in, and what their rules refuse in each way to run a
-// command. The rules themselves are compared with Redis in test/compat/users.test.ts.
+// Authentication, and ACL enforcement on every path that runs a command. test/compat/users.test.ts
+// compares the rules themselves with Redis.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { sleep } from '../../../../harness/waiting.js';

@@ -1,4 +1,4 @@
-// What clients are told that sent CLIENT MAINT_NOTIFICATIONS ON.
+// Notifications for clients that have sent CLIENT MAINT_NOTIFICATIONS ON.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { MaintenanceNotifications } from '../../../../../src/store/server/pubsub/maintenance-notifications.js';

@@ -1,5 +1,4 @@
-// min-replicas-to-write: the fake group has other members, of which the test says whether they are
-// connected.
+// min-replicas-to-write, with a fake Raft group whose members the test connects and disconnects.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readLuaBinary } from '../../../../../src/platform/lua-binary.js';

@@ -1,4 +1,4 @@
-// Client-side caching: who is told of which change, and when.
+// Client-side caching: which clients get which invalidations, and when.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
@@ -174,7 +174,7 @@ describe('tracked keys', () => {
 });
 
 describe('redirection', () => {
-  /** Lets another connection of RESP2 get the messages; returns its number. */
+  /** Redirects invalidations to a separate RESP2 connection. Returns its client ID. */
   async function redirect(protocol: string): Promise<string> {
     writer.lines('CLIENT ID');
     const id = (await writer.answer(/\d+/)).slice(1, -2);
@@ -241,7 +241,7 @@ describe('valkey-go', () => {
     await reader.expect(reader.received);
     for (const question of ['CLUSTER SLOTS', 'CLUSTER SHARDS']) {
       reader.send(commands(question));
-      // It goes on with a single server only if the error contains this word.
+      // valkey-go falls back to standalone mode only if the error contains this word.
       await reader.expect('-ERR This instance has cluster support disabled\r\n');
     }
   });
