@@ -224,7 +224,7 @@ describe.skipIf(!isWanted)('the dashboard under load', () => {
   }, 600_000);
 
   it.each(STEPS)(
-    '$name while the node dies that it talks to',
+    '$name while its store node dies',
     async ({ run }) => {
       const { page } = watched;
       const answering = (await page.locator('#answered-by').textContent())!.split(' ').at(-1);

@@ -118,7 +118,7 @@ function linesOnPage(before: string): string[] {
   return [...rows].filter(([, words]) => words === before).map(([, , code]) => code!);
 }
 
-it('offers equivalents of the settings and options of other products', () => {
+it('accepts the settings and flags documented on the libraries page', () => {
   for (const code of linesOnPage('settings ')) {
     expect(() => mailConfigFrom(runInNewContext(`({ ${code} })`), 'machine'), code).not.toThrow();
   }

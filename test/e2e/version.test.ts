@@ -40,7 +40,7 @@ function builtCommit(cwd: string, env: Record<string, string> = {}): string | nu
   return existsSync(file) ? readFileSync(file, 'utf8') : null;
 }
 
-it('includes the commit of the checkout, and marks a dirty tree', () => {
+it('the version includes the commit of the checkout, and marks a dirty tree', () => {
   const path = packageAt('checkout');
   git(path, 'init', '-q');
   git(path, 'add', 'scripts/write-commit.mjs', 'package.json');
@@ -67,7 +67,7 @@ it('takes the commit from the build argument without git, never from an older bu
   expect(builtCommit(path, { PATH: '' })).toBeNull();
 });
 
-it.each(PROGRAMS)('helios-%s shows it', async (name) => {
+it.each(PROGRAMS)('helios-%s prints the version', async (name) => {
   const expected = new RegExp(`^helios-${name} ${version}(\\+[0-9a-f]{7}(\\.modified)?)?\n$`);
   for (const flag of ['--version', '-version']) {
     const { code, output } = await run(join(REPOSITORY, `bin/helios-${name}`), [flag]);
@@ -76,7 +76,7 @@ it.each(PROGRAMS)('helios-%s shows it', async (name) => {
   }
 });
 
-it('is in the first log line, in INFO and in the HTTP API', async () => {
+it('the version is in the first log line, in INFO and in the HTTP API', async () => {
   const daemon = await startAlone(join(directory, 'data'), [FREE_HTTP_PORT]);
   const [, shown = ''] = /^.*helios: Starting \[version (\S+)\]\n/.exec(daemon.output) ?? [];
   expect(shown.startsWith(version)).toBe(true);

@@ -101,7 +101,7 @@ it('counts a repeated wrong password as one guess on all nodes', async () => {
   expect(await logIn(await greet(one), 'bob', 'right')).toBe(421);
 });
 
-it('resolves a login name, also after helios-proxy has moved the session', async () => {
+it('resolves a login name, even after helios-proxy has moved the session', async () => {
   await start(AUTH);
   const proxy = await startProxy(store);
   onTestFinished(() => proxy.stop());

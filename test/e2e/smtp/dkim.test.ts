@@ -24,7 +24,7 @@ let directory: string;
 let store: Daemon;
 let sink: Sink;
 let node: SmtpNode;
-/** Gives spam another subject. */
+/** Rewrites the subject of spam. */
 let filter: Server;
 
 beforeAll(async () => {
@@ -121,11 +121,11 @@ const LONG_FROM = `To: ${'b@c.test, '.repeat(500)}b@c.test\r\nFrom: ann@a.test`;
 
 it.each([
   ['a message', 'From: Ann <ann@a.test>', 'hello  you \r\n\r\n\r\n', 'valid'],
-  ['one in many parts', 'From: ann@a.test', LINE.repeat(2_000), 'valid'],
-  ['one whose lines are folded', LONG_FROM, `${'<td>text</td> '.repeat(4_000)}\r\n`, 'valid'],
-  ['one from a domain below', 'From: "b@c.test, x"\r\n <ann@b.a.test>', '', 'valid'],
-  ['one from cron', 'From: root (Cron Daemon)', 'done\r\n', 'valid'],
-  ['none of another domain', 'From: "ann@a.test" <b@c.test>', 'hello\r\n', 'none'],
+  ['a message stored in many parts', 'From: ann@a.test', LINE.repeat(2_000), 'valid'],
+  ['a message with folded lines', LONG_FROM, `${'<td>text</td> '.repeat(4_000)}\r\n`, 'valid'],
+  ['a message from a subdomain', 'From: "b@c.test, x"\r\n <ann@b.a.test>', '', 'valid'],
+  ['a message from cron', 'From: root (Cron Daemon)', 'done\r\n', 'valid'],
+  ['no message from another domain', 'From: "ann@a.test" <b@c.test>', 'hello\r\n', 'none'],
 ])('signs %s', async (_, from, body, expected) => {
   const count = sink.received.length;
   const message = `${from}\r\nSubject:  two \r\n\tlines\r\n\r\n${body}`;
@@ -158,7 +158,7 @@ it.each([
   if (HAS_DKIMPY) expect(checkWithDkimpy(text)).toBe('valid');
 });
 
-it('signs what the content filter leaves', async () => {
+it('signs the message as modified by the content filter', async () => {
   const count = sink.received.length;
   const body = `From: ann@a.test\r\nSubject: buy\r\n\r\n${LINE.repeat(200)}`;
   expect(await sendOne(node.smtpPort, { body })).toMatch(/^250 /);

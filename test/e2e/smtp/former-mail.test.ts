@@ -23,7 +23,7 @@ async function report(): Promise<{ list: string; mail: Finding[] }> {
   return { list, mail: findings.filter(({ what }) => what.includes('mail')) };
 }
 
-it('is visible before migration, and delivered once when nodes start concurrently', async () => {
+it('0.1.0 mail is visible before migration, and delivered once when nodes start concurrently', async () => {
   const redis = inspect(store);
   await writeFormerMail(redis, Date.now() - 60_000);
   const { list, mail } = await report();

@@ -53,7 +53,7 @@ describe('helios-policy', () => {
     clients.push(client);
     return client;
   };
-  /** Each call stands for a new message. */
+  /** Returns the request attributes of a new message. */
   const next = (more: Attributes = {}): Attributes => {
     messages += 1;
     return { instance: `1f2.65a0.${messages}.0`, sasl_username: 'ann', ...more };

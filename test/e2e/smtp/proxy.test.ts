@@ -104,7 +104,7 @@ describe('helios-proxy', () => {
 
   it.each([
     ['talks before the greeting', ['EHLO x\r\n'], 0, /^421 5\.5\.1 You talk too soon/],
-    ['sends a line without end', ['A'.repeat(100_000)], 0, /^421 5\.5\.2 The line is too long/],
+    ['sends an unterminated line', ['A'.repeat(100_000)], 0, /^421 5\.5\.2 The line is too long/],
     ['sends a byte now and then', Array(1_000).fill('A'), 50, /^421 4\.4\.2 Idle timeout/],
   ])('ends the session of a client that %s', async (what, pieces, pauseMs, expected) => {
     await start('a');

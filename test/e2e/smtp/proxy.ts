@@ -42,7 +42,7 @@ export async function nodesOf(proxy: SmtpProxy): Promise<ListedNode[]> {
   return (await httpJson(proxy.httpPort, '/nodes')).nodes as ListedNode[];
 }
 
-/** Resolves when the proxy gives sessions to so many nodes. */
+/** Resolves when the proxy routes sessions to the given number of nodes. */
 export async function untilNodes(proxy: SmtpProxy, count: number): Promise<void> {
   await eventually(`${count} nodes are up`, async () => {
     return (await nodesOf(proxy)).filter(({ state }) => state === 'up').length === count;

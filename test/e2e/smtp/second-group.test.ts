@@ -70,7 +70,7 @@ async function connect(node: number): Promise<boolean> {
   return (await all[node]!.take(of, { client: '192.0.2.1' })).refusal === null;
 }
 
-it('preserves the counters on all mail nodes', async () => {
+it('adding a shard preserves the counters on all mail nodes', async () => {
   const before = [await connect(0), await connect(1), await connect(0), await connect(1)];
   expect(before).toEqual([true, true, true, true]);
   expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);

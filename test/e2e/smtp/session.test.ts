@@ -41,7 +41,7 @@ import {
 /** Lines of clients, and the reply to each. */
 const WRONG: readonly [what: string, line: string, expected: RegExp][] = [
   ['an unknown command', 'FOO', /^500 /],
-  ['bytes that are no command', '\x00\xff\xfe\x80', /^500 /],
+  ['bytes that are not a command', '\x00\xff\xfe\x80', /^500 /],
   ['a line of 100 kB', 'A'.repeat(100_000), /^421 /],
   ['an HTTP request', 'GET / HTTP/1.1', /^421 /],
   ['a sender with a space', 'MAIL FROM:<a b@c>', /^501 /],
@@ -138,7 +138,7 @@ describe('SMTP node', () => {
 
   it.each([
     ['may pause for minutes', 100, /^250 /],
-    ['must not send a byte now and then when places are short', 1, /^421 4\.4\.2 /],
+    ['may not trickle bytes when connection slots are scarce', 1, /^421 4\.4\.2 /],
   ])('a client %s', async (_what, max_clients, expected) => {
     let later = 0;
     const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + later };
@@ -362,7 +362,7 @@ describe('SMTP node', () => {
   });
 
   it.skipIf(!HAS_REDIS || IS_CLUSTER)(
-    'warns of a store that may delete or forget mail',
+    'warns if the store may evict mail or does not persist it',
     async () => {
       const cache = ['--maxmemory', '100mb', '--maxmemory-policy', 'allkeys-lru'];
       const redis = await startRedis(cache);

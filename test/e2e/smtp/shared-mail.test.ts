@@ -65,7 +65,7 @@ async function startOwn(id: string, more = {}): Promise<Own> {
   return { mail, server };
 }
 
-it('get clients from helios-proxy, and hand them over for maintenance', async () => {
+it('embedded servers get clients from helios-proxy, and hand them over for maintenance', async () => {
   const first = await startOwn('own-1', { proxy: { region: 'eu', weight: 3 } });
   const port = portOf(first);
   await untilNodes(proxy, 1);
@@ -103,7 +103,7 @@ it('get clients from helios-proxy, and hand them over for maintenance', async ()
   expect(await sendOne(port)).toMatch(/^250 /);
 });
 
-it('share limits with helios-smtp, and have health checks and metrics', async () => {
+it('embedded servers share limits with helios-smtp, and have health checks and metrics', async () => {
   const limit = { name: 'mails', of: 'messages', by: 'client', max: 1, per: '1h' };
   const own = await startOwn('own-3', { metrics: { port: 0 }, limits: [limit] });
   const yaml = testYaml({ limits: `[${JSON.stringify(limit)}]` });
@@ -118,7 +118,7 @@ it('share limits with helios-smtp, and have health checks and metrics', async ()
   expect(await sendOne(portOf(own))).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
 });
 
-it('keep their existing listening port', async () => {
+it('embedded servers keep their existing listening port', async () => {
   const mail = new SharedMail({
     node_id: 'own-4',
     store: { url: urlOf(store), cluster: IS_CLUSTER },

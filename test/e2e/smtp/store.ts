@@ -38,7 +38,7 @@ export async function removeStore(store: Daemon): Promise<void> {
   rmSync(dirname(store.dataDir), { recursive: true });
 }
 
-/** Covers every member, because any of them may hold the queue. */
+/** Returns the ports of all store members, because any of them may hold the queue. */
 export function portsOf(store: Daemon): readonly number[] {
   return store instanceof RedisCluster ? store.ports : [store.port];
 }

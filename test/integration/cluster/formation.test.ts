@@ -66,7 +66,7 @@ it('after a recovery, members with the old data accept no writes', async () => {
 
 describe('one node with data', () => {
   /** A daemon on the directory of `first`, with other flags. */
-  async function earlier(first: Daemon, flags: readonly string[]): Promise<void> {
+  async function runWithEarlierFlags(first: Daemon, flags: readonly string[]): Promise<void> {
     const before = new Daemon(first, [`-data-dir=${first.dataDir}`, ...flags]);
     await before.start();
     await eventually('a write', async () => /^\d+$/.test(await ask(first.port, 'INCR starts')));
@@ -82,8 +82,11 @@ describe('one node with data', () => {
       expect(await ask(redis.port, 'SET starts 0')).toBe('OK');
       await redis.end('SIGTERM');
     }
-    await earlier(first, [`-listen=127.0.0.1:${first.port}`]);
-    await earlier(first, memberFlags({ ...first, id: first.id, raftPort: await freePort() }));
+    await runWithEarlierFlags(first, [`-listen=127.0.0.1:${first.port}`]);
+    await runWithEarlierFlags(
+      first,
+      memberFlags({ ...first, id: first.id, raftPort: await freePort() }),
+    );
     await first.start();
     await eventually('it leads', async () => (await raftInfo(first.port)).raft_state === 'Leader');
     expect(await ask(first.port, 'GET starts')).toBe('2');
@@ -98,7 +101,7 @@ describe('one node with data', () => {
   it('can be given its node ID later', async () => {
     cluster = await Cluster.prepare([[]]);
     const [unnamed] = cluster.daemons as [Daemon];
-    await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
+    await runWithEarlierFlags(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
     const named = unnamed.with('-raft-node-id=mail-1');
     cluster.daemons[0] = named;
     await named.start();
@@ -108,7 +111,7 @@ describe('one node with data', () => {
     await named.kill();
     await expect(unnamed.start()).rejects.toThrow('E_FOREIGN_DATA');
     // A standalone node needs no node ID.
-    await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
+    await runWithEarlierFlags(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
     rmSync(`${named.dataDir}/raft`, { recursive: true });
     for (const _ of ['first', 'second']) {
       await expect(named.start()).rejects.toThrow(/is new, and .* restore --from/);

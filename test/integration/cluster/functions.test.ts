@@ -21,7 +21,7 @@ afterAll(async () => {
 const atAll = (command: Command): Promise<readonly Reply[]> =>
   Promise.all(clients.map((client) => client.call(command)));
 
-it('that run too long or load badly change nothing on any member', async () => {
+it('functions that run too long or load badly change nothing on any member', async () => {
   const [one, two, three] = clients as [RespClient, RespClient, RespClient];
   const registered = (name: string, body: string): string =>
     `redis.register_function('${name}', function(keys) ${body} end)`;

@@ -103,7 +103,7 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     await client.call(command).finally(() => client.close());
   }
 
-  it('routes every connection to the leader, also after a leadership transfer', async () => {
+  it('routes every connection to the leader, even after a leadership transfer', async () => {
     const allSeePrimary = async (): Promise<boolean> => {
       const roles = await Promise.all([0, 0, 0, 1, 1, 1].map((at) => rolesAt(ports[at]!)));
       return roles.every((each) => each === 'master master master Leader');

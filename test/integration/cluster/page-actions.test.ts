@@ -64,7 +64,7 @@ afterAll(async () => {
 });
 
 /** A second snapshot is rejected while the first is being written. */
-async function noSnapshot(): Promise<string> {
+async function waitForSnapshotToFinish(): Promise<string> {
   await eventually('none is written', async () =>
     String(await ask(daemon.port, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),
   );
@@ -184,7 +184,7 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
   makeLeader: { users: BY_ADMIN, input: () => ({ id: 'other' }), cli: () => ['transfer', 'other'] },
   writeSnapshot: {
     users: BY_ADMIN,
-    given: noSnapshot,
+    given: waitForSnapshotToFinish,
     input: () => ({}),
     cli: () => ['snapshot'],
   },

@@ -30,7 +30,7 @@ describe('a node without a quorum', () => {
   afterAll(() => cluster?.stop());
 
   it.each(['leader', 'follower'] as const)(
-    '(a %s before) refuses writes, allows local reads, and recovers',
+    '(formerly a %s) refuses writes, allows local reads, and recovers',
     async (survivor) => {
       const leader = await cluster.leader();
       const alone = survivor === 'leader' ? leader : cluster.others(leader)[0]!;

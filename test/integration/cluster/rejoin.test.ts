@@ -56,18 +56,18 @@ describe('three members', () => {
   afterAll(() => cluster?.stop(/rejoining as a learner/));
 
   it.each([
-    ['no data directory any more', remove(''), ''],
-    ['no log any more', remove('appendonlydir'), ''],
+    ['lost its data directory', remove(''), ''],
+    ['lost its log', remove('appendonlydir'), ''],
     ['a damaged log', damageLog, 'appendonlydir.discarded'],
     ['a damaged term and vote', damageVotes, 'raft/damaged-leveldb'],
     ['a term and vote that were set aside as damaged', setVotesAside, 'raft/damaged-leveldb'],
-  ] as const)('readmit a member that has %s', async (_, harm, kept) => {
+  ] as const)('readmit a member that has %s', async (_, damage, kept) => {
     await voters(cluster.daemons[0]!, 3);
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader) as [Daemon, Daemon];
     const { raft_node_uuid: uuid } = await raftInfo(victim.port);
     await victim.kill();
-    harm(victim);
+    damage(victim);
     expect(await ask(leader.port, 'SET while:away 1')).toBe('OK');
     await victim.start();
     if (kept !== '') expect(existsSync(join(victim.dataDir, kept))).toBe(true);

@@ -43,7 +43,7 @@ it('SIGHUP changes the log level and the election timeout', async () => {
   expect(await setting('raft-election-timeout')).toContain('1000');
 });
 
-it('an HTTP reload reports what changed, and what other changes require', async () => {
+it('an HTTP reload reports which settings changed and which need a restart', async () => {
   const same = 'raft: { election_timeout: 1s }';
   const others = 'write_timeout: 7s, log_segment_size: 32mb, maxmemory: 100mb';
   write(`${same}, ${others}`, 'log_level: debug');

@@ -47,7 +47,7 @@ async function endAll(daemons: readonly Daemon[]): Promise<string> {
   return [...marks][0]!;
 }
 
-it('is skipped by members with the flag, and crashes the others', async () => {
+it('a failing entry is skipped by members with -skip-entry, and crashes the others', async () => {
   cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
   first = [...cluster.daemons];
   const client = strictClient(cluster.ports[0]!);
@@ -79,7 +79,7 @@ it('is skipped by members with the flag, and crashes the others', async () => {
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-it('is compacted away by a snapshot, so no node needs the flag afterwards', async () => {
+it('a skipped entry is compacted away by a snapshot, so no node needs the flag afterwards', async () => {
   cluster = await Cluster.prepare([[1, 2], [1, 2], []], [], { command: FAULT_DAEMON });
   const founders = cluster.daemons.slice(0, 2);
   await Promise.all(founders.map((daemon) => daemon.start()));

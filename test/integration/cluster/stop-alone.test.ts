@@ -11,7 +11,7 @@ import { strictClient } from './load.js';
 let cluster: Cluster;
 afterEach(() => cluster?.stop());
 
-it('a node without a majority stops on SHUTDOWN SAVE, without a snapshot, and on SIGTERM', async () => {
+it('a node without a quorum stops on SHUTDOWN SAVE, without a snapshot, and on SIGTERM', async () => {
   cluster = await Cluster.start(3);
   const leader = await cluster.leader();
   const client = strictClient(leader.port);

@@ -72,7 +72,7 @@ s.recv(4096)
 `;
 
 it.skipIf(!hasPrograms('systemd-notify', 'python3'))(
-  'a node says that it has started',
+  'a node notifies systemd that it has started',
   async () => {
     const socket = join(directory, 'notify');
     const listener = spawn('python3', ['-c', LISTENER, socket], {

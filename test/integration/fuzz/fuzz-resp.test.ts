@@ -154,7 +154,7 @@ describe('the RESP port', () => {
       /ERR Protocol error: too big inline request/,
     ],
     ['too many words', '*1048577\r\n', /ERR Protocol error: invalid multibulk length/],
-    ['a length that is no number', '*1\r\n$abc\r\n', /ERR Protocol error: invalid bulk length/],
+    ['a non-numeric length', '*1\r\n$abc\r\n', /ERR Protocol error: invalid bulk length/],
     [
       'a length beyond the limit',
       '*1\r\n$536870913\r\n',
@@ -163,10 +163,10 @@ describe('the RESP port', () => {
     ['a negative length', '*1\r\n$-5\r\n', /ERR Protocol error: invalid bulk length/],
     ['no dollar', '*1\r\n:5\r\n', /ERR Protocol error: expected '\$', got ':'/],
     ['an open quote', 'SET a "b\r\n', /ERR Protocol error: unbalanced quotes/],
-  ])('answers %s with an error and closes the connection', async (_, text, told) => {
+  ])('answers %s with an error and closes the connection', async (_, text, expectedError) => {
     const client = connect();
     await client.deliver(text);
-    expect(await client.answer(told)).toMatch(told);
+    expect(await client.answer(expectedError)).toMatch(expectedError);
     expect(await client.closes()).toBe(true);
   });
 

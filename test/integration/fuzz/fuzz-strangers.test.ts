@@ -25,7 +25,7 @@ let tlsPort = 0;
 let residentMax = 0;
 let random: RandomSource;
 let friend: Redis;
-/** Connects to the TLS port without starting a handshake. */
+/** A client on the TLS port that never starts a handshake. */
 let silent: RawClient;
 const open: RawClient[] = [];
 

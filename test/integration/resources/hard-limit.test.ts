@@ -56,7 +56,7 @@ function capacities(...megabytes: number[]): (node: number) => string[] {
   return (node) => [`-memory-capacity=${megabytes[node]}mb`];
 }
 
-test('the smallest voter sets the limit, and members agree, also after a replay', async () => {
+test('the smallest voter sets the limit, and members agree, even after a replay', async () => {
   cluster = await Cluster.prepare([ALL, ALL, ALL], capacities(100, 100, 8));
   const [leader, follower, small] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();

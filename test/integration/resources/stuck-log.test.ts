@@ -39,7 +39,7 @@ function start(...flags: string[]): Promise<number | null> {
 }
 
 it.each([[[]], [['-log-file=/dev/full']]])(
-  'on SIGTERM, with %j',
+  'serves clients and exits on SIGTERM while its log is blocked, with %j',
   async (flags) => {
     const port = await freePort();
     const where = [`-data-dir=${join(directory, 'data')}`, `-listen=127.0.0.1:${port}`];
@@ -51,6 +51,6 @@ it.each([[[]], [['-log-file=/dev/full']]])(
   20_000,
 );
 
-it('because of an error', async () => {
+it('exits on a startup error while its output pipe is full', async () => {
   expect(await start(`-data-dir=${ATLASD}`)).toBe(1);
 }, 20_000);

@@ -123,7 +123,7 @@ it('drains and removes a shard', async () => {
   expect(await ask(first.port, 'DBSIZE')).toBe(String(keys));
 });
 
-it('reports unknown arguments', async () => {
+it('reports an unknown shard and an invalid slot range', async () => {
   const { code, error } = await at(first, 'shards', 'move', '0-99', 'nobody');
   expect(error).toBe('helios-cli: there is no shard nobody; "shards" lists them');
   expect(code).toBe(1);

@@ -44,7 +44,7 @@ async function startJoined(level?: number): Promise<readonly [PartitionedNodes, 
   return [source, target];
 }
 
-/** Makes the requests between shards fail that contain one of the words. */
+/** Fails every inter-shard request that contains one of the words. */
 function dropRequests(...dropped: readonly string[]): void {
   Shards.prototype.ask = function (shard, ...words) {
     if (words.some((word) => dropped.includes(word)))

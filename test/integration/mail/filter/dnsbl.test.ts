@@ -46,7 +46,7 @@ next_hop: { dns: ["${dns.address}"] }`,
   return (await lists.refusal(client))?.message ?? null;
 }
 
-it('reject a client that is on enough lists', async () => {
+it('rejects a client that is on enough lists', async () => {
   const text = '5.7.1 Service unavailable; Client host [192.0.2.9] blocked using';
   expect(await ask('bad.test')).toBe(`${text} bad.test`);
   expect(await ask('bad.test, worse.test*2')).toBe(`${text} worse.test; sent 250 spam`);
@@ -59,7 +59,7 @@ it('reject a client that is on enough lists', async () => {
   expect(await ask('bad.test', '192.0.2.8')).toBe(null);
 });
 
-it('fail open if they do not answer or list every address', async () => {
+it('fails open if a DNSBL does not answer or lists every address', async () => {
   const log: LogLine[] = [];
   expect(await ask('error.test, sold.test, broken.test, dead.test', '192.0.2.9', 1, log)).toBe(
     null,

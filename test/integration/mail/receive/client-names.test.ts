@@ -39,7 +39,7 @@ it.each([
   expect(await names.nameOf(client)).toBe(name);
 });
 
-it('are looked up again after five minutes', async () => {
+it('client names are looked up again after five minutes', async () => {
   const count = async (): Promise<number> => {
     await names.nameOf('192.0.2.7');
     return dns.asked.filter((one) => one === '7.2.0.192.in-addr.arpa PTR').length;

@@ -286,7 +286,7 @@ describe('an object store', () => {
 
   it.each<[string, readonly [number, string], RegExp]>([
     ['is full', [507, 'X'], /refuses s3:.*: it is full, or the quota is used up$/],
-    ['knows another time', [403, 'RequestTimeTooSkewed'], /: the clock of this machine is wrong/],
+    ['reports clock skew', [403, 'RequestTimeTooSkewed'], /: the clock of this machine is wrong/],
   ])('that %s keeps no partial backup', async (_, failure, message) => {
     const kept = names();
     const place = places.get('a bucket')!;

@@ -169,7 +169,7 @@ function member(id: string, facts: Partial<MemberInfo> = {}): MemberInfo {
 it.each<[string, MemberInfo[], string | null, string[]?]>([
   ['the first follower', [member('a', { leader: true }), member('c'), member('b')], 'b'],
   [
-    'one that the leader reaches',
+    'a member that the leader reaches',
     [member('c', { leader: true }), member('a', { connected: false }), member('b')],
     'b',
   ],
@@ -181,13 +181,13 @@ it.each<[string, MemberInfo[], string | null, string[]?]>([
   ],
   ['the leader, if it is alone', [member('a', { leader: true })], 'a'],
   [
-    'one that reaches the place',
+    'a member that reaches the target',
     [member('a'), member('b', { leader: true }), member('c')],
     'c',
     ['a'],
   ],
   ['the first, if none reaches it', [member('a'), member('b', { leader: true })], 'a', ['a', 'b']],
-  ['nobody without a leader', [member('a'), member('b')], null],
+  ['without a leader, no member', [member('a'), member('b')], null],
 ])('%s runs the backups', (_, members, expected, failing = []) => {
   const problems = new Map(failing.map((id) => [id, 'away']));
   expect(backupMember(members, problems)).toBe(expected);

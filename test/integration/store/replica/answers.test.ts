@@ -11,7 +11,7 @@ const READS = 200;
 let group: NodeGroup;
 afterEach(() => group.stop());
 
-it('at the leader and at a follower', async () => {
+it('leader and follower answer peer read requests without an extra event loop turn', async () => {
   /** Counted per node, excluding one turn for each tick and poll. */
   const turns = new Map<string, number>();
   group = await NodeGroup.start(3, ['-raft-election-timeout=1s'], (id) => {

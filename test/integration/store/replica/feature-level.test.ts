@@ -15,7 +15,7 @@ afterAll(() => group.stop());
 
 const levels = (): number[] => group.nodes.map(({ parts }) => parts.machine.level);
 
-it('rises once the last member is upgraded, and then locks out older versions', async () => {
+it('the feature level rises once the last member is upgraded, and then locks out older versions', async () => {
   for (const { id, client } of group.nodes) await client.set(id, 'new');
   for (const id of ['node-3', 'node-2', 'node-1']) {
     expect(levels()).toEqual([FEATURE_LEVEL, FEATURE_LEVEL, FEATURE_LEVEL]);

@@ -1,4 +1,4 @@
-// Which servers a domain has, asked of a real DNS server.
+// MX lookup against a real DNS server.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';

@@ -197,21 +197,21 @@ function sign(...names: string[]): void {
 describe('DANE', () => {
   const byKey = tlsa(3, 1, CHAINS.own.cert);
   const byAuthority = tlsa(2, 0, pem(authority.cert));
-  const NOT_IT = /its certificate does not match its TLSA records \(DANE\)/;
+  const TLSA_MISMATCH = /its certificate does not match its TLSA records \(DANE\)/;
 
   it.each<[string, readonly Tlsa[], keyof typeof CHAINS | null, RegExp]>([
     ['the key of its certificate', [byKey], 'own', /encrypted/],
     ['one of two certificates', [byAuthority, byKey], 'own', /encrypted/],
     ['the whole certificate', [[3, 0, 0, new X509Certificate(CHAINS.own.cert).raw]], 'own', /encr/],
-    ['the authority of its certificate', [byAuthority], 'valid', /encrypted/],
+    ['the CA of its certificate', [byAuthority], 'valid', /encrypted/],
     ['the root of a chain that is out of order', [byAuthority], 'reversed', /encrypted/],
     ['the root of a chain that repeats the leaf', [byAuthority], 'repeated', /encrypted/],
-    ['a root that the chain does not lead to', [byAuthority], 'incomplete', NOT_IT],
-    ['another key', [byKey], 'valid', NOT_IT],
-    ['the authority, which has certified another name', [byAuthority], 'other', NOT_IT],
-    ['an authority that has not certified it', [byAuthority], 'own', NOT_IT],
+    ['a root that the chain does not lead to', [byAuthority], 'incomplete', TLSA_MISMATCH],
+    ['another key', [byKey], 'valid', TLSA_MISMATCH],
+    ['the authority, which has certified another name', [byAuthority], 'other', TLSA_MISMATCH],
+    ['a CA that did not issue its certificate', [byAuthority], 'own', TLSA_MISMATCH],
     [
-      'a kind of record that is not for mail, so any will do',
+      'a record unusable for SMTP, so any certificate is accepted',
       [tlsa(1, 1, CHAINS.valid.cert)],
       'own',
       /enc/,
@@ -236,7 +236,7 @@ describe('DANE', () => {
     sign('x.test');
     expect(await send('valid')).toMatch(/encrypted/);
     sign('mx.x.test');
-    expect(await send('valid')).toMatch(NOT_IT);
+    expect(await send('valid')).toMatch(TLSA_MISMATCH);
     expect(await send('valid', "tls_rules: ['x.test:opportunistic']")).toMatch(/encrypted/);
     dns.zones.tlsa = { tlsa: [byKey] };
     expect(await send('valid')).toMatch(/encrypted/);
@@ -247,10 +247,10 @@ describe('DANE', () => {
     dns.zones['mx.other.test'] = { addresses: ['127.0.0.1'] };
     sign('x.test', 'mx.x.test', 'mx.other.test');
     dns.zones.tlsa = { tlsa: [byKey], isSigned: true };
-    expect(await send('other')).toMatch(NOT_IT);
+    expect(await send('other')).toMatch(TLSA_MISMATCH);
     dns.zones.targetTlsa = { tlsa: [byAuthority], isSigned: true };
     expect(await send('other')).toMatch(/encrypted/);
-    expect(await send('own')).toMatch(NOT_IT);
+    expect(await send('own')).toMatch(TLSA_MISMATCH);
   });
 
   it('defers mail if the lookup fails', async () => {

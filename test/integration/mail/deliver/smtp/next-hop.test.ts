@@ -242,12 +242,8 @@ describe('a delivery error', () => {
   });
 
   it.each([
-    ['another code than 354 to DATA', { DATA: '250 ok' }, /: DATA was answered with 250 ok$/],
-    [
-      'a reply too many',
-      { RCPT: '250 ok\r\n250 ok', DATA: '354 go', '.': '550 no' },
-      /with 250 ok$/,
-    ],
+    ['a DATA reply other than 354', { DATA: '250 ok' }, /: DATA was answered with 250 ok$/],
+    ['an extra reply', { RCPT: '250 ok\r\n250 ok', DATA: '354 go', '.': '550 no' }, /with 250 ok$/],
     ['a code that does not exist', { DATA: '354 go', '.': '999 what' }, /: 999 what$/],
     [
       'an acceptance before the data',
@@ -348,10 +344,10 @@ describe('a second server', () => {
   };
 
   it.each([
-    ['refuses the sender for now', { MAIL: '451 4.3.0 later' }],
-    ['refuses the recipient for now', { RCPT: '450 4.2.0 greylisted' }],
-    ['refuses the text for now', { '.': '451 4.7.1 later' }],
-    ['ends the connection before the text', { RCPT: 'close' }],
+    ['defers the sender', { MAIL: '451 4.3.0 later' }],
+    ['defers the recipient', { RCPT: '450 4.2.0 greylisted' }],
+    ['defers the message', { '.': '451 4.7.1 later' }],
+    ['disconnects before DATA', { RCPT: 'close' }],
   ])('gets the message if the first %s', async (_, answers) => {
     const { send, serverAt } = await sendTo([
       ['one', answers],
@@ -377,7 +373,7 @@ describe('a second server', () => {
 
   it.each([
     ['may have the message', { '.': 'close' }, /Connection closed unexpectedly$/],
-    ['refuses it for good', { MAIL: '550 5.7.1 no' }, /^550 5\.7\.1 no$/],
+    ['rejects the sender permanently', { MAIL: '550 5.7.1 no' }, /^550 5\.7\.1 no$/],
   ])('is not tried if the first %s', async (_, answers, reason) => {
     const { send } = await sendTo([
       ['one', answers],
@@ -438,8 +434,8 @@ describe('TLS', () => {
     (await nextHop({ ...hop, timeoutMs: 5_000 }).send(message('b@x.test'))).reply;
 
   it.each<[string, TlsRule, object, Hop, RegExp]>([
-    ['takes any certificate if it is opportunistic', 'opportunistic', {}, {}, /encrypted/],
-    ['checks it against the CA if it is required', 'required', {}, withCa(), /encrypted/],
+    ['accepts any certificate when opportunistic', 'opportunistic', {}, {}, /encrypted/],
+    ['verifies the certificate when required', 'required', {}, withCa(), /encrypted/],
     ['begins with the connection if it is implicit', 'implicit', IMPLICIT, withCa(), /encrypted/],
     ['is not used if the rule says so', 'none', {}, {}, /readable/],
     ['is enough for a login', 'opportunistic', LOGIN, { login: ANN }, /encrypted/],

@@ -77,7 +77,7 @@ it('joins without revealing the password, and the exchange cannot be replayed', 
   expect(member.group.asked).toEqual(asked);
 });
 
-it('is rejected if its request is tampered with', async () => {
+it('a join is rejected if its request is tampered with', async () => {
   const before = member.group.asked.length;
   changeRequest = (body) => body.replace('10.0.0.9', '10.0.0.66');
   await expect(seed().ask('POST', JOIN, NODE)).rejects.toThrow('401');
@@ -102,7 +102,7 @@ it('rejects a reply that is not authenticated by the password', async () => {
   }
 });
 
-it('with another password gets nothing', async () => {
+it('a node with the wrong password cannot join', async () => {
   const other = seed('wrong', new PasswordKeys());
   await expect(other.ask('POST', JOIN, NODE)).rejects.toThrow('401');
 });

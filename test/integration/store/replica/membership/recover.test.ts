@@ -98,7 +98,7 @@ it('needs a lost leader and the newest log, and resynchronizes a survivor that i
   await nodes.answers(1, 'GET key', 'removed from the cluster');
 });
 
-it('keeps a lost voter fenced after a restart, also for the writes of its replica', async () => {
+it('keeps a lost voter fenced after a restart, even for the writes of its replica', async () => {
   const nodes = await start(1, 2, ['-write-timeout=1s']);
   nodes.partition([1, 3]);
   await nodes.answers(2, 'RAFT.RECOVER node-2', 'goes on alone');
@@ -116,7 +116,7 @@ it('keeps a lost voter fenced after a restart, also for the writes of its replic
   await nodes.answers(1, 'SET key new', 'OK');
 });
 
-it('keeps two separately promoted replicas apart, also after a restart', async () => {
+it('keeps two separately promoted replicas apart, even after a restart', async () => {
   const nodes = await start(1, 2);
   await nodes.group.end('node-1');
   const recoverBoth = () => Promise.all([2, 3].map((n) => nodes.ask(n, `RAFT.RECOVER node-${n}`)));

@@ -171,8 +171,8 @@ describe('a member that is behind', () => {
   });
 
   it.each([
-    ['there is none', false],
-    ['it has all of the last one', true],
+    ['no snapshot exists', false],
+    ['the member is past the last snapshot', true],
   ])('gets a new snapshot if the log on disk is damaged and %s', async (_, saves) => {
     const { nodes, late, others, heal } = await fallBehind(NEVER, saves);
     for (const { parts } of others) {

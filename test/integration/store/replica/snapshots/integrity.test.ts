@@ -94,7 +94,7 @@ describe('members with equal data', () => {
 
 describe('a diverged member', () => {
   it.each(['follower', 'leader'])(
-    'as %s is found, refuses clients, and gets the right data',
+    'is detected as %s, refuses clients, and resynchronizes',
     async (role) => {
       const nodes = await start(3);
       const leader = await leaderOf(nodes);

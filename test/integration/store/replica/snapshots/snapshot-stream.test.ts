@@ -179,7 +179,7 @@ describe('a stream', () => {
 
   it('that breaks when the node stops leaves nothing behind', async () => {
     const to = receiving();
-    const link = new HandLink('a');
+    const link = new RecordingLink('a');
     await feed(to, link, encodeBegin(BEGIN), encodeChunk(0, TEN));
     to.receiver.onClose(link);
     await to.receiver.close();
@@ -198,7 +198,7 @@ describe('a stream', () => {
 });
 
 /** A link without a connection, which keeps the frames sent to it. */
-class HandLink implements AcceptedLink {
+class RecordingLink implements AcceptedLink {
   readonly hello: Hello;
   readonly sent: Buffer[] = [];
   closed = false;
@@ -234,7 +234,11 @@ class HandLink implements AcceptedLink {
 const BEGIN: SnapshotBegin = { term: 3, meta: META, bytes: 30, checksum: '00112233445566ff' };
 
 /** Sends frames and waits for the answer to each. */
-async function feed(to: Receiving, by: HandLink, ...frames: (Buffer | Buffer[])[]): Promise<void> {
+async function feed(
+  to: Receiving,
+  by: RecordingLink,
+  ...frames: (Buffer | Buffer[])[]
+): Promise<void> {
   for (const frame of frames.map((each) => (Array.isArray(each) ? Buffer.concat(each) : each))) {
     const before = by.sent.length;
     to.receiver.onFrame(by, frame[4]!, frame.subarray(BODY_AT));
@@ -270,7 +274,7 @@ describe('a receiver refuses', () => {
   ];
   it.each(bad)('%s', async (_, frames, told) => {
     const to = receiving();
-    const by = new HandLink('a');
+    const by = new RecordingLink('a');
     await feed(to, by, ...frames);
     expect(to.failures.join()).toMatch(told);
     expect(by.closed).toBe(true);
@@ -283,15 +287,15 @@ describe('a receiver refuses', () => {
 
   it("a second sender's stream during a transfer, unless its term is newer", async () => {
     const to = receiving();
-    const first = new HandLink('a');
+    const first = new RecordingLink('a');
     await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
-    const rival = new HandLink('c');
+    const rival = new RecordingLink('c');
     await feed(to, rival, encodeBegin(BEGIN));
     const told = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_AT));
     expect([told, rival.closed]).toEqual(['a snapshot of a is on its way', true]);
     await feed(to, first, encodeChunk(10, TEN));
     expect(first.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(20);
-    const leader = new HandLink('c');
+    const leader = new RecordingLink('c');
     await feed(to, leader, encodeBegin({ ...BEGIN, term: 4 }));
     expect(leader.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(0);
     expect(first.closed).toBe(true);
@@ -307,19 +311,19 @@ describe('a receiver refuses', () => {
     ];
     const to = receiving();
     for (const [from, begin] of others) {
-      const first = new HandLink('a');
+      const first = new RecordingLink('a');
       await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
       to.receiver.onClose(first);
-      const second = new HandLink(from);
+      const second = new RecordingLink(from);
       await feed(to, second, encodeBegin(begin));
       expect(second.sent.at(-1)!.readDoubleLE(BODY_AT), JSON.stringify(begin)).toBe(0);
       await feed(to, second, encodeEnd());
       await eventually('nothing is left', () => temporaries().length === 0);
     }
-    const first = new HandLink('a');
+    const first = new RecordingLink('a');
     await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
     to.receiver.onClose(first);
-    const again = new HandLink('a');
+    const again = new RecordingLink('a');
     await feed(to, again, encodeBegin({ ...BEGIN, term: 9 }));
     expect(again.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(10);
     expect(temporaries()).toHaveLength(1);

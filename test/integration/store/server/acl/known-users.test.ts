@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { until } from '../../../../harness/waiting.js';
 import { makeServer } from '../test-server.js';
 
-it('is ignored if a single bit is flipped', async () => {
+it('the cached users file is ignored if a single bit is flipped', async () => {
   const directory = temporaryDirectory();
   const path = join(directory, 'users');
   const { server } = makeServer();

@@ -42,7 +42,7 @@ async function blocks(...lines: string[]): Promise<RawClient> {
 }
 
 /** Samples the number of blocking keys each turn until it is `count`. Counts the values seen. */
-async function keysOnTheWayTo(count: number): Promise<number> {
+async function countStepsUntilKeyCount(count: number): Promise<number> {
   const seen = new Set<number>();
   for (; it.server.waits.keys !== count; await new Promise(setImmediate)) {
     seen.add(it.server.waits.keys);
@@ -187,13 +187,13 @@ test('a half-closed client does not block', async () => {
 test('blocking and unblocking on many keys is spread over several event loop turns', async () => {
   const names = Array.from({ length: 5000 }, (_, i) => `k${i}`);
   const greedy = client().lines(`BLPOP ${names.join(' ')} 0`);
-  expect(await keysOnTheWayTo(5000)).toBeGreaterThan(4);
+  expect(await countStepsUntilKeyCount(5000)).toBeGreaterThan(4);
   await client().lines('RPUSH k4999 a').expect(':1\r\n');
   await greedy.expect(pair('k4999', 'a'));
   greedy.lines(`BLPOP ${names.join(' ')} 0`);
-  await keysOnTheWayTo(5000);
+  await countStepsUntilKeyCount(5000);
   greedy.destroy();
-  expect(await keysOnTheWayTo(0)).toBeGreaterThan(4);
+  expect(await countStepsUntilKeyCount(0)).toBeGreaterThan(4);
 });
 
 test('a command does not block in a transaction or script', async () => {
