@@ -102,7 +102,7 @@ async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
     const found = await findRedisFiles(disk, directory, directives);
     if (found !== null) return found;
   }
-  throw noBackup(conf, `names files that are neither beside it nor in ${place}`);
+  throw noBackup(conf, `names data files that are in neither its own directory nor ${place}`);
 }
 
 function noBackup(path: string, why: string): OperationalError {

@@ -55,7 +55,7 @@ export async function findForeignData(
   const log = isLog ? await foreignLog(disk, aof) : null;
   if (isLog && log === null) return null;
   if (!used) return findRedisFiles(disk, directory, given);
-  return log === null ? null : { ...log, why: 'it took the place of the log' };
+  return log === null ? null : { ...log, why: 'it replaced the Helios log' };
 }
 
 /**
@@ -133,7 +133,7 @@ export class Adoption {
   async #checkSnapshot({ index }: SnapshotPosition): Promise<void> {
     const { aux } = await readAux(this.#options.disk, this.sink.path);
     if (aux.get('helios-index') === String(index)) return;
-    throw new OperationalError('E_RDB', `${this.sink.path} was made for another log entry.`);
+    throw new OperationalError('E_RDB', `${this.sink.path} has an unexpected log index.`);
   }
 
   async #writeSegments(records: readonly LoggedRecord[]): Promise<SegmentState[]> {

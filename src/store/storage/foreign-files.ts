@@ -95,7 +95,7 @@ function otherRdbFile(directory: string, names: readonly string[]): Found | null
   throw new OperationalError(
     'E_FOREIGN_DATA',
     `${directory} has several RDB files (${others.slice(0, 3).join(', ')}), and none is dump.rdb. ` +
-      'Give the right one that name, or put the redis.conf with its dbfilename there.',
+      'Rename the right file to dump.rdb, or put the redis.conf with its dbfilename there.',
   );
 }
 

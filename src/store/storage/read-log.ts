@@ -81,7 +81,7 @@ async function snapshotAt(disk: Disk, path: string): Promise<SnapshotFile> {
   const index = Number(aux.get('helios-index'));
   const term = Number(aux.get('helios-term'));
   if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || index < 0 || term < 0) {
-    throw new OperationalError('E_RDB', `${path} does not contain the log entry it was made for.`);
+    throw new OperationalError('E_RDB', `${path} has no valid log index and term.`);
   }
   return { index, term, path, bytes };
 }

@@ -21,7 +21,7 @@ export async function refuseUnfinishedRestore(disk: Disk, dataDirectory: string)
   if (!(await disk.exists(`${dataDirectory}/${NAME}`))) return;
   throw new OperationalError(
     'E_RESTORE',
-    `a backup was being restored to ${dataDirectory}, and that was interrupted. Delete the ` +
+    `a restore to ${dataDirectory} was interrupted. Delete the ` +
       'directory and run helios-cli restore again.',
   );
 }

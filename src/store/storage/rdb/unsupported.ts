@@ -86,7 +86,7 @@ export class Unsupported {
     throw new OperationalError(
       'E_UNSUPPORTED',
       `${path} contains data that Helios does not support: ${this.#named.join('; ')}${rest}. Change or ` +
-        'delete that with the server that wrote it, and take a new copy.',
+        'delete this data on the source server, and take a new copy.',
     );
   }
 }
