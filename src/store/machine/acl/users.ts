@@ -1,5 +1,5 @@
-// The users as of this place in the log. A write names its user by number, which no later user
-// gets: so a write of a user who was deleted is not taken for one of a new user with the same name.
+// The replicated ACL users. A write identifies its user by a number that is never reused, so a
+// deleted user's write cannot run as a new user with the same name.
 
 import {
   BASE_LEVEL,
@@ -15,21 +15,18 @@ import { HAS_SPACE } from './selector.js';
 import { type RulesDump, UserRules } from './user-rules.js';
 
 const DEFAULT = 0;
-/** For what the nodes write themselves. It is no user, so nobody can take its permissions away. */
+/** The user number of internal writes, which no ACL rule can restrict. */
 export const NODE = 1;
 const FIRST_NUMBER = 2;
 
-/** Bounds what checking a command and changing a user take. */
+/** Bounds the cost of checking a command and of changing a user. */
 const RULES_BYTES_MAX = 16 * 1024;
-/** Of the rules of all users: they are one value in a snapshot. */
+/** Limits the rules of all users together, because a snapshot stores them as one value. */
 const ALL_BYTES_MAX = 16 * 1024 * 1024;
 /** Each user has at least one selector, which takes kilobytes of memory however short its text is. */
 const SELECTORS_MAX = 10_000;
 
-/**
- * As the first rule: the others have no effect if the user's password was ever set. Redis ignores
- * an empty rule.
- */
+/** As the first rule, skips the SETUSER if a password was ever set. Redis ignores empty rules. */
 export const UNLESS_PASSWORD_SET = '';
 
 /**
@@ -63,7 +60,7 @@ export interface UsersDump {
   readonly users: readonly UserDump[];
 }
 
-/** Connections refer to it, and see each change. */
+/** Updated in place, so that connections see each change. */
 export class User {
   readonly number: number;
   readonly name: string;
@@ -76,7 +73,7 @@ export class User {
   #legacyPermissions: Permissions | null = null;
   deleted = false;
   readonly endedLogins = new EndedLogins();
-  /** Of the rules as a text. */
+  /** The length of the name and of the rules as text. */
   bytes = 0;
 
   constructor(number: number, name: string, rules: UserRules, passwordSince: number) {
@@ -119,12 +116,9 @@ export class Users implements UsersHost {
   readonly #listeners: (() => void)[] = [];
   readonly #byNumber = new Map<number, User>();
   readonly #byName = new Map<string, User>();
-  /**
-   * As whom the node itself connects: may do everything, and nobody can change that. The name is
-   * that of Redis; programs split the lines of CLIENT LIST at spaces.
-   */
+  /** The unrestricted internal user. Its name, as in Redis, has no space to break CLIENT LIST. */
   readonly node: User;
-  /** Makes the writes of users that were deleted. */
+  /** Stands in for a deleted user whose writes are still in the log. */
   readonly #nobody: User;
   #next = FIRST_NUMBER;
   #bytes = 0;
@@ -142,7 +136,7 @@ export class Users implements UsersHost {
     this.#add(new User(DEFAULT, 'default', rules, 0));
   }
 
-  /** `run` is called after each change, also by a snapshot. It must not change the state. */
+  /** Calls `run` after each change or snapshot load. It must not change the state. */
   onChange(run: () => void): void {
     this.#listeners.push(run);
   }
@@ -155,19 +149,17 @@ export class Users implements UsersHost {
     return this.#byName.get(name);
   }
 
-  /** Who has made the writes of a run; null: the node. */
+  /** The user who sent a run of writes; null for internal writes. */
   authorOf({ user }: WriteRun): User | null {
     return user === NODE ? null : (this.#byNumber.get(user) ?? this.#nobody);
   }
 
-  /** In the order of their names. */
+  /** Sorted by name. */
   get all(): readonly User[] {
     return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /**
-   * ACL SETUSER, with passwords as hashes. Applies all rules or none. `now`: replicated time, ms.
-   */
+  /** Applies ACL SETUSER atomically. Passwords are hashed; `now` is replicated time in ms. */
   set(name: string, args: readonly string[], now: number): Reply {
     if (HAS_SPACE.test(name)) return BAD_NAME;
     const user = this.#byName.get(name);
@@ -242,7 +234,7 @@ export class Users implements UsersHost {
     return { next: this.#next, users };
   }
 
-  /** Users that stay keep their objects, to which connections refer. */
+  /** Reuses the objects of existing users, because connections refer to them. */
   load({ next, users }: UsersDump): void {
     const before = new Map(this.#byNumber);
     this.#byNumber.clear();
@@ -288,7 +280,7 @@ export class Users implements UsersHost {
   }
 }
 
-/** A selector in brackets may come in several arguments. Returns an error text if it has no end. */
+/** Joins selectors that span several arguments. Returns an error message if one is unclosed. */
 function joinBrackets(args: readonly string[]): readonly string[] | string {
   const joined: string[] = [];
   let open: string[] = [];
