@@ -7,9 +7,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int32 } from '../arguments.js';
 import { asRequest } from '../effects.js';
 import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, SYNTAX } from '../errors.js';
-import { type Command, type CommandContext, rowsOf } from '../spec.js';
-
-type Args = readonly string[];
+import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 
 const INVALID_FIRST = new ErrorReply('ERR invalid first DB index');
 const INVALID_SECOND = new ErrorReply('ERR invalid second DB index');
