@@ -3,7 +3,7 @@
 import type { Mutant } from './mutant.js';
 
 export const FEATURE_MUTANTS: readonly Mutant[] = [
-  // Clients that wait for elements.
+  // Blocked clients.
   {
     name: 'busy-waiters-miss-changes',
     file: 'store/server/blocking/blocked-clients.ts',

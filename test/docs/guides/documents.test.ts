@@ -6,15 +6,15 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasPrograms } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, FAULT, whyNoBox } from '../manual/box.js';
+import { Box, FAULT, sandboxUnavailableReason } from '../manual/box.js';
 import { CONTAINERS } from './elemta.js';
-import { type Tried, titleOf } from './line.js';
+import { type CommandCheck, titleOf } from './line.js';
 import { SCENES } from './scenes.js';
 
 const PROGRAMS = ['redis-cli', 'curl', 'jq', 'haproxy', 'nginx'];
-const reason = hasPrograms(...PROGRAMS) ? whyNoBox() : 'a program is missing';
+const reason = hasPrograms(...PROGRAMS) ? sandboxUnavailableReason() : 'a program is missing';
 
-async function check(line: Tried, box: Box): Promise<void> {
+async function check(line: CommandCheck, box: Box): Promise<void> {
   if (line.log !== undefined) {
     await box.run(`${line.command} >${line.log} 2>&1 &`);
     await box.until(`cat ${line.log}`, line.prints ?? /./);

@@ -3,10 +3,10 @@
 import type { Result } from '../../tools/ci/results.js';
 
 /** The only reasons for which a line may not apply. */
-export type LeftOut = "Docker Hub's images" | '.NET';
+export type ExclusionReason = "Docker Hub's images" | '.NET';
 
 /** A command that documents.test.ts runs. */
-export interface Tried {
+export interface CommandCheck {
   /** What the document says, if it does not contain the command itself. */
   readonly fact?: string;
   readonly command: string;
@@ -19,7 +19,7 @@ export interface Tried {
 }
 
 /** A claim that other tests prove. It holds only if they passed in the same run. */
-interface Tested {
+interface TestedClaim {
   readonly fact: string;
   /** Paths relative to test/. */
   readonly tests: readonly string[];
@@ -28,9 +28,9 @@ interface Tested {
 }
 
 export type Line =
-  | Tried
-  | Tested
-  | { readonly fact: string; readonly leftOut: LeftOut }
+  | CommandCheck
+  | TestedClaim
+  | { readonly fact: string; readonly leftOut: ExclusionReason }
   | { readonly fact: string; readonly notMet: string }
   // A figure that Helios reaches, with the value from docs/reference/performance.md.
   | { readonly fact: string; readonly measured: string }

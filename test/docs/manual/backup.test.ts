@@ -11,13 +11,13 @@ import { hasPrograms } from '../../harness/programs.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { Box, FAULT, whyNoBox } from './box.js';
+import { Box, FAULT, sandboxUnavailableReason } from './box.js';
 
 const WEED = process.env.HELIOS_TEST_WEED;
-const PLACE = WEED === undefined ? 'backups' : 's3://bucket/some/backups';
-const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
+const BACKUP_TARGET = WEED === undefined ? 'backups' : 's3://bucket/some/backups';
+const reason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 /** The copy commands are covered by test/e2e/backup.test.ts, under write load. */
-const OF_A_COPY = /^cp /;
+const COPY_COMMAND = /^cp /;
 
 let directory: string;
 let box: Box;
@@ -27,7 +27,7 @@ function command(start: string): string {
   const found = commandsOf('docs/operate/backup.md').find((each) =>
     each.startsWith(`bin/${start}`),
   );
-  return found!.replace(/(?<=--(?:from|to) )backups\b/, PLACE);
+  return found!.replace(/(?<=--(?:from|to) )backups\b/, BACKUP_TARGET);
 }
 
 async function run(line: string): Promise<string> {
@@ -123,5 +123,5 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the backup guide', () => {
 it('every command of the page is run', () => {
   const known = /^bin.helios-(?:atlasd|cli (?:backup|log|restore|-p \d+ addpeer)) /;
   const others = commandsOf('docs/operate/backup.md').filter((each) => !known.test(each));
-  expect(others.filter((each) => !OF_A_COPY.test(each))).toEqual([]);
+  expect(others.filter((each) => !COPY_COMMAND.test(each))).toEqual([]);
 });

@@ -16,7 +16,7 @@ export const FAULT =
   /^(?:\(error\) )?(?:ERR|NOAUTH|WRONG\w+|CLUSTERDOWN|MISCONF|UNKNOWN) |"error":/m;
 
 /** The reason why this machine cannot create a sandbox, or null if it can. */
-export function whyNoBox(): string | null {
+export function sandboxUnavailableReason(): string | null {
   const { status, stderr, error } = spawnSync('unshare', [...UNSHARE, 'sh', '-c', LOOPBACK]);
   if (status === 0) return null;
   return `needs root or user namespaces, and ip: ${error?.message ?? stderr.toString().trim()}`;

@@ -9,7 +9,7 @@ import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, FAULT, whyNoBox } from './box.js';
+import { Box, FAULT, sandboxUnavailableReason } from './box.js';
 
 /** Pages that use the cluster from the README's `npm start`. */
 const WITH_CLUSTER = [
@@ -48,7 +48,7 @@ const OTHER_TESTS: Readonly<Record<string, string>> = {
 };
 
 /** Commands that no test of the manual runs here, and why. */
-const LEFT_OUT: Readonly<Record<string, string>> = {
+const EXCLUDED_COMMANDS: Readonly<Record<string, string>> = {
   'npm ci': 'needs the registry: test/docs/manual/installation.test.ts',
   'npm test': 'would run itself',
   'docker compose up --build':
@@ -56,7 +56,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 };
 
 /** Long-running commands, and the output that shows they work. */
-const ENDLESS: Readonly<Record<string, RegExp>> = {
+const LONG_RUNNING: Readonly<Record<string, RegExp>> = {
   'npm start': /^Dashboard: http/m,
   'bin/helios-atlasd -tls': /Ready to accept connections/,
   'bin/helios-atlasd -grpc': /Ready to accept connections/,
@@ -68,10 +68,10 @@ const ENDLESS: Readonly<Record<string, RegExp>> = {
 };
 
 /** Commands that trigger the expected output of a long-running command. */
-const CAUSES: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'redis-cli BGSAVE' };
+const TRIGGERS: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'redis-cli BGSAVE' };
 
 /** Long-running commands that stay up because later commands need them. */
-const NEEDED = /^npm start|^bin.helios-atlasd /;
+const KEEP_RUNNING = /^npm start|^bin.helios-atlasd /;
 
 const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes('=node-3 '))!;
 
@@ -79,7 +79,7 @@ const ALL_READY =
   'for port in 6379 6380 6381; do until redis-cli -p $port RAFT.READY | grep -q OK; do sleep 0.1; done; done';
 
 /** Setup steps that create the situation in which a command is used. */
-const BEFORE: Readonly<Record<string, readonly string[]>> = {
+const SETUP_STEPS: Readonly<Record<string, readonly string[]>> = {
   'bin/helios-cli import --from redis://127.0.0.1:6390 --cut-over': [
     "redis-server --port 6390 --save '' --daemonize yes",
     'until redis-cli -p 6390 SET mykey moved; do sleep 0.1; done',
@@ -116,14 +116,16 @@ const OUTPUT: Readonly<Record<string, RegExp>> = {
 
 /** The postconf commands are skipped if Postfix is not installed. */
 const HAS_POSTFIX = hasPrograms('postconf');
-const reason = hasPrograms('redis-cli', 'curl', 'openssl') ? whyNoBox() : 'a program is missing';
+const reason = hasPrograms('redis-cli', 'curl', 'openssl')
+  ? sandboxUnavailableReason()
+  : 'a program is missing';
 let directory: string;
 let installed: string;
 let box: Box;
 
 /** Runs a command, and fails if it does. */
 async function run(command: string): Promise<void> {
-  for (const before of BEFORE[command] ?? []) await box.run(before);
+  for (const before of SETUP_STEPS[command] ?? []) await box.run(before);
   const { status, output } = await box.run(command);
   expect(status, `${command}\n${output}`).toBe(0);
   expect(output, command).not.toMatch(FAULT);
@@ -144,17 +146,18 @@ async function runPages(pages: readonly string[]): Promise<string> {
   const commands = pages
     .flatMap(commandsOf)
     .filter(
-      (each) => LEFT_OUT[each] === undefined && (HAS_POSTFIX || !each.startsWith('postconf ')),
+      (each) =>
+        EXCLUDED_COMMANDS[each] === undefined && (HAS_POSTFIX || !each.startsWith('postconf ')),
     );
   const starting: string[] = [];
   for (const command of commands) {
     if (command.endsWith('&')) starting.push(command);
     else await ready(starting.splice(0));
     const [, pattern] =
-      Object.entries(ENDLESS).find(([start]) => `${command} `.startsWith(start)) ?? [];
+      Object.entries(LONG_RUNNING).find(([start]) => `${command} `.startsWith(start)) ?? [];
     if (pattern === undefined) await run(command);
-    else printed += await box.start(command, pattern, CAUSES[command]);
-    if (pattern !== undefined && !NEEDED.test(command)) await box.end();
+    else printed += await box.start(command, pattern, TRIGGERS[command]);
+    if (pattern !== undefined && !KEEP_RUNNING.test(command)) await box.end();
   }
   return printed;
 }
@@ -201,7 +204,7 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
 it('every command in the manual is either run or explicitly excluded', () => {
   const known = [...WITH_CLUSTER, ...ALONE.flat(), GRPC_PAGE, ...Object.keys(OTHER_TESTS)];
   expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
-  expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(LEFT_OUT)));
+  expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(EXCLUDED_COMMANDS)));
 });
 
 it('commands contain no comments, which zsh would treat as arguments', () => {

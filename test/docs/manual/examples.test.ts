@@ -8,11 +8,12 @@ import { REPOSITORY } from '../../harness/repository.js';
 
 const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md'];
 /** Matches a link to an example and the code block that follows it. */
-const SHOWN = /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;
+const EXAMPLE_BLOCK =
+  /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;
 
 it.each(PAGES)('%s shows its example', async (page) => {
   const shown = new Set<string>();
-  const text = readPage(page).replace(SHOWN, (_, before: string, file: string) => {
+  const text = readPage(page).replace(EXAMPLE_BLOCK, (_, before: string, file: string) => {
     shown.add(file);
     // Omit the header comment, which is meant for readers of the standalone file.
     return before + readFileSync(join(REPOSITORY, file), 'utf8').replace(/^(?:\/\/.*\n)+\n/, '');

@@ -9,10 +9,11 @@ import { commandsOf } from '../../harness/manual.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, whyNoBox } from './box.js';
+import { Box, sandboxUnavailableReason } from './box.js';
 
 const MS_MAX = 600_000;
-const reason = process.env.HELIOS_TEST_MANUAL === 'all' ? whyNoBox() : 'takes minutes';
+const reason =
+  process.env.HELIOS_TEST_MANUAL === 'all' ? sandboxUnavailableReason() : 'takes minutes';
 const [ci, start] = commandsOf('README.md');
 const [pack, install, cluster] = commandsOf('docs/start/installation.md');
 

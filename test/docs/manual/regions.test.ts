@@ -7,7 +7,7 @@ import { commandsOf } from '../../harness/manual.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, whyNoBox } from './box.js';
+import { Box, sandboxUnavailableReason } from './box.js';
 
 type Condition = readonly [command: string, output: RegExp];
 
@@ -46,7 +46,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   },
 };
 
-const canRun = hasPrograms('redis-cli', 'openssl') && whyNoBox() === null;
+const canRun = hasPrograms('redis-cli', 'openssl') && sandboxUnavailableReason() === null;
 
 it.skipIf(!canRun)(
   'both layouts fail over with the commands of the page',

@@ -12,9 +12,9 @@ import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, whyNoBox } from './box.js';
+import { Box, sandboxUnavailableReason } from './box.js';
 
-const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
+const reason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 

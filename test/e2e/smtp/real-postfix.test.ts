@@ -8,7 +8,7 @@ import { commandsOf } from '../../harness/manual.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { type PolicyProcess, startPolicy } from '../../tools/postfix/policy-process.js';
-import { Postfix, whyNoPostfix } from '../../tools/postfix/postfix.js';
+import { Postfix, postfixUnavailableReason } from '../../tools/postfix/postfix.js';
 import { SmtpClient } from './client.js';
 import { inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 
@@ -20,7 +20,7 @@ it('the systemd unit may write to the directory of the documented socket', () =>
   expect(unit).toContain(`ReadWritePaths=-${dirname(socket)}\n`);
 });
 
-describe.skipIf(whyNoPostfix() !== null)('Postfix with helios-policy', () => {
+describe.skipIf(postfixUnavailableReason() !== null)('Postfix with helios-policy', () => {
   let store: Daemon;
   let policy: PolicyProcess;
   let postfix: Postfix;

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type Offer, offer } from './offer.js';
+import { type ApiEntry, offer } from './offer.js';
 
 interface Declaration {
   readonly text: string;
@@ -11,7 +11,7 @@ interface Declaration {
 }
 
 /** `entry` is the name of the library, and `file` its declarations. */
-export function exportOffers(entry: string, file: string): Offer[] {
+export function exportEntries(entry: string, file: string): ApiEntry[] {
   const names = [...statementsOf(file)].flatMap((text) => {
     const [, list = ''] = /^export (?:type )?\{([^}]*)\} from/.exec(text) ?? [];
     return namesIn(list);
@@ -25,7 +25,7 @@ export function exportOffers(entry: string, file: string): Offer[] {
   });
 }
 
-function memberOffer(owner: string, text: string): Offer {
+function memberOffer(owner: string, text: string): ApiEntry {
   const [, name = '', rest = ''] = /^((?:readonly |get |static )*[\w$]+\??|[([])(.*)$/.exec(text)!;
   const plain = name.replace(/^(?:readonly |get )+/, '');
   return offer(`${owner}.${plain.replace('?', '')}`, {

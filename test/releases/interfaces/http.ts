@@ -1,7 +1,7 @@
 // Lists the request and response fields of each HTTP route, by sending a sequence of requests.
 
 import { fieldsOf } from './json.js';
-import { type Offer, offer } from './offer.js';
+import { type ApiEntry, offer } from './offer.js';
 
 /** `METHOD /path/{name}`, and the fields of the request, those in the path included. */
 export type Request = readonly [route: string, fields?: Readonly<Record<string, unknown>>];
@@ -15,11 +15,11 @@ export interface Port {
 }
 
 /** Rejected requests produce no entry. `last` is the previous response. */
-export async function routeOffers(
+export async function routeEntries(
   at: Port,
   requests: readonly (Request | ((last: unknown) => Request))[],
-): Promise<Offer[]> {
-  const offers: Offer[] = [];
+): Promise<ApiEntry[]> {
+  const offers: ApiEntry[] = [];
   let last: unknown = null;
   for (const each of requests) {
     const [route, fields = {}] = typeof each === 'function' ? each(last) : each;
@@ -75,7 +75,7 @@ export interface OpenApi {
 }
 
 /** The routes of an OpenAPI document, with their accepted and required fields. */
-export function documentOffers(program: string, { paths }: OpenApi): Offer[] {
+export function openApiEntries(program: string, { paths }: OpenApi): ApiEntry[] {
   return Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, { parameters = [], requestBody }]) => {
       const body = requestBody?.content['application/json']?.schema;
@@ -93,7 +93,7 @@ export function documentOffers(program: string, { paths }: OpenApi): Offer[] {
 }
 
 /** Metrics in the text format of Prometheus, except those of the runtime: name, type and labels. */
-export function metricOffers(program: string, text: string): Offer[] {
+export function metricEntries(program: string, text: string): ApiEntry[] {
   return [...text.matchAll(/^# TYPE (?!nodejs_)(\w+) (\w+)$/gm)].map(([, name = '', type = '']) => {
     const samples = [...text.matchAll(new RegExp(`^${name}(?:_\\w+)?(?:\\{(.*)\\})? `, 'gm'))];
     const labels = samples.flatMap(([, list = '']) =>

@@ -7,21 +7,21 @@ import type { Program, Rows } from '../../../src/config/setting.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { followEvents } from '../../harness/http-api.js';
 import { eventually } from '../../harness/waiting.js';
-import { type Cli, cliOffers } from './cli.js';
-import { exportOffers } from './exports.js';
+import { type Cli, cliEntries } from './cli.js';
+import { exportEntries } from './exports.js';
 import {
-  documentOffers,
-  metricOffers,
+  metricEntries,
   type OpenApi,
+  openApiEntries,
   type Port,
   type Request,
-  routeOffers,
+  routeEntries,
 } from './http.js';
 import { fieldsOf } from './json.js';
-import { type Offer, offer, textOf } from './offer.js';
-import { redisOffers } from './redis.js';
+import { type ApiEntry, offer, textOf } from './offer.js';
+import { redisEntries } from './redis.js';
 import { openScene, type Scene, TOKEN } from './scene.js';
-import { settingOffers } from './settings.js';
+import { settingEntries } from './settings.js';
 
 /** Each program, the export with its settings, and its file in each layout, newest first. */
 const TABLES = [
@@ -48,15 +48,15 @@ export async function linesOf(root: string): Promise<string[]> {
   return offers.map(textOf).sort();
 }
 
-async function tableOffers(root: string): Promise<Offer[]> {
+async function tableOffers(root: string): Promise<ApiEntry[]> {
   const has = (file: string): boolean => existsSync(join(root, 'dist', file));
   const settings = TABLES.map(async ([program, name, ...files]) => {
     const file = files.find(has);
     if (file === undefined) return [];
     const tables = (await load(root, file)) as Readonly<Record<string, Program<Rows>>>;
-    return settingOffers(program, tables[name]!);
+    return settingEntries(program, tables[name]!);
   });
-  const exports = librariesOf(root).flatMap(([name, file]) => exportOffers(name, file));
+  const exports = librariesOf(root).flatMap(([name, file]) => exportEntries(name, file));
   return [...(await Promise.all(settings)).flat(), ...exports];
 }
 
@@ -64,20 +64,20 @@ async function load(root: string, file: string): Promise<unknown> {
   return await import(pathToFileURL(join(root, 'dist', file)).href);
 }
 
-async function sceneOffers(root: string): Promise<Offer[]> {
+async function sceneOffers(root: string): Promise<ApiEntry[]> {
   const scene = await openScene(root);
   try {
     const { client, gatewayPort, metricsPort, node, proxy } = scene;
     const at = (program: string, port: number, token = ''): Port => ({ program, port, token });
     const gateway = gatewayPort === 0 ? [] : await gatewayOffers(scene);
-    const cli = await cliOffers(await cliOf(root, scene), jsonVerbs(scene));
+    const cli = await cliEntries(await cliOf(root, scene), jsonVerbs(scene));
     return [
       ...gateway,
       ...cli,
-      ...(await redisOffers(client)),
-      ...(await portOffers(at('atlasd-metrics', metricsPort), METRICS_ROUTES)),
-      ...(proxy === null ? [] : await portOffers(at('proxy', proxy.httpPort), METRICS_ROUTES)),
-      ...(await portOffers(at('smtp', node.httpPort, TOKEN), mailRoutes(scene))),
+      ...(await redisEntries(client)),
+      ...(await portEntries(at('atlasd-metrics', metricsPort), METRICS_ROUTES)),
+      ...(proxy === null ? [] : await portEntries(at('proxy', proxy.httpPort), METRICS_ROUTES)),
+      ...(await portEntries(at('smtp', node.httpPort, TOKEN), mailRoutes(scene))),
     ];
   } finally {
     await scene.close();
@@ -89,10 +89,10 @@ const METRICS_ROUTES: readonly Request[] = ['healthz', 'livez', 'readyz', 'nodes
 ]);
 
 /** The routes of a port that also has metrics. */
-async function portOffers(at: Port, requests: readonly Request[]): Promise<Offer[]> {
-  const routes = await routeOffers(at, requests);
+async function portEntries(at: Port, requests: readonly Request[]): Promise<ApiEntry[]> {
+  const routes = await routeEntries(at, requests);
   const answer = await fetch(`http://127.0.0.1:${at.port}/metrics`);
-  return [...routes, ...metricOffers(at.program, await answer.text())];
+  return [...routes, ...metricEntries(at.program, await answer.text())];
 }
 
 function mailRoutes({ messages: [id, other] }: Scene): Request[] {
@@ -119,7 +119,7 @@ function mailRoutes({ messages: [id, other] }: Scene): Request[] {
   ];
 }
 
-async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Offer[]> {
+async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<ApiEntry[]> {
   const at = { program: 'gateway', port, token: '' };
   const id = cluster.daemons[1]!.id;
   const address = `127.0.0.1:${cluster.daemons[1]!.raftPort}`;
@@ -130,7 +130,7 @@ async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Off
     const { job_id, id: own, lease_id } = jobOf(last);
     return { job_id: job_id ?? own, lease_id };
   };
-  const answers = await routeOffers(at, [
+  const answers = await routeEntries(at, [
     ['POST /api/v1/auth/register', { ...ann, role: 'admin' }],
     ['POST /api/v1/auth/login', ann],
     ['GET /api/v1/auth/challenge'],
@@ -193,15 +193,15 @@ async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Off
   ]);
   const document = (await (await fetch(`http://127.0.0.1:${port}/openapi.json`)).json()) as OpenApi;
   const given = new Map(answers.map((each) => [each.name, each.facts.get('answers')]));
-  const routes = documentOffers('gateway', document).map(({ name, facts }) => {
+  const routes = openApiEntries('gateway', document).map(({ name, facts }) => {
     const fields = given.get(name);
     return { name, facts: fields === undefined ? facts : new Map([...facts, ['answers', fields]]) };
   });
-  return [...routes, ...(await eventOffers(cluster.daemons[0]!))];
+  return [...routes, ...(await eventEntries(cluster.daemons[0]!))];
 }
 
 /** Relies on past events being replayed to a new listener. They include no leader change. */
-async function eventOffers(daemon: Daemon): Promise<Offer[]> {
+async function eventEntries(daemon: Daemon): Promise<ApiEntry[]> {
   const kinds = ['action', 'member', 'snapshot'];
   const leave = new AbortController();
   const events = await followEvents(daemon, leave.signal);

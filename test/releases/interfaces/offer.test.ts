@@ -1,7 +1,7 @@
 // Tests the comparison of a release's interface list with the current one.
 
 import { expect, it } from 'vitest';
-import { lossesIn, readOffers } from './offer.js';
+import { breakingChanges, parseEntries } from './offer.js';
 
 it.each([
   ['an entry is removed', 'a b  takes 1..9', 'a c  takes 1..9', ['a b']],
@@ -25,5 +25,5 @@ it.each([
     ['a b  needs: y'],
   ],
 ])('reports only breaking changes when %s', (_, before, after, losses) => {
-  expect(lossesIn(readOffers(before), readOffers(after))).toEqual(losses);
+  expect(breakingChanges(parseEntries(before), parseEntries(after))).toEqual(losses);
 });

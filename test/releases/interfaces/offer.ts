@@ -6,13 +6,13 @@
 import { parseDuration } from '../../../src/config/duration.js';
 import { parseSize } from '../../../src/config/size.js';
 
-export interface Offer {
+export interface ApiEntry {
   readonly name: string;
   readonly facts: ReadonlyMap<string, readonly string[]>;
 }
 
 /** Facts without values are left out. */
-export function offer(name: string, facts: Readonly<Record<string, Iterable<string>>>): Offer {
+export function offer(name: string, facts: Readonly<Record<string, Iterable<string>>>): ApiEntry {
   const sorted = Object.entries(facts).map(([word, values]) => {
     const all = typeof values === 'string' ? [values] : [...new Set(values)].sort();
     return [word, all.filter((value) => value !== '')] as const;
@@ -20,12 +20,12 @@ export function offer(name: string, facts: Readonly<Record<string, Iterable<stri
   return { name, facts: new Map(sorted.filter(([, values]) => values.length > 0)) };
 }
 
-export function textOf({ name, facts }: Offer): string {
+export function textOf({ name, facts }: ApiEntry): string {
   return [name, ...[...facts].map(([word, values]) => `${word} ${values.join('|')}`)].join('  ');
 }
 
 /** Parses an interface list. Lines that start with # are comments. */
-export function readOffers(text: string): Offer[] {
+export function parseEntries(text: string): ApiEntry[] {
   const lines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
   return lines.map((line) => {
     const [name = '', ...columns] = line.split(/ {2,}/);
@@ -44,7 +44,10 @@ function split(column: string): string[] {
 }
 
 /** The breaking changes since `released`, each as `name` or `name  fact: values`. */
-export function lossesIn(released: readonly Offer[], present: readonly Offer[]): string[] {
+export function breakingChanges(
+  released: readonly ApiEntry[],
+  present: readonly ApiEntry[],
+): string[] {
   const byName = new Map(present.map((each) => [each.name, each]));
   return released.flatMap(({ name, facts }) => {
     const now = byName.get(name) ?? present.find((other) => hasAlias(other, name));
@@ -68,18 +71,18 @@ export function lossesIn(released: readonly Offer[], present: readonly Offer[]):
 }
 
 /** Whether a released option or YAML key is now another name of this setting. */
-function hasAlias({ name, facts }: Offer, released: string): boolean {
+function hasAlias({ name, facts }: ApiEntry, released: string): boolean {
   const [program = '', kind = '', alias = ''] = released.split(' ');
   const isListed = ['flag', 'file'].some((fact) => facts.get(fact)?.includes(alias));
   return name.startsWith(`${program} ${kind} `) && isListed;
 }
 
 /** Wildcards. `?` stands for the unknown labels of a metric that has no samples. */
-const ANYTHING = ['any', 'text', 'password', '?'];
+const WILDCARDS = ['any', 'text', 'password', '?'];
 
 /** A range covers the numbers within it. A field that was empty may now have any type. */
 function covers(now: string, before: string): boolean {
-  if (now === before || before === '?' || ANYTHING.includes(now)) return true;
+  if (now === before || before === '?' || WILDCARDS.includes(now)) return true;
   if (isPartOf(now, before) || isPartOf(before, now)) return true;
   const [least, most, from, to] = numbersIn([now, before]);
   return least !== undefined && least <= from! && most! >= to!;

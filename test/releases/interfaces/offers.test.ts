@@ -6,7 +6,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { linesOf } from './list.js';
-import { lossesIn, type Offer, readOffers } from './offer.js';
+import { type ApiEntry, breakingChanges, parseEntries } from './offer.js';
 
 const DIRECTORY = join(REPOSITORY, 'test/releases/fixtures');
 
@@ -21,14 +21,14 @@ const exceptions = new Map(
     why,
   ]),
 );
-let present: readonly Offer[];
+let present: readonly ApiEntry[];
 
 beforeAll(async () => {
-  present = readOffers((await linesOf(REPOSITORY)).join('\n'));
+  present = parseEntries((await linesOf(REPOSITORY)).join('\n'));
 });
 
 it.each(RELEASES)('keeps every interface of %s', (version) => {
-  const losses = lossesIn(readOffers(read(version)), present);
+  const losses = breakingChanges(parseEntries(read(version)), present);
   expect(losses.filter((loss) => !exceptions.has(loss))).toEqual([]);
 });
 
@@ -38,12 +38,14 @@ it('the package version differs from every released version', () => {
 });
 
 it('exceptions.txt has no unused entries', () => {
-  const losses = RELEASES.flatMap((version) => lossesIn(readOffers(read(version)), present));
+  const losses = RELEASES.flatMap((version) =>
+    breakingChanges(parseEntries(read(version)), present),
+  );
   expect([...exceptions.keys()].filter((loss) => !losses.includes(loss!))).toEqual([]);
 });
 
 it('exceptions.txt gives only accepted kinds of reason', () => {
-  const latest = lossesIn(readOffers(read(RELEASES.at(-1)!)), present);
+  const latest = breakingChanges(parseEntries(read(RELEASES.at(-1)!)), present);
   for (const [loss, why] of exceptions) {
     expect(why, loss).toMatch(/^(?:Wrong result|Unsafe default|Superseded): /);
     if (why!.startsWith('Superseded')) expect(latest).not.toContain(loss);

@@ -1,18 +1,18 @@
 // Lists a node's Redis interface: commands, CONFIG parameters and INFO fields.
 
 import type { Redis } from 'ioredis';
-import { type Offer, offer } from './offer.js';
+import { type ApiEntry, offer } from './offer.js';
 
-export async function redisOffers(client: Redis): Promise<Offer[]> {
+export async function redisEntries(client: Redis): Promise<ApiEntry[]> {
   return [
-    ...((await client.call('COMMAND')) as unknown[][]).flatMap((row) => commandOffers(row)),
+    ...((await client.call('COMMAND')) as unknown[][]).flatMap((row) => commandEntries(row)),
     ...(await configOffers(client)),
     ...infoOffers(await client.info('everything')),
   ];
 }
 
 /** A command and its subcommands. */
-function commandOffers(row: readonly unknown[]): Offer[] {
+function commandEntries(row: readonly unknown[]): ApiEntry[] {
   const [name, arity, flags] = row as [string, number, string[]];
   const below = (row[9] ?? []) as unknown[][];
   // These flags determine whether a command can be forwarded, cached or retried.
@@ -22,13 +22,13 @@ function commandOffers(row: readonly unknown[]): Offer[] {
     words: arity < 0 ? `${-arity}..` : String(arity),
     flags: flags.map(String).filter((flag) => kept.includes(flag)),
   });
-  return [own, ...below.flatMap(commandOffers)];
+  return [own, ...below.flatMap(commandEntries)];
 }
 
 /** Parameters whose values depend on the test run, such as addresses and paths. */
-const OF_THE_RUN = ['port', 'bind', 'dir', 'requirepass', 'maxmemory', 'logfile'];
+const RUN_SPECIFIC = ['port', 'bind', 'dir', 'requirepass', 'maxmemory', 'logfile'];
 
-async function configOffers(client: Redis): Promise<Offer[]> {
+async function configOffers(client: Redis): Promise<ApiEntry[]> {
   const pairs = (await client.call('CONFIG', 'GET', '*')) as string[];
   const names = pairs.filter((_, at) => at % 2 === 0);
   return Promise.all(
@@ -37,15 +37,15 @@ async function configOffers(client: Redis): Promise<Offer[]> {
       const refusal = await client.call('CONFIG', 'SET', name, value).catch(String);
       const isSet = !/immutable|protected/.test(String(refusal));
       return offer(`config ${name}`, {
-        value: OF_THE_RUN.includes(name) ? '' : value || "''",
+        value: RUN_SPECIFIC.includes(name) ? '' : value || "''",
         set: isSet ? 'yes' : '',
       });
     }),
   );
 }
 
-function infoOffers(text: string): Offer[] {
-  const offers: Offer[] = [];
+function infoOffers(text: string): ApiEntry[] {
+  const offers: ApiEntry[] = [];
   for (const section of text.split(/^# /m).slice(1)) {
     const [name = '', ...lines] = section.trim().split('\r\n');
     const fields = lines.map((line) => line.slice(0, line.indexOf(':')));

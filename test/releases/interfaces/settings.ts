@@ -2,10 +2,10 @@
 
 import type { Kind } from '../../../src/config/kinds.js';
 import type { Program, Rows, Setting } from '../../../src/config/setting.js';
-import { type Offer, offer } from './offer.js';
+import { type ApiEntry, offer } from './offer.js';
 
 /** `program` is the name of the program in the list. */
-export function settingOffers(program: string, table: Program<Rows>): Offer[] {
+export function settingEntries(program: string, table: Program<Rows>): ApiEntry[] {
   const { byOption, byVariable, byPath } = table;
   const rows = new Set([...byPath.values(), ...byOption.values()]);
   const file = offer(`${program} setting -config`, { variable: table.fileVariable });
@@ -44,11 +44,14 @@ function defaultOf({ fallback }: Setting): string {
 }
 
 function valuesOf({ fixed, kind, fallback }: Setting): readonly string[] {
-  return fixed === undefined ? takenBy(kind) : [fallback];
+  return fixed === undefined ? acceptedValues(kind) : [fallback];
 }
 
 /** The values and ranges that a kind accepts, parsed from its error text, or else its name. */
-export function takenBy({ name, expected }: Pick<Kind<unknown>, 'name' | 'expected'>): string[] {
+export function acceptedValues({
+  name,
+  expected,
+}: Pick<Kind<unknown>, 'name' | 'expected'>): string[] {
   if (name.endsWith('...')) return [name];
   const [, words] = /^one of ([^()]+)/.exec(expected) ?? [];
   const [, more = ''] = /\(also ([^()]+)\)/.exec(expected) ?? [];

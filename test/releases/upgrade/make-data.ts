@@ -22,7 +22,7 @@ import { storeData, storedData } from './stored-data.js';
 
 const MESSAGES = 3;
 /** A closed port. */
-const NOWHERE = 1;
+const CLOSED_PORT = 1;
 
 export async function makeData(release: Release): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'helios-make-data-'));
@@ -65,7 +65,7 @@ async function makeOne(release: Release, directory: string): Promise<string[]> {
   await daemon.start();
   const lines = await fill(port, release);
   const stores = `127.0.0.1:${port}`;
-  const mail = startMailNode(checkout, { id: 'mx-1', stores, smtpPort, nextHopPort: NOWHERE });
+  const mail = startMailNode(checkout, { id: 'mx-1', stores, smtpPort, nextHopPort: CLOSED_PORT });
   await sendMail(smtpPort, MESSAGES);
   await endProcess(mail, 'SIGTERM');
   await daemon.end('SIGTERM');

@@ -19,7 +19,7 @@ import { eventually } from '../../harness/waiting.js';
 import { memberOf } from './released-nodes.js';
 import { hasScript, storedData } from './stored-data.js';
 
-interface Held {
+interface ExpectedContents {
   readonly one: string[];
   readonly three: string[];
 }
@@ -46,7 +46,7 @@ async function contentsAt(port: number): Promise<string[]> {
 
 describe.each(RELEASES)('data of version %s', (release) => {
   const file = join(REPOSITORY, `test/releases/fixtures/${release}.json`);
-  const held = JSON.parse(readFileSync(file, 'utf8')) as Held;
+  const held = JSON.parse(readFileSync(file, 'utf8')) as ExpectedContents;
 
   it('loads on a single node, and its mail is delivered once', async () => {
     const node = await startAlone(unpack(release, 'one'));

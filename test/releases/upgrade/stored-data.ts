@@ -5,7 +5,7 @@ import type { Redis } from 'ioredis';
 import { databaseContents } from '../../harness/database-contents.js';
 
 /** 2100-01-01. */
-const LATER = 4_102_444_800_000;
+const FAR_FUTURE = 4_102_444_800_000;
 const SCRIPT = 'return ARGV[1]';
 const LONG = 200;
 
@@ -18,10 +18,10 @@ function many(count: number, of: (i: number) => (string | number)[]): (string | 
 const EVERY_VERSION: readonly Command[] = [
   ['SET', 'greeting', 'Grüße'],
   ['SET', Buffer.from([0, 1, 255]), Buffer.from([0, 10, 13, 255])],
-  ['SET', 'session:1', 'x'.repeat(5000), 'PXAT', LATER],
+  ['SET', 'session:1', 'x'.repeat(5000), 'PXAT', FAR_FUTURE],
   ['SETRANGE', 'gap', 10, 'end'],
   ['HSET', 'user:1', 'name', 'ann', 'age', '30'],
-  ['PEXPIREAT', 'user:1', LATER],
+  ['PEXPIREAT', 'user:1', FAR_FUTURE],
   ['RPUSH', 'list:small', 'a', '1', '-5'],
   ['SADD', 'set:numbers', 1, 2, 300],
   ['SADD', 'set:words', 'a', 'b'],

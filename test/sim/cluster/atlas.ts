@@ -16,7 +16,7 @@ export interface Atlas {
 
 export function mayDamage(host: SimHost, atlas: Atlas): boolean {
   if (host.damaged || host.stranger) return false;
-  if (atlas.votersChange) return countsNowhere(host, atlas);
+  if (atlas.votersChange) return isOutsideAllQuorums(host, atlas);
   if (!host.admitted) return false;
   const isWhole = (id: string): boolean => {
     const other = atlas.hosts.find((each) => each.id === id)!;
@@ -44,7 +44,7 @@ export function isQuorum(isOne: (id: string) => boolean, { inForce }: Atlas): bo
  * Used while voters change: true if the host is not a voter and no membership has a single voter,
  * since that one would depend on this host as soon as it were added.
  */
-function countsNowhere({ id }: SimHost, { inForce }: Atlas): boolean {
+function isOutsideAllQuorums({ id }: SimHost, { inForce }: Atlas): boolean {
   return inForce.every(({ voters, outgoing }) => {
     return !voters.includes(id) && !outgoing.includes(id) && voters.length !== 1;
   });

@@ -14,7 +14,7 @@ const PAUSE_MS = 100;
 const SERVED_MS = 5000;
 
 class Cache implements Listener {
-  readonly wishes: readonly Command[];
+  readonly setupCommands: readonly Command[];
   readonly #simulation: Simulation;
   readonly #send: Send;
   readonly #values = new Map<string, string>();
@@ -23,7 +23,7 @@ class Cache implements Listener {
 
   constructor(simulation: Simulation, send: Send) {
     const mode = simulation.rng.below(2) === 0 ? [] : ['BCAST', 'PREFIX', 'cached:'];
-    this.wishes = [
+    this.setupCommands = [
       ['HELLO', '3'],
       ['CLIENT', 'TRACKING', 'ON', ...mode],
     ];
@@ -58,7 +58,7 @@ class Cache implements Listener {
       const cached = this.#values.get(key);
       if (cached !== undefined && cached !== values[i]) {
         this.#simulation.fail(
-          `a cache ${this.wishes[1]!.join(' ')} has ${cached} for ${key}, and a reply ${values[i]}`,
+          `a cache ${this.setupCommands[1]!.join(' ')} has ${cached} for ${key}, and a reply ${values[i]}`,
         );
       }
       this.#values.set(key, values[i]!);

@@ -10,7 +10,7 @@ import type { Simulation } from './simulation.js';
 
 const CLIENTS_PER_NODE = 2;
 /** Idle time after which another consumer may claim an entry. */
-const KEPT_MS = 300;
+const MIN_IDLE_MS = 300;
 /** Once all nodes are available, all entries must be acknowledged within this time. */
 const SERVED_MS = 5000;
 const GROUP = ['jobs', 'workers'];
@@ -51,7 +51,7 @@ export class Consumers implements FeatureClients {
     const forgets = faultsAllowed && rng.below(5) === 0;
     if (ids.length > 0 && !forgets) return ['XACK', ...GROUP, ...ids, `0-${unique}`];
     if (rng.below(3) === 0) {
-      return ['XAUTOCLAIM', ...GROUP, consumer, String(KEPT_MS), '0', 'COUNT', unique];
+      return ['XAUTOCLAIM', ...GROUP, consumer, String(MIN_IDLE_MS), '0', 'COUNT', unique];
     }
     const [stream, group] = GROUP as [string, string];
     return ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', unique, 'STREAMS', stream, '>'];

@@ -29,7 +29,7 @@ type NameChange =
   | { readonly kind: 'unlink'; readonly path: string };
 
 /** The failures in effect now. */
-export interface DiskTroubles {
+export interface DiskFaultState {
   /** Number of syncs that will fail next. */
   failSyncs: number;
   failReads: number;
@@ -48,7 +48,7 @@ export class SimDisk {
   calm = false;
   /** Operations that failed on purpose so far. */
   faults = 0;
-  readonly troubles: DiskTroubles = noTroubles();
+  readonly troubles: DiskFaultState = noTroubles();
   onDirectory: (path: string) => void = () => {};
   /** Called when operationsToLive has run out: the process crashes now. */
   onLastOperation: () => void = () => {};
@@ -216,7 +216,7 @@ export class SimDisk {
   }
 }
 
-export function noTroubles(): DiskTroubles {
+export function noTroubles(): DiskFaultState {
   return {
     failSyncs: 0,
     failReads: 0,

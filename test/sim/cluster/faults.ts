@@ -64,7 +64,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
     if (process?.ready !== true || process.paused) return false;
     const ms = simulation.rng.below(simulation.options.pauseMaxMs);
     simulation.line(`${host.id} busy for ${ms} ms`);
-    host.beBusy(ms);
+    host.blockMainThread(ms);
     return true;
   },
   partition: (simulation) => {

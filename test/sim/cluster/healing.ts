@@ -27,7 +27,7 @@ export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
   const possible = withPromotions(atlas);
   while (size < order.length && !isQuorum(isCore, possible)) size++;
   if (!isQuorum(isCore, possible)) return [...hosts];
-  return cutsForGood(simulation, atlas) ? withoutLeader(simulation, core(), from) : core();
+  return allowsPermanentCuts(simulation, atlas) ? withoutLeader(simulation, core(), from) : core();
 }
 
 /**
@@ -47,7 +47,7 @@ function withPromotions(atlas: Atlas): Atlas {
  * Permanent cuts are allowed only when every host is an undamaged voter. Otherwise a leader that
  * reaches only one such host could make it a voter, and the core could no longer do without them.
  */
-function cutsForGood({ hosts, options }: Simulation, { inForce }: Atlas): boolean {
+function allowsPermanentCuts({ hosts, options }: Simulation, { inForce }: Atlas): boolean {
   const isWhole = hosts.every(({ admitted, damaged }) => admitted && !damaged);
   return options.lastCut && isWhole && inForce.every(({ learners }) => learners.length === 0);
 }
@@ -80,7 +80,7 @@ export function cutRest(
   const { net, rng } = simulation;
   const leader = simulation.leaderHost();
   const inside = core.map(({ address }) => address);
-  const lastCut = cutsForGood(simulation, atlas);
+  const lastCut = allowsPermanentCuts(simulation, atlas);
   const draw = (cut: boolean): boolean => (lastCut ? rng.below(2) === 0 : cut);
   for (const host of rest) {
     const outside = host.address;

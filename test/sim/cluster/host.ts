@@ -39,7 +39,7 @@ export const CORRUPT_KEY = 'corrupt';
 export class ProcessEnded {}
 
 /** The liveness thread (platform/liveness.ts), which runs even while the main thread is busy. */
-class SecondThread implements Actor {
+class LivenessThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;
   readonly #process: Pick<Actor, 'number' | 'alive'>;
@@ -61,7 +61,7 @@ export class SimProcess implements Actor {
   readonly number: number;
   readonly host: SimHost;
   readonly node: Node;
-  readonly second: Actor = new SecondThread(this);
+  readonly second: Actor = new LivenessThread(this);
   readonly backlog: SimEvent[] = [];
   alive = true;
   paused = false;
@@ -240,7 +240,7 @@ export class SimHost {
   }
 
   /** Blocks the main thread for `ms`, as a slow command would. */
-  beBusy(ms: number): void {
+  blockMainThread(ms: number): void {
     const { process } = this;
     if (process === null || process.paused) return;
     process.paused = true;

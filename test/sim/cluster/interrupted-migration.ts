@@ -108,7 +108,8 @@ export abstract class InterruptedMigration extends Stage {
   async #join(): Promise<void> {
     const [first, ...others] = this.shards;
     for (const shard of this.shards) await this.start(shard);
-    for (const { address } of others) await this.insist(first, `GROUPS ADD ${address} ${LOGIN}`);
+    for (const { address } of others)
+      await this.retryUntilDone(first, `GROUPS ADD ${address} ${LOGIN}`);
     await this.until('the shards do not meet', () =>
       this.shards.every(({ slots }) => slots.map?.shards.size === 2),
     );
@@ -186,13 +187,16 @@ export abstract class InterruptedMigration extends Stage {
     expect(owners.length === 1, `{${tag}} has ${owners.length} owners`);
     const keys = this.keysOf(tag, before);
     if (keys.length === 0) return;
-    const left = Number((await this.insist(owners[0]!, `EXISTS ${keys.join(' ')}`)).slice(1));
+    const left = Number(
+      (await this.retryUntilDone(owners[0]!, `EXISTS ${keys.join(' ')}`)).slice(1),
+    );
     expect(left === keys.length, `{${tag}} is served with ${left} of ${keys.length} keys`);
   }
 
   protected async migrate(tag: string, to: SimShard): Promise<void> {
     const [from] = this.ownersOf(tag);
-    if (from !== to) await this.insist(from!, `GROUPS MOVE ${slotOf(tag)} ${to.slots.self}`);
+    if (from !== to)
+      await this.retryUntilDone(from!, `GROUPS MOVE ${slotOf(tag)} ${to.slots.self}`);
     await this.until(`{${tag}} does not arrive`, () => to.slots.owns(slotOf(tag)));
     await this.settle();
   }
@@ -215,7 +219,7 @@ export abstract class InterruptedMigration extends Stage {
   }
 
   /** Repeats a command until it succeeds, as an operator would. */
-  protected async insist({ contact }: SimShard, command: string): Promise<string> {
+  protected async retryUntilDone({ contact }: SimShard, command: string): Promise<string> {
     for (let attempt = 1; ; attempt++) {
       const reply = await this.ask(contact, command);
       if (!reply.startsWith('-')) return reply;
@@ -226,7 +230,7 @@ export abstract class InterruptedMigration extends Stage {
 
   protected async removeEverywhere(id: string, remaining: readonly SimShard[]): Promise<void> {
     for (const shard of remaining) {
-      if (shard.slots.map?.shards.has(id)) await this.insist(shard, `GROUPS REMOVE ${id}`);
+      if (shard.slots.map?.shards.has(id)) await this.retryUntilDone(shard, `GROUPS REMOVE ${id}`);
     }
   }
 

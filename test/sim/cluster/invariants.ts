@@ -10,7 +10,7 @@ import { isJoint } from '../../../src/store/raft/membership.js';
 import { majority } from '../../../src/store/raft/quorum.js';
 import type { Entry, Membership } from '../../../src/store/raft/types.js';
 import type { SimProcess } from './host.js';
-import { faultOfLifetimes } from './key-times.js';
+import { findTtlViolation } from './key-times.js';
 import { type Hosts, MembershipInvariants } from './membership-invariants.js';
 import { Mirror } from './mirror.js';
 
@@ -20,7 +20,7 @@ interface Seen {
   readonly prevTerm: number;
 }
 
-/** Members are compared by digest every so many entries. */
+/** Number of entries between digest comparisons. */
 const DIGEST_EVERY = 32;
 
 const RAFT_FRAME = 4;
@@ -54,7 +54,7 @@ export class Invariants {
   readonly #byAddress: ReadonlyMap<string, string>;
   /** Microseconds. */
   now: () => number = () => 0;
-  /** Nothing has happened that is a reason to replace a leader. */
+  /** True if no fault so far justifies a leader change. */
   leaderStays: () => boolean = () => false;
 
   constructor(hosts: Hosts, initial: Membership) {
@@ -131,9 +131,9 @@ export class Invariants {
     }
   }
 
-  /** In the end, if the clocks of a majority were right. */
+  /** Checks key lifetimes at the end of a run in which most clocks were correct. */
   checkLifetimes(): void {
-    const fault = faultOfLifetimes(this.committed, this.#madeAt);
+    const fault = findTtlViolation(this.committed, this.#madeAt);
     if (fault !== '') this.fail(fault);
   }
 

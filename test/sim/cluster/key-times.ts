@@ -1,18 +1,18 @@
-// While the clocks of a majority are right, a key lives between half and twice its time, whoever
-// leads. Keys expire by the times of the entries. So of any two entries with writes, the times must
-// be as far apart as the moments at which they were made, to a factor of two.
+// While a majority of clocks is correct, a key lives between half and twice its TTL, whichever node
+// leads. Keys expire by entry timestamps, so the timestamps of any two write entries must differ by
+// the real time between them, within a factor of two.
 
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import type { Simulation } from './simulation.js';
 
-/** The monotonic clocks, which half and double refer to, are wrong by a percent. */
+/** Slightly above 2, because the monotonic clocks drift by 1%. */
 const FACTOR = 2.05;
-/** For comparisons of clocks over slow links, ms. */
+/** Allows for clock comparisons over slow links. */
 const SLACK_MS = 700;
 const OFFSET_MS_MAX = 3_600_000;
 
-/** The clocks of a minority show anything, and go at half to double speed. */
-export function spoilClocks({ hosts, rng }: Simulation): void {
+/** Gives a minority of hosts random clock offsets, and speeds from half to double. */
+export function skewClocks({ hosts, rng }: Simulation): void {
   const wrong = Math.floor((hosts.length - 1) / 2);
   for (const host of hosts.slice(0, wrong)) {
     host.wrongClock = true;
@@ -21,12 +21,12 @@ export function spoilClocks({ hosts, rng }: Simulation): void {
   }
 }
 
-/** `madeAt`: microseconds, by index and term. Empty if all is well. */
-export function faultOfLifetimes(
+/** Returns a violation or ''. `madeAt` maps index and term to the creation time in microseconds. */
+export function findTtlViolation(
   entries: readonly (LogRecord | null)[],
   madeAt: ReadonlyMap<string, number>,
 ): string {
-  // Of all entries so far, from the one after which a key would die soonest, and latest.
+  // Track the earlier entries whose keys would expire soonest and latest.
   let soonest = Number.POSITIVE_INFINITY;
   let latest = Number.NEGATIVE_INFINITY;
   for (const entry of entries) {

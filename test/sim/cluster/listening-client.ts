@@ -1,5 +1,5 @@
-// A client that a node sends messages to without being asked. It says what it wants once it is
-// connected, and connects again when the connection has ended.
+// A client that receives push messages. It sends its setup commands on each connection, and
+// reconnects when the connection closes.
 
 import { encodeCommand } from '../../../src/store/resp/request.js';
 import type { SimConnection } from './connection.js';
@@ -11,16 +11,16 @@ import { ReplyReader } from './reply-reader.js';
 import type { Simulation } from './simulation.js';
 
 const RECONNECT_MS = 200;
-/** Larger than those of other clients. */
+/** Above the numbers of all other clients. */
 const FIRST_NUMBER = 10_000;
 
 /** Sends a command, unless the connection has ended. */
 export type Send = (command: Command) => void;
 
-/** What happens on one connection. */
+/** The handler for one connection. */
 export interface Listener {
-  /** Sent first. */
-  readonly wishes: readonly Command[];
+  /** Commands to send after connecting. */
+  readonly setupCommands: readonly Command[];
   /** Called with each reply and message after the reply to AUTH. */
   received(reply: string): void;
 }
@@ -57,7 +57,7 @@ export class ListeningClient implements Actor {
     const reader = new ReplyReader();
     let isKnown = false;
     const connection = net.of(`10.1.0.${this.number}`, this).connect(to, () => {
-      for (const command of [['AUTH', PASSWORDS[0]!], ...listener.wishes]) send(command);
+      for (const command of [['AUTH', PASSWORDS[0]!], ...listener.setupCommands]) send(command);
     }) as SimConnection;
     this.#connection = connection;
     connection.onData((chunk) => {
@@ -77,7 +77,7 @@ export class ListeningClient implements Actor {
     events.schedule(1000 * rng.below(RECONNECT_MS), this, () => this.connect());
   }
 
-  /** Whether the node has this connection too. */
+  /** True if the connection is also open on the server side. */
   get isConnected(): boolean {
     const server = this.#connection?.other ?? null;
     return server !== null && !server.closed && server.actor.alive;

@@ -13,7 +13,7 @@ import type { SimNet } from './net.js';
 
 const KEY = /^key [0-9a-f]{24}$/;
 
-/** With digits that tell damage, as a certificate does for a real key. */
+/** Adds check digits to detect corruption, as a certificate does for a real key. */
 function keyOf(digits: string): string {
   return `key ${digits.slice(0, 16)}${sha256(digits.slice(0, 16)).slice(0, 8)}`;
 }

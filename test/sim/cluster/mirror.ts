@@ -19,7 +19,7 @@ export class Mirror {
   membership: Membership | null = null;
   committedMembership: Membership | null = null;
   #fresh = true;
-  /** Of a lone member, which may commit, apply and forget them in one event. */
+  /** Kept because a single node can commit, apply and discard entries in one event. */
   #uncommitted: readonly Entry<LoggedRecord>[] = [];
 
   constructor(commit: number, applied: number) {

@@ -22,10 +22,10 @@ import { listenToMoves, type StepFault } from './slot-handover.js';
 import { Stage } from './stage.js';
 
 const CLIENTS = 9;
-/** A node that was stopped writes old messages to its log when it goes on. */
+/** Delay of stale messages, such as a paused node writes to its log when it resumes. */
 const LATE_MS = 5000;
-/** One of so many steps is repeated late. */
-const LATE_EACH = 12;
+/** One step in this many gets a late duplicate. */
+const LATE_ONE_IN = 12;
 const STEPS: ReadonlySet<string> = new Set(['begin', 'piece', 'complete', 'take', 'drop']);
 const ALL_STEPS = [
   ...STEPS,
@@ -42,7 +42,7 @@ const ALL_STEPS = [
 const LAST_WRITES = 15;
 /** The longest time for which a step stays broken. */
 const STEP_FAULT_MS = 1500;
-/** So long an operator waits for a reply. */
+/** How long an operator waits for a reply. */
 const OPERATOR_MS = 3000;
 const HOUR_MS = 3_600_000;
 
@@ -153,7 +153,7 @@ export class MovingSlotsRun extends Stage {
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
 
-  /** Each slot has an owner, and nothing moves. */
+  /** True if every slot has an owner and no migration is running. */
   #isSettled(): boolean {
     const isOwned = SLOTS.every((_, i) => this.groups.some(({ owned }) => owned[i]));
     return isOwned && this.groups.every(({ isSettled }) => isSettled);
@@ -198,7 +198,7 @@ export class MovingSlotsRun extends Stage {
     }
   }
 
-  /** An operator asks any member of a group. */
+  /** Sends an operator's command to a random member of the shard. */
   protected ask({ hosts }: SlotGroup, command: Command): void {
     const history: Operation[] = [];
     const client = this.makeClient({
@@ -220,7 +220,7 @@ export class MovingSlotsRun extends Stage {
     });
   }
 
-  /** Runs `fault` again and again, after up to so many ms. */
+  /** Runs `fault` repeatedly, at random intervals of up to `ms`. */
   protected repeat(ms: number, fault: () => void): void {
     this.later(this.rng.below(ms), () => {
       if (!this.hasFaults) return;
@@ -256,7 +256,7 @@ export class MovingSlotsRun extends Stage {
     }
   }
 
-  /** Parts the nodes in two for a while, or the groups. */
+  /** Temporarily partitions the network, either between nodes or between shards. */
   #cut(): void {
     this.net.heal();
     if (this.rng.below(2) === 0) return;
@@ -269,7 +269,7 @@ export class MovingSlotsRun extends Stage {
     }
   }
 
-  /** The clock of one member, or those of a whole group. */
+  /** Steps the clock of one member or of a whole shard. */
   #jump(): void {
     const { hosts } = this.pick(...this.groups);
     const ms = this.pick(1, -1) * this.pick(500, 5000, HOUR_MS);
@@ -317,7 +317,7 @@ export class MovingSlotsRun extends Stage {
     const writeLate = (ms: number, command: Command, db = 0): void => {
       this.later(ms, () => this.write(target, command, db));
     };
-    if (this.rng.below(LATE_EACH) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
+    if (this.rng.below(LATE_ONE_IN) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
     if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);
     if (step !== 'complete' || this.rng.below(2) === 0) return;
     // These do harm only within their own attempt, which is short.

@@ -9,7 +9,7 @@ export const RAFT_PORT = 7000;
 export const DATA_DIRECTORY = '/data';
 /** Nodes are started with one of these. The first in the log becomes that of the cluster. */
 export const PASSWORDS: readonly string[] = ['sim-0', 'sim-1', 'sim-2'];
-/** Of all users but the default one. */
+/** The password of every user except the default user. */
 export const USER_PASSWORD = 'sim';
 
 const POLICIES = ['noeviction', 'allkeys-lru', 'volatile-ttl', 'allkeys-random', 'volatile-lfu'];
@@ -60,9 +60,9 @@ export function configOf(
     `-snapshot-min-interval=${options.snapshotMinMs}ms`,
     `-raft-snapshot-threshold=${options.entriesKept}`,
     `-log-history-size=${options.historyBytes}`,
-    // The members share these settings, and each is started with other values.
+    // These settings are cluster-wide, but each member starts with different values.
     `-maxmemory-samples=${2 + number}`,
-    // So small that most collections outgrow their packed form, as large ones do.
+    // Low limits make most collections outgrow their packed encoding.
     ...PACKED.map((limit) => `-${limit}=${number}`),
     ...(options.workload.limitsMemory
       ? [`-maxmemory=${number}mb`, `-maxmemory-policy=${POLICIES[number % POLICIES.length]}`]

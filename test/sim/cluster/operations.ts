@@ -25,7 +25,7 @@ const FIRST_TOKEN = 1_000_000;
 const EVICTION_POLICIES = ['noeviction', 'allkeys-lru', 'allkeys-lfu', 'volatile-ttl'];
 
 export const USERS: readonly string[] = ['ann', 'bob'];
-/** What they may do. */
+/** The ACL rules that users can be given. */
 const RULES: readonly (readonly string[])[] = [
   ['~own:*'],
   ['~own:*'],
@@ -95,7 +95,7 @@ export class Operations {
     return ['SET', key, this.#unique(), ...expiry];
   }
 
-  /** The unique key and the unique name, which do not exist, tell the changes apart. */
+  /** An ACL change, made unique by a nonexistent key or user name. */
   #user(): Command {
     const name = USERS[this.#rng.below(USERS.length)]!;
     if (this.#rng.below(4) === 0) return ['ACL', 'DELUSER', name, this.#unique()];
@@ -168,7 +168,7 @@ export class Operations {
 
   #large(): Command {
     const { largeValue } = this.#options;
-    // With zeros, which are also what a crash leaves of a write.
+    // Include zeros, which look like the remains of a torn write.
     const padding = ''.padEnd(this.#rng.below(largeValue + 1), 'xx\0');
     return ['SET', this.#key('b'), this.#unique() + padding];
   }

@@ -106,7 +106,7 @@ export interface WorkloadOptions {
   /** Nodes are started with memory limits and eviction policies, and clients change them. */
   readonly limitsMemory: boolean;
   readonly scripts: boolean;
-  /** Other clients use it, and those that write send what it needs; see features.ts. */
+  /** The feature that additional clients exercise; see features.ts. */
   readonly feature: Feature | null;
 }
 
@@ -125,7 +125,7 @@ export interface Options {
   readonly electionMs: number;
   readonly heartbeatMs: number;
   readonly writeTimeoutMs: number;
-  /** Members that lost their keys return by a secret; otherwise an operator readmits them. */
+  /** Members that lost their keys rejoin with the cluster secret instead of being readmitted. */
   readonly secret: boolean;
   /** Reads use leases instead of a round of heartbeats each. */
   readonly leases: boolean;

@@ -361,7 +361,7 @@ const PROFILES = {
     faults: ['rotBase', 'rotBase', 'rotBase', 'transfer', 'heal', 'reset'],
     faultEveryMs: 4 * options.electionMs,
   }),
-  /** A member that was away meets one that lost its data, without any other member. */
+  /** Only a lagging member and a member that lost its data remain available. */
   witness: (options) => ({
     nodes: 3,
     faults: ['wipeWitness', 'wipeWitness', 'heal'],

@@ -37,7 +37,7 @@ export class RebalancingRun extends MovingSlotsRun {
   }
 
   protected override async prepare(): Promise<void> {
-    await this.#insist(['AUTO', 'ON'], ({ auto }) => auto);
+    await this.#retryUntilDone(['AUTO', 'ON'], ({ auto }) => auto);
   }
 
   protected override startOperators(): void {
@@ -58,13 +58,16 @@ export class RebalancingRun extends MovingSlotsRun {
   protected override async conclude(): Promise<void> {
     if (!this.#isHandsOff) {
       await this.runFor(QUIET_MS, () => false);
-      await this.#insist(['START'], ({ paused }) => !paused && (this.#hasWork || this.#isEven));
+      await this.#retryUntilDone(
+        ['START'],
+        ({ paused }) => !paused && (this.#hasWork || this.#isEven),
+      );
     }
     await this.#expectEven();
     const staying = this.groups.filter(({ id }) => !this.#policy?.draining.includes(id));
     const last = this.pick(...staying);
     for (const { id } of staying.filter((group) => group !== last)) {
-      await this.#insist(['DRAIN', id], ({ draining }) => draining.includes(id));
+      await this.#retryUntilDone(['DRAIN', id], ({ draining }) => draining.includes(id));
     }
     await this.#expectEven();
   }
@@ -135,7 +138,7 @@ export class RebalancingRun extends MovingSlotsRun {
   }
 
   /** Repeats a request until it has taken effect. */
-  async #insist(
+  async #retryUntilDone(
     action: readonly string[],
     holds: (policy: RebalancePolicy) => boolean,
   ): Promise<void> {

@@ -39,7 +39,7 @@ export class RecoveryRun extends InterruptedMigration {
     );
     const hasLag = await this.#loseVoters(victims);
     for (const { shard, replica } of victims)
-      await this.insist(shard, `RAFT.RECOVER ${replica.id}`);
+      await this.retryUntilDone(shard, `RAFT.RECOVER ${replica.id}`);
     for (const victim of victims) await this.#claim(victim, victims);
 
     const lagStart = Math.min(...victims.map((victim) => this.#lagStart(victim)));
@@ -103,7 +103,8 @@ export class RecoveryRun extends InterruptedMigration {
   /** Resolves with the shard that reports the migrating slot as lost, if the slot is not served. */
   async #awaitVerdict(): Promise<SimShard | undefined> {
     for (const shard of this.shards) {
-      const [, lost = ''] = /lost=(\S+)/.exec(await this.insist(shard, 'GROUPS STATUS')) ?? [];
+      const [, lost = ''] =
+        /lost=(\S+)/.exec(await this.retryUntilDone(shard, 'GROUPS STATUS')) ?? [];
       if (parseSlots(lost)?.includes(slotOf(MIGRATING))) return shard;
     }
     await this.until(
@@ -117,7 +118,7 @@ export class RecoveryRun extends InterruptedMigration {
     const claim = `GROUPS CLAIM ${slotOf(MIGRATING)}`;
     await this.ask(shard.contact, claim);
     expect(this.ownersOf(MIGRATING).length === 0, 'a lost slot is served without FORCE');
-    await this.insist(shard, `${claim} FORCE`);
+    await this.retryUntilDone(shard, `${claim} FORCE`);
   }
 
   /** The old voters return, meet the new timeline, and restart where they cannot reach it. */

@@ -44,7 +44,7 @@ export class RemovalRun extends InterruptedMigration {
     expect(![first, third].some(isKnownTo), 'a removed shard has reappeared');
     await this.until('a shard does not learn of its removal', () => removed.slots.isRemoved);
 
-    await this.insist(this.pick(first, third), `GROUPS ADD ${removed.address} ${LOGIN}`);
+    await this.retryUntilDone(this.pick(first, third), `GROUPS ADD ${removed.address} ${LOGIN}`);
     await this.until('a shard that was added again stays out', () =>
       [first, third].every(isKnownTo),
     );

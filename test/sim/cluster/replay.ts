@@ -24,7 +24,7 @@ export interface Unit {
   readonly identity: string;
   /** False for a repeat and for a write after a gap: these have no effect. */
   readonly ran: boolean;
-  /** Who sent it; null for a node and for a user who was deleted. */
+  /** The sending user; null for internal writes and deleted users. */
   readonly user: string | null;
   /** RESP2 bytes. */
   readonly reply: string;
@@ -36,10 +36,10 @@ const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exi
 const ABORTED = 'EXECABORT Transaction discarded because of';
 
 export class Replay {
-  /** The order of members depends on them. */
+  /** These settings affect the order of collection members. */
   readonly #shared = new ClusterSettings();
   readonly keyspace = new Keyspace(this.#shared.limits);
-  /** What the settings that all members share were set to, by name. */
+  /** The values of cluster-wide settings, by name. */
   readonly settings = new Map<string, string>();
   readonly users = new Users(allCommands);
   time = 0;
@@ -98,7 +98,7 @@ export class Replay {
     );
   }
 
-  /** Whether the keys, the settings and the users of a member are these. */
+  /** True if the member's keys, settings and users equal those of the replay. */
   isStateOf(machine: Machine): boolean {
     const { parts } = machine.dumpState();
     const settings = parts['helios-part-settings'];

@@ -1,5 +1,5 @@
-// Splits a byte stream into replies, which stay bytes (as latin1 text). Of RESP3 it knows what
-// clients of the simulator get.
+// Splits a byte stream into raw replies (latin1 strings). Supports only the RESP3 types that
+// simulated clients receive.
 
 export class ReplyReader {
   #text = '';

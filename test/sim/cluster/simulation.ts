@@ -17,7 +17,7 @@ import { type FeatureClients, makeFeatureClients } from './features.js';
 import { chooseCore, cutRest } from './healing.js';
 import { type HostEvents, restartNumbers, SimHost, SimProcess } from './host.js';
 import { Invariants, Violation } from './invariants.js';
-import { spoilClocks } from './key-times.js';
+import { skewClocks } from './key-times.js';
 import { SimNet } from './net.js';
 import { configOf, type NodePlace, placesOf, RAFT_PORT, RESP_PORT } from './node-config.js';
 import { type Command, Operations, type Plan } from './operations.js';
@@ -47,7 +47,7 @@ export class Simulation {
   readonly history: Operation[] = [];
   /** Number of elections in which a member will crash during one of its next disk operations. */
   crashesAtElection = 0;
-  /** Is isolated as soon as another node starts an election. */
+  /** The host to isolate as soon as another node starts an election. */
   cutAtElection: SimHost | null = null;
   /** The next replacement of a member is followed by a partition. */
   splitAtReplacement = false;
@@ -83,7 +83,7 @@ export class Simulation {
     for (const place of places) {
       this.#addHost(place, members.includes(place) ? members : [], rng.uint32());
     }
-    if (this.options.rightMajority) spoilClocks(this);
+    if (this.options.rightMajority) skewClocks(this);
     this.#featured = makeFeatureClients(this);
     const others = placesOf('10.9.0', this.options.strangers ? 2 : 0);
     for (const place of others) this.#addStranger(place, others, rng.uint32());
@@ -142,7 +142,7 @@ export class Simulation {
     return this.hosts[this.rng.below(this.hosts.length)]!;
   }
 
-  /** A random host that is no member now; null when all are members. */
+  /** A random host that is not a member; null if there is none. */
   anySpare(): SimHost | null {
     const spares = this.hosts.filter((host) => !this.#isMember(host));
     return spares[this.rng.below(spares.length)] ?? null;
@@ -198,7 +198,7 @@ export class Simulation {
     return allMembers(this.#invariants.membership).includes(id);
   }
 
-  /** After the current power cut. */
+  /** Wipes the host's disk after the current power cut. */
   wipeSoon(host: SimHost): void {
     this.events.schedule(1, this.events.world, () => {
       host.wipe();
@@ -424,7 +424,7 @@ export class Simulation {
     }
     const members = event === 'Member removed' ? process.parts!.core.membership : null;
     if (members !== null && allMembers(members).join() === host.id) {
-      // The operator takes the others off the list of the only member that remains.
+      // The operator removes the other nodes from the last member's peer list.
       this.count('left without its peers');
       host.reconfigure(configOf(host, [], this.options));
     }
@@ -550,7 +550,7 @@ export class Simulation {
     else this.fail(`error in the simulator: ${(error as Error).stack ?? String(error)}`);
   }
 
-  /** A process ended itself. The only accepted reason is a disk that failed on purpose. */
+  /** Handles a fatal exit. The only accepted cause is an injected disk fault. */
   #fatal(process: SimProcess, error: unknown): void {
     const { host } = process;
     const isDiskError = error instanceof OperationalError && error.code === 'E_DISK';

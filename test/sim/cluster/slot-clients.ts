@@ -1,5 +1,5 @@
-// What clients do in the profile `slots`, and whether their replies fit the data at the end: no
-// acknowledged write is lost or applied twice, no read is stale, and no group shows a foreign key.
+// The client workload of the `slots` profile, and its final checks: no acknowledged write is lost
+// or applied twice, no read is stale, and no shard exposes a key that it does not own.
 
 import type { Rng } from '../../../src/base/rng.js';
 import { dataCommands } from '../../../src/store/commands/registry.js';
@@ -9,10 +9,10 @@ import type { Operation } from './client.js';
 import { type Command, type Plan, read, write } from './operations.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
-/** Of the keys that expire. */
-const LIFE_MS = 30_000;
-/** How much earlier or later they may: the clock of a group stands still without a leader. */
-const LIFE_ERROR_MS = 8000;
+/** TTL of expiring keys. */
+const TTL_MS = 30_000;
+/** Tolerance for expiry times, because a shard's clock stops while it has no leader. */
+const TTL_TOLERANCE_MS = 8000;
 /** Its keys may be flushed and evicted, so only slot-handover.ts looks at them. */
 export const SPARE_DATABASE = 1;
 
@@ -97,10 +97,10 @@ export class SlotClients {
     const [name, key, , expiry] = earlier?.plan.commands[0] ?? [''];
     if (name === 'SET' && expiry === undefined) return ['DEL', key!];
     const expires = this.#rng.below(2) === 0;
-    return ['SET', `{${tag}}${token}`, token, ...(expires ? ['PX', String(LIFE_MS)] : [])];
+    return ['SET', `{${tag}}${token}`, token, ...(expires ? ['PX', String(TTL_MS)] : [])];
   }
 
-  /** When nothing moves any more. `now`: microseconds; null if clocks have jumped. */
+  /** Runs after all migrations finish. `now` is in microseconds, or null if clocks have jumped. */
   judge(now: number | null): void {
     for (const [i, tag] of TAGS.entries()) {
       const owner = this.#groups.find(({ owned }) => owned[i])!.best!;
@@ -132,7 +132,7 @@ export class SlotClients {
     this.#fail(`KEYS shows {${tag}}list of the other group at ${invokedAt / 1000}`);
   }
 
-  /** The key grows by a text of its own with each write, so its length tells the order. */
+  /** Each write appends a unique string, so the resulting lengths give the order of writes. */
   #checkText(key: string, value: string): void {
     const own = this.history.filter(({ plan }) => plan.commands[0]![1] === key);
     const seen: { readonly at: number; readonly length: number }[] = [];
@@ -179,18 +179,17 @@ export class SlotClients {
     const key = plan.commands[0]![1]!;
     if (reply !== '+OK\r\n') return;
     const left = owner.machine.keyspace.database(0).expireAt(key) - owner.time.now();
-    const [least, most] = [now - returnedAt, now - invokedAt].map((age) => LIFE_MS - age / 1000);
+    const [least, most] = [now - returnedAt, now - invokedAt].map((age) => TTL_MS - age / 1000);
     if (textAt(owner, key) === '') {
-      if (most! > LIFE_ERROR_MS) this.#fail(`${key} has expired ${Math.round(most!)} ms too early`);
-    } else if (left > Math.max(0, least!) + LIFE_ERROR_MS || left < most! - LIFE_ERROR_MS) {
+      if (most! > TTL_TOLERANCE_MS)
+        this.#fail(`${key} has expired ${Math.round(most!)} ms too early`);
+    } else if (left > Math.max(0, least!) + TTL_TOLERANCE_MS || left < most! - TTL_TOLERANCE_MS) {
       this.#fail(`${key} lives for ${Math.round(left)} ms instead of ${Math.round(most!)}`);
     }
   }
 }
 
-/**
- * What an operation has written, and how long the text was then; null if it was not carried out.
- */
+/** The text that an operation appended and the resulting length; null if it was not executed. */
 function resultOf(
   { plan, reply, identity }: Operation,
   value: string,

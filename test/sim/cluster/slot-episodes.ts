@@ -1,5 +1,5 @@
-// What follows the faults in some runs of the profile `slots`, because chance rarely brings it:
-// groups that lose each other just before and after a decision, and one that is restored.
+// Scripted episodes that follow the faults in some `slots` runs, because random faults rarely
+// produce them: a partition just before or after a migration decision, and a shard restore.
 
 import type { Rng } from '../../../src/base/rng.js';
 import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
@@ -10,13 +10,13 @@ import { configOf, DATA_DIRECTORY, PASSWORDS } from './node-config.js';
 import type { Options } from './options.js';
 import { type SlotGroup, slotOf } from './slot-groups.js';
 
-/** In which a source without faults of its own ends a freeze and answers. */
+/** Time within which a healthy source must lift a freeze and reply. */
 const THAW_MS = 4500;
-/** Longer than one group waits for the answer of another. */
+/** Longer than the timeout for requests between shards. */
 const NO_ANSWER_MS = 5000;
-/** Of a key that expires while the target is out of reach. */
+/** TTL of a key that expires while the target is unreachable. */
 const BRIEF_MS = 3000;
-/** The slots of `{e}` and `{f}` are those of the source so far. */
+/** The source initially owns the slots of `{e}` and `{f}`. */
 const MOVING = slotOf('e');
 const RESTORED = '/restored';
 
@@ -108,7 +108,7 @@ function settle(scene: Scene, owner: SlotGroup): Promise<void> {
   });
 }
 
-/** The backup is older than a move, and the group ends for good. */
+/** Permanently loses the source shard and restores it from a backup that predates a migration. */
 async function restoreSource(scene: Scene): Promise<void> {
   const { source, target, options } = scene;
   const host = source.hosts[0]!;

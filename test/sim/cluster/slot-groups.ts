@@ -6,7 +6,7 @@ import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { SimHost } from './host.js';
 import { RESP_PORT } from './node-config.js';
 
-/** In braces in the names of keys: each stands for a slot that moves. */
+/** Hash tags, one for each migrating slot. */
 export const TAGS = ['a', 'b', 'c', 'd'];
 export const SLOTS = TAGS.map(slotOf);
 
@@ -18,14 +18,14 @@ export class SlotGroup {
   readonly hosts: readonly SimHost[];
   /** The last entry that any member has applied. */
   index = 0;
-  /** Which of SLOTS it has owned, and from when, in microseconds. */
+  /** History of which SLOTS the shard owned, with start times in microseconds. */
   readonly #owned = [{ from: 0, slots: SLOTS.map(() => false) }];
 
   constructor(hosts: readonly SimHost[]) {
     this.hosts = hosts;
   }
 
-  /** Which of SLOTS it owns by the last entry. */
+  /** Which SLOTS the shard owns as of the last applied entry. */
   get owned(): readonly boolean[] {
     return this.#owned.at(-1)!.slots;
   }
@@ -39,7 +39,7 @@ export class SlotGroup {
     return `${this.hosts[0]!.address}:${RESP_PORT}`;
   }
 
-  /** The member that has applied most. */
+  /** The member with the highest applied index. */
   get best(): GroupParts | null {
     const all = this.hosts.flatMap(({ active }) => active?.parts ?? []);
     all.sort((a, b) => b.machine.appliedIndex - a.machine.appliedIndex);
@@ -56,7 +56,7 @@ export class SlotGroup {
     );
   }
 
-  /** All members are up to date, and nothing moves. */
+  /** True if all members are up to date and no migration is running. */
   get isSettled(): boolean {
     return this.hosts.every(({ active }) => {
       const machine = active?.parts?.machine;
@@ -74,7 +74,7 @@ export class SlotGroup {
     if (slots.join() !== this.owned.join()) this.#owned.push({ from: now, slots });
   }
 
-  /** Whether it has owned the slot of a tag at any time between two others. */
+  /** True if the shard owned the tag's slot at any time between `since` and `until`. */
   hasOwned(tag: string, since: number, until: number): boolean {
     return this.#owned.some(({ from, slots }, at) => {
       const to = this.#owned[at + 1]?.from ?? until;

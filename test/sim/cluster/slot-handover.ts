@@ -102,12 +102,12 @@ Slots.prototype.change = function (this: Slots, args, context) {
   const reply = change.call(this, args, isLegacy ? { ...context, level: LEGACY_LEVEL } : context);
   listener?.applied?.(this, args, before);
   if (args[1] === 'give' && leaving !== null && this.leaving === null) {
-    given.set(`${this.self} ${leaving.number}`, lastingKeys(context.keyspace, leaving.slots));
+    given.set(`${this.self} ${leaving.number}`, persistentKeys(context.keyspace, leaving.slots));
   }
   const expected = arriving && given.get(`${arriving.group} ${arriving.number}`);
   if (!expected || this.arriving?.number === arriving.number) return reply;
   if (args[1] !== 'take') listener?.fail(`${args[1]} discards the keys of a decided migration`);
-  else compare(expected, lastingKeys(context.keyspace, arriving.slots));
+  else compare(expected, persistentKeys(context.keyspace, arriving.slots));
   return reply;
 };
 
@@ -122,7 +122,7 @@ function compare(expected: ReadonlyMap<string, string>, taken: ReadonlyMap<strin
 }
 
 /** The values of keys without a TTL, by name and database. */
-function lastingKeys(keyspace: Keyspace, slots: ReadonlySet<number>): Map<string, string> {
+function persistentKeys(keyspace: Keyspace, slots: ReadonlySet<number>): Map<string, string> {
   const keys = new Map<string, string>();
   for (const db of keyspace.databases) {
     for (const at of db.table.slots()) {

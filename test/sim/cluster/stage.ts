@@ -1,5 +1,5 @@
-// What runs with checks of their own share (formation.ts, moving-slots.ts): hosts on one network,
-// the clients that write to them, and simulated time.
+// Shared base of runs that have their own checks (formation.ts, moving-slots.ts): hosts on one
+// network, writing clients and simulated time.
 
 import { Rng } from '../../../src/base/rng.js';
 import { DEFAULT_USER, type Operation, restartConnections, SimClient } from './client.js';

@@ -1,9 +1,8 @@
-// Clients that subscribe to what others publish. Checked is for each connection:
-// - It gets the messages in the order of the log, from the first one to the last one without a gap,
-//   and each of them once.
-// - The first one is not later than the first that was sent after the reply to SUBSCRIBE, and none
-//   was answered before SUBSCRIBE was sent.
-// - If it is open at the end, it has the last one.
+// Pub/sub subscribers. Checks for each connection:
+// - Messages arrive in log order, with no gaps or duplicates.
+// - Delivery starts no later than the first message published after the SUBSCRIBE reply.
+// - No message was acknowledged before SUBSCRIBE was sent.
+// - A connection that is still open at the end has received the last message.
 
 import type { FeatureClients } from './features.js';
 import { type Listener, ListeningClient } from './listening-client.js';
@@ -11,15 +10,15 @@ import type { Simulation } from './simulation.js';
 import type { Witness } from './witness.js';
 
 const CLIENTS_PER_NODE = 2;
-/** When all nodes serve, messages have arrived after this time, ms. */
+/** Once all nodes are available, messages must arrive within this time. */
 const SERVED_MS = 2000;
 
 class Subscription implements Listener {
-  readonly wishes: readonly (readonly string[])[];
+  readonly setupCommands: readonly (readonly string[])[];
   readonly askedAt: number;
   confirmedAt = Number.POSITIVE_INFINITY;
   readonly messages: string[] = [];
-  /** It was open at the end. */
+  /** True if the connection was still open at the end of the run. */
   isComplete = false;
   readonly #simulation: Simulation;
 
@@ -27,7 +26,7 @@ class Subscription implements Listener {
     const { keys } = simulation.options.workload;
     const channels = Array.from({ length: keys }, (_, i) => `news:${i}`);
     const byName = simulation.rng.below(2) === 0;
-    this.wishes = [byName ? ['SUBSCRIBE', ...channels] : ['PSUBSCRIBE', 'news:*']];
+    this.setupCommands = [byName ? ['SUBSCRIBE', ...channels] : ['PSUBSCRIBE', 'news:*']];
     this.askedAt = simulation.events.now;
     this.#simulation = simulation;
   }
@@ -42,7 +41,7 @@ class Subscription implements Listener {
 export class Subscribers implements FeatureClients {
   readonly #simulation: Simulation;
   readonly #clients: ListeningClient[] = [];
-  /** The last one of each client. */
+  /** Each client's latest subscription. */
   readonly #current = new Map<number, Subscription>();
   readonly #all: Subscription[] = [];
 
@@ -90,7 +89,7 @@ export class Subscribers implements FeatureClients {
       if (first === undefined || first < 0) continue;
       if (due >= 0 && first > due) this.#fail(`${log[due]} is missing before ${log[first]}`);
       const { reply, returnedAt } = published[first]!;
-      // Not with an unknown outcome: it may have taken effect later.
+      // Skip publishes with an unknown outcome: they may have taken effect later.
       if (messages.length > 0 && reply?.startsWith(':') && returnedAt < askedAt) {
         this.#fail(`${log[first]} is from before the subscription`);
       }

@@ -25,7 +25,7 @@ const DISK_EVENTS: ReadonlySet<string> = new Set([
   'Snapshot on disk is damaged; taking a new snapshot',
   SNAPSHOT_FAILED,
 ]);
-/** Reasons why the transfer of a snapshot failed that no link can cause. */
+/** Snapshot transfer errors that network faults cannot explain. */
 const STREAM_ERRORS = /^chunk at |^progress to |^ended at |^snapshot frame without/;
 /** Always allowed. */
 export const REMOVED = 'This node was removed from the cluster and refuses clients';
@@ -67,7 +67,7 @@ function isAllowed(level: string, event: string, harm: Harm): boolean {
   return level !== 'error' || event === REMOVED;
 }
 
-/** Errors of a node that found other data than it had written. */
+/** Error codes that indicate corrupt stored data. */
 const DAMAGE = new Set([
   'E_LOG_CORRUPT',
   'E_LOG_MISSING',

@@ -1,15 +1,15 @@
-// Users whose rules other clients change while they write, and who are deleted and made again. The
-// witness replays the log with the rules as they are at each place, so it finds:
-// - a write that a member executed, or answered, by other rules than those before it in the log,
-// - a write that is in the log under another user,
-// - a read that was answered although the user had lost the permission before it was sent.
+// Users that write while other clients change their ACL rules, delete them and recreate them. The
+// witness replays the log with the rules in force at each position, so it detects:
+// - a write that was executed or answered under different rules,
+// - a write that was logged under the wrong user,
+// - a read that succeeded although the permission was revoked before it was sent.
 
 import type { Operation, SimClient } from './client.js';
 import type { FeatureClients } from './features.js';
 import { type Command, type Plan, read, USERS, write } from './operations.js';
 import type { Simulation } from './simulation.js';
 
-/** When all nodes serve, replies arrive within this time, ms. */
+/** Once all nodes are available, replies must arrive within this time. */
 const SERVED_MS = 5000;
 
 export class ChangingUsers implements FeatureClients {

@@ -1,8 +1,8 @@
-// Clients that wait with BLPOP for the elements that others push. Each list has its clients at one
-// node, except the first one, for which clients at all nodes wait. Checked is:
+// Clients that block in BLPOP. The first list has clients on all nodes, and each other list has
+// clients on one node. Checks:
 // - An element is delivered at most once, and only if it was popped in the log.
-// - For each element that was popped and did not arrive, a reply was lost.
-// - No client waits beside an element.
+// - Each element that was popped but not delivered corresponds to a lost reply.
+// - No client stays blocked on a non-empty list.
 
 import type { Operation, SimClient } from './client.js';
 import type { FeatureClients } from './features.js';
@@ -10,7 +10,7 @@ import type { Simulation } from './simulation.js';
 import type { Witness } from './witness.js';
 
 const CLIENTS_PER_NODE = 2;
-/** When all nodes serve, an element is taken within this time, ms. */
+/** Once all nodes are available, elements must be popped within this time. */
 const SERVED_MS = 5000;
 
 export class WaitingClients implements FeatureClients {

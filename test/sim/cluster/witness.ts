@@ -17,7 +17,7 @@ const UNKNOWN = /^-UNKNOWN /;
 
 /** Most units in one entry. A position is index * UNITS_MAX + unit. */
 const UNITS_MAX = 2 ** 20;
-/** Of the time between two entries so much is tried, ms: after a start it may step by hours. */
+/** Limits the time span searched between two entries, which can be hours after a restart. */
 const EARLY_MS_MAX = 5000;
 
 export interface Verdict {
@@ -56,9 +56,9 @@ export class Witness {
     findings: [],
   };
   readonly replay: Replay;
-  /** Replies of attempts to pop for clients that wait, in the order of the log. */
+  /** Results of pop attempts for blocked clients, in log order. */
   readonly pops: string[] = [];
-  /** PUBLISH, in the order of the log. */
+  /** PUBLISH operations, in log order. */
   readonly published: Operation[] = [];
   readonly #luaBinary: Uint8Array | null;
   readonly #history: readonly Operation[];

@@ -8,7 +8,7 @@ export interface NodePlacement {
 
 export interface ZoneLayout {
   readonly replication: number;
-  /** Of n1, n2 and so on. */
+  /** The placements of n1, n2 and so on. */
   readonly nodes: readonly NodePlacement[];
 }
 

@@ -25,7 +25,6 @@ export class World implements Surroundings {
   readonly trace = new Trace();
   readonly nodes = new Map<string, ScenarioNode>();
   readonly invariants = new Invariants();
-  /** Ticks so far, for all nodes. */
   #inFlight: Message<Body>[] = [];
   #aside: Message<Body>[] = [];
   /** Directions in which messages are lost: "a>b". */

@@ -1,4 +1,4 @@
-// The rows of the table: what careless or hostile clients do. Sizes are those of a full run.
+// The abuse cases: behaviours of careless or hostile clients. Sizes apply to a full run.
 
 import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -11,18 +11,18 @@ import type { Scene } from './scene.js';
 export interface Abuse {
   readonly name: string;
   readonly data?: (scaled: (count: number) => number) => readonly Fill[];
-  /** Done before the well-behaved clients come. */
+  /** Setup that runs before the well-behaved clients connect. */
   readonly before?: (scene: Scene) => Promise<void>;
   readonly run: (scene: Scene) => Promise<void>;
   /** The longest single command: others may wait 1.5 times as long as Redis takes for it. */
   readonly longest?: Command;
-  /** Others may wait so long for another reason, ms. */
+  /** Overrides the latency limit for well-behaved clients. */
   readonly waitMsMax?: number;
   /** Clients of the follower may get errors that say that nothing was executed. */
   readonly followerMayRefuse?: true;
 }
 
-/** A script may use its budget of five seconds, on each node; here they share the processors. */
+/** A script may use its five-second budget on each node, and the nodes share CPU cores here. */
 const SCRIPT_MS_MAX = 1000 + 5000 * Math.max(1, 3 / cpus().length);
 
 /** A script that calls a command again and again. */
@@ -42,7 +42,7 @@ function script(name: string, data: NonNullable<Abuse['data']>, call: string): A
   };
 }
 
-/** One command, again and again, by many clients for ten seconds, and five seconds without them. */
+/** Many clients repeat one command for ten seconds, followed by five idle seconds. */
 function crowded(size: number, command: Command, at: 'leader' | 'follower'): Abuse['run'] {
   return async (scene) => {
     const crowd = new Crowd(scene[at].port, size, command);

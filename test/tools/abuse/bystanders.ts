@@ -8,16 +8,16 @@ import { RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 
 const PAUSE_MS = 50;
-/** Commands on one connection. A node knows nothing yet of a new one. */
-const COMMANDS_EACH = 5;
+/** Commands per connection. Reconnecting tests clients for which the node has no history. */
+const COMMANDS_PER_CONNECTION = 5;
 const REPLY_MS_MAX = 120_000;
 
 /** What the client at one node has seen. */
-export interface Seen {
+export interface Observation {
   readonly port: number;
   replies: number;
   longestMs: number;
-  /** Which command waited so long, when, and how it ended. */
+  /** Describes the slowest command, its time and its result. */
   longest: string;
   /** When the first command was answered, counted from the start, ms; null if none was. */
   firstMs: number | null;
@@ -25,14 +25,17 @@ export interface Seen {
 }
 
 /** Runs `work` with a client at each port. */
-export async function watched(
+export async function withBystanders(
   ports: readonly number[],
   work: () => Promise<void>,
-): Promise<Seen[]> {
+): Promise<Observation[]> {
   const thread = new Worker(fileURLToPath(import.meta.url), { workerData: ports });
   const failed = new Promise<never>((_, reject) => thread.once('error', reject));
-  const next = (): Promise<Seen[]> =>
-    Promise.race([failed, new Promise<Seen[]>((resolve) => thread.once('message', resolve))]);
+  const next = (): Promise<Observation[]> =>
+    Promise.race([
+      failed,
+      new Promise<Observation[]>((resolve) => thread.once('message', resolve)),
+    ]);
   await next();
   await work();
   const result = next();
@@ -42,8 +45,15 @@ export async function watched(
 
 let stopped = false;
 
-async function stand(port: number): Promise<Seen> {
-  const seen: Seen = { port, replies: 0, longestMs: 0, longest: '', firstMs: null, errors: [] };
+async function stand(port: number): Promise<Observation> {
+  const seen: Observation = {
+    port,
+    replies: 0,
+    longestMs: 0,
+    longest: '',
+    firstMs: null,
+    errors: [],
+  };
   const start = performance.now();
   let client: RespClient | null = null;
   for (let n = 0; !stopped; n++) {
@@ -51,7 +61,7 @@ async function stand(port: number): Promise<Seen> {
     const name = n % 2 === 0 ? 'INCR' : 'GET';
     let end = 'answered';
     try {
-      if (client === null || !client.usable || n % COMMANDS_EACH === 0) {
+      if (client === null || !client.usable || n % COMMANDS_PER_CONNECTION === 0) {
         client?.close();
         client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
       }

@@ -4,14 +4,14 @@
 import { createConnection, type Socket } from 'node:net';
 import { type Command, encodeCommand } from '../../harness/resp-client.js';
 
-/** The reply to a last command marks the end of the others, whatever they contain. */
+/** The reply to a final marker command shows where the preceding replies end. */
 const END = 'end-of-the-reply';
 const MARK = `${END}\r\n`;
 const ERROR = '-'.charCodeAt(0);
 
 export class Crowd {
   replies = 0;
-  /** The text of the last error reply, also one after which the server ended the connection. */
+  /** The last error reply, even if the server then closed the connection. */
   error = '';
   readonly #sockets: Socket[] = [];
   #waiting: (() => void)[] = [];
@@ -32,7 +32,7 @@ export class Crowd {
       tail = '';
       this.replies++;
       this.#wake();
-      // Unless whoever waited for the reply has ended the connection.
+      // The caller that awaited the reply may have closed the connection.
       setImmediate(() => socket.writable && socket.write(request));
     });
     socket.on('error', () => {});
@@ -44,7 +44,7 @@ export class Crowd {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Resolves with the next reply to any of them, or when the server ends a connection. */
+  /** Resolves on the next reply on any connection, or when the server closes a connection. */
   reply(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }

@@ -2,7 +2,7 @@
 
 import { type Command, RespClient } from '../../harness/resp-client.js';
 
-const ELEMENTS_EACH = 1000;
+const ELEMENTS_PER_COMMAND = 1000;
 const COMMANDS_AT_ONCE = 20;
 const REPLY_MS_MAX = 120_000;
 
@@ -14,8 +14,11 @@ function filled(count: number, start: Command, wordsOf: (n: number) => Command):
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     let sent: Promise<unknown>[] = [];
-    for (let from = 0; from < count; from += ELEMENTS_EACH) {
-      const numbers = Array.from({ length: Math.min(ELEMENTS_EACH, count - from) }, (_, i) => i);
+    for (let from = 0; from < count; from += ELEMENTS_PER_COMMAND) {
+      const numbers = Array.from(
+        { length: Math.min(ELEMENTS_PER_COMMAND, count - from) },
+        (_, i) => i,
+      );
       sent.push(client.call([...start, ...numbers.flatMap((i) => wordsOf(from + i))]));
       if (sent.length < COMMANDS_AT_ONCE) continue;
       await Promise.all(sent);
@@ -40,14 +43,14 @@ export const hash = (name: string, count: number): Fill =>
 export const sortedSet = (name: string, count: number): Fill =>
   filled(count, ['ZADD', name], (n) => [`${n}`, `member-${n}`]);
 
-/** A stream, of which a consumer of the group `group` has got all entries. */
+/** A stream whose entries are all pending in the consumer group `group`. */
 export function pendingStream(name: string, count: number): Fill {
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     const add = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'job', 'job:' .. i) end";
     await client.call(['XGROUP', 'CREATE', name, 'group', '0', 'MKSTREAM']);
-    for (let left = count; left > 0; left -= ELEMENTS_EACH) {
-      void client.call(['EVAL', add, '1', name, String(Math.min(ELEMENTS_EACH, left))]);
+    for (let left = count; left > 0; left -= ELEMENTS_PER_COMMAND) {
+      void client.call(['EVAL', add, '1', name, String(Math.min(ELEMENTS_PER_COMMAND, left))]);
       await client.call(['XREADGROUP', 'GROUP', 'group', 'one', 'STREAMS', name, '>']);
     }
     client.close();

@@ -1,7 +1,7 @@
-// `npm run tool -- abuse`: what careless and hostile clients do to a cluster of three, and how long
-// well-behaved clients at each node wait meanwhile. Options: --only TEXT,TEXT for the rows whose
-// names have one of the texts; --scale N from 0.01 to 1, for smaller data and shorter runs (1), in
-// which long waits do not count as faults.
+// `npm run tool -- abuse`: runs careless and hostile clients against a three-node cluster, and
+// measures the latency of well-behaved clients on each node. Options:
+// --only TEXT,TEXT: run the cases whose names contain one of the strings.
+// --scale N: 0.01 to 1 (default). Smaller values shrink the run and disable the latency limits.
 
 import { rmSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -11,7 +11,7 @@ import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { ABUSES, type Abuse } from './abuses.js';
-import { type Seen, watched } from './bystanders.js';
+import { type Observation, withBystanders } from './bystanders.js';
 import { send } from './crowd.js';
 import { Scene } from './scene.js';
 
@@ -28,7 +28,7 @@ const only = values.only.split(',');
 const SCALE = Number(values.scale);
 const scaled = (count: number): number => Math.max(1, Math.round(count * SCALE));
 
-/** Ms that others may wait. */
+/** The latency limit for well-behaved clients, in ms. */
 async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promise<number> {
   if (longest === undefined || !HAS_REDIS) return waitMsMax;
   const directory = temporaryDirectory();
@@ -40,8 +40,13 @@ async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promi
   return Math.max(waitMsMax, REDIS_FACTOR * ms);
 }
 
-/** What is wrong; empty if nothing is. */
-function faultsOf(abuse: Abuse, scene: Scene, seen: readonly Seen[], limit: number): string[] {
+/** Describes the case's failures, if any. */
+function faultsOf(
+  abuse: Abuse,
+  scene: Scene,
+  seen: readonly Observation[],
+  limit: number,
+): string[] {
   const faults: string[] = [];
   for (const { port, longestMs, longest, errors } of seen) {
     const at = port === scene.leader.port ? 'leader' : `follower ${port}`;
@@ -62,13 +67,13 @@ async function termOf(port: number): Promise<string> {
   return (await raftInfo(port)).raft_term!;
 }
 
-/** Returns false if something was wrong. */
+/** Runs one case and returns whether it passed. */
 async function play(abuse: Abuse): Promise<boolean> {
   const limit = await limitOf(abuse);
   const cluster = await Cluster.start(3);
   const scene = new Scene(cluster, await cluster.leader(), SCALE);
   const { leader, follower, notes } = scene;
-  let seen: Seen[] = [];
+  let seen: Observation[] = [];
   const faults: string[] = [];
   try {
     for (const fill of abuse.data?.(scaled) ?? []) await fill(leader.port);
@@ -76,7 +81,7 @@ async function play(abuse: Abuse): Promise<boolean> {
     await abuse.before?.(scene);
     const [third] = cluster.others(leader).filter((each) => each !== follower);
     const ports = [leader.port, follower.port, third!.port];
-    seen = await watched(ports, () => abuse.run(scene));
+    seen = await withBystanders(ports, () => abuse.run(scene));
     const now = await termOf(leader.port);
     if (now !== term) faults.push(`the term went from ${term} to ${now}`);
     faults.push(...faultsOf(abuse, scene, seen, limit));

@@ -1,4 +1,4 @@
-// A cluster of three with the data of one row of the table, and what the rows do to it.
+// A three-node cluster for one abuse case, with helpers that generate load.
 
 import { createConnection, type Socket } from 'node:net';
 import type { Cluster } from '../../harness/cluster.js';
@@ -7,7 +7,7 @@ import { encodeCommand } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 
 export class Scene {
-  /** Printed behind the row. */
+  /** Printed after the case's result. */
   readonly notes: string[] = [];
   readonly leader: Daemon;
   readonly follower: Daemon;
@@ -41,7 +41,7 @@ export class Scene {
     }
   }
 
-  /** Writes so many megabytes a second at a node until the end of the row. */
+  /** Writes `megabytes` per second to a node until the case ends. */
   write({ port }: Daemon, megabytes: number): void {
     const value = 'v'.repeat(100_000);
     const perSecond = megabytes * 10;

@@ -1,9 +1,9 @@
-// The least that a server in Node does: of what it reads it only counts the asterisks, one for each
-// request, and it answers a constant. With `--log FILE` it first writes there what has come in a
-// turn of the event loop, and syncs it. With `--ask PORT` it first waits for an answer of another
-// such server, at the pace at which a follower asks for reads. That one has `--member`, and TLS as
-// members have. With `--copy PORT` twice, the log also goes to two members that have one, and it
-// waits for two of the three syncs.
+// A minimal Node server, as a baseline. It counts one request per asterisk and sends a constant
+// reply. Options:
+// --log FILE: write and sync each event loop turn's input before replying.
+// --ask PORT: first make a round trip to another bare server, paced like follower reads.
+// --member: act as that other server, with TLS as between cluster members.
+// --copy PORT (twice): replicate the log to two members and wait for two of the three syncs.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -64,7 +64,7 @@ function asking(port: number): Step {
 }
 
 function copying(sync: Step, ports: readonly string[]): Step {
-  /** Requests sent, and those that are synced here and at each of the others. */
+  /** The number of requests sent, and the number synced on each of the three servers. */
   let sent = 0;
   const synced = [0, 0, 0];
   let onMajority: (() => void) | null = null;
@@ -89,7 +89,7 @@ function copying(sync: Step, ports: readonly string[]): Step {
   };
 }
 
-/** One step is under way at a time. Without a pace the next one begins as soon as it can. */
+/** Runs one step at a time. Without a pace, the next step starts as soon as possible. */
 function afterEach(step: Step, pace: ReadPace | null): (received: Received) => void {
   let waiting: Received[] = [];
   let isBusy = false;

@@ -1,4 +1,4 @@
-// `npm run bench -- --only bullmq`: the jobs library beside BullMQ on the same nodes, in turn.
+// `npm run bench -- --only bullmq`: compares the jobs library with BullMQ on the same nodes.
 
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
@@ -9,23 +9,23 @@ import { atLeast, atMost, type Bench, type Figure, median, medianPair } from './
 import { heliosOne, heliosThree, type Target } from './targets.js';
 
 const JOBS = 300;
-/** Workers that run at the same time in one process, and how often as fast it should be. */
+/** Pairs of worker concurrency and target speedup. */
 const CONCURRENCIES = [
   [1, 1],
   [10, 2],
 ] as const;
 const WARM_UP_SAMPLES = 8;
 const SAMPLES_EACH_ROUND = 9;
-/** Jobs that find a waiting worker, one after the other. */
+/** Number of jobs sent one at a time to an idle worker. */
 const JOBS_EACH_ROUND = 200;
 const FIRST_JOBS = 300;
 
 /** A queue with workers in this process. */
 interface Library {
   add(): Promise<unknown>;
-  /** Adds many. */
+  /** Adds `count` jobs. */
   fill(count: number): Promise<unknown>;
-  /** `concurrency` jobs at a time call `started`, and end at once. */
+  /** Starts a worker whose handler calls `started` and returns immediately. */
   work(concurrency: number, started: () => void): Promise<{ close(): Promise<unknown> }>;
   close(): Promise<unknown>;
 }
@@ -108,7 +108,7 @@ async function inTurn(
   return samples;
 }
 
-/** Jobs a second that wait when the workers come, from the first one on. */
+/** Jobs per second when draining a backlog, timed from the first job. */
 async function rate(library: Library, concurrency: number): Promise<number> {
   await library.fill(JOBS);
   let begun = 0;
@@ -126,7 +126,7 @@ async function rate(library: Library, concurrency: number): Promise<number> {
   return JOBS / seconds;
 }
 
-/** Median times until a waiting worker has a job that one of `adders` adds, ms. They take turns. */
+/** Median time in ms from enqueue to pickup by an idle worker. The libraries alternate. */
 async function latencies(
   libraries: Both<Library>,
   adders: Both<Library>,

@@ -1,5 +1,5 @@
-// `npm run tool -- bench-dashboard`: kills the leader, and measures how long after the election of
-// the next one the dashboard names it. Pages that the killed node has served go on at another one.
+// `npm run tool -- bench-dashboard`: kills the leader and measures the delay from the next election
+// until the dashboard shows its winner. Pages served by the killed node fail over to another node.
 
 import { openBrowser, openPage } from '../../harness/browser.js';
 import { Cluster } from '../../harness/cluster.js';
@@ -10,7 +10,7 @@ import { eventually } from '../../harness/waiting.js';
 
 const TRIES = 5;
 
-/** Keeps when the page has shown each sentence, in ms since 1970. */
+/** Records when the page showed each summary text, in Unix ms. */
 const WATCH = `
   const summary = document.getElementById('summary');
   window.shown = [];

@@ -1,4 +1,4 @@
-// The data that the benchmarks of memory and loading use: what a mail service has millions of.
+// Data sets for the memory and loading benchmarks, typical of a mail service.
 
 import { ask } from '../../harness/resp-client.js';
 import type { Load } from './load-client.js';
@@ -8,7 +8,7 @@ export interface DataSet {
   readonly keys: number;
   /** Makes one key; a `#` becomes its number, nine digits. */
   readonly command: readonly string[];
-  /** How much memory and time to load it may take, compared with redis-server. */
+  /** Limit for memory use and load time, relative to redis-server. */
   readonly memoryMax: number;
 }
 
@@ -45,14 +45,14 @@ export const DATA_SETS: readonly DataSet[] = [
     memoryMax: 1.5,
   },
   {
-    // They are so small that 200,000 would measure the process, and not the data.
+    // These sets are so small that process overhead would dominate at 200,000 keys.
     name: 'sets of integers',
     keys: 1_000_000,
     command: ['SADD', 'set:#', ...eight((n) => [`${n + 1}1234`])],
     memoryMax: 1.5,
   },
   {
-    // As a rate limit has: the score is the time in ms, and the member makes it unique.
+    // As in a rate limiter: the score is a timestamp in ms, and the member is unique.
     name: 'sorted sets',
     keys: 200_000,
     command: ['ZADD', 'limit:#', ...eight((n) => [`${1730 + n}#`, `${1730 + n}#-${n}`])],

@@ -1,12 +1,12 @@
-// What a benchmark is given, and what it reports: figures of Helios beside others, and their goals.
+// Benchmark inputs and results: measurements of Helios and a baseline, with their goals.
 
 import type { Load } from './load-client.js';
 
 export interface Bench {
   readonly load: Load;
-  /** How often each server is measured. They take turns, and the median counts. */
+  /** Measurements per server. The servers alternate, and the median is reported. */
   readonly rounds: number;
-  /** What to measure of a row that has parts; null for all. */
+  /** The part of the benchmark to run; null for all parts. */
   readonly part: string | null;
 }
 
@@ -14,7 +14,7 @@ export interface Figure {
   readonly what: string;
   readonly unit: string;
   readonly ours: number;
-  /** Of redis-server, if `what` names nothing else. */
+  /** The baseline's value: redis-server, unless `what` names another baseline. */
   readonly base: number;
   readonly goal?: Goal | undefined;
 }

@@ -1,5 +1,5 @@
-// `npm run bench -- --only flush`: what large values leave behind. Writes and reads values of up to
-// 3 MB, deletes all, and compares each node with itself before.
+// `npm run bench -- --only flush`: memory retained after large values. Writes and reads values of
+// up to 3 MB, deletes them, and compares each node before and after.
 
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
@@ -12,8 +12,8 @@ const VALUES = 400;
 const KEYS = 150;
 const BYTES_MAX = 3 * 2 ** 20;
 const REPLY_MS_MAX = 60_000;
-/** V8 and then Helios get the time to collect garbage. */
-const REST_MS = 10_000;
+/** Idle time for V8 and then Helios to collect garbage. */
+const IDLE_MS = 10_000;
 
 export async function* flush(): AsyncGenerator<Figure> {
   yield* afterFlush('one node', await heliosOne('interval'));
@@ -25,7 +25,7 @@ async function* afterFlush(which: string, target: Target): AsyncGenerator<Figure
   const before = { resident: largest(daemons), used: await largestUsed(daemons) };
   await Promise.all(Array.from({ length: CLIENTS }, (_, i) => send(target, i)));
   await ask(port, 'FLUSHALL');
-  await sleep(REST_MS);
+  await sleep(IDLE_MS);
   const used = await largestUsed(daemons);
   const resident = largest(daemons);
   await target.stop();

@@ -1,8 +1,10 @@
-// `npm run tool -- bench-shards`: what several groups of one node do to the same work, and what
-// clients notice while slots move. First steps of jobs in many queues, with one group, two and
-// four: the processor time of the busiest node, summed over the rounds; the same with four nodes
-// that are no groups, and with four redis-servers. Then half of the slots move with their keys: the
-// longest wait of a client whose key stays, beside that without a move, and of one whose keys move.
+// `npm run tool -- bench-shards` measures two things with single-node shards.
+//
+// Scaling: the busiest node's total CPU time for a fixed job workload on one, two and four shards,
+// compared with four independent nodes and four redis-servers.
+//
+// Migration: the maximum latency while half of the slots migrate, for keys that stay and keys that
+// move, compared with no migration.
 // Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000).
 
 import { join } from 'node:path';
@@ -31,10 +33,10 @@ const { values } = parseArgs({
 });
 const QUEUES = Number(values.queues);
 const ROUNDS = Number(values.rounds);
-/** Each node has had the jobs of so many rounds before. V8 still compiles after eight. */
+/** Warm-up rounds per node. V8 is still optimizing after eight. */
 const WARM_UP_ROUNDS = Number(values['warm-up']);
 const KEYS = Number(values.keys);
-/** In a round. */
+/** Jobs per round. */
 const JOBS = 4096;
 if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
 const QUIET_MS = 5000;
@@ -57,7 +59,7 @@ function clientOf(groups: readonly Cluster[]): ClusterClient {
   return new ClusterClient(groups.map(({ ports }) => ({ host: '127.0.0.1', port: ports[0]! })));
 }
 
-/** In the order of their slots, and as many in each quarter of the slots. */
+/** Queue names in slot order, spread evenly over the four quarters of the slot range. */
 function queueNames(): readonly string[] {
   const quarters: string[][] = [[], [], [], []];
   for (let at = 0; quarters.some((names) => names.length < QUEUES / 4); at++) {
@@ -88,7 +90,7 @@ async function joined(count: number): Promise<Store> {
   return storeOf(groups, [clientOf(groups)]);
 }
 
-/** Nodes that do not know each other. */
+/** Starts independent nodes. */
 async function separate(
   count: number,
   start: () => Promise<Store['groups'][number]> = () => Cluster.start(1),
@@ -112,13 +114,13 @@ async function work({ groups, queues }: Store, part = 1): Promise<readonly numbe
   return groups.map((group, at) => processorSeconds(group) - before[at]!);
 }
 
-/** Processor time of a node of several, and of one node for all the work, s. */
+/** CPU seconds of one shard for its share, and of a single node for the whole workload. */
 type Pair = readonly [part: number, whole: number];
 
 /**
- * As on machines of their own: each group gets its part of the work while the others have none, so
- * that they do not take cores and caches from each other. The speed of a machine changes within a
- * second, so `one` does as many jobs right before each, in all queues.
+ * Runs each shard's share while the others are idle, as if on separate machines, so that they do
+ * not compete for cores and caches. Machine speed varies within a second, so the baseline `one`
+ * runs the same number of jobs, across all queues, just before each shard.
  */
 async function inTurn(store: Store, one: Store): Promise<readonly Pair[]> {
   const count = store.groups.length;
@@ -136,14 +138,14 @@ async function atOnce(store: Store, one: Store): Promise<readonly Pair[]> {
   return (await work(store)).map((time) => [time, whole]);
 }
 
-/** Each node gets the same number of jobs. They take turns: in a long pause V8 drops its code. */
+/** Gives each node equal work. They alternate because V8 discards code during long pauses. */
 async function warmUp(stores: readonly Store[], rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {
     for (const store of stores) for (const _ of store.groups) await work(store);
   }
 }
 
-/** `what`: one of the nodes. */
+/** `what` is the label for a single node in the output. */
 async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
   const rows = several.flatMap((store) => [
     { store, how: 'each in turn', run: inTurn, rounds: [] as (readonly Pair[])[] },

@@ -1,4 +1,4 @@
-// What `--only growth` measures, and at which size: a row and a function for each step.
+// The workloads of `--only growth`, with their sizes and steps.
 
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
@@ -8,8 +8,8 @@ import { eventually } from '../../harness/waiting.js';
 import type { Load } from './load-client.js';
 import type { Target } from './targets.js';
 
-/** What a step works with. */
-export interface Bed {
+/** The context passed to each step. */
+export interface StepContext {
   readonly size: number;
   readonly target: Target;
   readonly port: number;
@@ -18,18 +18,18 @@ export interface Bed {
 
 interface Step {
   readonly what: string;
-  readonly run: (bed: Bed) => Promise<void> | void;
-  /** Nobody may notice it. */
+  readonly run: (bed: StepContext) => Promise<void> | void;
+  /** The step takes a snapshot, which must not delay other clients. */
   readonly isSnapshot?: boolean;
   /** Why its cost may grow faster than the work. */
   readonly reason?: string;
 }
 
 export interface GrowthRow {
-  /** It is measured with this and with ten times as much. */
+  /** The workload runs at this size and at ten times this size. */
   readonly size: number;
   readonly steps: readonly Step[];
-  /** There is nothing like it in redis-server. */
+  /** Skips the comparison with redis-server. */
   readonly onlyHelios?: boolean;
 }
 
@@ -52,7 +52,7 @@ const snapshot: Step = {
   },
 };
 
-/** Sends a command for each number, which stands for its `#`. */
+/** Sends the command once per number, substituting the number for `#`. */
 function each(...command: Command): Step['run'] {
   return ({ load, port, size }) => {
     load(port, command, { keys: size, requests: size, connections: 10, pipeline: 50 });
@@ -116,13 +116,13 @@ export const GROWTH_ROWS: Readonly<Record<string, GrowthRow>> = {
 
 const JOB = { payload: { to: 'user@example.com', subject: 'Hello' } };
 
-async function post(bed: Bed, path: string, body: object): Promise<unknown> {
+async function post(bed: StepContext, path: string, body: object): Promise<unknown> {
   const answer = await http(bed.target.daemons[0]!, 'POST', `/v1${path}`, body);
   if (answer.status !== 200) throw new Error(`${path}: ${JSON.stringify(answer)}`);
   return answer.body;
 }
 
-async function addJobs(bed: Bed): Promise<void> {
+async function addJobs(bed: StepContext): Promise<void> {
   const jobs = Array<object>(BATCH).fill(JOB);
   for (let n = 0; n < bed.size; n += BATCH)
     await post(bed, '/queues/bench/enqueue_batch', { jobs });
@@ -132,7 +132,7 @@ interface Leased {
   readonly jobs: readonly { readonly id: string; readonly lease_id: string }[];
 }
 
-async function finishJobs(bed: Bed): Promise<void> {
+async function finishJobs(bed: StepContext): Promise<void> {
   for (let n = 0; n < bed.size; n += BATCH) {
     const { jobs } = (await post(bed, '/queues/bench/lease', { max_jobs: BATCH })) as Leased;
     if (jobs.length !== BATCH) throw new Error(`${jobs.length} jobs were leased`);
@@ -142,7 +142,7 @@ async function finishJobs(bed: Bed): Promise<void> {
 }
 
 /** Others are served while the workers wait. */
-async function waitForJobs(bed: Bed): Promise<void> {
+async function waitForJobs(bed: StepContext): Promise<void> {
   const path = '/queues/waited-for';
   const workers = Array.from({ length: bed.size }, () =>
     post(bed, `${path}/lease`, { wait_ms: 60_000 }),
@@ -161,7 +161,7 @@ async function withClient(port: number, run: (client: RespClient) => Promise<voi
   await run(client).finally(() => client.close());
 }
 
-async function setInTransaction({ port, size }: Bed): Promise<void> {
+async function setInTransaction({ port, size }: StepContext): Promise<void> {
   const socket = createConnection({ port, host: '127.0.0.1' });
   socket.write('MULTI\r\n');
   for (let n = 0; n < size; n += BATCH) {
@@ -178,7 +178,7 @@ async function setInTransaction({ port, size }: Bed): Promise<void> {
   if (left !== 0) throw new Error('the transaction was not executed');
 }
 
-function watchKeys({ port, size }: Bed): Promise<void> {
+function watchKeys({ port, size }: StepContext): Promise<void> {
   const keys = Array.from({ length: size }, (_, i) => `key:${i}`);
   return withClient(port, async (client) => {
     await client.call(['WATCH', ...keys]);
@@ -195,7 +195,7 @@ async function connected(port: number, request: string): Promise<Socket> {
   return socket;
 }
 
-async function connectAll({ port, size }: Bed): Promise<void> {
+async function connectAll({ port, size }: StepContext): Promise<void> {
   const sockets: Socket[] = [];
   while (sockets.length < size) {
     const some = Array.from({ length: 50 }, () => connected(port, 'PING\r\n'));
@@ -204,7 +204,7 @@ async function connectAll({ port, size }: Bed): Promise<void> {
   for (const socket of sockets) socket.destroy();
 }
 
-async function publishAll({ port, size }: Bed): Promise<void> {
+async function publishAll({ port, size }: StepContext): Promise<void> {
   const requests = Array.from({ length: SUBSCRIBERS }, () => connected(port, 'SUBSCRIBE news\r\n'));
   const subscribers = await Promise.all(requests);
   for (const subscriber of subscribers) subscriber.resume();

@@ -7,7 +7,7 @@ import { ask } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 import type { Bench, Figure, Goal } from './figure.js';
 import { atMost } from './figure.js';
-import { type Bed, GROWTH_ROWS, type GrowthRow } from './growth-rows.js';
+import { GROWTH_ROWS, type GrowthRow, type StepContext } from './growth-rows.js';
 import type { Load } from './load-client.js';
 import { OtherClient } from './other-client.js';
 import { heliosForGrowth, processorSeconds, redis, type Target } from './targets.js';
@@ -15,19 +15,17 @@ import { heliosForGrowth, processorSeconds, redis, type Target } from './targets
 const TIMES = 10;
 /** How much faster than the work the cost may grow. */
 const GROWTH_MAX = 1.3;
-/**
- * Processor time is counted in hundredths of a second: less than this has no growth to speak of.
- */
+/** CPU time has a resolution of 10 ms, so growth below this cost is not measurable. */
 const SECONDS_MIN = 0.1;
-/** How much longer than before another client may wait while a snapshot is written, ms. */
-const LONGER_MAX = 50;
+/** Additional latency allowed during a snapshot, in ms. */
+const EXTRA_LATENCY_MS_MAX = 50;
 const QUIET_MS = 2000;
 
 interface Cost {
   readonly seconds: number;
-  /** How long another client waited at most, ms. */
+  /** Maximum latency of another client, in ms. */
   readonly wait: number;
-  /** The same while nothing else happened. */
+  /** That client's maximum latency on an idle server. */
   readonly quiet: number;
 }
 
@@ -69,7 +67,7 @@ function goalOf(reason: string | undefined): Goal {
 }
 
 function longerThan(quiet: number): Goal {
-  const limit = Math.round(quiet + LONGER_MAX);
+  const limit = Math.round(quiet + EXTRA_LATENCY_MS_MAX);
   return { text: `<= ${limit}`, met: (ours) => ours <= limit };
 }
 
@@ -86,7 +84,7 @@ async function measure(row: GrowthRow, target: Target, load: Load): Promise<Cost
     // V8 compiles the hot functions during the first round.
     for (const size of [row.size, row.size, TIMES * row.size]) {
       await ask(target.port, 'FLUSHALL');
-      const bed: Bed = { load, size, target, port: target.port };
+      const bed: StepContext = { load, size, target, port: target.port };
       costs.push(await measureSteps(row, bed, other));
     }
   } finally {
@@ -96,7 +94,7 @@ async function measure(row: GrowthRow, target: Target, load: Load): Promise<Cost
   return costs.slice(1);
 }
 
-async function measureSteps(row: GrowthRow, bed: Bed, other: OtherClient): Promise<Cost[]> {
+async function measureSteps(row: GrowthRow, bed: StepContext, other: OtherClient): Promise<Cost[]> {
   const costs: Cost[] = [];
   for (const step of row.steps) {
     await other.longestWait();

@@ -1,5 +1,5 @@
-// `npm run bench -- --only handover`: how long after a push a client that waits with BLPOP has the
-// element, while a thousand others wait for other lists.
+// `npm run bench -- --only handover`: latency from a push to its delivery to a client blocked in
+// BLPOP, while 1,000 other clients block on other lists.
 
 import { RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
@@ -27,7 +27,7 @@ export async function* handover({ rounds }: Bench): AsyncGenerator<Figure> {
   ]);
 }
 
-/** Measures `base` and all of ours in turn. */
+/** Measures the baseline and each Helios target alternately. */
 async function* compare(
   rounds: number,
   base: { readonly port: number },
@@ -59,7 +59,7 @@ async function crowd(port: number): Promise<RespClient[]> {
   return clients;
 }
 
-/** The times of some elements, ms, in ascending order. */
+/** Delivery latencies in ms, in ascending order. */
 async function measure(port: number): Promise<number[]> {
   const worker = await RespClient.connect('127.0.0.1', port, TIMEOUT_MS);
   const pusher = await RespClient.connect('127.0.0.1', port, TIMEOUT_MS);

@@ -1,6 +1,5 @@
-// `npm run bench -- --only http-jobs`: jobs per second over HTTP on three nodes, beside what RivetQ
-// claims for three nodes, and the processor time that all nodes together need for one. The client
-// uses the same processors.
+// `npm run bench -- --only http-jobs`: jobs per second over HTTP on three nodes, compared with
+// RivetQ's published figures, and total CPU time per job. The client shares the nodes' cores.
 
 import { Agent, request } from 'node:http';
 import { Cluster } from '../../harness/cluster.js';
@@ -18,9 +17,9 @@ const WARM_UP_ROUNDS = 3;
 interface Way {
   readonly name: string;
   readonly jobs: number;
-  /** Jobs of one request. */
+  /** Jobs per request. */
   readonly size: number;
-  /** Requests under way. */
+  /** Concurrent requests. */
   readonly parallel: number;
   readonly goal: number;
 }
@@ -34,7 +33,7 @@ const SEQUENTIAL: Way = { name: 'one at a time', jobs: 600, size: 1, parallel: 1
 
 interface Sample {
   readonly rate: number;
-  /** Processor time of all nodes for one job, us. */
+  /** Total CPU time per job, in microseconds. */
   readonly cost: number;
 }
 

@@ -1,5 +1,5 @@
-// `npm run bench -- --only jobs`: jobs per second in batches, beside the goal, and the processor
-// time that all servers together need for one. The client uses the same processors.
+// `npm run bench -- --only jobs`: batched job throughput compared with its goal, and total server
+// CPU time per job. The client shares the servers' cores.
 
 import { Redis } from 'ioredis';
 import type { Job } from '../../../src/client/jobs/job.js';
@@ -11,7 +11,7 @@ import { heliosThree, processorSeconds, redisReplicated, type Target } from './t
 const JOBS = 40_000;
 const BATCH = 1_000;
 const WARM_UP_ROUNDS = 3;
-/** Batches under way. */
+/** Concurrent batches. */
 const PARALLEL = 8;
 /** Jobs per second on three nodes. */
 const GOALS = { enqueue: 20_000, lease: 50_000, ack: 80_000 } as const;
@@ -20,7 +20,7 @@ const STEPS = Object.keys(GOALS) as readonly Step[];
 
 interface Sample {
   readonly rate: number;
-  /** Processor time of all servers for one job, us. */
+  /** Total server CPU time per job, in microseconds. */
   readonly cost: number;
 }
 
@@ -53,15 +53,15 @@ async function measure(target: Target): Promise<Record<Step, Sample>> {
   const payload = { to: 'user@example.com', subject: 'Hello' };
   const samples = {
     enqueue: await timed(target, () =>
-      inTurns((count) =>
+      inBatches((count) =>
         Promise.all(Array.from({ length: count }, () => queue.enqueue({ payload }))),
       ),
     ),
     lease: await timed(target, () =>
-      inTurns(async (max) => void leased.push(...(await queue.lease({ max })))),
+      inBatches(async (max) => void leased.push(...(await queue.lease({ max })))),
     ),
     ack: await timed(target, () =>
-      inTurns((count) => Promise.all(leased.splice(0, count).map((job) => queue.ack(job)))),
+      inBatches((count) => Promise.all(leased.splice(0, count).map((job) => queue.ack(job)))),
     ),
   };
   const { ready, leased: left } = await queue.admin.stats();
@@ -71,7 +71,7 @@ async function measure(target: Target): Promise<Record<Step, Sample>> {
 }
 
 /** Runs `step` for all jobs in batches. */
-async function inTurns(step: (count: number) => Promise<unknown>): Promise<void> {
+async function inBatches(step: (count: number) => Promise<unknown>): Promise<void> {
   let left = JOBS;
   const run = async (): Promise<void> => {
     while (left > 0) {

@@ -5,20 +5,20 @@ import { join } from 'node:path';
 import { REPOSITORY } from '../../harness/repository.js';
 
 export interface LoadOptions {
-  /** Numbers that `#` stands for in the words of the command. */
+  /** Number of distinct values substituted for `#` in the command. */
   readonly keys: number;
   readonly connections?: number;
   readonly pipeline?: number;
-  /** How long, and how many requests at most. One of them is needed. */
+  /** Limits on duration and request count. At least one is required. */
   readonly seconds?: number;
   readonly requests?: number;
-  /** Requests per second; as many as the server can take without it. */
+  /** Requests per second. Default: unlimited. */
   readonly rate?: number;
   /** Each batch of a pipeline ends with WAIT 1 0. */
   readonly wait?: boolean;
-  /** When a key comes again, the other numbers in its command are new. */
+  /** Changes the command's other numbers each time a key is reused. */
   readonly varies?: boolean;
-  /** Errors and missing values are counted. Without it they end the benchmark. */
+  /** Counts errors and missing values instead of aborting the benchmark. */
   readonly mayFail?: boolean;
 }
 
@@ -36,7 +36,7 @@ export interface Outcome {
 /** Sends a command to a port of this machine; see load.c. */
 export type Load = (port: number, command: readonly string[], options: LoadOptions) => Outcome;
 
-/** Puts the program into `directory`. */
+/** Compiles the load generator into `directory`. */
 export function compileLoad(directory: string): Load {
   const program = join(directory, 'load');
   const source = join(REPOSITORY, 'test/tools/bench/load.c');

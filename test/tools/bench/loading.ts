@@ -1,5 +1,5 @@
-// `npm run bench -- --only loading`: how long a server takes from its start until it serves the
-// data of its snapshot, and how much of that is for the data.
+// `npm run bench -- --only loading`: the time from startup until a server serves its snapshot, and
+// the share of that time spent loading data.
 
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
@@ -31,7 +31,7 @@ export async function* loading({ load, rounds }: Bench): AsyncGenerator<Figure> 
   }
 }
 
-/** Starts the targets in turn, and stops them for good. By target. */
+/** Times each target's startup, alternating between them, and leaves them stopped. */
 async function starts(
   targets: readonly Target[],
   keys: number,
@@ -54,7 +54,7 @@ function figures(
 }
 
 interface Start {
-  /** Until it knows its keys. Before that, nobody listens, commands wait, or it is LOADING. */
+  /** Time until the server reports its keys. */
   readonly seconds: number;
   readonly processor: number;
 }

@@ -4,9 +4,9 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Shortest run of the thread between two looks that counts as a stall, ns. */
+/** Minimum run time of the thread between two polls that counts as a stall. */
 const RUN_NS = 2e6;
-/** After a stall, ms: requests that waited are still being served. */
+/** Extends each stall by the time needed to serve the backlog. */
 const AFTER_MS = 20;
 
 function kernelThreads(prefix: string): string[] {
@@ -44,7 +44,7 @@ export class MachineStalls {
     this.#looked = now;
   }
 
-  /** Whether any stall touches [from, to], ms of performance.now(). */
+  /** True if a stall overlaps [from, to], in performance.now() time. */
   touch(from: number, to: number): boolean {
     let low = 0;
     let high = this.spans.length;

@@ -1,5 +1,5 @@
-// `npm run bench`: Helios beside redis-server, in turn in the same run. Options: --only NAME for
-// one of ROWS, or NAME/PART; --rounds N for how often each server is measured.
+// `npm run bench`: compares Helios with redis-server, alternating within one run. --only NAME or
+// NAME/PART selects one of ROWS, and --rounds N sets the measurements per server.
 
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -31,9 +31,9 @@ import { workloads } from './workloads.js';
 
 interface Row {
   readonly about: string;
-  /** What the first column is; Helios without it. */
+  /** Label of the first column. Default: Helios. */
   readonly measures?: string;
-  /** What the second column is; redis-server without it. */
+  /** Label of the second column. Default: redis-server. */
   readonly beside?: string;
   readonly run: (bench: Bench) => AsyncGenerator<Figure>;
   readonly rounds?: number;

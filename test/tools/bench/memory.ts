@@ -7,8 +7,8 @@ import { atMost, type Bench, type Figure } from './figure.js';
 import type { Load } from './load-client.js';
 import { heliosOne, redis, residentMegabytes, type Target } from './targets.js';
 
-/** After some seconds without work, which a snapshot is too, Helios collects garbage. */
-const REST_MS = 20_000;
+/** Helios collects garbage after a few seconds with no requests and no snapshot. */
+const IDLE_MS = 20_000;
 const SAVE_MS_MAX = 60_000;
 
 export async function* memory({ load }: Bench): AsyncGenerator<Figure> {
@@ -29,7 +29,7 @@ async function growth(load: Load, target: Target, data: DataSet): Promise<number
     async () => (await ask(target.port, 'SAVE')) === 'OK',
     SAVE_MS_MAX,
   );
-  await sleep(REST_MS);
+  await sleep(IDLE_MS);
   const filled = residentMegabytes(server);
   await target.stop();
   return filled - empty;

@@ -1,5 +1,5 @@
-// A client with small writes beside whatever a benchmark does, and the longest time it had to wait.
-// It has a thread of its own, so that only the server can keep it waiting.
+// A client that sends small writes during a benchmark and records its maximum latency. It runs in
+// its own thread, so that only the server can delay it.
 
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -15,7 +15,7 @@ export class OtherClient {
     this.#worker = new Worker(new URL(import.meta.url), { workerData: port });
   }
 
-  /** In ms, since the last call. A write that waits now counts too. */
+  /** Maximum latency in ms since the last call, including any pending write. */
   async longestWait(): Promise<number> {
     this.#worker.postMessage(null);
     const [longest] = (await once(this.#worker, 'message')) as [number];

@@ -18,7 +18,7 @@ const { values } = parseArgs({
 });
 const GOAL_MS = 2;
 const USERS = 500;
-/** Not measured: a new process runs its code slowly until that is compiled. */
+/** Excluded from the results, to let the JIT compiler warm up. */
 const WARM_UP_SECONDS = 10;
 const rate = Number(values.rate);
 const count = rate * (Number(values.seconds) + WARM_UP_SECONDS);

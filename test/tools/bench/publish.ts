@@ -1,5 +1,5 @@
-// `npm run bench -- --only publish`: messages to a thousand subscribers, one after the other or
-// from 50 connections at once. A message counts when all have it.
+// `npm run bench -- --only publish`: fan-out to 1,000 subscribers, from one or 50 publishers. A
+// message counts once every subscriber has received it.
 
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
@@ -13,8 +13,8 @@ const SUBSCRIBERS = 1000;
 const MESSAGE = ['message', 'news', 'x'.repeat(20)];
 const MESSAGE_BYTES = encodeCommand(MESSAGE).length;
 /**
- * Publishers, and their messages: so few that a subscriber's socket holds them all, since nobody
- * reads while the publishers run.
+ * Publisher and message counts. All messages must fit in a subscriber's socket buffer, because
+ * subscribers do not read while the publishers run.
  */
 const LOADS = [
   { what: 'one publisher', connections: 1, requests: 200 },
@@ -24,7 +24,7 @@ const LOADS = [
 interface Sample {
   /** Messages per second. */
   readonly rate: number;
-  /** Processor time of the server for one, us. */
+  /** Server CPU time per message, in microseconds. */
   readonly cost: number;
 }
 
@@ -70,7 +70,7 @@ async function measure(
 
 /** The subscribers of a server. */
 class Crowd {
-  /** Received by all of them. */
+  /** Total bytes received by all subscribers. */
   bytes = 0;
   readonly #sockets: Socket[] = [];
 

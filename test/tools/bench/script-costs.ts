@@ -1,8 +1,7 @@
-// `npm run tool -- bench-scripts`: whether what scripts are charged for stands for time. Runs each
-// command of a table in a script on large collections, and prints the time of a call beside the
-// work that was counted for it (src/store/keyspace/work.ts). The last column is real time over
-// counted time: 1 if both are the same, marked outside of 1/3 to 3. Option: --only TEXT, rows whose
-// name contains it.
+// `npm run tool -- bench-scripts`: checks that the work charged to scripts tracks real time. Runs
+// each command in a script on large collections, and prints its duration and its charged work
+// (src/store/keyspace/work.ts). The last column is their ratio, flagged outside 1/3 to 3. --only
+// TEXT selects the rows whose names contain TEXT.
 
 import { cpus, loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -157,7 +156,7 @@ interface Run {
   readonly work: number;
 }
 
-/** Time on a core, ms: other programs do not count. */
+/** This process's CPU time, in ms. */
 function now(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;

@@ -35,7 +35,7 @@ const WHAT = values.backup ? 'backup' : 'snapshot';
 const KEYS = Number(values.keys);
 const RATE = Number(values.rate);
 const SECONDS = Number(values.seconds);
-/** Between two lines of the loop probe, ms. */
+/** Reporting interval of the event loop probe. */
 const BLOCK_MS = 200;
 const VALUE = 'v'.repeat(64);
 const PROBE = join(REPOSITORY, 'test/tools/bench/loop-probe.mjs');
@@ -159,7 +159,7 @@ function row(name: string, samples: readonly Sample[], { longest, typical }: Blo
   return p99;
 }
 
-/** A row of all requests and, where the machine stalls, one of those not touched; their p99. */
+/** Prints a row for all requests and one that excludes any machine stalls. Returns the p99. */
 function summary(name: string, load: Load, begun: Moment, ended: Moment, file: string): number[] {
   const { samples, stalls } = load;
   const within = samples.filter(([due]) => due >= begun.mono && due < ended.mono);

@@ -14,7 +14,7 @@ const COMMANDS = {
 interface Sample {
   /** Requests per second. */
   readonly rate: number;
-  /** Processor time of the server for one, us. */
+  /** Server CPU time per request, in microseconds. */
   readonly cost: number;
 }
 

@@ -9,12 +9,12 @@ const KEYS = 100_000;
 const SET = ['SET', 'k:#', 'v:#ab'];
 const SECONDS_FULL = 2;
 const SECONDS = 4;
-/** V8 has compiled most code after so long, with three snapshots. It is a row of its own. */
+/** JIT warm-up period, which covers three snapshots and is reported separately. */
 const SECONDS_COLD = 35;
 
 interface Sample {
   readonly perSecond: number;
-  /** Ms. */
+  /** Latency in ms. */
   readonly p99: number;
 }
 

@@ -1,4 +1,4 @@
-// The servers that a benchmark compares, each started on an empty directory, and what they use.
+// Starts the benchmarked servers on empty directories, and measures their resource use.
 
 import { readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -13,14 +13,14 @@ import { eventually } from '../../harness/waiting.js';
 
 export interface Target {
   readonly name: string;
-  /** The leader's, with several nodes. */
+  /** In a cluster, the leader's port. */
   readonly port: number;
   readonly ports: readonly number[];
   readonly daemons: readonly Daemon[];
   stop(): Promise<void>;
 }
 
-/** Processor time that the processes of a target have used, s. */
+/** Total CPU time of the target's processes. */
 export function processorSeconds({ daemons }: Pick<Target, 'daemons'>): number {
   return daemons.reduce((sum, { pid }) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]!.split(' ');
@@ -40,7 +40,7 @@ function add(target: Target): Target {
   return target;
 }
 
-/** Stops all that have been started, also those that are stopped already. */
+/** Stops all targets. Safe for targets that have already stopped. */
 export async function stopTargets(): Promise<void> {
   for (const target of started.splice(0)) await target.stop();
 }

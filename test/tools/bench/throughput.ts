@@ -1,6 +1,6 @@
-// `npm run bench -- --only reads`, `writes`, `platform` and `throttle`: requests per second from 50
-// connections that always wait for a reply, and the processor time that all servers together need
-// for one. Bare servers (bare-server.ts) show what Node allows.
+// `npm run bench -- --only reads`, `writes`, `platform` and `throttle`: closed-loop throughput with
+// 50 connections, and total server CPU time per request. Bare servers (bare-server.ts) show the
+// upper bound for Node.
 
 import { createHash } from 'node:crypto';
 import { atLeast, type Bench, type Figure, type Goal, medianPair } from './figure.js';
@@ -16,18 +16,18 @@ import {
 } from './targets.js';
 
 const KEYS = 100_000;
-/** The servers take turns so often in a round: the speed of a machine changes within seconds. */
+/** How often the servers alternate per round, since machine speed varies within seconds. */
 const TURNS = 5;
 const SECONDS = 0.4;
-/** They do not count. V8 compiles what runs once for many requests only after some seconds. */
+/** Not measured. V8 takes several seconds to optimize code that runs once per batch. */
 const WARM_UP_ROUNDS = 3;
 const SET = ['SET', 'k:#', 'v:#ab'];
 const GET = ['GET', 'k:#'];
 
-/** Often used keys, of which each may be taken 100 times a second. */
+/** A rate limit of 100 requests per second for each hot key. */
 const LIMIT = ['9', '100', '1'];
 const THROTTLE = ['CL.THROTTLE', 't:#', ...LIMIT];
-/** The same for a server without the command. */
+/** The equivalent script, for servers that lack the command. */
 const GCRA = `
 local clock = redis.call('TIME')
 local now = clock[1] + clock[2] / 1e6
@@ -44,9 +44,9 @@ return {0, most, math.floor(left - 1), -1, math.ceil(used)}
 
 interface Side {
   readonly target: Target;
-  /** Instead of that of the others. */
+  /** Overrides the shared command. */
   readonly command?: readonly string[];
-  /** Instead of the target's. */
+  /** Overrides the target's port. */
   readonly port?: number;
   /** Whether each batch ends with WAIT 1. */
   readonly wait?: boolean;
@@ -54,22 +54,22 @@ interface Side {
 
 interface Ours extends Side {
   readonly what: string;
-  /** By pipeline. */
+  /** Goals by pipeline depth. */
   readonly goals?: Readonly<Record<number, Goal>>;
 }
 
 interface Turn {
   readonly requests: number;
   readonly seconds: number;
-  /** Seconds of all servers. */
+  /** Total CPU seconds of all servers. */
   readonly processor: number;
 }
 
-/** Of a round. */
+/** The result of one round. */
 interface Sample {
   /** Requests per second. */
   readonly rate: number;
-  /** Processor time of all servers for one request, us. */
+  /** Total server CPU time per request, in microseconds. */
   readonly cost: number;
 }
 
@@ -118,7 +118,7 @@ export async function* throttle(bench: Bench): AsyncGenerator<Figure> {
   ]);
 }
 
-/** Measures `base` and all of ours in turn, after rounds that warm them up. */
+/** Measures the baseline and each Helios target alternately, after warm-up rounds. */
 function* compare(
   { load, rounds }: Bench,
   command: readonly string[],

@@ -27,7 +27,7 @@ const FLAGS: readonly string[] = [
   '-log-level=info',
 ];
 const WORKERS_PER_NODE = 4;
-/** Clocks of two nodes may be off in opposite directions, and some ms are the machine's. */
+/** Margin for the machine's own timing error, added to any injected clock skew. */
 const CLOCK_ERROR_MS = 20;
 
 export class Run implements BoxedWork {

@@ -1,5 +1,5 @@
-// bee-queue on a cluster of three: delays, retries, progress and a stalled job, with workers at
-// every node, while the leader is killed and comes back. Every job is done, and the events arrive.
+// bee-queue on a three-node cluster: delays, retries, progress and a stalled job, with workers on
+// every node, while the leader is killed and restarted. All jobs complete and all events arrive.
 
 import BeeQueue from 'bee-queue';
 import { Redis } from 'ioredis';
@@ -46,7 +46,7 @@ async function startWorker(port: number, failures: { left: number }): Promise<Be
   return worker;
 }
 
-it('does every job, also when the leader is killed', async () => {
+it('completes every job, even when the leader is killed', async () => {
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
   const queue = await connect(follower!.port, { isWorker: false });
@@ -59,7 +59,7 @@ it('does every job, also when the leader is killed', async () => {
   queue.on('job retrying', (id) => retries.push(id));
 
   const abandoned = await queue.createJob<Work>({ kind: 'abandoned' }).save();
-  // What a worker does before it is killed.
+  // Simulate a worker that takes a job and then crashes.
   const dead = new Redis(follower!.port, '127.0.0.1');
   expect(await dead.rpoplpush(`bq:${NAME}:waiting`, `bq:${NAME}:active`)).toBe(abandoned.id);
   dead.disconnect();

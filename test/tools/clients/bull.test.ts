@@ -1,6 +1,6 @@
-// bull on a cluster of three: delays, retries, repeated jobs, progress and a stalled job, with
-// workers at every node, while the leader is killed and comes back. Every job is done, and the
-// events arrive.
+// bull on a three-node cluster: delays, retries, repeatable jobs, progress and a stalled job, with
+// workers on every node, while the leader is killed and restarted. All jobs complete and all events
+// arrive.
 
 import Bull from 'bull';
 import { Redis } from 'ioredis';
@@ -29,7 +29,7 @@ afterAll(async () => {
 async function connect(port: number): Promise<Bull.Queue<Work>> {
   const queue = new Bull<Work>(NAME, {
     redis: { host: '127.0.0.1', port, maxRetriesPerRequest: null },
-    // Jobs whose worker has lost its node are soon given to another one.
+    // Reassign jobs quickly when their worker loses its node.
     settings: { lockDuration: 2000, stalledInterval: 500, maxStalledCount: 10, guardInterval: 500 },
   });
   // Expected: nodes are killed.
@@ -50,7 +50,7 @@ async function startWorker(port: number): Promise<Bull.Queue<Work>> {
   return worker;
 }
 
-it('does every job, also when the leader is killed', async () => {
+it('completes every job, even when the leader is killed', async () => {
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
   const queue = await connect(follower!.port);
@@ -62,7 +62,7 @@ it('does every job, also when the leader is killed', async () => {
   queue.on('global:stalled', (id) => stalled.add(String(id)));
 
   const abandoned = await queue.add({ kind: 'abandoned' });
-  // What a worker does before it is killed.
+  // Simulate a worker that takes a job and then crashes.
   const dead = new Redis(follower!.port, '127.0.0.1');
   expect(await dead.rpoplpush(`bull:${NAME}:wait`, `bull:${NAME}:active`)).toBe(abandoned.id);
   dead.disconnect();
@@ -86,7 +86,7 @@ it('does every job, also when the leader is killed', async () => {
   await queue.add({ kind: 'plain' });
   await leader.start();
 
-  // A repeated job whose worker loses its node is taken again, and then it begins a second series.
+  // If its worker loses its node, a repeatable job runs again and starts a second series.
   const atLeast = 2 + 1 + REPEATS + late.length + plain.length + 1;
   const completed = await eventually(
     'all jobs are done',

@@ -74,7 +74,7 @@ it('pub/sub: no message is missing, and clients subscribe again', async () => {
   });
 });
 
-it('blocking pops on a pool: each element once', async () => {
+it('blocking pops on a pool deliver each element once', async () => {
   await findLeader();
   const popped: string[] = [];
   const pops = followers.map(async (daemon) => {
@@ -114,7 +114,7 @@ it('streams: a group processes every entry', async () => {
       const news = [{ key: 'jobs', id: '>' }];
       const options = { COUNT: 10, BLOCK: 200 };
       await client.xReadGroup('group', daemon.id, news, options);
-      // What this consumer got before, too: the reply may have been lost with the node.
+      // Also read this consumer's pending entries: a reply may have been lost in the crash.
       const own = await client.xReadGroup('group', daemon.id, [{ key: 'jobs', id: '0' }]);
       for (const { id, message } of own?.[0]?.messages ?? []) {
         processed.add(message.number!);

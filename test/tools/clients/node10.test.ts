@@ -1,4 +1,4 @@
-// Programs whose TypeScript resolves modules as `node10` does. Later compilers do not have that.
+// Checks TypeScript programs that use `node10` module resolution, which newer compilers lack.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { compileExamples, installPackage } from '../../harness/package.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
-it('the libraries have types for them', async () => {
+it('library types resolve with node10 module resolution', async () => {
   const directory = temporaryDirectory();
   installPackage(directory);
   const compiler = join(REPOSITORY, 'test/tools/clients/node_modules/typescript/bin/tsc');

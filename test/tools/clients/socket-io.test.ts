@@ -50,8 +50,8 @@ async function nodeRedis(port: number) {
   client.on('error', () => {});
   await client.connect();
   closings.push(() => client.close());
-  // The adapters ignore what becomes of a PUBLISH. If the server is killed before it has answered
-  // (a redis-server as well), node-redis rejects it, and nobody handles that.
+  // The adapters ignore the result of PUBLISH. If the server (Helios or Redis) is killed before it
+  // replies, node-redis produces an unhandled rejection.
   const publish = client.publish.bind(client);
   return Object.assign(client, {
     publish: (channel: string, message: string) => {

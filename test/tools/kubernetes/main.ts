@@ -10,15 +10,15 @@ import { fieldsOf, passwordAt, RespClient } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { type BoxedWork, type Place, runBoxed } from '../chaos/boxed-program.js';
 import { manifestsOf } from './manifests.js';
-import { Play } from './play.js';
+import { Emulator } from './play.js';
 import type { Pod } from './pod.js';
 
 interface Options {
   readonly keep: boolean;
 }
 
-/** Of the bridge between the pods. */
-const HERE = '10.77.0.254';
+/** This process's address on the pod network bridge. */
+const BRIDGE_ADDRESS = '10.77.0.254';
 const MAILBOXES = 'mailboxes.example.org';
 const REPLY_MS_MAX = 10_000;
 
@@ -38,14 +38,14 @@ class Run implements BoxedWork {
       return 0;
     }
     mkdirSync(directory, { recursive: true });
-    const sink = await startSink({ at: { host: HERE, port: 25 } });
-    const play = await Play.start({
+    const sink = await startSink({ at: { host: BRIDGE_ADDRESS, port: 25 } });
+    const play = await Emulator.start({
       directory,
       network,
-      address: HERE,
-      names: { [MAILBOXES]: { addresses: [HERE] } },
+      address: BRIDGE_ADDRESS,
+      names: { [MAILBOXES]: { addresses: [BRIDGE_ADDRESS] } },
       manifests: [...manifestsOf('store.yaml'), ...manifestsOf('mail.yaml')],
-      secret: { password: passwordAt(HERE)!, 'cluster-secret': 'a secret of this run' },
+      secret: { password: passwordAt(BRIDGE_ADDRESS)!, 'cluster-secret': 'a secret of this run' },
     });
     await play.create(play.workload('helios'));
     this.#report(true, 'three nodes find each other by name, and are ready');
@@ -74,7 +74,7 @@ class Run implements BoxedWork {
     if (!isGood) this.#faults += 1;
   }
 
-  async #leader(play: Play): Promise<Pod> {
+  async #leader(play: Emulator): Promise<Pod> {
     return eventually('one leads', async () => {
       for (const pod of play.readyOf('helios')) {
         const client = await RespClient.connect(pod.plan.address, 6379, REPLY_MS_MAX);
@@ -86,14 +86,14 @@ class Run implements BoxedWork {
     });
   }
 
-  async #evictLeader(play: Play): Promise<void> {
+  async #evictLeader(play: Emulator): Promise<void> {
     const leader = await this.#leader(play);
     const isGraceful = await play.replace(leader);
     await play.allReady('helios');
     this.#report(isGraceful, `${leader.plan.name}, which led, was evicted and is back elsewhere`);
   }
 
-  async #crashLeader(play: Play): Promise<void> {
+  async #crashLeader(play: Emulator): Promise<void> {
     const leader = await this.#leader(play);
     leader.crash();
     await eventually('it is not ready', () => !leader.isReady);
@@ -103,7 +103,7 @@ class Run implements BoxedWork {
   }
 
   /** Adds numbers to a list, each through a node that is ready, as helios-redis selects it. */
-  async #write(play: Play): Promise<{ acknowledged: number[]; longest: number; lost: number }> {
+  async #write(play: Emulator): Promise<{ acknowledged: number[]; longest: number; lost: number }> {
     const acknowledged: number[] = [];
     let client: RespClient | null = null;
     let longest = 0;
@@ -131,7 +131,7 @@ class Run implements BoxedWork {
   }
 
   async #check(
-    play: Play,
+    play: Emulator,
     { acknowledged, longest, lost }: { acknowledged: number[]; longest: number; lost: number },
   ): Promise<void> {
     const { address } = play.readyOf('helios')[0]!.plan;
@@ -146,7 +146,7 @@ class Run implements BoxedWork {
   }
 
   /** The recipients of accepted mail. */
-  async #send(play: Play): Promise<string[]> {
+  async #send(play: Emulator): Promise<string[]> {
     const accepted: string[] = [];
     for (let next = 0; !this.#isOver; next++) {
       const ready = play.readyOf('helios-smtp');

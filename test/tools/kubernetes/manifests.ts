@@ -1,4 +1,4 @@
-// What a run needs of the manifests in examples/kubernetes.
+// Reads the relevant fields of the manifests in examples/kubernetes.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// Plays Kubernetes with the manifests of examples/kubernetes: it starts their pods, gives them
-// names in DNS, and replaces them as a StatefulSet or a Deployment does.
+// Emulates Kubernetes for the manifests in examples/kubernetes: starts their pods, publishes DNS
+// records, and replaces pods as a StatefulSet or Deployment would.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,31 +13,31 @@ import { NAMESPACE, Pod } from './pod.js';
 const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
 const READY_MS_MAX = 120_000;
 
-export interface PlayOptions {
+export interface EmulatorOptions {
   readonly directory: string;
   readonly network: Network;
-  /** Of this process, where the DNS server is. */
+  /** The address of this process, which runs the DNS server. */
   readonly address: string;
   readonly manifests: readonly Manifest[];
   readonly secret: Readonly<Record<string, string>>;
-  /** Names outside of Kubernetes. */
+  /** DNS names outside the cluster. */
   readonly names: Readonly<Record<string, Zone>>;
 }
 
-export class Play {
-  readonly #options: PlayOptions;
+export class Emulator {
+  readonly #options: EmulatorOptions;
   readonly #dns: DnsServer;
-  /** Those that run, by name. */
+  /** Running pods, by name. */
   readonly pods = new Map<string, Pod>();
   #addresses = 0;
 
-  private constructor(options: PlayOptions, dns: DnsServer) {
+  private constructor(options: EmulatorOptions, dns: DnsServer) {
     this.#options = options;
     this.#dns = dns;
   }
 
   /** Only inside the namespaces of chaos/isolation.ts: it replaces /etc/resolv.conf there. */
-  static async start(options: PlayOptions): Promise<Play> {
+  static async start(options: EmulatorOptions): Promise<Emulator> {
     const { directory, address, manifests, secret } = options;
     const dns = await DnsServer.start({}, { host: address, port: 53 });
     const file = join(directory, 'resolv.conf');
@@ -50,7 +50,7 @@ export class Play {
     for (const [name, text] of [...files, ...Object.entries(secret)]) {
       writeFileSync(join(directory, 'etc', name), text);
     }
-    return new Play(options, dns);
+    return new Emulator(options, dns);
   }
 
   workload(name: string): Workload {
@@ -64,7 +64,7 @@ export class Play {
   }
 
   readyOf(workload: string): Pod[] {
-    return this.podsOf(workload).filter(({ isReady, isLeaving }) => isReady && !isLeaving);
+    return this.podsOf(workload).filter(({ isReady, isTerminating }) => isReady && !isTerminating);
   }
 
   /** Starts all pods at once. */
@@ -95,7 +95,7 @@ export class Play {
     return isGraceful;
   }
 
-  /** From the last pod to the first; each has to be ready before the next. */
+  /** Rolling update in reverse order. Each pod must be ready before the next is replaced. */
   async update(workload: string): Promise<boolean> {
     let isGraceful = true;
     for (const pod of this.podsOf(workload).reverse()) {
@@ -125,7 +125,7 @@ export class Play {
     this.#publish();
   }
 
-  /** Tells DNS which pods there are. */
+  /** Updates the pods' DNS records. */
   #publish(): void {
     const zones: Record<string, Zone> = { ...this.#options.names };
     for (const service of this.#options.manifests.filter(isService)) {

@@ -15,25 +15,25 @@ export const NAMESPACE = 'mail';
 export interface PodPlan {
   readonly name: string;
   readonly workload: Workload;
-  /** Of this pod; a new one has another. */
+  /** The pod's IP address. A replacement pod gets a new one. */
   readonly address: string;
-  /** Of the command that runs something at the address. */
+  /** Command prefix that runs a program in the pod's network namespace. */
   readonly prefix: ReturnType<Network['prefix']>;
-  /** Directories by the path at which the container sees them. */
+  /** Host directories by mount path. */
   readonly volumes: Readonly<Record<string, string>>;
-  /** What the secret has. */
+  /** The contents of the Kubernetes Secret. */
   readonly secret: Readonly<Record<string, string>>;
   readonly logFile: string;
-  /** Whenever it is ready, or no longer. */
+  /** Called when the pod's readiness changes. */
   readonly onChange: () => void;
 }
 
 export class Pod {
   readonly plan: PodPlan;
   isReady = false;
-  /** It is being deleted. */
-  isLeaving = false;
-  /** How often its container was started again because it ended or did not live. */
+  /** True while the pod is terminating. */
+  isTerminating = false;
+  /** Container restarts after an exit or a failed liveness probe. */
   restarts = 0;
   #child: ChildProcess;
   readonly #container: Container;
@@ -52,14 +52,14 @@ export class Pod {
     return this.#container.ports.find((port) => port.name === name)!.containerPort;
   }
 
-  /** The container ends for no reason, and is started again. */
+  /** Kills the container, which then restarts. */
   crash(): void {
     this.#child.kill('SIGKILL');
   }
 
   /** Deletes the pod. False if it had to be killed. */
   async remove(): Promise<boolean> {
-    this.isLeaving = true;
+    this.isTerminating = true;
     this.plan.onChange();
     const ended = once(this.#child, 'exit');
     const seconds = this.plan.workload.spec.template.spec.terminationGracePeriodSeconds;
@@ -87,7 +87,7 @@ export class Pod {
     closeSync(log);
     child.once('exit', () => {
       this.#becomes(false);
-      if (this.isLeaving) return;
+      if (this.isTerminating) return;
       this.restarts += 1;
       this.#child = this.#run();
     });
@@ -123,7 +123,7 @@ export class Pod {
     const { httpGet, periodSeconds, timeoutSeconds = 1, failureThreshold } = probe;
     const url = `http://${this.plan.address}:${this.portOf(httpGet.port)}${httpGet.path}`;
     let failures = 0;
-    while (!this.isLeaving) {
+    while (!this.isTerminating) {
       const signal = AbortSignal.timeout(timeoutSeconds * 1000);
       const passes = await fetch(url, { signal }).then(
         ({ ok, body }) => body!.cancel().then(() => ok),
@@ -137,7 +137,7 @@ export class Pod {
   }
 }
 
-/** `$(NAME)` stands for a variable that comes before. */
+/** Expands `$(NAME)` references to previously defined variables. */
 function expanded(text: string, variables: ReadonlyMap<string, string>): string {
   return text.replace(/\$\((\w+)\)/g, (all, name: string) => variables.get(name) ?? all);
 }

@@ -1,10 +1,10 @@
-// The messages of the trial, and whether one has arrived unchanged.
+// The test messages, and a check that they arrive unchanged.
 
-export interface Letter {
+export interface TestMessage {
   readonly name: string;
   readonly from?: string;
   readonly header?: string;
-  /** In latin1: each letter is a byte. */
+  /** Latin-1 text: one character per byte. */
   readonly body: string;
   /** How many recipients it has. */
   readonly recipients: number;
@@ -13,7 +13,7 @@ export interface Letter {
 const HTML = 'Content-Type: text/html; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n';
 const WORDS = 'An invoice in one line, as programs make them. ';
 
-export const LETTERS: readonly Letter[] = [
+export const LETTERS: readonly TestMessage[] = [
   { name: 'plain', body: 'hello\r\n.\r\n..dots\r\n\r\n', recipients: 1 },
   {
     name: 'eight-bit',
@@ -26,14 +26,18 @@ export const LETTERS: readonly Letter[] = [
   { name: 'many', body: 'to all\r\n', recipients: 250 },
 ];
 
-export function textOf({ name, header = '', body }: Letter): string {
+export function textOf({ name, header = '', body }: TestMessage): string {
   const own = `From: a@back.test\r\nTo: all@back.test\r\nSubject: ${name}\r\nMIME-Version: 1.0\r\n`;
   const trace = `Date: Thu, 1 Jan 2026 00:00:00 +0000\r\nMessage-ID: <${name}@back.test>\r\n`;
   return `${own}${trace}${header}\r\n${body}`;
 }
 
-/** What differs from the letter; empty if nothing does. Long lines may have been folded. */
-export function differenceOf({ name, body }: Letter, arrived: string, hasTls: boolean): string {
+/** Describes how the received message differs, or returns ''. Long lines may have been folded. */
+export function differenceOf(
+  { name, body }: TestMessage,
+  arrived: string,
+  hasTls: boolean,
+): string {
   const start = arrived.indexOf('\r\n\r\n') + 4;
   const text = arrived.slice(start);
   const isWhole = text === body || unfolded(text) === body;
@@ -47,7 +51,7 @@ export function differenceOf({ name, body }: Letter, arrived: string, hasTls: bo
   return hasTls === /\bwith e?smtps\b/i.test(header) ? '' : `it should have TLS: ${hasTls}`;
 }
 
-/** The space that begins the rest of a line belongs to nobody. */
+/** Undoes line folding, including the space that it inserts. */
 function unfolded(text: string): string {
   return text.replace(/\r\n /g, '');
 }

@@ -19,7 +19,7 @@ import { hasPrograms } from '../../harness/programs.js';
 import { userWith } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { differenceOf, LETTERS, type Letter, textOf } from './letters.js';
+import { differenceOf, LETTERS, type TestMessage, textOf } from './letters.js';
 import { missingIn, startInRoot } from './private-root.js';
 import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
 import { REAL_SERVERS } from './servers.js';
@@ -36,7 +36,7 @@ const PACKAGES = [
   ...RSPAMD_PACKAGES,
 ];
 const ARRIVAL_MS = 120_000;
-/** What every server takes at once (RFC 5321 section 4.5.3.1.8). */
+/** Recipients per transaction that every server must accept (RFC 5321 section 4.5.3.1.8). */
 const RECIPIENTS_MAX = 100;
 
 const { values: options } = parseArgs({
@@ -67,7 +67,7 @@ const directory = temporaryDirectory();
 const running: ChildProcess[] = [];
 const cert = join(directory, 'own.pem');
 const key = join(directory, 'own.key');
-// OpenSMTPD of Debian 12 cannot use other keys than RSA.
+// Debian 12's OpenSMTPD supports only RSA keys.
 const made = ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '9', '-subj', '/CN=own'];
 execFileSync('openssl', [...made, '-keyout', key, '-out', cert], { stdio: 'ignore' });
 const tls = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
@@ -120,7 +120,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 }
 
 /** Sends the message in as many transactions as it needs. */
-async function send({ port, host }: Endpoint, letter: Letter, to: readonly string[]) {
+async function send({ port, host }: Endpoint, letter: TestMessage, to: readonly string[]) {
   const client = SmtpClient.open(port, host);
   await client.reply();
   await client.say('EHLO client.test');
@@ -143,8 +143,8 @@ async function check(what: string, work: () => Promise<string>): Promise<boolean
   return problem === '';
 }
 
-/** `from` and `to`: whom the message is given to, and the domain of its recipients. */
-async function pass(at: Endpoint, domain: string, letter: Letter, hasTls: boolean) {
+/** Submits mail to `at` for recipients in `domain`, and checks its delivery. */
+async function pass(at: Endpoint, domain: string, letter: TestMessage, hasTls: boolean) {
   const to = Array.from(
     { length: letter.recipients },
     (_, number) => `${letter.name}-${at.port}-${number}@${domain}`,
@@ -159,7 +159,7 @@ async function pass(at: Endpoint, domain: string, letter: Letter, hasTls: boolea
   return differences.find((difference) => difference !== '') ?? '';
 }
 
-/** One recipient is refused by the second server, and the sender is told by the first. */
+/** The second server rejects one recipient, so the first server must send a bounce. */
 async function refuse(at: Endpoint, good: string, bad: string) {
   const from = `${bad.replace('@', '-')}@back.test`;
   const reply = await sendOne(at.port, { host: at.host, from, to: [good, bad] });
@@ -247,7 +247,7 @@ for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
   await check(`${name} is refused a recipient`, () =>
     refuse(place, `good-${name}@out.test`, `bad-${name}@closed.test`),
   );
-  // Helios has asked it, and so refuses by itself.
+  // Helios verifies the recipient with that server, so Helios itself rejects it.
   await check(`${name} refuses a recipient`, async () => {
     const reply = await sendOne(helios, { to: [`nobody@${name}.test`] });
     return /^550 /.test(reply) ? '' : reply;

@@ -1,6 +1,6 @@
-// Runs a program of a Debian package that is not installed: in namespaces of its own, whose root is
-// that of this machine with the package laid over it. What it writes is in memory and gone when it
-// ends. It shares only the network.
+// Runs a program from a Debian package without installing it, in private namespaces with the
+// package overlaid on the host's root. Writes go to memory and vanish on exit. Only the network is
+// shared.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 export interface RootPlan {
   /** Names of packages; the directory has them as `NAME_VERSION_ARCH.deb`. */
   readonly packages: readonly string[];
-  /** Texts by absolute path. */
+  /** File contents by absolute path. */
   readonly files: Readonly<Record<string, string>>;
   /** Users that installing the packages would make. */
   readonly users: readonly string[];
@@ -27,8 +27,8 @@ function isOf(file: string, name: string): boolean {
   return file.startsWith(`${name}_`) && file.endsWith('.deb');
 }
 
-// This shell stays, as the first process of the namespace. --kill-child ends it, and with it all
-// others. Postfix itself would live on: a process that changes its user is no longer told.
+// This shell remains PID 1 of the namespace, so --kill-child kills it and all other processes.
+// Postfix as PID 1 would survive, because changing user clears the parent-death signal.
 const ENTER = `
 set -e
 mount --make-rprivate /
@@ -50,9 +50,9 @@ export function startInRoot(directory: string, debs: string, plan: RootPlan): Ch
     if (!plan.packages.some((name) => isOf(file, name))) continue;
     execFileSync('dpkg', ['-x', join(debs, file), join(directory, 'package')]);
   }
-  // Units for systemd. On this machine /lib is a link, which they would hide.
+  // Remove the systemd units: their directory would hide the host's /lib symlink.
   rmSync(join(directory, 'package/lib'), { recursive: true, force: true });
-  // Nobody answers there, so no name is asked of others.
+  // Use a dead resolver address, so that no DNS query leaves the machine.
   const files = { '/etc/resolv.conf': 'nameserver 127.0.0.1\n', ...plan.files };
   for (const [path, text] of Object.entries(files)) {
     const at = join(directory, 'package', path);

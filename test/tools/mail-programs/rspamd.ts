@@ -14,7 +14,7 @@ export const RSPAMD_PACKAGES = [
 
 export function rspamdPlan(port: number): RootPlan {
   const at = '/etc/trial';
-  // Without its modules: they ask servers elsewhere, and compile lists for minutes.
+  // Omit rspamd's modules: they contact external servers and take minutes to compile lists.
   const config = `
 options {
   pidfile = "${at}/pid"; control_socket = "${at}/control"; stats_file = "${at}/stats";
@@ -33,7 +33,7 @@ actions { reject = 15; rewrite_subject = 8; add_header = 6; subject = "SPAM %s";
   };
 }
 
-/** The first letter of the pattern, and what the reply or the header then has. */
+/** Each action's test pattern selector, and the expected reply or header. */
 const ACTIONS = [
   ['no', /^Subject: offer\r$/m],
   ['Y', /^X-Spam: Yes\r$/m],
@@ -41,7 +41,7 @@ const ACTIONS = [
 ] as const;
 const PATTERN = 'JS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST-EMAIL*C.34X';
 
-/** `port`: of a node with this filter. Returns what is wrong. */
+/** Tests the mail node on `port`, which uses this filter, and describes any failure. */
 export async function filterProblem(port: number, end: Sink): Promise<string> {
   const send = (letter: string) => {
     const to = [`filter-${letter}@out.test`];

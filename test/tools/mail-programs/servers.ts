@@ -1,15 +1,14 @@
-// Postfix, Exim and OpenSMTPD as relays between Helios and the last server. Each takes mail for
-// NAME.test, where it knows no `nobody`, and sends it to the last server, and all other mail to
-// Helios.
+// Postfix, Exim and OpenSMTPD as relays between Helios and the sink. Each relays mail for NAME.test
+// to the sink, except the unknown user `nobody`, and relays all other mail to Helios.
 
 import type { RootPlan } from './private-root.js';
 
-export interface Around {
-  /** One of its own, so that rules for TLS can name it. */
+export interface RelayEnvironment {
+  /** A separate address per server, so that TLS rules can match it. */
   readonly host: string;
   readonly port: number;
   readonly helios: number;
-  /** The last server. */
+  /** The sink's port. */
   readonly end: number;
   readonly cert: string;
   readonly key: string;
@@ -17,9 +16,9 @@ export interface Around {
 
 export interface RealServer {
   readonly name: string;
-  /** OpenSMTPD of Debian 12 fails in each handshake as a server. */
+  /** False for Debian 12's OpenSMTPD, whose server-side TLS handshakes always fail. */
   readonly hasTls: boolean;
-  readonly plan: (around: Around) => RootPlan;
+  readonly plan: (around: RelayEnvironment) => RootPlan;
 }
 
 const CERT = '/etc/trial/own.pem';

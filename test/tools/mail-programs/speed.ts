@@ -1,14 +1,14 @@
-// How long messages take from a client through a server to the last server, for Helios and Postfix
-// in turn. Only the ratio says something: both have the same machine and the same load.
+// Compares the end-to-end relay time of Helios and Postfix on the same machine and load. Only the
+// ratio is meaningful.
 
 import { SmtpClient } from '../../e2e/smtp/client.js';
 import type { Sink } from '../../e2e/smtp/next-hop.js';
 
-export interface Rival {
+export interface ComparedServer {
   readonly name: string;
   readonly host: string;
   readonly port: number;
-  /** Mail for this domain goes to the last server. */
+  /** Mail for this domain is relayed to the sink. */
   readonly domain: string;
 }
 
@@ -20,7 +20,7 @@ const ROUNDS = 5;
 const LINE = `${'0123456789'.repeat(7)}\r\n`;
 
 /** Prints a line for each size. */
-export async function compare(end: Sink, rivals: readonly Rival[]): Promise<void> {
+export async function compare(end: Sink, rivals: readonly ComparedServer[]): Promise<void> {
   for (const load of LOADS) {
     const times = rivals.map((): number[] => []);
     // The first round only warms up.
@@ -44,7 +44,7 @@ export async function compare(end: Sink, rivals: readonly Rival[]): Promise<void
 /** The time until all have arrived, in ms. */
 async function deliver(
   end: Sink,
-  { host, port, domain }: Rival,
+  { host, port, domain }: ComparedServer,
   { bytes, messages, clients }: (typeof LOADS)[number],
 ): Promise<number> {
   const body = `Subject: speed\r\n\r\n${LINE.repeat(Math.ceil(bytes / LINE.length))}`;

@@ -1,4 +1,4 @@
-// The queries of a dashboard of Grafana, with its variables filled in.
+// Extracts the queries of a Grafana dashboard and substitutes its variables.
 
 interface Panel {
   readonly panels?: readonly Panel[];
@@ -10,7 +10,7 @@ interface Dashboard extends Panel {
   readonly templating: { readonly list: readonly { readonly definition?: string }[] };
 }
 
-/** `range` stands for each interval that Grafana selects. Variables take any value. */
+/** `range` replaces Grafana's interval variables. Other variables match any value. */
 export function queriesOf(json: string, range: string): string[] {
   const dashboard = JSON.parse(json) as Dashboard;
   const exprs = [dashboard, ...(dashboard.rows ?? [])].flatMap(exprsOf);
@@ -21,7 +21,7 @@ export function queriesOf(json: string, range: string): string[] {
   const filled = [...variables, ...exprs].map((expr) =>
     expr.replace(/\$__(?:rate_)?interval/g, range).replace(/\$\{?\w+\}?/g, '.*'),
   );
-  // Some panels show a number that is written there.
+  // Skip panels that show a constant.
   return [...new Set(filled)].filter((query) => /[a-z]/.test(query));
 }
 

@@ -1,5 +1,5 @@
-// `npm run tool -- monitoring`: Prometheus reads three nodes of the store and a mail node, which
-// work. Every query of the dashboard in examples/monitoring must have data.
+// `npm run tool -- monitoring`: Prometheus scrapes three store nodes and a mail node under load.
+// Every query of the dashboard in examples/monitoring must return data.
 //
 // Options: --prometheus PROGRAM, --dashboard FILE (another dashboard; several are possible),
 // --rules FILE (recording rules that it needs).
@@ -52,7 +52,7 @@ const { smtp_port: smtpPort, http_port: httpPort } = await registeredPorts('mail
 const file = join(cluster.directory, 'prometheus.yml');
 const job = (name: string, ports: readonly (number | undefined)[]) => ({
   job_name: name,
-  // What a scrape in Kubernetes adds.
+  // Add the labels that a Kubernetes scrape would have.
   static_configs: [
     { targets: ports.map((port) => `127.0.0.1:${port}`), labels: { namespace: 'mail' } },
   ],
@@ -83,7 +83,7 @@ async function answerTo(query: string): Promise<{ value: [number, string] }[]> {
   return data.result;
 }
 
-/** Keys with and without expiry, hits and misses, more than fits, an error, and mail. */
+/** Generates keys with and without TTLs, hits, misses, evictions, an error and mail. */
 async function work(until: number): Promise<void> {
   const client = await RespClient.connect('127.0.0.1', leader.port, 30_000);
   const value = 'x'.repeat(10_000);

@@ -1,5 +1,5 @@
-// `npm run tool -- picture`: makes the picture of the dashboard for the manual. Starts a cluster as
-// `npm start` does, gives it some load, and takes a picture after a minute.
+// `npm run tool -- picture`: takes the manual's dashboard screenshot. Starts a cluster as `npm
+// start` does, and captures it after a minute under load.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -50,7 +50,7 @@ async function work(page: string, until: AbortSignal): Promise<void> {
   }
 }
 
-/** Mail for two domains that nobody takes now. */
+/** Sends mail for two domains, which stays queued. */
 async function sendMail(port: number): Promise<void> {
   for (let at = 0; at < 7; at++) {
     const to = [
@@ -69,7 +69,7 @@ const launcher = spawn(
     '--ports-from=0',
     '--smtp=2',
     `--data-dir=${directory}/data`,
-    // Nobody listens there.
+    // A closed port.
     '--next-hop=127.0.0.1:9',
   ],
   { stdio: ['ignore', 'pipe', 'inherit'] },

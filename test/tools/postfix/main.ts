@@ -1,14 +1,13 @@
-// `npm run tool -- postfix`: three Postfix servers whose users may send 100 messages. In each round
-// one user sends as many as the servers take, and the leader of the store is killed in the middle.
-// Exactly 100 must pass, since the limit is closed while the store is away. Options: --rounds N
-// (5), --senders N (20).
+// `npm run tool -- postfix`: three Postfix servers share a quota of 100 messages per user. In each
+// round, one user sends until refused, and the store's leader is killed midway. Exactly 100 must be
+// accepted, because the limit fails closed. Options: --rounds N (5), --senders N (20).
 
 import { parseArgs } from 'node:util';
 import { SmtpClient } from '../../e2e/smtp/client.js';
 import { Cluster } from '../../harness/cluster.js';
 import { commandsOf } from '../../harness/manual.js';
 import { startPolicy } from './policy-process.js';
-import { Postfix, whyNoPostfix } from './postfix.js';
+import { Postfix, postfixUnavailableReason } from './postfix.js';
 
 const { values } = parseArgs({
   options: {
@@ -17,11 +16,11 @@ const { values } = parseArgs({
   },
 });
 const LIMIT = 100;
-/** Tried after the limit is reached. */
-const FURTHER = 200;
+/** Extra messages to attempt after the limit is reached. */
+const EXTRA_ATTEMPTS = 200;
 const ROUND_MS = 60_000;
 
-const reason = whyNoPostfix();
+const reason = postfixUnavailableReason();
 if (reason !== null) {
   console.error(`There is no trial: it ${reason}.`);
   process.exit(1);
@@ -62,7 +61,7 @@ interface Round {
 async function runRound(user: string): Promise<Round> {
   const round: Round = { passed: 0, replies: new Map() };
   const startedAt = performance.now();
-  let further = FURTHER;
+  let further = EXTRA_ATTEMPTS;
   let killing: Promise<void> | null = null;
   const killLeader = async (): Promise<void> => {
     const leader = await cluster.leader();

@@ -1,5 +1,5 @@
-// A Postfix of its own: configuration, queue and port are in a directory. It accepts mail for any
-// domain below ours.test and drops it. It needs root, as Postfix always does.
+// A private Postfix instance with its own configuration, queue and port. It accepts and discards
+// mail for subdomains of ours.test. Postfix requires root.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,13 +11,13 @@ import { eventually } from '../../harness/waiting.js';
 
 const MASTER = '/usr/lib/postfix/sbin/master';
 
-/** Why there can be no Postfix here; null if there can. */
-export function whyNoPostfix(): string | null {
+/** The reason why Postfix cannot run here, or null if it can. */
+export function postfixUnavailableReason(): string | null {
   if (!existsSync(MASTER)) return 'needs Postfix';
   return process.getuid?.() === 0 ? null : 'needs root';
 }
 
-/** Nothing here asks the DNS. */
+/** This configuration makes no DNS queries. */
 const MAIN = `compatibility_level = 3.6
 myhostname = mx.ours.test
 inet_interfaces = 127.0.0.1
@@ -48,7 +48,7 @@ proxymap unix - - n - - proxymap
 postlog unix-dgram n - n - 1 postlogd
 `;
 
-/** So it also ends when this process is killed. */
+/** Stops Postfix when stdin closes, so that it exits even if this process is killed. */
 const UNTIL_INPUT_ENDS = '"$0" -c "$1" -s & read -r _; kill $!; wait $!';
 
 export class Postfix {
@@ -63,7 +63,7 @@ export class Postfix {
     this.#shell = spawn('sh', args, { stdio: ['pipe', 'ignore', 'ignore'] });
   }
 
-  /** `commands` change the configuration before. */
+  /** `commands` edit the configuration before Postfix starts. */
   static async start(commands: readonly string[]): Promise<Postfix> {
     const directory = temporaryDirectory();
     // Its processes run as the user postfix.

@@ -15,7 +15,7 @@ import { Deployment, ROUND_TRIP_MS, type SiteMember } from './deployment.js';
 import { SiteLoad, WORK_KINDS, WRITTEN_KEY } from './site-load.js';
 import { medianWriteMs } from './write-latency.js';
 
-/** Of each kind, before and after the failover. */
+/** Minimum operations of each kind, both before and after the failover. */
 const OPERATIONS_MIN = 5;
 /** Leaves room for a busy machine. */
 const PROGRESS_MS = 180_000;

@@ -21,7 +21,7 @@ const PAUSE_MS = { write: 10, job: 40, mail: 100 } as const;
 export interface Acknowledged {
   readonly kind: WorkKind;
   readonly name: string;
-  /** Ms since 1970. */
+  /** Unix time in ms. */
   readonly sentAt: number;
   readonly at: number;
 }
@@ -96,7 +96,7 @@ export class SiteLoad {
         await send(name);
         this.acknowledged.push({ kind, name, sentAt, at: Date.now() });
       } catch {
-        // Nothing was promised.
+        // The operation was not acknowledged, so it may be lost.
       }
       await sleep(PAUSE_MS[kind]);
     }

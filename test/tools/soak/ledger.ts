@@ -1,8 +1,8 @@
-// What became of each message. A message is known by the local part of its recipient, and its
-// bounce by that of its sender, which is the same.
+// Tracks the outcome of each message. Sender and recipient share a unique local part, which
+// identifies both the message and its bounce.
 
 interface Arrival {
-  /** Of the first copy. */
+  /** The queue id of the first copy. */
   readonly queueId: string;
   copies: number;
 }

@@ -43,7 +43,7 @@ const retries = 'retry_schedule: [1s, 2s, 5s, 10s, 30s, 60s, 60s, 60s]';
 const queue = `{ ${limits}, ${retries}, lease: 10s, commit_timeout: 30s }`;
 writeFileSync(yamlFile, testYaml({ queue }));
 
-/** Each node has another member of the store first. */
+/** Each mail node lists a different store node first. */
 function startNode(at: number): ChildProcess {
   const hosts = [0, 1, 2].map((step) => `127.0.0.1:${cluster.ports[(at + step) % 3]}`);
   const storeUrl = `valkey://${hosts.join(',')}`;
@@ -103,8 +103,8 @@ await all.catch((error: unknown) => console.error(String(error)));
 clearInterval(progress);
 
 const { lost, queuedTwice, deliveredTwice } = ledger.verdict();
-// Each node that died, or lost its store for longer than a lease, may have had so many under way.
-const twiceMax = (kills.nodes + kills.stores) * CONCURRENCY;
+// Each crash, or store outage longer than a lease, may duplicate the deliveries in flight.
+const duplicatesMax = (kills.nodes + kills.stores) * CONCURRENCY;
 console.log(`
 ${ledger.accepted} messages got 250 in ${sentAfter} s; the last one arrived after ${seconds()} s
 ${Math.round(sink.bytes / 1e6)} MB; ${ledger.bounced} came back to their sender as bounces
@@ -112,7 +112,7 @@ killed: ${kills.nodes} times an SMTP node, ${kills.stores} times a member of the
 lost: ${lost.length} ${lost.slice(0, 10).join(' ')}
 incomplete: ${sink.damaged.length} ${sink.damaged.slice(0, 10).join(' ')}
 accepted as two messages: ${queuedTwice.length} ${queuedTwice.slice(0, 10).join(' ')}
-delivered again after a lease had ended: ${deliveredTwice}, at most ${twiceMax} expected
+delivered again after a lease had ended: ${deliveredTwice}, at most ${duplicatesMax} expected
 refusals:`);
 for (const [text, count] of senders.refusals) console.log(`  ${count} ${text}`);
 
@@ -121,4 +121,4 @@ await Promise.all(nodes.map((node) => endProcess(node, 'SIGKILL')));
 sink.close();
 await cluster.stop(/./);
 const isGood = lost.length + queuedTwice.length + sink.damaged.length === 0;
-process.exit(isGood && deliveredTwice <= twiceMax ? 0 : 1);
+process.exit(isGood && deliveredTwice <= duplicatesMax ? 0 : 1);

@@ -1,5 +1,5 @@
-// Clients that send mail through the proxy: our own, which send messages of all sizes and go on
-// after a refusal, and smtp-source of Postfix, which ends with an error at the first refusal.
+// Clients that send mail through the proxy. Our clients vary the message size and continue after a
+// rejection. Postfix's smtp-source exits with an error at the first rejection.
 
 import { spawn } from 'node:child_process';
 import { SmtpClient } from '../../e2e/smtp/client.js';
@@ -63,7 +63,7 @@ export class Senders {
     this.refusals.set(text, (this.refusals.get(text) ?? 0) + 1);
   }
 
-  /** Runs smtp-source once. It tells of a refusal only by its exit code. */
+  /** Runs smtp-source once. Only its exit code reports a rejection. */
   source(run: number, messages: number): Promise<void> {
     const address = `s${run}@ok.test`;
     const size = String(Math.ceil(Math.random() * 20_000));

@@ -1,5 +1,5 @@
-// The next hop of all mail. It counts messages instead of keeping them, refuses those for gone.test
-// for good and some others for now, and finds messages that are not complete.
+// The next hop for all mail. It counts and discards messages, rejects gone.test permanently, defers
+// some other mail, and detects truncated messages.
 
 import { SMTPServer, type SMTPServerSession } from 'smtp-server';
 import { SmtpReply } from '../../../src/mail/smtp-reply.js';

@@ -1,5 +1,5 @@
-// Clients that wait for elements, each at one node. A client whose node is gone, or sends it away,
-// goes to the next one. What each of them gets is noted.
+// Blocking clients that record the elements they receive. A client fails over to the next node when
+// its node goes down or returns an error.
 
 import { type Command, type Reply, RespClient, ServerError } from '../../../harness/resp-client.js';
 import { sleep } from '../../../harness/waiting.js';
@@ -12,7 +12,7 @@ export interface Address {
 export interface CrowdOptions {
   readonly nodes: readonly Address[];
   readonly clients: number;
-  /** What they wait with. */
+  /** The blocking command. */
   readonly command: Command;
   /** Each client leaves after its first element. */
   readonly once: boolean;
@@ -26,7 +26,7 @@ export class Crowd {
   readonly elements: string[] = [];
   /** Elements that arrived at each node, in the order of the nodes. */
   readonly shares: number[];
-  /** Errors that sent clients away. */
+  /** Errors that made clients switch nodes. */
   readonly refusals: string[] = [];
   /** Connections that ended while their client waited. */
   broken = 0;
@@ -59,7 +59,7 @@ export class Crowd {
     }
   }
 
-  /** Returns true when the client has what it came for. */
+  /** Blocks on one node. Returns true when the client is finished. */
   async #waitAt(at: number): Promise<boolean> {
     const { nodes, command, once } = this.#options;
     let session: RespClient | null = null;

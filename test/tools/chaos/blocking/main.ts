@@ -1,6 +1,6 @@
-// `npm run tool -- chaos-blocking`: clients that wait for elements at three nodes. Checks that each
-// node gets its share, that each element is delivered once although the leader is killed, and that
-// a node that is cut off sends its clients away.
+// `npm run tool -- chaos-blocking`: blocked clients on three nodes. Checks that each node gets a
+// fair share of elements, that each element is delivered once even if the leader is killed, and
+// that a partitioned node unblocks its clients with an error.
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -24,7 +24,7 @@ Exit code 1 if something is wrong.`;
 const SIZE = 3;
 const WORKERS_PER_NODE = 10;
 const JOBS = 600;
-/** No node may get less. */
+/** The minimum fraction of elements that each node must receive. */
 const SHARE_MIN = 0.1;
 const WRITE_TIMEOUT_MS = 2000;
 const WAIT_MS_MAX = 60_000;

@@ -312,7 +312,7 @@ describe('the verdict', () => {
   const final = (at: number, text: string, reply: Reply): Operation =>
     op(at, at + 1, text, [reply], { settled: true });
 
-  it('names violations in words for users', () => {
+  it('classifies violations in user-facing terms', () => {
     const set = op(0, 1, 'SET k b', ['OK']);
     expect(of(set, op(2, 3, 'GET k', [null]), final(9, 'GET k', 'b'))).toEqual(['stale']);
     expect(of(set, final(9, 'GET k', null))).toEqual(['lost']);

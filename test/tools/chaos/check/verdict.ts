@@ -1,5 +1,5 @@
-// Checks the history of one epoch and names what is wrong in words for users: lost, duplicated,
-// stale. It has no side effects and runs in its own thread (judge-thread.ts).
+// Checks one epoch's history and classifies violations as lost, duplicated or stale. It has no side
+// effects and runs in its own thread (judge-thread.ts).
 
 import type { Reply } from '../../../harness/resp-client.js';
 import { keysOf, readsOnly, redisModel } from '../model/redis-model.js';

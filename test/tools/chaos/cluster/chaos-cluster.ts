@@ -72,7 +72,7 @@ export class ChaosCluster {
     });
   }
 
-  /** The leader's id as each node that answers has it. */
+  /** The leader id reported by each reachable node. */
   async leadersNamed(): Promise<Map<string, string>> {
     const named = new Map<string, string>();
     const awake = this.running.filter((node) => !node.paused);
@@ -151,7 +151,7 @@ export class ChaosCluster {
 
   #node(place: NodePlace, peers: string): ChaosNode {
     const { flags, command = [ATLASD], env } = this.#options;
-    // A node whose data was deleted returns by the secret.
+    // The secret lets a wiped node rejoin.
     const own = { HELIOS_CLUSTER_SECRET: 'chaos', HELIOS_RAFT_PEERS: peers };
     return new ChaosNode(place, flags, { command, env: { ...env, ...own } });
   }

@@ -1,7 +1,7 @@
-// `npm run tool -- chaos-shards`: two groups of three members. Slots move between them all the time
-// while members are killed or stopped for a while. Writers append numbers; at the end each list has
-// what was acknowledged, once and in order, and each slot one owner. Options: --seconds N (60),
-// --seed S. The exit status is 1 if something is wrong.
+// `npm run tool -- chaos-shards`: slots migrate continuously between two three-node shards while
+// members are killed or paused. Writers append numbers to lists. At the end, each list must hold
+// the acknowledged numbers once and in order, and each slot must have one owner. Options: --seconds
+// N (60), --seed S. Exits with 1 on failure.
 
 import { parseArgs } from 'node:util';
 import { Rng } from '../../../../src/base/rng.js';
@@ -27,7 +27,7 @@ const isOver = (): boolean => performance.now() > endsAt;
 let moves = 0;
 let faults = 0;
 
-/** Asks a member that runs. Errors are results: a move may be refused, and nodes fail. */
+/** Sends a command to a running member. Errors are expected, so they are returned. */
 async function tell(group: Cluster, ...words: readonly string[]): Promise<unknown> {
   const running = group.daemons.filter((daemon) => daemon.running);
   const client = await RespClient.connect('127.0.0.1', running[0]!.port, 5000).catch(() => null);
@@ -94,7 +94,7 @@ function rangesOf(slots: readonly number[]): string {
   return slots.length === 0 ? '' : `${slots.join(',')}`;
 }
 
-/** Every slot has one owner, and nothing moves any more. */
+/** True if every slot has one owner and no migration is running. */
 async function areSettled(): Promise<boolean> {
   const [a, b] = await Promise.all(groups.map(ownedBy));
   const open = await Promise.all(groups.map((group) => tell(group, 'GROUPS', 'MOVES')));

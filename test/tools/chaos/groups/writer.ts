@@ -1,5 +1,5 @@
-// Appends numbers to a list of its own, and knows of each what the servers have said. It goes where
-// MOVED sends it, and repeats only what was certainly not executed.
+// Appends numbers to its own list and records each outcome. It follows MOVED redirects, and retries
+// only commands that were definitely not executed.
 
 import { isDefinite } from '../../../harness/definite-errors.js';
 import { RespClient, ServerError } from '../../../harness/resp-client.js';
@@ -13,7 +13,7 @@ export class Writer {
   readonly acknowledged = new Set<number>();
   readonly unknown = new Set<number>();
   moved = 0;
-  /** Ms. */
+  /** Maximum latency in ms. */
   longestWait = 0;
   readonly #ports: readonly number[];
   #client: RespClient | null = null;
@@ -38,7 +38,7 @@ export class Writer {
 
   /** What is wrong with the list; null if nothing is. */
   async check(): Promise<string | null> {
-    const list = (await this.#insist(['LRANGE', this.key, '0', '-1'])) as readonly string[];
+    const list = (await this.#retryUntilDone(['LRANGE', this.key, '0', '-1'])) as readonly string[];
     const numbers = list.map(Number);
     const found = new Set(numbers);
     const lost = [...this.acknowledged].find((number) => !found.has(number));
@@ -46,13 +46,13 @@ export class Writer {
     if (found.size < numbers.length) return `${this.key}: a number is there twice`;
     const strange = numbers.find((n) => !this.acknowledged.has(n) && !this.unknown.has(n));
     if (strange !== undefined) return `${this.key}: ${strange} was refused and is there`;
-    // One with an unknown outcome may come late.
+    // A write with an unknown outcome may be applied late.
     const known = numbers.filter((number) => this.acknowledged.has(number));
     const isOrdered = known.every((number, at) => at === 0 || known[at - 1]! < number);
     return isOrdered ? null : `${this.key}: the numbers are out of order`;
   }
 
-  async #insist(command: readonly string[]): Promise<unknown> {
+  async #retryUntilDone(command: readonly string[]): Promise<unknown> {
     for (;;) {
       try {
         return await this.#send(command);
@@ -62,7 +62,7 @@ export class Writer {
     }
   }
 
-  /** Whether it was acknowledged; null if the end came before it was sent. */
+  /** Returns whether the write was acknowledged, or null if the run ended before it was sent. */
   async #append(number: number, isOver: () => boolean): Promise<boolean | null> {
     while (!isOver()) {
       try {

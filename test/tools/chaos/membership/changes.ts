@@ -52,7 +52,11 @@ async function rolesAt(node: ChaosNode): Promise<Map<string, string>> {
 }
 
 /** Requests the change until it is made. Returns the number of requests. Throws after 3 minutes. */
-export async function carryOut(cluster: ChaosCluster, change: Change, rng: Rng): Promise<number> {
+export async function applyChange(
+  cluster: ChaosCluster,
+  change: Change,
+  rng: Rng,
+): Promise<number> {
   const until = performance.now() + CHANGE_MS_MAX;
   let asked = 0;
   let accepted = false;

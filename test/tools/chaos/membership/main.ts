@@ -15,7 +15,7 @@ import { judgeInThread } from '../judge-thread.js';
 import { addTo, conclude, failuresOf, noResults } from '../report.js';
 import type { Load } from '../workload/load.js';
 import { Recorder } from '../workload/recorder.js';
-import { adding, type Change, carryOut, removing } from './changes.js';
+import { adding, applyChange, type Change, removing } from './changes.js';
 
 interface Options {
   readonly seed: number;
@@ -125,7 +125,7 @@ class MembershipRun implements BoxedWork {
     this.#recorder.takeGap();
     const started = performance.now();
     begun();
-    const asked = await carryOut(this.#cluster!, change, this.#rng);
+    const asked = await applyChange(this.#cluster!, change, this.#rng);
     const took = performance.now() - started;
     const gap = this.#recorder.takeGap();
     const times = `${(took / 1000).toFixed(2)} s, asked ${asked} times`;

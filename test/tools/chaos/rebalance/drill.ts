@@ -36,7 +36,7 @@ log: { level: error }
 const addressOf = (shard: Cluster): string => `127.0.0.1:${shard.ports[0]}`;
 
 /** Repeats an idempotent command until it succeeds, because a shard may be electing a leader. */
-async function insist(shard: Cluster, command: string, expected = /^OK$/): Promise<string> {
+async function retryUntilDone(shard: Cluster, command: string, expected = /^OK$/): Promise<string> {
   let reply = '';
   await eventually(command, async () => {
     reply = await ask(shard.ports[0]!, command);
@@ -61,7 +61,9 @@ async function rebalanceWithKills(
   let kills = 0;
   let remainingAtKill = Number.POSITIVE_INFINITY;
   for (const end = performance.now() + PHASE_MS; ; await sleep(250)) {
-    const status: RebalanceStatus = JSON.parse(await insist(shards[0]!, 'GROUPS PLAN', /^\{/));
+    const status: RebalanceStatus = JSON.parse(
+      await retryUntilDone(shards[0]!, 'GROUPS PLAN', /^\{/),
+    );
     assert(performance.now() < end, `the rebalance does not finish: ${JSON.stringify(status)}`);
     if (status.shards.some(({ usage }) => usage === null)) continue;
     const summaries = shards.map((shard) => {
@@ -95,20 +97,21 @@ async function growAndShrink(
   options: DrillOptions,
 ): Promise<void> {
   const [first, ...added] = shards as [Cluster, ...Cluster[]];
-  await insist(first, 'GROUPS REBALANCE AUTO ON');
+  await retryUntilDone(first, 'GROUPS REBALANCE AUTO ON');
   await expectProgress(loads);
   for (const shard of added)
-    await insist(first, `GROUPS ADD ${addressOf(shard)}`, /^[\da-f-]{36}$/);
+    await retryUntilDone(first, `GROUPS ADD ${addressOf(shard)}`, /^[\da-f-]{36}$/);
   const grown = await rebalanceWithKills(shards, options);
   assert.deepEqual(grown.toSorted(), [5461, 5461, 5462]);
   options.log(`grown: ${grown.join(', ')} slots`);
   await expectProgress(loads);
 
-  for (const shard of added) await insist(first, `GROUPS REBALANCE DRAIN ${addressOf(shard)}`);
+  for (const shard of added)
+    await retryUntilDone(first, `GROUPS REBALANCE DRAIN ${addressOf(shard)}`);
   assert.deepEqual(await rebalanceWithKills(shards, options), [16_384, 0, 0]);
   await Promise.all(added.map((shard) => shard.killAll()));
-  for (const shard of added) await insist(first, `GROUPS REMOVE ${addressOf(shard)}`);
-  await insist(first, 'GROUPS LIST', /^$/);
+  for (const shard of added) await retryUntilDone(first, `GROUPS REMOVE ${addressOf(shard)}`);
+  await retryUntilDone(first, 'GROUPS LIST', /^$/);
   options.log('shrunk: the cluster is unsharded again');
   await expectProgress(loads);
 }

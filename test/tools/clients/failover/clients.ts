@@ -1,4 +1,4 @@
-// The clients, with the settings that they have by themselves.
+// The client libraries under test, with their default settings.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -8,12 +8,12 @@ import { createClient, createCluster, createSentinel } from 'redis';
 import type { Mode } from './systems.js';
 
 const HOST = '127.0.0.1';
-/** One with redis-py; by default that of Debian, which has the package python3-redis. */
+/** A Python with redis-py. The default is Debian's, with the python3-redis package. */
 const PYTHON = process.env.HELIOS_PYTHON ?? '/usr/bin/python3';
 export const HAS_REDIS_PY = spawnSync(PYTHON, ['-c', 'import redis']).status === 0;
 /** All in slot 0. */
 const KEYS = ['{06S}a', '{06S}b', '{06S}c', '{06S}d'];
-/** Writes of each writer after the change. */
+/** Writes per writer after the failover. */
 const AFTER = 20;
 const GIVE_UP_MS = 20_000;
 
@@ -24,7 +24,7 @@ export interface Outcome {
 }
 
 export interface Writers {
-  /** The change is over: the writers end after some more writes. */
+  /** Called after the failover. The writers stop after a few more writes. */
   finish(): Promise<Outcome>;
 }
 

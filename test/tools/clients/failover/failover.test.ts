@@ -1,5 +1,5 @@
-// Commands that fail while the master is lost, counted for each client in each mode. No client has
-// settings of its own. Where a client gives commands up by itself, it does the same with Redis.
+// Counts the commands that fail during a failover, for each client and mode, with default client
+// settings. A client that fails commands against Helios must also fail them against Redis.
 
 import { afterAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS } from '../../../harness/redis-server.js';
@@ -15,7 +15,7 @@ import {
 } from './systems.js';
 
 /**
- * They fail commands when a connection breaks. In Cluster mode, node-redis looks for another master
+ * These clients fail commands when a connection breaks. In Cluster mode, node-redis looks for another master
  * after 5 s, when waiting commands have timed out, and redis-py 4.3 never finds one.
  */
 const GIVES_UP: readonly (readonly [Mode, ClientName, readonly Event[]])[] = [

@@ -1,5 +1,5 @@
-// Clients in Cluster mode while their slots move between two groups all the time. No command fails
-// after the retries that the clients make themselves, and no job is lost or done twice.
+// Cluster-mode clients while slots migrate continuously between two shards. No command fails after
+// the clients' own retries, and no job is lost or run twice.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ async function helios(...args: readonly string[]): Promise<void> {
   expect(code, output).toBe(0);
 }
 
-/** They go to the other group, and back. Both always own others: redis-py needs two masters. */
+/** Migrates slots back and forth. Both shards keep other slots: redis-py needs two masters. */
 const MOVED = '0-5999';
 
 async function moveSlots(): Promise<void> {
@@ -61,7 +61,7 @@ it.each(clients)('%s', async (client) => {
   expect(await writers.finish()).toEqual({ failed: {}, recovered: true });
 });
 
-it('jobs of helios-atlas/jobs', async () => {
+it('helios-atlas/jobs runs each job once while slots migrate', async () => {
   const client = clientOf();
   const queue = new JobQueue<number>(new RedisJobStore(client), 'mail');
   const done: number[] = [];
@@ -77,7 +77,7 @@ it('jobs of helios-atlas/jobs', async () => {
   expect(done.toSorted((a, b) => a - b)).toEqual(Array.from({ length: JOBS }, (_, job) => job));
 });
 
-it('jobs of BullMQ', async () => {
+it('BullMQ runs each job once while slots migrate', async () => {
   const open = [clientOf(), clientOf()] as const;
   const options = { prefix: '{bulk}' };
   const queue = new Queue('mail', { ...options, connection: open[0] });

@@ -1,5 +1,4 @@
-// What clients are connected to while the master is lost: Helios, or Redis with replicas, which
-// comes with its Sentinels or as a Redis Cluster.
+// The systems under failover test: Helios, Redis with Sentinel, and Redis Cluster.
 
 import { join } from 'node:path';
 import { Cluster } from '../../../harness/cluster.js';
@@ -24,7 +23,7 @@ export interface System {
   stop(): Promise<void>;
 }
 
-/** After this time a node that does not answer is replaced, ms. */
+/** Failure detection timeout, in ms. */
 const TIMEOUT = 1000;
 
 export async function startHelios(mode: Mode): Promise<System> {
