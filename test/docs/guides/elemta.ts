@@ -68,7 +68,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     change: 'docs/migrate/other-systems.md',
   },
   {
-    fact: 'the options of valkey-server, as compose hands them over',
+    fact: 'the options of valkey-server, as Compose passes them',
     command: `bin/helios-atlasd valkey-server --appendonly yes '#' Persistence enabled \\
 --appendfsync everysec '#' Sync every second --maxmemory 512mb '#' Memory limit \\
 --maxmemory-policy allkeys-lru '#' Eviction policy -check-config`,
@@ -137,7 +137,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     tests: ['e2e/smtp/limit-steps.test.ts'],
   },
   {
-    fact: 'the nodes that are left go on when one fails, and no counter is lost',
+    fact: 'the remaining nodes keep serving when one fails, and no counter is lost',
     tests: ['e2e/smtp/elemta.test.ts'],
   },
   {

@@ -40,7 +40,7 @@ export const CLUSTER: readonly Line[] = [
     prints: /"member_count":3/,
   },
   {
-    fact: 'metrics_port of all nodes has the metrics of a Valkey, and the term',
+    fact: 'metrics_port on every node exports Valkey metrics and the Raft term',
     command:
       'curl -s http://localhost:909[0-2]/metrics | grep -cE "^(valkey_up 1|valkey_db0_keys|valkey_used_memory_bytes|helios_raft_term) ?"',
     prints: /^12$/m,
@@ -110,7 +110,7 @@ export const CLUSTER: readonly Line[] = [
 /** The three command lines, with the variable as the document sets it in each terminal. */
 export const FLAGS: readonly Line[] = [
   {
-    fact: 'nodes that were started without peers get them afterwards',
+    fact: 'peers can be added to nodes that started without any',
     tests: ['integration/cluster/formation.test.ts'],
   },
   { fact: 'the nodes are stopped', command: 'kill $(jobs -p); wait; rm -r data' },

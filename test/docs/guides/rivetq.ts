@@ -174,11 +174,11 @@ export const QUEUES: readonly Line[] = [
     tests: ['integration/cluster/gateway.test.ts', 'integration/gateway/events.test.ts'],
   },
   {
-    fact: 'the leader fails: another one is elected, and clients go on',
+    fact: 'the leader fails: another one is elected, and clients continue',
     tests: ['integration/cluster/rivetq.test.ts'],
   },
   {
-    fact: 'a minority can only be read',
+    fact: 'a minority partition is read-only',
     tests: ['integration/cluster/quorum.test.ts', 'integration/store/replica/staleness.test.ts'],
     change: 'docs/use/consistency.md',
   },

@@ -72,7 +72,7 @@ done`,
     tests: ['e2e/web-nodes.test.ts'],
   },
   {
-    fact: 'background jobs are done once, by any server',
+    fact: 'background jobs run once, on any server',
     tests: ['e2e/web-nodes.test.ts'],
   },
   {
@@ -80,9 +80,9 @@ done`,
     tests: ['e2e/web-nodes.test.ts'],
   },
   {
-    fact: 'three servers can lose one',
+    fact: 'three servers tolerate one failure',
     tests: ['e2e/quick-start.test.ts'],
     change: 'docs/deploy/sizing.md',
   },
-  { fact: 'four servers need three', tests: ['e2e/web-nodes.test.ts'] },
+  { fact: 'four servers need a quorum of three', tests: ['e2e/web-nodes.test.ts'] },
 ];
