@@ -26,7 +26,7 @@ describe.skipIf(!HAS_REDIS)('keys of collection commands', () => {
   });
   afterAll(() => oracle.stop());
 
-  it('are declared forevery non-blocking hash, list, set and sorted set command', async () => {
+  it('are declared for every non-blocking hash, list, set and sorted set command', async () => {
     const groups = ['hash', 'list', 'set', 'sortedset'];
     const lists = await oracle.send(
       groups.map((group) => ['command', 'list', 'filterby', 'aclcat', group]),

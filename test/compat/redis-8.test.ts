@@ -22,7 +22,7 @@ describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
   });
   afterAll(() => bench.stop());
 
-  it('DIGEST agrees forevery length up to two blocks', async () => {
+  it('DIGEST agrees for every length up to two blocks', async () => {
     const commands = Array.from({ length: 2200 }, (_, length) => [
       ['append', 'k', length === 0 ? '' : String.fromCharCode((length * 167) % 256)],
       ['digest', 'k'],

@@ -125,7 +125,7 @@ function copySuite(source: string): string {
   return copy;
 }
 
-/** Lines are `unit || test name, or /regular expression || why`; `*` stands forevery unit. */
+/** Lines are `unit || test name, or /regular expression || why`; `*` stands for every unit. */
 function readSkips(): Array<{ unit: string; test: string }> {
   const rows = readFileSync(SKIPS, 'utf8').split('\n');
   return rows

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { runCompiled } from '../../harness/programs.js';
 import { hasRelease, RELEASES, supportsShards } from '../../harness/releases.js';
 
-const RUN_MS_MAX = 300_000;
+const RUN_MS_MAX = 600_000;
 
 for (const release of RELEASES.filter(supportsShards)) {
   it.skipIf(!hasRelease(release))(

@@ -81,7 +81,7 @@ function cyclesIn(sources: readonly Source[]): string[] {
 }
 
 describe('imports', () => {
-  it('have rules forevery folder of src', () => {
+  it('have rules for every folder of src', () => {
     const layers = new Set(src.map(({ path }) => layerOf(path)));
     expect([...layers].filter((layer) => !(layer in MAY_IMPORT))).toEqual([]);
   });

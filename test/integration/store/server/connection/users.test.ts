@@ -2,6 +2,7 @@
 // compares the rules themselves with Redis.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../../../src/platform/clock.js';
 import { sleep } from '../../../../harness/waiting.js';
 import { Wire } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
@@ -9,7 +10,8 @@ import { makeServer } from '../test-server.js';
 let made: ReturnType<typeof makeServer>;
 let admin: Wire;
 beforeEach(() => {
-  made = makeServer();
+  // With a stopped clock, a busy machine cannot end a connection's time slice.
+  made = makeServer([], { ...systemClock, monotonic: () => 0 });
   admin = connect();
 });
 afterEach(() => made.server.close());
