@@ -253,7 +253,8 @@ describe('a delivery error', () => {
     ['an endless reply', { MAIL: '250-more\r\n'.repeat(150_000) }, /the reply is too long$/],
     ['no code', { MAIL: 'hello' }, /: no SMTP reply: hello$/],
   ])('leaves the message to be retried if it is %s', async (_, replies, text) => {
-    const error = await failure({ port: await serve({ ...GREETING, ...replies }) });
+    const port = await serve({ ...GREETING, ...replies });
+    const error = await failure({ port, timeoutMs: 30_000 });
     expect(error).toEqual({ code: 0, text: expect.stringMatching(text) });
   });
 
