@@ -25,7 +25,7 @@ function parse(argv: readonly string[]): LocalClusterOptions {
 }
 
 describe('options', () => {
-  it('has the documented defaults', () => {
+  it('have the documented defaults', () => {
     expect(parse([])).toMatchObject({
       nodes: 3,
       smtp: 3,
@@ -39,7 +39,7 @@ describe('options', () => {
     });
   });
 
-  it('accept first ports, lists, 0, and no SMTP nodes', () => {
+  it('accept a base port, a port list, port 0 and --no-smtp', () => {
     const options = parse(['--nodes=2', '--base-port', '7,9', '--no-smtp']);
     expect(options).toMatchObject({ nodes: 2, ports: [7, 9], smtp: 0, smtpPorts: [] });
     const free = parse(['--ports-from=0', '--base-port=5']);
@@ -75,7 +75,7 @@ describe('options', () => {
 });
 
 describe('plan', () => {
-  it('moves a default Raft port that is in use, and reports any other', async () => {
+  it('replaces a default Raft port that is in use, but fails on a configured port', async () => {
     const holder = createServer();
     await new Promise<void>((done) => holder.listen(0, '127.0.0.1', done));
     const address = holder.address();

@@ -1,4 +1,4 @@
-// What `doctor`, `status` and the dashboard's API say about members that run but do not replicate.
+// How `doctor`, `status` and the dashboard API report members that run but do not replicate.
 
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -53,7 +53,7 @@ it('does not count a partitioned voter, whichever node is asked', async () => {
   await doctorReports(nodes.port(1), 0, /1 more can fail/);
 });
 
-it('does not take the leader of a second cluster for a member', async () => {
+it('does not mistake the leader of a second cluster for a member', async () => {
   const nodes = await start(3);
   await doctorReports(nodes.port(2), 0, /1 more can fail/);
   const { dataDir } = nodes.node(1);

@@ -1,4 +1,4 @@
-// `doctor` finds what is wrong with a cluster. Each fault is caused for real.
+// Tests of `doctor` that inject faults into a running cluster.
 
 import { describe, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/admin/findings.js';
@@ -17,7 +17,7 @@ interface Fault {
   readonly mend: (node: Daemon) => Promise<unknown>;
 }
 
-/** Those that only take room. */
+/** Idle connections that bring the node close to maxclients. */
 const clients: RespClient[] = [];
 
 const FAULTS: readonly Fault[] = [
@@ -42,7 +42,7 @@ const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: 'a disk that does not answer',
+    name: 'a stalled disk',
     finds: /^its disk is stalled$/,
     isProblem: true,
     cause: async (node) => {
@@ -104,7 +104,7 @@ async function findings(asked: Daemon): Promise<{ code: number; found: Finding[]
 
 /** On a busy machine doctor may report unrelated findings, such as a slow disk. */
 async function isOver(asked: Daemon, finds: RegExp): Promise<void> {
-  await eventually('it is over', async () => {
+  await eventually('the finding has cleared', async () => {
     return !(await findings(asked)).found.some(({ what }) => finds.test(what));
   });
 }
@@ -130,7 +130,7 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       const node = await follower();
       const asked = members().find((daemon) => daemon !== node)!;
       await fault.cause(node);
-      const { code, found } = await eventually('it is found', async () => {
+      const { code, found } = await eventually('doctor reports the fault', async () => {
         const result = await findings(asked);
         return result.found.some(({ what }) => fault.finds.test(what)) && result;
       });

@@ -22,7 +22,7 @@ const BODY =
 const EVIL = '\x1b]0;title\x07\u009b31m\u202etxet';
 const SHOWN = '\\x1b]0;title\\x07\\u009b31m\\u202etxet';
 
-/** `asked` is any node of the cluster. */
+/** `asked` returns any member of the cluster. */
 export function queueTests(asked: () => Daemon): void {
   describe('queue', () => {
     let node: SmtpNode;

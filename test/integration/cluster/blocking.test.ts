@@ -1,5 +1,5 @@
-// Blocked clients and WAIT while members are lost, with real processes. `npm run tool --
-// chaos-blocking` has thousands of them.
+// Blocked clients and WAIT during member failures, with real processes.
+// `npm run tool -- chaos-blocking` tests thousands of blocked clients.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -29,7 +29,7 @@ async function wait({ port }: Daemon, command: string): Promise<unknown> {
   return reply;
 }
 
-it('blocked clients keep their order across a failover, and WAIT counts replicas', async () => {
+it('blocked clients are served exactly once after a failover, and WAIT counts replicas', async () => {
   for (const daemon of cluster.daemons) expect(await wait(daemon, 'WAIT 2 0')).toBe(2);
   expect(await wait(others[0]!, 'WAITAOF 1 2 0')).toEqual([1, 2]);
 

@@ -1,6 +1,5 @@
-// A member whose main thread is busy for several election timeouts is not taken for dead: the
-// leader stays, also if both followers are busy. test/integration/cluster/paused-leader.test.ts has
-// the contrary: a leader that is stopped is replaced.
+// A member whose main thread is blocked for longer than the election timeout is not considered
+// dead. paused-leader.test.ts covers the opposite case: a leader paused by SIGSTOP is replaced.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -21,7 +20,7 @@ afterAll(() => cluster?.stop());
 it.each([
   ['the leader is', (leader: Daemon) => [leader]],
   ['both followers are', (leader: Daemon) => cluster.others(leader)],
-])('the leader stays while %s busy', async (_, busyOf) => {
+])('no failover occurs while %s busy', async (_, busyOf) => {
   const leader = await cluster.leader();
   await voters(leader, 3);
   const { raft_term: term } = await raftInfo(leader.port);

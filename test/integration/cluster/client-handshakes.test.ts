@@ -1,6 +1,5 @@
-// What client libraries send when they connect, recorded from the libraries themselves in front of
-// Helios. An error here keeps a library from working, or makes it work worse. The libraries in
-// package.json are tested as they are.
+// Replays the recorded connection handshakes of client libraries. An error reply would break or
+// degrade the library. Libraries in package.json are tested directly instead.
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -72,7 +71,7 @@ const PLAIN: Record<string, Recorded> = {
       'CLUSTER NODES',
       'GET __Booksleeve_TieBreak',
     ],
-    // The last answer counts: a node answers SENTINEL, but must not be taken for a Sentinel.
+    // A data node answers SENTINEL, but its INFO must not identify it as a Sentinel.
     needs: /mymaster[\s\S]*\r\nredis_mode:cluster\r\n/,
   },
 };

@@ -73,7 +73,7 @@ function connect(own: Certificate | null = null, more: { password?: string } = {
   return made;
 }
 
-/** The subject of the certificate that the node shows now. */
+/** Returns the common name of the certificate that the node presents. */
 function shownName(): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connectTls({ port, host: '127.0.0.1', ...options(client) }, () => {
@@ -84,7 +84,7 @@ function shownName(): Promise<string> {
   });
 }
 
-/** What the HTTP API answers. */
+/** Returns the first chunk of the response body. */
 function overHttps(path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const at = { host: '127.0.0.1', port: httpPort(daemon), path, ca: pem(authority.cert) };

@@ -1,6 +1,5 @@
-// helios-cluster as a process, with small substitutes for the programs it starts: readiness,
-// restart after SIGKILL, the order of stopping, and no orphans when the launcher itself is killed.
-// Needs the build (npm test makes it).
+// Runs helios-cluster with fake daemons to test readiness, restart after SIGKILL, shutdown order
+// and orphan cleanup. Requires dist/, which `npm test` builds.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,7 +15,7 @@ let directory = '';
 let launcher: ChildProcess | null = null;
 let output = '';
 
-/** Answers like a node that is ready; node-1 leads. Writes a line when it stops in order. */
+/** A fake store node that is always ready, with node-1 as leader. Records its ID on SIGTERM. */
 const ATLASD = `
 import { createServer } from 'node:net';
 import { appendFileSync } from 'node:fs';
@@ -124,7 +123,7 @@ async function readyPids(): Promise<Map<string, number>> {
 function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    // A zombie that waits for its parent counts as ended.
+    // Treat a zombie process as dead.
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
   } catch {
     return false;

@@ -1,5 +1,5 @@
-// A new cluster forms only when all its members are empty, and one node with data can always grow
-// into a cluster, whatever it was before.
+// Cluster bootstrap requires all members to be empty. A single node with data can always grow into
+// a cluster, regardless of its earlier configuration.
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -65,7 +65,7 @@ it('after a recovery, members with the old data accept no writes', async () => {
 });
 
 describe('one node with data', () => {
-  /** A daemon on the directory of `first`, with other flags. */
+  /** Runs a daemon with `flags` on the data directory of `first`, writes once, and stops it. */
   async function runWithEarlierFlags(first: Daemon, flags: readonly string[]): Promise<void> {
     const before = new Daemon(first, [`-data-dir=${first.dataDir}`, ...flags]);
     await before.start();

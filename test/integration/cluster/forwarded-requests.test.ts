@@ -1,6 +1,5 @@
-// A membership request is sent to a follower, and the leader stops. Either the next leader carries
-// it out once, or the reply comes at once, says that the outcome is unknown, and names the command
-// that shows it.
+// A follower forwards a membership change, and the leader fails. Either the next leader applies the
+// change once, or the reply reports an unknown outcome and names the command to check it.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -45,7 +44,7 @@ describe('REMOVEPEER at a follower', () => {
     await forget(leader);
   });
 
-  it('has an unknown outcome when the leader stops and there is no other', async () => {
+  it('has an unknown outcome if the leader fails and no new leader can be elected', async () => {
     const [leader, followers] = await leaderAndFollowers();
     const [asked, third] = followers as [Daemon, Daemon];
     third.pause();

@@ -1,5 +1,4 @@
-// Functions of three members: one that runs too long, and libraries that load badly, change nothing
-// on any of them. What was loaded at one node is called at the others.
+// Lua functions are replicated to all members. Endless functions and failed loads change no state.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
@@ -21,7 +20,7 @@ afterAll(async () => {
 const atAll = (command: Command): Promise<readonly Reply[]> =>
   Promise.all(clients.map((client) => client.call(command)));
 
-it('functions that run too long or load badly change nothing on any member', async () => {
+it('an endless function or a failed library load changes nothing on any member', async () => {
   const [one, two, three] = clients as [RespClient, RespClient, RespClient];
   const registered = (name: string, body: string): string =>
     `redis.register_function('${name}', function(keys) ${body} end)`;

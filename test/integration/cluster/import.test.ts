@@ -42,7 +42,9 @@ function expectFailure({ code, output }: Outcome, message: RegExp): void {
   expect(code).toBe(1);
 }
 
-/** Returns a port that leads to `to`, and runs `action` before the first matching request. */
+/**
+ * Starts a proxy to `to` that runs `action` before the first matching request. Returns its port.
+ */
 function before(request: string, to: number, action: () => Promise<unknown>): Promise<number> {
   let isDone = false;
   return rig.proxy(to, async (chunk) => {

@@ -1,5 +1,5 @@
-// A worker for jobs.test.ts in a process of its own. Prints `<id> <tries>` for each job that it has
-// done, and counts the job and those it has waited for. Also repeats a job. Uses dist/.
+// Worker process for jobs.test.ts. Prints `<id> <tries>` for each completed job, whose result is
+// the size of its flow subtree. Also runs a schedule. Uses dist/.
 
 import { Redis } from 'ioredis';
 import { JobQueue, JobSchedule, JobWorker, RedisJobStore } from '../../../dist/client/jobs/jobs.js';

@@ -14,7 +14,7 @@ import { eventually } from '../../harness/waiting.js';
 const FAMILIES = 15;
 const CHILDREN = 19;
 const JOBS = FAMILIES * (CHILDREN + 1);
-/** The jobs of a schedule, and how often it has one. */
+/** ID prefix of scheduled jobs. */
 const TICK = 'tick@';
 const TICK_MS = 200;
 const HOUR_MS = 3_600_000;
@@ -104,7 +104,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   }
   expect([...runs.keys()].filter((id) => !id.startsWith(TICK))).toHaveLength(JOBS);
   const now = Date.now();
-  await eventually('each time has had its job, also those without a leader', () => {
+  await eventually('every scheduled job has run, even those due during the failover', () => {
     const times = done.filter((line) => line.startsWith(TICK)).map(timeOf);
     const until = [...new Set(times)].sort().filter((time) => time <= now);
     const gaps = until.slice(1).map((time, before) => time - until[before]!);
@@ -112,7 +112,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   });
 });
 
-/** The manual's examples that build on each other, plus the example that needs no store. */
+/** The manual's examples build on each other, except the last, which needs no store. */
 const EXAMPLES = blocksOf('docs/jobs/library.md').filter(({ language }) => language === 'js');
 
 it('runs the examples of the manual', async () => {

@@ -76,7 +76,7 @@ it.skipIf(!hasPrograms('openssl'))(
     const files = [`-tls-cert-file=${cert}`, `-tls-key-file=${key}`, '-tls-auth-clients=no'];
     const flags = [`-tls-port=${port}`, ...files];
     const env = { HELIOS_RAFT_PEERS: peerList(places) };
-    // The other member never comes.
+    // The other member never starts, so this node keeps loading.
     const node = new Daemon(places[0]!, [...memberFlags(places[0]!), ...flags], { env });
     cluster = new Cluster(directory, [node]);
     await node.start();

@@ -23,7 +23,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-/** Starts `count` members; `flagsOf` has the files for each. */
+/** Starts `count` members. `flagsOf` creates a member's credential files and returns its flags. */
 async function start(
   count: number,
   flagsOf: (id: string, directory: string) => readonly string[],
@@ -38,7 +38,7 @@ async function start(
   await cluster.startAll();
 }
 
-/** Sends SIGHUP to one member after the other; `change` writes its files before. */
+/** For each member in turn, calls `change` to update its files and then sends SIGHUP. */
 async function reloadAll(change: (daemon: Daemon) => void): Promise<void> {
   for (const daemon of cluster.daemons) {
     change(daemon);

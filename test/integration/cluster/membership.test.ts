@@ -36,7 +36,7 @@ describe('nodes without peers', () => {
     await eventually('node-3 leads', async () => {
       return (await raftInfo(third.port)).raft_state === 'Leader';
     });
-    // This node rejects a request that the leader would not read, so the link stays open.
+    // The follower rejects oversized requests itself, so the leader does not close the peer link.
     for (const words of [`ADDPEER ${'n'.repeat(1025)} 127.0.0.1:1`, `ADDPEER${' n'.repeat(9)}`]) {
       expect(await raft(second, words)).toMatch(
         /^ERR (an argument has more than|expected at most)/,
@@ -127,7 +127,7 @@ it('members waiting for a standalone node suggest the command that fixes it', as
   await eventually('it has the data', async () => (await ask(two.port, 'GET kept')) === '1');
 });
 
-it('refuse SAVE before they are in a cluster', async () => {
+it('a node refuses SAVE until it has joined a cluster', async () => {
   cluster = await Cluster.prepare([ALL, [], []]);
   const [daemon] = cluster.daemons as [Daemon];
   await daemon.start();

@@ -17,12 +17,12 @@ import { ask, fieldsOf } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
-/** As docs/migrate/redis.md says. */
+/** The ACL permissions that docs/migrate/redis.md lists for the import user. */
 const MOVER = ['psync', 'replconf', 'ping', 'info', 'client', 'config', 'dump', 'select'].map(
   (name) => `+${name}`,
 );
 
-/** Increments a counter at one server after the other. */
+/** Increments a counter continuously, switching servers at each cutover. */
 class Writer {
   acknowledged = 0;
   #ports: readonly number[];
@@ -141,7 +141,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     );
     writer.next(next.port);
     await Promise.all(others.map(({ port }) => ask(port, 'CLIENT PAUSE 60000 WRITE')));
-    await eventually('the rest', async () => {
+    await eventually('the replica has caught up', async () => {
       const its = fieldsOf(await next.client.info('replication'));
       const own = fieldsOf(await ask(survivor.port, 'INFO replication'));
       return its.master_repl_offset === own.master_repl_offset;

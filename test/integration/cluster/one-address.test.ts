@@ -48,7 +48,7 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     rmSync(directory, { recursive: true });
   });
 
-  /** The example with the ports of this test. */
+  /** Starts HAProxy with the example configuration and this test's ports. */
   function start(way: (typeof WAYS)[number], front: number, nodes: readonly number[]): void {
     let text = balancerConfig(front, nodes)
       .replace('maxconn 1000', 'log stdout format raw local0')
@@ -132,7 +132,7 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     const goOn = async (way: (typeof WAYS)[number], at: number): Promise<void> => {
       const isDown = (): Promise<unknown> =>
         eventually('it is known to be down', () => output[way].includes(`${name} is DOWN`));
-      // When HAProxy marks a node down, it closes a connection that it is trying there just then.
+      // When HAProxy marks a node down, it closes any connection attempt in progress to that node.
       const onceMore = async (error: Error): Promise<unknown> => {
         await isDown();
         if (!/is DOWN\..* 1 sessions active/.test(output[way])) throw error;

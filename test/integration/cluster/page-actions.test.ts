@@ -65,7 +65,7 @@ afterAll(async () => {
 
 /** A second snapshot is rejected while the first is being written. */
 async function waitForSnapshotToFinish(): Promise<string> {
-  await eventually('none is written', async () =>
+  await eventually('no snapshot is in progress', async () =>
     String(await ask(daemon.port, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),
   );
   return '';

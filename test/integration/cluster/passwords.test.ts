@@ -38,7 +38,7 @@ function connect(port: number, password?: string): Redis {
   return client;
 }
 
-/** Whether the node accepts this password and no connection without one. */
+/** True if the node requires authentication and accepts this password. */
 async function demands({ port }: Daemon, password: string): Promise<boolean> {
   if (!/^NOAUTH/.test(await ask(port, 'GET a'))) return false;
   return (await ask(port, `AUTH ${password}`)) === 'OK';
@@ -53,7 +53,7 @@ function filesWith(where: string, ...texts: string[]): string[] {
     .filter((path) => texts.some((text) => readFileSync(path).includes(text)));
 }
 
-/** What the health check of the container says; null if nothing is wrong. */
+/** Runs the container health check. Returns the problem, or null if healthy. */
 function health({ port }: Daemon): Promise<string | null> {
   return probeStore({ host: '127.0.0.1', port, tls: null });
 }

@@ -1,4 +1,4 @@
-// What clients see without a majority, with conflicting transactions, and with expiring keys.
+// Client-visible behavior on quorum loss, transaction conflicts and key expiry.
 
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

@@ -1,5 +1,5 @@
-// Nodes that are killed or stopped under load, one after another or all at once, lose no
-// acknowledged write and apply none twice. A member that was away catches up.
+// Restarts under load, of one node or of all nodes, neither lose nor duplicate acknowledged writes.
+// A member that was offline catches up.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,5 +1,5 @@
-// Subscribers at three nodes while the leader is killed: every connection that is left has got the
-// same messages in the same order, each once, and none that was acknowledged is missing.
+// Pub/Sub during a failover. Every surviving subscriber receives each acknowledged message exactly
+// once, and in the same order.
 
 import { connect } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,5 +1,4 @@
-// A cache in front of one node while another node takes the writes and the leader is killed, with
-// real processes.
+// Client-side caching through one follower, while another takes writes and the leader is killed.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,5 +1,5 @@
-// A user made at one node exists on all of them, also after restarts. Users are changed and deleted
-// while their writes are on the way, and the members stay equal.
+// ACL users are replicated to all members and survive restarts. Members stay consistent when a user
+// is changed or deleted while its writes are in flight.
 
 import { rmSync } from 'node:fs';
 import { Redis } from 'ioredis';

@@ -166,7 +166,7 @@ describe.skipIf(!hasRelease('0.3.0'))('a cluster with a 0.3.0 member', { timeout
     await upgraded.prints('raft.priority and raft.replication need version 0.4.0');
   });
 
-  it('takes up zones, priorities and roles after the upgrade, but not the factor', async () => {
+  it('applies zones, priorities and roles after the upgrade, but not raft.replication', async () => {
     await old.restartAs(versionOptions('current'));
     await eventually('the priority', async () => (await peers(old))[1]?.priority === '5', WAIT_MS);
     await leads(upgraded);

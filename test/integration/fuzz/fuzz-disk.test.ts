@@ -54,7 +54,7 @@ interface Found {
   readonly uuid: string;
   readonly members: string;
   readonly cut: boolean;
-  /** The data was set aside, and the node waits to be a member again. */
+  /** True if the node discarded its data and is waiting to rejoin. */
   readonly joining: boolean;
 }
 
@@ -181,7 +181,7 @@ describe('files of a stopped node', () => {
     }
   });
 
-  /** What is wrong with `found` for this image; null if nothing is. */
+  /** Compares `found` with the undamaged image. Returns the discrepancy, or null. */
   function fault({ image }: Damage, found: Found): string | null {
     const right = healthy.get(image)!;
     if (found.joining && image !== 'other') {

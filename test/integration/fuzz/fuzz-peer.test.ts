@@ -181,7 +181,7 @@ describe('a connection before its greeting', () => {
     expect(await client.closes()).toBe(true);
   });
 
-  it('is refused after a damaged greeting', async () => {
+  it('cannot harm the node with a corrupt greeting', async () => {
     const hello = encodeHello(identity(memberName()), 'raft', target.id);
     await repeat(async () => {
       const client = connect();

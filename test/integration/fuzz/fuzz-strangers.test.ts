@@ -84,8 +84,8 @@ async function clientHello(): Promise<Buffer> {
 }
 
 /**
- * Open connections of the process that listens at this port. Clients do not notice when the kernel
- * forgets a connection that was not accepted in time.
+ * Counts established connections on the server side, because clients do not notice when the kernel
+ * drops a connection that was not accepted in time.
  */
 function connectionsAt(port: number): number {
   const local = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;

@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop(/was removed from the cluster/));
 
-/** The log of a member, as its backup has it. */
+/** Returns the contents of a member's log segments. */
 function logOf({ dataDir }: Daemon): string {
   const directory = `${dataDir}/appendonlydir`;
   const names = readdirSync(directory).filter((name) => name.endsWith('.incr.aof'));
@@ -32,7 +32,8 @@ function logOf({ dataDir }: Daemon): string {
 }
 
 /**
- * Greets `to` as `member`, with an own key or that of `holder`. Resolves with the first answer.
+ * Sends a handshake to `to` that claims to be from `member`, using the key of `holder` or a fresh
+ * key. Resolves with the first reply.
  */
 async function greetAs(member: Daemon, to: Daemon, kind: LinkKind, holder?: Daemon) {
   const net = newPeerNet(holder && keyOf(holder));

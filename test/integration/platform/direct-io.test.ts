@@ -108,7 +108,7 @@ describe('a connection', () => {
     expect(chunks.map(String)).toEqual(['one', 'two', 'three']);
   });
 
-  it('lends long chunks first, and copies only what is not absorbed', async () => {
+  it('offers large chunks to the zero-copy handler, and copies small chunks', async () => {
     const { client, connection } = await connected();
     let absorbed = 0;
     const lengths: number[] = [];

@@ -1,7 +1,6 @@
-// Failing, stalled and full disks under real daemons. A failed write or sync ends the process with
-// one line, except that of a snapshot, which the log can do without. A leader with a stalled disk
-// gives up its leadership. A full disk refuses writes until it has space. No acknowledged write is
-// lost.
+// Disk faults in real daemons. A failed write or fsync is fatal, except during a snapshot. A leader
+// with a stalled disk steps down, and a node with a full disk refuses writes until it has space. No
+// acknowledged write is lost.
 
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -61,13 +60,13 @@ it('a key that a single node has reported as expired does not reappear', async (
   for (const key of ['lock', 'plain']) await holder.set(key, 'mine', 'EXAT', end);
   await playFault(daemon, 'stall');
   const renewed = holder.persist('lock');
-  await eventually('its time is over', () => isPast(end));
+  await eventually('the expiry time has passed', () => isPast(end));
   const seen = await other.exists('lock');
   await playFault(daemon, 'flow');
   expect(seen).toBe(await renewed);
   expect(await other.exists('plain')).toBe(0);
 
-  // With no write under way it need not wait for the disk.
+  // With no write in flight, expiry does not wait for the disk.
   const next = await inSeconds();
   await holder.set('plain', 'mine', 'EXAT', next);
   await playFault(daemon, 'stall');
@@ -87,7 +86,7 @@ describe('three members', () => {
   });
   afterAll(() => cluster?.stop(/E_DISK|Snapshot failed/));
 
-  /** Makes sure that all daemons run, and reads their current roles. */
+  /** Waits for a leader and three voters, and records their current roles. */
   async function whole(): Promise<void> {
     leader = await cluster.leader();
     await voters(leader, 3);

@@ -1,4 +1,4 @@
-// A cache at its limit takes writes as fast as clients send them, at every member.
+// Eviction keeps up with pipelined writes to all members of a cache at maxmemory.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

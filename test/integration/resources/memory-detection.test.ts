@@ -63,7 +63,7 @@ test('the throttling threshold of cgroup v2 is a limit', () => {
   expect(cgroupMemoryLimit(root)).toBe(MB);
 });
 
-test('macOS', () => {
+test('the launcher reads the memory size from sysctl on macOS', () => {
   const root = hostWith({ 'bin/sysctl': `#!/bin/sh\n[ "$2" = hw.memsize ] && echo ${2 ** 36}` });
   expect(cgroupMemoryLimit(root)).toBe(Number.POSITIVE_INFINITY);
   expect(nodeFlags(root)).toContain('--max-old-space-size=49152 ');

@@ -148,7 +148,7 @@ function judge(found: Answer | string, withSeal: boolean): string {
 
 describe('every file of LevelDB', () => {
   it.each(['image', 'live'])(
-    'of a node that was %s, damaged in any place, is restored from the seal',
+    'in the "%s" copy is restored from the seal after any corruption',
     async (from) => {
       expect(await tryAll(join(root, from), true)).toEqual([]);
     },

@@ -20,7 +20,7 @@ let a: Daemon;
 let b: Daemon;
 let c: Daemon;
 
-/** On all interfaces, and on a new port each time. */
+/** Starts a node that listens on all interfaces, on a new port each time. */
 async function start(id: string): Promise<Daemon> {
   const place = { id, port: await freePort(), raftPort: 0, dataDir: `${nodes.directory}/${id}` };
   const daemon = new Daemon(place, [`-data-dir=${place.dataDir}`, `-listen=:${place.port}`]);

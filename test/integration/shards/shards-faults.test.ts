@@ -32,7 +32,7 @@ const move = (slots: number | string, to: Daemon): ReturnType<typeof at> =>
 
 it('new shards receive the existing users', async () => {
   for (const { port } of [second, third]) {
-    await eventually('it', async () => (await ask(port, 'ACL USERS')).includes('early'), 10_000);
+    await eventually('the user arrives', async () => (await ask(port, 'ACL USERS')).includes('early'), 10_000);
   }
 });
 
@@ -65,7 +65,7 @@ it('slots stay while the disk of the target is full, and move when it has room',
   const key = keyIn(200, 299);
   await playFault(second, 'full');
   const moved = move('200-299', second);
-  await eventually('the reason', async () => {
+  await eventually('the migration reports the full disk', async () => {
     return /problem=.*(?:disk|space)/i.test(await ask(first.port, 'GROUPS MOVES'));
   });
   expect(await ask(first.port, `SET ${key} meanwhile`)).toBe('OK');

@@ -52,7 +52,7 @@ async function expectOwners(
   slots: readonly string[],
 ): Promise<void> {
   for (const id of ended) {
-    await eventually('its removal', async () => {
+    await eventually('the lost shard is removed', async () => {
       return (await at(left[0]!, 'groups', 'remove', id)).code === 0;
     });
   }
@@ -89,7 +89,7 @@ it('a restored shard gets the slots that its predecessor last owned', async () =
   );
 
   expect(await ask(next.port, 'ACL DELUSER later')).toBe('1');
-  await eventually('its end', async () => (await ask(second.port, 'ACL USERS')) === 'default');
+  await eventually('the user is deleted', async () => (await ask(second.port, 'ACL USERS')) === 'default');
 });
 
 it('restores all shards from their backups', async () => {

@@ -1,4 +1,4 @@
-// What doctor says about mail that waits while the nodes that would deliver it have died.
+// Doctor findings for queued mail when the SMTP nodes have failed.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { mailFindings } from '../../../../src/cli/admin/mail-findings.js';

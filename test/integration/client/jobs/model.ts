@@ -62,7 +62,7 @@ export class Model {
     Object.assign(this.jobs.get(id)!, { place: 'leased', token, until: this.now + leaseMs });
   }
 
-  /** The job if `token` is that of its last lease. */
+  /** Returns the job if `token` matches its latest lease. */
   held(id: string, token: string): ModelJob | undefined {
     const job = this.jobs.get(id);
     return job?.token === token ? job : undefined;

@@ -1,4 +1,4 @@
-// What operators do with a queue, on Helios and on redis-server.
+// Queue administration, on Helios and on redis-server.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { JsonText } from '../../../../src/client/jobs/json-text.js';

@@ -1,4 +1,4 @@
-// What a queue promises, on Helios and on redis-server, with a clock that the test sets.
+// Job queue guarantees, on Helios and on redis-server, with a clock that the test controls.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Job, NewJob } from '../../../../src/client/jobs/job.js';
@@ -438,7 +438,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await store.redis.hdel('helios:jobs:{emails}:state', 'no-state');
     await store.redis.hset('helios:jobs:{emails}:state', 'odd-state', 'x');
     await store.redis.zadd('helios:jobs:{emails}:delayed', 1, 'foreign');
-    // A message of a mail node of 0.1.0, which is in no other key of the queue.
+    // Simulates a message leased by a 0.1.0 mail node, which appears in no other queue key.
     await store.redis.zadd('helios:jobs:{emails}:leased', 1, 'former');
     await store.redis.zadd('helios:jobs:{emails}:ready', 0, ' x');
     await store.redis.zadd('helios:jobs:{emails}:turns', 0, 'nobody');

@@ -43,7 +43,7 @@ class Trial {
     await this.#drain();
   }
 
-  /** Nothing is lost: what was added is done, removed or dead. */
+  /** Drains the queue, and checks that every job was acknowledged, removed or dead-lettered. */
   async #drain(): Promise<void> {
     const [worker] = this.#workers;
     this.#model.paused = false;
@@ -87,7 +87,7 @@ class Trial {
     if (choice < 76) return this.#extend(by);
     if (choice < 90) return this.#setTime(this.#model.now + this.#pick([1, 50, 99, 100, 1_000]));
     if (choice < 91) return this.#setTime(this.#model.now + this.#pick([HOUR, -HOUR]));
-    // The worker dies. Another one with its name knows nothing of its leases.
+    // The worker crashes and restarts, forgetting its leases.
     if (choice < 93) this.#workers[by]!.leases = [];
     else if (choice < 95) {
       this.#model.paused = !this.#model.paused;
@@ -146,7 +146,7 @@ class Trial {
     return leases.splice(this.#below(Math.max(1, leases.length)), 1)[0];
   }
 
-  /** One job, or all that the worker has, in one step. */
+  /** Acknowledges either one job or all of the worker's jobs in one batch. */
   async #ack(by: number): Promise<void> {
     const { queue, leases } = this.#workers[by]!;
     const one = this.#takeLease(by);

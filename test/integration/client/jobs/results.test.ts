@@ -85,7 +85,7 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     expect(await waits[2]).toBe('E_JOB_LATE');
     stop.abort();
     expect(await waits[1]).toBe('AbortError');
-    await eventually('it has heard the first', () => heard.length === 1);
+    await eventually('the first progress report arrives', () => heard.length === 1);
     expect(await other.progress(job, { done: 1 })).toBe(true);
     await other.admin.remove([id]);
     expect(await waits[0]).toBe('E_JOB_GONE');
@@ -123,7 +123,7 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     texts.close();
   });
 
-  it('listeners get named events in order, with no overhead after they unsubscribe', async () => {
+  it('listeners get events by name, and readers get all events in order', async () => {
     const stop = new AbortController();
     const all: JobEvent<number>[] = [];
     const events = queue.events.read({ signal: stop.signal });

@@ -21,7 +21,7 @@ export class TestStore implements JobStore {
   readonly #store: RedisJobStore;
   readonly #scripts = new Map<Script, Script>();
   #time: number | null = null;
-  /** Whether the reply to the next step is lost, so that it is repeated. */
+  /** Returns true to simulate a lost reply, which runs the script a second time. */
   losesReply: () => boolean = () => false;
   /** Called with each step and its reply. */
   onStep: (script: Script, reply: string) => void = () => {};
@@ -47,7 +47,7 @@ export class TestStore implements JobStore {
       this.#store.script(this.#timed(script), keys, args, withinMs);
     const first = await run();
     const reply = this.losesReply() ? await run() : first;
-    // Only the first text of a reply is recorded.
+    // Only the first element of an array reply is compared.
     const textOf = (each: unknown): string => String(Array.isArray(each) ? each[0] : each);
     const text = textOf(first);
     const again = textOf(reply);

@@ -34,7 +34,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
   const payloads = async (jobs: Promise<Job[]>): Promise<unknown[]> =>
     (await jobs).map((job) => job.payload);
   const waiting = (count: number): Promise<unknown> =>
-    eventually('they wait', async () => {
+    eventually('the workers are blocked', async () => {
       const clients = String(await server.store.redis.client('LIST'));
       return clients.split('cmd=bzpopmin').length > count;
     });
@@ -132,7 +132,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     expect(errors.map(String)).toEqual(['Error: cannot do this']);
   });
 
-  it('complete a job when its handler returns, unless the handler leaves it', async () => {
+  it('complete a job when its handler returns, unless it returns LEFT', async () => {
     const handler = ({ payload }: Job): unknown => {
       if (payload === 'thrown') throw new Error('at once');
       return payload === 'left' ? LEFT : payload;

@@ -1,4 +1,4 @@
-// Lists of recipients as people write them, and what happens while their file changes.
+// Parsing of common recipient file formats, and reloading when the file changes.
 
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

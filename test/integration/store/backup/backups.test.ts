@@ -44,7 +44,7 @@ const LARGE = randomBytes(9 * 2 ** 20);
 let directory: string;
 let store: ObjectStore;
 let group: NodeGroup;
-/** A time at which the keys were still intact, in Unix ms. */
+/** The log position just before FLUSHALL. */
 let before: RestorePoint;
 const places = new Map<string, BackupTarget>();
 
@@ -156,7 +156,7 @@ it('a live data directory shows the history of a key from before its snapshot', 
 
 it('the log says when a key and fields of a hash have expired', async () => {
   const { client, dataDir } = group.nodes[0]!;
-  /** What happened after FLUSHALL, and how long after what came before, if it has expired. */
+  /** Lists a key's events after FLUSHALL. Expiry events include the ms since the previous event. */
   const happened = async (key: string): Promise<string[]> => {
     const options = { platform: systemPlatform, env: NO_VARIABLES, commands: allCommands };
     const events = (await keyHistory(options, dataDir, key)).slice(1);
@@ -185,7 +185,7 @@ it('the log says when a key and fields of a hash have expired', async () => {
 });
 
 describe('a backup target', () => {
-  /** A copy of the directory that was changed. */
+  /** Copies the backup directory, applies `change`, and opens the copy. */
   async function changed(change: (path: string, folders: string[]) => void): Promise<BackupTarget> {
     const path = join(directory, `changed-${randomBytes(4).toString('hex')}`);
     cpSync(join(directory, 'place'), path, { recursive: true });

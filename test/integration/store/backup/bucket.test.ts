@@ -29,7 +29,7 @@ const clock: Clock = {
   after: (_, run) => systemClock.after(0, run),
 };
 
-/** Sees no variable of this process, and only the mock as the endpoint of S3 and STS. */
+/** Opens the bucket with an isolated environment, and the mock as the S3 and STS endpoint. */
 function open(variables: Readonly<Record<string, string>> = {}): Promise<BackupTarget> {
   const env: Record<string, string> = {
     HOME: home,
@@ -39,7 +39,7 @@ function open(variables: Readonly<Record<string, string>> = {}): Promise<BackupT
   return openBucket('s3://bucket/p', systemDisk, (name) => env[name], clock);
 }
 
-/** Disturbs the next `times` requests whose method and URL match. */
+/** Injects `fault` into the next `times` requests whose method and URL match. */
 function disturb(
   pattern: RegExp,
   times: number,

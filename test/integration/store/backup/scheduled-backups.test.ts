@@ -54,7 +54,7 @@ function diskOf(id: string): Disk {
   };
 }
 
-/** The newest backup of a member with everything that is applied now. */
+/** Waits until the newest backup covers all applied entries and its node satisfies `by`. */
 function newest(by: (node: string) => boolean): Promise<StoredBackup> {
   const { appliedIndex } = group.nodes[0]!.parts.machine;
   return eventually('a backup with all entries', async () => {
@@ -66,7 +66,7 @@ function newest(by: (node: string) => boolean): Promise<StoredBackup> {
   });
 }
 
-/** Loads all backups and compares the digests where one leads to the next. */
+/** Loads all backups and checks the digests between consecutive backups. Returns their count. */
 async function areWhole(from: Directory): Promise<number> {
   const { backups } = await listBackups(from);
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
@@ -111,7 +111,7 @@ it('another member takes over when the member running backups stops', async () =
   );
 });
 
-it('two schedules at once do no harm', async () => {
+it('two concurrent schedules produce valid backups', async () => {
   const both = new Directory(disk, join(directory, 'both'));
   const schedules = group.nodes.map((node) => scheduleOf(node, both));
   const [{ client }] = group.nodes as [TestNode];

@@ -1,6 +1,6 @@
-// Members stay equal. One keeps its history, the other is rebuilt from a snapshot (keys in slot
-// order, no gaps, strings and collections loaded anew) at a random point. Both then run the same
-// commands, as scripts see them, and must have the same replies and data, and count the same work.
+// Commands are deterministic. One of two members is rebuilt as if from a snapshot, at a random
+// point. Both then run the same commands in script mode, and must agree on replies, data and
+// counted work.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -74,7 +74,7 @@ const generators = [
   command('ttl', key),
 ];
 
-/** One member; every command is an entry of its own, a few ms after the one before. */
+/** A member that applies each command as a separate log entry, 7 ms apart. */
 class Member {
   keyspace = new Keyspace();
 

@@ -23,7 +23,7 @@ const IDENTITY = {
 it.each<[LinkKind, string[]]>([
   ['raft', []],
   ['join', ['frame of 536870913 bytes, expected 1 to 16384']],
-])('a long frame on a %s connection', async (kind, expected) => {
+])('enforces the frame size limit of a %s connection', async (kind, expected) => {
   let accept = (_connection: Connection, _proof: LinkProof): void => {};
   const net = {
     listen: async (_at: object, accepted: typeof accept) => {

@@ -1,5 +1,5 @@
-// Goal: a cluster uses a feature level only when all members support it, and a program that does
-// not support it stops. Method: programs that say they support another level than this one.
+// A cluster uses a feature level only when all members support it, and older versions then refuse
+// to start. Nodes simulate an upgrade by advertising the next level.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';

@@ -66,10 +66,7 @@ export class NodeGroup {
     this.#platformOf = platformOf;
   }
 
-  /**
-   * `platformOf`: the platform of the node with this id. `argsOf`: its own arguments besides
-   * `args`.
-   */
+  /** `platformOf` returns each node's platform, and `argsOf` its flags in addition to `args`. */
   static async start(
     size: number,
     args: readonly string[] = [],

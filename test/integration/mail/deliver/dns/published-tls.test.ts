@@ -60,7 +60,7 @@ function tlsa(usage: number, selector: number, text: string): Tlsa {
   return [usage, selector, 1, createHash('sha256').update(bytes).digest()];
 }
 
-/** What the mail server does; by default it has no TLS. */
+/** Starts an SMTP server whose final reply says whether the message arrived over TLS. */
 async function serveMail(options: SMTPServerOptions): Promise<SMTPServer> {
   const server = new SMTPServer({
     ...options,
@@ -224,7 +224,7 @@ describe('DANE', () => {
     ],
     ['nothing', [], 'own', /encrypted/],
     ['nothing, and it has no TLS', [], null, /readable/],
-  ])('describes %s', async (_, records, chain, expected) => {
+  ])('checks a server whose TLSA records list %s', async (_, records, chain, expected) => {
     sign('x.test', 'mx.x.test');
     dns.zones.tlsa = { tlsa: records, isSigned: true };
     expect(await send(chain)).toMatch(expected);

@@ -168,7 +168,7 @@ async function deliver(port: number, isLmtp: boolean, channel: Channel) {
   return hops.send(destination, message, channel).catch((error) => refusedBy(TO, error));
 }
 
-/** The first step that concerns a recipient and is not positive decides its outcome. */
+/** A recipient's outcome is decided by the first failed step that applies to it. */
 function expectedFor(to: string, isLmtp: boolean, said: ReadonlyMap<string, number>) {
   const end = isLmtp ? `end ${to}` : 'end';
   for (const step of [...SETUP, 'MAIL', `RCPT ${to}`, 'DATA', end]) {

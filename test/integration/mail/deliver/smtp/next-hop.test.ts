@@ -1,5 +1,4 @@
-// Failures of the next hop are reported as what they were: no connection, no name, no answer, a bad
-// certificate, or the server's reply.
+// Delivery to the next hop: error reporting, fallback servers, timeouts, TLS and SMTP extensions.
 
 import { readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
@@ -34,7 +33,7 @@ afterEach(() => {
 });
 
 const READS_NOTHING = '354 but reads nothing';
-/** Begins a reply that takes half a second. */
+/** Prefix for a reply that the server delays by 500 ms. */
 const LATE = 'late: ';
 
 /**
@@ -75,7 +74,7 @@ async function serve(
   return typeof address === 'object' && address !== null ? address.port : 0;
 }
 
-/** Resolves with the port. The server says of each message whether it came over TLS. */
+/** Starts a server whose final reply says whether TLS was used. Resolves with its port. */
 async function serveTls(options: SMTPServerOptions): Promise<number> {
   const server = new SMTPServer({
     ...options,
@@ -325,7 +324,7 @@ describe('a delivery error', () => {
 describe('a second server', () => {
   const replies = { ...GREETING, DATA: '354 go' };
 
-  /** Servers of these names, each with its replies. */
+  /** Starts one server for each pair of hostname and scripted replies. */
   const sendTo = async (
     hosts: readonly (readonly [string, Readonly<Record<string, string>>])[],
   ) => {
@@ -568,7 +567,7 @@ describe('a password', () => {
     ['required', false],
     ['opportunistic', false],
     ['none', true],
-  ])('that requires TLS (%s) is never sent in plaintext', async (tls, isSent) => {
+  ])('with the TLS rule %s is sent in plaintext: %s', async (tls, isSent) => {
     const commands: string[] = [];
     const port = await serve({ ...replies, AUTH: '235 ok' }, commands);
     const hop = nextHop({ port, tls: 'none', login: { ...ANN, tls } });
@@ -662,7 +661,7 @@ describe('a message', () => {
     [{ full: true }, ' RET=FULL'],
     [{ full: false }, ' RET=HDRS'],
     [{}, ''],
-  ])('with the request %j has%s', async (dsn, expected) => {
+  ])('with the DSN request %j adds "%s" to MAIL FROM', async (dsn, expected) => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 DSN', DATA: '354 go' }, commands);
     await nextHop({ port }).send({ ...message('b@x.test'), dsn });

@@ -49,7 +49,7 @@ interface Found {
   readonly cut: boolean;
 }
 
-/** A directory as a node that was killed leaves it: a snapshot, two segments, a reserve. */
+/** Captures a data directory as a crash leaves it: a snapshot, two segments and the reserve. */
 async function makeImage(kind: Kind): Promise<void> {
   const args = ['-disk-reserve=64kb', '-snapshot-min-interval=1h'];
   const group = await NodeGroup.start(kind === 'alone' ? 1 : 3, args);
@@ -63,7 +63,7 @@ async function makeImage(kind: Kind): Promise<void> {
     await parts.store.rotate();
     for (let i = 0; i < 3; i++) await client.set(`d${i}`, 'y'.repeat(40));
     while (!existsSync(join(dataDir, 'helios.reserve'))) await client.ping();
-    // Waits until the cluster's id is saved: a member that does not know it begins as a new one.
+    // Wait until the cluster ID is saved. Without it, the node would start as a new member.
     await parts.stable.load();
     cpSync(dataDir, join(root, kind), { recursive: true });
   } finally {
@@ -194,7 +194,7 @@ it('a standalone node keeps its data, even if restarted with peers', async () =>
   expect(readdirSync(log)).toEqual(files);
 });
 
-describe.each(['member', 'alone'] as const)('the files of a node that is %s', (kind) => {
+describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) => {
   it('include every kind', () => {
     const kinds = ['.manifest', '.base.rdb', '.incr.aof', 'stable.seal', 'helios.reserve'];
     for (const suffix of kinds) {
@@ -211,7 +211,8 @@ describe.each(['member', 'alone'] as const)('the files of a node that is %s', (k
       let cases = 0;
       for (const file of filesOf(kind).filter((name) => name.endsWith(suffix))) {
         const bytes = readFileSync(join(root, kind, file));
-        // Files are read in the same way with and without other members, so a part is enough there.
+        // Standalone nodes and members read files the same way, so standalone nodes get fewer
+        // cases.
         const older = suffix === '.incr.aof' && file !== lastSegmentOf(kind);
         const share = kind === 'alone' ? 4 : older ? 3 : 1;
         const step = SCALE === 1 ? 12 * share : 1;

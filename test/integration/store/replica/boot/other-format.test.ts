@@ -91,7 +91,7 @@ const KINDS: readonly [string, (directory: string, format: number) => void, stri
         const digit = String.fromCharCode(bytes[at + 1]!);
         expect([length, digit]).toEqual([1, String(DATA_FORMAT)]);
         bytes[at + 1] = String(format).charCodeAt(0);
-        // Without this field only the checksum at the end counts.
+        // Hide this field, so that only the trailing checksum is verified.
         bytes.write('unknown', bytes.indexOf('helios-checksum'));
         const sum = new Crc64();
         sum.update(bytes, 0, bytes.length - 8);

@@ -75,7 +75,7 @@ function restore(from: string, dataDir: string, disk?: Disk): Promise<RestoreRep
   });
 }
 
-/** What a node finds in the directory. */
+/** Opens the directory as a node would at startup, and returns its state. */
 async function contentsOf(dataDir: string) {
   const opened = await openMember({
     config: memberConfig(dataDir, true),
@@ -143,7 +143,7 @@ describe('a restored directory', () => {
     expect(JSON.stringify(found.parts['helios-part-scripts'])).toContain('return 7');
   });
 
-  it('has a cluster although the log of the backup was empty', async () => {
+  it('has a membership even if the log of the backup was empty', async () => {
     const empty = mkdtempSync(join(root, 'empty-'));
     writeFileSync(join(empty, 'appendonly.aof.1.incr.aof'), segmentHeader(1, 'somebody'));
     const dataDir = newDirectory();

@@ -29,7 +29,7 @@ const keys = new PasswordKeys();
 const passed: Passed[] = [];
 let member: TestGateway;
 let relay: HttpListener;
-/** What the relay does to requests, and to answers other than a challenge. */
+/** Hooks that tamper with requests, and with all responses except the challenge. */
 let changeRequest: (body: string) => string;
 let changeAnswer: (response: HttpResponse) => HttpResponse;
 

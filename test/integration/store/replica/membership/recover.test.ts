@@ -1,4 +1,4 @@
-// Disaster recovery with whole nodes: who may be promoted, and what becomes of the other members.
+// Disaster recovery with in-process nodes: promotion rules, and the effect on other members.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
@@ -18,7 +18,7 @@ import { PartitionedNodes } from '../partitioned-nodes.js';
 const started: PartitionedNodes[] = [];
 afterEach(() => Promise.all(started.splice(0).map(({ group }) => group.stop())));
 
-/** Every member has `SET key shared`. */
+/** Starts a cluster, and waits until every member has applied `SET key shared`. */
 async function start(
   voters: number,
   replicas: number,
@@ -58,7 +58,7 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   expect(await nodes.ask(5, 'SET key new GET')).toBe('shared');
   expect([uuidOf(nodes, 3), uuidOf(nodes, 5)]).toEqual(uuids);
 
-  // One contact costs the old site its quorum.
+  // Contact with one recovered member fences node-2, so the old site loses its quorum.
   nodes.partition([1, 2], [3, 4, 5], [2, 5]);
   await nodes.answers(2, 'GET key', 'removed from the cluster');
   await eventually('node-1 has no leader', () => nodes.node(1).parts.core.leader === '');

@@ -7,7 +7,7 @@ import { PartitionedNodes } from '../partitioned-nodes.js';
 
 const FENCED = 'removed from the cluster';
 
-/** Resolves when node-1, which has granted the lock again, has been contacted by its old cluster. */
+/** Wipes node-1 so that it forms a second cluster, then waits until the old cluster contacts it. */
 async function splitBrain(config: Partial<Config> = {}, aof = ''): Promise<PartitionedNodes> {
   const nodes = new PartitionedNodes();
   await nodes.start(3, 0);

@@ -1,6 +1,5 @@
-// A member that needs entries which are not in memory any more gets them from the log on disk, or a
-// snapshot if that log does not reach or cannot be read. The test cuts the links of one node until
-// the others have compacted their logs.
+// A lagging member catches up from the log on disk, or from a snapshot if that log is too short or
+// unreadable. Each test partitions one node until the others have compacted their logs.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -78,7 +77,7 @@ async function fallBehind(args: readonly string[], saves = false) {
 }
 
 async function equal(nodes: readonly TestNode[]): Promise<void> {
-  await eventually('all are level', () => {
+  await eventually('all members have caught up', () => {
     const applied = new Set(nodes.map(({ parts }) => parts.machine.appliedIndex));
     const [first] = nodes;
     return applied.size === 1 && applied.has(first!.parts.core.lastIndex);
@@ -130,10 +129,10 @@ describe('a member that is behind', () => {
     const held: Parameters<typeof submit>[] = [];
     durable.submit = (...args) => void (transfer.installing ? held.push(args) : submit(...args));
     heal();
-    await eventually('it has one', () => transfer.installing);
+    await eventually('a snapshot is being installed', () => transfer.installing);
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
     await leader.client.set('later', '1');
-    await eventually('there is another one', () => leader.client.save().catch(() => null));
+    await eventually('a second snapshot is written', () => leader.client.save().catch(() => null));
     leader.parts.served.sendForRebuild(late.id, 0);
     await eventually('it is refused', () => logged(leader, 'is being installed') > 0);
     durable.submit = submit;

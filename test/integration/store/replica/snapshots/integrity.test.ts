@@ -127,7 +127,7 @@ describe('a diverged member', () => {
         [],
       );
       expect(await info(bad, 'raft_quarantined')).toBe('0');
-      // Operators would look for a full disk.
+      // A failed status would mislead operators into looking for a disk problem.
       expect(await bad.client.info('persistence')).toContain('rdb_last_bgsave_status:ok');
       expect(Number(await info(bad, 'raft_digest_mismatches'))).toBe(1);
       const digests = await Promise.all(nodes.map(({ client }) => client.call('debug', 'digest')));

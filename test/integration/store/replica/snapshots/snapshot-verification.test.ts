@@ -1,5 +1,5 @@
-// A snapshot is read back before it replaces the log. The disk here damages it at each byte in
-// turn.
+// A snapshot is read back and verified before it replaces the log. The test corrupts every seventh
+// byte in turn.
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ afterEach(async () => {
   group = null;
 });
 
-/** Flips a bit of the byte at `damageAt` of every snapshot being written; -1 for none. */
+/** Flips a bit at offset `damageAt` when a new snapshot is read back. -1 disables the fault. */
 function damagingDisk() {
   const state = { damageAt: -1 };
   const damaged = (file: DiskFile): DiskFile =>
@@ -79,7 +79,7 @@ describe('a snapshot that is damaged', () => {
 });
 
 describe('a snapshot of a node that stops', () => {
-  it('finishes before shutdown, because a restart reuses the same files', async () => {
+  it('is aborted and deleted before shutdown, because a restart reuses its files', async () => {
     group = await NodeGroup.start(1);
     const [{ client, node, dataDir, log }] = group.nodes as [(typeof group.nodes)[0]];
     await client.mset(Array.from({ length: 300_000 }, (_, i) => `key:${i >> 1}:${i & 1}`));

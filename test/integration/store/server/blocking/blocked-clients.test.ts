@@ -196,7 +196,7 @@ test('blocking and unblocking on many keys is spread over several event loop tur
   expect(await countStepsUntilKeyCount(0)).toBeGreaterThan(4);
 });
 
-test('a command does not block in a transaction or script', async () => {
+test('a command does not block in a transaction', async () => {
   const one = client();
   one.lines('RPUSH k a', 'MULTI', 'BLPOP k 0', 'BLPOP k 0', 'BLMOVE k l LEFT LEFT 0', 'EXEC');
   await one.expect(`:1\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n${pair('k', 'a')}${EMPTY}$-1\r\n`);

@@ -1,5 +1,5 @@
-// What all members must agree on: CONFIG SET of shared settings goes through the log, and a command
-// above the feature level of the cluster is refused.
+// CONFIG SET replicates shared settings through the log. Commands above the cluster's feature level
+// are refused.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';

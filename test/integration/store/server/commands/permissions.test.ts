@@ -67,7 +67,7 @@ describe('nothing is reachable without the permission', () => {
   afterAll(() => made.server.close());
   const { users } = made.group.machine;
 
-  it('has roles for all commands, keys and channels', () => {
+  it('has denial cases for all commands, keys and channels', () => {
     const covered = new Set(samples.map(({ row }) => row.name));
     const names = allCommands.rows.map(({ name }) => name);
     const isParent = (name: string): boolean => names.some((each) => each.startsWith(`${name}|`));

@@ -1,4 +1,4 @@
-// Scripts of clients as others see them: MONITOR, and CLIENT PAUSE.
+// How scripts interact with MONITOR and CLIENT PAUSE.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { RawClient, resp } from '../../../../harness/raw-client.js';

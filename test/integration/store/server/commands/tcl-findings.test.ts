@@ -1,5 +1,4 @@
-// What the Tcl test-suite of Redis 7.2 found (test/compat/tcl-suite.mjs): each test here failed
-// before its fix.
+// Regression tests for bugs found by the Redis 7.2 Tcl suite (test/compat/tcl-suite.mjs).
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';

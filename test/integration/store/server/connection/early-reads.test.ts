@@ -120,7 +120,7 @@ test.each([
 });
 
 test.each([
-  ['misses are announced', () => Object.assign(made.group.keyspace, { onMiss() {} })],
+  ['keymiss notifications are enabled', () => Object.assign(made.group.keyspace, { onMiss() {} })],
   ['the slice is used up', () => Object.assign(made.server.slices, { over: true })],
 ])('no read runs early while %s', (_, change) => {
   send('GET a');

@@ -1,5 +1,5 @@
-// A command may need several writes, one after the other, before it has a reply. Its slot in the
-// reply queue stays until then. Blocking commands will use this.
+// A command may need several consecutive writes before it has a reply. It keeps its position in the
+// reply queue until then.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
@@ -11,10 +11,10 @@ import type { Server } from '../../../../../src/store/server/server.js';
 import { RawClient } from '../../../../harness/raw-client.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-/** Attempts to make once the test says so. */
+/** Pending retries, which the test runs manually. */
 const retries: (() => void)[] = [];
 
-/** Pops an element of a list; when an attempt gets nothing, another one follows. */
+/** Pops a list element, and queues a retry if the list is empty. */
 function take(client: Client, args: readonly string[], server: Server): ServerResult {
   const attempt = (): void => {
     const write = new InternalWrite(['LPOP', args[2]!], client.db, client.user.number, (reply) => {

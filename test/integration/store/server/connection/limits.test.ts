@@ -12,7 +12,7 @@ import { setConfig } from '../../../../harness/settings.js';
 import { sleep, until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-/** A server command that replies when the test says so. */
+/** Clients blocked in TEST WAIT, which replies only when the test resolves it. */
 const waiting: Client[] = [];
 function wait(client: Client): ServerResult {
   if (client.inMulti) return null;
@@ -216,7 +216,7 @@ describe('limits', () => {
     await idle.closed();
     expect(Date.now() - started).toBeGreaterThan(900);
     expect(it.server.clients.size).toBe(2);
-    // The time counts again from the reply.
+    // The idle timeout restarts with the reply.
     waiting[0]!.resolve(OK);
     await waits.expect('+OK\r\n');
     for (const session of it.server.clients.values()) session.check(Date.now());

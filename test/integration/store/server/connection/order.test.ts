@@ -50,7 +50,7 @@ const TEXT: Readonly<Record<Op, string>> = {
   watch: resp('WATCH', 'other') + resp('MULTI') + resp('INCR', 'n') + resp('EXEC'),
   skip: resp('CLIENT', 'REPLY', 'SKIP') + resp('GET', 'n'),
 };
-/** Replies of each; the last one has the number. */
+/** Number of replies per operation. The last reply carries the counter value. */
 const REPLIES: Readonly<Record<Op, number>> = {
   incr: 1,
   get: 1,
@@ -178,8 +178,8 @@ function run(schedule: readonly Step[], seed: number | null): void {
 }
 
 /**
- * Checks the replies that are complete; the numbers of one connection never go down, INCRs go up.
- * `finished`: the client sends no more, so its reads may be refused.
+ * Checks that a connection's counter values never decrease, and that each INCR increases them.
+ * `finished` means that the client has half-closed, so its reads may be refused.
  */
 function check(
   wire: Wire,

@@ -1,4 +1,4 @@
-// Connections with long commands, and connections that have left, do not keep others waiting.
+// Fair scheduling: slow commands and disconnected clients do not delay other clients.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
@@ -65,7 +65,7 @@ async function busyClients(lines: readonly string[]): Promise<RawClient[]> {
 
 describe.each([
   ['reads that run as they arrive', true],
-  ['reads that the group has to admit', false],
+  ['reads that wait for Raft confirmation', false],
 ])('%s', (_, canReadNow) => {
   beforeEach(() => {
     it.group.canReadNow = canReadNow;
@@ -230,7 +230,7 @@ test('a burst of connections is not limited to two accepts per slice', async () 
   const before = runs();
   const last = Array.from({ length: 64 }, () => client()).at(-1)!;
   await last.lines('GET a').expect('$-1\r\n');
-  // A slice has at most 80 of them.
+  // At most 80 STRLEN commands fit in one time slice.
   expect(runs() - before).toBeLessThan(8 * 80);
 });
 

@@ -1,4 +1,4 @@
-// maxmemory on one node: what is evicted, refused, or has to wait.
+// Eviction, OOM errors and write backpressure at maxmemory on one node.
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
@@ -113,7 +113,7 @@ test('a volatile policy refuses writes once no key with an expiry is left', asyn
   await client.lines('SET c 2', 'GET c').expect(`${OOM}$1\r\n1\r\n`);
 });
 
-test('a database that can take no more keys refuses writes, also without maxmemory', async () => {
+test('a database at its key limit refuses writes, even without maxmemory', async () => {
   const isFull = vi.spyOn(it.group.keyspace, 'isFull', 'get').mockReturnValue(true);
   await client.lines('SET a 1').expect('+OK\r\n');
   await client.lines('SET b 1', 'DEL a').expect(`${OOM}:1\r\n`);
@@ -154,7 +154,7 @@ test('a lost eviction is retried', async () => {
   expect(it.group.keyspace.size).toBe(0);
 });
 
-test('one write at a time while the data grows, unless the limit was lowered', async () => {
+test('writes are throttled above maxmemory, but not after the limit is lowered', async () => {
   it.group.leads = false;
   limit(100 * KIB, 'allkeys-lru');
   await client.lines(...sets(2000, 'k')).expect('+OK\r\n'.repeat(2000));

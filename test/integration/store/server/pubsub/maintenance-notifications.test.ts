@@ -62,7 +62,7 @@ it('redirects clients in Cluster mode that come back', async () => {
   await moved;
 });
 
-it('notifies clients of leaderless periods, until OFF or RESET', async () => {
+it('notifies clients of leaderless periods until they turn notifications off', async () => {
   const { group, server: running } = server;
   const lead = (leaderId: string): void => {
     group.current = { ...LEADER, leaderId };

@@ -61,7 +61,7 @@ describe('a client', () => {
     await reader.expect(changed('a'));
   });
 
-  test('gets invalidations for keys that a transaction or script read and changed', async () => {
+  test('gets invalidations for keys that a transaction has read', async () => {
     await track(reader);
     reader.lines('MULTI', 'GET a', 'SET a 1', 'GET b', 'EXEC');
     await reader.expect(`${OK}${'+QUEUED\r\n'.repeat(3)}*3\r\n_\r\n${OK}_\r\n${changed('a')}`);
@@ -86,7 +86,7 @@ describe('a client', () => {
     },
   );
 
-  test('gets a full invalidation when a database is swapped or flushed', async () => {
+  test('gets a full invalidation on FLUSHALL', async () => {
     await track(reader);
     await write(`MSET ${Array.from({ length: 600 }, (_, i) => `key${i} 1`).join(' ')}`);
     reader.lines('GET absent');
@@ -154,7 +154,7 @@ describe('tracked keys', () => {
     expect(it.server.tracking).toMatchObject({ clients: 0, prefixes: 0 });
   });
 
-  test('with BCAST are not those that the client has read before', async () => {
+  test('with BCAST exclude keys read before the mode was switched', async () => {
     await track(reader);
     await track(writer);
     reader.lines('GET a', 'CLIENT TRACKING OFF', 'CLIENT TRACKING ON BCAST PREFIX b');
@@ -164,7 +164,7 @@ describe('tracked keys', () => {
     await reader.expect(changed('b'));
   });
 
-  test('with BCAST and NOLOOP are those that others have changed last', async () => {
+  test('with BCAST and NOLOOP exclude keys that the client changed itself', async () => {
     await track(reader, 'BCAST NOLOOP');
     reader.lines('SET mine 1');
     await reader.expect(OK);
@@ -246,7 +246,7 @@ describe('valkey-go', () => {
     }
   });
 
-  test('reads for its cache in one pipeline, at a node that has to ask the leader', async () => {
+  test('fills its cache with one pipeline, even if reads wait for the leader', async () => {
     await write('SET a 1', 'SET b 1 PX 60000000');
     reader.send(commands(...connect));
     await reader.answer(/(?:\+OK\r\n){3}$/);
