@@ -97,29 +97,29 @@ function tryWrite({ port }: Daemon): void {
   ask(port, 'SET written 1').catch(() => {});
 }
 
-async function findings(asked: Daemon): Promise<{ code: number; found: Finding[] }> {
-  const { code, out } = await at(asked, '--json', 'doctor');
+async function findings(queriedNode: Daemon): Promise<{ code: number; found: Finding[] }> {
+  const { code, out } = await at(queriedNode, '--json', 'doctor');
   return { code, found: (JSON.parse(out) as { findings: Finding[] }).findings };
 }
 
 /** On a busy machine doctor may report unrelated findings, such as a slow disk. */
-async function isOver(asked: Daemon, finds: RegExp): Promise<void> {
+async function waitUntilCleared(queriedNode: Daemon, finds: RegExp): Promise<void> {
   await eventually('the finding has cleared', async () => {
-    return !(await findings(asked)).found.some(({ what }) => finds.test(what));
+    return !(await findings(queriedNode)).found.some(({ what }) => finds.test(what));
   });
 }
 
 /** Requires a healthy three-node cluster, and leaves it healthy. */
 export function doctorTests(members: () => readonly Daemon[]): void {
-  const leading = (): Promise<Daemon> => leaderOf(members());
+  const currentLeader = (): Promise<Daemon> => leaderOf(members());
   const follower = async (): Promise<Daemon> => {
-    const leader = await leading();
+    const leader = await currentLeader();
     return members().find((daemon) => daemon !== leader)!;
   };
 
   describe('doctor', () => {
     it('finds nothing in a healthy cluster', async () => {
-      await leading();
+      await currentLeader();
       const { code, out } = await at(members()[0]!, 'doctor');
       expect(out).toMatch(/^node-\d leads in term \d+\. 3 of 3 voters are up: 1 more can fail\.$/m);
       expect(out).toMatch(/checks per member: nothing is wrong\.$/);
@@ -128,10 +128,10 @@ export function doctorTests(members: () => readonly Daemon[]): void {
 
     it.each(FAULTS)('detects $name, and the recovery from it', async (fault) => {
       const node = await follower();
-      const asked = members().find((daemon) => daemon !== node)!;
+      const queriedNode = members().find((daemon) => daemon !== node)!;
       await fault.cause(node);
       const { code, found } = await eventually('doctor reports the fault', async () => {
-        const result = await findings(asked);
+        const result = await findings(queriedNode);
         return result.found.some(({ what }) => fault.finds.test(what)) && result;
       });
       expect(found.find(({ what }) => fault.finds.test(what))).toMatchObject({
@@ -140,7 +140,7 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       });
       expect(code).toBe(found.some(({ level }) => level === 'problem') ? 1 : 0);
       await fault.mend(node);
-      await isOver(asked, fault.finds);
+      await waitUntilCleared(queriedNode, fault.finds);
       // A disk counts as full for a moment after it has space again.
       for (const { port } of members()) {
         await eventually('writes resume', async () => {
@@ -151,21 +151,21 @@ export function doctorTests(members: () => readonly Daemon[]): void {
     });
 
     it('finds memory near its limit, and a policy that deletes mail', async () => {
-      const asked = members()[0]!;
-      await ask(asked.port, `SET large ${'x'.repeat(100_000)}`);
-      const memory = String(await ask(asked.port, 'INFO memory'));
+      const queriedNode = members()[0]!;
+      await ask(queriedNode.port, `SET large ${'x'.repeat(100_000)}`);
+      const memory = String(await ask(queriedNode.port, 'INFO memory'));
       const used = Number(/used_memory_dataset:(\d+)/.exec(memory)?.[1]);
-      await ask(asked.port, `CONFIG SET maxmemory ${Math.round(used * 1.05)}`);
-      const { code, found: all } = await findings(asked);
+      await ask(queriedNode.port, `CONFIG SET maxmemory ${Math.round(used * 1.05)}`);
+      const { code, found: all } = await findings(queriedNode);
       const found = all.filter(({ what }) => what.includes('maxmemory'));
       expect(code).toBe(1);
       expect(found.map(({ member }) => member)).toEqual(['']);
       expect(found[0]?.what).toMatch(/^the data uses \d+ KB; above maxmemory \(\d+ KB\), writes/);
-      await ask(asked.port, 'CONFIG SET maxmemory-policy allkeys-lru');
+      await ask(queriedNode.port, 'CONFIG SET maxmemory-policy allkeys-lru');
       const policy = /^maxmemory_policy allkeys-lru may delete queued mail and jobs$/;
-      expect((await findings(asked)).found.some(({ what }) => policy.test(what))).toBe(true);
-      await ask(asked.port, 'CONFIG SET maxmemory 0 maxmemory-policy noeviction');
-      await isOver(asked, /maxmemory/);
+      expect((await findings(queriedNode)).found.some(({ what }) => policy.test(what))).toBe(true);
+      await ask(queriedNode.port, 'CONFIG SET maxmemory 0 maxmemory-policy noeviction');
+      await waitUntilCleared(queriedNode, /maxmemory/);
     });
   });
 }

@@ -19,27 +19,27 @@ const BODY =
   'Message-ID: <1@x>\r\nDate: now\r\nFrom: me@x\r\nSubject: hello\r\n\r\nis for nobody else\r\n';
 
 /** Sets the title of a terminal, its colour, and the direction of text. */
-const EVIL = '\x1b]0;title\x07\u009b31m\u202etxet';
-const SHOWN = '\\x1b]0;title\\x07\\u009b31m\\u202etxet';
+const CONTROL_TEXT = '\x1b]0;title\x07\u009b31m\u202etxet';
+const ESCAPED = '\\x1b]0;title\\x07\\u009b31m\\u202etxet';
 
-/** `asked` returns any member of the cluster. */
-export function queueTests(asked: () => Daemon): void {
+/** `member` returns any member of the cluster. */
+export function queueTests(member: () => Daemon): void {
   describe('queue', () => {
     let node: SmtpNode;
     let sink: Sink;
-    let isOpen = false;
+    let sinkAccepts = false;
     let ids: string[];
     const lines: LogLine[] = [];
 
     beforeAll(async () => {
       sink = await startSink({
-        rcpt: () => void (isOpen || refuse(450, '4.2.1 come back later')),
+        rcpt: () => void (sinkAccepts || refuse(450, '4.2.1 come back later')),
       });
       const yaml = testYaml({
         queue: '{ retry_schedule: [1h] }',
         metrics: '{ host: 127.0.0.1, token: secret }',
       });
-      const plan = { id: 'mx', storeUrl: urlOf(asked()), nextHopPort: sink.port, yaml };
+      const plan = { id: 'mx', storeUrl: urlOf(member()), nextHopPort: sink.port, yaml };
       node = await startNode({ ...plan, log: recordingLogger(lines) });
       const to = ['a@one.example', 'b@two.example', 'c@two.example'];
       const sent = to.map((one) => sendOne(node.smtpPort, { to: [one], body: BODY }));
@@ -56,7 +56,7 @@ export function queueTests(asked: () => Daemon): void {
     });
 
     const list = (...args: string[]): Promise<MailList> =>
-      jsonAt<MailList>(asked(), 'queue', 'list', ...args);
+      jsonAt<MailList>(member(), 'queue', 'list', ...args);
     const http = (path: string, method = 'GET', password = 'secret'): Promise<Response> =>
       fetch(`http://127.0.0.1:${node.httpPort}/queue/${path}`, {
         method,
@@ -64,21 +64,21 @@ export function queueTests(asked: () => Daemon): void {
       });
 
     it('lists messages with the last reply, by state, recipient and age', async () => {
-      const { out } = await at(asked(), 'queue');
+      const { out } = await at(member(), 'queue');
       expect(out).toMatch(
         new RegExp(`^${ids[0]} {2}deferred after 1 attempt, next in \\d+ m$`, 'm'),
       );
       expect(out).toMatch(/^ {4}<sender@example\.org> to a@one\.example, \d+ B, \d+ s old$/m);
       expect(out).toMatch(/450 4\.2\.1 come back later/);
       expect(out).toMatch(/^3 messages: 3 deferred\.$/m);
-      const some = await list('--to', 'two.example', '--from', 'sender@example.org');
-      expect(some.messages.map(({ id }) => id).sort()).toEqual(ids.slice(1).sort());
-      expect((await at(asked(), 'queue', 'list', '--older', '1h')).out).toBe('No messages.');
-      expect((await at(asked(), 'queue', 'list', '--state', 'late')).code).toBe(2);
+      const filtered = await list('--to', 'two.example', '--from', 'sender@example.org');
+      expect(filtered.messages.map(({ id }) => id).sort()).toEqual(ids.slice(1).sort());
+      expect((await at(member(), 'queue', 'list', '--older', '1h')).out).toBe('No messages.');
+      expect((await at(member(), 'queue', 'list', '--state', 'late')).code).toBe(2);
     });
 
     it('counts messages by domain and age', async () => {
-      const { out } = await at(asked(), 'queue', 'summary');
+      const { out } = await at(member(), 'queue', 'summary');
       const [heading, ...rows] = out.split('\n');
       expect(heading).toMatch(/^DOMAIN +TOTAL +5 +10 .* 1280\+$/);
       expect(rows.map((row) => row.split(/ +/).slice(0, 3))).toEqual([
@@ -88,13 +88,13 @@ export function queueTests(asked: () => Daemon): void {
     });
 
     it('shows a single message', async () => {
-      const { out } = await at(asked(), 'queue', 'show', ids[0]!);
+      const { out } = await at(member(), 'queue', 'show', ids[0]!);
       expect(out).toMatch(/^Recipients +<a@one\.example>$/m);
       expect(out).toMatch(/^Subject: hello$/m);
       expect(out).not.toContain('nobody');
-      const whole = await at(asked(), 'queue', 'cat', ids[0]!);
-      expect(whole.out).toContain(BODY.trim());
-      const missing = await at(asked(), 'queue', 'show', 'x');
+      const fullMessage = await at(member(), 'queue', 'cat', ids[0]!);
+      expect(fullMessage.out).toContain(BODY.trim());
+      const missing = await at(member(), 'queue', 'show', 'x');
       expect(missing).toMatchObject({
         code: 1,
         error: expect.stringMatching(/x is not in the queue/),
@@ -102,19 +102,20 @@ export function queueTests(asked: () => Daemon): void {
     });
 
     it('escapes untrusted text on a terminal, and writes it unchanged to a pipe', async () => {
-      const body = `Subject: ${EVIL}\r\n\r\n${EVIL}\r\n`;
+      const body = `Subject: ${CONTROL_TEXT}\r\n\r\n${CONTROL_TEXT}\r\n`;
       const sent = await sendOne(node.smtpPort, { body: Buffer.from(body).toString('latin1') });
       const id = queueIdOf(sent);
       await eventually(
         'it is deferred',
         async () => (await list('--state', 'deferred')).total === 4,
       );
-      const redis = new Redis(asked().port, '127.0.0.1');
-      const bytes = Buffer.concat([Buffer.from(EVIL), Buffer.from([0xff, 0x0a, 0x00])]);
+      const redis = new Redis(member().port, '127.0.0.1');
+      const bytes = Buffer.concat([Buffer.from(CONTROL_TEXT), Buffer.from([0xff, 0x0a, 0x00])]);
       await redis.set('evil', bytes);
       const queue = new JobQueue(new RedisJobStore(redis), 'evil');
-      await queue.enqueue({ payload: EVIL });
-      for (const job of await queue.lease()) await queue.nack(job, { reason: EVIL, dead: true });
+      await queue.enqueue({ payload: CONTROL_TEXT });
+      for (const job of await queue.lease())
+        await queue.nack(job, { reason: CONTROL_TEXT, dead: true });
       for (const words of [
         'queue',
         `queue show ${id}`,
@@ -122,23 +123,23 @@ export function queueTests(asked: () => Daemon): void {
         'jobs dead evil',
         'get evil',
       ]) {
-        const args = ['--port', String(asked().port), ...words.split(' ')];
+        const args = ['--port', String(member().port), ...words.split(' ')];
         const { out } = await cli(args, {}, true);
         expect(out).not.toMatch(/(?![\t\n])[\p{Cc}\u202e]/u);
-        if (words !== 'queue') expect(out).toContain(SHOWN);
-        if (words !== 'queue') expect((await cli(args)).out).toContain(EVIL);
+        if (words !== 'queue') expect(out).toContain(ESCAPED);
+        if (words !== 'queue') expect((await cli(args)).out).toContain(CONTROL_TEXT);
       }
       await redis.del('evil');
       await redis.srem('helios:jobs:queues', 'evil');
       redis.disconnect();
-      expect((await at(asked(), 'queue', 'delete', id)).code).toBe(0);
+      expect((await at(member(), 'queue', 'delete', id)).code).toBe(0);
     });
 
     it('holds, moves and runs jobs, and deletes queues', async () => {
-      const redis = new Redis(asked().port, '127.0.0.1');
+      const redis = new Redis(member().port, '127.0.0.1');
       const queue = new JobQueue(new RedisJobStore(redis), 'old');
       for (const id of ['a', 'b']) await queue.enqueue({ id, payload: id, delayMs: 60_000 });
-      const jobs = (...words: string[]) => at(asked(), 'jobs', ...words);
+      const jobs = (...words: string[]) => at(member(), 'jobs', ...words);
       expect((await jobs('hold', 'old', 'a')).out).toBe('1 job on hold.');
       expect((await jobs('move', 'old', 'new', '--state', 'held,delayed')).out).toBe(
         '2 jobs moved.',
@@ -156,17 +157,17 @@ export function queueTests(asked: () => Daemon): void {
 
     it('holds, releases, deletes and retries', async () => {
       const [held, deleted] = ids as [string, string];
-      expect((await at(asked(), 'queue', 'hold', held)).out).toBe('1 message on hold.');
+      expect((await at(member(), 'queue', 'hold', held)).out).toBe('1 message on hold.');
       expect((await list('--state', 'hold')).messages.map(({ id }) => id)).toEqual([held]);
-      const refused = await at(asked(), 'queue', 'retry', held, 'x');
+      const refused = await at(member(), 'queue', 'retry', held, 'x');
       expect(refused.code).toBe(1);
       expect(refused.error).toMatch(`${held} is hold\nhelios-cli: x is not in the queue`);
-      expect((await at(asked(), 'queue', 'delete', deleted)).out).toBe('1 message deleted.');
-      expect((await at(asked(), 'queue', 'delete')).error).toMatch(/which messages\?/);
-      isOpen = true;
-      expect((await at(asked(), 'queue', 'flush')).out).toBe('1 message to be delivered now.');
+      expect((await at(member(), 'queue', 'delete', deleted)).out).toBe('1 message deleted.');
+      expect((await at(member(), 'queue', 'delete')).error).toMatch(/which messages\?/);
+      sinkAccepts = true;
+      expect((await at(member(), 'queue', 'flush')).out).toBe('1 message to be delivered now.');
       await sink.until(() => sink.received.length === 1);
-      expect((await at(asked(), 'queue', 'release', '--all')).out).toBe('1 message released.');
+      expect((await at(member(), 'queue', 'release', '--all')).out).toBe('1 message released.');
       await sink.until(() => sink.received.length === 2);
       const delivered = sink.received.flatMap(({ to }) => to).sort();
       expect(delivered).toEqual(['a@one.example', 'c@two.example']);
@@ -177,7 +178,7 @@ export function queueTests(asked: () => Daemon): void {
     });
 
     it('works over HTTP with a password', async () => {
-      isOpen = false;
+      sinkAccepts = false;
       const large = BODY + 'one of many lines\r\n'.repeat(10_000);
       const id = queueIdOf(await sendOne(node.smtpPort, { body: large }));
       const entry = async (): Promise<MailEntry> =>
@@ -203,22 +204,22 @@ export function queueTests(asked: () => Daemon): void {
 
   describe('jobs', () => {
     it('lists queues, and shows, replays and purges dead jobs', async () => {
-      const redis = new Redis(asked().port, '127.0.0.1');
+      const redis = new Redis(member().port, '127.0.0.1');
       const queue = new JobQueue(new RedisJobStore(redis), 'letters');
       const ids = [await queue.enqueue({ payload: 1 }), await queue.enqueue({ payload: 2 })];
       for (const job of await queue.lease({ max: 2 })) {
         await queue.nack(job, { reason: 'no paper', dead: true });
       }
-      expect((await at(asked(), 'jobs')).out).toMatch(/^letters +0 +0 +0 +0 +2 +0$/m);
-      expect((await at(asked(), 'jobs', 'dead', 'letters')).out).toMatch(/ dead +1 .* no paper$/m);
-      expect((await at(asked(), 'jobs', 'replay', 'letters', ids[0]!)).out).toBe(
+      expect((await at(member(), 'jobs')).out).toMatch(/^letters +0 +0 +0 +0 +2 +0$/m);
+      expect((await at(member(), 'jobs', 'dead', 'letters')).out).toMatch(/ dead +1 .* no paper$/m);
+      expect((await at(member(), 'jobs', 'replay', 'letters', ids[0]!)).out).toBe(
         '1 job runs again.',
       );
-      expect((await at(asked(), 'jobs', 'purge', 'letters')).out).toBe('1 dead job deleted.');
-      expect((await at(asked(), 'jobs', 'pause', 'letters')).out).toBe('OK');
+      expect((await at(member(), 'jobs', 'purge', 'letters')).out).toBe('1 dead job deleted.');
+      expect((await at(member(), 'jobs', 'pause', 'letters')).out).toBe('OK');
       expect(await queue.lease({ max: 1 })).toEqual([]);
-      expect((await at(asked(), 'jobs', 'list')).out).toMatch(/^letters +1 .* paused$/m);
-      const every = [
+      expect((await at(member(), 'jobs', 'list')).out).toMatch(/^letters +1 .* paused$/m);
+      const scheduleArgs = [
         'jobs',
         'schedule',
         'letters',
@@ -227,16 +228,16 @@ export function queueTests(asked: () => Daemon): void {
         '--cron',
         '0 3 * * *',
       ];
-      expect((await at(asked(), ...every)).out).toMatch(/ due .*T03:00:00\.000Z\./);
-      expect((await at(asked(), 'jobs', 'schedules', 'letters')).out).toMatch(
+      expect((await at(member(), ...scheduleArgs)).out).toMatch(/ due .*T03:00:00\.000Z\./);
+      expect((await at(member(), 'jobs', 'schedules', 'letters')).out).toMatch(
         /^night +0 3 \* \* \* UTC .*T03:00:00\.000Z +nodes$/m,
       );
-      expect((await at(asked(), 'jobs', 'unschedule', 'letters', 'night')).code).toBe(0);
+      expect((await at(member(), 'jobs', 'unschedule', 'letters', 'night')).code).toBe(0);
       const kept = await queue.enqueue({ payload: 3, keepResult: true });
-      expect((await at(asked(), 'jobs', 'result', 'letters', kept)).out).toBe(
+      expect((await at(member(), 'jobs', 'result', 'letters', kept)).out).toBe(
         'The job has not finished.',
       );
-      const missing = await at(asked(), 'jobs', 'stats', 'leters');
+      const missing = await at(member(), 'jobs', 'stats', 'leters');
       expect(missing.error).toBe('helios-cli: there is no queue leters; there are letters');
       redis.disconnect();
     });

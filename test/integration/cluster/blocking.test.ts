@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 /** The reply to WAIT after a write on the same connection. */
-async function wait({ port }: Daemon, command: string): Promise<unknown> {
+async function writeThenWait({ port }: Daemon, command: string): Promise<unknown> {
   const client = await RespClient.connect('127.0.0.1', port, 10_000);
   void client.call(['INCR', 'n']);
   const reply = await client.call(command.split(' '));
@@ -30,15 +30,15 @@ async function wait({ port }: Daemon, command: string): Promise<unknown> {
 }
 
 it('blocked clients are served exactly once after a failover, and WAIT counts replicas', async () => {
-  for (const daemon of cluster.daemons) expect(await wait(daemon, 'WAIT 2 0')).toBe(2);
-  expect(await wait(others[0]!, 'WAITAOF 1 2 0')).toEqual([1, 2]);
+  for (const daemon of cluster.daemons) expect(await writeThenWait(daemon, 'WAIT 2 0')).toBe(2);
+  expect(await writeThenWait(others[0]!, 'WAITAOF 1 2 0')).toEqual([1, 2]);
 
   const [first, last] = others as [Daemon, Daemon];
   const waiters = others.flatMap(({ port }) =>
     Array.from({ length: 20 }, () => new RawClient(port)),
   );
   for (const waiter of waiters) waiter.lines('BLPOP queue 0');
-  const forgotten = new RawClient(last.port).lines('BLPOP other 0');
+  const unserved = new RawClient(last.port).lines('BLPOP other 0');
   await eventually('all wait', async () => {
     const infos = await Promise.all(others.map(({ port }) => ask(port, 'INFO clients')));
     return infos.map((info) => fieldsOf(info).blocked_clients).join() === '20,21';
@@ -52,9 +52,9 @@ it('blocked clients are served exactly once after a failover, and WAIT counts re
   });
   const got = served.map(({ received }) => /e\d+/.exec(received)?.[0]);
   expect(got.sort()).toEqual(elements);
-  expect(await wait(last, 'WAIT 2 100')).toBe(1);
+  expect(await writeThenWait(last, 'WAIT 2 100')).toBe(1);
 
   // Without a quorum no element can arrive.
   await first.kill();
-  expect(await forgotten.answer(/\n/)).toMatch(/^-UNBLOCKED No leader /);
+  expect(await unserved.answer(/\n/)).toMatch(/^-UNBLOCKED No leader /);
 });

@@ -145,10 +145,10 @@ describe('a command that is refused', () => {
   });
 
   it('addpeer at the address of another member names that member', async () => {
-    const there = addressOf(daemons[1]!);
-    const { code, error } = await at(daemons[0]!, 'addpeer', 'node-7', there);
+    const takenAddress = addressOf(daemons[1]!);
+    const { code, error } = await at(daemons[0]!, 'addpeer', 'node-7', takenAddress);
     expect(code).toBe(1);
-    expect(error).toContain(`${there} is the address of node-2`);
+    expect(error).toContain(`${takenAddress} is the address of node-2`);
   });
 
   it('prefers an explicit port over VALKEY_URL', async () => {
@@ -192,34 +192,34 @@ describe('an invalid command line', () => {
 describe('without a leader', () => {
   it('changes are refused at once, and doctor, status and listpeers still work', async () => {
     const leader = await leaderOf(daemons.slice(0, 3));
-    const left = await follower();
-    const third = daemons.slice(0, 3).find((daemon) => daemon !== leader && daemon !== left)!;
+    const survivor = await follower();
+    const third = daemons.slice(0, 3).find((daemon) => daemon !== leader && daemon !== survivor)!;
     await third.kill();
-    const { code: found, out: findings } = await at(left, 'doctor');
+    const { code: found, out: findings } = await at(survivor, 'doctor');
     expect(found).toBe(1);
     expect(findings).toMatch(/^PROBLEM {2}if one more voter fails, writes are refused$/m);
     expect(findings).toMatch(new RegExp(`^PROBLEM {2}${third.id}: does not answer: `, 'm'));
     await leader.kill();
     await eventually(
       'it knows that there is no leader',
-      async () => (await raftInfo(left.port)).raft_leader === '',
+      async () => (await raftInfo(survivor.port)).raft_leader === '',
     );
     for (const args of [['removepeer', third.id], ['transfer']]) {
-      const { code, error } = await at(left, ...args);
+      const { code, error } = await at(survivor, ...args);
       expect(code).toBe(1);
       expect(error).toMatch(/no leader is known here; retry later/);
     }
-    const { code, out } = await at(left, 'listpeers');
+    const { code, out } = await at(survivor, 'listpeers');
     expect(code).toBe(0);
     expect(out.split('\n')).toHaveLength(3);
-    const nobody = /^There is no leader\. 1 of 3 voters are up: no quorum, so writes are refused/;
-    const { out: status } = await at(left, 'status');
-    expect(status).toMatch(nobody);
+    const noLeader = /^There is no leader\. 1 of 3 voters are up: no quorum, so writes are refused/;
+    const { out: status } = await at(survivor, 'status');
+    expect(status).toMatch(noLeader);
     // The replication progress of an unreachable member is unknown.
     expect(status).toMatch(new RegExp(`${third.id} +down +\\S+ +- `));
     await Promise.all([leader.start(), third.start()]);
     await leaderOf(daemons.slice(0, 3));
-    expect(await ask(left.port, 'SET again 1')).toBe('OK');
+    expect(await ask(survivor.port, 'SET again 1')).toBe('OK');
   });
 });
 
@@ -231,8 +231,10 @@ it('bash completion offers the matching subcommands and options', async () => {
       _helios_cli; echo "\${COMPREPLY[@]}"
     done`;
   const { output } = await run('bash', ['-c', script, 'bash', ...lines]);
-  const [verbs, changes, options, nothing] = output.split('\n').map((line) => line.split(' '));
-  expect(verbs).toEqual(expect.arrayContaining(['status', 'queue', '--json']));
+  const [subcommands, changes, options, nothing] = output
+    .split('\n')
+    .map((line) => line.split(' '));
+  expect(subcommands).toEqual(expect.arrayContaining(['status', 'queue', '--json']));
   expect(changes).toContain('release');
   expect(options).toContain('--older');
   expect(nothing).toEqual(['']);

@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => daemon?.kill());
 
-interface Recorded {
+interface Handshake {
   /** No argument has a space. */
   readonly sends: readonly string[];
   /** The library fails to connect without this reply. */
@@ -43,7 +43,7 @@ const GLIDE = ['HELLO 3', 'CLIENT SETINFO LIB-NAME GlideJS', 'CLIENT SETINFO LIB
 const OWNS_ALL_SLOTS = /\*1\r\n\*3\r\n:0\r\n:16383\r\n/;
 const ADDRESS = /\*2\r\n\$9\r\n127\.0\.0\.1\r\n\$\d\r\n\d+\r\n/;
 
-const PLAIN: Record<string, Recorded> = {
+const DATA_HANDSHAKES: Record<string, Handshake> = {
   'go-redis 9.22.0': { sends: [...GO_REDIS, 'set k v'], needs: /:3\r\n[\s\S]*(?:\+OK\r\n){4}/ },
   'go-redis 9.22.0, Cluster': { sends: [...GO_REDIS, 'cluster slots'], needs: OWNS_ALL_SLOTS },
   'valkey-go 1.0.76': {
@@ -76,7 +76,7 @@ const PLAIN: Record<string, Recorded> = {
   },
 };
 
-const SENTINEL: Record<string, Recorded> = {
+const SENTINEL_HANDSHAKES: Record<string, Handshake> = {
   'go-redis 9.22.0': {
     sends: [
       ...GO_REDIS_SENTINEL,
@@ -122,14 +122,16 @@ async function repliesTo(port: number, lines: readonly string[]): Promise<string
   return received;
 }
 
-async function connects(port: number, { sends, needs }: Recorded): Promise<void> {
+async function expectHandshake(port: number, { sends, needs }: Handshake): Promise<void> {
   const replies = await repliesTo(port, sends);
   expect(replies).toMatch(/the end\r\n$/);
   expect(replies.match(/^-[A-Z]+ .*$/gm)).toBeNull();
   expect(replies).toMatch(needs);
 }
 
-it.each(Object.keys(PLAIN))('%s connects', (name) => connects(daemon.port, PLAIN[name]!));
-it.each(Object.keys(SENTINEL))('%s finds the master at the Sentinel port', (name) =>
-  connects(sentinelPort, SENTINEL[name]!),
+it.each(Object.keys(DATA_HANDSHAKES))('%s connects', (name) =>
+  expectHandshake(daemon.port, DATA_HANDSHAKES[name]!),
+);
+it.each(Object.keys(SENTINEL_HANDSHAKES))('%s finds the master at the Sentinel port', (name) =>
+  expectHandshake(sentinelPort, SENTINEL_HANDSHAKES[name]!),
 );

@@ -24,7 +24,7 @@ let directory = '';
 let authority: Certificate;
 let server: Certificate;
 let client: Certificate;
-let stranger: Certificate;
+let untrusted: Certificate;
 let daemon: Daemon;
 let port = 0;
 const open: Redis[] = [];
@@ -35,7 +35,7 @@ beforeAll(() => {
   authority = certificate(directory, 'authority');
   server = certificate(directory, 'server', authority, 90);
   client = certificate(directory, 'client', authority);
-  stranger = certificate(directory, 'stranger');
+  untrusted = certificate(directory, 'stranger');
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 afterEach(async () => {
@@ -62,19 +62,19 @@ function options(own: Certificate | null = null): NonNullable<RedisOptions['tls'
 }
 
 function connect(own: Certificate | null = null, more: { password?: string } = {}): Redis {
-  const made = new Redis(`rediss://127.0.0.1:${port}`, {
+  const connection = new Redis(`rediss://127.0.0.1:${port}`, {
     tls: options(own),
     retryStrategy: () => null,
     maxRetriesPerRequest: 0,
     ...more,
   });
-  made.on('error', () => {});
-  open.push(made);
-  return made;
+  connection.on('error', () => {});
+  open.push(connection);
+  return connection;
 }
 
 /** Returns the common name of the certificate that the node presents. */
-function shownName(): Promise<string> {
+function presentedName(): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connectTls({ port, host: '127.0.0.1', ...options(client) }, () => {
       resolve(String(socket.getPeerCertificate().subject.CN));
@@ -103,8 +103,16 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     const redis = connect(null, { password: 'pw' });
     expect(await redis.set('a', value)).toBe('OK');
     expect(await redis.get('a')).toBe(value);
-    const told = await redisCli('--tls', '--cacert', authority.cert, '-a', 'pw', 'STRLEN', 'a');
-    expect(told.output).toContain('3000000');
+    const cliResult = await redisCli(
+      '--tls',
+      '--cacert',
+      authority.cert,
+      '-a',
+      'pw',
+      'STRLEN',
+      'a',
+    );
+    expect(cliResult.output).toContain('3000000');
     expect(await ask(port, 'PING').catch((error: Error) => error.message)).not.toBe('PONG');
     const cli = ['-p', String(port), '--tls', '--cacert', authority.cert, '-a', 'pw'];
     const ended = await run('bin/helios-cli', [...cli, 'ttl', 'a']);
@@ -153,40 +161,40 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     await start(`-tls-ca-cert-file=${authority.cert}`);
     expect(await connect(client).ping()).toBe('PONG');
     await expect(connect().ping()).rejects.toThrow();
-    await expect(connect(stranger).ping()).rejects.toThrow();
+    await expect(connect(untrusted).ping()).rejects.toThrow();
     expect(await ask(daemon.port, 'CONFIG SET tls-auth-clients optional')).toBe('OK');
     expect(await connect().ping()).toBe('PONG');
     expect(await connect(client).ping()).toBe('PONG');
-    await expect(connect(stranger).ping()).rejects.toThrow();
+    await expect(connect(untrusted).ping()).rejects.toThrow();
     expect(await ask(daemon.port, 'CONFIG SET tls-auth-clients no')).toBe('OK');
-    expect(await connect(stranger).ping()).toBe('PONG');
+    expect(await connect(untrusted).ping()).toBe('PONG');
   });
 
   it('reloads the certificate on SIGHUP and CONFIG SET, unless the new one is invalid', async () => {
     await start('-tls-auth-clients=no');
     const redis = connect();
-    expect(await shownName()).toBe('server');
+    expect(await presentedName()).toBe('server');
     const next = certificate(directory, 'next', authority);
     const files = `tls-cert-file ${next.cert} tls-key-file ${next.key}`;
     expect(await ask(daemon.port, `CONFIG SET ${files}`)).toBe('OK');
-    expect(await shownName()).toBe('next');
+    expect(await presentedName()).toBe('next');
     for (const [change, why] of [
       [`tls-cert-file ${server.cert}`, /key values mismatch/],
       [`tls-cert-file ${directory}/none`, /cannot read .*none \(ENOENT\)/],
       [`tls-ca-cert-file ${directory}/none timeout 7`, /cannot read/],
     ] as const) {
       expect(await ask(daemon.port, `CONFIG SET ${change}`)).toMatch(why);
-      expect(await shownName()).toBe('next');
+      expect(await presentedName()).toBe('next');
     }
     expect(await redis.config('GET', 'timeout')).toEqual(['timeout', '0']);
     const renewed = certificate(directory, 'renewed', authority);
     writeFileSync(next.cert, pem(renewed.cert));
     process.kill(daemon.pid, 'SIGHUP');
     await daemon.prints('Client port certificate reload failed');
-    expect(await shownName()).toBe('next');
+    expect(await presentedName()).toBe('next');
     writeFileSync(next.key, pem(renewed.key));
     process.kill(daemon.pid, 'SIGHUP');
-    await eventually('the renewed certificate', async () => (await shownName()) === 'renewed');
+    await eventually('the renewed certificate', async () => (await presentedName()) === 'renewed');
     expect(await redis.ping()).toBe('PONG');
   });
 });

@@ -107,7 +107,7 @@ function launch(env: Record<string, string> = {}): void {
   });
 }
 
-async function printed(pattern: RegExp): Promise<RegExpExecArray> {
+async function waitForOutput(pattern: RegExp): Promise<RegExpExecArray> {
   for (;;) {
     const match = pattern.exec(output);
     if (match !== null) return match;
@@ -116,7 +116,7 @@ async function printed(pattern: RegExp): Promise<RegExpExecArray> {
 }
 
 async function readyPids(): Promise<Map<string, number>> {
-  const [, json = '[]'] = await printed(/^READY node-1 (.*)$/m);
+  const [, json = '[]'] = await waitForOutput(/^READY node-1 (.*)$/m);
   return new Map(JSON.parse(json) as Array<[string, number]>);
 }
 
@@ -130,7 +130,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-async function gone(pids: Iterable<number>): Promise<void> {
+async function waitForExit(pids: Iterable<number>): Promise<void> {
   const waiting = [...pids];
   while (waiting.some(isAlive)) await sleep(20);
 }
@@ -140,11 +140,11 @@ it('gets ready, restarts a killed node, and stops mail nodes before atlasd', asy
   const pids = await readyPids();
   expect([...pids.keys()]).toEqual(['node-1', 'node-2', 'node-3', 'smtp-1', 'smtp-2']);
   process.kill(pids.get('node-2') ?? 0, 'SIGKILL');
-  await printed(/^node-2 exited \(signal SIGKILL\); restarting in 0.25 s/m);
-  const [, again] = await printed(/^node-2 is running again, pid (\d+)$/m);
+  await waitForOutput(/^node-2 exited \(signal SIGKILL\); restarting in 0.25 s/m);
+  const [, again] = await waitForOutput(/^node-2 is running again, pid (\d+)$/m);
   expect(isAlive(Number(again))).toBe(true);
   launcher?.kill('SIGTERM');
-  await printed(/^STOPPED$/m);
+  await waitForOutput(/^STOPPED$/m);
   expect(isAlive(Number(again))).toBe(false);
   const stopped = readFileSync(join(directory, 'stopped'), 'utf8').trim().split('\n');
   expect(stopped.slice(0, 2).sort()).toEqual(['smtp-1', 'smtp-2']);
@@ -154,12 +154,12 @@ it('leaves no orphan when it is killed itself', async () => {
   launch();
   const pids = await readyPids();
   launcher?.kill('SIGKILL');
-  await gone(pids.values());
+  await waitForExit(pids.values());
   const stopped = readFileSync(join(directory, 'stopped'), 'utf8').trim().split('\n');
   expect(stopped.sort()).toEqual(['node-1', 'node-2', 'node-3', 'smtp-1', 'smtp-2']);
 });
 
 it('fails and prints the log of a node that cannot start', async () => {
   launch({ BROKEN: '1' });
-  await printed(/^FAILED node-\d failed to start:\nE_BROKEN: cannot open log/m);
+  await waitForOutput(/^FAILED node-\d failed to start:\nE_BROKEN: cannot open log/m);
 });

@@ -18,7 +18,7 @@ const FLAGS = [
 ];
 
 /** Bytes that the process has read or written, on sockets and files. */
-function counter({ pid }: Daemon, name: 'rchar' | 'wchar'): number {
+function ioBytes({ pid }: Daemon, name: 'rchar' | 'wchar'): number {
   return Number(new RegExp(`${name}: (\\d+)`).exec(readFileSync(`/proc/${pid}/io`, 'utf8'))![1]);
 }
 
@@ -52,10 +52,10 @@ describe.skipIf(process.platform !== 'linux')('members in two zones', () => {
   afterAll(() => cluster.stop());
 
   test('compress writes and the log between zones, unless one end turns that off', async () => {
-    const before = cluster.daemons.map((daemon) => counter(daemon, 'rchar'));
+    const before = cluster.daemons.map((daemon) => ioBytes(daemon, 'rchar'));
     await writeAt(remote);
     await expectEqualData();
-    const read = cluster.daemons.map((daemon, i) => counter(daemon, 'rchar') - before[i]!);
+    const read = cluster.daemons.map((daemon, i) => ioBytes(daemon, 'rchar') - before[i]!);
     // The remote member reads the values once, from its client.
     expect(read.map((bytes) => Math.round(bytes / BYTES))).toEqual([0, 1, 1, 1]);
   });
@@ -64,13 +64,13 @@ describe.skipIf(process.platform !== 'linux')('members in two zones', () => {
     await remote.kill();
     await writeAt(leader);
     expect(await ask(leader.port, 'SAVE')).toBe('OK');
-    const before = counter(leader, 'wchar');
+    const before = ioBytes(leader, 'wchar');
     await remote.start();
     await eventually('it has the snapshot', async () =>
       remote.output.includes('Snapshot installed'),
     );
     await cluster.ready();
     await expectEqualData();
-    expect(counter(leader, 'wchar') - before).toBeLessThan(BYTES / 4);
+    expect(ioBytes(leader, 'wchar') - before).toBeLessThan(BYTES / 4);
   });
 });

@@ -14,8 +14,8 @@ import { encodeCommand } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
-const PACKAGED = '/etc/redis/redis.conf';
-const HAS_PACKAGED = spawnSync('test', ['-r', PACKAGED]).status === 0;
+const DISTRO_CONF = '/etc/redis/redis.conf';
+const HAS_DISTRO_CONF = spawnSync('test', ['-r', DISTRO_CONF]).status === 0;
 
 let directory: string;
 let port: number;
@@ -51,7 +51,7 @@ function start(args: string[], env = {}): Promise<void> {
 }
 
 /** Sends commands that are separated by semicolons, and returns the replies on one line. */
-async function say(
+async function send(
   commands: string,
   to: NetConnectOpts = { host: '127.0.0.1', port },
 ): Promise<string> {
@@ -60,16 +60,16 @@ async function say(
   return (await text(socket)).replaceAll('\r\n', ' ').replace(/ \+OK $/, '');
 }
 
-it.skipIf(!HAS_PACKAGED)("starts with the distribution's redis.conf", async () => {
-  await start([PACKAGED, `--port ${port}`, '--dir', join(directory, 'data'), '--logfile', '']);
-  expect(await say('SET a 1;GET a')).toBe('+OK $1 1');
+it.skipIf(!HAS_DISTRO_CONF)("starts with the distribution's redis.conf", async () => {
+  await start([DISTRO_CONF, `--port ${port}`, '--dir', join(directory, 'data'), '--logfile', '']);
+  expect(await send('SET a 1;GET a')).toBe('+OK $1 1');
 });
 
 it('listens on every bind address, and the health check finds the port', async () => {
   const env = { HELIOS_IMAGE_PROBE: join(directory, 'probe') };
   await start([saveConf('bind 127.0.0.1 127.0.0.2 -192.0.2.1')], env);
-  expect(await say('PING', { host: '127.0.0.2', port })).toBe('+PONG');
-  await expect(say('PING', { host: '127.0.0.3', port })).rejects.toThrow('ECONNREFUSED');
+  expect(await send('PING', { host: '127.0.0.2', port })).toBe('+PONG');
+  await expect(send('PING', { host: '127.0.0.3', port })).rejects.toThrow('ECONNREFUSED');
   await eventually('the probe file', () => existsSync(env.HELIOS_IMAGE_PROBE));
   expect((await run(process.execPath, ['dist/cli/health.js'], { env })).output).toBe('');
 });
@@ -79,10 +79,10 @@ it('serves a Unix socket without TCP, even after a crash', async () => {
   await start([saveConf('port 0', `unixsocket ${path}`, 'unixsocketperm 0770')]);
   expect(statSync(path).mode & 0o777).toBe(0o770);
   expect(daemon.output).not.toMatch(/Listening.*127/);
-  expect(await say('SET a 1;CLIENT INFO', { path })).toMatch(/^\+OK .*redis\.sock:0 .*flags=U/);
+  expect(await send('SET a 1;CLIENT INFO', { path })).toMatch(/^\+OK .*redis\.sock:0 .*flags=U/);
   await daemon.kill();
   await daemon.start();
-  expect(await say('GET a', { path })).toBe('$1 1');
+  expect(await send('GET a', { path })).toBe('$1 1');
   expect((await run(process.execPath, ['dist/cli/health.js', `unix:${path}`])).output).toBe('');
   await daemon.end('SIGTERM');
   expect(existsSync(path)).toBe(false);
@@ -92,17 +92,17 @@ it('applies users before the first command, follows edits, and keeps changes mad
   const fixed = ['user default off', 'user admin on >root ~* +@all', 'user gone on >gone'];
   launch([saveConf(...fixed, 'user app on >one ~app:* +get', 'user old on >old')]);
   const first = await eventually('a connection', () =>
-    say('INFO;AUTH app one;GET app:1;GET other').catch(() => null),
+    send('INFO;AUTH app one;GET app:1;GET other').catch(() => null),
   );
   expect(first).toMatch(/^-NOAUTH .* \+OK \$-1 -NOPERM/);
-  expect(await say('AUTH admin root;ACL DELUSER gone')).toBe('+OK :1');
+  expect(await send('AUTH admin root;ACL DELUSER gone')).toBe('+OK :1');
 
   await daemon.kill();
   saveConf(...fixed, 'user app on >two');
   await daemon.start();
-  expect(await say('AUTH app two')).toBe('+OK');
+  expect(await send('AUTH app two')).toBe('+OK');
   for (const login of ['app one', 'old old', 'gone gone'])
-    expect(await say(`AUTH ${login}`)).toMatch(/^-WRONGPASS/);
+    expect(await send(`AUTH ${login}`)).toMatch(/^-WRONGPASS/);
 
   const broken = saveConf(...fixed, 'user app on hunter2');
   const { output } = await atlasd([broken, '-check-config']);
@@ -111,7 +111,7 @@ it('applies users before the first command, follows edits, and keeps changes mad
   await daemon.prints('Syntax error');
   saveConf(...fixed, 'user app on >three');
   process.kill(daemon.pid, 'SIGHUP');
-  await eventually('the new password', async () => (await say('AUTH app three')) === '+OK');
+  await eventually('the new password', async () => (await send('AUTH app three')) === '+OK');
 });
 
 it('a member with an outdated ACL file does not revive a deleted user', async () => {
@@ -120,14 +120,14 @@ it('a member with an outdated ACL file does not revive a deleted user', async ()
     const leader = await cluster.leader();
     const follower = cluster.others(leader)[0]!;
     port = follower.port;
-    await eventually('the user', async () => (await say('AUTH app one')) === '+OK');
-    expect(await say('ACL DELUSER app')).toBe(':1');
+    await eventually('the user', async () => (await send('AUTH app one')) === '+OK');
+    expect(await send('ACL DELUSER app')).toBe(':1');
     await follower.kill();
     rmSync(join(follower.dataDir, 'raft/configured-users'));
     await follower.start();
     await follower.prints('A configured user differs');
-    expect(await say('AUTH app one')).toMatch(/^-WRONGPASS/);
-    expect(await say('REPLICAOF NO ONE')).toMatch(/^-ERR/);
+    expect(await send('AUTH app one')).toMatch(/^-WRONGPASS/);
+    expect(await send('REPLICAOF NO ONE')).toMatch(/^-ERR/);
   } finally {
     await cluster.stop();
   }
@@ -154,7 +154,7 @@ it('restore carries over passwords and users, and lists what it leaves out', asy
     /may be missing: .*lost\.conf.*\nLeft out .* user search: .*\n.*users: default, app\./,
   );
   await start([`-data-dir=${dataDir}`, `-listen=127.0.0.1:${port}`]);
-  expect(await say('GET a;AUTH main;GET a;AUTH app one;DEL a')).toMatch(
+  expect(await send('GET a;AUTH main;GET a;AUTH app one;DEL a')).toMatch(
     /^-NOAUTH .* \+OK \$1 1 \+OK -NOPERM/,
   );
 });
@@ -168,22 +168,22 @@ it('replays approximate trimming in the form that Redis logs it', async () => {
   mkdirSync(join(directory, 'data'));
   save('data/appendonly.aof', logged.map((line) => encodeCommand(line.split(' '))).join(''));
   await start([saveConf('appendonly yes')]);
-  expect(await say('XRANGE s - +')).toBe('*1 *2 $3 2-0 *2 $5 limit $1 v');
+  expect(await send('XRANGE s - +')).toBe('*1 *2 $3 2-0 *2 $5 limit $1 v');
 });
 
 it('confines SENTINEL to its port, and answers administrative commands as Valkey does', async () => {
   const sentinel = { host: '127.0.0.1', port: await freePort() };
   await start([saveConf(), `-sentinel-port=${sentinel.port}`, '-sentinel-port-only']);
-  expect(await say('SENTINEL MASTERS')).toMatch(/^-ERR unknown command/);
-  expect(await say('SENTINEL MASTERS', sentinel)).toContain('mymaster');
-  expect(await say('REPLICAOF NO ONE')).toBe('+OK');
-  expect(await say('SELECT 2;SET key:1 x;DEBUG POPULATE 2500;DBSIZE;MGET key:1 key:2499')).toBe(
+  expect(await send('SENTINEL MASTERS')).toMatch(/^-ERR unknown command/);
+  expect(await send('SENTINEL MASTERS', sentinel)).toContain('mymaster');
+  expect(await send('REPLICAOF NO ONE')).toBe('+OK');
+  expect(await send('SELECT 2;SET key:1 x;DEBUG POPULATE 2500;DBSIZE;MGET key:1 key:2499')).toBe(
     '+OK +OK +OK :2500 *2 $1 x $10 value:2499',
   );
-  expect(await say('DEBUG POPULATE 1 p 9;GET p:0')).toBe('+OK $9 value:0\0\0');
-  await say(`INCR n;EVAL "redis.call('incr', 'n') redis.pcall('incr', 'p:0')" 0`);
-  expect(await say('INFO commandstats')).toMatch(/cmdstat_incr:calls=3,\S*failed_calls=1/);
-  expect(await say('CONFIG SET maxmemory 1mb;DEBUG POPULATE 100000000')).toMatch(/^\+OK -.*OOM/);
+  expect(await send('DEBUG POPULATE 1 p 9;GET p:0')).toBe('+OK $9 value:0\0\0');
+  await send(`INCR n;EVAL "redis.call('incr', 'n') redis.pcall('incr', 'p:0')" 0`);
+  expect(await send('INFO commandstats')).toMatch(/cmdstat_incr:calls=3,\S*failed_calls=1/);
+  expect(await send('CONFIG SET maxmemory 1mb;DEBUG POPULATE 100000000')).toMatch(/^\+OK -.*OOM/);
 });
 
 it('closes both directions after QUIT', async () => {

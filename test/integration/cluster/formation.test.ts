@@ -16,51 +16,51 @@ afterEach(() => cluster?.stop(/was removed from the cluster|E_FOREIGN_DATA/));
 
 it("three members recover from the survivor's data after two lose their disks", async () => {
   cluster = await Cluster.start(3);
-  const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
-  for (let i = 0; i < 20; i++) await ask(kept.port, `SET key:${i} ${i}`);
+  const [survivor, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
+  for (let i = 0; i < 20; i++) await ask(survivor.port, `SET key:${i} ${i}`);
   await eventually('it has the last write', async () => {
-    return (await ask(kept.port, 'GET key:19')) === '19';
+    return (await ask(survivor.port, 'GET key:19')) === '19';
   });
   await cluster.killAll();
   for (const { dataDir } of lost) rmSync(dataDir, { recursive: true });
   // The member with the data is down. The empty members must not form a cluster without it.
   await Promise.all(lost.map((daemon) => daemon.start()));
   await lost[0]!.prints('No first election yet');
-  expect(lost[0]!.output).toMatch(new RegExp(`missing "${kept.id} `));
-  await kept.start();
+  expect(lost[0]!.output).toMatch(new RegExp(`missing "${survivor.id} `));
+  await survivor.start();
   await Promise.all(lost.map((daemon) => daemon.prints('Another member has data')));
   for (const { port } of cluster.daemons) expect((await raftInfo(port)).raft_leader).toBe('');
-  expect(await raft(kept, `RECOVER ${kept.id}`)).toContain('goes on alone');
+  expect(await raft(survivor, `RECOVER ${survivor.id}`)).toContain('goes on alone');
   // The shared secret lets the wiped members rejoin.
-  await voters(kept, 3);
+  await voters(survivor, 3);
   expect(new Set(await cluster.digests()).size).toBe(1);
   expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
 });
 
 it('after a recovery, members with the old data accept no writes', async () => {
   cluster = await Cluster.start(3, [], { env: { HELIOS_CLUSTER_SECRET: '' } });
-  const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
+  const [survivor, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.killAll();
-  await kept.start();
-  expect(await raft(kept, `RECOVER ${lost[0]!.id}`)).toContain(`this node is ${kept.id}`);
-  expect(await raft(kept, `RECOVER ${kept.id}`)).toContain('goes on alone');
-  expect(await raft(kept, `RECOVER ${kept.id}`)).toMatch(/^ERR/);
+  await survivor.start();
+  expect(await raft(survivor, `RECOVER ${lost[0]!.id}`)).toContain(`this node is ${survivor.id}`);
+  expect(await raft(survivor, `RECOVER ${survivor.id}`)).toContain('goes on alone');
+  expect(await raft(survivor, `RECOVER ${survivor.id}`)).toMatch(/^ERR/);
   await Promise.all(lost.map((daemon) => daemon.start()));
   for (const { port, id } of lost) {
     await eventually(`${id} refuses clients`, async () => {
       return (await ask(port, 'SET key old')).includes('removed from the cluster');
     });
     // The node was removed with this data. Readmitting it would resurrect discarded entries.
-    expect(await raft(kept, `READMIT ${id}`)).toContain(`RAFT.RESET ${id}`);
+    expect(await raft(survivor, `READMIT ${id}`)).toContain(`RAFT.RESET ${id}`);
   }
-  expect(await ask(kept.port, 'SET key new')).toBe('OK');
+  expect(await ask(survivor.port, 'SET key new')).toBe('OK');
   for (const daemon of lost) {
     expect(await raft(daemon, `RESET ${daemon.id}`)).toContain('deletes its data');
     await eventually('it is readmitted', async () => {
-      return (await raft(kept, `READMIT ${daemon.id}`)).includes('is a member again');
+      return (await raft(survivor, `READMIT ${daemon.id}`)).includes('is a member again');
     });
   }
-  await voters(kept, 3);
+  await voters(survivor, 3);
   for (const { port } of lost) expect(await ask(port, 'GET key')).toBe('new');
 });
 
@@ -100,18 +100,18 @@ describe('one node with data', () => {
 
   it('can be given its node ID later', async () => {
     cluster = await Cluster.prepare([[]]);
-    const [unnamed] = cluster.daemons as [Daemon];
-    await runWithEarlierFlags(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
-    const named = unnamed.with('-raft-node-id=mail-1');
+    const [node] = cluster.daemons as [Daemon];
+    await runWithEarlierFlags(node, [`-listen=127.0.0.1:${node.port}`]);
+    const named = node.with('-raft-node-id=mail-1');
     cluster.daemons[0] = named;
     await named.start();
     await named.prints('Entering leader state');
     expect(await ask(named.port, 'GET starts')).toBe('1');
     expect(await raft(named, 'LISTPEERS')).toMatch(/^id=mail-1 role=leader/);
     await named.kill();
-    await expect(unnamed.start()).rejects.toThrow('E_FOREIGN_DATA');
+    await expect(node.start()).rejects.toThrow('E_FOREIGN_DATA');
     // A standalone node needs no node ID.
-    await runWithEarlierFlags(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
+    await runWithEarlierFlags(node, [`-listen=127.0.0.1:${node.port}`]);
     rmSync(`${named.dataDir}/raft`, { recursive: true });
     for (const _ of ['first', 'second']) {
       await expect(named.start()).rejects.toThrow(/is new, and .* restore --from/);
@@ -121,7 +121,7 @@ describe('one node with data', () => {
 
 describe('three standalone nodes restarted as peers', () => {
   /** `withData`: numbers of the nodes that get a key, counted from 1. */
-  async function restart(withData: readonly number[]): Promise<Daemon[]> {
+  async function restartAsPeers(withData: readonly number[]): Promise<Daemon[]> {
     cluster = await Cluster.prepare([[], [], []]);
     const { daemons } = cluster;
     await Promise.all(daemons.map((daemon) => daemon.start()));
@@ -139,7 +139,7 @@ describe('three standalone nodes restarted as peers', () => {
   }
 
   it('form one cluster if none has data', async () => {
-    const daemons = await restart([]);
+    const daemons = await restartAsPeers([]);
     await cluster.leader();
     for (const daemon of daemons) await voters(daemon, 3);
     expect(await ask(cluster.ports[0]!, 'SET new 1')).toBe('OK');
@@ -147,7 +147,7 @@ describe('three standalone nodes restarted as peers', () => {
   });
 
   it('form one cluster that keeps the data if only one has data', async () => {
-    const daemons = await restart([2]);
+    const daemons = await restartAsPeers([2]);
     for (const daemon of daemons) await voters(daemon, 3);
     for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
     await cluster.killAll();
@@ -156,7 +156,7 @@ describe('three standalone nodes restarted as peers', () => {
   });
 
   it('serve no clients if two have data, and suggest the command that resolves it', async () => {
-    const [one, two, three] = (await restart([1, 2])) as [Daemon, Daemon, Daemon];
+    const [one, two, three] = (await restartAsPeers([1, 2])) as [Daemon, Daemon, Daemon];
     for (const [daemon, other] of [
       [one, two],
       [two, one],
@@ -182,22 +182,22 @@ describe("a node missing from the other nodes' peer lists", () => {
   it('joins during bootstrap, but does not rejoin by itself after removal', async () => {
     const same = [2, 3];
     cluster = await Cluster.prepare([same, same, same], [], { env: { HELIOS_CLUSTER_SECRET: '' } });
-    const [unnamed, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
+    const [node, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
     await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
     for (const daemon of cluster.daemons) await voters(daemon, 3);
-    expect(await raft(others[0]!, `REMOVEPEER ${unnamed.id}`)).toBe('OK');
-    await unnamed.kill();
-    rmSync(unnamed.dataDir, { recursive: true });
-    await unnamed.start();
-    const address = `127.0.0.1:${unnamed.raftPort}`;
-    await unnamed.prints(`addpeer ${unnamed.id} ${address}`);
-    const applicant = `id=${unnamed.id},addr=${address}`;
+    expect(await raft(others[0]!, `REMOVEPEER ${node.id}`)).toBe('OK');
+    await node.kill();
+    rmSync(node.dataDir, { recursive: true });
+    await node.start();
+    const address = `127.0.0.1:${node.raftPort}`;
+    await node.prints(`addpeer ${node.id} ${address}`);
+    const applicant = `id=${node.id},addr=${address}`;
     for (const { id, port } of others) {
       await eventually(`${id} shows who asks to join`, async () => {
         return (await raftInfo(port)).raft_applicant0 === applicant;
       });
     }
-    expect(await addPeer(others[0]!, unnamed)).toContain('is a learner now');
-    await voters(unnamed, 3);
+    expect(await addPeer(others[0]!, node)).toContain('is a learner now');
+    await voters(node, 3);
   });
 });

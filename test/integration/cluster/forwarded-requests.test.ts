@@ -20,7 +20,7 @@ async function leaderAndFollowers(): Promise<[Daemon, Daemon[]]> {
 }
 
 /** Stops a removed member. */
-async function forget(removed: Daemon): Promise<void> {
+async function stopRemoved(removed: Daemon): Promise<void> {
   await removed.kill();
   cluster.daemons.splice(cluster.daemons.indexOf(removed), 1);
 }
@@ -28,30 +28,30 @@ async function forget(removed: Daemon): Promise<void> {
 describe('REMOVEPEER at a follower', () => {
   it('is carried out by the next leader when the leader stops', async () => {
     const [leader, followers] = await leaderAndFollowers();
-    const [asked, gone] = followers as [Daemon, Daemon];
+    const [follower, gone] = followers as [Daemon, Daemon];
     leader.pause();
-    expect(await raft(asked, `REMOVEPEER ${gone.id}`)).toBe('OK');
+    expect(await raft(follower, `REMOVEPEER ${gone.id}`)).toBe('OK');
     leader.resume();
-    await voters(asked, 4);
-    expect(await raft(asked, `REMOVEPEER ${gone.id}`)).toMatch(/^ERR .* is not a member/);
-    await forget(gone);
+    await voters(follower, 4);
+    expect(await raft(follower, `REMOVEPEER ${gone.id}`)).toMatch(/^ERR .* is not a member/);
+    await stopRemoved(gone);
   });
 
   it('succeeds when it removes the leader, which can no longer reply', async () => {
-    const [leader, [asked]] = (await leaderAndFollowers()) as [Daemon, [Daemon]];
-    expect(await raft(asked, `REMOVEPEER ${leader.id}`)).toBe('OK');
-    await voters(asked, 3);
-    await forget(leader);
+    const [leader, [follower]] = (await leaderAndFollowers()) as [Daemon, [Daemon]];
+    expect(await raft(follower, `REMOVEPEER ${leader.id}`)).toBe('OK');
+    await voters(follower, 3);
+    await stopRemoved(leader);
   });
 
   it('has an unknown outcome if the leader fails and no new leader can be elected', async () => {
     const [leader, followers] = await leaderAndFollowers();
-    const [asked, third] = followers as [Daemon, Daemon];
+    const [follower, third] = followers as [Daemon, Daemon];
     third.pause();
     leader.pause();
-    expect(await raft(asked, `REMOVEPEER ${third.id}`)).toMatch(
+    expect(await raft(follower, `REMOVEPEER ${third.id}`)).toMatch(
       /^UNKNOWN outcome: .* was lost before it answered.*RAFT\.LISTPEERS shows/,
     );
-    expect(await raft(asked, `REMOVEPEER ${third.id}`)).toMatch(/^ERR no leader is known/);
+    expect(await raft(follower, `REMOVEPEER ${third.id}`)).toMatch(/^ERR no leader is known/);
   });
 });

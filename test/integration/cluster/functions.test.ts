@@ -17,28 +17,28 @@ afterAll(async () => {
   await cluster?.stop();
 });
 
-const atAll = (command: Command): Promise<readonly Reply[]> =>
+const callOnAll = (command: Command): Promise<readonly Reply[]> =>
   Promise.all(clients.map((client) => client.call(command)));
 
 it('an endless function or a failed library load changes nothing on any member', async () => {
   const [one, two, three] = clients as [RespClient, RespClient, RespClient];
-  const registered = (name: string, body: string): string =>
+  const functionSource = (name: string, body: string): string =>
     `redis.register_function('${name}', function(keys) ${body} end)`;
-  const good = registered('good', "return redis.call('incr', keys[1])");
-  const endless = registered('endless', 'while true do end');
+  const good = functionSource('good', "return redis.call('incr', keys[1])");
+  const endless = functionSource('endless', 'while true do end');
   await one.call(['FUNCTION', 'LOAD', `#!lua name=lib\n${good} ${endless}`]);
   expect(await two.call(['FCALL', 'good', '1', 'n'])).toBe(1);
   await two.call(['CONFIG', 'SET', 'busy-reply-threshold', '20']);
-  const before = await atAll(['FUNCTION', 'DUMP']);
+  const before = await callOnAll(['FUNCTION', 'DUMP']);
   const [digest] = await cluster.digests();
 
   await expect(three.call(['FCALL', 'endless', '1', 'n'])).rejects.toThrow(/was stopped/);
   for (const end of ['while true do end', 'error()', 'x = 1', 'not Lua']) {
-    const code = `#!lua name=lib\n${registered('other', 'return 1')} ${end}`;
+    const code = `#!lua name=lib\n${functionSource('other', 'return 1')} ${end}`;
     await expect(two.call(['FUNCTION', 'LOAD', 'REPLACE', code])).rejects.toThrow(/^ERR Error/);
   }
   expect(new Set(await cluster.digests())).toEqual(new Set([digest]));
-  expect(await atAll(['FUNCTION', 'DUMP'])).toEqual(before);
+  expect(await callOnAll(['FUNCTION', 'DUMP'])).toEqual(before);
   expect(new Set(before).size).toBe(1);
   expect(await three.call(['FCALL', 'good', '1', 'n'])).toBe(2);
 });

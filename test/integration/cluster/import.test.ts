@@ -45,7 +45,11 @@ function expectFailure({ code, output }: Outcome, message: RegExp): void {
 /**
  * Starts a proxy to `to` that runs `action` before the first matching request. Returns its port.
  */
-function before(request: string, to: number, action: () => Promise<unknown>): Promise<number> {
+function proxyWithHook(
+  request: string,
+  to: number,
+  action: () => Promise<unknown>,
+): Promise<number> {
   let isDone = false;
   return rig.proxy(to, async (chunk) => {
     if (isDone || !chunk.includes(`\n${request}\r`)) return;
@@ -58,7 +62,7 @@ async function fullSyncs(source: RedisServer): Promise<number> {
   return Number(fieldsOf(await ask(source.port, 'INFO stats')).sync_full);
 }
 
-const FILL = `
+const FILL_SCRIPT = `
   local padding = string.rep('x', 2000)
   for i = 1, 700 do
     local item = i .. padding
@@ -74,10 +78,10 @@ describe.skipIf(!HAS_REDIS)('a live import', () => {
   it('survives a running BGSAVE, repl-timeout and the idle timeout', async () => {
     const source = await rig.redis('--repl-timeout', '2', '--repl-diskless-sync', 'no');
     await send(source.port, 'SET a 1', 'CONFIG SET timeout 1 rdb-key-save-delay 1500000');
-    const from = await before('PSYNC', source.port, () =>
+    const from = await proxyWithHook('PSYNC', source.port, () =>
       send(source.port, 'BGSAVE', 'CONFIG SET rdb-key-save-delay 0'),
     );
-    const to = await before('APPLY', port, () => sleep(4000));
+    const to = await proxyWithHook('APPLY', port, () => sleep(4000));
     expectSuccess(await rig.importer(from, to, '--cut-over').exited);
     expect(source.output).not.toContain('timedout replica');
     expect(await ask(port, 'GET a')).toBe('1');
@@ -87,7 +91,7 @@ describe.skipIf(!HAS_REDIS)('a live import', () => {
     const source = await rig.redis('--rdbcompression', 'no');
     const { client } = source;
     await send(port, 'CONFIG SET proto-max-bulk-len 1mb');
-    await client.eval(FILL, 0);
+    await client.eval(FILL_SCRIPT, 0);
     await send(
       source.port,
       'EXPIRE list 9000',
@@ -210,14 +214,18 @@ describe.skipIf(!HAS_REDIS)('the cutover', () => {
 
   it('prints the undo hint if an earlier attempt left the source fenced', async () => {
     const source = await rig.redis('--min-replicas-to-write', '1000000000');
-    const from = await before('10000', source.port, () => ask(port, 'IMPORT CANCEL'));
+    const from = await proxyWithHook('10000', source.port, () => ask(port, 'IMPORT CANCEL'));
     expectFailure(await importNow(from), /again after: CONFIG SET min-replicas-to-write 0 /);
   });
 
   it('finishes despite SIGHUP', async () => {
     const source = await rig.redis();
     const hangUp = async (): Promise<void> => void importer.interrupt('SIGHUP');
-    const from = await before('1000000000', await before('10000', source.port, hangUp), hangUp);
+    const from = await proxyWithHook(
+      '1000000000',
+      await proxyWithHook('10000', source.port, hangUp),
+      hangUp,
+    );
     const importer = rig.importer(from, port, '--cut-over');
     expectSuccess(await importer.exited);
   });
@@ -242,7 +250,7 @@ describe.skipIf(!HAS_REDIS)('the cutover', () => {
 
   it('keeps a write that slips in between the pause and the fence', async () => {
     const source = await rig.redis();
-    const from = await before('1000000000', source.port, () =>
+    const from = await proxyWithHook('1000000000', source.port, () =>
       send(source.port, 'CLIENT UNPAUSE', 'SET late 1'),
     );
     expectSuccess(await importNow(from));
@@ -327,7 +335,7 @@ describe.skipIf(!HAS_REDIS)('--scan', () => {
   it('keeps the target read-only if a writer was still running', async () => {
     const source = await rig.redis();
     await send(source.port, 'SET n 1');
-    const to = await before('FOLLOW', port, () => send(source.port, 'INCR n'));
+    const to = await proxyWithHook('FOLLOW', port, () => send(source.port, 'INCR n'));
     const outcome = await rig.importer(source.port, to, '--scan').exited;
     expectFailure(outcome, /writes during the copy \(INCR\)/);
     expect(await ask(port, 'SET n 5')).toMatch(/^READONLY/);

@@ -11,16 +11,16 @@ import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
 import { blocksOf } from '../../harness/manual.js';
 import { eventually } from '../../harness/waiting.js';
 
-const FAMILIES = 15;
+const FLOWS = 15;
 const CHILDREN = 19;
-const JOBS = FAMILIES * (CHILDREN + 1);
+const JOBS = FLOWS * (CHILDREN + 1);
 /** ID prefix of scheduled jobs. */
-const TICK = 'tick@';
+const TICK_PREFIX = 'tick@';
 const TICK_MS = 200;
 const HOUR_MS = 3_600_000;
 
 function timeOf(tick: string): number {
-  return Date.parse(tick.slice(TICK.length).split(' ', 1)[0]!);
+  return Date.parse(tick.slice(TICK_PREFIX.length).split(' ', 1)[0]!);
 }
 
 let cluster: Cluster;
@@ -62,7 +62,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   const job = { payload: 1, attempts: 100 };
   const enqueue = async (): Promise<unknown[]> => {
     const results: Promise<unknown>[] = [];
-    for (let family = 0; family < FAMILIES; family++) {
+    for (let family = 0; family < FLOWS; family++) {
       const children = Array.from({ length: CHILDREN }, () => job);
       const id = await queue.enqueue({ ...job, children, keepResult: true });
       results.push(queue.result(id, { waitMs: 100_000 }));
@@ -85,7 +85,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
     return totals.expired > 0;
   });
   stopped.kill('SIGCONT');
-  expect(await results).toEqual(Array<number>(FAMILIES).fill(CHILDREN + 1));
+  expect(await results).toEqual(Array<number>(FLOWS).fill(CHILDREN + 1));
   const { ready, delayed, held, leased, dead, totals } = await queue.admin.stats();
   expect([ready + delayed + held + leased + dead, totals.enqueued]).toEqual([0, JOBS]);
   queue.close();
@@ -102,10 +102,10 @@ it('runs each job at least once, and twice only after a lease expires', async ()
       expired + 1,
     );
   }
-  expect([...runs.keys()].filter((id) => !id.startsWith(TICK))).toHaveLength(JOBS);
+  expect([...runs.keys()].filter((id) => !id.startsWith(TICK_PREFIX))).toHaveLength(JOBS);
   const now = Date.now();
   await eventually('every scheduled job has run, even those due during the failover', () => {
-    const times = done.filter((line) => line.startsWith(TICK)).map(timeOf);
+    const times = done.filter((line) => line.startsWith(TICK_PREFIX)).map(timeOf);
     const until = [...new Set(times)].sort().filter((time) => time <= now);
     const gaps = until.slice(1).map((time, before) => time - until[before]!);
     return until.at(-1)! > now - 2 * TICK_MS && gaps.every((gap) => gap === TICK_MS);
@@ -122,9 +122,9 @@ it('runs the examples of the manual', async () => {
   const REDIS_URL = `redis://127.0.0.1:${(await cluster.leader()).port}`;
   run(['--input-type=module', '--eval', example.join('')], lines, { REDIS_URL });
   // How many events the example sees depends on how fast the jobs are.
-  const own = (): string[] => lines.filter((line) => !/^[\da-f-]{36} [a-z]+$/.test(line));
-  await eventually('it has printed', () => own().length >= 5);
-  expect(own().sort()).toEqual([
+  const exampleLines = (): string[] => lines.filter((line) => !/^[\da-f-]{36} [a-z]+$/.test(line));
+  await eventually('it has printed', () => exampleLines().length >= 5);
+  expect(exampleLines().sort()).toEqual([
     '6',
     'Mail to ann@example.net, attempt 1',
     'Mail to eva@example.net, attempt 1',

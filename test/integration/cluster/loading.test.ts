@@ -18,7 +18,7 @@ afterEach(async () => {
   await cluster?.stop(/This node was removed from the cluster/);
 });
 
-function opened(client: Redis): Redis {
+function trackClient(client: Redis): Redis {
   client.on('error', () => {});
   open.push(client);
   return client;
@@ -30,7 +30,7 @@ it('a loading member answers commands that need no data, and defers the rest', a
   await eventually('a write', async () => (await ask(node.port, 'SET n 7')) === 'OK');
   await cluster.killAll();
   await node.start();
-  const client = opened(new Redis(node.port, '127.0.0.1', { enableReadyCheck: false }));
+  const client = trackClient(new Redis(node.port, '127.0.0.1', { enableReadyCheck: false }));
   // On a busy machine the members may take longer than a client waits.
   const value = client.get('n').then(String, (error: Error) => error.message);
   expect(await ask(node.port, 'PING')).toBe('PONG');
@@ -47,21 +47,21 @@ it('a freshly started member rejects nothing, and clients leave a removed leader
   cluster = await Cluster.start(3);
   const leader = await cluster.leader();
   const [late] = cluster.others(leader) as [Daemon];
-  const client = opened(new Redis(leader.port, '127.0.0.1'));
+  const client = trackClient(new Redis(leader.port, '127.0.0.1'));
   await late.kill();
   for (let i = 0; i < 50; i++) await client.set(`key:${i}`, 'x'.repeat(200_000));
   await late.start();
-  const there = opened(new Redis(late.port, '127.0.0.1', { maxRetriesPerRequest: 0 }));
-  expect(await there.incr('count')).toBe(1);
+  const lateClient = trackClient(new Redis(late.port, '127.0.0.1', { maxRetriesPerRequest: 0 }));
+  expect(await lateClient.incr('count')).toBe(1);
 
   const sentinels = cluster.ports.map((port) => ({ host: '127.0.0.1', port }));
-  const found = opened(new Redis({ sentinels, name: 'any' }));
-  expect(await found.incr('count')).toBe(2);
+  const sentinelClient = trackClient(new Redis({ sentinels, name: 'any' }));
+  expect(await sentinelClient.incr('count')).toBe(2);
   await eventually('it is removed', async () => {
     return /^OK|not a member/.test(await ask(late.port, `RAFT.REMOVEPEER ${leader.id}`));
   });
   await eventually('the client has found the next leader', async () => {
-    return (await found.incr('moved')) > 0;
+    return (await sentinelClient.incr('moved')) > 0;
   });
   expect((await raftInfo(late.port)).raft_leader).not.toBe(leader.id);
 });
@@ -81,7 +81,7 @@ it.skipIf(!hasPrograms('openssl'))(
     cluster = new Cluster(directory, [node]);
     await node.start();
     const tls = { rejectUnauthorized: false };
-    const client = opened(new Redis(port, '127.0.0.1', { enableReadyCheck: false, tls }));
+    const client = trackClient(new Redis(port, '127.0.0.1', { enableReadyCheck: false, tls }));
     expect(await client.ping()).toBe('PONG');
     expect(await client.info('persistence')).toContain('loading:1');
   },

@@ -48,7 +48,7 @@ async function reloadAll(change: (daemon: Daemon) => void): Promise<void> {
 }
 
 /** Starts node-4 with these flags, and returns the leader's reply to adding it. */
-async function newcomer(flags: readonly string[]): Promise<string> {
+async function addFourthNode(flags: readonly string[]): Promise<string> {
   await cluster.daemons[3]?.kill();
   const leader = await cluster.leader();
   const [place] = await freePlaces(join(cluster.directory, 'more'), 1);
@@ -59,7 +59,7 @@ async function newcomer(flags: readonly string[]): Promise<string> {
   return addPeer(leader, node);
 }
 
-async function nothingFailed(): Promise<void> {
+async function expectNoFailedWrites(): Promise<void> {
   const tally = await load!.stop();
   expect(tally.maybePushed.size + tally.unknownIncrements).toBe(0);
   expect(load!.acknowledged).toBeGreaterThan(20);
@@ -73,12 +73,12 @@ it('the secret rotates under load without a failed command', async () => {
     return [`-cluster-secret-file=${fileOf(id, directory)}`];
   });
   load = new Load(cluster.ports, 2);
-  const use = (text: string) => reloadAll(({ id }) => writeFileSync(fileOf(id), text));
-  await use('the second secret,the first secret\n');
-  await use('the second secret\n');
-  await nothingFailed();
-  expect(await newcomer(['-cluster-secret=the first secret'])).toContain(UNTRUSTED);
-  expect(await newcomer(['-cluster-secret=the second secret'])).toContain('is a learner');
+  const rotateTo = (text: string) => reloadAll(({ id }) => writeFileSync(fileOf(id), text));
+  await rotateTo('the second secret,the first secret\n');
+  await rotateTo('the second secret\n');
+  await expectNoFailedWrites();
+  expect(await addFourthNode(['-cluster-secret=the first secret'])).toContain(UNTRUSTED);
+  expect(await addFourthNode(['-cluster-secret=the second secret'])).toContain('is a learner');
 });
 
 describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', () => {
@@ -103,8 +103,8 @@ describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', 
   it('are rejected if another CA issued them', async () => {
     const { directory } = cluster;
     const other = certificate(directory, 'other-authority');
-    expect(await newcomer(flags('node-4', directory, other))).toContain(UNTRUSTED);
-    expect(await newcomer(flags('node-4', directory))).toContain('is a learner');
+    expect(await addFourthNode(flags('node-4', directory, other))).toContain(UNTRUSTED);
+    expect(await addFourthNode(flags('node-4', directory))).toContain('is a learner');
   });
 
   it('authenticate members, even after renewal under load', async () => {
@@ -121,7 +121,7 @@ describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', 
     await eventually('the roster has the new keys', async () => {
       return (await keys()).every((key) => !before.includes(key));
     });
-    await nothingFailed();
+    await expectNoFailedWrites();
     await cluster.killAll();
     await cluster.startAll();
     expect(await ask(leader.port, 'SET after 1')).toBe('OK');

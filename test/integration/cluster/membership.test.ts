@@ -9,11 +9,11 @@ import { ask, RespClient, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { judge, Load } from './load.js';
 
-const ALL = [1, 2, 3];
-const EXPECTED = /This node was removed from the cluster|E_LISTEN/;
+const ALL_PEERS = [1, 2, 3];
+const EXPECTED_ERRORS = /This node was removed from the cluster|E_LISTEN/;
 
 let cluster: Cluster;
-afterEach(() => cluster?.stop(EXPECTED));
+afterEach(() => cluster?.stop(EXPECTED_ERRORS));
 
 describe('nodes without peers', () => {
   it('form a cluster by ADDPEER, keep their data, and shrink to one node again', async () => {
@@ -128,7 +128,7 @@ it('members waiting for a standalone node suggest the command that fixes it', as
 });
 
 it('a node refuses SAVE until it has joined a cluster', async () => {
-  cluster = await Cluster.prepare([ALL, [], []]);
+  cluster = await Cluster.prepare([ALL_PEERS, [], []]);
   const [daemon] = cluster.daemons as [Daemon];
   await daemon.start();
   expect(await ask(daemon.port, 'SAVE', 20_000)).toMatch(/^LOADING .*not executed/);
@@ -138,7 +138,7 @@ it('a node refuses SAVE until it has joined a cluster', async () => {
 });
 
 it('two nodes join the cluster of a peer they list, even if it lists no peers', async () => {
-  cluster = await Cluster.prepare([[], ALL, ALL]);
+  cluster = await Cluster.prepare([[], ALL_PEERS, ALL_PEERS]);
   const [one, two, three] = cluster.daemons as [Daemon, Daemon, Daemon];
   await one.start();
   await eventually(
@@ -157,7 +157,7 @@ it('two nodes join the cluster of a peer they list, even if it lists no peers', 
 });
 
 it('a new node replaces the leader under load, and no acknowledged write is lost', async () => {
-  cluster = await Cluster.prepare([ALL, ALL, ALL, []]);
+  cluster = await Cluster.prepare([ALL_PEERS, ALL_PEERS, ALL_PEERS, []]);
   const fourth = cluster.daemons[3]!;
   await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
   await voters(cluster.daemons[0]!, 3);

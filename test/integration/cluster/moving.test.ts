@@ -18,9 +18,16 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
 /** The ACL permissions that docs/migrate/redis.md lists for the import user. */
-const MOVER = ['psync', 'replconf', 'ping', 'info', 'client', 'config', 'dump', 'select'].map(
-  (name) => `+${name}`,
-);
+const IMPORT_PERMISSIONS = [
+  'psync',
+  'replconf',
+  'ping',
+  'info',
+  'client',
+  'config',
+  'dump',
+  'select',
+].map((name) => `+${name}`);
 
 /** Increments a counter continuously, switching servers at each cutover. */
 class Writer {
@@ -96,7 +103,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     const others = cluster.daemons.filter((daemon) => daemon !== leader);
     const [survivor] = others as [(typeof others)[0], ...typeof others];
     const hosts = cluster.ports.map((port) => `127.0.0.1:${port}`).join();
-    await old.client.call('ACL', 'SETUSER', 'mover', 'on', '>p@ss', '~*', ...MOVER);
+    await old.client.call('ACL', 'SETUSER', 'mover', 'on', '>p@ss', '~*', ...IMPORT_PERMISSIONS);
     const from = `rediss://mover:p%40ss@127.0.0.1:${tlsPort}`;
     const cli = join(REPOSITORY, 'bin/helios-cli');
     const importer = spawn('node', [
@@ -131,8 +138,8 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     importer.stdin.write('\n');
     const [code] = await once(importer, 'exit');
     expect(code, output).toBe(0);
-    const there = writer.acknowledged;
-    await eventually('writes go on here', () => writer.acknowledged > there + 10);
+    const writesBefore = writer.acknowledged;
+    await eventually('writes go on here', () => writer.acknowledged > writesBefore + 10);
     expect(Number(await ask(survivor.port, 'PEXPIRETIME soon'))).toBeGreaterThan(0);
 
     await next.client.call('REPLICAOF', '127.0.0.1', String(survivor.port));
@@ -142,14 +149,17 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     writer.next(next.port);
     await Promise.all(others.map(({ port }) => ask(port, 'CLIENT PAUSE 60000 WRITE')));
     await eventually('the replica has caught up', async () => {
-      const its = fieldsOf(await next.client.info('replication'));
+      const replicaInfo = fieldsOf(await next.client.info('replication'));
       const own = fieldsOf(await ask(survivor.port, 'INFO replication'));
-      return its.master_repl_offset === own.master_repl_offset;
+      return replicaInfo.master_repl_offset === own.master_repl_offset;
     });
     await next.client.call('REPLICAOF', 'NO', 'ONE');
     await Promise.all(others.map(({ port }) => ask(port, 'CLIENT KILL TYPE normal')));
-    const here = writer.acknowledged;
-    await eventually('writes go on at the other server', () => writer.acknowledged > here + 10);
+    const writesAtRollback = writer.acknowledged;
+    await eventually(
+      'writes go on at the other server',
+      () => writer.acknowledged > writesAtRollback + 10,
+    );
     await writer.stop();
     expect(Number(await next.client.get('counter'))).toBe(writer.acknowledged);
   });
@@ -183,16 +193,16 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
       );
     };
     await Promise.all([follow(old, leader.port), follow(next, follower.port)]);
-    const begun = next.output.length;
+    const logOffset = next.output.length;
     const writer = new Writer([follower.port]);
     await eventually('writes', () => writer.acknowledged > 10);
     await leader.kill();
-    const there = writer.acknowledged;
-    await eventually('writes go on', () => writer.acknowledged > there + 10);
+    const writesBefore = writer.acknowledged;
+    await eventually('writes go on', () => writer.acknowledged > writesBefore + 10);
     await leader.start();
     await ask(follower.port, 'CLIENT KILL TYPE replica');
-    const then = writer.acknowledged;
-    await eventually('more writes', () => writer.acknowledged > then + 10);
+    const writesAtKill = writer.acknowledged;
+    await eventually('more writes', () => writer.acknowledged > writesAtKill + 10);
     await writer.stop();
     const own = new Redis(follower.port, '127.0.0.1', { protocol: 2 });
     const expected = await databaseContents(own, 0);
@@ -203,6 +213,6 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
       });
     }
     // The replica whose node survived needed only a partial resync.
-    expect(next.output.slice(begun)).toContain('accepted a Partial Resynchronization');
+    expect(next.output.slice(logOffset)).toContain('accepted a Partial Resynchronization');
   });
 });

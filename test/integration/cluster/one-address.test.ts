@@ -16,7 +16,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
 const PASSWORD = 'secret-of-the-store';
-const WAYS = ['plain', 'tls'] as const;
+const TRANSPORTS = ['plain', 'tls'] as const;
 
 describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => {
   const directory = temporaryDirectory();
@@ -39,8 +39,8 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     );
     leader = await cluster.startAll();
     await ask(leader.port, `CONFIG SET requirepass ${PASSWORD}`);
-    start('plain', ports[0]!, cluster.ports);
-    start('tls', ports[1]!, tlsPorts);
+    startBalancer('plain', ports[0]!, cluster.ports);
+    startBalancer('tls', ports[1]!, tlsPorts);
   });
   afterAll(async () => {
     for (const balancer of balancers) balancer.kill('SIGKILL');
@@ -49,29 +49,33 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
   });
 
   /** Starts HAProxy with the example configuration and this test's ports. */
-  function start(way: (typeof WAYS)[number], front: number, nodes: readonly number[]): void {
+  function startBalancer(
+    transport: (typeof TRANSPORTS)[number],
+    front: number,
+    nodes: readonly number[],
+  ): void {
     let text = balancerConfig(front, nodes)
       .replace('maxconn 1000', 'log stdout format raw local0')
       .replace('mode tcp', 'mode tcp\n log global\n option log-health-checks');
-    if (way === 'tls') text = text.replace('#default-server', 'default-server');
-    writeFileSync(join(directory, `${way}.cfg`), text);
-    const args = ['-db', '-f', `${way}.cfg`];
+    if (transport === 'tls') text = text.replace('#default-server', 'default-server');
+    writeFileSync(join(directory, `${transport}.cfg`), text);
+    const args = ['-db', '-f', `${transport}.cfg`];
     const balancer = spawn('haproxy', args, { cwd: directory });
     for (const stream of [balancer.stdout, balancer.stderr]) {
       stream.on('data', (chunk: Buffer) => {
-        output[way] += chunk.toString();
+        output[transport] += chunk.toString();
       });
     }
     balancers.push(balancer);
   }
 
-  async function count(at: number): Promise<unknown> {
+  async function increment(at: number): Promise<unknown> {
     const client = await RespClient.connect('127.0.0.1', ports[at]!, 10_000);
     try {
       await client.call(['AUTH', PASSWORD]);
-      return await client.call(['INCR', WAYS[at]!]);
+      return await client.call(['INCR', TRANSPORTS[at]!]);
     } catch (cause) {
-      throw new Error(`HAProxy says:\n${output[WAYS[at]!]}`, { cause });
+      throw new Error(`HAProxy says:\n${output[TRANSPORTS[at]!]}`, { cause });
     } finally {
       client.close();
     }
@@ -120,30 +124,36 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     for (const node of cluster.daemons)
       await administer(node, 'CONFIG', 'SET', 'report-primary', 'yes');
     expect(await rolesAt(cluster.others(leader)[0]!.port)).toBe('master master master Follower');
-    for (const way of WAYS) {
-      await eventually(`${way}: all nodes are up`, () => {
-        return output[way].match(/\d(?= active and)/g)?.at(-1) === '3';
-      }).catch((error: Error) => expect.fail(`${error.message}\n${output[way]}`));
+    for (const transport of TRANSPORTS) {
+      await eventually(`${transport}: all nodes are up`, () => {
+        return output[transport].match(/\d(?= active and)/g)?.at(-1) === '3';
+      }).catch((error: Error) => expect.fail(`${error.message}\n${output[transport]}`));
     }
-    expect(await Promise.all([count(0), count(1)])).toEqual([1, 1]);
-    for (const way of WAYS) output[way] = '';
+    expect(await Promise.all([increment(0), increment(1)])).toEqual([1, 1]);
+    for (const transport of TRANSPORTS) output[transport] = '';
     await leader.kill();
     const name = `node${cluster.daemons.indexOf(leader) + 1}`;
-    const goOn = async (way: (typeof WAYS)[number], at: number): Promise<void> => {
+    const expectWritesContinue = async (
+      transport: (typeof TRANSPORTS)[number],
+      at: number,
+    ): Promise<void> => {
       const isDown = (): Promise<unknown> =>
-        eventually('it is known to be down', () => output[way].includes(`${name} is DOWN`));
+        eventually('it is known to be down', () => output[transport].includes(`${name} is DOWN`));
       // When HAProxy marks a node down, it closes any connection attempt in progress to that node.
-      const onceMore = async (error: Error): Promise<unknown> => {
+      const retryOnce = async (error: Error): Promise<unknown> => {
         await isDown();
-        if (!/is DOWN\..* 1 sessions active/.test(output[way])) throw error;
-        return count(at);
+        if (!/is DOWN\..* 1 sessions active/.test(output[transport])) throw error;
+        return increment(at);
       };
       // The first connection may wait for the new leader, but no connection is refused.
-      for (let next = 2; next < 8; next++) expect(await count(at).catch(onceMore), way).toBe(next);
+      for (let next = 2; next < 8; next++)
+        expect(await increment(at).catch(retryOnce), transport).toBe(next);
       await isDown();
       // HAProxy prints it twice.
-      expect(new Set(output[way].match(/node\d is DOWN/g))).toEqual(new Set([`${name} is DOWN`]));
+      expect(new Set(output[transport].match(/node\d is DOWN/g))).toEqual(
+        new Set([`${name} is DOWN`]),
+      );
     };
-    await Promise.all(WAYS.map(goOn));
+    await Promise.all(TRANSPORTS.map(expectWritesContinue));
   });
 });

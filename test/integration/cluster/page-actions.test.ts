@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
-interface Row {
+interface ActionCase {
   /** The first user is authorized, and the second is not. */
   readonly users: readonly [string, string];
   /** Creates the target of the action, and resolves with its ID. */
@@ -93,12 +93,12 @@ async function heldJob(): Promise<string> {
   return id;
 }
 
-async function placeOf(id: string): Promise<unknown> {
+async function jobState(id: string): Promise<unknown> {
   const { body } = await http(daemon, 'GET', `/v1/queues/${QUEUE}/jobs/${id}`);
   return (body as { place?: string }).place ?? 'gone';
 }
 
-async function queueIs(verb: 'pause' | 'resume'): Promise<string> {
+async function pauseOrResume(verb: 'pause' | 'resume'): Promise<string> {
   await http(daemon, 'POST', `/v1/queues/${QUEUE}/${verb}`, {});
   return '';
 }
@@ -125,7 +125,7 @@ async function mailState(id: string): Promise<unknown> {
 }
 
 /** After a state change, the message is retried and deferred again. */
-async function triesOf(id: string): Promise<unknown> {
+async function waitForSecondAttempt(id: string): Promise<unknown> {
   return eventually('it was tried again', async () => {
     const { body } = await http(daemon, 'GET', `/v1/mail/queue/${id}`);
     const { state, attempts } = body as { state: string; attempts: number };
@@ -138,12 +138,12 @@ async function nodeStates(): Promise<Record<string, string>> {
   return Object.fromEntries(nodes.map(({ id, state }) => [id, state]));
 }
 
-const duty = (verb: string) => async () => {
+const smtpCommand = (verb: string) => async () => {
   expect((await at(daemon, 'smtp', verb, 'mx')).code).toBe(0);
   return 'mx';
 };
 
-const becomes = (state: string) => () =>
+const waitForState = (state: string) => () =>
   eventually(`mx is ${state}`, async () => (await nodeStates()).mx === state);
 
 /** Creates the registry entry that a killed node leaves behind. */
@@ -155,32 +155,32 @@ async function deadNode(): Promise<string> {
   return 'lost';
 }
 
-const some = (id: string) => ({ queue: QUEUE, job_ids: [id] });
+const jobSelection = (id: string) => ({ queue: QUEUE, job_ids: [id] });
 const queue = () => ({ queue: QUEUE });
-const changeMail = (what: string, given: () => Promise<string>): Row => ({
+const changeMail = (what: string, given: () => Promise<string>): ActionCase => ({
   users: BY_USER,
   given,
   input: (id) => ({ ids: [id] }),
   cli: (id) => ['queue', what, id],
   atMailNode: (id) => (what === 'delete' ? `DELETE messages/${id}` : `POST messages/${id}/${what}`),
-  seen: what === 'hold' || what === 'delete' ? mailState : triesOf,
+  seen: what === 'hold' || what === 'delete' ? mailState : waitForSecondAttempt,
 });
-const changeJob = (verb: string, given: () => Promise<string>): Row => ({
+const changeJob = (verb: string, given: () => Promise<string>): ActionCase => ({
   users: BY_USER,
   given,
-  input: some,
+  input: jobSelection,
   cli: (id) => ['jobs', verb, QUEUE, id],
-  seen: placeOf,
+  seen: jobState,
 });
 /** One subcommand runs all steps of a test job. */
-const testJob = (input: Row['input'], given?: Row['given']): Row => ({
+const testJob = (input: ActionCase['input'], given?: ActionCase['given']): ActionCase => ({
   users: BY_USER,
   input,
   cli: () => ['jobs', 'test'],
   ...(given === undefined ? {} : { given }),
 });
 
-const ROWS: Readonly<Record<ActionName, Row>> = {
+const CASES: Readonly<Record<ActionName, ActionCase>> = {
   makeLeader: { users: BY_ADMIN, input: () => ({ id: 'other' }), cli: () => ['transfer', 'other'] },
   writeSnapshot: {
     users: BY_ADMIN,
@@ -200,18 +200,18 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
   },
   leaveService: {
     users: BY_USER,
-    given: duty('return'),
+    given: smtpCommand('return'),
     input: (node) => ({ node }),
     cli: (id) => ['smtp', 'leave', id],
-    seen: becomes('maintenance'),
+    seen: waitForState('maintenance'),
     atMailNode: () => 'POST /maintenance/enter',
   },
   returnToService: {
     users: BY_USER,
-    given: duty('leave'),
+    given: smtpCommand('leave'),
     input: (node) => ({ node }),
     cli: (id) => ['smtp', 'return', id],
-    seen: becomes('active'),
+    seen: waitForState('active'),
     atMailNode: () => 'POST /maintenance/exit',
   },
   removeMailNode: {
@@ -246,7 +246,7 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
   releaseJobs: changeJob('release', heldJob),
   moveJobs: {
     ...changeJob('move', addJob),
-    input: (id) => ({ ...some(id), to: 'elsewhere' }),
+    input: (id) => ({ ...jobSelection(id), to: 'elsewhere' }),
     cli: (id) => ['jobs', 'move', QUEUE, 'elsewhere', id],
   },
   deleteJobs: changeJob('delete', addJob),
@@ -254,14 +254,14 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
     users: BY_USER,
     input: queue,
     cli: () => ['jobs', 'pause', QUEUE],
-    given: () => addJob().then(() => queueIs('resume')),
+    given: () => addJob().then(() => pauseOrResume('resume')),
     seen: isPaused,
   },
   resumeQueue: {
     users: BY_USER,
     input: queue,
     cli: () => ['jobs', 'resume', QUEUE],
-    given: () => addJob().then(() => queueIs('pause')),
+    given: () => addJob().then(() => pauseOrResume('pause')),
     seen: isPaused,
   },
   deleteQueue: {
@@ -269,13 +269,13 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
     given: addJob,
     input: queue,
     cli: () => ['jobs', 'drop', QUEUE],
-    seen: placeOf,
+    seen: jobState,
   },
 };
 
 it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
-  const { users, given = async () => '', input, cli: words, seen, atMailNode } = ROWS[name];
-  const [one, other] = users;
+  const { users, given = async () => '', input, cli: words, seen, atMailNode } = CASES[name];
+  const [allowedUser, deniedUser] = users;
   const overHttp = (user: string, id: string) => {
     const { method, path, body } = requestOf(name, input(id));
     return http(daemon, method, `/${path}`, body, tokens.get(user));
@@ -284,14 +284,14 @@ it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
     cli(['-p', String(daemon.port), '--user', user, '-a', PASSWORD, ...words(id)]);
 
   const id = await given();
-  expect((await overHttp(other, id)).status).toBe(403);
-  const refused = await withCli(other, id);
+  expect((await overHttp(deniedUser, id)).status).toBe(403);
+  const refused = await withCli(deniedUser, id);
   expect([refused.code, refused.error]).toEqual([1, expect.stringMatching(/NOPERM|may not/)]);
 
-  const { status, body } = await overHttp(one, id);
+  const { status, body } = await overHttp(allowedUser, id);
   const change = await seen?.(id);
   const next = await given();
-  const { code, error } = await withCli(one, next);
+  const { code, error } = await withCli(allowedUser, next);
   expect([code, await seen?.(next)]).toEqual([status < 400 ? 0 : 1, change]);
   if (code !== 0) expect(error).toContain((body as { error: string }).error);
 

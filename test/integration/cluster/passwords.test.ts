@@ -39,7 +39,7 @@ function connect(port: number, password?: string): Redis {
 }
 
 /** True if the node requires authentication and accepts this password. */
-async function demands({ port }: Daemon, password: string): Promise<boolean> {
+async function requiresPassword({ port }: Daemon, password: string): Promise<boolean> {
   if (!/^NOAUTH/.test(await ask(port, 'GET a'))) return false;
   return (await ask(port, `AUTH ${password}`)) === 'OK';
 }
@@ -54,7 +54,7 @@ function filesWith(where: string, ...texts: string[]): string[] {
 }
 
 /** Runs the container health check. Returns the problem, or null if healthy. */
-function health({ port }: Daemon): Promise<string | null> {
+function healthProblem({ port }: Daemon): Promise<string | null> {
   return probeStore({ host: '127.0.0.1', port, tls: null });
 }
 
@@ -66,18 +66,18 @@ describe('three members', () => {
     const early = connect(three.port);
     expect(await early.set('a', '1')).toBe('OK');
     expect(await ask(one.port, 'CONFIG SET requirepass first-secret')).toBe('OK');
-    expect(await demands(one, 'first-secret')).toBe(true);
-    const all = async (password: string): Promise<void> => {
+    expect(await requiresPassword(one, 'first-secret')).toBe(true);
+    const waitForPassword = async (password: string): Promise<void> => {
       for (const each of daemons) {
-        await eventually(`${each.id} demands it`, () => demands(each, password));
-        await eventually(`${each.id} is healthy`, async () => (await health(each)) === null);
+        await eventually(`${each.id} demands it`, () => requiresPassword(each, password));
+        await eventually(`${each.id} is healthy`, async () => (await healthProblem(each)) === null);
       }
     };
-    await all('first-secret');
+    await waitForPassword('first-secret');
     expect(await early.get('a')).toBe('1');
     const client = connect(two.port, 'first-secret');
     await client.config('SET', 'requirepass', 'second-secret');
-    await all('second-secret');
+    await waitForPassword('second-secret');
     expect(await ask(one.port, 'AUTH first-secret')).toMatch(/^WRONGPASS/);
     expect(await client.config('GET', 'requirepass')).toEqual(['requirepass', '(redacted)']);
     expect(await client.call('ACL', 'WHOAMI')).toBe('default');
@@ -91,7 +91,7 @@ describe('three members', () => {
       }
       await cluster.killAll();
       for (const each of daemons) await each.start();
-      await all('second-secret');
+      await waitForPassword('second-secret');
       expect(filesWith(cluster.directory, 'first-secret', 'second-secret')).toEqual([]);
     }
   });
@@ -112,7 +112,7 @@ describe('three members', () => {
     const client = connect(one.port, 'secret');
     await client.readonly();
     expect(await client.get('a')).toBe('1');
-    expect(await health(one)).toMatch(/LOADING|CLUSTERDOWN/);
+    expect(await healthProblem(one)).toMatch(/LOADING|CLUSTERDOWN/);
   });
 
   it('use the configured password only as the initial password', async () => {
@@ -121,7 +121,8 @@ describe('three members', () => {
     cluster = await Cluster.prepare([peers, peers, peers], [], { env });
     const { daemons } = cluster;
     await Promise.all(daemons.map((each) => each.start()));
-    for (const each of daemons) expect(await demands(each, 'configured-secret')).toBe(true);
+    for (const each of daemons)
+      expect(await requiresPassword(each, 'configured-secret')).toBe(true);
     const [one, two] = daemons as [Daemon, Daemon];
     const client = connect(one.port, 'configured-secret');
     await eventually('the password is in the log', async () => {
@@ -132,7 +133,7 @@ describe('three members', () => {
     await two.kill();
     await two.start();
     await two.prints("This node's requirepass is not the password of the cluster");
-    expect(await demands(two, 'changed-secret')).toBe(true);
+    expect(await requiresPassword(two, 'changed-secret')).toBe(true);
     expect(await ask(two.port, 'AUTH configured-secret')).toMatch(/^WRONGPASS/);
     expect(filesWith(cluster.directory, 'configured-secret', 'changed-secret')).toEqual([]);
   });
@@ -168,7 +169,7 @@ describe('a secret', () => {
     writeFileSync(bad, 'hush\nhush\n');
     mkdirSync(join(directory, 'empty'));
     writeFileSync(join(directory, 'empty/file'), '\n');
-    for (const [flags, told] of [
+    for (const [flags, expectedError] of [
       [
         [`-requirepass-file=${bad}`],
         /-requirepass-file: has a line break or NUL; expected one line/,
@@ -179,7 +180,7 @@ describe('a secret', () => {
       [['-requirepass-file=/a', '-requirepass=hush'], /expected only one|cannot read/],
     ] as const) {
       const { code, out, err } = configured(flags);
-      expect(err).toMatch(told);
+      expect(err).toMatch(expectedError);
       expect(out + err).not.toContain('hush');
       expect(code).toBe(2);
     }

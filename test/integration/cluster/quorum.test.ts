@@ -8,7 +8,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { outcome, strictClient } from './load.js';
 
 /** How long a node without a leader lets clients wait. */
-const wait = (port: number, ms: number): Promise<string> =>
+const setWriteTimeout = (port: number, ms: number): Promise<string> =>
   ask(port, `CONFIG SET helios-write-timeout-ms ${ms}`);
 let cluster: Cluster;
 const open: Redis[] = [];
@@ -39,7 +39,7 @@ describe('a node without a quorum', () => {
       expect(await client.set('a', '1')).toBe('OK');
       expect(await reader.readonly()).toBe('OK');
       expect(await reader.get('a')).toBe('1');
-      await wait(alone.port, 700);
+      await setWriteTimeout(alone.port, 700);
       const dead = cluster.others(alone);
       await Promise.all(dead.map((daemon) => daemon.kill()));
 
@@ -58,7 +58,7 @@ describe('a node without a quorum', () => {
         return (await raftInfo(alone.port)).raft_state !== 'Leader';
       });
 
-      await wait(alone.port, 30_000);
+      await setWriteTimeout(alone.port, 30_000);
       await dead[0]!.start();
       await cluster.leader();
       await eventually('a write', async () => (await outcome(client.set('b', '3'))) === 'OK');
@@ -118,8 +118,10 @@ describe('three nodes', () => {
       return alive.at(-1) === 0;
     });
     expect(alive).toEqual([...alive].sort((a, b) => b - a));
-    const ends = await Promise.all(cluster.ports.map((port) => ask(port, 'PEXPIRETIME long')));
-    expect(new Set(ends).size).toBe(1);
+    const expiryTimes = await Promise.all(
+      cluster.ports.map((port) => ask(port, 'PEXPIRETIME long')),
+    );
+    expect(new Set(expiryTimes).size).toBe(1);
 
     await ask(cluster.ports[0]!, 'SET while:down v PX 300');
     await cluster.killAll();
@@ -127,7 +129,7 @@ describe('three nodes', () => {
     await cluster.startAll();
     for (const port of cluster.ports) {
       expect(await ask(port, `EXISTS while:down ${names.join(' ')}`)).toBe('0');
-      expect(await ask(port, 'PEXPIRETIME long')).toBe(ends[0]);
+      expect(await ask(port, 'PEXPIRETIME long')).toBe(expiryTimes[0]);
       expect(await ask(port, 'LLEN probe')).toBe(String(alive.length));
     }
     expect(await ask(cluster.ports[1]!, 'INCRBY while:down 1')).toBe('1');

@@ -14,7 +14,7 @@ let cluster: Cluster;
 afterEach(() => cluster?.stop());
 
 /** Returns the results of the three probes, each `OK` if the node is ready. */
-async function answers({ port }: Daemon, metricsPort: number): Promise<string[]> {
+async function probeResults({ port }: Daemon, metricsPort: number): Promise<string[]> {
   const page = await fetch(`http://127.0.0.1:${metricsPort}/readyz`);
   return [
     await ask(port, 'RAFT.READY'),
@@ -24,9 +24,9 @@ async function answers({ port }: Daemon, metricsPort: number): Promise<string[]>
 }
 
 /** On a busy machine a single answer may come too late. */
-function allSay(what: RegExp, daemon: Daemon, metricsPort: number): Promise<true> {
+function waitForProbes(what: RegExp, daemon: Daemon, metricsPort: number): Promise<true> {
   return eventually(`three times ${what}`, async () => {
-    return (await answers(daemon, metricsPort)).every((answer) => what.test(answer));
+    return (await probeResults(daemon, metricsPort)).every((answer) => what.test(answer));
   });
 }
 
@@ -42,9 +42,9 @@ it('a node is ready if and only if there is a quorum', async () => {
   cluster = new Cluster(directory, daemons);
   const [one, ...others] = daemons as [Daemon, ...Daemon[]];
   await one.start();
-  await allSay(/^CLUSTERDOWN /, one, metricsPort);
+  await waitForProbes(/^CLUSTERDOWN /, one, metricsPort);
   await Promise.all(others.map((daemon) => daemon.start()));
-  await allSay(/^OK$/, one, metricsPort);
+  await waitForProbes(/^OK$/, one, metricsPort);
   await Promise.all(others.map((daemon) => daemon.kill()));
-  await allSay(/^CLUSTERDOWN /, one, metricsPort);
+  await waitForProbes(/^CLUSTERDOWN /, one, metricsPort);
 });

@@ -12,13 +12,13 @@ import { eventually } from '../../harness/waiting.js';
 const directory = temporaryDirectory();
 const file = join(directory, 'node.yaml');
 
-function write(atlas: string, observability = 'log_level: info'): void {
+function writeConfig(atlas: string, observability = 'log_level: info'): void {
   writeFileSync(file, `atlas: { ${atlas} }\nobservability: { ${observability} }\n`);
 }
 
 let daemon: Daemon;
 beforeAll(async () => {
-  write('write_timeout: 5s');
+  writeConfig('write_timeout: 5s');
   const flags = [`-config=${file}`, FREE_HTTP_PORT];
   daemon = await startAlone(join(directory, 'node-1'), flags);
 });
@@ -36,7 +36,7 @@ function reload(): Promise<HttpAnswer> {
 }
 
 it('SIGHUP changes the log level and the election timeout', async () => {
-  write('raft: { election_timeout: 1s }, write_timeout: 5s', 'log_level: debug');
+  writeConfig('raft: { election_timeout: 1s }, write_timeout: 5s', 'log_level: debug');
   process.kill(daemon.pid, 'SIGHUP');
   await daemon.prints('Configuration reloaded');
   expect(await setting('loglevel')).toContain('debug');
@@ -46,7 +46,7 @@ it('SIGHUP changes the log level and the election timeout', async () => {
 it('an HTTP reload reports which settings changed and which need a restart', async () => {
   const same = 'raft: { election_timeout: 1s }';
   const others = 'write_timeout: 7s, log_segment_size: 32mb, maxmemory: 100mb';
-  write(`${same}, ${others}`, 'log_level: debug');
+  writeConfig(`${same}, ${others}`, 'log_level: debug');
   expect(await reload()).toEqual({
     status: 200,
     body: {
@@ -60,7 +60,7 @@ it('an HTTP reload reports which settings changed and which need a restart', asy
 });
 
 it('an invalid configuration changes nothing', async () => {
-  write('write_timeout: 9s, raft: { election_timeout: 1ms }');
+  writeConfig('write_timeout: 9s, raft: { election_timeout: 1ms }');
   const { status, body } = await reload();
   expect(status).toBe(409);
   expect((body as { error: string }).error).toMatch(/^nothing was changed: .*election_timeout/);

@@ -8,12 +8,12 @@ import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { judge, Load } from './load.js';
 
-const NOTHING_WRONG = { lost: [], doubled: [] };
+const NO_ANOMALIES = { lost: [], doubled: [] };
 
 let cluster: Cluster;
 afterEach(() => cluster?.stop());
 
-function writes(load: Load, count: number): Promise<true> {
+function waitForWrites(load: Load, count: number): Promise<true> {
   const enough = load.acknowledged + count;
   return eventually(`${count} writes`, () => load.acknowledged >= enough);
 }
@@ -23,14 +23,14 @@ it('the leader can be killed or stopped again and again while clients write', as
   const load = new Load(cluster.ports, 2);
   for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const) {
     const leader = await cluster.leader();
-    await writes(load, 50);
+    await waitForWrites(load, 50);
     await leader.end(signal);
-    await writes(load, 50);
+    await waitForWrites(load, 50);
     await leader.start();
   }
   const tally = await load.stop();
   expect(new Set(await cluster.digests()).size).toBe(1);
-  for (const port of cluster.ports) expect(await judge(port, tally)).toEqual(NOTHING_WRONG);
+  for (const port of cluster.ports) expect(await judge(port, tally)).toEqual(NO_ANOMALIES);
 });
 
 it('all nodes can be killed at once, with and without a snapshot', async () => {
@@ -39,14 +39,14 @@ it('all nodes can be killed at once, with and without a snapshot', async () => {
     // Each round starts empty, since data of an earlier one could hide a loss.
     expect(await ask(cluster.ports[0]!, 'FLUSHALL')).toBe('OK');
     const load = new Load(cluster.ports, 2);
-    await writes(load, 200);
+    await waitForWrites(load, 200);
     if (snapshot) {
       for (const port of cluster.ports) expect(await ask(port, 'BGSAVE')).toMatch(/^Background/);
       await eventually('the snapshots are written', async () => {
         const infos = await Promise.all(cluster.ports.map((port) => ask(port, 'INFO persistence')));
         return infos.every((info) => info.includes('rdb_bgsave_in_progress:0'));
       });
-      await writes(load, 100);
+      await waitForWrites(load, 100);
     }
     await cluster.killAll();
     const stopped = load.stop();
@@ -54,7 +54,7 @@ it('all nodes can be killed at once, with and without a snapshot', async () => {
     const tally = await stopped;
     for (const { output, port } of cluster.daemons) {
       if (snapshot) expect(output).toMatch(/Snapshot loaded \[index [1-9]/);
-      expect(await judge(port, tally)).toEqual(NOTHING_WRONG);
+      expect(await judge(port, tally)).toEqual(NO_ANOMALIES);
     }
     expect(new Set(await cluster.digests()).size).toBe(1);
   }

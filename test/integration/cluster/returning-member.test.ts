@@ -12,7 +12,7 @@ import { outcome, strictClient } from './load.js';
 const BIG = 'x'.repeat(1_000_000);
 const KEYS = 20;
 /** Members compact their logs constantly, and retain no entries for offline members. */
-const FORGETFUL = [
+const COMPACTION_FLAGS = [
   '-snapshot-interval-cmds=20',
   '-snapshot-min-interval=0s',
   '-log-history-size=0',
@@ -44,14 +44,14 @@ function writeTo({ port }: Daemon): { stop(): Promise<void> } {
 }
 
 it('a member that was stopped refuses its clients until it has caught up, with one snapshot', async () => {
-  cluster = await Cluster.start(3, FORGETFUL);
+  cluster = await Cluster.start(3, COMPACTION_FLAGS);
   const leader = await cluster.leader();
-  const [late] = cluster.others(leader) as [Daemon];
-  const isReady = async (): Promise<boolean> => (await ask(late.port, 'RAFT.READY')) === 'OK';
-  const client = await RespClient.connect('127.0.0.1', late.port, 60_000);
-  await eventually('it serves', async () => (await ask(late.port, 'SET n 0')) === 'OK');
+  const [lagging] = cluster.others(leader) as [Daemon];
+  const isReady = async (): Promise<boolean> => (await ask(lagging.port, 'RAFT.READY')) === 'OK';
+  const client = await RespClient.connect('127.0.0.1', lagging.port, 60_000);
+  await eventually('it serves', async () => (await ask(lagging.port, 'SET n 0')) === 'OK');
 
-  late.pause();
+  lagging.pause();
   const from = Number((await raftInfo(leader.port)).raft_commit_index);
   const load = writeTo(leader);
   await eventually('the others have dropped entries that it needs', async () => {
@@ -61,7 +61,7 @@ it('a member that was stopped refuses its clients until it has caught up, with o
   const waiting = ['INCR n', 'GET n', 'INCR n'].map((line) =>
     outcome(client.call(line.split(' '))),
   );
-  late.resume();
+  lagging.resume();
   const replies = await Promise.all(waiting);
   const executed = replies.filter((reply) => !isDefinite(reply));
   for (const reply of executed) expect(reply).toMatch(/^\d+$/);
@@ -70,7 +70,7 @@ it('a member that was stopped refuses its clients until it has caught up, with o
   await load.stop();
   client.close();
   const writes = [replies[0]!, replies[2]!].filter((reply) => !isDefinite(reply)).length;
-  await eventually('the count', async () => (await ask(late.port, 'GET n')) === String(writes));
-  expect(late.output.match(/Snapshot installed/g) ?? []).toHaveLength(1);
+  await eventually('the count', async () => (await ask(lagging.port, 'GET n')) === String(writes));
+  expect(lagging.output.match(/Snapshot installed/g) ?? []).toHaveLength(1);
   expect(new Set(await cluster.digests()).size).toBe(1);
 });

@@ -36,7 +36,7 @@ async function lease(queue: string, options: object = {}, at = nodes[0]): Promis
   return ((await post(`/v1/queues/${queue}/lease`, options, at)) as { jobs: Job[] }).jobs;
 }
 
-function proof({ id, lease_id }: Job): object {
+function leaseOf({ id, lease_id }: Job): object {
   return { job_id: id, lease_id };
 }
 
@@ -57,8 +57,8 @@ it('a job can be enqueued, leased and acknowledged on three different nodes', as
   const jobs = await lease('emails', { max_jobs: 1, visibility_ms: 30_000 }, nodes[1]);
   const lease_id = expect.any(String);
   expect(jobs).toEqual([{ id, queue: 'emails', payload, priority: 7, tries: 0, lease_id }]);
-  expect(await post('/v1/ack', proof(jobs[0]!), nodes[2])).toEqual({ success: true });
-  const again = await http(nodes[1], 'POST', '/v1/ack', proof(jobs[0]!));
+  expect(await post('/v1/ack', leaseOf(jobs[0]!), nodes[2])).toEqual({ success: true });
+  const again = await http(nodes[1], 'POST', '/v1/ack', leaseOf(jobs[0]!));
   expect(again).toEqual({
     status: 409,
     body: { error: expect.stringContaining('lease has expired') },
@@ -91,19 +91,19 @@ it('a job is redelivered when its lease expires, unless the lease was extended',
   const [second] = await lease('expiring', { wait_ms: 20_000, visibility_ms: 20_000 });
   expect(second).toMatchObject({ id: first!.id, tries: 1 });
   const lost = { status: 409 };
-  expect(await http(nodes[1], 'POST', '/v1/ack', proof(first!))).toMatchObject(lost);
+  expect(await http(nodes[1], 'POST', '/v1/ack', leaseOf(first!))).toMatchObject(lost);
   const longer = { visibility_ms: 60_000 };
-  const late = { ...proof(first!), ...longer };
+  const late = { ...leaseOf(first!), ...longer };
   expect(await http(nodes[1], 'POST', '/v1/extend', late)).toMatchObject(lost);
-  await post('/v1/extend', { ...proof(second!), ...longer });
-  await post('/v1/ack', proof(second!));
+  await post('/v1/extend', { ...leaseOf(second!), ...longer });
+  await post('/v1/ack', leaseOf(second!));
 });
 
 it('a job that keeps failing is dead-lettered, and can be listed, retried and deleted', async () => {
   const id = await enqueue('failing', { payload: 1, max_retries: 2 });
   for (const reason of ['first', 'no such host']) {
     const [job] = await lease('failing', { wait_ms: 20_000 });
-    await post('/v1/nack', { ...proof(job!), reason, delay_ms: 0 });
+    await post('/v1/nack', { ...leaseOf(job!), reason, delay_ms: 0 });
   }
   expect(await stats('failing')).toMatchObject({ ready: 0, inflight: 0, dlq: 1 });
   const dead = await http(nodes[2], 'GET', '/v1/queues/failing/dlq');
@@ -111,9 +111,9 @@ it('a job that keeps failing is dead-lettered, and can be listed, retried and de
   expect(await post('/v1/queues/failing/dlq/replay')).toEqual({ count: 1 });
   const [job] = await lease('failing');
   expect(job).toMatchObject({ id, tries: 0 });
-  await post('/v1/nack', { ...proof(job!), delay_ms: 0 });
+  await post('/v1/nack', { ...leaseOf(job!), delay_ms: 0 });
   const [last] = await lease('failing', { wait_ms: 20_000 });
-  await post('/v1/nack', proof(last!));
+  await post('/v1/nack', leaseOf(last!));
   expect(await post('/v1/queues/failing/dlq/purge')).toEqual({ count: 1 });
   expect(await stats('failing')).toMatchObject({ ready: 0, inflight: 0, dlq: 0 });
 });
@@ -147,7 +147,7 @@ it('a batch takes one request and returns a result per job', async () => {
   };
   expect(new Set(added.map(({ job_id }) => job_id)).size).toBe(300);
   const leased = await lease('batch', { max_jobs: 300 });
-  const leases = [...leased.map(proof), proof(leased[0]!)];
+  const leases = [...leased.map(leaseOf), leaseOf(leased[0]!)];
   const { results } = (await post('/v1/ack_batch', { leases })) as { results: boolean[] };
   expect(results.filter(Boolean)).toHaveLength(300);
 });
@@ -168,10 +168,10 @@ it('a job can be inspected and cancelled, and a queue paused', async () => {
 });
 
 it('RivetQ metrics report three nodes and one leader', async () => {
-  const of = (name: string): Promise<number[]> =>
+  const metricPerNode = (name: string): Promise<number[]> =>
     Promise.all(nodes.map((node) => metric(name, node)));
-  expect(await of('rivetq_cluster_nodes')).toEqual([3, 3, 3]);
-  expect((await of('rivetq_cluster_is_leader')).sort()).toEqual([0, 0, 1]);
+  expect(await metricPerNode('rivetq_cluster_nodes')).toEqual([3, 3, 3]);
+  expect((await metricPerNode('rivetq_cluster_is_leader')).sort()).toEqual([0, 0, 1]);
   const before = await metric('rivetq_raft_committed_index');
   await enqueue('grows', { payload: 1 });
   expect(await metric('rivetq_raft_committed_index')).toBeGreaterThan(before);
@@ -185,7 +185,7 @@ it('no acknowledged job is lost or comes back when the leader or all nodes are k
   await leader.kill();
   await enqueue('kept', { payload: 1000 }, other);
   const half = await lease('kept', { max_jobs: 501 }, other);
-  await post('/v1/ack_batch', { leases: half.map(proof) }, other);
+  await post('/v1/ack_batch', { leases: half.map(leaseOf) }, other);
   await cluster.killAll();
   await cluster.startAll();
   await cluster.ready();

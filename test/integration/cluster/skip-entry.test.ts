@@ -11,68 +11,68 @@ import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { outcome, strictClient } from './load.js';
 
-const EXPECTED = /E_ENTRY|Bug: an entry cannot be applied/;
-const REFUSED =
+const EXPECTED_ERRORS = /E_ENTRY|Bug: an entry cannot be applied/;
+const ENTRY_ERROR =
   /E_ENTRY: entry (\d+:[0-9a-f]{8}) of the log cannot be applied \(append assertion\):/;
 let cluster: Cluster;
-let first: readonly Daemon[] = [];
-afterEach(() => cluster?.stop(EXPECTED));
+let originalDaemons: readonly Daemon[] = [];
+afterEach(() => cluster?.stop(EXPECTED_ERRORS));
 
 /** Replaces a stopped daemon with one that has these additional flags. */
 function setFlags(at: number, ...flags: string[]): Daemon {
-  const daemon = first[at]!.with(...flags);
+  const daemon = originalDaemons[at]!.with(...flags);
   cluster.daemons[at] = daemon;
   return daemon;
 }
 
 /** Number of times the daemon has crashed on the entry. */
-function ends({ errorLines }: Daemon): number {
-  return errorLines.filter((line) => REFUSED.test(line)).length;
+function crashCount({ errorLines }: Daemon): number {
+  return errorLines.filter((line) => ENTRY_ERROR.test(line)).length;
 }
 
 /** Restarts the daemons until each has crashed on the entry. Returns the -skip-entry value. */
-async function endAll(daemons: readonly Daemon[]): Promise<string> {
-  const marks = new Set<string>();
-  const before = daemons.map(ends);
+async function crashAll(daemons: readonly Daemon[]): Promise<string> {
+  const entryIds = new Set<string>();
+  const before = daemons.map(crashCount);
   await eventually('all members end at the entry', () => {
     for (const daemon of daemons) if (!daemon.running) daemon.launch();
-    return daemons.every((daemon, i) => ends(daemon) > before[i]!);
+    return daemons.every((daemon, i) => crashCount(daemon) > before[i]!);
   });
   for (const daemon of daemons) {
     await daemon.kill();
-    const line = daemon.errorLines.findLast((each) => REFUSED.test(each));
-    marks.add(REFUSED.exec(line!)![1]!);
+    const line = daemon.errorLines.findLast((each) => ENTRY_ERROR.test(each));
+    entryIds.add(ENTRY_ERROR.exec(line!)![1]!);
   }
-  expect(marks.size).toBe(1);
-  return [...marks][0]!;
+  expect(entryIds.size).toBe(1);
+  return [...entryIds][0]!;
 }
 
 it('a failing entry is skipped by members with -skip-entry, and crashes the others', async () => {
   cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
-  first = [...cluster.daemons];
+  originalDaemons = [...cluster.daemons];
   const client = strictClient(cluster.ports[0]!);
   expect(await client.set('before', '1')).toBe('OK');
   const lost = client.pipeline().append('assertion', 'x').set('neighbour', '1').exec();
-  const mark = await endAll(cluster.daemons);
+  const entryId = await crashAll(cluster.daemons);
   client.disconnect();
   expect(await outcome(lost)).not.toContain('OK');
 
   // The flag has no effect if the CRC does not match.
-  const wrong = `${mark.slice(0, -8)}${'0'.repeat(8)}`;
+  const wrong = `${entryId.slice(0, -8)}${'0'.repeat(8)}`;
   for (const at of [0, 1, 2]) setFlags(at, `-skip-entry=${wrong}`);
-  expect(await endAll(cluster.daemons)).toBe(mark);
+  expect(await crashAll(cluster.daemons)).toBe(entryId);
   for (const { logFile } of cluster.daemons) {
     expect(readFileSync(logFile, 'utf8')).toContain('no effect: the entry has another CRC');
   }
 
-  const two = [0, 1].map((at) => setFlags(at, `-skip-entry=${mark}`));
+  const two = [0, 1].map((at) => setFlags(at, `-skip-entry=${entryId}`));
   await Promise.all(two.map((daemon) => daemon.start()));
   await cluster.leader();
   const third = setFlags(2);
-  const before = ends(third);
+  const before = crashCount(third);
   third.launch();
-  await eventually('the third ends as before', () => !third.running && ends(third) > before);
-  await setFlags(2, `-skip-entry=${mark}`).start();
+  await eventually('the third ends as before', () => !third.running && crashCount(third) > before);
+  await setFlags(2, `-skip-entry=${entryId}`).start();
   expect(await ask(cluster.ports[2]!, 'GET before')).toBe('1');
   expect(await ask(cluster.ports[2]!, 'GET neighbour')).toBe('');
   expect(await ask(cluster.ports[2]!, 'SET after 1')).toBe('OK');
@@ -84,12 +84,12 @@ it('a skipped entry is compacted away by a snapshot, so no node needs the flag a
   const founders = cluster.daemons.slice(0, 2);
   await Promise.all(founders.map((daemon) => daemon.start()));
   await voters(founders[0]!, 2);
-  first = [...cluster.daemons];
+  originalDaemons = [...cluster.daemons];
   const client = strictClient(cluster.ports[0]!);
   await client.append('assertion', 'x').catch(() => {});
-  const mark = await endAll(founders);
+  const entryId = await crashAll(founders);
   client.disconnect();
-  const skipping = [0, 1].map((at) => setFlags(at, `-skip-entry=${mark}`));
+  const skipping = [0, 1].map((at) => setFlags(at, `-skip-entry=${entryId}`));
   await Promise.all(skipping.map((daemon) => daemon.start()));
   await eventually('a write', async () => (await ask(cluster.ports[0]!, 'SET a 1')) === 'OK');
   for (const { port } of skipping) {

@@ -78,31 +78,31 @@ it.skipIf(!hasPrograms('systemd-notify', 'python3'))(
     const listener = spawn('python3', ['-c', LISTENER, socket], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
-    let told = '';
+    let received = '';
     listener.stdout.on('data', (text: Buffer) => {
-      told += text.toString();
+      received += text.toString();
     });
     await once(listener.stdout, 'data');
     const node = await startAlone(join(directory, 'data'), [], { env: { NOTIFY_SOCKET: socket } });
     await once(listener, 'exit');
     await node.kill();
-    expect(told).toBe('open\nREADY=1\n');
+    expect(received).toBe('open\nREADY=1\n');
   },
 );
 
 it('the documented configuration is valid for three nodes and their client programs', () => {
   const home = join(directory, 'etc');
   mkdirSync(home);
-  const written = (name: string, text: string): string => {
+  const writeConfig = (name: string, text: string): string => {
     const file = join(home, name);
     writeFileSync(file, blockWith('docs/deploy/systemd.md', text));
     return `-config=${file}`;
   };
-  const loaded = loadConfig({ argv: [written('atlasd.yaml', 'node_id: node-1')], env: {} });
+  const loaded = loadConfig({ argv: [writeConfig('atlasd.yaml', 'node_id: node-1')], env: {} });
   if (loaded.do !== 'run') throw new Error(loaded.do);
   expect(loaded.config.notes).toEqual([]);
   expect(loaded.config.raftMembers).toHaveLength(3);
-  const proxy = loadProxyConfig({ argv: [written('proxy.yaml', 'store:')], env: {} });
+  const proxy = loadProxyConfig({ argv: [writeConfig('proxy.yaml', 'store:')], env: {} });
   if (proxy.do !== 'run') throw new Error(proxy.do);
   const { storeUrl } = proxy.config.values;
   expect(storeUrl).toMatchObject({ password: loaded.config.requirepass });

@@ -36,13 +36,13 @@ it('members stay consistent while users are restricted and deleted under load', 
   // The user is available on another node immediately.
   expect(await ask(three.port, 'AUTH ann pw')).toBe('OK');
   const outcomes = { done: 0, denied: 0 };
-  let ends = false;
+  let isStopped = false;
   stopLoad = () => {
-    ends = true;
+    isStopped = true;
   };
   const load = daemons.map(async (daemon) => {
     const client = connect(daemon, 'ann');
-    while (!ends) {
+    while (!isStopped) {
       await sleep(1);
       const writes = Array.from({ length: 50 }, (_, i) => client.incr(`${i % 2 ? 'a' : 'b'}${i}`));
       for (const write of await Promise.allSettled(writes)) {

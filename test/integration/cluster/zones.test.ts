@@ -31,7 +31,7 @@ function roleOf({ role = '', stays, spare }: Record<string, string>): string {
 }
 
 /** Waits until the members, in the order of their ids, have these committed roles. */
-async function roles(at: Daemon, expected: string): Promise<void> {
+async function waitForRoles(at: Daemon, expected: string): Promise<void> {
   const read = async (): Promise<string> => {
     const found = (await peers(at)).map(roleOf).join(' ');
     return (await raftInfo(at.port)).raft_pending_change === 'none' ? found : 'pending';
@@ -39,7 +39,7 @@ async function roles(at: Daemon, expected: string): Promise<void> {
   await expect.poll(read, { timeout: WAIT_MS, interval: 200 }).toBe(expected);
 }
 
-async function leads({ id, port }: Daemon): Promise<void> {
+async function waitForLeader({ id, port }: Daemon): Promise<void> {
   const isLeader = async () => (await raftInfo(port)).raft_state === 'Leader';
   await eventually(`${id} leads`, isLeader, WAIT_MS);
 }
@@ -65,8 +65,8 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
   afterAll(() => cluster.stop(/This node was removed/));
 
   it('forms with a voter in each zone, and the highest priority leads', async () => {
-    await roles(node(1), 'voter voter voter spare');
-    await leads(node(1));
+    await waitForRoles(node(1), 'voter voter voter spare');
+    await waitForLeader(node(1));
     expect(await ask(node(4).port, 'SET kept 1')).toBe('OK');
   });
 
@@ -74,7 +74,7 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
     const address = `127.0.0.1:${node(5).raftPort}`;
     const output = await cli(node(2).port, 'addpeer', '--replica', '--wait', 'node-5', address);
     expect(output).toContain('node-5 is a read replica');
-    await roles(node(1), 'voter voter voter spare replica');
+    await waitForRoles(node(1), 'voter voter voter spare replica');
     await eventually('a read', async () => (await ask(node(5).port, 'GET kept')) === '1');
   });
 
@@ -89,7 +89,7 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
   it('replaces a dead voter by the spare, and reports its lag in seconds', async () => {
     await node(3).kill();
     expect(await ask(node(1).port, 'SET missed 1')).toBe('OK');
-    await roles(node(1), 'voter voter spare voter replica');
+    await waitForRoles(node(1), 'voter voter spare voter replica');
     const metrics = await (await fetch(`http://127.0.0.1:${httpPort(node(1))}/metrics`)).text();
     expect(metrics).toMatch(/^helios_raft_peer_lag_seconds\{peer="node-3",peer_zone="c"\} [1-9]/m);
     const { body } = await http(node(1), 'GET', '/v1/cluster/members');
@@ -104,22 +104,22 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
     const joining = { node_id: 'node-5', raft_addr: `127.0.0.1:${node(5).raftPort}` };
     const request = () => http(node(1), 'POST', '/v1/cluster/join', joining);
     await eventually('a join', async () => (await request()).status === 200, WAIT_MS);
-    await roles(node(1), 'voter voter spare voter spare');
+    await waitForRoles(node(1), 'voter voter spare voter spare');
   });
 
   it('promotes spares when the factor rises, and demotes only on request', async () => {
     expect(await raft(node(2), 'REPLICATION 5')).toBe('OK');
-    await roles(node(1), 'voter voter voter voter voter');
+    await waitForRoles(node(1), 'voter voter voter voter voter');
     expect(await raft(node(2), 'DEMOTE node-3 SPARE')).toContain('needed for the replication');
     expect(await cli(node(2).port, 'replication', '3')).toContain('OK');
     expect(await raft(node(2), 'REPLICATION 3')).toBe('OK');
     expect(await raft(node(2), 'DEMOTE node-3 SPARE')).toBe('OK');
-    await roles(node(1), 'voter voter spare voter voter');
+    await waitForRoles(node(1), 'voter voter spare voter voter');
   });
 
   it('follows CONFIG SET of zone and priority', async () => {
     expect(await ask(node(2).port, 'CONFIG SET availability-zone a raft-priority 9')).toBe('OK');
-    await leads(node(2));
+    await waitForLeader(node(2));
     expect(await cli(node(2).port, 'doctor')).toContain('losing zone a would cost the quorum');
   });
 });
@@ -160,7 +160,7 @@ describe.skipIf(!hasRelease('0.3.0'))('a cluster with a 0.3.0 member', { timeout
       expect(await raft(upgraded, `ADDPEER node-3 ${address} REPLICA`)).toContain(REFUSAL);
       expect(await raft(upgraded, 'DEMOTE node-1 SPARE')).toContain(REFUSAL);
       expect(await raft(upgraded, 'REPLICATION 3')).toContain('feature level');
-      await roles(upgraded, 'voter voter');
+      await waitForRoles(upgraded, 'voter voter');
     }
     expect(await cli(old.port, 'addpeer', '--replica', 'node-3', address)).toContain(REFUSAL);
     await upgraded.prints('raft.priority and raft.replication need version 0.4.0');
@@ -169,9 +169,9 @@ describe.skipIf(!hasRelease('0.3.0'))('a cluster with a 0.3.0 member', { timeout
   it('applies zones, priorities and roles after the upgrade, but not raft.replication', async () => {
     await old.restartAs(versionOptions('current'));
     await eventually('the priority', async () => (await peers(old))[1]?.priority === '5', WAIT_MS);
-    await leads(upgraded);
+    await waitForLeader(upgraded);
     await eventually('a join', async () => /is a read replica/.test(await addPeer(old, replica)));
-    await roles(old, 'voter voter replica');
+    await waitForRoles(old, 'voter voter replica');
     expect((await peers(old))[1]?.zone).toBe('b');
     await upgraded.prints('Ignoring raft.replication');
     expect((await raftInfo(old.port)).raft_replication_factor).toBe('0');

@@ -35,7 +35,7 @@ const STARTS_AT_ONCE = 3;
 /** One of our errors, or a failed assertion in LevelDB, which ends the process. */
 const CLEAR_ERROR = /\[FATAL\] E_[A-Z_]+: |leveldb.*Assertion/;
 /** Files that are never read. */
-const UNDAMAGED = /\/(LOG|LOG\.old|LOCK)$|^helios\.reserve$/;
+const UNREAD_FILES = /\/(LOG|LOG\.old|LOCK)$|^helios\.reserve$/;
 const root = mkdtempSync(join(tmpdir(), 'helios-fuzz-disk-'));
 /**
  * Data directories of two members of one cluster, after SIGTERM and after SIGKILL, and of a node
@@ -46,7 +46,7 @@ const NODE_OF = { stopped: 'node-1', killed: 'node-2', other: 'node-1' };
 type Image = keyof typeof images;
 
 /** The state found at a start. */
-interface Found {
+interface StartupState {
   readonly digest: string;
   readonly position: string;
   readonly hardState: string;
@@ -91,7 +91,7 @@ function filesOf(directory: string): string[] {
     .sort();
 }
 
-async function open(directory: string, image: Image): Promise<Found> {
+async function open(directory: string, image: Image): Promise<StartupState> {
   let cut = false;
   const logger: Logger = {
     ...silentLogger,
@@ -138,7 +138,7 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
   const image = random.pick(Object.keys(images) as Image[]);
   cpSync(images[image], directory, { recursive: true });
   const files = filesOf(directory).filter(
-    (name) => !UNDAMAGED.test(name) && name.startsWith('raft/') === inRaftDir,
+    (name) => !UNREAD_FILES.test(name) && name.startsWith('raft/') === inRaftDir,
   );
   const file = random.pick(files);
   const path = join(directory, file);
@@ -151,19 +151,19 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
     return { image, file, what: 'deleted' };
   }
   if (choice === 1 && filesOf(join(twin, '..')).length > 0) {
-    const whole = random.below(3) === 0;
+    const swapsDirectory = random.below(3) === 0;
     const from = join(twin, '..');
-    if (whole) {
+    if (swapsDirectory) {
       rmSync(join(path, '..'), { recursive: true });
       cpSync(from, join(path, '..'), { recursive: true });
       return { image, file, what: `its directory exchanged with ${from}` };
     }
     // A base file does not name its node, so that of another node looks like any other snapshot.
-    const strangers = filesOf(from).filter((name) => !/base\.rdb$/.test(name));
-    const stranger = random.pick(strangers);
+    const foreignFiles = filesOf(from).filter((name) => !/base\.rdb$/.test(name));
+    const foreignFile = random.pick(foreignFiles);
     mkdirSync(join(path, '..'), { recursive: true });
-    cpSync(join(from, stranger), path);
-    return { image, file, what: `exchanged with ${join(from, stranger)}` };
+    cpSync(join(from, foreignFile), path);
+    return { image, file, what: `exchanged with ${join(from, foreignFile)}` };
   }
   const damaged = random.damage(bytes);
   writeFileSync(path, damaged.bytes);
@@ -171,7 +171,7 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
 }
 
 describe('files of a stopped node', () => {
-  let healthy: Map<Image, Found>;
+  let healthy: Map<Image, StartupState>;
   beforeAll(async () => {
     healthy = new Map();
     for (const image of Object.keys(images) as Image[]) {
@@ -182,7 +182,7 @@ describe('files of a stopped node', () => {
   });
 
   /** Compares `found` with the undamaged image. Returns the discrepancy, or null. */
-  function fault({ image }: Damage, found: Found): string | null {
+  function discrepancy({ image }: Damage, found: StartupState): string | null {
     const right = healthy.get(image)!;
     if (found.joining && image !== 'other') {
       return found.entries.length === 0 && found.uuid !== right.uuid ? null : 'joining with data';
@@ -202,24 +202,25 @@ describe('files of a stopped node', () => {
   it('are opened with the correct data or refused, after any damage', async () => {
     const random = new RandomSource('fuzz-disk');
     const directory = join(root, 'try');
-    const wrong: string[] = [];
+    const failures: string[] = [];
     await repeat(async () => {
       const damage = damageFile(random, directory, false);
       const label = `${damage.image} ${damage.file} ${damage.what}`;
       try {
-        const why = fault(damage, await open(directory, damage.image));
-        if (why !== null) wrong.push(`${label}: ${why}`);
+        const why = discrepancy(damage, await open(directory, damage.image));
+        if (why !== null) failures.push(`${label}: ${why}`);
       } catch (error) {
-        if (!(error instanceof OperationalError)) wrong.push(`${label}: ${(error as Error).stack}`);
+        if (!(error instanceof OperationalError))
+          failures.push(`${label}: ${(error as Error).stack}`);
       }
       rmSync(directory, { recursive: true, force: true });
     });
-    expect(wrong).toEqual([]);
+    expect(failures).toEqual([]);
   });
 
   it('either let the daemon start, or make it exit with a one-line reason', async () => {
     const random = new RandomSource('fuzz-disk daemons');
-    const wrong: string[] = [];
+    const failures: string[] = [];
     let starts = 0;
     const start = async (): Promise<void> => {
       const number = starts++;
@@ -231,19 +232,19 @@ describe('files of a stopped node', () => {
       const daemon = new Daemon(place, [...memberFlags(place), ...flags]);
       try {
         await daemon.start();
-        if ((await ask(port, 'PING')) !== 'PONG') wrong.push(`${file} ${what}: no PONG`);
+        if ((await ask(port, 'PING')) !== 'PONG') failures.push(`${file} ${what}: no PONG`);
       } catch {
-        if (!CLEAR_ERROR.test(daemon.output)) wrong.push(`${file} ${what}: ${daemon.output}`);
+        if (!CLEAR_ERROR.test(daemon.output)) failures.push(`${file} ${what}: ${daemon.output}`);
       }
       if (traceIn(daemon.output) !== null) {
-        wrong.push(`${image} ${file} ${what}: ${daemon.output}`);
+        failures.push(`${image} ${file} ${what}: ${daemon.output}`);
       }
       await daemon.kill();
     };
     await repeat(async () => {
       await Promise.all(Array.from({ length: STARTS_AT_ONCE }, start));
     });
-    expect(wrong).toEqual([]);
+    expect(failures).toEqual([]);
   });
 
   it('with an empty manifest are refused with status 1', async () => {

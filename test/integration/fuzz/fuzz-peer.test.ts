@@ -96,13 +96,13 @@ function identityOf(node: Daemon): Greeting {
 }
 
 /** The id of another member. A client that sends a hello with this id is treated as that member. */
-function memberName(): string {
+function otherMemberId(): string {
   return cluster.others(target)[0]!.id;
 }
 
-async function greeted(kind: LinkKind = 'raft'): Promise<RawClient> {
+async function connectAsMember(kind: LinkKind = 'raft'): Promise<RawClient> {
   const client = connect();
-  await client.deliver(encodeHello(identity(memberName()), kind, target.id));
+  await client.deliver(encodeHello(identity(otherMemberId()), kind, target.id));
   expect(await client.answer(/"nodeId"/)).toContain(target.id);
   return client;
 }
@@ -129,7 +129,7 @@ describe('a connection without a key', () => {
     });
     const plain = new RawClient(target.raftPort);
     open.push(plain);
-    await plain.deliver(encodeHello(identity(memberName()), 'raft', target.id));
+    await plain.deliver(encodeHello(identity(otherMemberId()), 'raft', target.id));
     expect(await plain.closes()).toBe(true);
     expect(plain.received).not.toContain(target.id);
   });
@@ -159,7 +159,7 @@ describe('a connection before its greeting', () => {
 
   it.each([
     ['a stranger', () => encodeHello(identity('node-9'), 'raft', target.id), /same secret/],
-    ['the wrong address', () => encodeHello(identity(memberName()), 'raft', 'x'), /not x/],
+    ['the wrong address', () => encodeHello(identity(otherMemberId()), 'raft', 'x'), /not x/],
     [
       'another version',
       () =>
@@ -167,7 +167,7 @@ describe('a connection before its greeting', () => {
           version: 99,
           kind: 'raft',
           to: target.id,
-          ...identity(memberName()),
+          ...identity(otherMemberId()),
         }),
       /version 99/,
     ],
@@ -182,7 +182,7 @@ describe('a connection before its greeting', () => {
   });
 
   it('cannot harm the node with a corrupt greeting', async () => {
-    const hello = encodeHello(identity(memberName()), 'raft', target.id);
+    const hello = encodeHello(identity(otherMemberId()), 'raft', target.id);
     await repeat(async () => {
       const client = connect();
       await client.deliver(random.damage(hello).bytes);
@@ -194,7 +194,7 @@ describe('a connection before its greeting', () => {
 describe('a connection of a member', () => {
   it('survives random frames', async () => {
     await repeat(async () => {
-      const client = await greeted(random.pick(['raft', 'bulk']));
+      const client = await connectAsMember(random.pick(['raft', 'bulk']));
       for (let i = 0; i < 20; i++) {
         await client.deliver(
           frame(random.pick([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 77]), random.bytes(random.below(60))),
@@ -206,29 +206,29 @@ describe('a connection of a member', () => {
   });
 
   it('allocates no memory for an announced length before the data arrives', async () => {
-    const clients = await Promise.all(Array.from({ length: 30 }, () => greeted()));
+    const clients = await Promise.all(Array.from({ length: 30 }, () => connectAsMember()));
     for (const client of clients) {
       await client.deliver(Buffer.concat([lengthOnly(2 ** 30), Buffer.alloc(100_000)]));
     }
     expect(await harm(target, residentMax)).toBeNull();
-    const more = await greeted();
+    const more = await connectAsMember();
     await more.deliver(lengthOnly(2 ** 30 + 1));
     expect(await more.closes()).toBe(true);
   });
 
   it('survives truncated frames', async () => {
-    const whole = Buffer.concat(encodeRaft(heartbeat(1)));
-    for (let at = 0; at < whole.length; at += 3) {
-      const client = await greeted();
-      await client.deliver(whole.subarray(0, at));
+    const encoded = Buffer.concat(encodeRaft(heartbeat(1)));
+    for (let at = 0; at < encoded.length; at += 3) {
+      const client = await connectAsMember();
+      await client.deliver(encoded.subarray(0, at));
       client.destroy();
     }
   });
 
   it('ignores messages of past terms', async () => {
     const before = await raftInfo(target.port);
-    const client = await greeted();
-    for (let i = 0; i < 300; i++) await client.deliver(Buffer.concat(encodeRaft(stale())));
+    const client = await connectAsMember();
+    for (let i = 0; i < 300; i++) await client.deliver(Buffer.concat(encodeRaft(staleMessage())));
     const after = await eventually('the messages are read', () => raftInfo(target.port));
     expect(after.raft_term).toBe(before.raft_term);
     expect(after.raft_leader).toBe(before.raft_leader);
@@ -238,11 +238,11 @@ describe('a connection of a member', () => {
     const { raft_term, raft_last_log_index } = await raftInfo(target.port);
     const term = Number(raft_term);
     const last = Number(raft_last_log_index);
-    const whole = Buffer.concat(encodeRaft(append(term, last)));
-    const from = whole.indexOf('#');
+    const encoded = Buffer.concat(encodeRaft(append(term, last)));
+    const from = encoded.indexOf('#');
     await repeat(async () => {
-      const client = await greeted();
-      const copy = Buffer.from(whole);
+      const client = await connectAsMember();
+      const copy = Buffer.from(encoded);
       const at = from + random.below(copy.length - from);
       copy[at] = copy[at]! ^ (1 << random.below(8));
       await client.deliver(copy);
@@ -279,8 +279,8 @@ describe('a connection of a member', () => {
       );
     }
     await repeat(async () => {
-      const sound = Buffer.from('*3\r\n$3\r\nSET\r\n$7\r\ndamaged\r\n$1\r\n1\r\n');
-      const payload = random.damage(sound).bytes;
+      const valid = Buffer.from('*3\r\n$3\r\nSET\r\n$7\r\ndamaged\r\n$1\r\n1\r\n');
+      const payload = random.damage(valid).bytes;
       const runs = [
         { firstSeq: 1 + random.below(9), count: 1 + random.below(3), watchIndex: 0, user: 0 },
       ];
@@ -312,14 +312,14 @@ describe('a connection of a member', () => {
       [frame(FrameKind.snapshotBegin, Buffer.from('{"meta":{}}'))],
     ];
     for (const stream of streams) {
-      const client = await greeted('bulk');
+      const client = await connectAsMember('bulk');
       for (const part of stream) await client.deliver(part);
       await client.receives(/"reason"/, 100);
       client.destroy();
     }
     await repeat(async () => {
       // The second stream replaces the first, and both end while large chunks are being written.
-      const clients = await Promise.all([greeted('bulk'), greeted('bulk')]);
+      const clients = await Promise.all([connectAsMember('bulk'), connectAsMember('bulk')]);
       for (const client of clients)
         await client.deliver(Buffer.concat([begin(2e6), chunk(0, 9e5)]));
       for (const client of clients) client.destroy();
@@ -330,7 +330,7 @@ describe('a connection of a member', () => {
 
 describe('a refusal', () => {
   const hello = (change: object): Buffer =>
-    encodeHello({ ...identity(memberName()), ...change }, 'raft', target.id);
+    encodeHello({ ...identity(otherMemberId()), ...change }, 'raft', target.id);
   const flipped = (frame: Buffer): Buffer => {
     const copy = Buffer.from(frame);
     copy[12] = copy[12]! ^ 1;
@@ -366,7 +366,7 @@ describe('a refusal', () => {
       // The real member may reconnect and replace our connection before its bytes are read, so this
       // repeats.
       const after = await eventually('five refusals are counted', async () => {
-        const client = link === null ? connect() : await greeted(link);
+        const client = link === null ? connect() : await connectAsMember(link);
         await client.deliver(bytes());
         // An invalid proposal does not close the connection, since a client caused it.
         if (cause !== 'proposal') expect(await client.closes()).toBe(true);
@@ -392,7 +392,7 @@ describe('a refusal', () => {
 });
 
 function envelope(term: number): { from: string; to: string; term: number } {
-  return { from: memberName(), to: target.id, term };
+  return { from: otherMemberId(), to: target.id, term };
 }
 
 function heartbeat(term: number): PeerMessage {
@@ -400,7 +400,7 @@ function heartbeat(term: number): PeerMessage {
 }
 
 /** A message of term 0, which is outdated for all members, with arbitrary numbers. */
-function stale(): PeerMessage {
+function staleMessage(): PeerMessage {
   const any = (): number => random.pick([0, 1, 2, 1000, Number.MAX_SAFE_INTEGER]);
   const base = envelope(0);
   return random.pick<PeerMessage>([

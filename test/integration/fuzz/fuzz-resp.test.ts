@@ -183,8 +183,8 @@ describe('the RESP port', () => {
   it('survives damaged commands in pipelines', async () => {
     await repeat(async () => {
       const client = connect();
-      const whole = Buffer.concat(Array.from({ length: 20 }, randomCommand));
-      await client.deliver(random.damage(whole).bytes);
+      const pipeline = Buffer.concat(Array.from({ length: 20 }, randomCommand));
+      await client.deliver(random.damage(pipeline).bytes);
       client.destroy();
     });
   });

@@ -24,7 +24,7 @@ let daemon: Daemon;
 let tlsPort = 0;
 let residentMax = 0;
 let random: RandomSource;
-let friend: Redis;
+let authenticated: Redis;
 /** A client on the TLS port that never starts a handshake. */
 let silent: RawClient;
 const open: RawClient[] = [];
@@ -44,23 +44,23 @@ beforeAll(async () => {
     `-tls-cert-file=${cert}`,
     `-tls-key-file=${key}`,
   ]);
-  friend = new Redis(daemon.port, '127.0.0.1', { password: 'pw' });
-  await friend.set('a', '1');
+  authenticated = new Redis(daemon.port, '127.0.0.1', { password: 'pw' });
+  await authenticated.set('a', '1');
   silent = new RawClient(tlsPort);
   residentMax = residentBytes(daemon.pid) + GROWTH_MAX;
 });
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
   expect(await harm(daemon, residentMax)).toBeNull();
-  expect(await friend.get('a')).toBe('1');
+  expect(await authenticated.get('a')).toBe('1');
 });
 afterAll(async () => {
-  friend?.disconnect();
+  authenticated?.disconnect();
   await daemon?.kill();
   rmSync(directory, { recursive: true, force: true });
 });
 
-function stranger(port = daemon.port): RawClient {
+function connectAnonymous(port = daemon.port): RawClient {
   const client = new RawClient(port);
   open.push(client);
   return client;
@@ -98,7 +98,7 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
   it('sends random bytes and damaged commands', async () => {
     const commands = ['AUTH x', 'HELLO 3 AUTH default x', 'GET a', 'RAFT.READY', 'RESET', 'PING'];
     await repeat(async () => {
-      const client = stranger();
+      const client = connectAnonymous();
       const lines = Array.from({ length: 20 }, () => resp(...random.pick(commands).split(' ')));
       await client.deliver(random.damage(Buffer.from(lines.join(''))).bytes);
       await client.deliver(random.bytes(1 + random.below(500)));
@@ -109,7 +109,7 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
 
   it('holds many connections with the largest command that is allowed', async () => {
     const head = `*10\r\n${`$16384\r\n${'x'.repeat(16_384)}\r\n`.repeat(9)}$16384\r\n`;
-    const clients = Array.from({ length: 200 }, () => stranger());
+    const clients = Array.from({ length: 200 }, () => connectAnonymous());
     for (const client of clients) await client.deliver(head);
     expect(await harm(daemon, residentMax)).toBeNull();
     const [first] = clients;
@@ -118,7 +118,7 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
   });
 
   it('sends commands and reads no replies', async () => {
-    const client = stranger();
+    const client = connectAnonymous();
     client.socket.pause();
     const batch = Buffer.from(resp('GET', 'a').repeat(10_000));
     for (let i = 0; i < 50; i++) await Promise.race([client.deliver(batch), sleep(50)]);
@@ -128,7 +128,7 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
   it('sends random bytes and damaged greetings to the TLS port', async () => {
     const hello = await clientHello();
     await repeat(async () => {
-      const client = stranger(tlsPort);
+      const client = connectAnonymous(tlsPort);
       const isHello = random.below(4) > 0;
       await client.deliver(isHello ? random.damage(hello).bytes : random.bytes(300));
       if (random.below(2) === 0) await client.deliver(random.bytes(random.below(20_000)));

@@ -21,9 +21,9 @@ beforeEach(() => {
     tick = run;
     return { cancel: () => {} };
   };
-  const made = makeServer([], { ...systemClock, monotonic: () => now, every });
-  const { server } = made;
-  group = made.group;
+  const fixture = makeServer([], { ...systemClock, monotonic: () => now, every });
+  const { server } = fixture;
+  group = fixture.group;
   events = new Events(server, new Audit(server, silentLogger, true));
   close = () => {
     events.close();

@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => gateway.close());
 
-const ODD: readonly unknown[] = [
+const EDGE_VALUES: readonly unknown[] = [
   null,
   true,
   '',
@@ -54,14 +54,14 @@ const ODD: readonly unknown[] = [
 ];
 
 /** Strings from earlier responses, such as job and lease IDs. */
-const seen = ['a', 'b', 'node-1', '127.0.0.1:7001', 'aGk=', '1-1'];
-const SEEN_MAX = 60;
+const knownStrings = ['a', 'b', 'node-1', '127.0.0.1:7001', 'aGk=', '1-1'];
+const KNOWN_STRINGS_MAX = 60;
 
 function remember(value: unknown): void {
   if (typeof value === 'object' && value !== null) Object.values(value).forEach(remember);
   if (typeof value !== 'string' || value.length > 60) return;
-  if (seen.length < SEEN_MAX) seen.push(value);
-  else seen[random.below(SEEN_MAX)] = value;
+  if (knownStrings.length < KNOWN_STRINGS_MAX) knownStrings.push(value);
+  else knownStrings[random.below(KNOWN_STRINGS_MAX)] = value;
 }
 
 const chance = (percent: number): boolean => random.below(100) < percent;
@@ -74,13 +74,13 @@ interface Schema {
 }
 
 function valueFor(schema: Schema, oddPercent: number): unknown {
-  if (chance(oddPercent)) return random.pick(ODD);
+  if (chance(oddPercent)) return random.pick(EDGE_VALUES);
   if (schema.enum !== undefined) return random.pick(schema.enum);
   if (schema.type === 'integer' || schema.type === 'number') return random.below(100);
   if (schema.type === 'boolean') return chance(50);
   if (schema.type === 'array') return [valueFor(schema.items ?? {}, oddPercent)];
   if (schema.type === 'object') return objectFor(schema, oddPercent);
-  return random.pick(seen);
+  return random.pick(knownStrings);
 }
 
 function objectFor({ properties = {} }: Schema, oddPercent: number): Record<string, unknown> {
@@ -106,20 +106,20 @@ function requestTo(route: Route): { url: string; body: string | null } {
 const AUTHORIZATION = ['Bearer', 'Bearer a.b.c', 'Basic', 'Basic Og==', 'Basic ////', 'x y z'];
 
 it('never responds to a random request with a 5xx status', async () => {
-  const reached = new Set<number>();
+  const statuses = new Set<number>();
   for (let i = 0; i < 200 * SCALE; i++) {
     const route = random.pick(allRoutes);
     const { url, body } = requestTo(route);
     const headers = chance(5) ? { authorization: random.pick(AUTHORIZATION) } : {};
-    const leave = new AbortController();
+    const controller = new AbortController();
     const { method } = route;
-    const { signal } = leave;
+    const { signal } = controller;
     const answer = await fetch(gateway.url + url, { method, body, headers, signal });
     const { status } = answer;
     if (answer.headers.get('content-type') === 'application/json') remember(await answer.json());
-    leave.abort();
-    reached.add(status);
+    controller.abort();
+    statuses.add(status);
     expect(status, `${method} ${url} ${body}`.slice(0, 500)).toBeLessThan(500);
   }
-  expect([...reached]).toEqual(expect.arrayContaining([200, 400]));
+  expect([...statuses]).toEqual(expect.arrayContaining([200, 400]));
 });

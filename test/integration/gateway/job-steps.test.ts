@@ -9,7 +9,7 @@ import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
 import { makeServer } from '../store/server/test-server.js';
 
-class Interrupted extends InternalClient {
+class DisconnectingClient extends InternalClient {
   interruptions = 0;
 
   override call(
@@ -23,7 +23,7 @@ class Interrupted extends InternalClient {
 
 it('retries an operation after a disconnect and applies it exactly once', async () => {
   const { server } = makeServer([], systemClock, LuaInterpreter.of(readLuaBinary()));
-  const client = new Interrupted(server);
+  const client = new DisconnectingClient(server);
   const queue = new JobQueue(new RedisJobStore(client), 'q');
   await Promise.all(['a', 'b'].map((payload) => queue.enqueue({ payload })));
   const jobs = await queue.lease({ max: 10 });

@@ -78,11 +78,11 @@ it('fieldOf and elementsOf agree with JSON.parse', () => {
   const rng = new Rng(7);
   const pick = <T>(all: readonly T[]): T => all[rng.below(all.length)]!;
   const space = (): string => pick(['', '', ' ', '\n\t ']);
-  const make = (depth: number): string => {
+  const randomJson = (depth: number): string => {
     const kind = depth === 0 ? 0 : rng.below(3);
     if (kind === 0) return pick(['1', '-1.5e3', 'null', '""', '"a,]}"', '"\\""', '"\\\\"', '"[{"']);
     const items = Array.from({ length: rng.below(4) }, () => {
-      const value = space() + make(depth - 1) + space();
+      const value = space() + randomJson(depth - 1) + space();
       return kind === 1
         ? value
         : `${space()}${pick(['"a"', '"\\u0061"', '"b,"'])}${space()}:${value}`;
@@ -90,7 +90,7 @@ it('fieldOf and elementsOf agree with JSON.parse', () => {
     return kind === 1 ? `[${items.join()}${space()}]` : `{${items.join()}${space()}}`;
   };
   for (let i = 0; i < 2000; i++) {
-    const text = `{${space()}"x":${make(3)}${space()},"a":[${space()}${make(3)},${make(2)}${space()}]}`;
+    const text = `{${space()}"x":${randomJson(3)}${space()},"a":[${space()}${randomJson(3)},${randomJson(2)}${space()}]}`;
     const value = JSON.parse(text) as { x: unknown; a: unknown[] };
     expect(JSON.parse(fieldOf(text, 'x')!)).toEqual(value.x);
     expect(elementsOf(fieldOf(text, 'a')!).map((each) => JSON.parse(each))).toEqual(value.a);
@@ -101,13 +101,13 @@ it('fieldOf and elementsOf agree with JSON.parse', () => {
 
 describe('a body', () => {
   const TEXT = '{"value":"Zoë €"}';
-  const swapped = (text: string): Buffer => Buffer.from(text, 'utf16le').swap16();
+  const utf16be = (text: string): Buffer => Buffer.from(text, 'utf16le').swap16();
   it.each([
     ['UTF-8 with a byte order mark', Buffer.from(`\ufeff${TEXT}`), 'application/json'],
     ['UTF-16 with a byte order mark', Buffer.from(`\ufeff${TEXT}`, 'utf16le'), 'application/json'],
     [
       'big-endian UTF-16 with a byte order mark',
-      swapped(`\ufeff${TEXT}`),
+      utf16be(`\ufeff${TEXT}`),
       'text/plain; charset=utf-16',
     ],
     ['UTF-16 declared in Content-Type', Buffer.from(TEXT, 'utf16le'), 'a/b;charset=UTF-16LE'],

@@ -17,7 +17,7 @@ afterEach(async () => {
 });
 
 /** A client's socket, which does not read yet, and the server's connection to it. */
-async function connected(): Promise<{ client: Socket; connection: Connection }> {
+async function connectPair(): Promise<{ client: Socket; connection: Connection }> {
   let accepted: (connection: Connection) => void = () => {};
   const waits = new Promise<Connection>((resolve) => {
     accepted = resolve;
@@ -44,7 +44,7 @@ function textOf(client: Socket): Promise<string> {
 
 describe('a connection', () => {
   it('sends all that is written to a client that does not read, in order', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     let sent = '';
     // The stream buffers data only once the kernel's buffer is full.
     for (let i = 0; connection.pendingBytes < 100_000; i++) {
@@ -58,7 +58,7 @@ describe('a connection', () => {
   });
 
   it('resumes as soon as the client has read everything', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     for (let round = 0; round < 3; round++) {
       let size = 0;
       for (; connection.pendingBytes === 0; size += 10_000) connection.write('x'.repeat(10_000));
@@ -73,7 +73,7 @@ describe('a connection', () => {
   });
 
   it('counts bytes that the kernel has not accepted, from the first write', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     const write = vi.spyOn(Socket.prototype, 'write');
     while (connection.pendingBytes === 0) connection.write('x'.repeat(10_000));
     // Nothing had to wait in the stream yet.
@@ -83,7 +83,7 @@ describe('a connection', () => {
   });
 
   it('closes when the client disconnects with output unread', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     const closed = new Promise((resolve) => connection.onClose(resolve));
     connection.onData(() => {});
     while (connection.pendingBytes === 0) connection.write('x'.repeat(10_000));
@@ -92,7 +92,7 @@ describe('a connection', () => {
   });
 
   it('keeps each chunk that it has received', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     const chunks: Buffer[] = [];
     const ended = new Promise<void>((resolve) => connection.onEnd!(resolve));
     connection.onData((chunk) => {
@@ -109,7 +109,7 @@ describe('a connection', () => {
   });
 
   it('offers large chunks to the zero-copy handler, and copies small chunks', async () => {
-    const { client, connection } = await connected();
+    const { client, connection } = await connectPair();
     let absorbed = 0;
     const lengths: number[] = [];
     const ended = new Promise<void>((resolve) => connection.onEnd!(resolve));
@@ -134,7 +134,7 @@ it('a connection with TLS delivers nothing while it is paused, and all of it lat
   const size = 2 ** 20;
   let paused = false;
   let received = 0;
-  let early = 0;
+  let chunksWhilePaused = 0;
   let allReceived = (): void => {};
   const complete = new Promise<void>((resolve) => {
     allReceived = resolve;
@@ -143,7 +143,7 @@ it('a connection with TLS delivers nothing while it is paused, and all of it lat
     closers.push(() => server.destroy());
     server.onData((chunk) => {
       received += chunk.length;
-      if (paused) early++;
+      if (paused) chunksWhilePaused++;
       paused = true;
       server.pause();
       setImmediate(() => {
@@ -157,7 +157,7 @@ it('a connection with TLS delivers nothing while it is paused, and all of it lat
   const client = net.connect(listener, () => client.write(Buffer.alloc(size)));
   closers.push(() => client.destroy());
   await complete;
-  expect(early).toBe(0);
+  expect(chunksWhilePaused).toBe(0);
 });
 
 describe("a socket without Node's internal APIs", () => {

@@ -21,7 +21,7 @@ import { lockHolder } from '../../../src/platform/lock-file.js';
 import { append, diskConformance } from '../../harness/disk-conformance.js';
 
 const directories: string[] = [];
-function temporary(): string {
+function makeTempDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'helios-disk-'));
   directories.push(directory);
   return directory;
@@ -31,7 +31,7 @@ afterEach(() => {
 });
 
 describe('the real disk', () => {
-  diskConformance(async () => ({ disk: systemDisk, directory: temporary() }));
+  diskConformance(async () => ({ disk: systemDisk, directory: makeTempDirectory() }));
 
   it('reports a full device with advice', async () => {
     const file = await systemDisk.open('/dev/full', { create: false });
@@ -49,7 +49,7 @@ describe('the real disk', () => {
 
 describe('the lock file', () => {
   it('is replaced if its process has ended', async () => {
-    const path = `${temporary()}/lock`;
+    const path = `${makeTempDirectory()}/lock`;
     const child = spawn('true');
     await new Promise((resolve) => child.once('exit', resolve));
     writeFileSync(path, `${child.pid} 123 some-boot`);
@@ -57,7 +57,7 @@ describe('the lock file', () => {
   });
 
   it('is replaced if its pid belongs to another process now', async () => {
-    const path = `${temporary()}/lock`;
+    const path = `${makeTempDirectory()}/lock`;
     writeFileSync(path, `${process.ppid} 1 another-boot`);
     const lock = await systemDisk.lock(path);
     await lock.release();
@@ -65,8 +65,8 @@ describe('the lock file', () => {
   });
 
   it('is kept if its process is running, which the error names', async () => {
-    const path = `${temporary()}/lock`;
-    const child = spawn(process.execPath, ['-e', holder(), path], { stdio: 'pipe' });
+    const path = `${makeTempDirectory()}/lock`;
+    const child = spawn(process.execPath, ['-e', lockHolderScript(), path], { stdio: 'pipe' });
     try {
       await new Promise((resolve) => child.stdout.once('data', resolve));
       await expect(systemDisk.lock(path)).rejects.toMatchObject({
@@ -79,16 +79,16 @@ describe('the lock file', () => {
   });
 
   it('is waited for if its process is ending', async () => {
-    const path = `${temporary()}/lock`;
-    const child = spawn(process.execPath, ['-e', holder(), path], { stdio: 'pipe' });
+    const path = `${makeTempDirectory()}/lock`;
+    const child = spawn(process.execPath, ['-e', lockHolderScript(), path], { stdio: 'pipe' });
     await new Promise((resolve) => child.stdout.once('data', resolve));
     setTimeout(() => child.kill('SIGKILL'), 100);
     await (await systemDisk.lock(path)).release();
   });
 
   it('is taken if its process exits while its /proc entry is open', async () => {
-    const path = `${temporary()}/lock`;
-    const child = spawn(process.execPath, ['-e', holder(), path], { stdio: 'pipe' });
+    const path = `${makeTempDirectory()}/lock`;
+    const child = spawn(process.execPath, ['-e', lockHolderScript(), path], { stdio: 'pipe' });
     await once(child.stdout, 'data');
     const statPath = `/proc/${child.pid}/stat`;
     const stat = await fsp.open(statPath);
@@ -110,7 +110,7 @@ describe('the lock file', () => {
   });
 
   it.skipIf(!existsSync('/bin/ps'))('detects a reused pid without /proc', async () => {
-    const path = `${temporary()}/lock`;
+    const path = `${makeTempDirectory()}/lock`;
     const { readFile } = fsp;
     const spy = vi
       .spyOn(fsp, 'readFile')
@@ -131,14 +131,14 @@ describe('the lock file', () => {
 
   it('is replaced if it is damaged or empty', async () => {
     for (const text of ['', 'garbage', '-5 x y']) {
-      const path = `${temporary()}/lock`;
+      const path = `${makeTempDirectory()}/lock`;
       writeFileSync(path, text);
       await (await systemDisk.lock(path)).release();
     }
   });
 
   it('is taken by only one of many processes that find it stale', async () => {
-    const path = `${temporary()}/lock`;
+    const path = `${makeTempDirectory()}/lock`;
     writeFileSync(path, '999999999 1 x');
     const tries = await Promise.allSettled(Array.from({ length: 8 }, () => systemDisk.lock(path)));
     const won = tries.filter((result) => result.status === 'fulfilled');
@@ -148,7 +148,7 @@ describe('the lock file', () => {
 });
 
 /** A process that creates a lock file for itself and keeps running. */
-function holder(): string {
+function lockHolderScript(): string {
   return `
     const fs = require('node:fs');
     const stat = fs.readFileSync('/proc/self/stat', 'latin1');

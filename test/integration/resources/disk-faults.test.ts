@@ -27,7 +27,7 @@ function start(size: number): Promise<Cluster> {
   return Cluster.start(size, ['-disk-reserve=0'], { command: FAULT_DAEMON });
 }
 
-function ended(daemon: Daemon): Promise<true> {
+function waitForExit(daemon: Daemon): Promise<true> {
   return eventually(`${daemon.id} ends`, () => !daemon.running);
 }
 
@@ -41,7 +41,7 @@ it.each([
   expect(await client.set('a', '1')).toBe('OK');
   await playFault(daemon, command);
   expect(await outcome(client.set('b', '2'))).not.toBe('OK');
-  await ended(daemon);
+  await waitForExit(daemon);
   const text = `\\[FATAL\\] E_DISK: ${operation} of \\S+ failed: EIO\\. The device reports an error`;
   expect(daemon.errorLines).toEqual([expect.stringMatching(new RegExp(`Z ${text}`))]);
   await daemon.start();
@@ -55,8 +55,8 @@ it('a key that a single node has reported as expired does not reappear', async (
   const holder = connect(daemon);
   const other = connect(daemon);
   const isPast = async (at: number): Promise<boolean> => Number((await other.time())[0]) > at;
-  const inSeconds = async (): Promise<number> => Number((await other.time())[0]) + 2;
-  const end = await inSeconds();
+  const inTwoSeconds = async (): Promise<number> => Number((await other.time())[0]) + 2;
+  const end = await inTwoSeconds();
   for (const key of ['lock', 'plain']) await holder.set(key, 'mine', 'EXAT', end);
   await playFault(daemon, 'stall');
   const renewed = holder.persist('lock');
@@ -67,7 +67,7 @@ it('a key that a single node has reported as expired does not reappear', async (
   expect(await other.exists('plain')).toBe(0);
 
   // With no write in flight, expiry does not wait for the disk.
-  const next = await inSeconds();
+  const next = await inTwoSeconds();
   await holder.set('plain', 'mine', 'EXAT', next);
   await playFault(daemon, 'stall');
   await eventually('it is gone', async () => (await other.exists('plain')) === 0);
@@ -87,18 +87,18 @@ describe('three members', () => {
   afterAll(() => cluster?.stop(/E_DISK|Snapshot failed/));
 
   /** Waits for a leader and three voters, and records their current roles. */
-  async function whole(): Promise<void> {
+  async function refreshRoles(): Promise<void> {
     leader = await cluster.leader();
     await voters(leader, 3);
     [one, two] = cluster.others(leader) as [Daemon, Daemon];
   }
 
   it('lose no acknowledged write when the disk of the leader fails', async () => {
-    await whole();
+    await refreshRoles();
     const load = new Load(cluster.ports, 1);
     await eventually('100 writes', () => load.acknowledged > 100);
     await playFault(leader, 'fail-sync');
-    await ended(leader);
+    await waitForExit(leader);
     await cluster.leader();
     const before = load.acknowledged;
     await eventually('50 more writes', () => load.acknowledged > before + 50);
@@ -109,7 +109,7 @@ describe('three members', () => {
   });
 
   it("fail over while the leader's disk is stalled", async () => {
-    await whole();
+    await refreshRoles();
     const client = connect(one);
     await playFault(leader, 'stall');
     // The other members commit the write, whichever of them becomes leader.
@@ -127,7 +127,7 @@ describe('three members', () => {
   });
 
   it('keep their leader while the disk of a follower is stalled', async () => {
-    await whole();
+    await refreshRoles();
     const { raft_term: term } = await raftInfo(leader.port);
     await playFault(one, 'stall');
     const client = connect(leader);
@@ -140,7 +140,7 @@ describe('three members', () => {
   });
 
   it('survive a disk error during a snapshot, and the next snapshot succeeds', async () => {
-    await whole();
+    await refreshRoles();
     const client = connect(leader);
     await playFault(leader, 'fail-snapshot');
     await client.bgsave();
@@ -155,7 +155,7 @@ describe('three members', () => {
   });
 
   it("fail over while the leader's disk is full", async () => {
-    await whole();
+    await refreshRoles();
     const client = connect(one);
     await playFault(leader, 'full');
     await eventually('another leader accepts writes', async () => {
@@ -166,16 +166,16 @@ describe('three members', () => {
     expect(await outcome(connect(leader).set('x', '1'))).toMatch(/^MISCONF.*not executed/);
     await playFault(leader, 'room');
     expect(new Set(await cluster.digests()).size).toBe(1);
-    const back = connect(leader);
+    const oldLeaderClient = connect(leader);
     await eventually(
       'the old leader accepts writes',
-      async () => (await outcome(back.set('after', '3'))) === 'OK',
+      async () => (await outcome(oldLeaderClient.set('after', '3'))) === 'OK',
     );
-    expect(await back.get('during full')).toBe('2');
+    expect(await oldLeaderClient.get('during full')).toBe('2');
   });
 
   it('refuse writes that need space while the disks of a majority are full', async () => {
-    await whole();
+    await refreshRoles();
     const client = connect(leader);
     await Promise.all([playFault(one, 'full'), playFault(two, 'full')]);
     // The write that meets the full disks may or may not be executed; those after it are refused.

@@ -17,10 +17,10 @@ it('a pipelined load above maxmemory gets no error, and all members evict the sa
   cluster = await Cluster.start(3, [`-maxmemory=${4 * MIB}`, '-maxmemory-policy=allkeys-lru']);
   const connect = (port: number): Promise<RespClient> =>
     RespClient.connect('127.0.0.1', port, 30_000);
-  let most = 0;
-  const dataset = async (client: RespClient): Promise<number> => {
+  let peakBytes = 0;
+  const datasetBytes = async (client: RespClient): Promise<number> => {
     const bytes = Number(fieldsOf(String(await client.call(['INFO']))).used_memory_dataset);
-    most = Math.max(most, bytes);
+    peakBytes = Math.max(peakBytes, bytes);
     return bytes;
   };
   const load = async (port: number, name: string): Promise<void> => {
@@ -28,7 +28,7 @@ it('a pipelined load above maxmemory gets no error, and all members evict the sa
     const replies: Promise<unknown>[] = [];
     for (let i = 0; i < WRITES; i++) {
       replies.push(client.call(['SET', `${name}:${i}`, VALUE]));
-      if (i % 500 === 0) replies.push(dataset(client));
+      if (i % 500 === 0) replies.push(datasetBytes(client));
     }
     await Promise.all(replies);
     client.close();
@@ -37,11 +37,11 @@ it('a pipelined load above maxmemory gets no error, and all members evict the sa
   await Promise.all(
     Array.from({ length: CLIENTS }, (_, i) => load(ports[i % ports.length]!, `c${i}`)),
   );
-  expect(most).toBeGreaterThan(4 * MIB);
-  expect(most).toBeLessThan(10 * MIB);
+  expect(peakBytes).toBeGreaterThan(4 * MIB);
+  expect(peakBytes).toBeLessThan(10 * MIB);
   const [first, ...others] = await cluster.digests();
   expect(others).toEqual([first, first]);
   const client = await connect(ports[0]!);
-  await eventually('data below the limit', async () => (await dataset(client)) <= 4 * MIB);
+  await eventually('data below the limit', async () => (await datasetBytes(client)) <= 4 * MIB);
   client.close();
 });

@@ -10,7 +10,7 @@ import { eventually } from '../../harness/waiting.js';
 
 const MB = 2 ** 20;
 const ALL = [1, 2, 3];
-const GREEDY =
+const ALLOCATING_SCRIPT =
   "for i = 1, ARGV[1] do redis.call('SETRANGE', 'greedy' .. i, 2^20, 'x') end return 1";
 
 let cluster: Cluster;
@@ -30,7 +30,7 @@ async function allocate(daemon: Daemon, count: number): Promise<number> {
   return (await send(daemon, ...commands)).filter((reply) => reply.startsWith('OOM')).length;
 }
 
-async function shows({ port }: Daemon, field: string, value: number): Promise<void> {
+async function waitForMemoryField({ port }: Daemon, field: string, value: number): Promise<void> {
   const read = async () => fieldsOf(await ask(port, 'INFO memory'))[field];
   await eventually(`${field} is ${value}`, async () => (await read()) === String(value));
 }
@@ -45,7 +45,7 @@ async function expectEqualDigests(): Promise<void> {
   expect([...digests]).toEqual([expect.stringMatching(/^[0-9a-f]{40}$/)]);
 }
 
-async function lead(daemon: Daemon): Promise<void> {
+async function makeLeader(daemon: Daemon): Promise<void> {
   await eventually(`${daemon.id} leads`, async () => {
     await raft(daemon, `TRANSFER ${daemon.id}`);
     return (await cluster.leader()) === daemon;
@@ -61,9 +61,9 @@ test('the smallest voter sets the limit, and members agree, even after a replay'
   const [leader, follower, small] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();
   await voters(leader, 3);
-  await lead(leader);
+  await makeLeader(leader);
   await cluster.ready();
-  await shows(leader, 'effective_maxmemory', 8 * MB);
+  await waitForMemoryField(leader, 'effective_maxmemory', 8 * MB);
   expect(await allocate(follower, 7)).toBe(0);
   await leader.prints('Memory is nearly full');
   await follower.endWithSnapshot();
@@ -74,7 +74,7 @@ test('the smallest voter sets the limit, and members agree, even after a replay'
   await expectEqualDigests();
 
   expect(await ask(leader.port, 'DEL k0')).toBe('1');
-  const [reply] = await send(leader, ['EVAL', GREEDY, '0', '1000']);
+  const [reply] = await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '1000']);
   expect(reply).toMatch(/^OOM script exceeded its memory reserve/);
   await small.kill();
   await small.start();
@@ -101,9 +101,9 @@ test('a replica that the data outgrows stops following and is not promoted', asy
   const [leader, , replica] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();
   await voters(leader, 3);
-  await lead(leader);
+  await makeLeader(leader);
   expect(await raft(leader, 'DEMOTE node-3')).toBe('OK');
-  await shows(leader, 'memory_hard_limit', 100 * MB);
+  await waitForMemoryField(leader, 'memory_hard_limit', 100 * MB);
   expect(await allocate(leader, 3)).toBe(0);
   await replica.prints('replication has stopped');
   expect(await allocate(leader, 10)).toBe(0);
@@ -126,14 +126,14 @@ test.skipIf(!hasRelease('0.3.0'))('members of 0.3.0 agree at the limit', async (
   cluster.daemons[2] = upgraded;
   await upgraded.restartAs(versionOptions('current'));
   for (const leader of [old, upgraded]) {
-    await lead(leader);
+    await makeLeader(leader);
     await cluster.ready();
     await allocate(leader, 10);
     expect(await allocate(leader, 1)).toBe(1);
     await expectEqualDigests();
     await ask(leader.port, 'FLUSHALL');
     // 0.3.0 has no reserve, so no member may stop this script.
-    expect(await send(leader, ['EVAL', GREEDY, '0', '42'])).toEqual(['1']);
+    expect(await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '42'])).toEqual(['1']);
     await expectEqualDigests();
     await ask(leader.port, 'FLUSHALL');
   }

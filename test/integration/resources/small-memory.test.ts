@@ -14,26 +14,26 @@ const LIMIT_MB = 512;
 const TIMEOUT_MS = 300_000;
 /** The heap that bin/node-with-heap chooses in such a container. */
 const env = { NODE_OPTIONS: '--max-old-space-size=384' };
-const GREEDY = `
+const ALLOCATING_SCRIPT = `
   local text = string.rep('x', 20000)
   redis.call('DEL', 'nothing')
   while true do redis.call('RPUSH', 'list', text) end`;
 
-function sets(bytes: number): (i: number) => Command {
+function setCommandOfSize(bytes: number): (i: number) => Command {
   const value = 'x'.repeat(bytes);
   return (i) => ['SET', `key:${i}`, value];
 }
 
 const LOADS = [
-  { name: 'SETs of 1 KB', pipeline: 1000, command: sets(1000) },
-  { name: 'SETs of 20 KB', pipeline: 200, command: sets(20_000) },
-  { name: 'SETs of 10 MB', pipeline: 4, command: sets(10_000_000) },
+  { name: 'SETs of 1 KB', pipeline: 1000, command: setCommandOfSize(1000) },
+  { name: 'SETs of 20 KB', pipeline: 200, command: setCommandOfSize(20_000) },
+  { name: 'SETs of 10 MB', pipeline: 4, command: setCommandOfSize(10_000_000) },
   {
     name: 'a growing list',
     pipeline: 100,
     command: () => ['RPUSH', 'list', ...Array<string>(100).fill('x'.repeat(100))],
   },
-  { name: 'a greedy script', pipeline: 1, command: () => ['EVAL', GREEDY, '0'] },
+  { name: 'a greedy script', pipeline: 1, command: () => ['EVAL', ALLOCATING_SCRIPT, '0'] },
 ];
 
 function peakMegabytes({ pid }: Daemon): number {

@@ -29,9 +29,9 @@ const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'h
 const image = join(root, 'image');
 const VOTE = { term: 41, vote: 'node-3' };
 /** Number of evenly spaced offsets to corrupt in each file. */
-const PLACES = 12 * SCALE;
+const OFFSETS_PER_FILE = 12 * SCALE;
 
-interface Answer {
+interface OpenResult {
   readonly code?: string;
   readonly message?: string;
   readonly term?: number;
@@ -45,11 +45,11 @@ class Opener {
   #stderr = '';
 
   /** Returns the child's reply, or its output if it crashed. */
-  async open(directory: string): Promise<Answer | string> {
+  async open(directory: string): Promise<OpenResult | string> {
     if (this.#child === null) this.#start();
     this.#child!.stdin!.write(`${directory}\n`);
     const { value, done } = await this.#answers!.next();
-    if (done !== true) return JSON.parse(value) as Answer;
+    if (done !== true) return JSON.parse(value) as OpenResult;
     this.#child = null;
     return `died: ${this.#stderr}`;
   }
@@ -97,8 +97,8 @@ afterAll(async () => {
 });
 
 /** All kinds of damage that are tried on `bytes`. */
-function* damages(bytes: Buffer): Generator<[string, Buffer]> {
-  const step = Math.max(1, Math.floor(bytes.length / PLACES));
+function* corruptionsOf(bytes: Buffer): Generator<[string, Buffer]> {
+  const step = Math.max(1, Math.floor(bytes.length / OFFSETS_PER_FILE));
   for (let at = 0; at < bytes.length; at += step) {
     const flipped = Buffer.from(bytes);
     flipped[at]! ^= 1 << (at % 8);
@@ -114,13 +114,13 @@ function* damages(bytes: Buffer): Generator<[string, Buffer]> {
   yield ['garbage behind it', Buffer.concat([bytes, Buffer.alloc(100, 'gArBaGe')])];
 }
 
-async function tryAll(from: string, withSeal: boolean): Promise<string[]> {
-  const wrong: string[] = [];
+async function tryAllCorruptions(from: string, withSeal: boolean): Promise<string[]> {
+  const failures: string[] = [];
   const names = readdirSync(from).filter((name) => name !== 'stable.seal' && name !== 'raft.lock');
   expect(names.some((name) => name.endsWith('.ldb'))).toBe(true);
   for (const name of names) {
     const bytes = readFileSync(join(from, name));
-    const cases: [string, Buffer | null][] = [['removed', null], ...damages(bytes)];
+    const cases: [string, Buffer | null][] = [['removed', null], ...corruptionsOf(bytes)];
     for (const [what, damaged] of cases) {
       const directory = join(root, 'try');
       cpSync(from, directory, { recursive: true });
@@ -129,15 +129,15 @@ async function tryAll(from: string, withSeal: boolean): Promise<string[]> {
       if (damaged === null) rmSync(join(directory, name));
       else writeFileSync(join(directory, name), damaged);
       const found = await opener.open(directory);
-      const fault = judge(found, withSeal);
-      if (fault !== '') wrong.push(`${name} ${what}: ${fault}`);
+      const fault = problemWith(found, withSeal);
+      if (fault !== '') failures.push(`${name} ${what}: ${fault}`);
       rmSync(directory, { recursive: true });
     }
   }
-  return wrong;
+  return failures;
 }
 
-function judge(found: Answer | string, withSeal: boolean): string {
+function problemWith(found: OpenResult | string, withSeal: boolean): string {
   if (typeof found === 'string') return found;
   if (found.code !== undefined) {
     return withSeal || !/^E_(STABLE|FORMAT_VERSION)$/.test(found.code) ? `${found.message}` : '';
@@ -150,12 +150,12 @@ describe('every file of LevelDB', () => {
   it.each(['image', 'live'])(
     'in the "%s" copy is restored from the seal after any corruption',
     async (from) => {
-      expect(await tryAll(join(root, from), true)).toEqual([]);
+      expect(await tryAllCorruptions(join(root, from), true)).toEqual([]);
     },
     60_000,
   );
 
   it('either opens or fails clearly when corrupted without the seal', async () => {
-    expect(await tryAll(image, false)).toEqual([]);
+    expect(await tryAllCorruptions(image, false)).toEqual([]);
   });
 });

@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.stop());
 
-function statusWhen(state: RebalanceStatus['state'], problem = /^/): Promise<RebalanceStatus> {
+function waitForState(state: RebalanceStatus['state'], problem = /^/): Promise<RebalanceStatus> {
   return eventually(`the rebalancer is ${state}`, async () => {
     const status = (await http(a, 'GET', PATH)).body as RebalanceStatus;
     return status.state === state && problem.test(status.problem) ? status : null;
@@ -36,12 +36,12 @@ function shardAt({ shards }: RebalanceStatus, node: Daemon): RebalanceStatus['sh
   return shards.find((shard) => shard.nodes[0]!.address === addressOf(node))!;
 }
 
-function counts({ shards }: RebalanceStatus): number[] {
+function slotCounts({ shards }: RebalanceStatus): number[] {
   return shards.map(({ count }) => count).sort((one, other) => one - other);
 }
 
 it('reports an unsharded cluster as one shard', async () => {
-  expect(await statusWhen('idle')).toMatchObject({
+  expect(await waitForState('idle')).toMatchObject({
     auto: false,
     plan: [],
     shards: [{ count: 16_384 }],
@@ -64,7 +64,7 @@ it('moves nothing by default, for a preview, or for an invalid request', async (
   const badName = await at(a, 'shards', 'move-queue', 'a b', addressOf(b));
   expect(badName.error).toMatch(/^helios-cli: .*name of a queue.*$/);
   expect(await ask(a.port, 'GROUPS BALANCER start')).toContain('NOPERM');
-  expect(counts(await statusWhen('idle'))).toEqual([0, 16_384]);
+  expect(slotCounts(await waitForState('idle'))).toEqual([0, 16_384]);
 });
 
 it('waits for memory at the target, and leaves a pinned queue in place', async () => {
@@ -77,14 +77,14 @@ it('waits for memory at the target, and leaves a pinned queue in place', async (
   });
   const started = await Promise.all([a, b].map((node) => http(node, 'POST', PATH)));
   expect(started.map(({ status }) => status)).toEqual([202, 202]);
-  const blocked = await statusWhen('blocked', /not have enough memory: the keys need 2\.0 MB/);
+  const blocked = await waitForState('blocked', /not have enough memory: the keys need 2\.0 MB/);
   // Smaller batches have moved every slot above the one that does not fit.
   expect(blocked.remaining_slots).toBe(keySlot(keyIn(16_000, 16_383)) - 8191);
   expect((await at(a, 'shards', 'rebalance')).error).toContain('the cluster is rebalancing');
 
   await ask(a.port, 'CONFIG SET maxmemory 0');
   const done = await jsonAt<RebalanceStatus>(b, 'shards', 'status', '--wait');
-  expect(counts(done)).toEqual([8192, 8192]);
+  expect(slotCounts(done)).toEqual([8192, 8192]);
   const { body } = await http(b, 'GET', '/v1/cluster/sharding?queue=invoices');
   expect(body).toMatchObject({
     group: shardAt(done, a).id,
@@ -96,8 +96,8 @@ it('waits for memory at the target, and leaves a pinned queue in place', async (
 it('moves one queue to a given shard', async () => {
   const moved = await http(a, 'PUT', '/v1/queues/invoices/shard', { shard: addressOf(b) });
   expect(moved.status).toBe(202);
-  const status = await statusWhen('idle');
-  expect(counts(status)).toEqual([8191, 8193]);
+  const status = await waitForState('idle');
+  expect(slotCounts(status)).toEqual([8191, 8193]);
   const queues = [{ queue: 'invoices', shard: shardAt(status, b).id, pinned: true }];
   expect(status).toMatchObject({ local_queues: 0, queues });
   expect(await ask(b.port, 'KEYS *{invoices}*')).toContain('{invoices}');
@@ -107,13 +107,13 @@ it('stays paused when a shard is added, and reports a dead target', async () => 
   await http(b, 'POST', `${PATH}/pause`);
   await http(b, 'PUT', PATH, { auto: true });
   expect((await at(a, 'shards', 'add', addressOf(c))).out).toContain('in the background');
-  expect((await statusWhen('paused')).remaining_slots).toBe(5461);
+  expect((await waitForState('paused')).remaining_slots).toBe(5461);
   await eventually('b knows the new shard', async () => {
     return (await ask(b.port, 'GROUPS PLAN')).includes(`"${addressOf(c)}"`);
   });
   await c.kill();
   await jsonAt(b, 'shards', 'resume');
-  await statusWhen('blocked', /is unavailable/);
+  await waitForState('blocked', /is unavailable/);
   expect(await at(a, 'shards', 'status')).toMatchObject({
     code: 1,
     out: expect.stringContaining('5,461 slots left'),
@@ -138,16 +138,16 @@ it.skipIf(!HAS_BROWSER)('shows all shards and their migrations on the dashboard'
 it('does not restart a stopped rebalance by itself', async () => {
   expect((await at(b, 'shards', 'stop')).out).toContain('Rebalancing was stopped.');
   await c.start();
-  expect(counts(await statusWhen('idle'))).toEqual([0, 8191, 8193]);
+  expect(slotCounts(await waitForState('idle'))).toEqual([0, 8191, 8193]);
   await jsonAt(a, 'shards', 'rebalance', '--background');
-  expect(counts(await statusWhen('idle'))).toEqual([5461, 5461, 5462]);
+  expect(slotCounts(await waitForState('idle'))).toEqual([5461, 5461, 5462]);
 });
 
 it('drains the owner of slot 0 and a shard with a pinned queue, but not the last shard', async () => {
   await http(c, 'POST', PATH, { drain: addressOf(a) });
   await jsonAt(c, 'shards', 'drain', addressOf(b), '--background');
   expect((await http(c, 'POST', PATH, { drain: addressOf(c) })).status).toBe(409);
-  const status = await statusWhen('idle');
+  const status = await waitForState('idle');
   expect([a, b, c].map((node) => shardAt(status, node).state)).toEqual([
     'drained',
     'drained',
@@ -161,7 +161,7 @@ it('drains the owner of slot 0 and a shard with a pinned queue, but not the last
 it('refills a shard that is removed and added again, and audits both kinds of start', async () => {
   await jsonAt(c, 'shards', 'remove', addressOf(b));
   await jsonAt(c, 'shards', 'add', addressOf(b));
-  expect(counts(await jsonAt(c, 'shards', 'status', '--wait'))).toEqual([0, 8192, 8192]);
+  expect(slotCounts(await jsonAt(c, 'shards', 'status', '--wait'))).toEqual([0, 8192, 8192]);
   const audit = JSON.stringify((await http(c, 'GET', '/admin/audit')).body);
   expect(audit).toContain(`GROUPS REBALANCE DRAIN ${addressOf(a)}`);
   expect(audit).toContain('Rebalance started automatically');
@@ -181,8 +181,8 @@ it('undrains, unpins and stops over HTTP', async () => {
 it('does not refill a shard that was drained in the foreground during a pause', async () => {
   await jsonAt(a, 'shards', 'pause');
   await jsonAt(a, 'shards', 'drain', addressOf(b), '--preview');
-  expect(shardAt(await statusWhen('paused'), b).state).toBe('active');
+  expect(shardAt(await waitForState('paused'), b).state).toBe('active');
   await jsonAt(a, 'shards', 'drain', addressOf(b));
   await jsonAt(a, 'shards', 'rebalance', '--background');
-  expect(shardAt(await statusWhen('idle'), b)).toMatchObject({ count: 0, state: 'drained' });
+  expect(shardAt(await waitForState('idle'), b)).toMatchObject({ count: 0, state: 'drained' });
 });

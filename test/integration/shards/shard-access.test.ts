@@ -27,7 +27,7 @@ beforeEach(() => {
 });
 afterEach(() => nodes.stop());
 
-async function add(first: Daemon, second: Daemon): Promise<void> {
+async function addShard(first: Daemon, second: Daemon): Promise<void> {
   expect((await at(first, 'groups', 'add', addressOf(second))).error).toBe('');
 }
 
@@ -35,11 +35,11 @@ async function twoShards(
   ...options: Parameters<GroupNodes['start']>[1][]
 ): Promise<[Daemon, Daemon]> {
   const shards = await Promise.all([nodes.start('a', options[0]), nodes.start('b', options[1])]);
-  await add(...shards);
+  await addShard(...shards);
   return shards;
 }
 
-async function answers({ port }: Daemon, command: string, expected: RegExp): Promise<void> {
+async function waitForReply({ port }: Daemon, command: string, expected: RegExp): Promise<void> {
   await eventually(`${expected} for ${command}`, async () =>
     expected.test(await ask(port, command)),
   );
@@ -47,9 +47,9 @@ async function answers({ port }: Daemon, command: string, expected: RegExp): Pro
 
 async function expectPropagation(owner: Daemon, other: Daemon, user: string): Promise<void> {
   expect(await ask(owner.port, `ACL SETUSER ${user} on >secret`)).toBe('OK');
-  await answers(other, `AUTH ${user} secret`, /^OK/);
+  await waitForReply(other, `AUTH ${user} secret`, /^OK/);
   await ask(owner.port, `ACL DELUSER ${user}`);
-  await answers(other, `AUTH ${user} secret`, /^WRONGPASS/);
+  await waitForReply(other, `AUTH ${user} secret`, /^WRONGPASS/);
 }
 
 async function loadLargeLibraries(owner: Daemon): Promise<void> {
@@ -96,7 +96,7 @@ async function restore(backup: string): Promise<Daemon> {
   return nodes.start('restored');
 }
 
-async function doctorFinds(node: Daemon, text: string): Promise<void> {
+async function waitForFinding(node: Daemon, text: string): Promise<void> {
   await eventually(text, async () => (await at(node, '--json', 'doctor')).out.includes(text));
 }
 
@@ -104,7 +104,7 @@ it('users and functions reach other shards when the libraries exceed the request
   const [first, second] = await twoShards(SMALL_REQUESTS, SMALL_REQUESTS);
   await loadLargeLibraries(first);
   await expectPropagation(first, second, 'ann');
-  await answers(second, 'FCALL h 0', /^1$/);
+  await waitForReply(second, 'FCALL h 0', /^1$/);
   expect((await at(first, 'groups', 'move', '0', addressOf(second))).error).toBe('');
   await expectPropagation(second, first, 'bob');
 });
@@ -117,20 +117,21 @@ it('both shards and doctor report changes that cannot arrive, until the link is 
   await second.start();
   await first.prints('Cannot send users and settings to another shard');
   await second.prints('Users, settings or functions of this shard may be out of date');
-  await doctorFinds(first, 'users and settings cannot be sent');
-  await doctorFinds(first, 'users and functions do not arrive');
-  await doctorFinds(first, 'does not have the shard secret');
+  await waitForFinding(first, 'users and settings cannot be sent');
+  await waitForFinding(first, 'users and functions do not arrive');
+  await waitForFinding(first, 'does not have the shard secret');
   expect((await at(second, 'groups', 'rotate-secret')).code).toBe(0);
-  await answers(second, 'ACL USERS', /ann/);
-  for (const node of [first, second]) await answers(node, 'GROUPS STATUS', /^secret=sealed.*$/);
+  await waitForReply(second, 'ACL USERS', /ann/);
+  for (const node of [first, second])
+    await waitForReply(node, 'GROUPS STATUS', /^secret=sealed.*$/);
 });
 
 it('the old secret works until every shard has confirmed the new one', async () => {
   const [[first, second], third] = await Promise.all([twoShards(), nodes.start('c')]);
-  await add(first, third);
+  await addShard(first, third);
   expect(await ask(first.port, `GROUPS SECRET 5 ${KNOWN_SECRET}`)).toBe('OK');
   const all = [first, second, third];
-  for (const node of all) await answers(node, 'GROUPS STATUS', /^secret=sealed generation=5/);
+  for (const node of all) await waitForReply(node, 'GROUPS STATUS', /^secret=sealed generation=5/);
   await third.kill();
   await Promise.all([first, second].map(({ port }) => ask(port, 'GROUPS ROTATESECRET')));
   await expectPropagation(first, second, 'ann');
@@ -140,7 +141,7 @@ it('the old secret works until every shard has confirmed the new one', async () 
 
   await third.start();
   for (const node of all) {
-    await answers(node, 'GROUPS STATUS', /^secret=sealed generation=[67]/);
+    await waitForReply(node, 'GROUPS STATUS', /^secret=sealed generation=[67]/);
     expect(await isAccepted(connect(node), KNOWN_SECRET)).toBe(false);
   }
   await eventually('the old link to close', () => link.closed);
@@ -193,7 +194,7 @@ it('a shard that missed a forced claim follows the restored owner of slot 0', as
   const restored = await restore(backup!);
   expect(await ask(restored.port, 'GROUPS CLAIM FORCE')).toBe('0-16383');
   await second.start();
-  await answers(second, 'RAFT.READY', /^OK/);
+  await waitForReply(second, 'RAFT.READY', /^OK/);
   expect(await ask(restored.port, 'GROUPS ROTATESECRET')).toMatch(/^\d+$/);
   await expectPropagation(restored, second, 'bob');
 });
@@ -204,12 +205,12 @@ it('members that missed a rotation or lost their key get the secret from the oth
   await cluster.ready();
   const leader = await cluster.leader();
   const [follower, absent] = cluster.others(leader) as [Daemon, Daemon];
-  await add(first, follower);
+  await addShard(first, follower);
   await absent.kill();
   rmSync(join(absent.dataDir, 'raft/shard.key'), { force: true });
   expect((await at(first, 'groups', 'rotate-secret')).code).toBe(0);
   await absent.start();
-  await answers(absent, 'GROUPS STATUS', /^secret=sealed generation=2/);
+  await waitForReply(absent, 'GROUPS STATUS', /^secret=sealed generation=2/);
   await leader.kill();
   await expectPropagation(first, absent, 'ann');
 });
@@ -232,7 +233,7 @@ it.skipIf(!hasRelease(RELEASE))('an upgrade from 0.3.0 makes older backups harml
   expect(await usableSecrets(backup!, first)).toHaveLength(1);
 
   await second.restartAs(versionOptions('current'));
-  await answers(second, 'GROUPS STATUS', /^secret=plain/);
+  await waitForReply(second, 'GROUPS STATUS', /^secret=plain/);
   expect(await ask(second.port, 'GROUPS ROTATESECRET')).toContain('upgrade all members');
   expect(await ask(second.port, 'GROUPS REBALANCE START')).toContain('runs an older version');
   expect((await at(first, 'shards', 'auto', 'on')).error).toContain('needs version 0.4.0');
@@ -242,12 +243,12 @@ it.skipIf(!hasRelease(RELEASE))('an upgrade from 0.3.0 makes older backups harml
 
   await first.restartAs(versionOptions('current'));
   for (const node of [first, second]) {
-    await answers(node, 'GROUPS STATUS', /^secret=sealed/);
+    await waitForReply(node, 'GROUPS STATUS', /^secret=sealed/);
     expect(await usableSecrets(backup!, node)).toEqual([]);
   }
   await second.kill();
   const restored = await restore(backup!);
-  await answers(restored, 'GROUPS STATUS', /^secret=/);
+  await waitForReply(restored, 'GROUPS STATUS', /^secret=/);
   expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('100-199');
   // Slot 0 arrived after the backup.
   expect(await ask(restored.port, 'GROUPS CLAIM 0 FORCE')).toBe('0');

@@ -13,7 +13,7 @@ import { at } from '../cli/run-cli.js';
 const LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
 /** Linux routes all of 127.0.0.0/8 to this machine. */
 const HAS_ALIASES = process.platform === 'linux';
-const ADDED_BY = HAS_ALIASES ? '127.0.0.3' : '127.0.0.1';
+const THIRD_SHARD_HOST = HAS_ALIASES ? '127.0.0.3' : '127.0.0.1';
 
 const nodes = new GroupNodes();
 let a: Daemon;
@@ -29,15 +29,15 @@ async function start(id: string): Promise<Daemon> {
   return daemon;
 }
 
-const atEach = (line: string) => Promise.all([a, b, c].map(({ port }) => ask(port, line)));
+const askAll = (line: string) => Promise.all([a, b, c].map(({ port }) => ask(port, line)));
 
-async function answers({ port }: Daemon, line: string, expected: RegExp): Promise<void> {
+async function waitForReply({ port }: Daemon, line: string, expected: RegExp): Promise<void> {
   await eventually(`${expected} for ${line}`, async () => expected.test(await ask(port, line)));
 }
 
 async function migrate(from: Daemon, slots: string, to: string): Promise<void> {
   expect(await ask(from.port, `GROUPS MOVE ${slots} ${to}`)).toMatch(/^\d+$/);
-  await answers(from, 'GROUPS MOVES', /^$/);
+  await waitForReply(from, 'GROUPS MOVES', /^$/);
 }
 
 async function connect(
@@ -52,7 +52,7 @@ async function connect(
 beforeAll(async () => {
   [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
   await migrate(a, '5000-9999', await ask(a.port, `GROUPS ADD ${addressOf(b)}`));
-  await migrate(a, '10000-16383', await ask(a.port, `GROUPS ADD ${ADDED_BY}:${c.port}`));
+  await migrate(a, '10000-16383', await ask(a.port, `GROUPS ADD ${THIRD_SHARD_HOST}:${c.port}`));
 });
 
 afterAll(async () => {
@@ -72,14 +72,14 @@ it('every primary accepts the same change, and applies it before replying', asyn
     'AUTH ann pw',
     'ACL SETUSER ann <pw',
   ]) {
-    expect(await atEach(line)).toEqual(['OK', 'OK', 'OK']);
+    expect(await askAll(line)).toEqual(['OK', 'OK', 'OK']);
   }
 });
 
 it('a change at one primary reaches the others, except for the settings of one node', async () => {
   expect(await ask(b.port, 'CONFIG SET set-max-intset-entries 77 timeout 900')).toBe('OK');
-  await answers(c, 'CONFIG GET set-max-intset-entries', /,77$/);
-  expect(await atEach('CONFIG GET timeout')).toEqual(['timeout,0', 'timeout,900', 'timeout,0']);
+  await waitForReply(c, 'CONFIG GET set-max-intset-entries', /,77$/);
+  expect(await askAll('CONFIG GET timeout')).toEqual(['timeout,0', 'timeout,900', 'timeout,0']);
 });
 
 it('forwarding respects permissions, and is refused in MULTI', async () => {
@@ -99,8 +99,12 @@ it('every shard shows the zone of a member', async () => {
   expect(await ask(b.port, 'CLUSTER SLOTS')).not.toContain('zone');
   await ask(b.port, 'CONFIG SET availability-zone east');
   for (const node of [a, b]) {
-    await answers(node, 'CLUSTER SLOTS', new RegExp(`${b.port},\\w{40},availability-zone,east`));
-    await answers(node, 'CLUSTER SHARDS', /health,online,availability-zone,east/);
+    await waitForReply(
+      node,
+      'CLUSTER SLOTS',
+      new RegExp(`${b.port},\\w{40},availability-zone,east`),
+    );
+    await waitForReply(node, 'CLUSTER SHARDS', /health,online,availability-zone,east/);
   }
 });
 
@@ -128,18 +132,18 @@ it.skipIf(!HAS_ALIASES)(
     expect((await send('CLUSTER SLOTS')).match(/\d+(?:\.\d+){3}/g)).toEqual([
       '127.0.0.2',
       '127.0.0.2',
-      ADDED_BY,
+      THIRD_SHARD_HOST,
     ]);
     expect(await send(`GET ${keyIn(5000, 9999)}`)).toContain(` 127.0.0.2:${b.port}`);
-    expect(await send(`GET ${keyIn(10_000, 16_383)}`)).toContain(` ${ADDED_BY}:${c.port}`);
-    expect(await ask(a.port, 'GROUPS PLAN')).toContain(`"address":"${ADDED_BY}:${c.port}"`);
+    expect(await send(`GET ${keyIn(10_000, 16_383)}`)).toContain(` ${THIRD_SHARD_HOST}:${c.port}`);
+    expect(await ask(a.port, 'GROUPS PLAN')).toContain(`"address":"${THIRD_SHARD_HOST}:${c.port}"`);
   },
 );
 
 it('shards that all have new addresses report the failure until they are introduced', async () => {
   await Promise.all([a, b, c].map((daemon) => daemon.kill()));
   [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
-  await answers(b, 'CLUSTER INFO', /state:fail.*slots_ok:5000\r.*slots_fail:11384\r/s);
+  await waitForReply(b, 'CLUSTER INFO', /state:fail.*slots_ok:5000\r.*slots_fail:11384\r/s);
   await ask(b.port, 'CONFIG SET helios-write-timeout-ms 200 cluster-require-full-coverage no');
   expect(fieldsOf(await ask(b.port, 'CLUSTER INFO')).cluster_state).toBe('ok');
   expect(await ask(b.port, 'FUNCTION FLUSH')).toMatch(/^CLUSTERDOWN .* not executed$/);
@@ -148,8 +152,8 @@ it('shards that all have new addresses report the failure until they are introdu
   expect(await ask(a.port, 'CLUSTER MEET 127.0.0.1 port')).toMatch(/^ERR Invalid node address/);
   expect(await ask(a.port, `CLUSTER MEET 127.0.0.1 ${b.port}`)).toBe('OK');
   expect((await at(a, 'shards', 'add', addressOf(c))).out).toContain(`is now at ${addressOf(c)}`);
-  for (const node of [a, b, c]) await answers(node, 'CLUSTER INFO', /slots_ok:16384/);
-  await eventually('one topology', async () => new Set(await atEach('CLUSTER SLOTS')).size === 1);
+  for (const node of [a, b, c]) await waitForReply(node, 'CLUSTER INFO', /slots_ok:16384/);
+  await eventually('one topology', async () => new Set(await askAll('CLUSTER SLOTS')).size === 1);
 });
 
 it.skipIf(!hasRelease('0.3.0'))(
@@ -164,10 +168,10 @@ it.skipIf(!hasRelease('0.3.0'))(
     expect(await ask(first.port, 'CLUSTER INFO')).toContain('cluster_state:ok');
     await migrate(old, '0', addressOf(first));
     expect(await call(first, ['FUNCTION', 'LOAD', LIBRARY])).toBe('lib');
-    await answers(old, 'FCALL f 0', /^7$/);
+    await waitForReply(old, 'FCALL f 0', /^7$/);
     expect(await ask(old.port, 'FUNCTION FLUSH')).toBe(`MOVED 0 ${addressOf(first)}`);
     await old.restartAs(versionOptions('current'));
-    await answers(old, 'FUNCTION FLUSH', /^OK$/);
+    await waitForReply(old, 'FUNCTION FLUSH', /^OK$/);
     expect(await ask(first.port, 'FCALL f 0')).toMatch(/not found/);
   },
 );

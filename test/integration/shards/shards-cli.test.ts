@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, jsonAt } from '../cli/run-cli.js';
 
-interface Shown {
+interface ShardSummary {
   readonly id: string;
   readonly slots: string;
   readonly keys: number;
@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'shards');
+const listShards = (): Promise<readonly ShardSummary[]> => jsonAt(first, 'shards');
 
 it('adds a shard and rebalances', async () => {
   const { out: alone } = await at(first, 'shards');
@@ -47,10 +47,10 @@ it('adds a shard and rebalances', async () => {
   );
   const preview = await at(first, 'shards', 'rebalance', '--preview');
   expect(preview.out).toMatch(/^[\da-f]{8} -> [\da-f]{8}: 8,192 slots \(8192-16383\)$/);
-  expect((await shown()).map(({ slots }) => slots)).toEqual(['0-16383', '']);
+  expect((await listShards()).map(({ slots }) => slots)).toEqual(['0-16383', '']);
 
   expect((await at(first, 'shards', 'rebalance')).out).toBe('8,192 slots moved.');
-  const [one, other] = await shown();
+  const [one, other] = await listShards();
   expect([one!.slots, other!.slots]).toEqual(['0-8191', '8192-16383']);
   expect(one!.keys + other!.keys).toBe(KEYS);
   expect(other!.keys).toBeGreaterThan(KEYS / 4);
@@ -58,7 +58,7 @@ it('adds a shard and rebalances', async () => {
 });
 
 it('accepts and completes the legacy names', async () => {
-  const [, { id }] = (await shown()) as [Shown, Shown];
+  const [, { id }] = (await listShards()) as [ShardSummary, ShardSummary];
   const drain = await at(first, 'shards', 'drain', id, '--preview');
   expect(drain.out).toContain('8,192 slots');
   expect(await at(first, 'groups', 'empty', id, '--preview')).toEqual(drain);
@@ -83,7 +83,7 @@ it('serves the queues of both shards over HTTP on any node', async () => {
       return (body as { group: string }).group;
     }),
   );
-  expect(new Set(owners)).toEqual(new Set((await shown()).map(({ id }) => id)));
+  expect(new Set(owners)).toEqual(new Set((await listShards()).map(({ id }) => id)));
   expect(await jsonAt<object[]>(first, 'jobs')).toHaveLength(queues.length);
 });
 
@@ -111,7 +111,7 @@ it('shares users, functions and settings between shards, and forwards messages',
 });
 
 it('drains and removes a shard', async () => {
-  const before = await shown();
+  const before = await listShards();
   const [, other] = before;
   const tooEarly = await at(first, 'shards', 'remove', other!.id);
   expect(tooEarly.error).toMatch(/has 8,192 slots: run "shards drain [\da-f]{8}" first/);
@@ -135,7 +135,7 @@ it('lists shards and ends their migrations while one shard is down', async () =>
   const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: that node belongs to this shard/);
   expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
-  const [, { id }] = (await shown()) as [Shown, Shown];
+  const [, { id }] = (await listShards()) as [ShardSummary, ShardSummary];
   await second.kill();
   expect(await ask(first.port, `GROUPS MOVE 0-9 ${id}`)).toMatch(/^\d+$/);
   const list = await at(first, 'shards');

@@ -26,13 +26,17 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.stop());
 
-const owners = (key: string): Promise<string[]> => valuesAt([first, second, third], key);
+const valuePerShard = (key: string): Promise<string[]> => valuesAt([first, second, third], key);
 const move = (slots: number | string, to: Daemon): ReturnType<typeof at> =>
   at(first, 'groups', 'move', String(slots), addressOf(to));
 
 it('new shards receive the existing users', async () => {
   for (const { port } of [second, third]) {
-    await eventually('the user arrives', async () => (await ask(port, 'ACL USERS')).includes('early'), 10_000);
+    await eventually(
+      'the user arrives',
+      async () => (await ask(port, 'ACL USERS')).includes('early'),
+      10_000,
+    );
   }
 });
 
@@ -45,12 +49,12 @@ it('a wrong address adds nothing', async () => {
 it('rejects one of two concurrent migrations of the same slots to different shards', async () => {
   const key = keyIn(1, 99);
   await ask(first.port, `SET ${key} value`);
-  const ends = await Promise.all([move('1-99', second), move('1-99', third)]);
-  expect(ends.map(({ code }) => code).sort()).toEqual([0, 1]);
-  expect(ends.map(({ error }) => error).join('')).toMatch(/see GROUPS (?:MOVES|LIST)$/);
-  expect(await owners(key)).toEqual([
+  const results = await Promise.all([move('1-99', second), move('1-99', third)]);
+  expect(results.map(({ code }) => code).sort()).toEqual([0, 1]);
+  expect(results.map(({ error }) => error).join('')).toMatch(/see GROUPS (?:MOVES|LIST)$/);
+  expect(await valuePerShard(key)).toEqual([
     'MOVED',
-    ...ends.map(({ code }) => (code ? 'MOVED' : 'value')),
+    ...results.map(({ code }) => (code ? 'MOVED' : 'value')),
   ]);
 });
 
@@ -71,7 +75,7 @@ it('slots stay while the disk of the target is full, and move when it has room',
   expect(await ask(first.port, `SET ${key} meanwhile`)).toBe('OK');
   await playFault(second, 'room');
   expect((await moved).out).toBe('100 slots moved.');
-  expect(await owners(key)).toEqual(['MOVED', 'meanwhile', 'MOVED']);
+  expect(await valuePerShard(key)).toEqual(['MOVED', 'meanwhile', 'MOVED']);
 });
 
 it('a node with a stale slot map redirects clients to a node with a newer map', async () => {

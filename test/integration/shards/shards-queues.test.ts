@@ -25,7 +25,7 @@ afterAll(() => Promise.all(groups.map((group) => group.stop())));
 
 it('queues are spread across shards, and survive a failover in each', async () => {
   const nodes = groups.flatMap(({ daemons }) => daemons);
-  const holders = new Set<string>();
+  const owningShards = new Set<string>();
   for (const queue of QUEUES) {
     for (const node of nodes) {
       const added = await http(node, 'POST', `/v1/queues/${queue}/enqueue`, { payload: node.port });
@@ -33,24 +33,25 @@ it('queues are spread across shards, and survive a failover in each', async () =
     }
     const { body } = await http(nodes[0]!, 'GET', `/v1/cluster/sharding?queue=${queue}`);
     expect(body).toMatchObject({ node_count: 6, replication: 3 });
-    const told = body as { group: string; groups: { id: string; addresses: string[] }[] };
-    const { addresses } = told.groups.find(({ id }) => id === told.group)!;
-    const having: string[] = [];
+    const sharding = body as { group: string; groups: { id: string; addresses: string[] }[] };
+    const { addresses } = sharding.groups.find(({ id }) => id === sharding.group)!;
+    const nodesWithQueue: string[] = [];
     for (const { port } of nodes) {
-      if (String(await ask(port, `KEYS *{${queue}}*`)) !== '') having.push(`127.0.0.1:${port}`);
+      if (String(await ask(port, `KEYS *{${queue}}*`)) !== '')
+        nodesWithQueue.push(`127.0.0.1:${port}`);
     }
-    expect(having.sort()).toEqual(addresses.sort());
-    holders.add(told.group);
+    expect(nodesWithQueue.sort()).toEqual(addresses.sort());
+    owningShards.add(sharding.group);
   }
-  expect(holders.size).toBe(2);
+  expect(owningShards.size).toBe(2);
 
   await Promise.all(groups.map(async (group) => (await group.leader()).kill()));
   await Promise.all(groups.map((group) => group.leader()));
-  const left = nodes.find(({ running }) => running)!;
+  const survivor = nodes.find(({ running }) => running)!;
   for (const queue of QUEUES) {
     let jobs: readonly { payload: number }[] = [];
     await eventually(`the jobs of ${queue}`, async () => {
-      const leased = await http(left, 'POST', `/v1/queues/${queue}/lease`, { max_jobs: 10 });
+      const leased = await http(survivor, 'POST', `/v1/queues/${queue}/lease`, { max_jobs: 10 });
       if (leased.status === 200) ({ jobs } = leased.body as { jobs: typeof jobs });
       return leased.status === 200;
     });

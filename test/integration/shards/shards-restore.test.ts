@@ -8,7 +8,7 @@ import { addressOf, GroupNodes, keyIn, valuesAt } from '../../harness/shards.js'
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
-interface Shown {
+interface ShardSummary {
   readonly id: string;
   readonly slots: string;
 }
@@ -31,14 +31,14 @@ beforeEach(async () => {
   await at(first, 'groups', 'add', addressOf(second));
   await at(first, 'groups', 'even');
   const to = join(nodes.directory, 'backups');
-  type Made = { groups: readonly { id: string; backup: string }[] };
-  const { groups } = await jsonAt<Made>(first, 'backup', '--to', to);
+  type BackupReport = { groups: readonly { id: string; backup: string }[] };
+  const { groups } = await jsonAt<BackupReport>(first, 'backup', '--to', to);
   ids = groups.map(({ id }) => id);
   backups = groups.map(({ backup }) => backup);
 });
 afterEach(() => nodes.stop());
 
-async function restored(name: string, backup: string, ...options: string[]): Promise<Daemon> {
+async function startRestored(name: string, backup: string, ...options: string[]): Promise<Daemon> {
   const directory = join(nodes.directory, name);
   const { error } = await cli(['restore', '--from', backup, '--data-dir', directory, ...options]);
   expect(error).toBe('');
@@ -47,18 +47,18 @@ async function restored(name: string, backup: string, ...options: string[]): Pro
 
 /** Removes the lost shards, and waits until the remaining shards agree. */
 async function expectOwners(
-  left: readonly Daemon[],
+  remaining: readonly Daemon[],
   ended: readonly string[],
   slots: readonly string[],
 ): Promise<void> {
   for (const id of ended) {
     await eventually('the lost shard is removed', async () => {
-      return (await at(left[0]!, 'groups', 'remove', id)).code === 0;
+      return (await at(remaining[0]!, 'groups', 'remove', id)).code === 0;
     });
   }
-  for (const node of left) {
-    const shown = await jsonAt<readonly Shown[]>(node, 'groups');
-    expect(shown.map((group) => group.slots).sort()).toEqual(slots);
+  for (const node of remaining) {
+    const listed = await jsonAt<readonly ShardSummary[]>(node, 'groups');
+    expect(listed.map((group) => group.slots).sort()).toEqual(slots);
   }
 }
 
@@ -67,7 +67,7 @@ it('a restored shard gets the slots that its predecessor last owned', async () =
   await at(first, 'groups', 'move', '9000', addressOf(first));
   await ask(first.port, 'ACL SETUSER later on');
   await eventually('the user', async () => (await ask(second.port, 'ACL USERS')).includes('later'));
-  const next = await restored('next', backups[0]!);
+  const next = await startRestored('next', backups[0]!);
   expect(await valuesAt([next], LOW)).toEqual(['CLUSTERDOWN']);
   expect((await at(next, 'groups', 'claim')).error).toContain(
     `the shard at ${addressOf(first)} serves some of these slots: stop it first`,
@@ -89,14 +89,17 @@ it('a restored shard gets the slots that its predecessor last owned', async () =
   );
 
   expect(await ask(next.port, 'ACL DELUSER later')).toBe('1');
-  await eventually('the user is deleted', async () => (await ask(second.port, 'ACL USERS')) === 'default');
+  await eventually(
+    'the user is deleted',
+    async () => (await ask(second.port, 'ACL USERS')) === 'default',
+  );
 });
 
 it('restores all shards from their backups', async () => {
   await Promise.all([first.kill(), second.kill()]);
   const [one, other] = await Promise.all([
-    restored('one', backups[0]!),
-    restored('other', backups[1]!),
+    startRestored('one', backups[0]!),
+    startRestored('other', backups[1]!),
   ]);
   expect((await at(one, 'groups', 'claim')).error).toContain(
     `the shard at ${addressOf(second)} does not answer`,
@@ -113,12 +116,17 @@ it('restores two of three shards from their backups', async () => {
   const third = await nodes.start('third');
   await at(first, 'groups', 'add', addressOf(third));
   await at(first, 'groups', 'move', '100-199', addressOf(third));
-  type Made = { groups: readonly { id: string; backup: string }[] };
-  const { groups } = await jsonAt<Made>(first, 'backup', '--to', join(nodes.directory, 'three'));
+  type BackupReport = { groups: readonly { id: string; backup: string }[] };
+  const { groups } = await jsonAt<BackupReport>(
+    first,
+    'backup',
+    '--to',
+    join(nodes.directory, 'three'),
+  );
   await Promise.all([first.kill(), second.kill()]);
   const next: Daemon[] = [];
   for (const id of ids) {
-    const node = await restored(id, groups.find((group) => group.id === id)!.backup);
+    const node = await startRestored(id, groups.find((group) => group.id === id)!.backup);
     expect((await at(node, 'groups', 'claim', '--force')).error).toBe('');
     next.push(node);
   }
@@ -136,9 +144,9 @@ it('a backup fails if slots move meanwhile', async () => {
       await at(first, 'groups', 'move', String(slot), addressOf(second));
     }
   })();
-  let made = 0;
+  let attempts = 0;
   const failed = await eventually('a backup during a move', async () => {
-    const ended = await at(first, 'backup', '--to', join(nodes.directory, `moving-${made++}`));
+    const ended = await at(first, 'backup', '--to', join(nodes.directory, `moving-${attempts++}`));
     return ended.code === 0 ? null : ended;
   }).finally(() => {
     isMoving = false;
@@ -160,16 +168,16 @@ it('reassigns the slots of a shard without a backup, without their keys', async 
 it("one shard's backup can be opened without affecting the live shards", async () => {
   const list = await cli(['backup', 'list', '--from', join(nodes.directory, 'backups')]);
   for (const id of ids) expect(list.out).toContain(id.slice(0, 8));
-  const copy = await restored('copy', backups[0]!, '--alone');
+  const copy = await startRestored('copy', backups[0]!, '--alone');
   expect(await ask(copy.port, `MGET ${LOW} ${MIDDLE} ${HIGH}`)).toBe('low,middle,');
   expect(await ask(copy.port, 'GROUPS LIST')).toBe('');
   await expectOwners([first, second], [], ['0-8191', '8192-16383']);
 });
 
 async function backupOf(node: Daemon): Promise<string> {
-  type Made = { groups: readonly { backup: string }[] };
+  type BackupReport = { groups: readonly { backup: string }[] };
   const to = join(nodes.directory, `of-${node.port}`);
-  return (await jsonAt<Made>(node, 'backup', '--to', to)).groups[0]!.backup;
+  return (await jsonAt<BackupReport>(node, 'backup', '--to', to)).groups[0]!.backup;
 }
 
 it('the newer copy of a slot wins although the shard with the older copy claims first', async () => {
@@ -181,9 +189,9 @@ it('the newer copy of a slot wins although the shard with the older copy claims 
   const after = await backupOf(third);
   await Promise.all([first, second, third].map((node) => node.kill()));
   const [older, unaware, newer] = await Promise.all([
-    restored('older', before[0]!),
-    restored('unaware', before[1]!),
-    restored('newer', after),
+    startRestored('older', before[0]!),
+    startRestored('unaware', before[1]!),
+    startRestored('newer', after),
   ]);
   const claimWith = (other: Daemon) =>
     at(older, 'groups', 'claim', '--force', '--with', addressOf(other));

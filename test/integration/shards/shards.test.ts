@@ -18,7 +18,7 @@ const CLUSTER = ['-cluster-enabled=yes'];
 let source: Cluster;
 let target: Cluster;
 let client: InstanceType<typeof Redis.Cluster>;
-const at = (port: number): string => `127.0.0.1:${port}`;
+const addressOf = (port: number): string => `127.0.0.1:${port}`;
 
 beforeAll(async () => {
   [source, target] = await Promise.all([Cluster.start(3, CLUSTER), Cluster.start(1, CLUSTER)]);
@@ -35,7 +35,7 @@ afterAll(async () => {
 });
 
 /** Waits until neither shard has a migration in progress. */
-async function still(): Promise<void> {
+async function waitForMigrations(): Promise<void> {
   const ports = [...source.daemons, ...target.daemons].filter(({ running }) => running);
   await eventually('nothing moves', async () => {
     const moves = await Promise.all(ports.map(({ port }) => ask(port, 'GROUPS MOVES')));
@@ -47,7 +47,7 @@ it('slot migrations are invisible to Cluster clients, whichever node dies', asyn
   const [first] = source.ports as [number];
   const [other] = target.ports as [number];
   for (let i = 0; i < KEYS; i++) await client.set(`large:${i}`, VALUE);
-  expect(await ask(first, `GROUPS ADD ${at(other)}`)).toMatch(/^[0-9a-f-]{36}$/);
+  expect(await ask(first, `GROUPS ADD ${addressOf(other)}`)).toMatch(/^[0-9a-f-]{36}$/);
   await client.set('expires', 'soon', 'EX', 1000);
 
   let writes = 0;
@@ -59,23 +59,23 @@ it('slot migrations are invisible to Cluster clients, whichever node dies', asyn
       expect(Number(await client.get(key))).toBeGreaterThanOrEqual(count);
     }
   });
-  const moving = ['{a}', '{b}', '{c}', '{d}'].find((tag) => keySlot(tag) < 8192)!;
+  const migratingTag = ['{a}', '{b}', '{c}', '{d}'].find((tag) => keySlot(tag) < 8192)!;
   const waiter = client.duplicate();
-  const element = waiter.blpop(`${moving}list`, 0);
+  const element = waiter.blpop(`${migratingTag}list`, 0);
 
   const leader = await source.leader();
-  await ask(first, `GROUPS MOVE ${HALF} ${at(other)}`);
+  await ask(first, `GROUPS MOVE ${HALF} ${addressOf(other)}`);
   await leader.kill();
   await source.leader();
-  await still();
+  await waitForMigrations();
   await leader.start();
-  await client.rpush(`${moving}list`, 'element');
-  expect(await element).toEqual([`${moving}list`, 'element']);
+  await client.rpush(`${migratingTag}list`, 'element');
+  expect(await element).toEqual([`${migratingTag}list`, 'element']);
   waiter.disconnect();
 
-  expect(await ask(other, `GROUPS MOVE ${HALF} ${at(leader.port)}`)).toBe('1');
-  await still();
-  expect(await ask(other, `GROUPS MOVE 0 ${at(first)}`)).toMatch(/belongs to another group/);
+  expect(await ask(other, `GROUPS MOVE ${HALF} ${addressOf(leader.port)}`)).toBe('1');
+  await waitForMigrations();
+  expect(await ask(other, `GROUPS MOVE 0 ${addressOf(first)}`)).toMatch(/belongs to another group/);
   stopped = true;
   await Promise.all(work);
 
@@ -87,7 +87,7 @@ it('slot migrations are invisible to Cluster clients, whichever node dies', asyn
   expect(repeated).toBeGreaterThanOrEqual(0);
   expect(repeated).toBeLessThanOrEqual(WRITERS);
   expect(await ask(other, 'DBSIZE')).toBe('0');
-  expect(await ask(first, `GROUPS REMOVE ${at(other)}`)).toBe('OK');
+  expect(await ask(first, `GROUPS REMOVE ${addressOf(other)}`)).toBe('OK');
   expect(await ask(first, 'MSET a 1 b 2')).toBe('OK');
   expect(await ask(first, 'DBSIZE')).toBe(String(2 * KEYS + 3));
   expect(Number(await ask(first, 'TTL expires'))).toBeGreaterThan(800);

@@ -14,13 +14,13 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-async function found(): Promise<string[]> {
+async function findingTexts(): Promise<string[]> {
   const session = { store: async () => server.store } as unknown as CliSession;
   return (await mailFindings(session, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
 }
 
 /** `ms` is the time from now until the node counts as failed. */
-async function node(id: string, ms: number, facts = {}): Promise<void> {
+async function registerNode(id: string, ms: number, facts = {}): Promise<void> {
   const record = `${Date.now() + ms} active start-1 ${JSON.stringify(facts)}`;
   await server.store.command('hset', `${PREFIX}{cluster}:nodes`, id, record);
 }
@@ -30,16 +30,18 @@ it('counts mail leased by the last node, and does not promise a takeover', async
   for (let i = 0; i < 3; i++) await queue.enqueue({ payload: i });
   await queue.lease({ max: 1, leaseMs: 60_000 });
   // The lease holder is not a registered node, so it is assumed to deliver the other messages too.
-  expect(await found()).toEqual([]);
-  await node('a', -1000);
-  expect(await found()).toEqual([
+  expect(await findingTexts()).toEqual([]);
+  await registerNode('a', -1000);
+  expect(await findingTexts()).toEqual([
     expect.stringMatching(/^3 messages in the mail queue, and no SMTP node in service/),
     expect.stringMatching(/^SMTP node a has failed/),
   ]);
-  expect((await found())[1]).not.toContain('The other nodes deliver its mail');
-  await node('b', 60_000);
-  expect(await found()).toEqual([expect.stringContaining('The other nodes deliver its mail')]);
-  await node('b', 60_000, { problems: ['its certificate has expired'] });
-  expect((await found()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
+  expect((await findingTexts())[1]).not.toContain('The other nodes deliver its mail');
+  await registerNode('b', 60_000);
+  expect(await findingTexts()).toEqual([
+    expect.stringContaining('The other nodes deliver its mail'),
+  ]);
+  await registerNode('b', 60_000, { problems: ['its certificate has expired'] });
+  expect((await findingTexts()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
   queue.close();
 });

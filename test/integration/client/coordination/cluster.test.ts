@@ -18,7 +18,7 @@ const PREFIX = 'test:';
 const clock = { ...systemClock, every: () => ({ cancel: () => undefined }) };
 
 /** Events are recorded in the form `nodeJoined b`. */
-function briefly(event: ClusterEvent): string {
+function formatEvent(event: ClusterEvent): string {
   if ('node' in event) return `${event.event} ${event.node.id}`;
   if ('leader' in event) return `${event.event} ${event.leader?.id} ${event.leader?.term}`;
   if ('to' in event) return `${event.event} ${event.to}`;
@@ -49,15 +49,15 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
 
   const join = async (id: string, options = {}): Promise<[Cluster, string[]]> => {
     const events: string[] = [];
-    const onEvent = (event: ClusterEvent): void => void events.push(briefly(event));
+    const onEvent = (event: ClusterEvent): void => void events.push(formatEvent(event));
     const onError = (error: unknown): void => void errors.push(error);
-    const usual = { prefix: PREFIX, onEvent, onError, clock };
-    const member = new Cluster(store, id, { ...usual, ...options });
+    const defaults = { prefix: PREFIX, onEvent, onError, clock };
+    const member = new Cluster(store, id, { ...defaults, ...options });
     members.push(member);
     await member.join();
     return [member, events];
   };
-  const pass = (ms: number): Promise<void> => {
+  const advanceTime = (ms: number): Promise<void> => {
     now += ms;
     return store.setTime(now);
   };
@@ -72,7 +72,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(seen()).toEqual(['nodeJoined b']);
     expect(a.view.nodes[1]).toMatchObject({ state: 'active', facts: { region: 'eu' } });
     others.length = 0;
-    await pass(5_000);
+    await advanceTime(5_000);
     await b.announce('active');
     expect(others).toEqual(['nodeFailed a', 'leaderChanged b 2', 'stateChanged failed']);
     expect(b.term).toBe(2);
@@ -99,7 +99,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
 
   it('assigns a new term to a returning leader and to a restarted node', async () => {
     const [a] = await join('a');
-    await pass(5_000);
+    await advanceTime(5_000);
     await a.announce('active');
     expect(a.term).toBe(2);
     const [again, events] = await join('a');
@@ -127,10 +127,10 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
   it("expires a dead leader's lease on time if the store clock goes back", async () => {
     const [a] = await join('a');
     const [b] = await join('b');
-    await pass(-3_600_000);
+    await advanceTime(-3_600_000);
     await b.announce('active');
     expect(b.view.leader?.id).toBe('a');
-    await pass(5_000);
+    await advanceTime(5_000);
     await b.announce('active');
     expect(b.term).toBe(2);
     await a.announce('active');
@@ -194,13 +194,13 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
   });
 
   it('notifies a node of its requested state', async () => {
-    const told: string[] = [];
-    const [a] = await join('a', { onWanted: (state: string) => told.push(state) });
+    const requestedStates: string[] = [];
+    const [a] = await join('a', { onWanted: (state: string) => requestedStates.push(state) });
     await wantState(store, PREFIX, 'a', 'maintenance');
     await a.announce('active');
     await wantState(store, PREFIX, 'a', 'active');
     await a.announce('active');
-    expect(told).toEqual(['active', 'maintenance', 'active']);
+    expect(requestedStates).toEqual(['active', 'maintenance', 'active']);
   });
 
   it('lists failed and out-of-service nodes until they are removed', async () => {
@@ -219,13 +219,13 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
       ['b', 'maintenance', false],
     ]);
     expect(await forgetNode(store, PREFIX, 'a')).toBe('runs');
-    await pass(5_000);
+    await advanceTime(5_000);
     const [c] = await join('c');
     expect((await states()).slice(0, 2)).toEqual([
       ['a', 'failed', false],
       ['b', 'maintenance', false],
     ]);
-    await pass(3_700_000);
+    await advanceTime(3_700_000);
     await c.announce('active');
     expect(await states()).toEqual([
       ['b', 'maintenance', false],
@@ -272,7 +272,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     const lock = await locks.acquire('x', 60_000);
     await expect(locks.hold('x', () => 0, { waitMs: 30 })).rejects.toThrow('was not acquired');
     await store.redis.del('test:{cluster}:lock:x', 'test:{cluster}:tokens');
-    await pass(1_000);
+    await advanceTime(1_000);
     expect((await locks.acquire('x', 60_000))!.token).toBeGreaterThan(lock!.token);
   });
 
@@ -355,9 +355,11 @@ it('a member detects a frozen store and stops leading', async () => {
   const member = new Cluster(store, 'a', { ...timing, onError: (error) => errors.push(error) });
   await member.join();
   expect(member.isLeader).toBe(true);
-  const alone = once(member, 'stateChanged');
+  const stateChanged = once(member, 'stateChanged');
   store.script = () => new Promise(() => undefined);
-  expect(await alone).toEqual([{ event: 'stateChanged', from: 'healthy', to: 'split-brain' }]);
+  expect(await stateChanged).toEqual([
+    { event: 'stateChanged', from: 'healthy', to: 'split-brain' },
+  ]);
   expect(member.isLeader).toBe(false);
   await vi.waitFor(() =>
     expect(String(errors)).toContain('no answer from the store within 1000 ms'),

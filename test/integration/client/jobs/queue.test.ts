@@ -29,19 +29,19 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     queue = new JobQueue(store, 'emails', { random: () => 0.5 });
   });
 
-  const pass = (ms: number): Promise<void> => store.setTime((now += ms));
+  const advanceTime = (ms: number): Promise<void> => store.setTime((now += ms));
   const add = (payload: unknown, more: Partial<NewJob> = {}): Promise<string> =>
     queue.enqueue({ payload, ...more });
   const lease = (max = 10, more: LeaseOptions = {}): Promise<Job[]> =>
     queue.lease({ max, leaseMs: LEASE_MS, ...more });
   const payloads = async (max = 10): Promise<unknown[]> =>
     (await lease(max)).map((job) => job.payload);
-  const work = async (): Promise<unknown[]> => {
+  const leaseAndAck = async (): Promise<unknown[]> => {
     const jobs = await lease();
     await Promise.all(jobs.map((job) => queue.ack(job)));
     return jobs.map((job) => job.payload);
   };
-  const only = async (): Promise<Job> => {
+  const leaseOnlyJob = async (): Promise<Job> => {
     const jobs = await lease();
     expect(jobs).toHaveLength(1);
     return jobs[0]!;
@@ -50,10 +50,10 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     const { ready, delayed, leased, dead } = await queue.admin.stats();
     return `${ready} ready, ${delayed} delayed, ${leased} leased, ${dead} dead`;
   };
-  const leftovers = async (): Promise<string[]> => {
+  const leftoverKeys = async (): Promise<string[]> => {
     const keys = await store.redis.keys('helios:jobs:*');
-    const usual = /:(?:seq|counts|settings|wake|step:.*|queues)$/;
-    return keys.filter((key) => !usual.test(key)).sort();
+    const permanentKeys = /:(?:seq|counts|settings|wake|step:.*|queues)$/;
+    return keys.filter((key) => !permanentKeys.test(key)).sort();
   };
 
   it('leases jobs by priority and age, with all their attributes', async () => {
@@ -80,7 +80,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     });
     expect(await Promise.all(jobs.map((job) => queue.ack(job)))).toEqual(Array(4).fill(true));
     expect(await queue.ack(jobs[0]!)).toBe(false);
-    expect(await leftovers()).toEqual([]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('batches lease requests from one event loop turn, giving each worker distinct jobs', async () => {
@@ -101,7 +101,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await add('now', { priority: 1 });
     expect(await counts()).toBe('1 ready, 1 delayed, 0 leased, 0 dead');
     expect(await payloads()).toEqual(['now']);
-    await pass(500);
+    await advanceTime(500);
     expect(await counts()).toBe('1 ready, 0 delayed, 1 leased, 0 dead');
     expect(await payloads()).toEqual(['later']);
   });
@@ -123,10 +123,10 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
 
   it('redelivers a job after its lease expires, and rejects the previous holder', async () => {
     await add('job');
-    const old = await only();
-    await pass(LEASE_MS);
+    const old = await leaseOnlyJob();
+    await advanceTime(LEASE_MS);
     expect(await counts()).toBe('1 ready, 0 delayed, 0 leased, 0 dead');
-    const job = await only();
+    const job = await leaseOnlyJob();
     expect(job).toMatchObject({ tries: 1, reason: 'the lease expired' });
     expect(Number(job.token)).toBeGreaterThan(Number(old.token));
     expect(await queue.extend(old, 5_000)).toBe(false);
@@ -140,7 +140,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await add('ready again', { group: 'a' });
     await add('dead', { attempts: 1 });
     const jobs = await lease();
-    await pass(LEASE_MS);
+    await advanceTime(LEASE_MS);
     await add('other', { priority: 9 });
     expect(await payloads(1)).toEqual(['other']);
     expect(await counts()).toBe('1 ready, 0 delayed, 1 leased, 1 dead');
@@ -152,13 +152,13 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await add('job');
     await add('other');
     const [job] = await lease();
-    await pass(LEASE_MS - 1);
+    await advanceTime(LEASE_MS - 1);
     expect(await queue.extend(job!, 2_000)).toBe(true);
     expect(await queue.admin.get(job!.id)).toMatchObject({ place: 'leased', at: now + 2_000 });
-    await pass(1_999);
-    expect(await work()).toEqual(['other']);
+    await advanceTime(1_999);
+    expect(await leaseAndAck()).toEqual(['other']);
     expect(await Promise.all([queue.ack(job!), queue.ack(job!)])).toEqual([true, false]);
-    expect(await leftovers()).toEqual([]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('honors leases created by an older version', async () => {
@@ -173,7 +173,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
       await store.redis.hincrby(key('active'), 'g', 1);
     }
     expect(await queue.ack({ id: 'a', token: '7' })).toBe(true);
-    await pass(LEASE_MS);
+    await advanceTime(LEASE_MS);
     expect(await lease()).toMatchObject([{ id: 'b', tries: 1 }]);
     expect(await store.redis.hget(key('active'), 'g')).toBe('1');
   });
@@ -181,12 +181,12 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   it('doubles the delay with each failure, until the job is dead', async () => {
     await add('job', { attempts: 4 });
     for (const delay of [1_000, 2_000, 4_000]) {
-      expect(await queue.nack(await only(), { reason: `after\n${delay}` })).toBe('retry');
-      await pass(delay - 1);
+      expect(await queue.nack(await leaseOnlyJob(), { reason: `after\n${delay}` })).toBe('retry');
+      await advanceTime(delay - 1);
       expect(await lease()).toEqual([]);
-      await pass(1);
+      await advanceTime(1);
     }
-    const last = await only();
+    const last = await leaseOnlyJob();
     expect(last).toMatchObject({ tries: 3, reason: 'after 4000' });
     expect(await queue.nack(last, { reason: 'never' })).toBe('dead');
     expect(await queue.admin.list('dead')).toMatchObject([
@@ -238,7 +238,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     for (const job of await lease()) await queue.nack(job, { reason: 'no' });
     expect(await queue.admin.retry(['a', 'x'])).toEqual([true, false]);
     expect(await lease()).toMatchObject([{ payload: 'a', tries: 0, reason: 'no' }]);
-    await pass(1_000);
+    await advanceTime(1_000);
     expect(await queue.admin.purgeDead({ olderThanMs: 1_001 })).toBe(0);
     expect(await queue.admin.retryDead()).toBe(2);
     for (const job of await lease()) await queue.nack(job, { reason: 'no', dead: true });
@@ -251,7 +251,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await queue.admin.remove(['d', 'e', 'f'])).toEqual([true, true, false]);
     expect(await queue.admin.get('d')).toBeNull();
     expect(await lease()).toEqual([]);
-    expect(await leftovers()).toEqual([]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('holds jobs until they are released, however long that takes', async () => {
@@ -261,16 +261,16 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     const { admin } = queue;
     expect(await admin.hold(['a', 'b', 'd', 'x'])).toEqual([false, true, true, false]);
     await queue.ack(a!);
-    await pass(10 * 365 * 86_400_000);
-    expect(await work()).toEqual(['c']);
+    await advanceTime(10 * 365 * 86_400_000);
+    expect(await leaseAndAck()).toEqual(['c']);
     expect(await admin.retry(['b'])).toEqual([false]);
     expect(await admin.hurry(['b'])).toEqual([false]);
     expect(await admin.get('b')).toMatchObject({ place: 'held', at: null });
     expect((await admin.list('held')).map(({ id }) => id)).toEqual(['b', 'd']);
     expect(await admin.list('delayed')).toEqual([]);
     expect(await admin.release(['d', 'b', 'x'])).toEqual([true, true, false]);
-    expect(await work()).toEqual(['d', 'b']);
-    expect(await leftovers()).toEqual([]);
+    expect(await leaseAndAck()).toEqual(['d', 'b']);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('iterates over thousands of jobs without their payloads', async () => {
@@ -336,23 +336,23 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await queue.admin.limit({ group: 'g' }, { rate: { capacity: 3, perSecond: 2 } });
     for (let n = 0; n < 20; n++) await add(n, { group: 'g' });
     await add('other');
-    expect(await work()).toEqual([0, 1, 2, 'other']);
-    await pass(499);
-    expect(await work()).toEqual([]);
-    await pass(1);
-    expect(await work()).toEqual([3]);
-    await pass(60_000);
-    expect(await work()).toEqual([4, 5, 6]);
-    await pass(-3_600_000);
+    expect(await leaseAndAck()).toEqual([0, 1, 2, 'other']);
+    await advanceTime(499);
+    expect(await leaseAndAck()).toEqual([]);
+    await advanceTime(1);
+    expect(await leaseAndAck()).toEqual([3]);
+    await advanceTime(60_000);
+    expect(await leaseAndAck()).toEqual([4, 5, 6]);
+    await advanceTime(-3_600_000);
     await queue.admin.limit('queue', { rate: { capacity: 1, perSecond: 1 } });
     await queue.admin.limit({ group: 'g' }, { rate: { capacity: 2, perSecond: 2 } });
-    expect(await work()).toEqual([]);
-    await pass(1_000);
+    expect(await leaseAndAck()).toEqual([]);
+    await advanceTime(1_000);
     await queue.admin.limit({ group: 'g' }, null);
-    expect(await work()).toEqual([7]);
-    expect(await work()).toEqual([]);
-    await pass(1_000);
-    expect(await work()).toEqual([8]);
+    expect(await leaseAndAck()).toEqual([7]);
+    expect(await leaseAndAck()).toEqual([]);
+    await advanceTime(1_000);
+    expect(await leaseAndAck()).toEqual([8]);
   });
 
   it('applies queue-wide limits to leasing and adding jobs', async () => {
@@ -364,7 +364,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(refused.reason).toBeInstanceOf(EnqueueLimitedError);
     expect(refused.reason).toMatchObject({ code: 'E_JOB_LIMIT', retryAfterMs: 100 });
     expect(await queue.admin.stats()).toMatchObject({ refused: 2, totals: { refused: 2 } });
-    await pass(600_000);
+    await advanceTime(600_000);
     expect(await queue.admin.stats()).toMatchObject({ refused: 0, totals: { refused: 2 } });
     await add(7);
     const jobs = await lease();
@@ -382,20 +382,20 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     for (const payload of [small, large, small]) {
       expect(await store.redis.exists(key)).toBe(payload === large ? 1 : 0);
       expect(await queue.admin.get('a')).toMatchObject({ payload });
-      const { headers, enqueuedAt, ...job } = await only();
+      const { headers, enqueuedAt, ...job } = await leaseOnlyJob();
       expect(job.payload).toBe(payload);
       const data = { payload: payload === small ? large : small, headers, enqueuedAt };
       await queue.nack(job, { reason: 'again', delayMs: 0, data });
     }
-    expect(await work()).toEqual([large]);
-    expect(await leftovers()).toEqual([]);
+    expect(await leaseAndAck()).toEqual([large]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('appears paused to older versions, which cannot find the payloads', async () => {
     await add('a');
     expect(await store.redis.hexists('helios:jobs:{emails}:settings', 'paused')).toBe(1);
     expect((await queue.admin.stats()).paused).toBe(false);
-    expect(await work()).toEqual(['a']);
+    expect(await leaseAndAck()).toEqual(['a']);
   });
 
   it('leases nothing while it is paused', async () => {
@@ -414,7 +414,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     // A process that was disconnected retries the request.
     await queue.parts.put('x', 1, Buffer.from([1, 255]), 60_000);
     expect(await store.redis.pttl('helios:jobs:{emails}:job:x:1')).toBe(-1);
-    const job = await only();
+    const job = await leaseOnlyJob();
     expect(await queue.parts.get('x', 1)).toEqual(Buffer.from([1, 255]));
     await queue.parts.put('y', 0, Buffer.from('y'), 60_000);
     const changed = { ...job, payload: 'changed' };
@@ -425,12 +425,12 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await queue.ack(jobs[1]!);
     await queue.nack(jobs[0]!, { reason: '', dead: true });
     expect(await queue.admin.purgeDead()).toBe(1);
-    expect(await leftovers()).toEqual([]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('quarantines corrupt jobs and continues', async () => {
-    const told: string[] = [];
-    queue = new JobQueue(store, 'emails', { onDamage: (id) => told.push(id) });
+    const damageReports: string[] = [];
+    queue = new JobQueue(store, 'emails', { onDamage: (id) => damageReports.push(id) });
     for (const id of ['no-data', 'odd-data']) await add('x'.repeat(1_000), { id });
     for (const id of ['no-state', 'odd-state', 'good']) await add(id, { id });
     await store.redis.del('helios:jobs:{emails}:job:no-data');
@@ -444,7 +444,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await store.redis.zadd('helios:jobs:{emails}:turns', 0, 'nobody');
     const jobs = [...(await lease()), ...(await lease())];
     expect(jobs.map((job) => job.payload)).toEqual(['good']);
-    expect(told).toEqual(['no-data', 'odd-data', 'no-state', 'odd-state', '']);
+    expect(damageReports).toEqual(['no-data', 'odd-data', 'no-state', 'odd-state', '']);
     const dead = await queue.admin.list('dead');
     expect(dead.map(({ id, reason }) => `${id}: ${reason.slice(0, 7)}`).sort()).toEqual([
       ': damaged',
@@ -458,20 +458,20 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   });
 
   it('quarantines overwritten keys and recovers its jobs', async () => {
-    const told: string[] = [];
-    queue = new JobQueue(store, 'emails', { onDamage: (key) => told.push(key) });
+    const damageReports: string[] = [];
+    queue = new JobQueue(store, 'emails', { onDamage: (key) => damageReports.push(key) });
     const key = (name: string): string => `helios:jobs:{emails}:${name}`;
     for (const id of ['leased', 'a', 'b', 'dead']) await add(id, { id, attempts: 2 });
     await add('later', { id: 'later', delayMs: 1_000 });
     const [held] = await lease(1);
     await queue.nack((await lease(3))[2]!, { reason: 'no', dead: true });
-    await pass(LEASE_MS - 1);
+    await advanceTime(LEASE_MS - 1);
     await store.redis.set(key('leased'), 'mine');
     await store.redis.set(key('ready'), 'mine');
     await store.redis.set(key('settings'), 'mine');
     await store.redis.set(key('dead'), 'mine');
     expect((await payloads()).sort()).toEqual(['a', 'b', 'leased']);
-    expect(told).toEqual(['ready', 'leased', 'dead', 'settings'].map(key));
+    expect(damageReports).toEqual(['ready', 'leased', 'dead', 'settings'].map(key));
     expect(await queue.ack(held!)).toBe(false);
     expect(await counts()).toBe('0 ready, 1 delayed, 3 leased, 1 dead');
     expect(await store.redis.keys(key('ready:foreign:*'))).toHaveLength(1);
@@ -500,6 +500,6 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await expect(lease(0)).rejects.toThrow('max must be an integer from 1 to 1000, not 0');
     await expect(lease(1, { leaseMs: Number.NaN })).rejects.toMatchObject({ code: 'E_JOB' });
     expect(() => new JobQueue(store, 'a{b}')).toThrow(/name of a queue/);
-    expect(await leftovers()).toEqual([]);
+    expect(await leftoverKeys()).toEqual([]);
   });
 });

@@ -43,17 +43,17 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     expectTypeOf<(job: Job) => Promise<void>>().toExtend<Handler>();
   });
 
-  const next = async (): Promise<Job<Sum>> => (await other.lease({ waitMs: 4_000 }))[0]!;
-  const failure = (wait: Promise<unknown>): Promise<unknown> =>
+  const leaseNext = async (): Promise<Job<Sum>> => (await other.lease({ waitMs: 4_000 }))[0]!;
+  const errorCodeOf = (wait: Promise<unknown>): Promise<unknown> =>
     wait.then(
       () => 'none',
       (error: Error & { code?: unknown }) =>
         error.name === 'AbortError' ? error.name : error.code,
     );
-  const leftovers = async (): Promise<string[]> => {
-    const usual = /:(?:seq|counts|settings|wake|events|step:.*|queues|workers)$/;
+  const leftoverKeys = async (): Promise<string[]> => {
+    const permanentKeys = /:(?:seq|counts|settings|wake|events|step:.*|queues|workers)$/;
     const keys = await server.store.redis.keys('helios:jobs:*');
-    return keys.filter((key) => !usual.test(key));
+    return keys.filter((key) => !permanentKeys.test(key));
   };
 
   it("callers get the handler's result, whether they wait before or after completion", async () => {
@@ -73,29 +73,29 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
   it('callers are notified of progress, timeout, deletion and an unretained result', async () => {
     const payload = { numbers: [1] };
     const id = await queue.enqueue({ payload, keepResult: true });
-    const job = await next();
+    const job = await leaseNext();
     expect(await other.progress(job, 0.5)).toBe(true);
-    const heard: unknown[] = [];
+    const progressReports: unknown[] = [];
     const stop = new AbortController();
     const waits = [
-      queue.result(id, { onProgress: (each) => heard.push(each) }),
+      queue.result(id, { onProgress: (each) => progressReports.push(each) }),
       queue.result(id, { signal: stop.signal }),
       queue.result(id, { waitMs: 20 }),
-    ].map(failure);
+    ].map(errorCodeOf);
     expect(await waits[2]).toBe('E_JOB_LATE');
     stop.abort();
     expect(await waits[1]).toBe('AbortError');
-    await eventually('the first progress report arrives', () => heard.length === 1);
+    await eventually('the first progress report arrives', () => progressReports.length === 1);
     expect(await other.progress(job, { done: 1 })).toBe(true);
     await other.admin.remove([id]);
     expect(await waits[0]).toBe('E_JOB_GONE');
-    expect(heard).toEqual([0.5, { done: 1 }]);
+    expect(progressReports).toEqual([0.5, { done: 1 }]);
     expect(await other.progress(job, 1)).toBe(false);
     const plain = await queue.enqueue({ payload });
-    expect(await failure(queue.result(plain))).toBe('E_JOB_GONE');
-    await other.ack(await next(), 1);
-    expect(await failure(queue.result('nobody'))).toBe('E_JOB_GONE');
-    expect(await leftovers()).toEqual([]);
+    expect(await errorCodeOf(queue.result(plain))).toBe('E_JOB_GONE');
+    await other.ack(await leaseNext(), 1);
+    expect(await errorCodeOf(queue.result('nobody'))).toBe('E_JOB_GONE');
+    expect(await leftoverKeys()).toEqual([]);
   });
 
   it('callers get large results, and an error for a result that is not JSON', async () => {
@@ -133,12 +133,12 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     await queue.events.ready();
     const payload = { numbers: [1] };
     await queue.enqueue({ id: 'a', payload, keepResult: true });
-    const first = await next();
+    const first = await leaseNext();
     await other.progress(first, 1);
     await other.nack(first, { reason: 'not now', delayMs: 0 });
-    await other.ack(await next(), 7);
+    await other.ack(await leaseNext(), 7);
     await queue.enqueue({ id: 'b', payload, attempts: 1 });
-    await other.nack(await next(), { reason: 'never' });
+    await other.nack(await leaseNext(), { reason: 'never' });
     await queue.admin.remove(['b']);
     for await (const event of events) {
       if (all.push(event) === 9) break;
@@ -161,12 +161,12 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
   describe('parent jobs', () => {
     const payload = { numbers: [] };
     const children = ['a', 'b'].map((id) => ({ id, payload, attempts: 1 }));
-    const places = async (): Promise<string> => {
+    const jobStates = async (): Promise<string> => {
       const jobs = await Promise.all(['parent', 'a', 'b'].map((id) => queue.admin.get(id)));
       return jobs.map((job) => job?.place ?? 'gone').join(' ');
     };
     const finish = async (result: number): Promise<string> => {
-      const job = await next();
+      const job = await leaseNext();
       await other.ack(job, result);
       return job.id;
     };
@@ -174,51 +174,51 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     it('start when their children complete, and get the results', async () => {
       const deep = { id: 'c', payload, children, keepResult: true };
       await queue.enqueue({ id: 'parent', payload, children: [deep] });
-      expect(await places()).toBe('held ready ready');
+      expect(await jobStates()).toBe('held ready ready');
       expect(await queue.admin.release(['parent', 'c'])).toEqual([false, false]);
       expect([await finish(1), await finish(2)]).toEqual(['a', 'b']);
-      const job = await next();
+      const job = await leaseNext();
       expect([job.id, await other.childResults(job)]).toEqual(['c', [1, 2]]);
       await other.ack(job, 3);
       expect(await queue.result('c')).toBe(3);
-      const last = await next();
+      const last = await leaseNext();
       expect([last.id, await other.childResults(last)]).toEqual(['parent', [3]]);
       await other.ack(last);
-      expect(await leftovers()).toEqual(['helios:jobs:{q}:result:c']);
+      expect(await leftoverKeys()).toEqual(['helios:jobs:{q}:result:c']);
     });
 
     it('fail with the first dead child, and resume if it later completes', async () => {
       await queue.enqueue({ id: 'parent', payload, children, keepResult: true });
       const result = queue.result('parent').catch((error: Error) => error.message);
-      await other.nack(await next(), { reason: 'no' });
+      await other.nack(await leaseNext(), { reason: 'no' });
       expect(await result).toBe('job parent: job a has died, which it waits for');
-      expect(await places()).toBe('dead dead ready');
+      expect(await jobStates()).toBe('dead dead ready');
       expect(await queue.admin.retryDead()).toBe(2);
-      expect(await places()).toBe('held ready ready');
+      expect(await jobStates()).toBe('held ready ready');
       expect([await finish(1), await finish(2)].sort()).toEqual(['a', 'b']);
-      expect((await next()).id).toBe('parent');
+      expect((await leaseNext()).id).toBe('parent');
     });
 
     it('can be allowed to start despite a dead or deleted child', async () => {
       await queue.enqueue({ id: 'parent', payload, children, evenIfChildrenDie: true });
-      await other.nack(await next(), { reason: 'no' });
+      await other.nack(await leaseNext(), { reason: 'no' });
       await queue.cancel('b');
-      const job = await next();
+      const job = await leaseNext();
       expect([job.id, await other.childResults(job)]).toEqual(['parent', [undefined, undefined]]);
       await other.ack(job);
       // The job no longer has a parent.
       expect(await queue.admin.retryDead()).toBe(1);
       expect(await finish(1)).toBe('a');
-      expect(await leftovers()).toEqual([]);
+      expect(await leftoverKeys()).toEqual([]);
     });
 
     it('are added idempotently', async () => {
-      const family = { id: 'parent', payload, children };
-      await queue.enqueue(family);
+      const flow = { id: 'parent', payload, children };
+      await queue.enqueue(flow);
       await finish(1);
-      await queue.enqueue(family);
-      expect(await places()).toBe('held gone ready');
-      await expect(queue.enqueue({ ...family, delayMs: 5 })).rejects.toThrow('delayMs must be 0');
+      await queue.enqueue(flow);
+      expect(await jobStates()).toBe('held gone ready');
+      await expect(queue.enqueue({ ...flow, delayMs: 5 })).rejects.toThrow('delayMs must be 0');
       const many = Array.from({ length: 1_000 }, () => ({ payload }));
       await expect(queue.enqueue({ payload, children: many })).rejects.toThrow('limit is 1000');
     });
@@ -234,7 +234,7 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     expect(await queue.change('b', { payload: large, priority: 9, group: 'g' })).toBe(true);
     expect(await queue.change('a', { delayMs: 60_000 })).toBe(true);
     expect(await queue.cancel('c')).toBe(true);
-    const job = await next();
+    const job = await leaseNext();
     expect(job).toMatchObject({ id: 'b', payload: large, headers: { id: 'b' }, group: 'g' });
     expect(await queue.change('b', { priority: 1 })).toBe(false);
     expect(await queue.cancel('b')).toBe(false);
@@ -242,7 +242,9 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     expect(await queue.change('b', { payload, delayMs: 0, attempts: 7 })).toBe(true);
     expect(await queue.change('c', { priority: 1 })).toBe(false);
     expect(
-      (await Promise.all([next(), next()])).map(({ id, attempts }) => `${id} ${attempts}`),
+      (await Promise.all([leaseNext(), leaseNext()])).map(
+        ({ id, attempts }) => `${id} ${attempts}`,
+      ),
     ).toEqual(['b 7', 'd 20']);
     expect((await queue.admin.list('delayed')).map(({ id }) => id)).toEqual(['a']);
   });

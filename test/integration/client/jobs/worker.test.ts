@@ -33,7 +33,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
 
   const payloads = async (jobs: Promise<Job[]>): Promise<unknown[]> =>
     (await jobs).map((job) => job.payload);
-  const waiting = (count: number): Promise<unknown> =>
+  const waitForBlockedWorkers = (count: number): Promise<unknown> =>
     eventually('the workers are blocked', async () => {
       const clients = String(await server.store.redis.client('LIST'));
       return clients.split('cmd=bzpopmin').length > count;
@@ -41,12 +41,12 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
 
   it('wake up for new, delayed, returned and released jobs', async () => {
     const first = queue.lease(WAIT);
-    await waiting(1);
+    await waitForBlockedWorkers(1);
     await other.enqueue({ payload: 'new' });
     const [job] = await first;
     expect(job?.payload).toBe('new');
     const later = queue.lease(WAIT);
-    await waiting(1);
+    await waitForBlockedWorkers(1);
     await other.enqueue({ payload: 'delayed', delayMs: 50 });
     expect(await payloads(later)).toEqual(['delayed']);
     const returned = queue.lease(WAIT);
@@ -56,16 +56,16 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     for (const payload of [1, 2]) await other.enqueue({ payload, group: 'g' });
     const [held] = await other.lease({ max: 2 });
     const freed = queue.lease(WAIT);
-    await waiting(1);
+    await waitForBlockedWorkers(1);
     await other.ack(held!);
     expect(await payloads(freed)).toEqual([2]);
   });
 
   it('lease a job from their own process as it is added, without waking other workers', async () => {
     const elsewhere = other.lease(WAIT);
-    await waiting(1);
+    await waitForBlockedWorkers(1);
     const own = queue.lease(WAIT);
-    await waiting(2);
+    await waitForBlockedWorkers(2);
     const steps: string[] = [];
     server.store.onStep = ({ name }) => steps.push(name);
     const id = await queue.enqueue({ payload: 'own' });
@@ -80,7 +80,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
     const leases = [queue, queue, other, other].map((each) =>
       each.lease({ ...WAIT, leaseMs: 60_000 }),
     );
-    await waiting(2);
+    await waitForBlockedWorkers(2);
     await Promise.all([1, 2, 3].map((payload) => queue.enqueue({ payload })));
     const dying = new JobQueue(server.store, 'q');
     await dying.enqueue({ payload: 4 });
@@ -94,7 +94,7 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
   it('stop waiting when cancelled', async () => {
     const stop = new AbortController();
     const leased = queue.lease({ ...WAIT, signal: stop.signal });
-    await waiting(1);
+    await waitForBlockedWorkers(1);
     stop.abort();
     expect(await leased).toEqual([]);
     const last = new JobQueue(server.store, 'q');

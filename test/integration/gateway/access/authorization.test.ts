@@ -20,32 +20,32 @@ beforeEach(async () => {
 });
 afterEach(() => gateway.close());
 
-const set = (...rules: string[]): unknown => gateway.group.machine.users.set('ann', rules, 7);
+const setRules = (...rules: string[]): unknown => gateway.group.machine.users.set('ann', rules, 7);
 
 const CHANGES: readonly (readonly [string, number, () => unknown])[] = [
   ['is deleted', 401, () => gateway.group.machine.users.delete(['ann'], 7)],
-  ['is disabled', 401, () => set('off')],
-  ['gets a new password', 401, () => set(`#${'0'.repeat(64)}`)],
-  ['loses access to the command', 403, () => set('resetkeys', '-@all', ...RULES.readonly)],
-  ['loses access to the queue', 403, () => set('resetkeys', '~helios:jobs:{other}:*')],
+  ['is disabled', 401, () => setRules('off')],
+  ['gets a new password', 401, () => setRules(`#${'0'.repeat(64)}`)],
+  ['loses access to the command', 403, () => setRules('resetkeys', '-@all', ...RULES.readonly)],
+  ['loses access to the queue', 403, () => setRules('resetkeys', '~helios:jobs:{other}:*')],
   ['logs out', 401, () => gateway.call('POST', '/api/v1/auth/logout', undefined, token)],
 ];
 
 describe('a long-polling worker', () => {
-  const waits = async (): Promise<{ readonly answer: Promise<{ status: number }> }> => {
+  const startLongPoll = async (): Promise<{ readonly answer: Promise<{ status: number }> }> => {
     const answer = gateway.call('POST', `${QUEUE}/lease`, { wait_ms: 60_000 }, token);
     await eventually('the worker is waiting', () => gateway.server.waits.keys > 0);
     return { answer };
   };
 
   it.each(CHANGES)('is refused immediately when its user %s', async (_what, status, change) => {
-    const { answer } = await waits();
+    const { answer } = await startLongPoll();
     await change();
     expect((await answer).status).toBe(status);
   });
 
   it('releases a job that was leased just as its user was deleted', async () => {
-    const { answer } = await waits();
+    const { answer } = await startLongPoll();
     const { group } = gateway;
     const { keyspace, time, users } = group.machine;
     const { onBatch } = group;
@@ -100,7 +100,7 @@ describe('an event stream', () => {
     };
     await act(1);
     await eventually('ann receives the action', () => actions(ann) === 1);
-    set('-acl');
+    setRules('-acl');
     await act(2);
     expect([actions(ann), ann.ended]).toEqual([1, false]);
   });

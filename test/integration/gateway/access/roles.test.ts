@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => gateway.close());
 
-function isFor({ permission }: Route, role: UserRole): boolean {
+function allowsRole({ permission }: Route, role: UserRole): boolean {
   const user = gateway.server.access.users.find(role)!;
   const isForAll = permission === 'public' || permission === 'login';
   return isForAll || mayRun(gateway.server, user, permission);
@@ -24,10 +24,10 @@ function isFor({ permission }: Route, role: UserRole): boolean {
 
 /** Sends no input, so that routes with required fields have no effect. */
 async function statusOf({ method, path }: Route, headers: Headers): Promise<number> {
-  const leave = new AbortController();
+  const controller = new AbortController();
   const url = gateway.url + path.replace(/\{\w+\}/g, 'none');
-  const { status } = await fetch(url, { method, headers, signal: leave.signal });
-  leave.abort();
+  const { status } = await fetch(url, { method, headers, signal: controller.signal });
+  controller.abort();
   return status;
 }
 
@@ -37,7 +37,7 @@ describe('the routes', () => {
     const text = await readFile(file, 'utf8');
     const rows = allRoutes.map((route) => {
       const { method, path, summary, permission } = route;
-      const marks = ROLES.map((role) => (isFor(route, role) ? 'yes' : ''));
+      const marks = ROLES.map((role) => (allowsRole(route, role) ? 'yes' : ''));
       const all = permission === 'public' ? 'yes' : '';
       return `| \`${method} ${path}\` | ${summary} | ${[...marks, all].join(' | ')} |`;
     });
@@ -50,7 +50,7 @@ describe('the routes', () => {
   it.each(allRoutes)('$method $path allows exactly the documented roles', async (route) => {
     for (const role of ROLES) {
       const status = await statusOf(route, logins[role]);
-      expect([role, status === 403]).toEqual([role, !isFor(route, role)]);
+      expect([role, status === 403]).toEqual([role, !allowsRole(route, role)]);
     }
     const isPublic = route.permission === 'public';
     expect((await statusOf(route, {})) === 401).toBe(!isPublic);

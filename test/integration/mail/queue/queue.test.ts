@@ -60,11 +60,11 @@ it('logs a frozen store once per cause, in plain language', async () => {
   await once(frozen, 'listening');
   const { port } = frozen.address() as AddressInfo;
   const lines: LogLine[] = [];
-  let again = 0;
-  const log = { ...recordingLogger(lines), debug: () => void (again += 1) };
+  let retries = 0;
+  const log = { ...recordingLogger(lines), debug: () => void (retries += 1) };
   const address = parseStoreUrl(`redis://127.0.0.1:${port}`) as StoreAddress;
   const store = storeAt(address, { log, commandTimeoutMs: 30 });
-  await eventually('it has tried several times', () => again > 3);
+  await eventually('it has tried several times', () => retries > 3);
   store.close();
   frozen.close();
   expect(lines.map(({ reason }) => reason)).toEqual(['no answer in time']);
@@ -72,13 +72,13 @@ it('logs a frozen store once per cause, in plain language', async () => {
 
 it('many callers can wait for an unavailable store without a warning', async () => {
   const warnings: Error[] = [];
-  const note = (warning: Error): void => void warnings.push(warning);
-  process.on('warning', note);
+  const onWarning = (warning: Error): void => void warnings.push(warning);
+  process.on('warning', onWarning);
   const store = storeAt(parseStoreUrl('redis://127.0.0.1:1') as StoreAddress);
   const waits = Array.from({ length: 30 }, () => store.waitUntilUp(20));
   expect(new Set(await Promise.all(waits))).toEqual(new Set([false]));
   store.close();
-  process.off('warning', note);
+  process.off('warning', onWarning);
   expect(warnings).toEqual([]);
 });
 
@@ -109,7 +109,7 @@ describe('MailQueue', () => {
   beforeEach(() => redis.flushall());
 
   const lease = (): Promise<Job[]> => queue.jobs.lease({ max: 10 });
-  const one = async (): Promise<Job> => {
+  const leaseOne = async (): Promise<Job> => {
     const [found] = await lease();
     if (found === undefined) throw new Error('nothing to lease');
     return found;
@@ -124,7 +124,7 @@ describe('MailQueue', () => {
     await queue.commit('m1', FACTS, BODY);
     await queue.commit('m1', FACTS, BODY);
     expect(await queue.depth()).toEqual({ pending: 1, leased: 0, failed: 0 });
-    const job = await one();
+    const job = await leaseOne();
     expect(job.group).toBe('d');
     expect(queue.message(job)).toEqual({ id: 'm1', facts: FACTS, attempt: 1, failures: [] });
     expect(await bodyOf(job)).toEqual(BODY);
@@ -144,7 +144,7 @@ describe('MailQueue', () => {
     const shown: Buffer[] = [];
     for await (const part of (await control.body('m2'))!) shown.push(part);
     expect(shown).toEqual([BODY, BODY]);
-    expect(await bodyOf(await one())).toEqual(Buffer.concat([BODY, BODY]));
+    expect(await bodyOf(await leaseOne())).toEqual(Buffer.concat([BODY, BODY]));
   });
 
   it('lists nothing for an empty queue', async () => {
@@ -220,13 +220,13 @@ describe('MailQueue', () => {
 
   it.each(['retry', 'fail'] as const)('queues a bounce in the same step as %s', async (step) => {
     await queue.commit('m', FACTS, BODY);
-    const only = await one();
+    const only = await leaseOne();
     const failures = failuresOf('550 no', BOUNCE);
     const run = (): Promise<boolean> =>
       step === 'fail' ? queue.fail(only, failures) : queue.retry(only, FACTS, 60_000, failures);
     expect(await run()).toBe(true);
     expect(await run()).toBe(false);
-    const bounce = await one();
+    const bounce = await leaseOne();
     expect(bounce.id).toBe('bounce');
     expect(queue.message(bounce).facts).toEqual(FACTS);
     expect(await bodyOf(bounce)).toEqual(BOUNCE.body);

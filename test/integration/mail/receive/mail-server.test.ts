@@ -37,9 +37,9 @@ afterAll(() => {
 
 it('each reply has one enhanced code, as EHLO promises', async () => {
   expect(await client.say('EHLO pc')).toMatch(/^250-ENHANCEDSTATUSCODES\r$/m);
-  const said = ['NOOP', 'FOO', 'DATA', 'MAIL FROM:<a b>', 'MAIL FROM:<early@x.test>'];
+  const commands = ['NOOP', 'FOO', 'DATA', 'MAIL FROM:<a b>', 'MAIL FROM:<early@x.test>'];
   const replies: string[] = [];
-  for (const line of said) replies.push((await client.say(line)).split(' ', 3).join(' '));
+  for (const line of commands) replies.push((await client.say(line)).split(' ', 3).join(' '));
   expect(replies).toEqual([
     '250 2.0.0 OK\r\n',
     '500 5.5.2 Error:',

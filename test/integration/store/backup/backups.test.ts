@@ -45,13 +45,13 @@ let directory: string;
 let store: ObjectStore;
 let group: NodeGroup;
 /** The log position just before FLUSHALL. */
-let before: RestorePoint;
-const places = new Map<string, BackupTarget>();
+let beforeFlush: RestorePoint;
+const targets = new Map<string, BackupTarget>();
 
-async function backUp(place: BackupTarget) {
+async function backUp(target: BackupTarget) {
   const copy = await group.nodes[0]!.parts.copies.begin();
   try {
-    return await writeBackup(place, copy, { now: Date.now, random: randomBytes });
+    return await writeBackup(target, copy, { now: Date.now, random: randomBytes });
   } finally {
     copy.close();
   }
@@ -66,7 +66,7 @@ async function valuesAt(backup: StoredBackup, moment: RestorePoint | null): Prom
 }
 
 /** Loads the backup and compares digests. */
-function check(backup: StoredBackup, all: readonly StoredBackup[]) {
+function verifyBackup(backup: StoredBackup, all: readonly StoredBackup[]) {
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   const known = all.map(({ about }) => about);
   return loadBackup({ ...options, logger: silentLogger }, backup, known);
@@ -78,22 +78,24 @@ beforeAll(async () => {
   group = await NodeGroup.start(1);
   const { client, parts } = group.nodes[0]!;
   const env: Variables = (name) => store.env[name];
-  places.set('a directory', await openTarget(join(directory, 'place/'), disk, env));
-  places.set('a bucket', await openTarget('s3://bucket/of & me/', disk, env));
+  targets.set('a directory', await openTarget(join(directory, 'place/'), disk, env));
+  targets.set('a bucket', await openTarget('s3://bucket/of & me/', disk, env));
   await client.set('a', '1');
   await client.set('large', LARGE);
-  const begun = new Map<BackupTarget, Awaited<ReturnType<typeof backUp>>>();
-  for (const place of places.values()) begun.set(place, await backUp(place));
+  const firstBackups = new Map<BackupTarget, Awaited<ReturnType<typeof backUp>>>();
+  for (const target of targets.values()) firstBackups.set(target, await backUp(target));
   await client.set('b', '2');
-  before = { index: parts.machine.appliedIndex };
+  beforeFlush = { index: parts.machine.appliedIndex };
   await client.flushall();
   await client.set('a', 'new');
   // The log continues from the first backup to the second.
-  const log = parts.copies.follow(Math.min(...[...begun.values()].map(({ last }) => last.index)));
-  for (const backup of begun.values()) await archiveLog(backup, log);
+  const log = parts.copies.follow(
+    Math.min(...[...firstBackups.values()].map(({ last }) => last.index)),
+  );
+  for (const backup of firstBackups.values()) await archiveLog(backup, log);
   log.close();
   await client.save();
-  for (const place of places.values()) await backUp(place);
+  for (const target of targets.values()) await backUp(target);
 });
 afterAll(async () => {
   await group.stop();
@@ -103,19 +105,22 @@ afterAll(async () => {
 
 describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
   it('restore both the state before a mistake and the latest state', async () => {
-    const place = places.get(kind)!;
-    expect(await valuesAt(await findBackupCovering(place, before), before)).toEqual(['1', '2']);
-    expect(await valuesAt(await findBackupCovering(place, null), null)).toEqual(['new', '']);
+    const target = targets.get(kind)!;
+    expect(await valuesAt(await findBackupCovering(target, beforeFlush), beforeFlush)).toEqual([
+      '1',
+      '2',
+    ]);
+    expect(await valuesAt(await findBackupCovering(target, null), null)).toEqual(['new', '']);
   });
 
   it('replay from one backup to the next with matching digests', async () => {
-    const { backups, broken } = await listBackups(places.get(kind)!);
+    const { backups, broken } = await listBackups(targets.get(kind)!);
     expect([backups.length, broken]).toEqual([2, []]);
     const [first, second] = backups as [StoredBackup, StoredBackup];
     expect(first.last.index).toBeGreaterThanOrEqual(second.about.index);
-    expect(await check(first, backups)).toMatchObject({ keys: 1, endsEarly: false });
+    expect(await verifyBackup(first, backups)).toMatchObject({ keys: 1, endsEarly: false });
     const other = { ...second.about, digest: '0123456789abcdef' };
-    await expect(check(first, [{ ...second, about: other }])).rejects.toThrow(
+    await expect(verifyBackup(first, [{ ...second, about: other }])).rejects.toThrow(
       /differs from the data of the cluster at entry \d+: its digest is/,
     );
   });
@@ -124,7 +129,7 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
     const env: Variables = (name) => store.env[name];
     const events = await keyHistory(
       { platform: systemPlatform, env, commands: allCommands },
-      places.get(kind)!.title,
+      targets.get(kind)!.title,
       'b',
     );
     expect(events.map(({ user, command }) => [user, ...command])).toEqual([
@@ -134,15 +139,15 @@ describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
   });
 
   it('contain only public information about members', async () => {
-    const place = places.get(kind)!;
+    const target = targets.get(kind)!;
     const key = readFileSync(join(group.nodes[0]!.dataDir, 'raft/member.key'), 'latin1');
     const secret = (JSON.parse(key) as { pem: string }).pem.split('\n')[1]!;
-    const { backups } = await listBackups(place);
+    const { backups } = await listBackups(target);
     for (const { folder } of backups) {
-      for (const { name, bytes } of await place.files(folder)) {
-        const room = Buffer.alloc(bytes);
-        await (await place.open(`${folder}/${name}`)).read(0, room);
-        expect(room.includes(secret), name).toBe(false);
+      for (const { name, bytes } of await target.files(folder)) {
+        const buffer = Buffer.alloc(bytes);
+        await (await target.open(`${folder}/${name}`)).read(0, buffer);
+        expect(buffer.includes(secret), name).toBe(false);
       }
     }
   });
@@ -157,19 +162,19 @@ it('a live data directory shows the history of a key from before its snapshot', 
 it('the log says when a key and fields of a hash have expired', async () => {
   const { client, dataDir } = group.nodes[0]!;
   /** Lists a key's events after FLUSHALL. Expiry events include the ms since the previous event. */
-  const happened = async (key: string): Promise<string[]> => {
+  const eventsOf = async (key: string): Promise<string[]> => {
     const options = { platform: systemPlatform, env: NO_VARIABLES, commands: allCommands };
     const events = (await keyHistory(options, dataDir, key)).slice(1);
     return events.map(({ time, command: [name = '', , ...more] }, i) =>
       name.endsWith('expired') ? [name, ...more, time - events[i - 1]!.time].join(' ') : name,
     );
   };
-  const limit = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])";
-  await client.eval(limit, 1, 'another', 1);
+  const expireScript = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])";
+  await client.eval(expireScript, 1, 'another', 1);
   await client.set('soon', '1', 'PX', 100_000);
   await client.set('soon', '2', 'PX', 3);
   await client.set('by script', '1');
-  await client.evalsha(createHash('sha1').update(limit).digest('hex'), 1, 'by script', 2);
+  await client.evalsha(createHash('sha1').update(expireScript).digest('hex'), 1, 'by script', 2);
   await client.hset('hash', { f: 1, g: 2 });
   await client.call('hpexpire', 'hash', 1, 'fields', 1, 'f');
   await client.set('stays', '1', 'PX', 100_000);
@@ -178,15 +183,17 @@ it('the log says when a key and fields of a hash have expired', async () => {
     return (await client.exists('soon', 'by script')) + (await client.hlen('hash')) === 1;
   });
   await client.set('soon', '3');
-  expect(await happened('soon')).toEqual(['set', 'set', 'expired 3', 'set']);
-  expect(await happened('by script')).toEqual(['set', 'evalsha', 'expired 2']);
-  expect(await happened('hash')).toEqual(['hset', 'hpexpire', 'hexpired f 1']);
-  expect(await happened('stays')).toEqual(['set', 'persist']);
+  expect(await eventsOf('soon')).toEqual(['set', 'set', 'expired 3', 'set']);
+  expect(await eventsOf('by script')).toEqual(['set', 'evalsha', 'expired 2']);
+  expect(await eventsOf('hash')).toEqual(['hset', 'hpexpire', 'hexpired f 1']);
+  expect(await eventsOf('stays')).toEqual(['set', 'persist']);
 });
 
 describe('a backup target', () => {
   /** Copies the backup directory, applies `change`, and opens the copy. */
-  async function changed(change: (path: string, folders: string[]) => void): Promise<BackupTarget> {
+  async function modifiedTarget(
+    change: (path: string, folders: string[]) => void,
+  ): Promise<BackupTarget> {
     const path = join(directory, `changed-${randomBytes(4).toString('hex')}`);
     cpSync(join(directory, 'place'), path, { recursive: true });
     change(path, readdirSync(path).sort());
@@ -244,18 +251,18 @@ describe('a backup target', () => {
       /has backups of 2 clusters\. Name one of them: the newest of each are .* and /,
     ],
   ])('%s is refused', async (_, change, message) => {
-    await expect(findBackupCovering(await changed(change), null)).rejects.toThrow(message);
+    await expect(findBackupCovering(await modifiedTarget(change), null)).rejects.toThrow(message);
   });
 
   it('cannot restore to a time before its first backup', async () => {
     const moment = { time: Date.UTC(2020, 0) };
-    await expect(findBackupCovering(places.get('a directory')!, moment)).rejects.toThrow(
+    await expect(findBackupCovering(targets.get('a directory')!, moment)).rejects.toThrow(
       /^.* begins at entry/,
     );
   });
 
   it('names the file that is damaged', async () => {
-    const place = await changed((path, folders) => {
+    const target = await modifiedTarget((path, folders) => {
       const files = folders.flatMap((folder) =>
         readdirSync(join(path, folder)).map((name) => join(path, folder, name)),
       );
@@ -264,8 +271,8 @@ describe('a backup target', () => {
       bytes[bytes.length - 3]! ^= 1;
       writeFileSync(file, bytes);
     });
-    const { backups } = await listBackups(place);
-    await expect(check(backups[0]!, [])).rejects.toThrow(
+    const { backups } = await listBackups(target);
+    await expect(verifyBackup(backups[0]!, [])).rejects.toThrow(
       /log-\d+-\d+-.*: payload checksum does not match/,
     );
   });
@@ -275,8 +282,8 @@ describe('a backup target', () => {
     const path = join(directory, 'full');
     mkdirSync(path);
     full.refusals = 1;
-    const place = await openTarget(path, full.disk as Disk, NO_VARIABLES);
-    await expect(backUp(place)).rejects.toThrow(`the disk of ${path} is full`);
+    const target = await openTarget(path, full.disk as Disk, NO_VARIABLES);
+    await expect(backUp(target)).rejects.toThrow(`the disk of ${path} is full`);
     expect(readdirSync(path)).toEqual([]);
   });
 });
@@ -289,21 +296,21 @@ describe('an object store', () => {
     ['reports clock skew', [403, 'RequestTimeTooSkewed'], /: the clock of this machine is wrong/],
   ])('that %s keeps no partial backup', async (_, failure, message) => {
     const kept = names();
-    const place = places.get('a bucket')!;
+    const target = targets.get('a bucket')!;
     store.failures.push(failure);
-    await expect(backUp(place)).rejects.toThrow(message);
+    await expect(backUp(target)).rejects.toThrow(message);
     expect(names()).toEqual(kept);
   });
 
   it('with one unreadable backup.json still offers the other backups, and says so', async () => {
-    const place = places.get('a bucket')!;
-    const [older, newer] = (await listBackups(place)).backups as [StoredBackup, StoredBackup];
+    const target = targets.get('a bucket')!;
+    const [older, newer] = (await listBackups(target)).backups as [StoredBackup, StoredBackup];
     store.intercept = ({ url }, response) => {
       if (url!.endsWith(`${newer.folder}/backup.json`)) response.writeHead(403).end();
       return response.writableEnded;
     };
     const skipped: string[] = [];
-    const found = await findBackupCovering(place, null, (problem) => skipped.push(problem));
+    const found = await findBackupCovering(target, null, (problem) => skipped.push(problem));
     store.intercept = () => false;
     expect(found.folder).toBe(older.folder);
     expect(skipped).toEqual([expect.stringContaining(`${newer.folder} is unreadable`)]);
@@ -311,7 +318,7 @@ describe('an object store', () => {
 
   it('is retried when it is busy', async () => {
     store.failures.push([503, 'SlowDown']);
-    expect(await places.get('a bucket')!.folders()).toHaveLength(2);
+    expect(await targets.get('a bucket')!.folders()).toHaveLength(2);
   });
 
   it.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
@@ -327,7 +334,7 @@ describe('an object store', () => {
     ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is not an http/],
   ])('with %s is refused', async (_, title, variables, message) => {
     const env: Variables = (name) => ({ ...store.env, ...variables })[name];
-    const asked = openTarget(title, disk, env).then((place) => place.folders());
+    const asked = openTarget(title, disk, env).then((target) => target.folders());
     await expect(asked).rejects.toThrow(message);
   });
 });

@@ -18,7 +18,7 @@ const MULTIPART = randomBytes(8 * 2 ** 20 + 1);
 const HOUR_MS = 3_600_000;
 
 let store: ObjectStore;
-let place: BackupTarget;
+let bucket: BackupTarget;
 let home: string;
 let now: number;
 
@@ -40,7 +40,7 @@ function open(variables: Readonly<Record<string, string>> = {}): Promise<BackupT
 }
 
 /** Injects `fault` into the next `times` requests whose method and URL match. */
-function disturb(
+function injectFault(
   pattern: RegExp,
   times: number,
   fault: (response: ServerResponse, body: Buffer) => void,
@@ -66,7 +66,7 @@ beforeEach(async () => {
   now = Date.now();
   home = temporaryDirectory();
   store = await ObjectStore.start();
-  place = await open(store.env);
+  bucket = await open(store.env);
 });
 afterEach(async () => {
   await store.stop();
@@ -92,21 +92,21 @@ describe('an object survives', () => {
       MULTIPART,
     ],
   ])('%s', async (_, pattern, fault, bytes) => {
-    disturb(pattern, 1, fault);
-    await writeWhole(place, 'file', bytes);
-    expect((await readWhole(place, 'file')).equals(bytes)).toBe(true);
+    injectFault(pattern, 1, fault);
+    await writeWhole(bucket, 'file', bytes);
+    expect((await readWhole(bucket, 'file')).equals(bytes)).toBe(true);
     expect(store.requests.filter((request) => pattern.test(request))).toHaveLength(2);
   });
 });
 
 it('a web page with status 200 is never a success', async () => {
-  disturb(/./, Infinity, sendPage);
+  injectFault(/./, Infinity, sendPage);
   const message = 'is not a valid S3 reply';
-  await expect(writeWhole(place, 'file', SMALL)).rejects.toThrow(message);
-  await expect(place.folders()).rejects.toThrow(message);
-  await expect(place.open('file')).rejects.toThrow(message);
-  disturb(/^POST.*uploadId/, Infinity, sendPage);
-  await expect(writeWhole(place, 'file', MULTIPART)).rejects.toThrow(message);
+  await expect(writeWhole(bucket, 'file', SMALL)).rejects.toThrow(message);
+  await expect(bucket.folders()).rejects.toThrow(message);
+  await expect(bucket.open('file')).rejects.toThrow(message);
+  injectFault(/^POST.*uploadId/, Infinity, sendPage);
+  await expect(writeWhole(bucket, 'file', MULTIPART)).rejects.toThrow(message);
   expect(store.uploads.size).toBe(0);
 });
 
@@ -115,17 +115,17 @@ it.each([
   ['lacks its token', '<IsTruncated>true</IsTruncated>', 'no continuation token'],
   ['never closes its tags', '<Contents>'.repeat(300_000), 'unclosed <Contents>'],
 ])('refuses a listing that %s', async (_, content, message) => {
-  disturb(/./, Infinity, (response) =>
+  injectFault(/./, Infinity, (response) =>
     response.end(`<ListBucketResult>${content}</ListBucketResult>`),
   );
-  await expect(place.folders()).rejects.toThrow(message);
+  await expect(bucket.folders()).rejects.toThrow(message);
 });
 
 it('names the region of the bucket after a redirect', async () => {
-  disturb(/./, 1, (response) =>
+  injectFault(/./, 1, (response) =>
     response.writeHead(301, { 'x-amz-bucket-region': 'eu-west-1' }).end(),
   );
-  await expect(place.folders()).rejects.toThrow('set AWS_REGION=eu-west-1');
+  await expect(bucket.folders()).rejects.toThrow('set AWS_REGION=eu-west-1');
 });
 
 it('aborts only stale uploads of backups, and only warns if it may not', async () => {
@@ -136,8 +136,8 @@ it('aborts only stale uploads of backups, and only warns if it may not', async (
   store.uploads.set('foreign', { ...stale, name: 'p/videos/a.mp4' });
   const warnings: string[] = [];
   store.failures.push([403, 'AccessDenied']);
-  await abortStaleUploads(place, now, (message) => warnings.push(message));
-  await abortStaleUploads(place, now, (message) => warnings.push(message));
+  await abortStaleUploads(bucket, now, (message) => warnings.push(message));
+  await abortStaleUploads(bucket, now, (message) => warnings.push(message));
   expect(warnings).toEqual([expect.stringContaining('access is denied')]);
   expect([...store.uploads.keys()]).toEqual(['running', 'foreign']);
 });
@@ -152,12 +152,12 @@ describe('~/.aws/credentials', () => {
     save(
       '\ufeff[default] # main\r\n; note\r\nAWS_ACCESS_KEY_ID=key\r\naws_secret_access_key = secret # old\r\n',
     );
-    place = await open();
-    expect(await place.folders()).toEqual([]);
+    bucket = await open();
+    expect(await bucket.folders()).toEqual([]);
     store.key.secret = 'rotated';
-    await expect(place.folders()).rejects.toThrow(/profile \[default\] in .* is wrong/);
+    await expect(bucket.folders()).rejects.toThrow(/profile \[default\] in .* is wrong/);
     save('[default]\naws_access_key_id=key\naws_secret_access_key=rotated');
-    expect(await place.folders()).toEqual([]);
+    expect(await bucket.folders()).toEqual([]);
   });
 
   it('follows AWS_PROFILE, and yields to the environment', async () => {
@@ -175,7 +175,7 @@ describe('a web identity token', () => {
   beforeEach(async () => {
     tokens = [];
     writeFileSync(join(home, 'token'), 'first\n');
-    place = await open({
+    bucket = await open({
       AWS_WEB_IDENTITY_TOKEN_FILE: join(home, 'token'),
       AWS_ROLE_ARN: 'arn:backup',
     });
@@ -192,30 +192,30 @@ describe('a web identity token', () => {
       }
       return response.headersSent;
     };
-    await place.folders();
+    await bucket.folders();
   });
 
   it('is exchanged once, and again shortly before the session expires', async () => {
     writeFileSync(join(home, 'token'), 'second');
-    await place.folders();
+    await bucket.folders();
     expect(tokens).toEqual(['first']);
     now += HOUR_MS - 60_000;
-    await place.folders();
+    await bucket.folders();
     expect(tokens).toEqual(['first', 'second']);
   });
 
   it('is exchanged again when the store rejects the session', async () => {
     store.failures.push([400, 'ExpiredToken']);
-    await place.folders();
+    await bucket.folders();
     expect(tokens).toHaveLength(2);
   });
 
   it('that STS refuses matters only once the session has expired', async () => {
-    disturb(/^POST \/$/, Infinity, failWith(400, 'InvalidIdentityToken'));
+    injectFault(/^POST \/$/, Infinity, failWith(400, 'InvalidIdentityToken'));
     now += HOUR_MS - 60_000;
-    await place.folders();
+    await bucket.folders();
     now += 60_000;
-    await expect(place.folders()).rejects.toThrow(
+    await expect(bucket.folders()).rejects.toThrow(
       /cannot assume role arn:backup .*InvalidIdentityToken/,
     );
   });

@@ -22,14 +22,14 @@ import { NodeGroup, type TestNode } from '../replica/in-process-nodes.js';
 
 const { disk, clock, entropy } = systemPlatform;
 let directory: string;
-let place: Directory;
+let target: Directory;
 let group: NodeGroup;
 
 beforeAll(async () => {
   directory = temporaryDirectory();
-  place = new Directory(disk, join(directory, 'place'));
+  target = new Directory(disk, join(directory, 'place'));
   const args = [
-    `-backup-to=${place.title}`,
+    `-backup-to=${target.title}`,
     '-backup-interval=1s',
     '-backup-keep=2',
     '-backup-log-interval=20ms',
@@ -42,23 +42,24 @@ afterAll(async () => {
 });
 
 /** Members that cannot write to the backup target. */
-const cutOff = new Set<string>();
+const failingMembers = new Set<string>();
 
 function diskOf(id: string): Disk {
   return {
     ...disk,
     async makeDirectory(path) {
-      if (cutOff.has(id) && path.startsWith(place.title)) throw new Error('the share is away');
+      if (failingMembers.has(id) && path.startsWith(target.title))
+        throw new Error('the share is away');
       await disk.makeDirectory(path);
     },
   };
 }
 
 /** Waits until the newest backup covers all applied entries and its node satisfies `by`. */
-function newest(by: (node: string) => boolean): Promise<StoredBackup> {
+function waitForBackup(by: (node: string) => boolean): Promise<StoredBackup> {
   const { appliedIndex } = group.nodes[0]!.parts.machine;
   return eventually('a backup with all entries', async () => {
-    const { backups } = await listBackups(place).catch(() => ({ backups: [] }));
+    const { backups } = await listBackups(target).catch(() => ({ backups: [] }));
     const last = backups.at(-1);
     return last !== undefined && by(last.about.node) && last.last.index >= appliedIndex
       ? last
@@ -67,7 +68,7 @@ function newest(by: (node: string) => boolean): Promise<StoredBackup> {
 }
 
 /** Loads all backups and checks the digests between consecutive backups. Returns their count. */
-async function areWhole(from: Directory): Promise<number> {
+async function verifyBackups(from: Directory): Promise<number> {
   const { backups } = await listBackups(from);
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   const known = backups.map(({ about }) => about);
@@ -80,30 +81,30 @@ async function areWhole(from: Directory): Promise<number> {
 it('another member takes over while one cannot reach the backup target', async () => {
   const [{ client }] = group.nodes as [TestNode];
   await client.set('a', '0');
-  const { node } = (await newest(() => true)).about;
-  cutOff.add(node);
+  const { node } = (await waitForBackup(() => true)).about;
+  failingMembers.add(node);
   await client.set('a', '1');
-  const other = (await newest((id) => id !== node)).about.node;
+  const other = (await waitForBackup((id) => id !== node)).about.node;
   const { lines } = group.nodes.find(({ id }) => id === other)!.log;
   const why = JSON.stringify({ insteadOf: node, problem: 'the share is away' });
   expect(lines.filter((line) => /Taking over/.test(line))).toEqual([
     `Taking over scheduled backups ${why}`,
   ]);
-  cutOff.clear();
+  failingMembers.clear();
   await client.set('a', '2');
-  await newest((id) => id === node);
+  await waitForBackup((id) => id === node);
   for (const { log } of group.nodes) log.lines.length = 0;
 });
 
 it('another member takes over when the member running backups stops', async () => {
   const { client } = group.nodes[0]!;
   await client.set('a', '1');
-  const first = await newest(() => true);
+  const first = await waitForBackup(() => true);
   const { node } = first.about;
   expect(group.nodes[0]!.parts.core.leader).not.toBe(node);
   await group.end(node);
   await group.nodes[0]!.client.set('b', '2');
-  const second = await newest((id) => id !== node);
+  const second = await waitForBackup((id) => id !== node);
   expect(second.about.cluster).toBe(first.about.cluster);
   await until(() => group.nodes.some(({ log }) => /Old backup removed/.test(log.lines.join())));
   expect(group.nodes.flatMap(({ log }) => log.lines.filter((line) => /failed/.test(line)))).toEqual(
@@ -119,7 +120,7 @@ it('two concurrent schedules produce valid backups', async () => {
   await until(() => schedules.every(({ status }) => status.madeAt > 0));
   await Promise.all(schedules.map((schedule) => schedule.stop()));
   expect(schedules.map(({ status }) => status.problem)).toEqual(['', '']);
-  expect(await areWhole(both)).toBeGreaterThanOrEqual(2);
+  expect(await verifyBackups(both)).toBeGreaterThanOrEqual(2);
 });
 
 it('a clock that has jumped back does not end the schedule', async () => {
@@ -132,7 +133,7 @@ it('a clock that has jumped back does not end the schedule', async () => {
   const schedule = scheduleOf(node, to, 86_400_000);
   await until(() => schedule.status.madeAt > 0);
   await schedule.stop();
-  expect(await areWhole(to)).toBe(2);
+  expect(await verifyBackups(to)).toBe(2);
 });
 
 it('retention removes an abandoned backup, but not one that another shard is writing', async () => {

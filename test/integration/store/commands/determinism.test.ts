@@ -17,7 +17,7 @@ import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { command, key, some, text } from '../../../compat/generators.js';
 import { spanOf } from '../../../harness/span.js';
 
-const few = fc.integer({ min: -3, max: 5 }).map(String);
+const smallInteger = fc.integer({ min: -3, max: 5 }).map(String);
 const ttl = fc.integer({ min: 1, max: 40 }).map(String);
 const generators = [
   command('set', key, text),
@@ -41,31 +41,31 @@ const generators = [
   command('scan', '0', 'count', '2'),
   command('dbsize'),
   command('rpush', key, text, text),
-  command('lset', key, few, text),
+  command('lset', key, smallInteger, text),
   command('linsert', key, 'before', text, text),
-  command('lrem', key, few, text),
+  command('lrem', key, smallInteger, text),
   command('sadd', key, text, text, text),
   command('srem', key, text),
   command('spop', key),
   command('spop', key, '2'),
-  command('srandmember', key, few),
+  command('srandmember', key, smallInteger),
   command('smembers', key),
   command('sunionstore', key, key, key),
   command('hset', key, text, text, text, text),
   command('hdel', key, text),
   command('hgetall', key),
-  command('hrandfield', key, few, 'withvalues'),
-  command('zadd', key, few, text, few, text),
+  command('hrandfield', key, smallInteger, 'withvalues'),
+  command('zadd', key, smallInteger, text, smallInteger, text),
   command('zrem', key, text),
   command('zpopmin', key),
-  command('zrandmember', key, few),
+  command('zrandmember', key, smallInteger),
   command('zrange', key, '0', '-1', 'withscores'),
   command('zunionstore', key, '2', key, key),
   command('sinterstore', key, key, key),
   command('sdiffstore', key, key, key),
   command('zrangestore', key, key, '0', '-1'),
   command('lpos', key, text),
-  command('ltrim', key, few, few),
+  command('ltrim', key, smallInteger, smallInteger),
   command('bitcount', key),
   command('bitpos', key, '1'),
   command('lcs', key, key),
@@ -140,19 +140,19 @@ describe('commands', () => {
     const sequence = fc.array(fc.oneof(...generators), { maxLength: 60, size: 'max' });
     fc.assert(
       fc.property(sequence, sequence, (before, after) => {
-        const veteran = new Member();
-        const recruit = new Member();
+        const original = new Member();
+        const restored = new Member();
         let index = 1;
         for (const args of before) {
-          veteran.run(args, index);
-          recruit.run(args, index++);
+          original.run(args, index);
+          restored.run(args, index++);
         }
-        recruit.reload();
+        restored.reload();
         for (const args of after) {
-          const expected = veteran.run(args, index);
-          expect({ args, ...recruit.run(args, index++) }).toEqual({ args, ...expected });
+          const expected = original.run(args, index);
+          expect({ args, ...restored.run(args, index++) }).toEqual({ args, ...expected });
         }
-        expect(keyspaceDigest(recruit.keyspace)).toEqual(keyspaceDigest(veteran.keyspace));
+        expect(keyspaceDigest(restored.keyspace)).toEqual(keyspaceDigest(original.keyspace));
       }),
       { numRuns: 250, seed: 7 },
     );

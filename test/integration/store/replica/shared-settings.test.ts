@@ -7,26 +7,26 @@ import { NodeGroup, type TestNode } from './in-process-nodes.js';
 let group: NodeGroup;
 afterEach(() => group.stop());
 
-const OWN: Readonly<Record<string, readonly string[]>> = {
+const FLAGS_BY_NODE: Readonly<Record<string, readonly string[]>> = {
   'node-1': ['-maxmemory=100mb'],
   'node-2': ['-maxmemory=200mb', '-maxmemory-samples=9'],
   'node-3': ['-maxmemory=300mb'],
 };
 
-async function shown({ client }: TestNode, name: string): Promise<string> {
+async function configGet({ client }: TestNode, name: string): Promise<string> {
   const [, text] = (await client.config('GET', name)) as [string, string];
   return text;
 }
 
 /** Waits until all nodes report the same value, and returns it. */
-async function agreed(name: string): Promise<string> {
+async function waitForAgreement(name: string): Promise<string> {
   for (;;) {
-    const texts = await Promise.all(group.nodes.map((node) => shown(node, name)));
+    const texts = await Promise.all(group.nodes.map((node) => configGet(node, name)));
     if (new Set(texts).size === 1) return texts[0]!;
   }
 }
 
-async function logged({ log }: TestNode, pattern: RegExp): Promise<string> {
+async function waitForLogLine({ log }: TestNode, pattern: RegExp): Promise<string> {
   for (;;) {
     const line = log.lines.find((each) => pattern.test(each));
     if (line !== undefined) return line;
@@ -36,21 +36,21 @@ async function logged({ log }: TestNode, pattern: RegExp): Promise<string> {
 
 describe('three members with different files', () => {
   it("adopt the first leader's settings, and warn where their files differ", async () => {
-    group = await NodeGroup.start(3, [], undefined, (id) => OWN[id]!);
+    group = await NodeGroup.start(3, [], undefined, (id) => FLAGS_BY_NODE[id]!);
     await group.nodes[0]!.client.set('a', '1');
-    const maxmemory = await agreed('maxmemory');
-    const own = (node: TestNode): string => `${100 * Number(node.id.at(-1)) * 2 ** 20}`;
-    const others = group.nodes.filter((node) => own(node) !== maxmemory);
+    const maxmemory = await waitForAgreement('maxmemory');
+    const configured = (node: TestNode): string => `${100 * Number(node.id.at(-1)) * 2 ** 20}`;
+    const others = group.nodes.filter((node) => configured(node) !== maxmemory);
     expect(others).toHaveLength(2);
     for (const node of others) {
-      const line = await logged(node, /"setting":"maxmemory"/);
-      const change = `"toChange":"CONFIG SET maxmemory ${own(node)}"`;
-      expect(line).toContain(`"here":"${own(node)}","cluster":"${maxmemory}",${change}`);
+      const line = await waitForLogLine(node, /"setting":"maxmemory"/);
+      const change = `"toChange":"CONFIG SET maxmemory ${configured(node)}"`;
+      expect(line).toContain(`"here":"${configured(node)}","cluster":"${maxmemory}",${change}`);
     }
   });
 
   it('stay consistent when settings are changed on each member under load', async () => {
-    group = await NodeGroup.start(3, [], undefined, (id) => OWN[id]!);
+    group = await NodeGroup.start(3, [], undefined, (id) => FLAGS_BY_NODE[id]!);
     let loaded = true;
     const load = group.nodes.map(async ({ client }, at) => {
       for (let i = 0; loaded; i++) await client.set(`k${at}:${i % 50}`, 'x'.repeat(i % 900));
@@ -58,14 +58,14 @@ describe('three members with different files', () => {
     for (const [at, { client }] of group.nodes.entries()) {
       const pairs = ['maxmemory-samples', `${at + 3}`, 'timeout', '7', 'maxmemory', '1gb'];
       expect(await client.call('CONFIG', 'SET', ...pairs)).toBe('OK');
-      expect(await shown(group.nodes[at]!, 'maxmemory-samples')).toBe(`${at + 3}`);
+      expect(await configGet(group.nodes[at]!, 'maxmemory-samples')).toBe(`${at + 3}`);
       const bad = client.call('CONFIG', 'SET', 'maxmemory-samples', '8', 'maxmemory-policy', 'no');
       await expect(bad).rejects.toThrow(/CONFIG SET failed/);
     }
     loaded = false;
     await Promise.all(load);
-    expect(await agreed('maxmemory-samples')).toBe('5');
-    expect(await agreed('maxmemory')).toBe(`${2 ** 30}`);
+    expect(await waitForAgreement('maxmemory-samples')).toBe('5');
+    expect(await waitForAgreement('maxmemory')).toBe(`${2 ** 30}`);
     const settings = group.nodes.map(({ parts }) => parts.machine.dumpState().parts.settings);
     expect(settings[1]).toEqual(settings[0]);
     expect(settings[2]).toEqual(settings[0]);
@@ -75,12 +75,12 @@ describe('three members with different files', () => {
 describe('a lone node', () => {
   it('applies its startup settings on every start', async () => {
     group = await NodeGroup.start(1, ['-maxmemory=100mb']);
-    expect(await shown(group.nodes[0]!, 'maxmemory')).toBe(`${100 * 2 ** 20}`);
+    expect(await configGet(group.nodes[0]!, 'maxmemory')).toBe(`${100 * 2 ** 20}`);
     expect(await group.nodes[0]!.client.config('SET', 'maxmemory', '5mb')).toBe('OK');
-    expect(await shown(group.nodes[0]!, 'maxmemory')).toBe(`${5 * 2 ** 20}`);
+    expect(await configGet(group.nodes[0]!, 'maxmemory')).toBe(`${5 * 2 ** 20}`);
     await group.end('node-1');
     const again = await group.run('node-1');
-    expect(await shown(again, 'maxmemory')).toBe(`${100 * 2 ** 20}`);
+    expect(await configGet(again, 'maxmemory')).toBe(`${100 * 2 ** 20}`);
     const { settings } = again.parts.machine;
     while (settings.text('maxmemory') !== `${100 * 2 ** 20}`) await again.client.ping();
   });

@@ -8,23 +8,23 @@ import { NodeGroup, type TestNode } from './in-process-nodes.js';
 const HOUR = 3_600_000;
 
 /** Clock offset of each node, in ms. */
-const ahead = new Map<string, number>();
+const clockOffsets = new Map<string, number>();
 let group: NodeGroup;
 
 function start(size: number): Promise<NodeGroup> {
   return NodeGroup.start(size, [], (id) => {
     const { clock } = systemPlatform;
-    const now = (): number => clock.now() + (ahead.get(id) ?? 0);
+    const now = (): number => clock.now() + (clockOffsets.get(id) ?? 0);
     return { ...systemPlatform, clock: { ...clock, now } };
   });
 }
 
 afterEach(async () => {
-  ahead.clear();
+  clockOffsets.clear();
   await group?.stop();
 });
 
-async function leadBy(id: string): Promise<TestNode> {
+async function makeLeader(id: string): Promise<TestNode> {
   const node = group.nodes.find((each) => each.id === id)!;
   while (node.parts.core.role !== 'leader') {
     await node.client.call('RAFT.TRANSFER', id).catch(() => {});
@@ -40,11 +40,11 @@ async function timeAhead({ client }: TestNode): Promise<number> {
 }
 
 it('a lock expires on time under a leader with a skewed clock', async () => {
-  ahead.set('node-2', HOUR);
-  ahead.set('node-3', -HOUR);
+  clockOffsets.set('node-2', HOUR);
+  clockOffsets.set('node-3', -HOUR);
   group = await start(3);
   for (const id of ['node-2', 'node-3', 'node-1']) {
-    const { client } = await leadBy(id);
+    const { client } = await makeLeader(id);
     await client.set(`long:${id}`, 'x', 'PX', 600_000);
     await client.set(`at:${id}`, 'x', 'PXAT', Date.now() + 600_000);
     await client.set(`short:${id}`, 'x', 'PX', 200);
@@ -72,7 +72,7 @@ it('keys on a single node expire on time when its clock is changed', async () =>
   for (const step of [-HOUR, HOUR]) {
     await client.set('long', 'x', 'PX', 600_000);
     await client.set('short', 'x', 'PX', 200);
-    ahead.set('node-1', step);
+    clockOffsets.set('node-1', step);
     // Let the node notice the clock change.
     await until(() => Math.abs(node!.parts.machine.clocksAhead) > HOUR / 2);
     // Clients compute timestamps from the corrected clock.
@@ -86,7 +86,7 @@ it('keys on a single node expire on time when its clock is changed', async () =>
     }
     expect(Math.abs((await client.pexpiretime('at')) - moment)).toBeLessThan(60_000);
     while ((await client.exists('short')) > 0);
-    ahead.clear();
+    clockOffsets.clear();
     await until(() => Math.abs(node!.parts.machine.clocksAhead) < 60_000);
   }
 });
@@ -96,7 +96,7 @@ it('a node restarted with a slow clock resumes from the time of the last entry',
   await group.nodes[0]!.client.set('long', 'x', 'PX', 600_000);
   await group.nodes[0]!.client.set('short', 'x', 'PX', 500);
   await group.end('node-1');
-  ahead.set('node-1', -HOUR);
+  clockOffsets.set('node-1', -HOUR);
   const { client } = await group.run('node-1');
   expect(await client.pttl('long')).toBeLessThan(660_000);
   while ((await client.exists('short')) > 0);
@@ -107,6 +107,6 @@ it('CLIENT PAUSE ends although the clock is set back', async () => {
   group = await start(1);
   const { client } = group.nodes[0]!;
   await client.call('CLIENT', 'PAUSE', '100');
-  ahead.set('node-1', -HOUR);
+  clockOffsets.set('node-1', -HOUR);
   expect(await client.set('key', 'x')).toBe('OK');
 });

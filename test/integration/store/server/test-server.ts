@@ -78,13 +78,13 @@ export async function startServer(
   extra: readonly ServerCommand[] = [],
   lua: LuaInterpreter | null = null,
 ): Promise<TestServer> {
-  const made = makeServer(extra, systemClock, lua);
-  const { server } = made;
+  const fixture = makeServer(extra, systemClock, lua);
+  const { server } = fixture;
   const listener = await listen(tcp, server, { host: '127.0.0.1', port: 0 });
   const close = async (): Promise<void> => {
     for (const client of [...server.clients.values()]) client.close('now');
     server.close();
     await listener.close();
   };
-  return { ...made, port: listener.port, close };
+  return { ...fixture, port: listener.port, close };
 }

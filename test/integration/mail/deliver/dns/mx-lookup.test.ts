@@ -30,7 +30,7 @@ describe('MX lookup', () => {
     const servers = await new MxLookup(options).find(destination);
     return servers.map(({ name, address }) => `${name} ${address}`);
   };
-  const failure = async (domain: string, ownPort = 0): Promise<string> => {
+  const lookupError = async (domain: string, ownPort = 0): Promise<string> => {
     const error = await find(domain, Math.random, ownPort).catch((reason: unknown) => reason);
     return error instanceof SendError ? `${error.code} ${error.message}` : `none: ${String(error)}`;
   };
@@ -53,12 +53,12 @@ describe('MX lookup', () => {
         [10, 'three.test'],
       ],
     };
-    const chances = (...list: number[]) => list.shift.bind(list) as () => number;
-    expect(await find('x.test', chances(0.1, 0.9))).toEqual([
+    const fixedRandom = (...list: number[]) => list.shift.bind(list) as () => number;
+    expect(await find('x.test', fixedRandom(0.1, 0.9))).toEqual([
       'two.test 192.0.2.2',
       'three.test 192.0.2.3',
     ]);
-    expect(await find('x.test', chances(0.9, 0.1))).toEqual([
+    expect(await find('x.test', fixedRandom(0.9, 0.1))).toEqual([
       'three.test 192.0.2.3',
       'two.test 192.0.2.2',
     ]);
@@ -105,14 +105,14 @@ describe('MX lookup', () => {
     };
     expect(await find('x.test')).toEqual(['two.test 192.0.2.2']);
     dns.zones['x.test'] = { mx: [[1, 'bare.test']] };
-    expect(await failure('x.test')).toBe('550 5.4.4 the mail server bare.test has no address');
+    expect(await lookupError('x.test')).toBe('550 5.4.4 the mail server bare.test has no address');
     dns.zones['x.test'] = {
       mx: [
         [1, 'bare.test'],
         [2, 'broken.test'],
       ],
     };
-    expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
+    expect(await lookupError('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
   });
 
   it('returns only hosts that are preferred over this node', async () => {
@@ -123,10 +123,10 @@ describe('MX lookup', () => {
     dns.zones['x.test'] = zone('two.test', 'MX.us.test', 'three.test');
     expect(await find('x.test')).toEqual(['two.test 192.0.2.2']);
     dns.zones['x.test'] = zone('mx.us.test', 'three.test');
-    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 mail for x\.test loops back to this/);
+    expect(await lookupError('x.test')).toMatch(/^554 5\.4\.6 mail for x\.test loops back to this/);
     dns.zones['x.test'] = zone('local.test');
     expect(await find('x.test')).toEqual(['local.test 127.0.0.1']);
-    expect(await failure('x.test', 25)).toMatch(/^554 5\.4\.6 /);
+    expect(await lookupError('x.test', 25)).toMatch(/^554 5\.4\.6 /);
   });
 
   it('excludes nodes that share the queue, to prevent mail loops', async () => {
@@ -142,9 +142,9 @@ describe('MX lookup', () => {
   it('fails temporarily on a backup MX if the primary does not resolve', async () => {
     const mx = (first: number) => [[first, 'broken.test'] as const, [2, 'mx.us.test'] as const];
     dns.zones['x.test'] = { mx: mx(1) };
-    expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
+    expect(await lookupError('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
     dns.zones['x.test'] = { mx: mx(3) };
-    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 /);
+    expect(await lookupError('x.test')).toMatch(/^554 5\.4\.6 /);
   });
 
   it.each([
@@ -154,12 +154,12 @@ describe('MX lookup', () => {
     ['a b', /^550 5\.1\.2 the address has no valid domain$/],
     ['[nowhere]', /^550 5\.1\.2 the address has no valid domain$/],
   ])('fails with a reason for %s', async (domain, expected) => {
-    expect(await failure(domain)).toMatch(expected);
+    expect(await lookupError(domain)).toMatch(expected);
   });
 
   it('returns no hosts for a null MX', async () => {
     dns.zones['x.test'] = { mx: [[0, '.']] };
-    expect(await failure('x.test')).toBe('556 5.1.10 x.test accepts no mail (null MX)');
+    expect(await lookupError('x.test')).toBe('556 5.1.10 x.test accepts no mail (null MX)');
   });
 
   it('fails temporarily if DNS does not answer', async () => {

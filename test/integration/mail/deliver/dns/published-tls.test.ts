@@ -28,7 +28,7 @@ const pem = (file: string): string => readFileSync(file, 'utf8');
 
 const intermediate = certificate(directory, 'intermediate', authority);
 const leaf = certificate(directory, 'x.test', intermediate);
-const presenting = (...chain: { cert: string }[]) => ({
+const leafWithChain = (...chain: { cert: string }[]) => ({
   cert: [leaf, ...chain].map(({ cert }) => pem(cert)).join(''),
   key: pem(leaf.key),
 });
@@ -39,9 +39,9 @@ const CHAINS = {
   valid: chainOf('mx.x.test'),
   /** Issued by the CA for another name. */
   other: chainOf('mx.other.test'),
-  reversed: presenting(authority, intermediate),
-  repeated: presenting(leaf, intermediate, authority),
-  incomplete: presenting(authority),
+  reversed: leafWithChain(authority, intermediate),
+  repeated: leafWithChain(leaf, intermediate, authority),
+  incomplete: leafWithChain(authority),
   /** Self-signed. */
   own: (({ cert, key }) => ({ cert: pem(cert), key: pem(key) }))(certificate(directory, 'own')),
 };
@@ -83,12 +83,12 @@ let mail: SMTPServer | null = null;
 let opened: { close(): unknown }[] = [];
 const lines: LogLine[] = [];
 const web = { policy: '', type: 'text/plain', asked: 0, port: 0 };
-const kept = new Map<string, string>();
+const storedValues = new Map<string, string>();
 const store = {
   command: async (name: string, ...[key, value]: readonly unknown[]) => {
-    if (name === 'set' && kept.has('full')) throw new Error('OOM');
-    if (name === 'set') kept.set(String(key), String(value));
-    return kept.get(String(key)) ?? null;
+    if (name === 'set' && storedValues.has('full')) throw new Error('OOM');
+    if (name === 'set') storedValues.set(String(key), String(value));
+    return storedValues.get(String(key)) ?? null;
   },
 };
 const webServer = createServer(
@@ -120,7 +120,7 @@ beforeEach(async () => {
     'mta-sts.x.test': { addresses: ['127.0.0.1'] },
   });
   opened = [dns];
-  kept.clear();
+  storedValues.clear();
   lines.length = 0;
   Object.assign(web, { policy: '', type: 'text/plain', asked: 0 });
 });
@@ -137,7 +137,7 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
   const { tlsa = [], ...rest } = dns.zones.tlsa ?? {};
   dns.zones[`_${port}._tcp.mx.x.test`] = { tlsa, ...rest };
   dns.zones[`_${port}._tcp.mx.other.test`] = dns.zones.targetTlsa ?? {};
-  const hops = nodeFor(port);
+  const hops = createNextHops(port);
   const channel = new Channel();
   opened.push(hops, { close: () => channel.disconnect() });
   const config = mailConfigOf(`next_hop: { ${nextHop} }`);
@@ -163,7 +163,7 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
     );
 }
 
-function nodeFor(port: number): NextHops {
+function createNextHops(port: number): NextHops {
   const clock = systemClock;
   const log = recordingLogger(lines);
   const ca = pem(authority.cert);
@@ -190,7 +190,7 @@ function nodeFor(port: number): NextHops {
   });
 }
 
-function sign(...names: string[]): void {
+function markSigned(...names: string[]): void {
   for (const name of names) dns.zones[name] = { ...dns.zones[name], isSigned: true };
 }
 
@@ -225,7 +225,7 @@ describe('DANE', () => {
     ['nothing', [], 'own', /encrypted/],
     ['nothing, and it has no TLS', [], null, /readable/],
   ])('checks a server whose TLSA records list %s', async (_, records, chain, expected) => {
-    sign('x.test', 'mx.x.test');
+    markSigned('x.test', 'mx.x.test');
     dns.zones.tlsa = { tlsa: records, isSigned: true };
     expect(await send(chain)).toMatch(expected);
   });
@@ -233,9 +233,9 @@ describe('DANE', () => {
   it('applies only if all records are DNSSEC-signed', async () => {
     dns.zones.tlsa = { tlsa: [byKey], isSigned: true };
     expect(await send('valid')).toMatch(/encrypted/);
-    sign('x.test');
+    markSigned('x.test');
     expect(await send('valid')).toMatch(/encrypted/);
-    sign('mx.x.test');
+    markSigned('mx.x.test');
     expect(await send('valid')).toMatch(TLSA_MISMATCH);
     expect(await send('valid', "tls_rules: ['x.test:opportunistic']")).toMatch(/encrypted/);
     dns.zones.tlsa = { tlsa: [byKey] };
@@ -245,7 +245,7 @@ describe('DANE', () => {
   it('is looked up at the target of a CNAME first, then at the MX name', async () => {
     dns.zones['mx.x.test'] = { alias: 'mx.other.test' };
     dns.zones['mx.other.test'] = { addresses: ['127.0.0.1'] };
-    sign('x.test', 'mx.x.test', 'mx.other.test');
+    markSigned('x.test', 'mx.x.test', 'mx.other.test');
     dns.zones.tlsa = { tlsa: [byKey], isSigned: true };
     expect(await send('other')).toMatch(TLSA_MISMATCH);
     dns.zones.targetTlsa = { tlsa: [byAuthority], isSigned: true };
@@ -254,7 +254,7 @@ describe('DANE', () => {
   });
 
   it('defers mail if the lookup fails', async () => {
-    sign('x.test', 'mx.x.test');
+    markSigned('x.test', 'mx.x.test');
     dns.zones.tlsa = { fails: true };
     expect(await send('valid')).toMatch(/4\.4\.3 TLSA of _\d+\._tcp\.mx\.x\.test: .*SERVFAIL/);
   });
@@ -306,7 +306,7 @@ describe('MTA-STS', () => {
 
   it('is enforced even if the store is too full to keep it', async () => {
     publish('enforce');
-    kept.set('full', '');
+    storedValues.set('full', '');
     expect(await send('own')).toMatch(/self-signed/);
   });
 

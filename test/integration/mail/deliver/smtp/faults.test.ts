@@ -36,7 +36,7 @@ afterAll(() => reads.mockRestore());
 
 const TO = ['a@x.test', 'b@x.test', 'c@x.test'];
 const SETUP = ['greeting', 'hello', 'STARTTLS', 'encrypted hello', 'AUTH'];
-const USUAL: Readonly<Record<string, number>> = {
+const DEFAULT_CODES: Readonly<Record<string, number>> = {
   greeting: 220,
   STARTTLS: 220,
   AUTH: 235,
@@ -47,7 +47,7 @@ const FAULTS = [0, 421, 451, 550].flatMap((code) =>
   ['hangs up', 'stalls', ...(code > 421 ? ['continues'] : [])].map((after) => ({ code, after })),
 );
 
-interface Plan {
+interface Scenario {
   readonly isLmtp: boolean;
   readonly isPipelined: boolean;
   readonly step: string;
@@ -61,12 +61,12 @@ class FaultyServer {
   /** The code that was sent at each step. */
   readonly said = new Map<string, number>();
   hasMessage = false;
-  readonly #plan: Plan;
+  readonly #plan: Scenario;
   readonly #admitted: string[] = [];
   #replies = 0;
   #isSilent = false;
 
-  constructor(plan: Plan) {
+  constructor(plan: Scenario) {
     this.#plan = plan;
   }
 
@@ -99,7 +99,7 @@ class FaultyServer {
   async #reply(socket: Socket, step: string): Promise<boolean> {
     const { fault, codes, splitAt, isPipelined } = this.#plan;
     const isFaulty = step === this.#plan.step;
-    const code = isFaulty ? fault.code : (codes[step] ?? USUAL[step] ?? 250);
+    const code = isFaulty ? fault.code : (codes[step] ?? DEFAULT_CODES[step] ?? 250);
     this.said.set(step, code);
     if (code !== 0) {
       const text = `${code}-${step}\r\n${code}-STARTTLS\r\n${code} ${isPipelined ? 'PIPELINING' : 'HELP'}\r\n`;
@@ -180,7 +180,7 @@ function expectedFor(to: string, isLmtp: boolean, said: ReadonlyMap<string, numb
   return { status: 'sent', words: `250-${end}` };
 }
 
-async function check(plan: Plan): Promise<void> {
+async function runScenario(plan: Scenario): Promise<void> {
   const hop = new FaultyServer(plan);
   const server = createServer(
     { noDelay: true },
@@ -193,7 +193,7 @@ async function check(plan: Plan): Promise<void> {
   channel.connection?.smtp.close();
   await once(server.close(), 'close');
 
-  const about = JSON.stringify(plan);
+  const label = JSON.stringify(plan);
   const expected = TO.map((to) => ({ to, ...expectedFor(to, plan.isLmtp, hop.said) }));
   const found = [
     ...result.accepted.map((to) => ({ to, status: 'sent', words: result.replies?.get(to) })),
@@ -203,14 +203,14 @@ async function check(plan: Plan): Promise<void> {
       words: reason,
     })),
   ].sort((a, b) => a.to.localeCompare(b.to));
-  expect(hop.said.has(plan.step), about).toBe(true);
-  expect(found, about).toEqual(
+  expect(hop.said.has(plan.step), label).toBe(true);
+  expect(found, label).toEqual(
     expected.map((one) => ({ ...one, words: expect.stringContaining(one.words) })),
   );
   const isUnanswered = plan.fault.code !== 421 && expected.some(({ words }) => words === '');
-  expect(channel.isInDoubt, about).toBe(hop.hasMessage && isUnanswered);
+  expect(channel.isInDoubt, label).toBe(hop.hasMessage && isUnanswered);
   if (expected.some(({ status }) => status === 'bounced') && plan.fault.code !== 421) {
-    expect(channel.feedback.signal, about).toBe('answered');
+    expect(channel.feedback.signal, label).toBe('answered');
   }
 }
 
@@ -237,7 +237,7 @@ describe.each([
     // One recipient is accepted, so that the session reaches the step.
     const admitted = `RCPT ${TO.find((to) => step.endsWith(to)) ?? TO[1]}`;
     for (const [at, { codes, splitAt }] of draws.entries()) {
-      await check({
+      await runScenario({
         ...mode,
         step,
         fault: FAULTS[at]!,

@@ -34,7 +34,7 @@ afterEach(() => {
 
 const READS_NOTHING = '354 but reads nothing';
 /** Prefix for a reply that the server delays by 500 ms. */
-const LATE = 'late: ';
+const DELAYED = 'late: ';
 
 /**
  * A server that answers each command from `replies`, keyed by verb ('' is the greeting).
@@ -56,8 +56,8 @@ async function serve(
       inData = reply.startsWith('354');
       if (reply === READS_NOTHING) socket.pause();
       if (reply === 'close') socket.destroy();
-      else if (reply.startsWith(LATE)) {
-        setTimeout(() => socket.write(`${reply.slice(LATE.length)}\r\n`), 500);
+      else if (reply.startsWith(DELAYED)) {
+        setTimeout(() => socket.write(`${reply.slice(DELAYED.length)}\r\n`), 500);
       } else if (reply !== '') socket.write(`${reply}\r\n`);
     };
     socket.on('error', () => undefined);
@@ -95,14 +95,17 @@ async function serveTls(options: SMTPServerOptions): Promise<number> {
 
 const IMPLICIT: SMTPServerOptions = { secure: true };
 /** No client has this cipher by default. */
-const UNUSABLE: SMTPServerOptions = { ciphers: 'PSK-AES128-CBC-SHA', maxVersion: 'TLSv1.2' };
+const UNSUPPORTED_CIPHER: SMTPServerOptions = {
+  ciphers: 'PSK-AES128-CBC-SHA',
+  maxVersion: 'TLSv1.2',
+};
 const LOGIN: SMTPServerOptions = {
   onAuth: ({ username }, _, done) => done(null, { user: username }),
 };
 const ANN: SmarthostLogin = { user: 'ann', password: 's3cret', tls: 'opportunistic' };
 const GREETING = { '': '220 hop ESMTP' };
 
-interface Hop {
+interface HopOptions {
   readonly host?: string;
   readonly port?: number;
   readonly tls?: TlsRule;
@@ -124,20 +127,20 @@ const DESTINATION = {
   usesDomainPolicy: false,
   login: null,
 } as const;
-const PARTS = {
+const DEPENDENCIES = {
   published: { demandOf: async () => NO_DEMAND },
   tokens: { get: async () => '', discard() {} },
   log: silentLogger,
 };
 
 /** Sends to one next hop. */
-function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
+function nextHop(hop: HopOptions): { send(message: Outgoing): Promise<SendResult> } {
   const { host = '127.0.0.1', port = 25, tls = 'none', timeoutMs = TIMEOUT_MS } = hop;
   const { login = null } = hop;
   const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
   const servers = new MxLookup({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
   const published = { demandOf: async () => ({ ...NO_DEMAND, isRequired: true }) };
-  const hops = new NextHops(settingsOf(hop), { ...PARTS, servers, published });
+  const hops = new NextHops(settingsOf(hop), { ...DEPENDENCIES, servers, published });
   const channel = new Channel();
   opened.push(hops, { close: () => channel.disconnect() });
   const destination = {
@@ -150,7 +153,7 @@ function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
   return { send: (message) => hops.send(destination, message, channel) };
 }
 
-function settingsOf(hop: Hop): NextHopSettings {
+function settingsOf(hop: HopOptions): NextHopSettings {
   const { timeoutMs = TIMEOUT_MS, limits, ca } = hop;
   return {
     verify: true,
@@ -179,7 +182,7 @@ function message(...to: string[]) {
   };
 }
 
-async function failure(hop: Hop): Promise<{ code: number; text: string }> {
+async function sendError(hop: HopOptions): Promise<{ code: number; text: string }> {
   const error = await nextHop(hop)
     .send(message('b@x.test'))
     .catch((reason: unknown) => reason);
@@ -191,11 +194,11 @@ describe('a delivery error', () => {
   it('reports a refused connection', async () => {
     const port = await freePort();
     const text = `127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`;
-    expect(await failure({ port })).toEqual({ code: 0, text });
+    expect(await sendError({ port })).toEqual({ code: 0, text });
   });
 
   it('reports an unresolvable hostname', async () => {
-    const { code, text } = await failure({ host: 'nosuch.invalid', timeoutMs: 5_000 });
+    const { code, text } = await sendError({ host: 'nosuch.invalid', timeoutMs: 5_000 });
     expect(code).toBe(0);
     expect(text).toMatch(/^nosuch\.invalid:25: .*nosuch\.invalid/);
     expect(text).not.toContain('closed');
@@ -205,20 +208,20 @@ describe('a delivery error', () => {
     ['a greeting', { '': '' }, /^127\.0\.0\.1:\d+: (?:Greeting never received|Timeout)$/],
     ['an answer', { ...GREETING, MAIL: '' }, /^127\.0\.0\.1:\d+: Timeout$/],
   ])('reports a timeout waiting for %s', async (_what, replies, expected) => {
-    expect((await failure({ port: await serve(replies) })).text).toMatch(expected);
+    expect((await sendError({ port: await serve(replies) })).text).toMatch(expected);
   });
 
   it('reports an invalid certificate', async () => {
     const { cert, key } = certificate(directory, 'unknown');
     const port = await serveTls({ cert: readFileSync(cert), key: readFileSync(key) });
-    const { code, text } = await failure({ port, tls: 'required', timeoutMs: 5_000 });
+    const { code, text } = await sendError({ port, tls: 'required', timeoutMs: 5_000 });
     expect(code).toBe(0);
     expect(text).toMatch(/self-signed certificate/);
   });
 
   it('reports that required TLS is not offered', async () => {
     const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
-    expect(await failure({ port, tls: 'required' })).toMatchObject({
+    expect(await sendError({ port, tls: 'required' })).toMatchObject({
       code: 0,
       text: expect.stringMatching(/502 5\.5\.1 no \(TLS failed, and this delivery requires it\)$/),
     });
@@ -235,7 +238,7 @@ describe('a delivery error', () => {
       /^554-5\.6\.0 bad 554 5\.6\.0 message$/,
     ],
   ])('quotes the reply when the server %s', async (_what, replies, code, expected) => {
-    const found = await failure({ port: await serve(replies) });
+    const found = await sendError({ port: await serve(replies) });
     expect(found.code).toBe(code);
     expect(found.text).toMatch(expected);
   });
@@ -253,12 +256,12 @@ describe('a delivery error', () => {
     ['no code', { MAIL: 'hello' }, /: no SMTP reply: hello$/],
   ])('leaves the message to be retried if it is %s', async (_, replies, text) => {
     const port = await serve({ ...GREETING, ...replies });
-    const error = await failure({ port, timeoutMs: 30_000 });
+    const error = await sendError({ port, timeoutMs: 30_000 });
     expect(error).toEqual({ code: 0, text: expect.stringMatching(text) });
   });
 
   it('reports a closed connection', async () => {
-    const { code, text } = await failure({ port: await serve({ ...GREETING, RCPT: 'close' }) });
+    const { code, text } = await sendError({ port: await serve({ ...GREETING, RCPT: 'close' }) });
     expect(code).toBe(0);
     expect(text).toMatch(/^127\.0\.0\.1:\d+: Connection closed unexpectedly$/);
   });
@@ -276,7 +279,7 @@ describe('a delivery error', () => {
 
   it("is permanent if the message exceeds the server's size limit", async () => {
     const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 SIZE 10' });
-    const { code, text } = await failure({ port });
+    const { code, text } = await sendError({ port });
     expect(code).toBe(552);
     expect(text).toMatch(/^5\.3\.4 .* 10$/);
   });
@@ -336,7 +339,7 @@ describe('a second server', () => {
       })),
     );
     const servers = { find: async () => found, namesOf: async () => [], isOurName: () => false };
-    const hops = new NextHops(settingsOf({}), { ...PARTS, servers });
+    const hops = new NextHops(settingsOf({}), { ...DEPENDENCIES, servers });
     const channel = new Channel();
     opened.push(hops, { close: () => channel.disconnect() });
     const send = () => hops.send({ ...DESTINATION, host: null }, message('b@x.test'), channel);
@@ -414,14 +417,14 @@ describe('the timeout', () => {
   });
 
   it('for the reply to the final dot is separate, to avoid duplicate delivery', async () => {
-    const port = await serve({ ...replies, '.': `${LATE}250 ok` });
+    const port = await serve({ ...replies, '.': `${DELAYED}250 ok` });
     expect(await nextHop({ port, timeoutMs: 100 }).send(message('b@x.test'))).toMatchObject({
       accepted: ['b@x.test'],
     });
   });
 
   it('for the greeting is separate from the connect timeout', async () => {
-    const port = await serve({ ...replies, '': `${LATE}220 hop` });
+    const port = await serve({ ...replies, '': `${DELAYED}220 hop` });
     const hop = nextHop({ port, timeoutMs: 0, limits: { connectMs: 100 } });
     expect(await hop.send(message('b@x.test'))).toMatchObject({ accepted: ['b@x.test'] });
   });
@@ -430,10 +433,10 @@ describe('the timeout', () => {
 describe('TLS', () => {
   const files = certificate(directory, 'hop');
   const server = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
-  const replyOf = async (hop: Hop): Promise<string> =>
+  const replyOf = async (hop: HopOptions): Promise<string> =>
     (await nextHop({ ...hop, timeoutMs: 5_000 }).send(message('b@x.test'))).reply;
 
-  it.each<[string, TlsRule, object, Hop, RegExp]>([
+  it.each<[string, TlsRule, object, HopOptions, RegExp]>([
     ['accepts any certificate when opportunistic', 'opportunistic', {}, {}, /encrypted/],
     ['verifies the certificate when required', 'required', {}, withCa(), /encrypted/],
     ['begins with the connection if it is implicit', 'implicit', IMPLICIT, withCa(), /encrypted/],
@@ -448,19 +451,23 @@ describe('TLS', () => {
     const reason = /\(TLS failed; next_hop\.tls_fallback can allow plaintext\)$/;
     const offer = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
     const ports = [
-      await serveTls({ ...server, ...UNUSABLE }),
+      await serveTls({ ...server, ...UNSUPPORTED_CIPHER }),
       await serve({ ...offer, STARTTLS: '454 4.7.0 not now' }),
       await serve({ ...offer, STARTTLS: '220 but no handshake follows' }),
     ];
     for (const port of ports) {
-      const found = await failure({ port, tls: 'opportunistic', limits: { greetingMs: 300 } });
+      const found = await sendError({ port, tls: 'opportunistic', limits: { greetingMs: 300 } });
       expect(found).toEqual({ code: 0, text: expect.stringMatching(reason) });
       expect(await replyOf({ port, tls: 'none' })).toMatch(/readable|ok/);
     }
   });
 
   const RETRY = { ...message('b@x.test'), isRetry: true };
-  const FALLBACK: Hop = { tls: 'opportunistic', timeoutMs: 5_000, settings: { tlsFallback: true } };
+  const FALLBACK: HopOptions = {
+    tls: 'opportunistic',
+    timeoutMs: 5_000,
+    settings: { tlsFallback: true },
+  };
   const OFFER = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
   const clientCertificate = { cert: String(server.cert), key: String(server.key) };
 
@@ -474,7 +481,7 @@ describe('TLS', () => {
     },
   );
 
-  it.each<[string, Hop]>([
+  it.each<[string, HopOptions]>([
     ['the default settings', { settings: {} }],
     ['a login', { login: { ...ANN, tls: 'none' } }],
     ['a client certificate', { settings: { tlsFallback: true, clientCertificate } }],
@@ -555,7 +562,7 @@ describe('TLS', () => {
     await expect(replyOf({ port, tls: 'opportunistic', login: ANN })).rejects.toThrow(/protocol/);
   });
 
-  function withCa(): Hop {
+  function withCa(): HopOptions {
     return { ca: readFileSync(files.cert, 'utf8') };
   }
 });
@@ -579,7 +586,7 @@ describe('a password', () => {
   it('is redacted from the error if the server echoes it', async () => {
     const word = Buffer.from('\0ann\0s3cret').toString('base64');
     const port = await serve({ ...replies, AUTH: `535 5.7.8 no AUTH PLAIN ${word} (s3cret)` });
-    const { code, text } = await failure({ port, login: { ...ANN, tls: 'none' } });
+    const { code, text } = await sendError({ port, login: { ...ANN, tls: 'none' } });
     expect(code).toBe(0);
     expect(text).toMatch(/: 535 5\.7\.8 no AUTH PLAIN \(redacted\) \(\(redacted\)\)$/);
   });

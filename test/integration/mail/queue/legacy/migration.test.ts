@@ -60,9 +60,9 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   beforeEach(() => store.redis.flushall());
 
   /** Runs one migration pass, and resolves with the log. */
-  const takeOver = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
+  const migrate = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
     const lines: LogLine[] = [];
-    const takeover = new LegacyMigration({
+    const migration = new LegacyMigration({
       store: from,
       namespace: NAMESPACE,
       nextHopHost: nextHopHost || null,
@@ -70,11 +70,11 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       clock: systemClock,
       log: recordingLogger(lines),
     });
-    await takeover.look();
-    await takeover.stop();
+    await migration.look();
+    await migration.stop();
     return lines;
   };
-  const listed = async (): Promise<MailEntry[]> => {
+  const listMessages = async (): Promise<MailEntry[]> => {
     const { messages } = await control.list({ states: MAIL_STATES }, 100);
     return [...messages].sort((a, b) => (a.id < b.id ? -1 : 1));
   };
@@ -83,13 +83,13 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     for await (const part of (await control.body(id)) ?? []) text += part.toString();
     return text;
   };
-  const former = async (): Promise<string[]> => {
+  const legacyKeys = async (): Promise<string[]> => {
     const keys = await store.redis.keys(`${Q}*`);
     return keys.filter((key) => /:(pending|failed|owners|attempts|lock|msg:.*|body:.*)$/.test(key));
   };
   /** The state that migration must preserve. A large message is split by destination. */
   const snapshot = async (): Promise<unknown[]> => {
-    const entries = await listed();
+    const entries = await listMessages();
     return Promise.all(
       entries.map(async ({ at, ...entry }) => ({
         ...entry,
@@ -98,7 +98,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       })),
     );
   };
-  const whole = async (): Promise<unknown[]> => {
+  const mergedSnapshot = async (): Promise<unknown[]> => {
     const found = (await snapshot()) as { id: string; to: string[] }[];
     const other = found.find(({ id }) => id === `${FORMER_IDS.large}.2`);
     return found
@@ -112,7 +112,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
 
   it('is listed identically before and after migration', async () => {
     await writeFormerMail(store.redis, Date.now());
-    const before = await whole();
+    const before = await mergedSnapshot();
     expect(before).toMatchObject([
       { id: FORMER_IDS.part, state: 'deferred', attempts: 1, to: ['later1@example.net'] },
       { id: FORMER_IDS.deferred, state: 'deferred', attempts: 1 },
@@ -121,41 +121,41 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       { id: FORMER_IDS.waits, state: 'incoming', attempts: 0 },
       { id: FORMER_IDS.large, state: 'incoming', to: ['large@example.net', 'large@example.com'] },
     ]);
-    expect(await takeOver()).toEqual([
+    expect(await migrate()).toEqual([
       expect.objectContaining({
         event: expect.stringMatching(/^Migrated /),
         waiting: 4,
         failed: 1,
       }),
     ]);
-    expect(await whole()).toEqual(before);
+    expect(await mergedSnapshot()).toEqual(before);
     const detailsOf = await control.show(FORMER_IDS.part);
     expect(detailsOf?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
     // A message that a 0.1.0 node is delivering stays with that node until its lease expires.
-    expect((await former()).filter((key) => !key.includes(FORMER_IDS.active))).toEqual(
+    expect((await legacyKeys()).filter((key) => !key.includes(FORMER_IDS.active))).toEqual(
       expect.arrayContaining([`${Q}owners`, `${Q}attempts`]),
     );
     await store.redis.zadd(`${Q}leased`, 1, FORMER_IDS.active);
-    expect(await takeOver()).toMatchObject([{ waiting: 1, failed: 0 }]);
-    expect(await former()).toEqual([]);
-    expect(await takeOver()).toEqual([]);
+    expect(await migrate()).toMatchObject([{ waiting: 1, failed: 0 }]);
+    expect(await legacyKeys()).toEqual([]);
+    expect(await migrate()).toEqual([]);
   });
 
   it('is neither lost nor duplicated if nodes are killed at any moment', async () => {
     const readAt = Date.now() - MINUTE;
     await writeFormerMail(store.redis, readAt);
-    const before = await whole();
+    const before = await mergedSnapshot();
     let changes = 0;
     for (let isGone = true; isGone; changes += 1) {
       await store.redis.flushall();
       await writeFormerMail(store.redis, readAt);
       const dying = dyingStore(store, changes);
-      await takeOver(dying);
+      await migrate(dying);
       isGone = dying.isGone;
       await store.redis.del(`${Q}lock`);
-      await takeOver();
-      expect(await former()).toEqual([]);
-      expect(await whole()).toEqual(before);
+      await migrate();
+      expect(await legacyKeys()).toEqual([]);
+      expect(await mergedSnapshot()).toEqual(before);
     }
     expect(changes).toBeGreaterThan(8);
   });
@@ -168,28 +168,28 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     const copied = Buffer.from('by a node that was killed');
     for (const part of [0, 1, 2]) await bodies.put(id, part, copied, MINUTE);
     await bodies.keep({ id, parts: 3, jobs: 2 }, 200);
-    expect(await takeOver()).toMatchObject([{ waiting: 5 - 1 }]);
+    expect(await migrate()).toMatchObject([{ waiting: 5 - 1 }]);
     await eventually('the body is deleted', async () => {
       await bodies.check();
       return (await store.redis.keys(`${NAMESPACE}{bodies}:job:*`)).length === 0;
     });
-    expect(await takeOver()).toMatchObject([{ waiting: 1 }]);
+    expect(await migrate()).toMatchObject([{ waiting: 1 }]);
     expect(await bodyOf(id)).toBe(body);
   });
 
   it('is migrated once by nodes that start concurrently', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
-    const before = await whole();
-    const logs = await Promise.all([takeOver(), takeOver(), takeOver()]);
+    const before = await mergedSnapshot();
+    const logs = await Promise.all([migrate(), migrate(), migrate()]);
     expect(logs.flat()).toMatchObject([{ waiting: 5, failed: 1 }]);
-    expect(await whole()).toEqual(before);
+    expect(await mergedSnapshot()).toEqual(before);
   });
 
   it('is not resent to recipients that a 0.1.0 node has delivered to meanwhile', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
     const { large } = FORMER_IDS;
     const facts = await store.redis.hget(`${Q}msg:${large}`, 'facts');
-    const late: JobStore = {
+    const racingStore: JobStore = {
       async script(script, ...args) {
         if (script.name === 'mail_take_over') {
           const left = facts!.replace('"large@example.net",', '');
@@ -203,14 +203,14 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       bytes: store.bytes.bind(store),
       openWaiter: () => store.openWaiter(),
     };
-    expect(await takeOver(late)).toMatchObject([{ waiting: 4 }]);
-    expect(await takeOver()).toMatchObject([{ waiting: 1 }]);
+    expect(await migrate(racingStore)).toMatchObject([{ waiting: 4 }]);
+    expect(await migrate()).toMatchObject([{ waiting: 1 }]);
     expect(await control.show(large)).toMatchObject({ to: ['large@example.com'], attempts: 1 });
   });
 
   it('is not stored again by a node of 0.1.0 that repeats a commit', async () => {
     await writeFormerMail(store.redis, Date.now() - MINUTE);
-    await takeOver();
+    await migrate();
     expect(await store.redis.zscore(`${Q}done`, FORMER_IDS.waits)).not.toBeNull();
   });
 
@@ -221,7 +221,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     await store.redis.zadd(`${Q}dead`, Date.now(), active);
     const damaged = 'd0  900000000000000 0 1 0 0 damaged: no state';
     await store.redis.hset(`${Q}state`, active, damaged);
-    await takeOver();
+    await migrate();
     expect(await control.show(active)).toMatchObject({
       state: 'incoming',
       to: ['hang@example.net'],
@@ -236,7 +236,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await control.change('retry', [part, large])).toEqual([true, false]);
     expect(await control.change('delete', [large, 'other'])).toEqual([true, false]);
     const states = async (): Promise<unknown> =>
-      Object.fromEntries((await listed()).map(({ id, state }) => [id, state]));
+      Object.fromEntries((await listMessages()).map(({ id, state }) => [id, state]));
     const expected = {
       [waits]: 'hold',
       [deferred]: 'hold',
@@ -244,7 +244,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       [active]: 'active',
     };
     expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
-    await takeOver();
+    await migrate();
     expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
     expect(await store.redis.keys(`*${large}*`)).toEqual([]);
     expect(await control.change('release', [waits])).toEqual([true]);
@@ -262,9 +262,9 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     await store.redis.zadd(`${Q}pending`, 1, ends[0]!);
     for (const id of ends.slice(1)) await store.redis.zadd(`${Q}failed`, 1, id);
     await store.redis.hset(`${Q}msg:${ends[1]}`, 'failed_at', '1');
-    expect(await listed()).toHaveLength(2);
-    expect(await takeOver()).toEqual([]);
-    expect(await former()).toEqual([]);
+    expect(await listMessages()).toHaveLength(2);
+    expect(await migrate()).toEqual([]);
+    expect(await legacyKeys()).toEqual([]);
     const again = await jobs.lease({ max: 2, waitMs: 1_000 });
     expect(again.map(({ id }) => id).sort()).toEqual(['extended', 'usual']);
     jobs.close();
@@ -272,7 +272,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
 
   it('warns that the meaning of an empty next_hop.host has changed', async () => {
     await writeFormerMail(store.redis, Date.now());
-    const [, line] = await takeOver(store, '');
+    const [, line] = await migrate(store, '');
     expect(line?.event).toMatch(/set next_hop.host: 127\.0\.0\.1 to keep it$/);
   });
 });

@@ -9,38 +9,38 @@ import { RespClient } from '../../../../harness/resp-client.js';
 import { SCALE } from '../../../../harness/scale.js';
 import { startServer } from '../../server/test-server.js';
 
-function subject() {
-  const one = new Subject();
-  const run = (...args: unknown[]): unknown => plain(one.execute(args.map(String)));
-  return { one, run, throttle: (...args: unknown[]) => run('cl.throttle', 'k', ...args) };
+function setUp() {
+  const store = new Subject();
+  const run = (...args: unknown[]): unknown => plain(store.execute(args.map(String)));
+  return { one: store, run, throttle: (...args: unknown[]) => run('cl.throttle', 'k', ...args) };
 }
 
 describe('CL.THROTTLE', () => {
   it('answers as redis-cell documents it, in whole seconds rounded up', () => {
-    const { one, throttle } = subject();
+    const { one: store, throttle } = setUp();
     expect(throttle(15, 30, 60)).toEqual([0, 16, 15, -1, 2]);
     expect(throttle(15, 30, 60, 15)).toEqual([0, 16, 0, -1, 32]);
     expect(throttle(15, 30, 60)).toEqual([1, 16, 0, 2, 32]);
-    one.now += 1;
+    store.now += 1;
     expect(throttle(15, 30, 60)).toEqual([1, 16, 0, 2, 32]);
-    one.now += 1999;
+    store.now += 1999;
     expect(throttle(15, 30, 60)).toEqual([0, 16, 0, -1, 32]);
   });
 
   it('enforces rates above one per millisecond', () => {
-    const { one, throttle } = subject();
-    const passed = () => {
+    const { one: store, throttle } = setUp();
+    const countAllowed = () => {
       let count = 0;
       while ((throttle(999, 6000, 1) as number[])[0] === 0) count++;
       return count;
     };
-    expect(passed()).toBe(1000);
-    one.now += 1;
-    expect(passed()).toBe(6);
+    expect(countAllowed()).toBe(1000);
+    store.now += 1;
+    expect(countAllowed()).toBe(6);
   });
 
   it('changes nothing for a quantity of 0 or more than the limit', () => {
-    const { run, throttle } = subject();
+    const { run, throttle } = setUp();
     expect(throttle(4, 1, 1, 0)).toEqual([0, 5, 5, -1, 0]);
     expect(throttle(4, 1, 1, 6)).toEqual([1, 5, 5, -1, 0]);
     expect(run('exists', 'k')).toBe(0);
@@ -63,15 +63,15 @@ describe('CL.THROTTLE', () => {
   });
 
   it('continues from redis-cell and Dragonfly state, and expires the key', () => {
-    const { one, run, throttle } = subject();
-    run('set', 'k', `${BigInt(one.now + 5000) * 1_000_000n}`);
+    const { one: store, run, throttle } = setUp();
+    run('set', 'k', `${BigInt(store.now + 5000) * 1_000_000n}`);
     expect(throttle(9, 1, 1)).toEqual([0, 10, 4, -1, 6]);
-    expect(run('get', 'k')).toBe(`${one.now + 6000}000000`);
+    expect(run('get', 'k')).toBe(`${store.now + 6000}000000`);
     expect(run('pttl', 'k')).toBe(6000);
   });
 
   it('refuses other values, and numbers out of range', () => {
-    const { run, throttle } = subject();
+    const { run, throttle } = setUp();
     const refused = (error: string) => ({ error: expect.stringContaining(error) });
     expect(throttle(1, 1, 1, 1, 1)).toEqual(refused('wrong number of arguments'));
     expect(throttle(-1, 1, 1)).toEqual(refused('max_burst must be an integer from 0 to'));
@@ -96,7 +96,7 @@ describe('CL.THROTTLE', () => {
 
   it('matches an exact token bucket for any parameters', () => {
     const rng = new Rng(1);
-    const { one, run, throttle } = subject();
+    const { one: store, run, throttle } = setUp();
     let compared = 0;
     for (let limits = 0; limits < 1000 * SCALE; limits++) {
       run('del', 'k');
@@ -107,10 +107,10 @@ describe('CL.THROTTLE', () => {
       if (bucket.seconds(bucket.size) > 99_999n * 31_536_000n) continue;
       const [ours, exact]: string[][] = [[], []];
       for (let i = 0; i < 20; i++) {
-        if (rng.below(3) === 0) one.now += Number(anyNumber(rng) % 10n ** 12n);
+        if (rng.below(3) === 0) store.now += Number(anyNumber(rng) % 10n ** 12n);
         const quantity = rng.below(2) === 0 ? 1n : anyNumber(rng) % (burst + 3n);
         ours!.push(`${quantity}: ${throttle(burst, count, period, quantity)}`);
-        exact!.push(`${quantity}: ${bucket.take(quantity, BigInt(one.now))}`);
+        exact!.push(`${quantity}: ${bucket.take(quantity, BigInt(store.now))}`);
       }
       expect(ours, `${burst} ${count} ${period}`).toEqual(exact);
       compared++;

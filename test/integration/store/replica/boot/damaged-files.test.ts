@@ -36,9 +36,9 @@ import { NodeGroup } from '../in-process-nodes.js';
 const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'helios-damage-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-type Kind = 'member' | 'alone';
+type NodeKind = 'member' | 'alone';
 
-interface Found {
+interface StartupState {
   readonly digest: string;
   readonly snapshot: string;
   readonly term: number;
@@ -50,7 +50,7 @@ interface Found {
 }
 
 /** Captures a data directory as a crash leaves it: a snapshot, two segments and the reserve. */
-async function makeImage(kind: Kind): Promise<void> {
+async function makeImage(kind: NodeKind): Promise<void> {
   const args = ['-disk-reserve=64kb', '-snapshot-min-interval=1h'];
   const group = await NodeGroup.start(kind === 'alone' ? 1 : 3, args);
   try {
@@ -72,7 +72,7 @@ async function makeImage(kind: Kind): Promise<void> {
   for (const lock of ['helios.lock', 'raft/raft.lock']) rmSync(join(root, kind, lock));
 }
 
-async function open(directory: string, kind: Kind): Promise<Found> {
+async function open(directory: string, kind: NodeKind): Promise<StartupState> {
   let cut = false;
   const logger = {
     ...silentLogger,
@@ -103,7 +103,7 @@ async function open(directory: string, kind: Kind): Promise<Found> {
   return found;
 }
 
-const healthy = new Map<Kind, Found>();
+const healthy = new Map<NodeKind, StartupState>();
 beforeAll(async () => {
   for (const kind of ['member', 'alone'] as const) {
     await makeImage(kind);
@@ -115,32 +115,32 @@ beforeAll(async () => {
 }, 60_000);
 
 /** Empty if the outcome is acceptable. */
-function judge(kind: Kind, found: Found, lastSegment: boolean): string {
-  const right = healthy.get(kind)!;
+function problemWith(kind: NodeKind, found: StartupState, lastSegment: boolean): string {
+  const expected = healthy.get(kind)!;
   if (found.admission === 'joining') {
-    const begunAnew = found.entries.length === 0 && found.snapshot === 'null';
-    if (kind === 'alone' || !begunAnew) return `joining with ${found.entries.length} entries`;
-    return found.uuid !== right.uuid ? '' : 'joining under the old uuid';
+    const isEmpty = found.entries.length === 0 && found.snapshot === 'null';
+    if (kind === 'alone' || !isEmpty) return `joining with ${found.entries.length} entries`;
+    return found.uuid !== expected.uuid ? '' : 'joining under the old uuid';
   }
   for (const key of ['digest', 'snapshot', 'term', 'vote', 'uuid', 'admission'] as const) {
-    if (found[key] !== right[key]) return `${key} ${found[key]}, not ${right[key]}`;
+    if (found[key] !== expected[key]) return `${key} ${found[key]}, not ${expected[key]}`;
   }
-  if (found.entries.some((bytes, i) => bytes !== right.entries[i])) return 'an entry differs';
-  if (found.entries.length === right.entries.length) return '';
+  if (found.entries.some((bytes, i) => bytes !== expected.entries[i])) return 'an entry differs';
+  if (found.entries.length === expected.entries.length) return '';
   // A file cut at or within a record looks like one after a crash.
-  return lastSegment ? '' : `${found.entries.length} entries of ${right.entries.length}`;
+  return lastSegment ? '' : `${found.entries.length} entries of ${expected.entries.length}`;
 }
 
 let tries = 0;
 
-async function outcome(kind: Kind, file: string, damage: Damage): Promise<string> {
+async function problemAfterDamage(kind: NodeKind, file: string, damage: Damage): Promise<string> {
   const directory = join(root, `try-${tries++}`);
   cpSync(join(root, kind), directory, { recursive: true });
   const path = join(directory, file);
   if (damage.bytes === null) rmSync(path);
   else writeFileSync(path, damage.bytes);
   try {
-    return judge(kind, await open(directory, kind), file === lastSegmentOf(kind));
+    return problemWith(kind, await open(directory, kind), file === lastSegmentOf(kind));
   } catch (error) {
     if (!(error instanceof OperationalError)) return `${(error as Error).stack}`;
     return error.message.includes(directory) ? '' : `says not where: ${error.message}`;
@@ -149,14 +149,14 @@ async function outcome(kind: Kind, file: string, damage: Damage): Promise<string
   }
 }
 
-function filesOf(kind: Kind): string[] {
+function filesOf(kind: NodeKind): string[] {
   return readdirSync(join(root, kind), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name).slice(join(root, kind).length + 1))
     .sort();
 }
 
-function lastSegmentOf(kind: Kind): string {
+function lastSegmentOf(kind: NodeKind): string {
   return filesOf(kind).findLast((name) => name.endsWith('.incr.aof'))!;
 }
 
@@ -207,7 +207,7 @@ describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) =
   it.each(['.manifest', '.base.rdb', '.incr.aof', 'stable.seal', 'helios.reserve'])(
     '%s: after any damage there is the right data, a clear error, or a rejoin',
     async (suffix) => {
-      const wrong: string[] = [];
+      const failures: string[] = [];
       let cases = 0;
       for (const file of filesOf(kind).filter((name) => name.endsWith(suffix))) {
         const bytes = readFileSync(join(root, kind, file));
@@ -220,11 +220,11 @@ describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) =
         const damages = [...damagesOfWhole(bytes), ...damagesAt(bytes, regions)];
         for (const damage of damages) {
           cases++;
-          const fault = await outcome(kind, file, damage);
-          if (fault !== '') wrong.push(`${file}: ${damage.what}: ${fault}`);
+          const fault = await problemAfterDamage(kind, file, damage);
+          if (fault !== '') failures.push(`${file}: ${damage.what}: ${fault}`);
         }
       }
-      expect(wrong).toEqual([]);
+      expect(failures).toEqual([]);
       expect(cases).toBeGreaterThanOrEqual(10);
     },
   );
@@ -233,7 +233,7 @@ describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) =
     for (const file of ['helios.lock', 'raft/raft.lock']) {
       for (const text of ['', '?', '999999 1 x', '\0\0\0\0']) {
         const bytes = Buffer.from(text);
-        expect(await outcome(kind, file, { what: text, bytes })).toBe('');
+        expect(await problemAfterDamage(kind, file, { what: text, bytes })).toBe('');
       }
     }
   });

@@ -47,7 +47,7 @@ function edit(path: string, change: (bytes: Buffer) => Buffer): void {
   writeFileSync(path, change(readFileSync(path)));
 }
 
-function nameEnding(directory: string, end: string): string {
+function lastFileWithSuffix(directory: string, end: string): string {
   const found = readdirSync(directory).filter((name) => name.endsWith(end));
   return join(directory, found.sort().at(-1)!);
 }
@@ -59,19 +59,19 @@ function replaced(bytes: Buffer, from: RegExp, to: string): Buffer {
 }
 
 /** Returns the last segment that has records. The following segment is preallocated. */
-function log(directory: string): string {
+function lastSegment(directory: string): string {
   const segments = join(directory, 'appendonlydir');
-  const last = nameEnding(segments, '.incr.aof');
+  const last = lastFileWithSuffix(segments, '.incr.aof');
   if (readFileSync(last, 'latin1').includes('#HELIOS/')) return last;
   return last.replace(/\d+(?=\.incr)/, (seq) => String(Number(seq) - 1));
 }
 
 /** Rewrites a file's format version and updates its checksum. */
-const KINDS: readonly [string, (directory: string, format: number) => void, string][] = [
+const FILE_KINDS: readonly [string, (directory: string, format: number) => void, string][] = [
   [
     'a log segment',
     (dir, format) =>
-      edit(log(dir), (bytes) =>
+      edit(lastSegment(dir), (bytes) =>
         replaced(bytes, /^#HELIOS-SEGMENT\/\d /, `#HELIOS-SEGMENT/${format} `),
       ),
     'incr\\.aof',
@@ -79,13 +79,13 @@ const KINDS: readonly [string, (directory: string, format: number) => void, stri
   [
     'a record of the log',
     (dir, format) =>
-      edit(log(dir), (bytes) => replaced(bytes, /#HELIOS\/\d /, `#HELIOS/${format} `)),
+      edit(lastSegment(dir), (bytes) => replaced(bytes, /#HELIOS\/\d /, `#HELIOS/${format} `)),
     'incr\\.aof at offset \\d+',
   ],
   [
     'the base snapshot',
     (dir, format) =>
-      edit(nameEnding(join(dir, 'appendonlydir'), '.base.rdb'), (bytes) => {
+      edit(lastFileWithSuffix(join(dir, 'appendonlydir'), '.base.rdb'), (bytes) => {
         const at = bytes.indexOf('helios-format') + 'helios-format'.length;
         const length = bytes[at];
         const digit = String.fromCharCode(bytes[at + 1]!);
@@ -134,7 +134,7 @@ function contents(directory: string): Map<string, string> {
 }
 
 describe('a data directory of another format', () => {
-  const cases = KINDS.flatMap((kind) =>
+  const cases = FILE_KINDS.flatMap((kind) =>
     [DATA_FORMAT - 1, DATA_FORMAT + 1].map((format) => [...kind, format] as const),
   );
 
@@ -154,7 +154,7 @@ describe('a data directory of another format', () => {
   it('is left unmodified if its format is older', async () => {
     const directory = mkdtempSync(join(root, 'copy-'));
     cpSync(image, directory, { recursive: true });
-    KINDS[0]![1](directory, 2);
+    FILE_KINDS[0]![1](directory, 2);
     const before = contents(directory);
     await expect(openIn(directory, true)).rejects.toThrow(/Nothing was changed/);
     expect(contents(directory)).toEqual(before);

@@ -57,8 +57,8 @@ beforeAll(async () => {
   }
 });
 
-let made = 0;
-const newDirectory = (): string => join(root, `new-${made++}`);
+let directoryCount = 0;
+const newDirectory = (): string => join(root, `new-${directoryCount++}`);
 
 function restore(from: string, dataDir: string, disk?: Disk): Promise<RestoreReport> {
   const platform = disk === undefined ? systemPlatform : { ...systemPlatform, disk };
@@ -101,7 +101,7 @@ async function contentsOf(dataDir: string) {
   return found;
 }
 
-function fileEnding(directory: string, end: string): string {
+function fileWithSuffix(directory: string, end: string): string {
   return join(directory, readdirSync(directory).find((name) => name.endsWith(end))!);
 }
 
@@ -137,7 +137,7 @@ describe('a restored directory', () => {
 
   it('has the state of the snapshot, if there is only a base file', async () => {
     const dataDir = newDirectory();
-    await restore(fileEnding(log, '.base.rdb'), dataDir);
+    await restore(fileWithSuffix(log, '.base.rdb'), dataDir);
     const found = await contentsOf(dataDir);
     expect([found.value('a'), found.value('b')]).toEqual(['1', '']);
     expect(JSON.stringify(found.parts['helios-part-scripts'])).toContain('return 7');
@@ -152,7 +152,7 @@ describe('a restored directory', () => {
   });
 
   it('omits a partially copied write', async () => {
-    const whole = await restore(log, newDirectory());
+    const intactReport = await restore(log, newDirectory());
     const torn = changedLog((copy) => {
       const segment = readdirSync(copy)
         .filter((name) => name.endsWith('.incr.aof'))
@@ -160,7 +160,11 @@ describe('a restored directory', () => {
         .at(-1)!;
       appendFileSync(join(copy, segment), `#HELIOS/${DATA_FORMAT} crc=12`);
     });
-    expect(await restore(torn, newDirectory())).toEqual({ ...whole, from: torn, cutBytes: 16 });
+    expect(await restore(torn, newDirectory())).toEqual({
+      ...intactReport,
+      from: torn,
+      cutBytes: 16,
+    });
   });
 });
 
@@ -193,7 +197,7 @@ describe('a backup', () => {
     ['without data', () => mkdtempSync(join(root, 'empty-')), /has no such data\. Expected/],
     [
       'that is one segment',
-      () => fileEnding(log, '.incr.aof'),
+      () => fileWithSuffix(log, '.incr.aof'),
       /is only a part of a log\. Expected/,
     ],
     [
@@ -205,7 +209,7 @@ describe('a backup', () => {
       'with a damaged base',
       () =>
         changedLog((copy) => {
-          const base = fileEnding(copy, '.base.rdb');
+          const base = fileWithSuffix(copy, '.base.rdb');
           const bytes = readFileSync(base);
           bytes[bytes.length - 20]! ^= 1;
           writeFileSync(base, bytes);
@@ -214,14 +218,14 @@ describe('a backup', () => {
     ],
     [
       'with an incomplete base',
-      () => changedLog((copy) => truncateSync(fileEnding(copy, '.base.rdb'), 300)),
+      () => changedLog((copy) => truncateSync(fileWithSuffix(copy, '.base.rdb'), 300)),
       /base\.rdb is damaged/,
     ],
     [
       'without the base that the log continues',
       () =>
         changedLog((copy) => {
-          rmSync(fileEnding(copy, '.base.rdb'));
+          rmSync(fileWithSuffix(copy, '.base.rdb'));
           rmSync(join(copy, 'appendonly.aof.1.incr.aof'));
         }),
       /the log is damaged/,

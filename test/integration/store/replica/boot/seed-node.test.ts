@@ -18,7 +18,7 @@ const PASSWORD = 'correct-horse';
 const JOIN = '/v1/cluster/join';
 const NODE = JSON.stringify({ node_id: 'node-9', raft_addr: '10.0.0.9:7000' });
 
-interface Passed {
+interface Exchange {
   readonly path: string;
   readonly init: { method: string; body?: string; headers: Record<string, string> };
   readonly answer: string;
@@ -26,7 +26,7 @@ interface Passed {
 }
 
 const keys = new PasswordKeys();
-const passed: Passed[] = [];
+const exchanges: Exchange[] = [];
 let member: TestGateway;
 let relay: HttpListener;
 /** Hooks that tamper with requests, and with all responses except the challenge. */
@@ -45,14 +45,14 @@ beforeAll(async () => {
     const reply = await fetch(member.url + path, init);
     const answer = await reply.text();
     const proof = reply.headers.get('authentication-info') ?? '';
-    passed.push({ path, init, answer, proof });
+    exchanges.push({ path, init, answer, proof });
     const headersBack = { 'authentication-info': proof };
     const response = { status: reply.status, headers: headersBack, body: answer };
     return path.endsWith('challenge') ? response : changeAnswer(response);
   });
 });
 beforeEach(() => {
-  passed.length = 0;
+  exchanges.length = 0;
   changeRequest = (body) => body;
   changeAnswer = (response) => response;
 });
@@ -71,8 +71,8 @@ it('joins without revealing the password, and the exchange cannot be replayed', 
   const asked = [['addpeer', 'node-9', '10.0.0.9:7000']];
   expect(member.group.asked).toEqual(asked);
   const encoded = Buffer.from(`default:${PASSWORD}`).toString('base64');
-  for (const secret of [PASSWORD, encoded]) expect(JSON.stringify(passed)).not.toContain(secret);
-  const { path, init } = passed.at(-1)!;
+  for (const secret of [PASSWORD, encoded]) expect(JSON.stringify(exchanges)).not.toContain(secret);
+  const { path, init } = exchanges.at(-1)!;
   expect((await fetch(member.url + path, init)).status).toBe(401);
   expect(member.group.asked).toEqual(asked);
 });
@@ -92,7 +92,7 @@ it('does not sign a request that a fake seed embeds in the challenge', () => {
 
 it('rejects a reply that is not authenticated by the password', async () => {
   await members();
-  const { answer, proof } = passed.at(-1)!;
+  const { answer, proof } = exchanges.at(-1)!;
   const headers = { 'authentication-info': proof };
   const changed = answer.replace('key-1', 'key-6');
   const answers: Partial<HttpResponse>[] = [{ headers: {} }, { headers, body: answer }];

@@ -36,7 +36,7 @@ function uuidOf(nodes: PartitionedNodes, number: number): string {
   return nodes.node(number).parts.members.status().uuid;
 }
 
-async function doctorSays(nodes: PartitionedNodes, number: number): Promise<string> {
+async function recoveryFinding(nodes: PartitionedNodes, number: number): Promise<string> {
   const info = new Map(Object.entries(fieldsOf(await nodes.ask(number, 'INFO raft'))));
   const view = { members: [{ id: `node-${number}`, info }] } as unknown as StoreView;
   return recoveryFindings(view)[0]?.what ?? '';
@@ -62,7 +62,7 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   nodes.partition([1, 2], [3, 4, 5], [2, 5]);
   await nodes.answers(2, 'GET key', 'removed from the cluster');
   await eventually('node-1 has no leader', () => nodes.node(1).parts.core.leader === '');
-  expect(await doctorSays(nodes, 2)).toContain('from before a disaster recovery');
+  expect(await recoveryFinding(nodes, 2)).toContain('from before a disaster recovery');
   nodes.heal();
   await nodes.answers(1, 'SET key old', 'removed from the cluster');
   for (const number of [1, 2]) {
@@ -129,7 +129,7 @@ it('keeps two separately promoted replicas apart, even after a restart', async (
   const { dataDir } = await nodes.group.run('node-3');
   for (const number of [2, 3]) {
     await eventually('doctor reports it', async () =>
-      /split brain/.test(await doctorSays(nodes, number)),
+      /split brain/.test(await recoveryFinding(nodes, number)),
     );
     expect(nodes.node(number).log.lines.join()).toContain('Split brain');
     expect(await nodes.ask(number, 'GET key')).toBe(`side-${number}`);

@@ -14,19 +14,19 @@ afterEach(async () => {
   group = null;
 });
 
-const OFTEN = [
+const FREQUENT_SNAPSHOTS = [
   '-snapshot-interval-cmds=30',
   '-snapshot-min-interval=0s',
   '-raft-snapshot-threshold=5',
 ];
 
-const NEVER = ['-snapshot-interval-cmds=0'];
+const NO_SNAPSHOTS = ['-snapshot-interval-cmds=0'];
 
 /** A network of members that can be switched off: connections break, and new ones fail. */
 function switchedNet() {
   const open = new Set<Connection>();
   const state = { on: true };
-  const note = (connection: Connection): Connection => {
+  const track = (connection: Connection): Connection => {
     open.add(connection);
     if (!state.on) connection.destroy();
     return connection;
@@ -34,9 +34,9 @@ function switchedNet() {
   const memberNet: Platform['memberNet'] = (identity) => {
     const net = systemPlatform.memberNet(identity);
     return {
-      connect: (to, opened) => note(net.connect(to, opened)),
+      connect: (to, opened) => track(net.connect(to, opened)),
       listen: (at, accept) =>
-        net.listen(at, (connection, proof) => accept(note(connection), proof)),
+        net.listen(at, (connection, proof) => accept(track(connection), proof)),
       identify: (next) => net.identify(next),
       startLiveness: (tickMs, failed) => net.startLiveness(tickMs, failed),
     };
@@ -49,34 +49,34 @@ function switchedNet() {
   return { memberNet, set };
 }
 
-function logged(node: TestNode, text: string): number {
+function countLogLines(node: TestNode, text: string): number {
   return node.log.lines.filter((line) => line.includes(text)).length;
 }
 
 async function fallBehind(args: readonly string[], saves = false) {
   const net = switchedNet();
-  group = await NodeGroup.start(3, [...OFTEN, ...args], (id) =>
+  group = await NodeGroup.start(3, [...FREQUENT_SNAPSHOTS, ...args], (id) =>
     id === 'node-3' ? { ...systemPlatform, memberNet: net.memberNet } : systemPlatform,
   );
   const { nodes } = group;
-  const late = nodes[2]!;
+  const lagging = nodes[2]!;
   await nodes[0]!.client.set('first', '1');
   await eventually('all have it', () =>
     nodes.every(({ parts }) => parts.machine.keyspace.size > 0),
   );
   if (saves) for (const { client } of nodes) await client.save();
   net.set(false);
-  const behind = late.parts.core.lastIndex;
+  const behind = lagging.parts.core.lastIndex;
   const others = nodes.slice(0, 2);
   let n = 0;
   await eventually('the others have compacted', async () => {
     for (let i = 0; i < 20; i++) await nodes[0]!.client.set(`k${n++}`, 'x').catch(() => 0);
     return others.every(({ parts }) => parts.core.status().firstIndex > behind + 20);
   });
-  return { nodes, late, others, heal: () => net.set(true) };
+  return { nodes, late: lagging, others, heal: () => net.set(true) };
 }
 
-async function equal(nodes: readonly TestNode[]): Promise<void> {
+async function expectConverged(nodes: readonly TestNode[]): Promise<void> {
   await eventually('all members have caught up', () => {
     const applied = new Set(nodes.map(({ parts }) => parts.machine.appliedIndex));
     const [first] = nodes;
@@ -92,23 +92,25 @@ async function equal(nodes: readonly TestNode[]): Promise<void> {
 
 describe('a member that is behind', () => {
   it('gets entries from the log on disk', async () => {
-    const { nodes, late, others, heal } = await fallBehind([]);
+    const { nodes, late: lagging, others, heal } = await fallBehind([]);
     heal();
-    await equal(nodes);
-    expect(logged(late, 'Snapshot installed')).toBe(0);
-    const feeds = others.map((node) => logged(node, 'Member caught up from the log on disk'));
+    await expectConverged(nodes);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBe(0);
+    const feeds = others.map((node) =>
+      countLogLines(node, 'Member caught up from the log on disk'),
+    );
     expect(Math.max(...feeds)).toBeGreaterThan(0);
   });
 
   it('gets a snapshot if no log is kept', async () => {
-    const { nodes, late, heal } = await fallBehind(['-log-history-size=0']);
+    const { nodes, late: lagging, heal } = await fallBehind(['-log-history-size=0']);
     heal();
-    await equal(nodes);
-    expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
+    await expectConverged(nodes);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBeGreaterThan(0);
   });
 
   it('answers waiting reads as soon as the snapshot is installed', async () => {
-    const { others, late, heal } = await fallBehind(['-log-history-size=0']);
+    const { others, late: lagging, heal } = await fallBehind(['-log-history-size=0']);
     // No entry follows the snapshot that would let the reads run.
     await eventually('the snapshot is the last', async () => {
       for (const { client } of others) await client.save();
@@ -116,15 +118,15 @@ describe('a member that is behind', () => {
         ({ parts: { core, store } }) => core.lastIndex === (store.snapshot?.index ?? 0),
       );
     });
-    const waiting = late.client.get('first');
+    const waiting = lagging.client.get('first');
     heal();
     expect(await waiting).toBe('1');
-    expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBeGreaterThan(0);
   });
 
   it('refuses a snapshot while the previous one is waiting for the disk', async () => {
-    const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
-    const { durable, transfer } = late.parts;
+    const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
+    const { durable, transfer } = lagging.parts;
     const submit = durable.submit.bind(durable);
     const held: Parameters<typeof submit>[] = [];
     durable.submit = (...args) => void (transfer.installing ? held.push(args) : submit(...args));
@@ -133,47 +135,47 @@ describe('a member that is behind', () => {
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
     await leader.client.set('later', '1');
     await eventually('a second snapshot is written', () => leader.client.save().catch(() => null));
-    leader.parts.served.sendForRebuild(late.id, 0);
-    await eventually('it is refused', () => logged(leader, 'is being installed') > 0);
+    leader.parts.served.sendForRebuild(lagging.id, 0);
+    await eventually('it is refused', () => countLogLines(leader, 'is being installed') > 0);
     durable.submit = submit;
     for (const args of held) submit(...args);
-    await equal(nodes);
+    await expectConverged(nodes);
   });
 
   it('is sent one snapshot at a time by a member', async () => {
-    const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
-    const { store } = late.parts;
+    const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
+    const { store } = lagging.parts;
     const create = store.createSnapshot.bind(store);
     const held: (() => void)[] = [];
     store.createSnapshot = () => new Promise<void>((go) => held.push(go)).then(create);
     heal();
     await eventually('a stream has begun', () => held.length > 0);
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
-    leader.parts.served.sendForRebuild(late.id, 0);
-    await eventually('the first one ends', () => logged(leader, 'Snapshot not sent') > 0);
-    expect(logged(leader, 'the snapshot is no longer needed')).toBeGreaterThan(0);
+    leader.parts.served.sendForRebuild(lagging.id, 0);
+    await eventually('the first one ends', () => countLogLines(leader, 'Snapshot not sent') > 0);
+    expect(countLogLines(leader, 'the snapshot is no longer needed')).toBeGreaterThan(0);
     store.createSnapshot = create;
     for (const go of held) go();
-    await equal(nodes);
+    await expectConverged(nodes);
   });
 
   it('gets a snapshot if the log on disk cannot be read', async () => {
-    const { nodes, late, others, heal } = await fallBehind([]);
+    const { nodes, late: lagging, others, heal } = await fallBehind([]);
     for (const { parts } of others) {
       for (const { path, maxIndex } of parts.store.files) {
         if (maxIndex > 0 && maxIndex <= parts.store.snapshot!.index) rmSync(path, { force: true });
       }
     }
     heal();
-    await equal(nodes);
-    expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
+    await expectConverged(nodes);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBeGreaterThan(0);
   });
 
   it.each([
     ['no snapshot exists', false],
     ['the member is past the last snapshot', true],
   ])('gets a new snapshot if the log on disk is damaged and %s', async (_, saves) => {
-    const { nodes, late, others, heal } = await fallBehind(NEVER, saves);
+    const { nodes, late: lagging, others, heal } = await fallBehind(NO_SNAPSHOTS, saves);
     for (const { parts } of others) {
       const { path } = parts.store.files.at(-1)!;
       const bytes = readFileSync(path);
@@ -181,12 +183,12 @@ describe('a member that is behind', () => {
       writeFileSync(path, bytes, { flag: 'r+' });
     }
     heal();
-    await equal(nodes);
-    expect(logged(late, 'Snapshot installed')).toBe(1);
+    await expectConverged(nodes);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBe(1);
   });
 
   it('gets a new snapshot if the one on disk is damaged', async () => {
-    const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
+    const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
     for (const { client } of others) {
       await eventually('no snapshot is under way', async () => {
         const info = await client.info('persistence');
@@ -200,10 +202,10 @@ describe('a member that is behind', () => {
       writeFileSync(path, bytes);
     }
     heal();
-    await equal(nodes);
-    expect(logged(late, 'Received snapshot is not usable')).toBeGreaterThan(0);
-    expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
-    const found = others.map((node) => logged(node, 'Snapshot on disk is damaged'));
+    await expectConverged(nodes);
+    expect(countLogLines(lagging, 'Received snapshot is not usable')).toBeGreaterThan(0);
+    expect(countLogLines(lagging, 'Snapshot installed')).toBeGreaterThan(0);
+    const found = others.map((node) => countLogLines(node, 'Snapshot on disk is damaged'));
     expect(Math.max(...found)).toBe(1);
   });
 });

@@ -12,10 +12,10 @@ afterEach(async () => {
   group = null;
 });
 
-const OFTEN = ['-snapshot-interval-cmds=20', '-snapshot-min-interval=0s'];
+const FREQUENT_SNAPSHOTS = ['-snapshot-interval-cmds=20', '-snapshot-min-interval=0s'];
 
 async function start(size: number): Promise<TestNode[]> {
-  group = await NodeGroup.start(size, OFTEN);
+  group = await NodeGroup.start(size, FREQUENT_SNAPSHOTS);
   await leaderOf(group.nodes);
   return group.nodes;
 }
@@ -56,14 +56,14 @@ function damage(node: TestNode, key = 'victim', value = 'damaged'): void {
   table.setValue(slot, value);
 }
 
-async function everywhere(nodes: readonly TestNode[]): Promise<void> {
+async function waitUntilApplied(nodes: readonly TestNode[]): Promise<void> {
   const index = Math.max(...nodes.map(({ parts }) => parts.core.commitIndex));
   await eventually('all have applied it', () =>
     nodes.every(({ parts }) => parts.machine.appliedIndex >= index),
   );
 }
 
-function logged(node: TestNode, text: string): number {
+function countLogLines(node: TestNode, text: string): number {
   return node.log.lines.filter((line) => line.includes(text)).length;
 }
 
@@ -80,7 +80,7 @@ describe('members with equal data', () => {
       );
       return seen.every(([verdict, count]) => verdict === 'agreed' && Number(count) >= 2);
     });
-    await everywhere(nodes);
+    await waitUntilApplied(nodes);
     for (const node of nodes) expect(await info(node, 'raft_digest_mismatches')).toBe('0');
     const indexes = nodes.map(({ log }) =>
       log.lines
@@ -102,7 +102,7 @@ describe('a diverged member', () => {
       const bad = role === 'leader' ? leader : follower;
       const good = nodes.filter((node) => node !== bad);
       await leader.client.set('victim', 'right');
-      await everywhere(nodes);
+      await waitUntilApplied(nodes);
       const errors = new Set<string>();
       damage(bad);
       const ask = async (): Promise<void> => {
@@ -111,18 +111,18 @@ describe('a diverged member', () => {
       };
       await writeUntil(good[0]!, 'detection', async () => {
         await ask();
-        return logged(bad, 'QUARANTINE') > 0;
+        return countLogLines(bad, 'QUARANTINE') > 0;
       });
       await writeUntil(good[0]!, 'repair', async () => {
         await ask();
-        return logged(bad, 'Quarantine over') > 0;
+        return countLogLines(bad, 'Quarantine over') > 0;
       });
       await eventually(
         'it is read again',
         async () => (await bad.client.get('victim').catch(() => null)) === 'right',
       );
-      await everywhere(nodes);
-      for (const node of good) expect(logged(node, 'QUARANTINE')).toBe(0);
+      await waitUntilApplied(nodes);
+      for (const node of good) expect(countLogLines(node, 'QUARANTINE')).toBe(0);
       expect([...errors].filter((text) => !/^(LOADING|CLUSTERDOWN|UNKNOWN)/.test(text))).toEqual(
         [],
       );
@@ -142,13 +142,13 @@ describe('a diverged member', () => {
     const leader = await leaderOf(nodes);
     const follower = nodes.find((node) => node !== leader)!;
     await leader.client.set('victim', 'right');
-    await everywhere(nodes);
+    await waitUntilApplied(nodes);
     damage(follower);
     await writeUntil(leader, 'the alarm', async () =>
-      nodes.every((node) => logged(node, 'no majority agrees') > 0),
+      nodes.every((node) => countLogLines(node, 'no majority agrees') > 0),
     );
     for (const node of nodes) {
-      expect(logged(node, 'QUARANTINE')).toBe(0);
+      expect(countLogLines(node, 'QUARANTINE')).toBe(0);
       expect(Number(await info(node, 'raft_digest_splits'))).toBeGreaterThan(0);
     }
     expect(await leader.client.get('victim')).toBe('right');

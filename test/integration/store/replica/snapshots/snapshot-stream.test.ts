@@ -48,14 +48,14 @@ function identity(nodeId: string): MemberIdentity {
 
 const META = { index: 7, term: 2, membership: voters('a', 'b') };
 
-interface Receiving {
+interface ReceiverFixture {
   readonly receiver: SnapshotReceiver;
   readonly received: ReceivedSnapshot[];
   readonly failures: string[];
   sinks: number;
 }
 
-function receiving(outcome: () => Promise<string> = async () => ''): Receiving {
+function createReceiver(outcome: () => Promise<string> = async () => ''): ReceiverFixture {
   const state = { received: [] as ReceivedSnapshot[], failures: [] as string[], sinks: 0 };
   const receiver = new SnapshotReceiver({
     clock: systemClock,
@@ -73,7 +73,7 @@ function receiving(outcome: () => Promise<string> = async () => ''): Receiving {
 }
 
 /** A listener that drops each connection after the given number of chunk bytes (0: never). */
-async function listening(to: Receiving, cutAfter: readonly number[]) {
+async function startListener(to: ReceiverFixture, cutAfter: readonly number[]) {
   const cuts = [...cutAfter];
   const stats = { port: 0, chunkBytes: 0, connections: 0 };
   const left = new Map<AcceptedLink, number>();
@@ -122,7 +122,7 @@ function send(port: number, path: string, bytes: number, term = 3): Promise<stri
 
 const MEGABYTE = 2 ** 20;
 
-function file(megabytes: number): { path: string; bytes: number; sum: string } {
+function createSourceFile(megabytes: number): { path: string; bytes: number; sum: string } {
   const block = createHash('sha512').update('x').digest();
   const content = Buffer.alloc(megabytes * MEGABYTE + 13);
   for (let at = 0; at < content.length; at++) content[at] = block[at % 61]! ^ (at >> 12);
@@ -133,10 +133,10 @@ function file(megabytes: number): { path: string; bytes: number; sum: string } {
 
 describe('a stream', () => {
   it('resumes from its offset after each disconnect', async () => {
-    const source = file(24);
-    const to = receiving();
+    const source = createSourceFile(24);
+    const to = createReceiver();
     const cuts = [3 * MEGABYTE, 0.3 * MEGABYTE, 7 * MEGABYTE, 1, 6 * MEGABYTE, 0];
-    const stats = await listening(to, cuts);
+    const stats = await startListener(to, cuts);
     expect(await send(stats.port, source.path, source.bytes)).toBe('');
     expect(to.received).toHaveLength(1);
     const [{ sink, begin, from }] = to.received as [ReceivedSnapshot];
@@ -149,13 +149,13 @@ describe('a stream', () => {
   });
 
   it('that disconnects during loading gets the result on the next connection', async () => {
-    const source = file(1);
+    const source = createSourceFile(1);
     let finish: (reason: string) => void = () => {};
     const loaded = new Promise<string>((resolve) => {
       finish = resolve;
     });
     const links: AcceptedLink[] = [];
-    const to = receiving(() => {
+    const to = createReceiver(() => {
       links[0]!.close();
       return loaded;
     });
@@ -178,18 +178,18 @@ describe('a stream', () => {
   });
 
   it('that breaks when the node stops leaves nothing behind', async () => {
-    const to = receiving();
+    const to = createReceiver();
     const link = new RecordingLink('a');
-    await feed(to, link, encodeBegin(BEGIN), encodeChunk(0, TEN));
+    await feed(to, link, encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES));
     to.receiver.onClose(link);
     await to.receiver.close();
-    expect(temporaries()).toEqual([]);
+    expect(tempFiles()).toEqual([]);
   });
 
   it('of an older term is refused', async () => {
-    const source = file(1);
-    const to = receiving();
-    const stats = await listening(to, []);
+    const source = createSourceFile(1);
+    const to = createReceiver();
+    const stats = await startListener(to, []);
     expect(await send(stats.port, source.path, source.bytes, 2)).toMatch(
       /term 2, this node is in 3/,
     );
@@ -235,7 +235,7 @@ const BEGIN: SnapshotBegin = { term: 3, meta: META, bytes: 30, checksum: '001122
 
 /** Sends frames and waits for the answer to each. */
 async function feed(
-  to: Receiving,
+  to: ReceiverFixture,
   by: RecordingLink,
   ...frames: (Buffer | Buffer[])[]
 ): Promise<void> {
@@ -246,21 +246,25 @@ async function feed(
   }
 }
 
-function temporaries(): string[] {
+function tempFiles(): string[] {
   return readdirSync(directory).filter((name) => name.startsWith('temp-'));
 }
 
-const TEN = Buffer.alloc(10, 'x');
+const TEN_BYTES = Buffer.alloc(10, 'x');
 
 describe('a receiver refuses', () => {
-  const damaged = Buffer.concat(encodeChunk(0, TEN));
+  const damaged = Buffer.concat(encodeChunk(0, TEN_BYTES));
   damaged[damaged.length - 1] = damaged[damaged.length - 1]! ^ 1;
   const bad: [what: string, frames: (Buffer | Buffer[])[], told: RegExp][] = [
-    ['a chunk before the beginning', [encodeChunk(0, TEN)], /without a header/],
-    ['a chunk that leaves a gap', [encodeBegin(BEGIN), encodeChunk(10, TEN)], /at 10, expected 0/],
+    ['a chunk before the beginning', [encodeChunk(0, TEN_BYTES)], /without a header/],
+    [
+      'a chunk that leaves a gap',
+      [encodeBegin(BEGIN), encodeChunk(10, TEN_BYTES)],
+      /at 10, expected 0/,
+    ],
     [
       'a chunk that comes twice',
-      [encodeBegin(BEGIN), encodeChunk(0, TEN), encodeChunk(0, TEN)],
+      [encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES), encodeChunk(0, TEN_BYTES)],
       /at 0, expected 10/,
     ],
     ['a chunk that is damaged', [encodeBegin(BEGIN), damaged], /damaged snapshot chunk at 0/],
@@ -272,28 +276,28 @@ describe('a receiver refuses', () => {
     ['an early end', [encodeBegin(BEGIN), encodeEnd()], /ended at 0 of 30/],
     ['a header without a checksum', [encodeBegin({ ...BEGIN, checksum: 'x' })], /checksum/],
   ];
-  it.each(bad)('%s', async (_, frames, told) => {
-    const to = receiving();
+  it.each(bad)('%s', async (_, frames, refusal) => {
+    const to = createReceiver();
     const by = new RecordingLink('a');
     await feed(to, by, ...frames);
-    expect(to.failures.join()).toMatch(told);
+    expect(to.failures.join()).toMatch(refusal);
     expect(by.closed).toBe(true);
     const last = by.sent.at(-1)!;
     expect(last[4]).toBe(FrameKind.snapshotEnd);
-    expect(decodeSnapshotAck(last.subarray(BODY_AT))).toMatch(told);
+    expect(decodeSnapshotAck(last.subarray(BODY_AT))).toMatch(refusal);
     expect(to.received).toEqual([]);
-    await eventually('nothing is left', () => temporaries().length === 0);
+    await eventually('nothing is left', () => tempFiles().length === 0);
   });
 
   it("a second sender's stream during a transfer, unless its term is newer", async () => {
-    const to = receiving();
+    const to = createReceiver();
     const first = new RecordingLink('a');
-    await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
+    await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES));
     const rival = new RecordingLink('c');
     await feed(to, rival, encodeBegin(BEGIN));
-    const told = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_AT));
-    expect([told, rival.closed]).toEqual(['a snapshot of a is on its way', true]);
-    await feed(to, first, encodeChunk(10, TEN));
+    const refusal = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_AT));
+    expect([refusal, rival.closed]).toEqual(['a snapshot of a is on its way', true]);
+    await feed(to, first, encodeChunk(10, TEN_BYTES));
     expect(first.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(20);
     const leader = new RecordingLink('c');
     await feed(to, leader, encodeBegin({ ...BEGIN, term: 4 }));
@@ -309,23 +313,23 @@ describe('a receiver refuses', () => {
       ['a', { ...BEGIN, meta: { ...META, term: 3 } }],
       ['c', BEGIN],
     ];
-    const to = receiving();
+    const to = createReceiver();
     for (const [from, begin] of others) {
       const first = new RecordingLink('a');
-      await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
+      await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES));
       to.receiver.onClose(first);
       const second = new RecordingLink(from);
       await feed(to, second, encodeBegin(begin));
       expect(second.sent.at(-1)!.readDoubleLE(BODY_AT), JSON.stringify(begin)).toBe(0);
       await feed(to, second, encodeEnd());
-      await eventually('nothing is left', () => temporaries().length === 0);
+      await eventually('nothing is left', () => tempFiles().length === 0);
     }
     const first = new RecordingLink('a');
-    await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
+    await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES));
     to.receiver.onClose(first);
     const again = new RecordingLink('a');
     await feed(to, again, encodeBegin({ ...BEGIN, term: 9 }));
     expect(again.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(10);
-    expect(temporaries()).toHaveLength(1);
+    expect(tempFiles()).toHaveLength(1);
   });
 });

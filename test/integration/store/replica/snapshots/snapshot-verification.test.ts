@@ -26,10 +26,10 @@ function damagingDisk() {
           const value = target[name];
           return typeof value === 'function' ? value.bind(target) : value;
         }
-        return async (position: number, room: Buffer) => {
-          const length = await target.read(position, room);
+        return async (position: number, buffer: Buffer) => {
+          const length = await target.read(position, buffer);
           const at = state.damageAt - position;
-          if (at >= 0 && at < length) room[at] = room[at]! ^ 4;
+          if (at >= 0 && at < length) buffer[at] = buffer[at]! ^ 4;
           return length;
         };
       },

@@ -11,76 +11,76 @@ import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
+  node = await startServer();
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function client(): RawClient {
-  const made = new RawClient(it.port);
-  open.push(made);
-  return made;
+  const connection = new RawClient(node.port);
+  open.push(connection);
+  return connection;
 }
 
-function blocked(): number {
-  return [...it.server.clients.values()].filter((each) => each.blocked).length;
+function blockedCount(): number {
+  return [...node.server.clients.values()].filter((each) => each.blocked).length;
 }
 
 /** Sends a blocking command on a new connection and returns when it waits. */
-async function blocks(...lines: string[]): Promise<RawClient> {
-  const before = blocked();
-  const made = client().lines(...lines);
-  await until(() => blocked() === before + 1);
-  return made;
+async function blockedClient(...lines: string[]): Promise<RawClient> {
+  const before = blockedCount();
+  const connection = client().lines(...lines);
+  await until(() => blockedCount() === before + 1);
+  return connection;
 }
 
 /** Samples the number of blocking keys each turn until it is `count`. Counts the values seen. */
 async function countStepsUntilKeyCount(count: number): Promise<number> {
   const seen = new Set<number>();
-  for (; it.server.waits.keys !== count; await new Promise(setImmediate)) {
-    seen.add(it.server.waits.keys);
+  for (; node.server.waits.keys !== count; await new Promise(setImmediate)) {
+    seen.add(node.server.waits.keys);
   }
   return seen.size;
 }
 
 const EMPTY = '*-1\r\n';
-const pair = (key: string, value: string) =>
+const popReply = (key: string, value: string) =>
   `*2\r\n$${key.length}\r\n${key}\r\n$${value.length}\r\n${value}\r\n`;
 
 test('a multi-element push serves blocked clients in FIFO order', async () => {
-  const first = await blocks('BLPOP k 0');
-  const second = await blocks('BRPOP k 0');
-  const third = await blocks('BLPOP k 0');
+  const first = await blockedClient('BLPOP k 0');
+  const second = await blockedClient('BRPOP k 0');
+  const third = await blockedClient('BLPOP k 0');
   const pusher = client();
   await pusher.lines('RPUSH k a b c d').expect(':4\r\n');
-  await first.expect(pair('k', 'a'));
-  await second.expect(pair('k', 'd'));
-  await third.expect(pair('k', 'b'));
+  await first.expect(popReply('k', 'a'));
+  await second.expect(popReply('k', 'd'));
+  await third.expect(popReply('k', 'b'));
   await pusher.lines('LRANGE k 0 -1').expect('*1\r\n$1\r\nc\r\n');
 });
 
 test('BLMOVE wakes the next client in a chain', async () => {
-  const last = await blocks('BLPOP c 0');
-  const middle = await blocks('BRPOPLPUSH b c 0');
-  const first = await blocks('BLMOVE a b LEFT RIGHT 0');
+  const last = await blockedClient('BLPOP c 0');
+  const middle = await blockedClient('BRPOPLPUSH b c 0');
+  const first = await blockedClient('BLMOVE a b LEFT RIGHT 0');
   await client().lines('RPUSH a x').expect(':1\r\n');
   await first.expect('$1\r\nx\r\n');
   await middle.expect('$1\r\nx\r\n');
-  await last.expect(pair('c', 'x'));
+  await last.expect(popReply('c', 'x'));
 });
 
 test('the pushing client never sees elements that blocked clients pop, even in a chain', async () => {
-  await blocks('BLMOVE a b LEFT RIGHT 0');
-  await blocks('BLMOVE b c LEFT RIGHT 0');
+  await blockedClient('BLMOVE a b LEFT RIGHT 0');
+  await blockedClient('BLMOVE b c LEFT RIGHT 0');
   const pusher = client();
-  const { group } = it;
+  const { group } = node;
   group.automatic = false;
   pusher.lines('RPUSH a x');
   await until(() => group.writes.length === 1);
@@ -97,9 +97,9 @@ test('the pushing client never sees elements that blocked clients pop, even in a
 });
 
 test('the pushing client can read while blocked pops wait for a leader', async () => {
-  await blocks('BLPOP k 0');
+  await blockedClient('BLPOP k 0');
   const pusher = client();
-  const { group } = it;
+  const { group } = node;
   group.automatic = false;
   pusher.lines('RPUSH k x');
   await until(() => group.writes.length === 1);
@@ -107,16 +107,16 @@ test('the pushing client can read while blocked pops wait for a leader', async (
   await pusher.expect(':1\r\n');
   pusher.lines('LLEN k');
   group.refused = new ErrorReply('CLUSTERDOWN No leader');
-  it.blocked.tick();
+  node.blocked.tick();
   await pusher.expect(':1\r\n');
 });
 
 test('WRONGTYPE fails a new command, but not one that is already blocked', async () => {
-  const waiter = await blocks('BLPOP a b 0');
+  const waiter = await blockedClient('BLPOP a b 0');
   const other = client();
   await other.lines('SET a 1', 'BLPOP x a 0').expect('+OK\r\n-WRONGTYPE ');
   await other.lines('RPUSH b 1');
-  await waiter.expect(pair('b', '1'));
+  await waiter.expect(popReply('b', '1'));
 });
 
 test.each([
@@ -128,60 +128,60 @@ test.each([
   [['SELECT 1', 'RPUSH k a', 'MOVE k 0']],
   [['SELECT 1', 'RPUSH k a', 'SWAPDB 0 1']],
 ])('%j serves a blocked client', async (lines) => {
-  const waiter = await blocks('BLPOP k 0');
+  const waiter = await blockedClient('BLPOP k 0');
   client().lines('RPUSH l a', ...lines);
-  await waiter.expect(pair('k', 'a'));
+  await waiter.expect(popReply('k', 'a'));
 });
 
 test('RESTORE and snapshot installation wake blocked clients', async () => {
-  const waiter = await blocks('BLPOP k 0', 'BLPOP k 0');
+  const waiter = await blockedClient('BLPOP k 0', 'BLPOP k 0');
   const other = client().lines('RPUSH l a', 'DUMP l');
   const dump = /\$\d+\r\n(.+)\r\n/s.exec(await other.answer(/\$\d+\r\n.{10,}\r\n/s))![1]!;
   other.send(resp('RESTORE', 'k', '0', dump));
-  await waiter.expect(pair('k', 'a'));
-  await until(() => blocked() === 1);
+  await waiter.expect(popReply('k', 'a'));
+  await until(() => blockedCount() === 1);
   const list = new ListValue();
   list.pushTail('b');
   const received = new Keyspace();
   received.database(0).set('k', list);
-  it.group.keyspace.adopt(received);
-  it.group.onBatch();
-  await waiter.expect(pair('k', 'b'));
+  node.group.keyspace.adopt(received);
+  node.group.onBatch();
+  await waiter.expect(popReply('k', 'b'));
 });
 
 test('a timeout, even of 1 ms, or CLIENT UNBLOCK unblocks a client', async () => {
   await client()
     .lines('BLPOP k 0.001', 'BLMOVE k l LEFT LEFT 0.01')
     .expect(EMPTY + EMPTY);
-  const one = await blocks('BLPOP k 0', 'BLPOP k 0');
-  const id = [...it.server.clients.keys()].at(-1);
+  const one = await blockedClient('BLPOP k 0', 'BLPOP k 0');
+  const id = [...node.server.clients.keys()].at(-1);
   const other = client();
   await other.lines(`CLIENT UNBLOCK ${id}`).expect(':1\r\n');
   await one.expect(EMPTY);
-  await until(() => blocked() === 1);
+  await until(() => blockedCount() === 1);
   await other.lines(`CLIENT UNBLOCK ${id} ERROR`).expect(':1\r\n');
   await one.expect('-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n');
   await other.lines(`CLIENT UNBLOCK ${id}`).expect(':0\r\n');
 });
 
 test('a disconnected client pops nothing', async () => {
-  const gone = await blocks('BLPOP k 0');
-  const stays = await blocks('BLPOP k 0');
+  const gone = await blockedClient('BLPOP k 0');
+  const stays = await blockedClient('BLPOP k 0');
   gone.destroy();
-  await until(() => blocked() === 1);
+  await until(() => blockedCount() === 1);
   await client().lines('RPUSH k a').expect(':1\r\n');
-  await stays.expect(pair('k', 'a'));
+  await stays.expect(popReply('k', 'a'));
 });
 
 test('a half-closed client does not block', async () => {
-  it.group.automatic = false;
+  node.group.automatic = false;
   const gone = client().lines('SET a 1', 'BLPOP k 0');
-  await until(() => it.group.writes.length === 1);
+  await until(() => node.group.writes.length === 1);
   gone.socket.end();
-  await until(() => [...it.server.clients.values()].every((one) => one.inputEnded));
-  it.group.step();
+  await until(() => [...node.server.clients.values()].every((one) => one.inputEnded));
+  node.group.step();
   expect(await gone.closed()).toBe('+OK\r\n');
-  expect([it.server.clients.size, it.server.waits.keys]).toEqual([0, 0]);
+  expect([node.server.clients.size, node.server.waits.keys]).toEqual([0, 0]);
 });
 
 test('blocking and unblocking on many keys is spread over several event loop turns', async () => {
@@ -189,7 +189,7 @@ test('blocking and unblocking on many keys is spread over several event loop tur
   const greedy = client().lines(`BLPOP ${names.join(' ')} 0`);
   expect(await countStepsUntilKeyCount(5000)).toBeGreaterThan(4);
   await client().lines('RPUSH k4999 a').expect(':1\r\n');
-  await greedy.expect(pair('k4999', 'a'));
+  await greedy.expect(popReply('k4999', 'a'));
   greedy.lines(`BLPOP ${names.join(' ')} 0`);
   await countStepsUntilKeyCount(5000);
   greedy.destroy();
@@ -199,12 +199,14 @@ test('blocking and unblocking on many keys is spread over several event loop tur
 test('a command does not block in a transaction', async () => {
   const one = client();
   one.lines('RPUSH k a', 'MULTI', 'BLPOP k 0', 'BLPOP k 0', 'BLMOVE k l LEFT LEFT 0', 'EXEC');
-  await one.expect(`:1\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n${pair('k', 'a')}${EMPTY}$-1\r\n`);
+  await one.expect(
+    `:1\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n${popReply('k', 'a')}${EMPTY}$-1\r\n`,
+  );
 });
 
 test('a pop that another node wins leaves its client waiting', async () => {
-  const waiter = await blocks('BLPOP k 0');
-  const { group } = it;
+  const waiter = await blockedClient('BLPOP k 0');
+  const { group } = node;
   group.automatic = false;
   group.foreign('RPUSH', 'k', 'a');
   group.foreign('LPOP', 'k');
@@ -212,47 +214,47 @@ test('a pop that another node wins leaves its client waiting', async () => {
   expect(group.writes).toHaveLength(1);
   group.applyNext();
   group.step();
-  expect([group.writes.length, blocked()]).toEqual([0, 1]);
+  expect([group.writes.length, blockedCount()]).toEqual([0, 1]);
   group.foreign('RPUSH', 'k', 'b');
   group.step();
   group.step();
-  await waiter.expect(pair('k', 'b'));
+  await waiter.expect(popReply('k', 'b'));
 });
 
 test('an element pushed while several clients start blocking goes to one of them', async () => {
-  const { group } = it;
+  const { group } = node;
   group.automatic = false;
   group.canReadNow = false;
-  const waiters = [await blocks('BLPOP k 0'), await blocks('BLPOP k 0')];
+  const waiters = [await blockedClient('BLPOP k 0'), await blockedClient('BLPOP k 0')];
   group.foreign('RPUSH', 'k', 'a');
   group.applyNext();
   group.admitReads();
   expect(group.writes).toHaveLength(1);
   group.step();
-  await waiters[0]!.expect(pair('k', 'a'));
+  await waiters[0]!.expect(popReply('k', 'a'));
 });
 
 test('a timeout waits for the in-flight pop', async () => {
-  const waiter = await blocks('BLPOP k 0.01');
-  const { group } = it;
+  const waiter = await blockedClient('BLPOP k 0.01');
+  const { group } = node;
   group.automatic = false;
   group.foreign('RPUSH', 'k', 'a');
   group.applyNext();
-  const id = [...it.server.clients.keys()][0];
+  const id = [...node.server.clients.keys()][0];
   await client().lines(`CLIENT UNBLOCK ${id}`).expect(':1\r\n');
   expect(waiter.received).toBe('');
   group.step();
-  await waiter.expect(pair('k', 'a'));
+  await waiter.expect(popReply('k', 'a'));
 });
 
 test('an unavailable node turns blocked clients away and proposes no pop', async () => {
-  const waiter = await blocks('BLPOP k 0');
-  const { group } = it;
+  const waiter = await blockedClient('BLPOP k 0');
+  const { group } = node;
   group.refused = new ErrorReply('CLUSTERDOWN No leader');
   group.foreign('RPUSH', 'k', 'a');
   group.applyNext();
   expect(group.writes).toHaveLength(0);
   await client().lines('BLPOP k 0').expect('-CLUSTERDOWN No leader\r\n');
-  it.blocked.tick();
+  node.blocked.tick();
   await waiter.expect('-UNBLOCKED No leader\r\n');
 });

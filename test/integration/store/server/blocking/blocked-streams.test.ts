@@ -5,34 +5,34 @@ import { RawClient } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
+  node = await startServer();
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function client(): RawClient {
-  const made = new RawClient(it.port);
-  open.push(made);
-  return made;
+  const connection = new RawClient(node.port);
+  open.push(connection);
+  return connection;
 }
 
-function blocked(): number {
-  return [...it.server.clients.values()].filter((each) => each.blocked).length;
+function blockedCount(): number {
+  return [...node.server.clients.values()].filter((each) => each.blocked).length;
 }
 
 /** Sends a blocking command on a new connection and returns when it waits. */
-async function blocks(line: string): Promise<RawClient> {
-  const before = blocked();
-  const made = client().lines(line);
-  await until(() => blocked() === before + 1);
-  return made;
+async function blockedClient(line: string): Promise<RawClient> {
+  const before = blockedCount();
+  const connection = client().lines(line);
+  await until(() => blockedCount() === before + 1);
+  return connection;
 }
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
@@ -46,13 +46,13 @@ test('all readers get an entry added after they blocked', async () => {
   const other = client();
   await other.lines('XADD s 5-1 f a').expect(bulk('5-1'));
   const two = [
-    await blocks('XREAD BLOCK 0 STREAMS s $'),
-    await blocks('XREAD BLOCK 0 STREAMS x s $ $'),
+    await blockedClient('XREAD BLOCK 0 STREAMS s $'),
+    await blockedClient('XREAD BLOCK 0 STREAMS x s $ $'),
   ];
-  const later = await blocks('XREAD BLOCK 0 STREAMS s 5-2');
+  const later = await blockedClient('XREAD BLOCK 0 STREAMS s 5-2');
   await other.lines('XADD s 5-2 f b').expect(bulk('5-2'));
   for (const reader of two) await reader.expect(entries('s', ['5-2', 'b']));
-  expect(blocked()).toBe(1);
+  expect(blockedCount()).toBe(1);
   await other.lines('DEL s', 'XADD s 6-1 f c').expect(`:1\r\n${bulk('6-1')}`);
   await later.expect(entries('s', ['6-1', 'c']));
 });
@@ -66,9 +66,9 @@ test('returns existing entries immediately, and nothing on timeout', async () =>
 test('consumers get new entries in the order in which they blocked', async () => {
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
-  const first = await blocks('XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >');
-  const second = await blocks('XREADGROUP GROUP g b COUNT 1 BLOCK 0 STREAMS s >');
-  const third = await blocks('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
+  const first = await blockedClient('XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >');
+  const second = await blockedClient('XREADGROUP GROUP g b COUNT 1 BLOCK 0 STREAMS s >');
+  const third = await blockedClient('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
   other.lines(
     'MULTI',
     'XADD s 1-1 f a',
@@ -85,7 +85,7 @@ test('consumers get new entries in the order in which they blocked', async () =>
 test('a consumer is created when it blocks', async () => {
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
-  await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  await blockedClient('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
   await other.lines('XGROUP CREATECONSUMER s g a').expect(':0\r\n');
 });
 
@@ -98,8 +98,8 @@ test.each([
   const other = client();
   await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
   const waiters = [
-    await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >'),
-    await blocks('XREADGROUP GROUP g b BLOCK 0 STREAMS s >'),
+    await blockedClient('XREADGROUP GROUP g a BLOCK 0 STREAMS s >'),
+    await blockedClient('XREADGROUP GROUP g b BLOCK 0 STREAMS s >'),
   ];
   other.lines(command);
   for (const waiter of waiters) await waiter.expect(error);
@@ -109,10 +109,10 @@ test('RENAME onto the key serves or unblocks its consumers', async () => {
   const other = client();
   other.lines('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE t g 0 MKSTREAM', 'XADD t 1-1 f a');
   await other.expect(`+OK\r\n+OK\r\n${bulk('1-1')}`);
-  const served = await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  const served = await blockedClient('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
   await other.lines('RENAME t s').expect('+OK\r\n');
   await served.expect(entries('s', ['1-1', 'a']));
-  const ended = await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  const ended = await blockedClient('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
   await other.lines('XADD u 1-1 f a', 'RENAME u s').expect(`${bulk('1-1')}+OK\r\n`);
   await ended.expect('-NOGROUP ');
 });

@@ -8,22 +8,22 @@ import { rowsOf } from '../../../../../src/store/server/commands/row.js';
 import { RawClient } from '../../../../harness/raw-client.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-const newer = rowsOf('server')('newer', 1, [], () => OK, {
+const nextLevelCommand = rowsOf('server')('newer', 1, [], () => OK, {
   level: FEATURE_LEVEL + 1,
   docs: ['1.0.0', 'O(1)', 'Exists from the next feature level on.'],
 });
 
-let it: TestServer;
+let node: TestServer;
 let client: RawClient;
 
 beforeEach(async () => {
-  it = await startServer([newer]);
-  client = new RawClient(it.port);
+  node = await startServer([nextLevelCommand]);
+  client = new RawClient(node.port);
 });
 
 afterEach(async () => {
   client.destroy();
-  await it.close();
+  await node.close();
 });
 
 test('CONFIG SET changes shared and local settings atomically', async () => {
@@ -32,13 +32,13 @@ test('CONFIG SET changes shared and local settings atomically', async () => {
     "+OK\r\n-ERR CONFIG SET failed (possibly related to argument 'timeout') - " +
       "argument couldn't be parsed into an integer\r\n+PONG\r\n",
   );
-  expect(it.settings.values).toMatchObject({ timeout: 7, maxmemory: 2 ** 30 });
-  expect(it.group.machine.settings.text('maxmemory')).toBe(`${2 ** 30}`);
-  expect(it.group.log.map(String).join()).not.toContain('timeout');
+  expect(node.settings.values).toMatchObject({ timeout: 7, maxmemory: 2 ** 30 });
+  expect(node.group.machine.settings.text('maxmemory')).toBe(`${2 ** 30}`);
+  expect(node.group.log.map(String).join()).not.toContain('timeout');
 });
 
 test('CONFIG SET of a shared setting fails while writes are refused, and inside MULTI', async () => {
-  it.group.refused = new ErrorReply('CLUSTERDOWN no leader');
+  node.group.refused = new ErrorReply('CLUSTERDOWN no leader');
   client.lines('MULTI', 'CONFIG SET timeout 3', 'CONFIG SET maxmemory 5', 'EXEC');
   await client.expect(
     '+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n' +
@@ -46,7 +46,7 @@ test('CONFIG SET of a shared setting fails while writes are refused, and inside 
   );
   client.lines('CONFIG SET timeout 9 maxmemory 5');
   await client.expect('-CLUSTERDOWN no leader\r\n');
-  expect(it.settings.values).toMatchObject({ timeout: 3, maxmemory: 0 });
+  expect(node.settings.values).toMatchObject({ timeout: 3, maxmemory: 0 });
 });
 
 test('a command above the feature level of the cluster is refused until it is reached', async () => {
@@ -56,11 +56,11 @@ test('a command above the feature level of the cluster is refused until it is re
       'it can be used once all members are upgraded\r\n',
   );
   // Without a leader this node may have an old level.
-  it.group.refused = new ErrorReply('CLUSTERDOWN no leader');
+  node.group.refused = new ErrorReply('CLUSTERDOWN no leader');
   client.lines('NEWER');
   await client.expect('-CLUSTERDOWN no leader\r\n');
-  it.group.refused = null;
-  it.group.machine.level = FEATURE_LEVEL + 1;
+  node.group.refused = null;
+  node.group.machine.level = FEATURE_LEVEL + 1;
   client.lines('NEWER');
   await client.expect('+OK\r\n');
 });

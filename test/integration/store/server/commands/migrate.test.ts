@@ -13,8 +13,8 @@ import { startServer, type TestServer } from '../test-server.js';
 const HOST = '127.0.0.1';
 
 let [source, target]: TestServer[] = [];
-let here: RespClient;
-let there: RespClient;
+let sourceClient: RespClient;
+let targetClient: RespClient;
 
 beforeAll(async () => {
   [source, target] = await Promise.all([startServer(), startServer()]);
@@ -27,19 +27,19 @@ beforeAll(async () => {
     logger: silentLogger,
     loadKey: () => Promise.reject(new Error('an unsharded node needs no key')),
   });
-  here = await RespClient.connect(HOST, source.port, 5000);
-  there = await RespClient.connect(HOST, target.port, 5000);
+  sourceClient = await RespClient.connect(HOST, source.port, 5000);
+  targetClient = await RespClient.connect(HOST, target.port, 5000);
 });
 
 afterAll(async () => {
-  here.close();
-  there.close();
+  sourceClient.close();
+  targetClient.close();
   await Promise.all([source!.close(), target!.close()]);
 });
 
 beforeEach(async () => {
   allow(target!.port);
-  await Promise.all([here.call(['FLUSHALL']), there.call(['FLUSHALL'])]);
+  await Promise.all([sourceClient.call(['FLUSHALL']), targetClient.call(['FLUSHALL'])]);
 });
 
 function allow(port: number): void {
@@ -48,39 +48,39 @@ function allow(port: number): void {
 
 function migrate(key: string, ...options: readonly string[]): Promise<unknown> {
   const command = ['MIGRATE', HOST, String(target!.port), key, '0', '1000', ...options];
-  return here.call(command).catch((error: Error) => error.message);
+  return sourceClient.call(command).catch((error: Error) => error.message);
 }
 
 it('moves a key with its expiry', async () => {
-  await here.call(['RPUSH', 'list', 'a', 'b']);
-  await here.call(['PEXPIRE', 'list', '90000']);
+  await sourceClient.call(['RPUSH', 'list', 'a', 'b']);
+  await sourceClient.call(['PEXPIRE', 'list', '90000']);
   expect(await migrate('list')).toBe('OK');
-  expect(await there.call(['LRANGE', 'list', '0', '-1'])).toEqual(['a', 'b']);
-  expect(await there.call(['TTL', 'list'])).toBeGreaterThan(80);
-  expect(await here.call(['EXISTS', 'list'])).toBe(0);
+  expect(await targetClient.call(['LRANGE', 'list', '0', '-1'])).toEqual(['a', 'b']);
+  expect(await targetClient.call(['TTL', 'list'])).toBeGreaterThan(80);
+  expect(await sourceClient.call(['EXISTS', 'list'])).toBe(0);
   expect(await migrate('list')).toBe('NOKEY');
 });
 
 it('moves the keys that the target accepts', async () => {
-  await here.call(['MSET', 'a', '1', 'b', '2', 'c', '3']);
-  await there.call(['SET', 'b', 'old']);
+  await sourceClient.call(['MSET', 'a', '1', 'b', '2', 'c', '3']);
+  await targetClient.call(['SET', 'b', 'old']);
   const refused = 'ERR Target instance replied with error: BUSYKEY Target key name already exists.';
   expect(await migrate('', 'KEYS', 'a', 'b', 'c', 'none')).toBe(refused);
-  expect(await here.call(['KEYS', '*'])).toEqual(['b']);
+  expect(await sourceClient.call(['KEYS', '*'])).toEqual(['b']);
   expect(await migrate('b', 'COPY', 'REPLACE')).toBe('OK');
-  expect(await there.call(['MGET', 'a', 'b', 'c'])).toEqual(['1', '2', '3']);
-  expect(await here.call(['GET', 'b'])).toBe('2');
+  expect(await targetClient.call(['MGET', 'a', 'b', 'c'])).toEqual(['1', '2', '3']);
+  expect(await sourceClient.call(['GET', 'b'])).toBe('2');
 });
 
 it('authenticates with the target', async () => {
-  await there.call(['ACL', 'SETUSER', 'mover', 'on', '>secret', '+@all', '~*']);
-  await here.call(['SET', 'k', 'v']);
+  await targetClient.call(['ACL', 'SETUSER', 'mover', 'on', '>secret', '+@all', '~*']);
+  await sourceClient.call(['SET', 'k', 'v']);
   expect(await migrate('k', 'AUTH2', 'mover', 'wrong')).toMatch(/replied with error: WRONGPASS/);
   expect(await migrate('k', 'AUTH2', 'mover', 'secret')).toBe('OK');
 });
 
 it('connects only to allowlisted addresses', async () => {
-  await here.call(['SET', 'k', 'v']);
+  await sourceClient.call(['SET', 'k', 'v']);
   for (const settings of [settingsOf(), settingsOf(`-migrate-to=${HOST}:${source!.port}`)]) {
     source!.settings.values = settings.values;
     const before = target!.server.stats.connectionsReceived;
@@ -88,13 +88,13 @@ it('connects only to allowlisted addresses', async () => {
     expect(target!.server.stats.connectionsReceived).toBe(before);
   }
   await expect(
-    here.call(['CONFIG', 'SET', 'migrate-to', `${HOST}:${target!.port}`]),
+    sourceClient.call(['CONFIG', 'SET', 'migrate-to', `${HOST}:${target!.port}`]),
   ).rejects.toThrow(/^ERR /);
-  expect(await here.call(['GET', 'k'])).toBe('v');
+  expect(await sourceClient.call(['GET', 'k'])).toBe('v');
 });
 
 it('keeps a key that changes while it is sent', async () => {
-  await here.call(['SET', 'k', 'v']);
+  await sourceClient.call(['SET', 'k', 'v']);
   const other = await RespClient.connect(HOST, source!.port, 5000);
   const listener = createServer((socket) => {
     socket.on('data', async (bytes) => {
@@ -105,28 +105,28 @@ it('keeps a key that changes while it is sent', async () => {
   await new Promise<void>((resolve) => listener.listen(0, HOST, resolve));
   const { port } = listener.address() as { port: number };
   allow(port);
-  const answer = here.call(['MIGRATE', HOST, String(port), 'k', '0', '1000']);
+  const answer = sourceClient.call(['MIGRATE', HOST, String(port), 'k', '0', '1000']);
   await expect(answer).rejects.toThrow(/changed during the transfer/);
-  expect(await here.call(['GET', 'k'])).toBe('new');
+  expect(await sourceClient.call(['GET', 'k'])).toBe('new');
   other.close();
   listener.close();
 });
 
 it('returns IOERR when the target does not reply', async () => {
-  await here.call(['SET', 'k', 'v']);
+  await sourceClient.call(['SET', 'k', 'v']);
   const listener = createServer(() => {});
   await new Promise<void>((resolve) => listener.listen(0, HOST, resolve));
   const { port } = listener.address() as { port: number };
   allow(port);
-  const answer = here.call(['MIGRATE', HOST, String(port), 'k', '0', '50']);
+  const answer = sourceClient.call(['MIGRATE', HOST, String(port), 'k', '0', '50']);
   await expect(answer).rejects.toThrow(/^IOERR .*no answer for 0.05 s/);
-  expect(await here.call(['GET', 'k'])).toBe('v');
+  expect(await sourceClient.call(['GET', 'k'])).toBe('v');
   listener.close();
 });
 
 it('shows no password in the slow log', async () => {
-  await here.call(['CONFIG', 'SET', 'slowlog-log-slower-than', '0']);
+  await sourceClient.call(['CONFIG', 'SET', 'slowlog-log-slower-than', '0']);
   await migrate('none', 'COPY', 'AUTH2', 'user', 'pw');
-  const log = JSON.stringify(await here.call(['SLOWLOG', 'GET', '-1']));
+  const log = JSON.stringify(await sourceClient.call(['SLOWLOG', 'GET', '-1']));
   expect(log).toContain('"COPY","AUTH2","(redacted)","(redacted)"');
 });

@@ -13,7 +13,7 @@ import { eventually } from '../../../../harness/waiting.js';
 import { Wire } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
-interface Denied {
+interface DenialCase {
   readonly args: readonly string[];
   /** What the user may do. */
   readonly rules: readonly string[];
@@ -23,12 +23,12 @@ interface Denied {
 const samples = commandSamples().filter(({ row }) => !row.flags.includes('no_auth'));
 
 /** Derives the permissions needed for a key from its COMMAND INFO flags, as Redis does. */
-function lacking(use: string): string[] {
+function insufficientRules(use: string): string[] {
   const writes = /insert|update|delete/.test(use);
   return [...(use.includes('access') ? ['%W~*'] : []), ...(writes ? ['%R~*'] : [])];
 }
 
-function rolesFor({ row, args, keys }: Sample): Denied[] {
+function denialCasesFor({ row, args, keys }: Sample): DenialCase[] {
   const allowed = `+${row.name}`;
   const noKey = 'No permissions to access a key';
   const noChannel = 'No permissions to access a channel';
@@ -42,7 +42,7 @@ function rolesFor({ row, args, keys }: Sample): Denied[] {
     { args, rules: ['~*', '&*'], reason: `run the '${row.name}' command` },
     ...keys.map(({ at }) => ({ args, rules: [allowed, '&*', ...others(at)], reason: noKey })),
     ...keys.flatMap(({ at, use }) =>
-      lacking(use).map((right) => ({
+      insufficientRules(use).map((right) => ({
         args,
         rules: [allowed, '&*', ...others(at), right],
         reason: noKey,
@@ -55,17 +55,17 @@ function rolesFor({ row, args, keys }: Sample): Denied[] {
   ];
 }
 
-const roles = samples.flatMap(rolesFor);
+const denialCases = samples.flatMap(denialCasesFor);
 
-function define(users: Users, rules: readonly string[], name = 'u'): void {
+function defineUser(users: Users, rules: readonly string[], name = 'u'): void {
   const reply = users.set(name, ['reset', 'on', 'nopass', ...rules], 1);
   expect(reply, rules.join(' ')).toMatchObject({ text: 'OK' });
 }
 
 describe('nothing is reachable without the permission', () => {
-  const made = makeServer();
-  afterAll(() => made.server.close());
-  const { users } = made.group.machine;
+  const node = makeServer();
+  afterAll(() => node.server.close());
+  const { users } = node.group.machine;
 
   it('has denial cases for all commands, keys and channels', () => {
     const covered = new Set(samples.map(({ row }) => row.name));
@@ -82,7 +82,7 @@ describe('nothing is reachable without the permission', () => {
       'raft.ready',
       'reset',
     ]);
-    expect(roles.length).toBeGreaterThan(1000);
+    expect(denialCases.length).toBeGreaterThan(1000);
   });
 
   /** A command may have to wait for its time slice. */
@@ -90,28 +90,28 @@ describe('nothing is reachable without the permission', () => {
     const before = wire.replies.length;
     wire.send(text);
     await eventually('a reply', () => {
-      made.server.flushOutputs();
+      node.server.flushOutputs();
       return wire.replies.length > before;
     });
     return String(wire.replies.at(-1));
   }
 
   it.each(['on a connection', 'in MULTI'])('%s', async (where) => {
-    define(users, []);
+    defineUser(users, []);
     const wire = new Wire();
-    made.server.accept(wire);
+    node.server.accept(wire);
     await replyTo(wire, 'AUTH u x\r\n');
-    for (const { args, rules, reason } of roles) {
+    for (const { args, rules, reason } of denialCases) {
       if (where === 'in MULTI') {
         if (allCommands.find(args)!.flags.includes('no_multi')) continue;
-        define(users, ['+@all']);
+        defineUser(users, ['+@all']);
         await replyTo(wire, 'MULTI\r\n');
       }
-      define(users, rules);
+      defineUser(users, rules);
       const reply = await replyTo(wire, encodeCommand(args).toString('latin1'));
       expect(reply, `${rules}: ${args}`).toContain(reason);
       if (where !== 'in MULTI') continue;
-      define(users, ['+@all']);
+      defineUser(users, ['+@all']);
       await replyTo(wire, 'DISCARD\r\n');
     }
   });
@@ -120,9 +120,9 @@ describe('nothing is reachable without the permission', () => {
     const lone = new LoneMachine();
     lone.raise(FEATURE_LEVEL);
     const script = 'return redis.pcall(unpack(ARGV))';
-    for (const { args, rules, reason } of roles) {
+    for (const { args, rules, reason } of denialCases) {
       if (allCommands.find(args)!.flags.includes('noscript')) continue;
-      define(lone.machine.users, [...rules, '+eval'], 'default');
+      defineUser(lone.machine.users, [...rules, '+eval'], 'default');
       const reply = lone.write('EVAL', script, '0', ...args) as ErrorReply;
       expect(reply.text, `${rules}: ${args}`).toMatch(/^ERR ACL failure in script/);
       expect(reply.text).toContain(reason);

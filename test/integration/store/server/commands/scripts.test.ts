@@ -6,31 +6,31 @@ import { until } from '../../../../harness/waiting.js';
 import { interpreter } from '../../../../unit/store/lua/interpreter.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 const clients: RawClient[] = [];
 
-function another(): RawClient {
-  const one = new RawClient(it.port);
+function connect(): RawClient {
+  const one = new RawClient(node.port);
   clients.push(one);
   return one;
 }
 
 beforeAll(async () => {
-  it = await startServer([], interpreter);
-  it.group.machine.beginCluster();
+  node = await startServer([], interpreter);
+  node.group.machine.beginCluster();
 });
 
 afterAll(async () => {
   for (const one of clients) one.destroy();
-  await it.close();
+  await node.close();
 });
 
 test('MONITOR shows a script, then its commands, but not those of other nodes', async () => {
-  const watcher = another();
+  const watcher = connect();
   watcher.lines('MONITOR');
   await watcher.expect('+OK\r\n');
-  const client = another();
-  it.group.foreign('eval', "redis.call('set', 'foreign', '1')", '0');
+  const client = connect();
+  node.group.foreign('eval', "redis.call('set', 'foreign', '1')", '0');
   client.send(resp('EVAL', "redis.call('select', 2) redis.call('set', 'a', '1')", '0'));
   await client.expect('$-1\r\n');
   client.send(resp('EVAL_RO', "return redis.call('get', 'foreign')", '0'));
@@ -49,11 +49,11 @@ test('MONITOR shows a script, then its commands, but not those of other nodes', 
     '0 "PING"',
   ]);
   watcher.destroy();
-  await until(() => it.group.machine.scripting!.running.onCall === null);
+  await until(() => node.group.machine.scripting!.running.onCall === null);
 });
 
 test('CLIENT PAUSE WRITE holds scripts that may write, not the others', async () => {
-  const client = another();
+  const client = connect();
   client.lines('CLIENT PAUSE 100000 WRITE');
   await client.expect('+OK\r\n');
   const script = '#!lua flags=no-writes\nreturn 12';
@@ -61,7 +61,7 @@ test('CLIENT PAUSE WRITE holds scripts that may write, not the others', async ()
   client.send(resp('EVAL', script, '0'));
   client.lines('EXEC');
   await client.expect('+OK\r\n+QUEUED\r\n*1\r\n:12\r\n');
-  const writer = another();
+  const writer = connect();
   writer.send(resp('EVAL', '#!lua\nreturn 13', '0'));
   client.send(resp('EVAL', script, '0'));
   await client.expect(':12\r\n');

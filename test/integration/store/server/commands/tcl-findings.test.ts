@@ -9,29 +9,29 @@ import { until } from '../../../../harness/waiting.js';
 import { MEMBERSHIP } from '../../../../unit/store/server/fake-group.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 let client: RawClient;
 const others: RawClient[] = [];
 
-function another(): RawClient {
-  const one = new RawClient(it.port);
+function connect(): RawClient {
+  const one = new RawClient(node.port);
   others.push(one);
   return one;
 }
 
 beforeEach(async () => {
-  it = await startServer();
-  client = new RawClient(it.port);
+  node = await startServer();
+  client = new RawClient(node.port);
 });
 
 afterEach(async () => {
   for (const one of [client, ...others.splice(0)]) one.destroy();
-  await it.close();
+  await node.close();
 });
 
 /** The value of a field of INFO or CLIENT INFO. */
 async function field(command: string, pattern: RegExp): Promise<string> {
-  const one = another();
+  const one = connect();
   one.lines(command, 'PING');
   for (let size = 1; !one.received.endsWith('+PONG\r\n'); size = one.received.length + 1) {
     await one.length(size);
@@ -60,50 +60,50 @@ describe('CLIENT KILL of the calling connection', () => {
 test('CLIENT PAUSE keeps expired keys unless other members would read them', async () => {
   for (const alone of [false, true]) {
     const members = MEMBERSHIP.members.slice(0, alone ? 1 : 2);
-    it.group.membership = () => ({ ...MEMBERSHIP, members });
+    node.group.membership = () => ({ ...MEMBERSHIP, members });
     client.lines('CLIENT PAUSE 60000 WRITE');
     await client.expect('+OK\r\n');
-    expect(it.group.activeExpiry).toBe(!alone);
+    expect(node.group.activeExpiry).toBe(!alone);
     client.lines('CLIENT UNPAUSE');
     await client.expect('+OK\r\n');
-    expect(it.group.activeExpiry).toBe(true);
+    expect(node.group.activeExpiry).toBe(true);
   }
-  expect(it.group.ticks).toBe(1);
+  expect(node.group.ticks).toBe(1);
 });
 
 test('a connection held by CLIENT PAUSE counts as blocked', async () => {
   client.lines('CLIENT PAUSE 100000 WRITE', 'SET k v');
   await client.expect('+OK\r\n');
-  await until(() => [...it.server.clients.values()].some((one) => one.blocked));
+  await until(() => [...node.server.clients.values()].some((one) => one.blocked));
   expect(await field('INFO clients', /blocked_clients:(\d+)/)).toBe('1');
 });
 
 test('a blocking command that ends with an error counts as failed', async () => {
   client.lines('BLPOP k 0');
-  await until(() => [...it.server.clients.values()].some((one) => one.blocked));
-  const [id] = it.server.clients.keys();
-  await another().lines(`CLIENT UNBLOCK ${id} ERROR`).expect(':1\r\n');
+  await until(() => [...node.server.clients.values()].some((one) => one.blocked));
+  const [id] = node.server.clients.keys();
+  await connect().lines(`CLIENT UNBLOCK ${id} ERROR`).expect(':1\r\n');
   expect(await field('INFO commandstats', /cmdstat_blpop:.*failed_calls=(\d+)/)).toBe('1');
 });
 
 test('an unblocked client gets the invalidation for its own write after the reply', async () => {
-  const waiter = another().lines('HELLO 3', 'CLIENT TRACKING ON', 'GET none', 'LRANGE l 0 -1');
+  const waiter = connect().lines('HELLO 3', 'CLIENT TRACKING ON', 'GET none', 'LRANGE l 0 -1');
   await waiter.answer(/_\r\n\*0\r\n$/);
   await waiter.expect(waiter.received);
   waiter.lines('BLMOVE k l LEFT LEFT 0');
-  await until(() => [...it.server.clients.values()].some((one) => one.blocked));
+  await until(() => [...node.server.clients.values()].some((one) => one.blocked));
   await client.lines('RPUSH k a').expect(':1\r\n');
   await waiter.expect('$1\r\na\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nl\r\n');
 });
 
 test('counts keys whose deletion would unblock a client', async () => {
   client.lines('XGROUP CREATE s g $ MKSTREAM', 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
-  another().lines('XREAD BLOCK 0 STREAMS s $');
-  await until(() => [...it.server.clients.values()].filter((one) => one.blocked).length === 2);
-  expect(it.server.waits).toMatchObject({ keys: 1, groupKeys: 1 });
-  await another().lines('DEL s').expect(':1\r\n');
-  await until(() => it.server.waits.groupKeys === 0);
-  expect(it.server.waits.keys).toBe(1);
+  connect().lines('XREAD BLOCK 0 STREAMS s $');
+  await until(() => [...node.server.clients.values()].filter((one) => one.blocked).length === 2);
+  expect(node.server.waits).toMatchObject({ keys: 1, groupKeys: 1 });
+  await connect().lines('DEL s').expect(':1\r\n');
+  await until(() => node.server.waits.groupKeys === 0);
+  expect(node.server.waits.keys).toBe(1);
 });
 
 test('a subcommand name is not a command', async () => {
@@ -121,8 +121,8 @@ test('CLIENT LIST counts the bytes of its own request', async () => {
 
 describe('maxmemory', () => {
   test('applies to the next command, and so does its removal', async () => {
-    const policy = new MemoryPolicy(it.server, new Rng(1));
-    it.settings.onChange(() => policy.reload());
+    const policy = new MemoryPolicy(node.server, new Rng(1));
+    node.settings.onChange(() => policy.reload());
     client.lines('SET k v', 'CONFIG SET maxmemory 1', 'SET k w');
     client.lines('CONFIG SET maxmemory 0', 'SET k x');
     const refused = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
@@ -135,13 +135,13 @@ describe('maxmemory', () => {
   ])(
     'under %s, RESTORE %s sets the value that OBJECT %s reports',
     async (policy, option, question, answer) => {
-      setConfig(it.settings, ['maxmemory-policy', policy]);
-      new MemoryPolicy(it.server, new Rng(1));
+      setConfig(node.settings, ['maxmemory-policy', policy]);
+      new MemoryPolicy(node.server, new Rng(1));
       client.lines('SET k v', 'DUMP k');
       await client.length(8);
       await until(() => client.received.startsWith('+OK\r\n$') && client.received.endsWith('\r\n'));
       const payload = /\r\n\$\d+\r\n([\s\S]*)\r\n$/.exec(client.received)![1]!;
-      const restored = another();
+      const restored = connect();
       restored.send(resp('RESTORE', 'r', '0', payload, ...option.split(' ')));
       await restored.expect('+OK\r\n');
       restored.lines(`OBJECT ${question} r`);
@@ -160,10 +160,10 @@ test('DEBUG SLEEP is one slow command, for as long as it slept', async () => {
   client.lines('CONFIG SET slowlog-log-slower-than 0 latency-monitor-threshold 10');
   client.lines('SLOWLOG RESET', 'DEBUG SLEEP 0.05', 'CONFIG SET slowlog-log-slower-than -1');
   await client.expect('+OK\r\n'.repeat(4));
-  const kept = it.server.instruments.slowlog.latest(-1).filter(({ args }) => args[0] === 'DEBUG');
+  const kept = node.server.instruments.slowlog.latest(-1).filter(({ args }) => args[0] === 'DEBUG');
   expect(kept.map(({ args }) => args)).toEqual([['DEBUG', 'SLEEP', '0.05']]);
   expect(kept[0]!.micros).toBe(50_000);
-  expect(it.server.instruments.latency.events().map(({ event }) => event)).toEqual(['command']);
+  expect(node.server.instruments.latency.events().map(({ event }) => event)).toEqual(['command']);
 });
 
 describe('CONFIG', () => {
@@ -175,8 +175,8 @@ describe('CONFIG', () => {
   });
 
   test('GET shows hidden parameters by name only', () => {
-    expect(it.settings.matching('key-load-delay')).toEqual([['key-load-delay', '0']]);
-    expect(it.settings.matching('key-load-dela?')).toEqual([]);
+    expect(node.settings.matching('key-load-delay')).toEqual([['key-load-delay', '0']]);
+    expect(node.settings.matching('key-load-dela?')).toEqual([]);
   });
 });
 
@@ -193,7 +193,7 @@ test('DEBUG PROTOCOL attrib has attributes in RESP3 only', async () => {
   client.lines('DEBUG PROTOCOL attrib');
   const reply = '$39\r\nSome real reply following the attribute\r\n';
   await client.expect(reply);
-  const modern = another();
+  const modern = connect();
   modern.lines('HELLO 3');
   await until(() => modern.received.includes('modules'));
   await until(() => modern.received.endsWith('*0\r\n'));
@@ -204,24 +204,24 @@ test('DEBUG PROTOCOL attrib has attributes in RESP3 only', async () => {
 
 describe('MONITOR', () => {
   /** Lines a watcher got, without time and address. */
-  async function shown(watcher: RawClient, count: number): Promise<string[]> {
+  async function monitorLines(watcher: RawClient, count: number): Promise<string[]> {
     const lines = (): string[] => watcher.received.split('\r\n').slice(0, -1);
     await until(() => lines().length >= count);
     return lines().map((line) => line.replace(/^\+\d+\.\d{6} \[(\d+) [\d.:]+\] /, '$1 '));
   }
 
-  async function watching(): Promise<RawClient> {
-    const watcher = another();
+  async function startMonitor(): Promise<RawClient> {
+    const watcher = connect();
     watcher.lines('MONITOR');
     await watcher.expect('+OK\r\n');
     return watcher;
   }
 
   test('shows commands, transactions when they run, but no passwords or administrative commands', async () => {
-    const watcher = await watching();
+    const watcher = await startMonitor();
     client.lines('SELECT 3', 'SET a "\\x00\\"\\\\\\n~"', 'AUTH user secret', 'CONFIG GET port');
     client.lines('MULTI', 'GET a', 'SET b c', 'EXEC', 'MULTI', 'NONSENSE', 'EXEC');
-    expect(await shown(watcher, 9)).toEqual([
+    expect(await monitorLines(watcher, 9)).toEqual([
       '3 "SELECT" "3"',
       String.raw`3 "SET" "a" "\x00\"\\\n~"`,
       '3 "AUTH" "(redacted)" "(redacted)"',
@@ -235,15 +235,15 @@ describe('MONITOR', () => {
   });
 
   test('ends with RESET or the connection', async () => {
-    const first = await watching();
-    const second = await watching();
+    const first = await startMonitor();
+    const second = await startMonitor();
     expect(await field('CLIENT LIST', /flags=(O) /)).toBe('O');
     first.lines('RESET');
     await until(() => first.received.endsWith('+RESET\r\n'));
-    expect(await shown(second, 2)).toContain('0 "RESET"');
+    expect(await monitorLines(second, 2)).toContain('0 "RESET"');
     expect(first.received).not.toContain('"RESET"');
     second.destroy();
-    await until(() => it.server.onCommand === null);
+    await until(() => node.server.onCommand === null);
   });
 
   test('fails in a transaction', async () => {
@@ -258,7 +258,7 @@ test('commands inside EXEC are counted, and an aborted EXEC as failed', async ()
   client.lines('MULTI', 'GET a', 'LLEN a', 'EXEC', 'DISCARD');
   await until(() => client.received.endsWith('-ERR DISCARD without MULTI\r\n'));
   const counts = (name: string): number[] => {
-    const { calls, failed, rejected } = it.server.stats.commands.get(name)!;
+    const { calls, failed, rejected } = node.server.stats.commands.get(name)!;
     return [calls, failed, rejected];
   };
   expect(['set', 'lpush', 'get', 'llen'].map(counts)).toEqual([
@@ -269,7 +269,7 @@ test('commands inside EXEC are counted, and an aborted EXEC as failed', async ()
   ]);
   expect(counts('exec')).toEqual([4, 2, 0]);
   expect(counts('discard')).toEqual([1, 1, 0]);
-  expect(Object.fromEntries(it.server.stats.errors)).toEqual({
+  expect(Object.fromEntries(node.server.stats.errors)).toEqual({
     WRONGTYPE: 2,
     ERR: 3,
     EXECABORT: 1,
@@ -277,14 +277,14 @@ test('commands inside EXEC are counted, and an aborted EXEC as failed', async ()
 });
 
 test('a new key starts with the LFU count of Redis, which grows with the next use', async () => {
-  setConfig(it.settings, ['maxmemory-policy', 'allkeys-lfu']);
-  new MemoryPolicy(it.server, new Rng(1));
+  setConfig(node.settings, ['maxmemory-policy', 'allkeys-lfu']);
+  new MemoryPolicy(node.server, new Rng(1));
   client.lines('SET k v', 'OBJECT FREQ k', 'GET k', 'OBJECT FREQ k');
   await client.expect('+OK\r\n:5\r\n$1\r\nv\r\n:6\r\n');
 });
 
 test('a reply beyond the output limit is not sent, but the transaction has run', async () => {
-  setConfig(it.settings, ['client-output-buffer-limit', 'normal 100000 0 0']);
+  setConfig(node.settings, ['client-output-buffer-limit', 'normal 100000 0 0']);
   client.send(resp('SET', 'big', 'x'.repeat(40_000)));
   await client.expect('+OK\r\n');
   client.lines('GET big', 'PING');
@@ -292,7 +292,7 @@ test('a reply beyond the output limit is not sent, but the transaction has run',
   await client.expect(client.received);
   client.lines('MULTI', 'SET k v', 'GET big', 'GET big', 'GET big', 'EXEC');
   expect(await client.closed()).toBe(`+OK\r\n${'+QUEUED\r\n'.repeat(4)}`);
-  const after = another();
+  const after = connect();
   after.lines('GET k');
   await after.expect('$1\r\nv\r\n');
 });

@@ -10,15 +10,15 @@ import { sleep, until } from '../../../../harness/waiting.js';
 import { Wire } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
-let made: ReturnType<typeof makeServer>;
+let node: ReturnType<typeof makeServer>;
 beforeEach(() => {
-  made = makeServer();
+  node = makeServer();
 });
-afterEach(() => made.server.close());
+afterEach(() => node.server.close());
 
 function connect(remote: string): Wire {
   const wire = new Wire(remote);
-  made.server.accept(wire);
+  node.server.accept(wire);
   return wire;
 }
 
@@ -27,7 +27,7 @@ async function ask(wire: Wire, ...lines: string[]): Promise<string> {
   const expected = wire.replies.length + lines.length;
   for (const line of lines) wire.send(`${line}\r\n`);
   while (wire.replies.length < expected) {
-    made.server.flushOutputs();
+    node.server.flushOutputs();
     await sleep(1);
   }
   return String(wire.replies.at(-1));
@@ -37,7 +37,7 @@ describe('protected mode', () => {
   it.each(['10.0.0.9:5', '[2001:db8::1]:5'])('refuses %s', (remote) => {
     const { replies } = connect(remote);
     expect(String(replies[0])).toMatch(/DENIED This node has no password.*CONFIG SET requirepass/);
-    expect(made.server.clients.size).toBe(0);
+    expect(node.server.clients.size).toBe(0);
   });
 
   it.each(['127.0.0.1:5', '127.9.9.9:5', '[::1]:5', '[::ffff:127.0.0.1]:5'])(
@@ -54,13 +54,13 @@ describe('protected mode', () => {
     expect(await ask(remote, 'AUTH pw', 'PING')).toBe('PONG');
     expect(await ask(remote, 'CONFIG SET requirepass ""')).toBe('OK');
     expect(connect('10.0.0.9:6').replies).toHaveLength(1);
-    setConfig(made.settings, ['protected-mode', 'no']);
+    setConfig(node.settings, ['protected-mode', 'no']);
     expect(await ask(connect('10.0.0.9:7'), 'PING')).toBe('PONG');
   });
 });
 
 describe('without a password', () => {
-  beforeEach(() => setConfig(made.settings, ['protected-mode', 'no']));
+  beforeEach(() => setConfig(node.settings, ['protected-mode', 'no']));
 
   it.each([
     'RAFT.ADDPEER node-9 h:1',
@@ -85,7 +85,7 @@ describe('a password', () => {
   it('is required for new connections, while existing connections stay open', async () => {
     const open = connect('127.0.0.1:5');
     expect(await ask(open, 'CONFIG SET requirepass pw timeout 9')).toBe('OK');
-    expect(made.settings.values.timeout).toBe(9);
+    expect(node.settings.values.timeout).toBe(9);
     expect(await ask(open, 'PING')).toBe('PONG');
     const late = connect('127.0.0.1:6');
     expect(await ask(late, 'PING')).toMatch(/NOAUTH/);
@@ -95,35 +95,35 @@ describe('a password', () => {
   });
 
   it('is required to keep a connection at maxclients', async () => {
-    const friend = connect('127.0.0.1:5');
-    await ask(friend, 'CONFIG SET requirepass pw maxclients 3');
-    const strangers = [6, 7, 8, 9].map((port) => connect(`127.0.0.1:${port}`));
-    expect(strangers.map(({ closed }) => closed)).toEqual([true, true, false, false]);
+    const authenticated = connect('127.0.0.1:5');
+    await ask(authenticated, 'CONFIG SET requirepass pw maxclients 3');
+    const anonymousClients = [6, 7, 8, 9].map((port) => connect(`127.0.0.1:${port}`));
+    expect(anonymousClients.map(({ closed }) => closed)).toEqual([true, true, false, false]);
     const late = connect('127.0.0.1:10');
     expect(await ask(late, 'AUTH pw')).toBe('OK');
-    expect(await ask(strangers[3]!, 'AUTH pw')).toBe('OK');
+    expect(await ask(anonymousClients[3]!, 'AUTH pw')).toBe('OK');
     expect(String(connect('127.0.0.1:11').replies[0])).toMatch(/max number of clients/);
-    expect([friend.closed, late.closed]).toEqual([false, false]);
+    expect([authenticated.closed, late.closed]).toEqual([false, false]);
   });
 
   it('is required again when a restarted node learns that it has changed', async () => {
-    const { server } = made;
+    const { server } = node;
     const before = connect('127.0.0.1:5');
     await sleep(2);
     await ask(before, 'CONFIG SET requirepass new');
     // As after a restart without the end of the log: there seems to be no password.
     server.access.lastKnown = new Users(allCommands);
     await sleep(2);
-    const stranger = connect('127.0.0.1:6');
-    expect(await ask(stranger, 'PING')).toBe('PONG');
-    const friend = connect('127.0.0.1:7');
+    const anonymous = connect('127.0.0.1:6');
+    expect(await ask(anonymous, 'PING')).toBe('PONG');
+    const authenticated = connect('127.0.0.1:7');
     const shared = new SharedSettings(server, configOf(), silentLogger, () => {
       server.access.lastKnown = null;
-      friend.send('AUTH new\r\n');
+      authenticated.send('AUTH new\r\n');
     });
     shared.poll();
-    await until(() => stranger.closed);
-    expect([before.closed, friend.closed]).toEqual([false, false]);
+    await until(() => anonymous.closed);
+    expect([before.closed, authenticated.closed]).toEqual([false, false]);
   });
 
   it('is masked by CONFIG GET, and the mask cannot be set as a password', async () => {
@@ -136,7 +136,7 @@ describe('a password', () => {
 
   it('is in the log as a hash only', async () => {
     await ask(connect('127.0.0.1:5'), 'CONFIG SET requirepass hunter2 maxmemory 1gb');
-    const log = Buffer.concat(made.group.log).toString('latin1');
+    const log = Buffer.concat(node.group.log).toString('latin1');
     expect(log).toContain('SETUSER');
     expect(log).not.toContain('hunter2');
   });

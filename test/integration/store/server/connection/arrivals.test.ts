@@ -6,55 +6,55 @@ import { until } from '../../../../harness/waiting.js';
 import { Wire } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
-let made: ReturnType<typeof makeServer>;
+let node: ReturnType<typeof makeServer>;
 /** The first argument of each command that has begun. */
-let begun: string[];
+let started: string[];
 
 beforeEach(() => {
-  made = makeServer();
-  begun = [];
-  made.server.onCommand = (_, args) => begun.push(args[1]!);
+  node = makeServer();
+  started = [];
+  node.server.onCommand = (_, args) => started.push(args[1]!);
 });
 
-afterEach(() => made.server.close());
+afterEach(() => node.server.close());
 
-function sends(text: string): Wire {
+function connectAndSend(text: string): Wire {
   const wire = new Wire();
-  made.server.accept(wire);
+  node.server.accept(wire);
   wire.send(text);
   return wire;
 }
 
 test('the first input of a turn runs immediately, and the rest in order at its end', async () => {
-  const wires = ['a', 'b', 'c'].map((name) => sends(resp('ECHO', name)));
-  expect(begun).toEqual(['a']);
+  const wires = ['a', 'b', 'c'].map((name) => connectAndSend(resp('ECHO', name)));
+  expect(started).toEqual(['a']);
   await until(() => wires[2]!.replies.length > 0);
   expect(wires.map(({ replies }) => replies)).toEqual([['a'], ['b'], ['c']]);
-  sends(resp('ECHO', 'd'));
-  expect(begun).toEqual(['a', 'b', 'c', 'd']);
+  connectAndSend(resp('ECHO', 'd'));
+  expect(started).toEqual(['a', 'b', 'c', 'd']);
 });
 
 test('queued input runs even if the first input schedules no end-of-turn work', async () => {
-  sends('*2\r\n');
-  const wire = sends(resp('ECHO', 'b'));
+  connectAndSend('*2\r\n');
+  const wire = connectAndSend(resp('ECHO', 'b'));
   await until(() => wire.replies.length > 0);
   expect(wire.replies).toEqual(['b']);
 });
 
 test('large input runs immediately, but never before earlier input', () => {
-  sends(resp('ECHO', 'a'));
-  sends(resp('ECHO', 'b'));
-  sends(resp('SET', 'c', 'v'.repeat(5000)));
-  expect(begun).toEqual(['a', 'b', 'c']);
-  const wire = sends('');
+  connectAndSend(resp('ECHO', 'a'));
+  connectAndSend(resp('ECHO', 'b'));
+  connectAndSend(resp('SET', 'c', 'v'.repeat(5000)));
+  expect(started).toEqual(['a', 'b', 'c']);
+  const wire = connectAndSend('');
   for (let part = 0; part < 5; part++) wire.send(resp('SET', 'd', 'v'.repeat(1000)));
-  expect(begun.length).toBeGreaterThan(3);
+  expect(started.length).toBeGreaterThan(3);
 });
 
 test('a connection that is closed meanwhile runs nothing', () => {
-  sends(resp('ECHO', 'a'));
-  sends(resp('CLIENT', 'KILL', 'ID', '3'));
-  const killed = sends(resp('SET', 'k', 'v'));
-  made.server.flushOutputs();
-  expect([killed.closed, begun.includes('k')]).toEqual([true, false]);
+  connectAndSend(resp('ECHO', 'a'));
+  connectAndSend(resp('CLIENT', 'KILL', 'ID', '3'));
+  const killed = connectAndSend(resp('SET', 'k', 'v'));
+  node.server.flushOutputs();
+  expect([killed.closed, started.includes('k')]).toEqual([true, false]);
 });

@@ -8,82 +8,82 @@ import { startServer, type TestServer } from '../test-server.js';
 
 const MIB = 1024 * 1024;
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
+  node = await startServer();
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 /** A client of which the server holds `bytes` of an unfinished command. */
-async function holding(bytes: number, ...first: string[]): Promise<RawClient> {
-  const client = new RawClient(it.port);
+async function clientWithPartialCommand(bytes: number, ...first: string[]): Promise<RawClient> {
+  const client = new RawClient(node.port);
   open.push(client);
   for (const line of first) await client.lines(line).expect('+OK\r\n');
   const head = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${bytes + MIB}\r\n`;
   client.send(head, Buffer.alloc(bytes));
-  const { clients } = it.server;
+  const { clients } = node.server;
   await until(() => client.ended || [...clients.values()].at(-1)!.inputBytes >= bytes);
   return client;
 }
 
 test('evicts the largest client first, and never an exempt client', async () => {
-  setConfig(it.settings, ['maxmemory-clients', '40mb']);
-  const exempt = await holding(30 * MIB, 'CLIENT NO-EVICT ON');
-  const small = await holding(5 * MIB);
-  const large = await holding(25 * MIB);
-  const last = await holding(15 * MIB);
+  setConfig(node.settings, ['maxmemory-clients', '40mb']);
+  const exempt = await clientWithPartialCommand(30 * MIB, 'CLIENT NO-EVICT ON');
+  const small = await clientWithPartialCommand(5 * MIB);
+  const large = await clientWithPartialCommand(25 * MIB);
+  const last = await clientWithPartialCommand(15 * MIB);
   await large.closed();
   expect([exempt, small, last].map(({ ended }) => ended)).toEqual([false, false, false]);
-  expect(it.server.stats.clientsEvicted).toBe(1);
-  expect(it.warnings).toHaveLength(1);
+  expect(node.server.stats.clientsEvicted).toBe(1);
+  expect(node.warnings).toHaveLength(1);
 });
 
 test('counts unread replies', async () => {
-  setConfig(it.settings, ['maxmemory-clients', '20mb']);
-  const lazy = new RawClient(it.port);
-  open.push(lazy);
-  await lazy.send(resp('SET', 'k', 'v'.repeat(15 * MIB))).expect('+OK\r\n');
-  lazy.socket.pause();
-  lazy.send(resp('GET', 'k'));
-  await until(() => [...it.server.clients.values()][0]!.memory > 10 * MIB);
-  const other = await holding(8 * MIB);
-  await until(() => it.server.clients.size === 1);
+  setConfig(node.settings, ['maxmemory-clients', '20mb']);
+  const slowReader = new RawClient(node.port);
+  open.push(slowReader);
+  await slowReader.send(resp('SET', 'k', 'v'.repeat(15 * MIB))).expect('+OK\r\n');
+  slowReader.socket.pause();
+  slowReader.send(resp('GET', 'k'));
+  await until(() => [...node.server.clients.values()][0]!.memory > 10 * MIB);
+  const other = await clientWithPartialCommand(8 * MIB);
+  await until(() => node.server.clients.size === 1);
   expect(other.ended).toBe(false);
 });
 
 test('rejects an oversized command as soon as its length is announced', async () => {
-  setConfig(it.settings, ['maxmemory', '100mb', 'maxmemory-clients', '5%']);
-  const client = new RawClient(it.port);
+  setConfig(node.settings, ['maxmemory', '100mb', 'maxmemory-clients', '5%']);
+  const client = new RawClient(node.port);
   open.push(client);
   client.send(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${6 * MIB}\r\nv`);
   expect(await client.closed()).toMatch(/^-ERR Protocol error: too big request: .* 5242880 bytes/);
 });
 
 test('counts a waiting command', async () => {
-  setConfig(it.settings, ['maxmemory-clients', '40mb']);
+  setConfig(node.settings, ['maxmemory-clients', '40mb']);
   const command = resp('SET', 'k', 'v'.repeat(15 * MIB));
-  const clients = Array.from({ length: 3 }, () => new RawClient(it.port));
+  const clients = Array.from({ length: 3 }, () => new RawClient(node.port));
   open.push(...clients);
   await clients[0]!.lines('CLIENT PAUSE 60000 WRITE').expect('+OK\r\n');
   for (const client of clients) client.send(command);
-  await until(() => it.server.stats.clientsEvicted === 1);
-  expect(it.server.clients.size).toBe(2);
+  await until(() => node.server.stats.clientsEvicted === 1);
+  expect(node.server.clients.size).toBe(2);
 });
 
 test('a transaction that has grown too large holds no memory', async () => {
-  setConfig(it.settings, ['client-query-buffer-limit', '1mb']);
-  const client = new RawClient(it.port);
+  setConfig(node.settings, ['client-query-buffer-limit', '1mb']);
+  const client = new RawClient(node.port);
   open.push(client);
   await client.lines('MULTI').expect('+OK\r\n');
   const command = resp('SET', 'k', 'v'.repeat(MIB / 2));
   client.send(command, command, command);
   await client.expect('+QUEUED\r\n');
   await client.answer(/too large[^\n]*\n/);
-  expect([...it.server.clients.values()][0]!.memory).toBeLessThan(MIB);
+  expect([...node.server.clients.values()][0]!.memory).toBeLessThan(MIB);
 });

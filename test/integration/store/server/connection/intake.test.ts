@@ -10,27 +10,27 @@ import { startServer, type TestServer } from '../test-server.js';
 
 const MIB = 1024 * 1024;
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
+  node = await startServer();
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function connect(): RawClient {
-  const client = new RawClient(it.port);
+  const client = new RawClient(node.port);
   open.push(client);
   return client;
 }
 
 function sessionOf({ socket }: RawClient): Session {
   const at = `127.0.0.1:${socket.localPort}`;
-  return [...it.server.clients.values()].find(({ remote }) => remote === at)!;
+  return [...node.server.clients.values()].find(({ remote }) => remote === at)!;
 }
 
 /** Sends `parts` and reads nothing before the server has received them all. */
@@ -102,7 +102,7 @@ describe('buffered input is bounded', () => {
   const ECHOES = 'ECHO x\r\n'.repeat(2 * MIB);
 
   /** Clients that send many commands and read nothing. Resolves when the server stops reading. */
-  async function filling(count: number): Promise<readonly RawClient[]> {
+  async function floodingClients(count: number): Promise<readonly RawClient[]> {
     const clients = Array.from({ length: count }, connect);
     await clients[0]!.send(resp('SET', 'k', 'v'.repeat(2 * MIB))).expect('+OK\r\n');
     for (const client of clients) {
@@ -111,33 +111,33 @@ describe('buffered input is bounded', () => {
     }
     let before = -1;
     await eventually('no more input is received', async () => {
-      const { bytesIn } = it.server.stats;
-      const stays = bytesIn === before && bytesIn > 2 * MIB;
+      const { bytesIn } = node.server.stats;
+      const isUnchanged = bytesIn === before && bytesIn > 2 * MIB;
       before = bytesIn;
       await sleep(50);
-      return stays;
+      return isUnchanged;
     });
     return clients;
   }
 
   beforeEach(() => {
-    setConfig(it.settings, ['maxmemory-clients', '30mb']);
+    setConfig(node.settings, ['maxmemory-clients', '30mb']);
   });
 
   test('only a client that reads nothing is disconnected, after a minute', async () => {
-    const [client] = await filling(1);
+    const [client] = await floodingClients(1);
     const session = sessionOf(client!);
     expect(session.inputBytes).toBeGreaterThan(8 * MIB);
     expect(session.memory).toBeLessThan(30 * MIB);
     session.check(Date.now() + 50_000);
-    expect(it.server.clients.has(session.id)).toBe(true);
+    expect(node.server.clients.has(session.id)).toBe(true);
     // The client reads some replies.
     const { unsentBytes } = session.connection;
     client!.socket.resume();
     await until(() => session.connection.unsentBytes !== unsentBytes);
     client!.socket.pause();
     session.check(Date.now() + 70_000);
-    expect(it.server.clients.has(session.id)).toBe(true);
+    expect(node.server.clients.has(session.id)).toBe(true);
     // The client may have read so much that its remaining commands no longer fill its share. The
     // kernel may also still accept output into the space that the client has freed.
     client!.send(ECHOES, ECHOES);
@@ -145,9 +145,9 @@ describe('buffered input is bounded', () => {
     await until(() => {
       ms += 70_000;
       session.check(Date.now() + ms);
-      return !it.server.clients.has(session.id);
+      return !node.server.clients.has(session.id);
     });
-    expect(it.warnings).toEqual([
+    expect(node.warnings).toEqual([
       expect.stringMatching(
         /^closing 127\.0\.0\.1:\d+: it has sent \d+ bytes of commands without reading/,
       ),
@@ -155,10 +155,10 @@ describe('buffered input is bounded', () => {
   });
 
   test('input buffered for several clients does not reach the limit', async () => {
-    const clients = await filling(5);
+    const clients = await floodingClients(5);
     const used = clients.reduce((sum, client) => sum + sessionOf(client).memory, 0);
     expect(used).toBeLessThan(30 * MIB);
-    expect(it.server.stats.clientsEvicted).toBe(0);
+    expect(node.server.stats.clientsEvicted).toBe(0);
     for (const client of clients) expect(sessionOf(client).inputBytes).toBeGreaterThan(MIB / 2);
   });
 
@@ -175,7 +175,7 @@ describe('buffered input is bounded', () => {
   });
 
   test('an unauthenticated client gets a small buffer', async () => {
-    setConfig(it.settings, ['requirepass', 'secret']);
+    setConfig(node.settings, ['requirepass', 'secret']);
     const client = connect();
     client.socket.pause();
     client.send('GET k\r\n'.repeat(MIB));

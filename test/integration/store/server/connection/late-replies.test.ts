@@ -34,28 +34,28 @@ const row = rowsOf('list')('test|take', 3, [], take, {
   docs: ['1.0.0', 'O(1)', 'Waits for an element.'],
 });
 
-let it: TestServer;
+let node: TestServer;
 let taker: RawClient;
 let other: RawClient;
 
 beforeEach(async () => {
   retries.length = 0;
-  it = await startServer([row]);
-  it.group.automatic = false;
-  taker = new RawClient(it.port);
-  other = new RawClient(it.port);
+  node = await startServer([row]);
+  node.group.automatic = false;
+  taker = new RawClient(node.port);
+  other = new RawClient(node.port);
 });
 
 afterEach(async () => {
   taker.destroy();
   other.destroy();
-  await it.close();
+  await node.close();
 });
 
 /** Waits until a write has come, and applies it. */
 async function applyWrite(): Promise<void> {
-  while (it.group.writes.length === 0) await new Promise(setImmediate);
-  it.group.step(1);
+  while (node.group.writes.length === 0) await new Promise(setImmediate);
+  node.group.step(1);
 }
 
 test('a command tries again until it has a reply, and later commands wait for it', async () => {
@@ -84,18 +84,18 @@ test('a command tries again until it has a reply, and later commands wait for it
 
 test('a failed write returns its error as the reply', async () => {
   taker.lines('TEST TAKE list', 'PING');
-  while (it.group.writes.length === 0) await new Promise(setImmediate);
-  it.group.failWrite(new ErrorReply('UNKNOWN outcome'));
+  while (node.group.writes.length === 0) await new Promise(setImmediate);
+  node.group.failWrite(new ErrorReply('UNKNOWN outcome'));
   await taker.expect('-UNKNOWN outcome\r\n+PONG\r\n');
 });
 
 test('a write may complete after its client has disconnected', async () => {
   taker.lines('TEST TAKE list');
-  while (it.group.writes.length === 0) await new Promise(setImmediate);
+  while (node.group.writes.length === 0) await new Promise(setImmediate);
   taker.destroy();
-  while (it.server.clients.size > 1) await new Promise(setImmediate);
-  it.group.foreign('RPUSH', 'list', 'x');
-  it.group.step(1);
+  while (node.server.clients.size > 1) await new Promise(setImmediate);
+  node.group.foreign('RPUSH', 'list', 'x');
+  node.group.step(1);
   other.lines('LLEN list');
   await other.expect(':0\r\n');
 });

@@ -21,34 +21,36 @@ function wait(client: Client): ServerResult {
     client.resolve(how === 'timeout' ? null : new ErrorReply('UNBLOCKED'));
   return LATER;
 }
-const slow = rowsOf('server')('test|wait', 2, [], wait, { docs: ['1.0.0', 'O(1)', 'Waits.'] });
+const waitCommand = rowsOf('server')('test|wait', 2, [], wait, {
+  docs: ['1.0.0', 'O(1)', 'Waits.'],
+});
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
   waiting.length = 0;
-  it = await startServer([slow]);
+  node = await startServer([waitCommand]);
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function client(): RawClient {
-  const made = new RawClient(it.port);
-  open.push(made);
-  return made;
+  const connection = new RawClient(node.port);
+  open.push(connection);
+  return connection;
 }
 
 function onlySession(): Client {
-  return [...it.server.clients.values()][0]!;
+  return [...node.server.clients.values()][0]!;
 }
 
 describe('large values and many connections', () => {
   test('a 30 MB value round-trips', async () => {
-    const redis = new Redis({ port: it.port, host: '127.0.0.1', enableReadyCheck: false });
+    const redis = new Redis({ port: node.port, host: '127.0.0.1', enableReadyCheck: false });
     const value = Buffer.alloc(30 << 20, 'ab\xff\0', 'latin1');
     expect(await redis.set('big', value)).toBe('OK');
     const back = await redis.getBuffer('big');
@@ -63,15 +65,15 @@ describe('large values and many connections', () => {
     await Promise.all(
       clients.map((each, i) => each.expect(`+OK\r\n$${String(i).length + 1}\r\nv${i}\r\n`)),
     );
-    expect(it.server.clients.size).toBe(1000);
+    expect(node.server.clients.size).toBe(1000);
     for (const each of clients) each.destroy();
-    await until(() => it.server.clients.size === 0);
+    await until(() => node.server.clients.size === 0);
   });
 
   test('ioredis: pipelines, transactions, autopipelining, both protocols', async () => {
     for (const protocol of [2, 3] as const) {
       const redis = new Redis({
-        port: it.port,
+        port: node.port,
         host: '127.0.0.1',
         protocol,
         enableAutoPipelining: true,
@@ -95,7 +97,7 @@ describe('large values and many connections', () => {
   test('connections that are cut off at any byte leave nothing in memory', async () => {
     const text = resp('SET', 'k', 'x'.repeat(5000)) + resp('GET', 'k') + resp('WATCH', 'k');
     for (let i = 0; i < 200; i++) {
-      const each = new RawClient(it.port);
+      const each = new RawClient(node.port);
       each.send(text.slice(0, (i * 37) % text.length));
       each.socket.once('connect', () => {
         if (i % 2 === 0) each.socket.resetAndDestroy();
@@ -103,8 +105,8 @@ describe('large values and many connections', () => {
       });
       await each.closed();
     }
-    await until(() => it.server.clients.size === 0);
-    expect(it.server.watches.size).toBe(0);
+    await until(() => node.server.clients.size === 0);
+    expect(node.server.watches.size).toBe(0);
     const last = client().lines('PING');
     await last.expect('+PONG\r\n');
   });
@@ -112,46 +114,46 @@ describe('large values and many connections', () => {
 
 describe('limits', () => {
   test('maxclients', async () => {
-    setConfig(it.settings, ['maxclients', '2']);
+    setConfig(node.settings, ['maxclients', '2']);
     await client().lines('PING').expect('+PONG\r\n');
     await client().lines('PING').expect('+PONG\r\n');
     expect(await client().closed()).toBe('-ERR max number of clients reached\r\n');
-    expect(it.server.stats.connectionsRejected).toBe(1);
+    expect(node.server.stats.connectionsRejected).toBe(1);
     open[0]!.destroy();
-    await until(() => it.server.clients.size === 1);
+    await until(() => node.server.clients.size === 1);
     await client().lines('PING').expect('+PONG\r\n');
   });
 
   test('the number of writes in progress is bounded; all are answered', async () => {
-    it.group.automatic = false;
+    node.group.automatic = false;
     const one = client();
     const count = 60_000;
     one.send(resp('SET', 'k', 'v').repeat(count));
-    await until(() => it.group.writes.length >= 1000);
+    await until(() => node.group.writes.length >= 1000);
     await sleep(100);
-    expect(it.group.writes.length).toBe(1000);
+    expect(node.group.writes.length).toBe(1000);
     one.lines('PING');
-    let most = 0;
-    while (it.group.writes.length > 0) {
-      it.group.step(Math.ceil(it.group.writes.length / 2));
+    let peakWrites = 0;
+    while (node.group.writes.length > 0) {
+      node.group.step(Math.ceil(node.group.writes.length / 2));
       await sleep(1);
-      most = Math.max(most, it.group.writes.length);
+      peakWrites = Math.max(peakWrites, node.group.writes.length);
     }
-    expect(most).toBeGreaterThan(5000);
-    expect(most).toBeLessThanOrEqual(10_000);
+    expect(peakWrites).toBeGreaterThan(5000);
+    expect(peakWrites).toBeLessThanOrEqual(10_000);
     await one.expect(`${'+OK\r\n'.repeat(count)}+PONG\r\n`);
   });
 
   test('the bytes of writes in progress are bounded', async () => {
-    it.group.automatic = false;
+    node.group.automatic = false;
     const one = client();
     const write = Buffer.from(resp('SET', 'k', 'v'.repeat(1 << 20)));
     for (let i = 0; i < 200; i++) one.send(write);
-    await until(() => it.group.writes.length >= 64);
+    await until(() => node.group.writes.length >= 64);
     await sleep(100);
-    expect(it.group.writes.length).toBe(64);
-    it.group.automatic = true;
-    it.group.step(1000);
+    expect(node.group.writes.length).toBe(64);
+    node.group.automatic = true;
+    node.group.step(1000);
     await one.expect('+OK\r\n'.repeat(200));
   });
 
@@ -171,32 +173,32 @@ describe('limits', () => {
   });
 
   test('pushes that the client does not read end the connection at the hard limit', async () => {
-    setConfig(it.settings, ['client-output-buffer-limit', 'normal 10485760 0 0']);
+    setConfig(node.settings, ['client-output-buffer-limit', 'normal 10485760 0 0']);
     const one = client();
     await one.lines('HELLO 3', 'PING').length(10);
     one.socket.pause();
     const session = onlySession();
     const message = new PushReply(['message', 'x'.repeat(1 << 20)]);
-    for (let i = 0; i < 100 && it.server.clients.size > 0; i++) {
+    for (let i = 0; i < 100 && node.server.clients.size > 0; i++) {
       session.push(message);
       await new Promise(setImmediate);
       expect(session.outputBytes).toBeLessThan(12 << 20);
     }
-    expect(it.server.clients.size).toBe(0);
-    expect(it.warnings).toEqual([
+    expect(node.server.clients.size).toBe(0);
+    expect(node.warnings).toEqual([
       expect.stringMatching(/it is not reading its replies: see client-/),
     ]);
   });
 
   test('the query buffer limit', async () => {
-    setConfig(it.settings, ['client-query-buffer-limit', '1048576']);
+    setConfig(node.settings, ['client-query-buffer-limit', '1048576']);
     const one = client();
     one.send(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n`, 'x'.repeat(100));
     expect(await one.closed()).toMatch(/^-ERR Protocol error: too big request: client-query-/);
   });
 
   test('the size of a transaction', async () => {
-    setConfig(it.settings, ['client-query-buffer-limit', '1048576']);
+    setConfig(node.settings, ['client-query-buffer-limit', '1048576']);
     const one = client();
     const set = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n${'x'.repeat(600_000)}\r\n`;
     one.send('MULTI\r\n', set, set, 'EXEC\r\n');
@@ -206,21 +208,21 @@ describe('limits', () => {
   });
 
   test('idle connections time out, but blocked connections do not', async () => {
-    setConfig(it.settings, ['timeout', '1']);
+    setConfig(node.settings, ['timeout', '1']);
     const idle = client();
-    const waits = client();
-    waits.lines('TEST WAIT');
+    const blockedClient = client();
+    blockedClient.lines('TEST WAIT');
     await client().lines('CLIENT PAUSE 60000 WRITE', 'SET a 1').expect('+OK\r\n');
     await idle.lines('PING').expect('+PONG\r\n');
     const started = Date.now();
     await idle.closed();
     expect(Date.now() - started).toBeGreaterThan(900);
-    expect(it.server.clients.size).toBe(2);
+    expect(node.server.clients.size).toBe(2);
     // The idle timeout restarts with the reply.
     waiting[0]!.resolve(OK);
-    await waits.expect('+OK\r\n');
-    for (const session of it.server.clients.values()) session.check(Date.now());
-    expect(it.server.clients.size).toBe(2);
+    await blockedClient.expect('+OK\r\n');
+    for (const session of node.server.clients.values()) session.check(Date.now());
+    expect(node.server.clients.size).toBe(2);
   }, 10_000);
 });
 
@@ -260,18 +262,18 @@ describe('waiting', () => {
     const writer = client();
     const reader = client();
     const started = Date.now();
-    pauseClients(it.server, 300, 'write');
+    pauseClients(node.server, 300, 'write');
     writer.lines('SET a 1', 'GET a');
     await reader
       .lines('GET a', 'MULTI', 'GET a', 'EXEC')
       .expect('$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n');
     await writer.expect('+OK\r\n$1\r\n1\r\n');
     expect(Date.now()).toBeGreaterThanOrEqual(started + 300);
-    pauseClients(it.server, 60_000, 'all');
+    pauseClients(node.server, 60_000, 'all');
     reader.lines('GET a');
-    await until(() => [...it.server.clients.values()].some(({ blocked }) => blocked));
+    await until(() => [...node.server.clients.values()].some(({ blocked }) => blocked));
     expect(reader.received).toBe('');
-    it.server.setGate(null);
+    node.server.setGate(null);
     await reader.expect('$1\r\n1\r\n');
   });
 });
@@ -284,7 +286,7 @@ describe('replies', () => {
     await one.lines('SET a 1', 'PING').expect('+PONG\r\n');
     onlySession().replyMode = 'off';
     one.lines('SET a 2', 'GET a', 'PING');
-    await until(() => it.server.stats.commandsProcessed >= 6);
+    await until(() => node.server.stats.commandsProcessed >= 6);
     onlySession().replyMode = 'on';
     await one.lines('GET a').expect('$1\r\n2\r\n');
   });
@@ -302,28 +304,28 @@ describe('replies', () => {
     const one = client();
     one.send('POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET a 1\r\n');
     expect(await one.closed()).toBe('');
-    expect(it.warnings).toHaveLength(1);
+    expect(node.warnings).toHaveLength(1);
     await client().lines('GET a').expect('$-1\r\n');
   });
 });
 
 describe('a client that half-closes its connection', () => {
   test('gets the replies to what it sent before the connection closes', async () => {
-    it.group.automatic = false;
+    node.group.automatic = false;
     const one = client();
     one.socket.end('SET a 1\r\nGET a\r\nECHO done\r\n');
-    await until(() => it.group.writes.length === 1);
+    await until(() => node.group.writes.length === 1);
     await sleep(20);
-    it.group.step(1);
+    node.group.step(1);
     expect(await one.closed()).toBe('+OK\r\n$1\r\n1\r\n$4\r\ndone\r\n');
-    await until(() => it.server.clients.size === 0);
+    await until(() => node.server.clients.size === 0);
   });
 
   test('is disconnected at once when it waits in a blocking command', async () => {
     const one = client();
     one.socket.end('TEST WAIT\r\n');
     await one.closed();
-    expect(it.server.clients.size).toBe(0);
+    expect(node.server.clients.size).toBe(0);
     waiting[0]!.resolve('too late');
   });
 });
@@ -343,7 +345,7 @@ describe('accounting', () => {
       'PING',
     );
     await until(() => one.received.endsWith('+PONG\r\n'));
-    const { stats } = it.server;
+    const { stats } = node.server;
     expect(stats.commands.get('set')).toMatchObject({ calls: 1, failed: 0, rejected: 0 });
     expect(stats.commands.get('incr')).toMatchObject({ calls: 1, failed: 1, rejected: 1 });
     expect(stats.commands.get('get')).toMatchObject({ calls: 1 });
@@ -360,10 +362,10 @@ describe('accounting', () => {
   });
 
   test('SLOWLOG has the arguments of reads and writes', async () => {
-    setConfig(it.settings, ['slowlog-log-slower-than', '0']);
+    setConfig(node.settings, ['slowlog-log-slower-than', '0']);
     const one = client();
     await one.lines('SET a 1', 'GET a').expect('+OK\r\n$1\r\n1\r\n');
-    const noted = it.server.instruments.slowlog.latest(-1).map((entry) => entry.args);
+    const noted = node.server.instruments.slowlog.latest(-1).map((entry) => entry.args);
     expect(noted).toEqual([
       ['GET', 'a'],
       ['SET', 'a', '1'],

@@ -39,7 +39,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 60 },
 );
 
-const TEXT: Readonly<Record<Op, string>> = {
+const REQUESTS: Readonly<Record<Op, string>> = {
   incr: resp('INCR', 'n'),
   get: resp('GET', 'n'),
   getrange: resp('GETRANGE', 'n', '0', '-1'),
@@ -51,7 +51,7 @@ const TEXT: Readonly<Record<Op, string>> = {
   skip: resp('CLIENT', 'REPLY', 'SKIP') + resp('GET', 'n'),
 };
 /** Number of replies per operation. The last reply carries the counter value. */
-const REPLIES: Readonly<Record<Op, number>> = {
+const REPLY_COUNTS: Readonly<Record<Op, number>> = {
   incr: 1,
   get: 1,
   getrange: 1,
@@ -62,13 +62,13 @@ const REPLIES: Readonly<Record<Op, number>> = {
   watch: 4,
   skip: 0,
 };
-const WORDS: Readonly<Partial<Record<Op, string>>> = { ping: 'PONG', select: 'OK' };
+const FIXED_REPLIES: Readonly<Partial<Record<Op, string>>> = { ping: 'PONG', select: 'OK' };
 const WRITES: ReadonlySet<Op> = new Set<Op>(['incr', 'multi', 'watch']);
 
 /** By this point every command must have its reply, however slow other commands are. */
 const TURNS_MAX = 5000;
 
-interface Sent {
+interface SentOp {
   readonly op: Op;
   /** Increments known to be complete when it was sent. */
   readonly floor: number;
@@ -121,7 +121,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
   group.automatic = false;
   group.canReadNow = false;
   const wires = [new Wire(), new Wire(), new Wire()];
-  const sent: Sent[][] = [[], [], []];
+  const sent: SentOp[][] = [[], [], []];
   const checked = [0, 0, 0];
   const finished = new Set<number>();
   let known = 0;
@@ -130,7 +130,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
   const settle = (): void => {
     server.flushOutputs();
     for (let who = 0; who < wires.length; who++) {
-      const done = check(wires[who]!, sent[who]!, checked[who]!, finished.has(who));
+      const done = checkReplies(wires[who]!, sent[who]!, checked[who]!, finished.has(who));
       checked[who] = done.checked;
       known = Math.max(known, done.highest);
     }
@@ -139,7 +139,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
     if (step.do === 'send') {
       if (finished.has(step.who)) continue;
       for (const op of step.what) sent[step.who]!.push({ op, floor: known });
-      wires[step.who]!.send(step.what.map((op) => TEXT[op]).join(''));
+      wires[step.who]!.send(step.what.map((op) => REQUESTS[op]).join(''));
     } else if (step.do === 'finish') {
       finished.add(step.who);
       wires[step.who]?.finish();
@@ -181,9 +181,9 @@ function run(schedule: readonly Step[], seed: number | null): void {
  * Checks that a connection's counter values never decrease, and that each INCR increases them.
  * `finished` means that the client has half-closed, so its reads may be refused.
  */
-function check(
+function checkReplies(
   wire: Wire,
-  sent: readonly Sent[],
+  sent: readonly SentOp[],
   from: number,
   finished: boolean,
 ): { checked: number; highest: number } {
@@ -191,11 +191,11 @@ function check(
   let last = 0;
   let checked = 0;
   for (const { op, floor } of sent) {
-    const end = at + REPLIES[op];
+    const end = at + REPLY_COUNTS[op];
     if (wire.replies.length < end) break;
     const reply = wire.replies[end - 1];
     const refused = finished && !WRITES.has(op) && /not executed/.test(String(reply));
-    if (op in WORDS) expect(reply).toBe(WORDS[op]);
+    if (op in FIXED_REPLIES) expect(reply).toBe(FIXED_REPLIES[op]);
     else if (op !== 'skip' && !refused) {
       const value = Number(Array.isArray(reply) ? reply[0] : reply);
       if (WRITES.has(op)) expect(value).toBeGreaterThan(last);
@@ -211,18 +211,18 @@ function check(
 }
 
 describe('one connection', () => {
-  let test1: TestServer;
-  afterEach(() => test1.close());
+  let node: TestServer;
+  afterEach(() => node.close());
 
-  async function manual(): Promise<RawClient> {
-    test1 = await startServer();
-    test1.group.automatic = false;
-    test1.group.canReadNow = false;
-    return new RawClient(test1.port);
+  async function startManualServer(): Promise<RawClient> {
+    node = await startServer();
+    node.group.automatic = false;
+    node.group.canReadNow = false;
+    return new RawClient(node.port);
   }
 
-  async function written(count: number): Promise<void> {
-    const { group } = test1;
+  async function waitForWrites(count: number): Promise<void> {
+    const { group } = node;
     while (group.writes.length < count) {
       await new Promise<void>((resolve) => {
         group.onWrite = resolve;
@@ -231,108 +231,108 @@ describe('one connection', () => {
   }
 
   test('writes do not wait for replies; a read between two writes sees the first only', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET a 1', 'GET a', 'SET a 2', 'GET a', 'GET a', 'SET a 3', 'PING');
-    await written(3);
+    await waitForWrites(3);
     expect(client.received).toBe('');
-    test1.group.step(1);
+    node.group.step(1);
     await client.expect('+OK\r\n$1\r\n1\r\n');
-    test1.group.step(1);
+    node.group.step(1);
     await client.expect('+OK\r\n$1\r\n2\r\n$1\r\n2\r\n');
     expect(client.received).toBe('');
-    test1.group.step(1);
+    node.group.step(1);
     await client.expect('+OK\r\n+PONG\r\n');
-    expect(test1.group.reads).toHaveLength(0);
+    expect(node.group.reads).toHaveLength(0);
   });
 
   test('a push that a write causes comes right after its reply', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('GET a', 'SET a 1', 'GET a');
-    await written(1);
-    const [session] = test1.server.clients.values();
+    await waitForWrites(1);
+    const [session] = node.server.clients.values();
     const push = (): void => session!.push('changed');
-    test1.group.keyspace.addListener({ keyChanged: push, databaseChanged: push });
-    test1.group.foreign('APPEND', 'a', 'x');
-    test1.group.step(1);
+    node.group.keyspace.addListener({ keyChanged: push, databaseChanged: push });
+    node.group.foreign('APPEND', 'a', 'x');
+    node.group.step(1);
     await client.expect('$7\r\nchanged\r\n'.repeat(2));
     await client.expect('$1\r\nx\r\n+OK\r\n$7\r\nchanged\r\n$1\r\n1\r\n');
   });
 
   test('a read that arrives after a write was sent makes its own read request', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET mine 1');
-    await written(1);
-    test1.group.commit();
-    test1.group.foreign('SET', 'theirs', '2');
+    await waitForWrites(1);
+    node.group.commit();
+    node.group.foreign('SET', 'theirs', '2');
     client.lines('GET theirs', 'PING');
-    while (test1.group.reads.length === 0) await new Promise(setImmediate);
-    test1.group.applyNext();
+    while (node.group.reads.length === 0) await new Promise(setImmediate);
+    node.group.applyNext();
     await client.expect('+OK\r\n');
-    test1.group.admitReads();
+    node.group.admitReads();
     expect(client.received).toBe('');
-    test1.group.applyNext();
-    test1.group.admitReads();
+    node.group.applyNext();
+    node.group.admitReads();
     await client.expect('$1\r\n2\r\n+PONG\r\n');
   });
 
   test('a server command waits for the replies to commands before it', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET a 1', 'HELLO 3', 'GET nothing');
-    await written(1);
-    test1.group.step(1);
+    await waitForWrites(1);
+    node.group.step(1);
     await client.expect('+OK\r\n%7\r\n');
-    while (test1.group.reads.length === 0) await new Promise(setImmediate);
-    test1.group.admitReads();
+    while (node.group.reads.length === 0) await new Promise(setImmediate);
+    node.group.admitReads();
     await client.length(10);
     while (!client.received.endsWith('_\r\n')) await new Promise(setImmediate);
   });
 
   test('a write that fails gets its error, and later commands go on', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET a 1', 'GET a', 'SET a 2');
-    await written(2);
-    test1.group.failWrite(new ErrorReply('UNKNOWN outcome'));
+    await waitForWrites(2);
+    node.group.failWrite(new ErrorReply('UNKNOWN outcome'));
     await client.expect('-UNKNOWN outcome\r\n');
-    while (test1.group.reads.length === 0) await new Promise(setImmediate);
-    test1.group.failRead(new ErrorReply('CLUSTERDOWN no leader'));
+    while (node.group.reads.length === 0) await new Promise(setImmediate);
+    node.group.failRead(new ErrorReply('CLUSTERDOWN no leader'));
     await client.expect('-CLUSTERDOWN no leader\r\n');
-    test1.group.step(1);
+    node.group.step(1);
     await client.expect('+OK\r\n');
   });
 
   test('local reads make no read request, but keep their order', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('READONLY', 'GET a', 'SET a 1', 'GET a');
     await client.expect('+OK\r\n$-1\r\n');
-    await written(1);
-    expect(test1.group.reads).toHaveLength(0);
-    test1.group.step(1);
+    await waitForWrites(1);
+    expect(node.group.reads).toHaveLength(0);
+    node.group.step(1);
     await client.expect('+OK\r\n$1\r\n1\r\n');
   });
 
   test('a client may disconnect while its writes are in progress', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET a 1', 'GET a', 'SET a 2', 'MULTI', 'SET a 3', 'EXEC');
-    await written(3);
+    await waitForWrites(3);
     client.socket.resetAndDestroy();
-    while (test1.server.clients.size > 0) await new Promise(setImmediate);
-    test1.group.step(3);
-    test1.group.canReadNow = true;
-    const other = new RawClient(test1.port);
+    while (node.server.clients.size > 0) await new Promise(setImmediate);
+    node.group.step(3);
+    node.group.canReadNow = true;
+    const other = new RawClient(node.port);
     other.lines('GET a');
     await other.expect('$1\r\n3\r\n');
     other.destroy();
   });
 
   test('a rejected write is answered in order', async () => {
-    const client = await manual();
+    const client = await startManualServer();
     client.lines('SET a 1');
-    await written(1);
-    test1.group.refused = new ErrorReply('CLUSTERDOWN no leader');
+    await waitForWrites(1);
+    node.group.refused = new ErrorReply('CLUSTERDOWN no leader');
     client.lines('SET a 2', 'MULTI', 'SET a 3', 'EXEC');
     await sleep(20);
     expect(client.received).toBe('');
-    test1.group.step(1);
+    node.group.step(1);
     await client.expect('+OK\r\n-CLUSTERDOWN no leader\r\n+OK\r\n+QUEUED\r\n');
     await client.expect('-EXECABORT Transaction discarded because of: CLUSTERDOWN no leader\r\n');
   });

@@ -8,7 +8,7 @@ import { dumpLibraries } from '../../../../../src/store/storage/rdb/dump.js';
 import { startServer, type TestServer } from '../test-server.js';
 
 const SET = "return redis.call('SET', 'k', 'v')";
-const READS_ONE = ['db=0', '(db=1 %R~* +@all)'];
+const READ_ONLY_DB_1 = ['db=0', '(db=1 %R~* +@all)'];
 
 let node: TestServer;
 let client: Redis;
@@ -48,7 +48,7 @@ it('a user who is limited to database 1 runs scripts and functions there', async
 });
 
 it('a script cannot write to a database that its user may only read', async () => {
-  await logIn(READS_ONE, '1');
+  await logIn(READ_ONLY_DB_1, '1');
   expect(await call('EVAL', SET, '0')).toContain('ACL failure');
   await call('SELECT', '0');
   expect(await call('EVAL', `redis.call('SELECT', 1) ${SET}`, '0')).toContain('ACL failure');
@@ -71,8 +71,8 @@ describe('at feature level 3', () => {
     [['db=0'], '0', /^OK/],
     [['db=0,1'], '1', /^OK/],
     [['db=1'], '1', /ACL failure/],
-    [READS_ONE, '0', /^NOPERM .* upgraded/],
-    [READS_ONE, '1', /^NOPERM .* upgraded/],
+    [READ_ONLY_DB_1, '0', /^NOPERM .* upgraded/],
+    [READ_ONLY_DB_1, '1', /^NOPERM .* upgraded/],
   ])('a script of a user with %j in database %s gets %s', async (rules, db, expected) => {
     await logIn(rules, db);
     expect(await call('EVAL', SET, '0')).toMatch(expected);

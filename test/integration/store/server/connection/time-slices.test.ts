@@ -24,12 +24,12 @@ function spin(ms = LONG_MS): void {
   while (performance.now() < end);
 }
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
-  const { machine } = it.group;
+  node = await startServer();
+  const { machine } = node.group;
   const read = machine.read.bind(machine);
   machine.read = (command, ...rest) => {
     if (command.name === 'hgetall') spin();
@@ -41,25 +41,25 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function client(): RawClient {
-  const made = new RawClient(it.port);
-  open.push(made);
-  return made;
+  const connection = new RawClient(node.port);
+  open.push(connection);
+  return connection;
 }
 
 /** Long commands that have run. */
-function longRuns(): number {
-  return it.server.stats.commands.get('hgetall')?.calls ?? 0;
+function slowReadCount(): number {
+  return node.server.stats.commands.get('hgetall')?.calls ?? 0;
 }
 
 async function busyClients(lines: readonly string[]): Promise<RawClient[]> {
   const clients = Array.from({ length: CLIENTS }, () => client());
   for (const each of clients) await each.lines('PING').expect('+PONG\r\n');
   for (const each of clients) each.lines(...lines);
-  await until(() => longRuns() > 0);
+  await until(() => slowReadCount() > 0);
   return clients;
 }
 
@@ -68,7 +68,7 @@ describe.each([
   ['reads that wait for Raft confirmation', false],
 ])('%s', (_, canReadNow) => {
   beforeEach(() => {
-    it.group.canReadNow = canReadNow;
+    node.group.canReadNow = canReadNow;
   });
 
   test("fast commands do not wait behind other clients' slow commands", async () => {
@@ -80,9 +80,9 @@ describe.each([
       ['INCR a', ':2\r\n'],
       ['LRANGE l 0 9', '*0\r\n'],
     ] as const) {
-      const before = longRuns();
+      const before = slowReadCount();
       await small.lines(line).expect(reply);
-      expect(longRuns() - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
+      expect(slowReadCount() - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
     }
     await Promise.all(others.map((each) => each.expect('*0\r\n*0\r\n')));
   });
@@ -95,7 +95,7 @@ describe.each([
     async (_, line, reply, usualMicros) => {
       const others = Array.from({ length: CLIENTS }, () => client());
       for (const each of others) await each.lines('STRLEN a').expect(':0\r\n');
-      const stats = it.server.stats.commands.get('strlen')!;
+      const stats = node.server.stats.commands.get('strlen')!;
       Object.assign(stats, { micros: 1e6 * usualMicros, calls: 1e6 });
       const runs = (): number => stats.calls - 1e6;
       for (const each of others) each.send(resp('STRLEN', 'a').repeat(2000));
@@ -112,39 +112,39 @@ describe.each([
     const others = await busyClients(['HGETALL h']);
     await Promise.all(others.map((each) => each.expect('*0\r\n')));
     for (const each of others) each.lines('HGETALL h', 'SET b 1');
-    const start = longRuns();
-    await until(() => longRuns() > start);
-    const before = longRuns();
+    const start = slowReadCount();
+    await until(() => slowReadCount() > start);
+    const before = slowReadCount();
     await small.lines('GET a').expect('$1\r\n1\r\n');
-    expect(longRuns() - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
+    expect(slowReadCount() - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
     await Promise.all(others.map((each) => each.expect('*0\r\n+OK\r\n')));
   });
 
   test('the slowest command is not starved', async () => {
     const slow = client();
     for (let i = 0; i < 4; i++) await slow.lines('KEYS *').expect('*0\r\n');
-    let going = true;
+    let isRunning = true;
     const repeat = async (each: RawClient): Promise<void> => {
-      while (going) await each.lines('HGETALL h').expect('*0\r\n');
+      while (isRunning) await each.lines('HGETALL h').expect('*0\r\n');
     };
     const others = Promise.all(Array.from({ length: 5 }, () => repeat(client())));
-    await until(() => longRuns() > 20);
+    await until(() => slowReadCount() > 20);
     slow.lines('KEYS *');
-    const before = longRuns();
-    await until(() => slow.received !== '' || longRuns() > before + 60);
-    going = false;
+    const before = slowReadCount();
+    await until(() => slow.received !== '' || slowReadCount() > before + 60);
+    isRunning = false;
     await others;
-    expect(longRuns()).toBeLessThan(before + 60);
+    expect(slowReadCount()).toBeLessThan(before + 60);
   });
 
   test('drops the reads of disconnected clients, but runs their writes', async () => {
     const others = await busyClients(['HGETALL h']);
     await Promise.all(others.map((each) => each.expect('*0\r\n')));
-    const before = longRuns();
+    const before = slowReadCount();
     const lines = ['HGETALL h', 'SELECT 1', 'INCR n', 'MULTI', 'INCR none', 'NONE', 'EXEC'];
     for (const each of others) each.socket.end(`${lines.join('\r\n')}\r\nHGETALL h\r\n`);
-    await until(() => it.server.clients.size === 0);
-    expect(longRuns() - before).toBeLessThan(CLIENTS / 2);
+    await until(() => node.server.clients.size === 0);
+    expect(slowReadCount() - before).toBeLessThan(CLIENTS / 2);
     const reader = client().lines('SELECT 1', 'GET n', 'GET none');
     await reader.expect(`+OK\r\n$2\r\n${CLIENTS}\r\n$-1\r\n`);
   });
@@ -157,19 +157,19 @@ describe.each([
 });
 
 test('a write does not make all long reads of a new connection run at once', async () => {
-  const { group } = it;
+  const { group } = node;
   group.canReadNow = false;
   const applyNext = group.applyNext.bind(group);
-  let most = 0;
+  let peakRuns = 0;
   group.applyNext = () => {
-    const before = longRuns();
+    const before = slowReadCount();
     applyNext();
-    most = Math.max(most, longRuns() - before);
+    peakRuns = Math.max(peakRuns, slowReadCount() - before);
   };
   const one = client();
   one.send(resp('HGETALL', 'h').repeat(CLIENTS) + resp('INCR', 'a'));
   await one.expect(`${'*0\r\n'.repeat(CLIENTS)}:1\r\n`);
-  expect(most).toBeLessThan(CLIENTS / 4);
+  expect(peakRuns).toBeLessThan(CLIENTS / 4);
 });
 
 test('a client that reads large values is not scheduled as a light client', async () => {
@@ -177,7 +177,7 @@ test('a client that reads large values is not scheduled as a light client', asyn
   const one = client();
   await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
   for (let i = 0; i < 8; i++) await one.lines('GET a').expect(`$${value.length}\r\n${value}\r\n`);
-  const [session] = it.server.clients.values();
+  const [session] = node.server.clients.values();
   expect(session!.meanMicros).toBeGreaterThan(SMALL_MICROS);
 });
 
@@ -189,7 +189,7 @@ test('newly arriving slow commands do not starve fast commands', async () => {
   for (const each of others) await each.lines('PING').expect('+PONG\r\n');
   const head = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${size}\r\n`;
   for (const each of others) each.send(head, Buffer.alloc(size));
-  const { stats } = it.server;
+  const { stats } = node.server;
   await until(() => stats.bytesIn > CLIENTS * MIB);
   const before = stats.bytesIn;
   await small.lines('GET a').expect('$1\r\n1\r\n');
@@ -197,7 +197,7 @@ test('newly arriving slow commands do not starve fast commands', async () => {
 });
 
 test('a fast write is not logged behind all slow writes of other clients', async () => {
-  const { machine } = it.group;
+  const { machine } = node.group;
   const apply = machine.apply.bind(machine);
   let longWrites = 0;
   machine.apply = (record, sink) =>
@@ -224,7 +224,7 @@ test('a fast write is not logged behind all slow writes of other clients', async
 });
 
 test('a burst of connections is not limited to two accepts per slice', async () => {
-  const runs = (): number => it.server.stats.commands.get('strlen')?.calls ?? 0;
+  const runs = (): number => node.server.stats.commands.get('strlen')?.calls ?? 0;
   client().send(resp('STRLEN', 'a').repeat(5000));
   await until(() => runs() > 0);
   const before = runs();
@@ -259,13 +259,13 @@ test('the slowest write is not starved', () => {
     if (slices.admitsWrite(from)) log.push({ from, expected: slices.beginWrite(from) });
     else slices.wait(from, from.meanMicros, true);
   };
-  const sharer = (meanMicros: number): Writer => {
-    const made = { meanMicros, closed: false, inputEnded: false } as Writer;
-    made.resume = () => write(made);
-    return made;
+  const createWriter = (meanMicros: number): Writer => {
+    const connection = { meanMicros, closed: false, inputEnded: false } as Writer;
+    connection.resume = () => write(connection);
+    return connection;
   };
-  for (let i = 0; i < 5; i++) write(sharer(10_000));
-  const slow = sharer(100_000);
+  for (let i = 0; i < 5; i++) write(createWriter(10_000));
+  const slow = createWriter(100_000);
   write(slow);
   let turns = 0;
   for (; turns < 100 && log.every(({ from }) => from !== slow); turns++) {

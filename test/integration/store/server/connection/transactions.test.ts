@@ -8,24 +8,24 @@ import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { sleep, until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 let client: RawClient;
 
 beforeEach(async () => {
-  it = await startServer();
-  it.group.automatic = false;
-  client = new RawClient(it.port);
+  node = await startServer();
+  node.group.automatic = false;
+  client = new RawClient(node.port);
 });
 
 afterEach(async () => {
   client.destroy();
-  await it.close();
+  await node.close();
 });
 
 /** The commands of the write that the group has received. */
-async function proposed(): Promise<string[]> {
-  await until(() => it.group.writes.length > 0);
-  const { chunk, start, end } = it.group.writes[0]!;
+async function proposedCommands(): Promise<string[]> {
+  await until(() => node.group.writes.length > 0);
+  const { chunk, start, end } = node.group.writes[0]!;
   const commands: string[] = [];
   for (let at = start; at < end; ) {
     const command = nextCommand(chunk, at);
@@ -41,11 +41,11 @@ describe('a transaction proposes', () => {
   test('the bytes as they were received, when no other command is between them', async () => {
     const text = resp('MULTI') + resp('SET', 'a', '1') + resp('GET', 'a') + resp('EXEC');
     client.send(text);
-    expect(await proposed()).toEqual(['MULTI', 'SET a 1', 'GET a', 'EXEC']);
-    const { chunk, start, end } = it.group.writes[0]!;
+    expect(await proposedCommands()).toEqual(['MULTI', 'SET a 1', 'GET a', 'EXEC']);
+    const { chunk, start, end } = node.group.writes[0]!;
     expect(chunk.latin1Slice()).toBe(text);
     expect([start, end]).toEqual([0, text.length]);
-    it.group.step();
+    node.group.step();
     await client.expect(`+OK\r\n${QUEUED}${QUEUED}*2\r\n+OK\r\n$1\r\n1\r\n`);
   });
 
@@ -54,104 +54,104 @@ describe('a transaction proposes', () => {
     await client.lines('set a 1').expect(QUEUED);
     await client.lines('ping', 'select 2', 'incr n', 'select 77').expect(QUEUED.repeat(4));
     client.lines('exec', 'incr n');
-    expect(await proposed()).toEqual(['MULTI', 'set a 1', 'select 2', 'incr n', 'EXEC']);
-    expect(it.group.writes[0]!.db).toBe(0);
-    expect(it.group.writes[0]!.endDb).toBe(2);
-    it.group.step();
+    expect(await proposedCommands()).toEqual(['MULTI', 'set a 1', 'select 2', 'incr n', 'EXEC']);
+    expect(node.group.writes[0]!.db).toBe(0);
+    expect(node.group.writes[0]!.endDb).toBe(2);
+    node.group.step();
     await client.expect('*5\r\n+OK\r\n+PONG\r\n+OK\r\n:1\r\n-ERR DB index is out of range\r\n');
-    await until(() => it.group.writes.length === 1);
-    expect(it.group.writes[0]!.db).toBe(2);
-    it.group.step();
+    await until(() => node.group.writes.length === 1);
+    expect(node.group.writes[0]!.db).toBe(2);
+    node.group.step();
     await client.expect(':2\r\n');
   });
 
   test('nothing if it is read-only', async () => {
     await client.lines('MULTI', 'GET a', 'EXEC').expect(`+OK\r\n${QUEUED}*1\r\n$-1\r\n`);
-    it.group.canReadNow = false;
+    node.group.canReadNow = false;
     client.lines('MULTI', 'GET a', 'PING', 'EXEC');
-    await until(() => it.group.reads.length === 1);
-    it.group.foreign('SET', 'a', 'x');
-    it.group.applyNext();
-    it.group.admitReads();
+    await until(() => node.group.reads.length === 1);
+    node.group.foreign('SET', 'a', 'x');
+    node.group.applyNext();
+    node.group.admitReads();
     await client.expect(`+OK\r\n${QUEUED}${QUEUED}*2\r\n$1\r\nx\r\n+PONG\r\n`);
-    expect(it.group.writes).toHaveLength(0);
+    expect(node.group.writes).toHaveLength(0);
   });
 
   test('nothing for reads that follow a write, and runs them right after it', async () => {
     client.lines('SET a 1', 'MULTI', 'GET a', 'EXEC', 'SET a 2');
-    await until(() => it.group.writes.length === 2);
-    it.group.step(2);
+    await until(() => node.group.writes.length === 2);
+    node.group.step(2);
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*1\r\n$1\r\n1\r\n+OK\r\n`);
   });
 });
 
 describe('WATCH', () => {
   test('is part of the entry, with the index up to which the keys did not change', async () => {
-    it.group.foreign('SET', 'a', '0');
-    it.group.applyNext();
+    node.group.foreign('SET', 'a', '0');
+    node.group.applyNext();
     client.lines('WATCH a b', 'MULTI', 'SET a 1', 'EXEC');
-    expect(await proposed()).toEqual(['WATCH a b', 'MULTI', 'SET a 1', 'EXEC']);
-    expect(it.group.writes[0]!.watchIndex).toBe(2);
-    it.group.step();
+    expect(await proposedCommands()).toEqual(['WATCH a b', 'MULTI', 'SET a 1', 'EXEC']);
+    expect(node.group.writes[0]!.watchIndex).toBe(2);
+    node.group.step();
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*1\r\n+OK\r\n`);
-    expect(it.server.watches.size).toBe(0);
+    expect(node.server.watches.size).toBe(0);
   });
 
   test('a change between the local check and the log entry aborts the transaction', async () => {
     await client.lines('WATCH a', 'MULTI', 'SET a 1').expect(`+OK\r\n+OK\r\n${QUEUED}`);
-    it.group.foreign('SET', 'a', 'theirs');
+    node.group.foreign('SET', 'a', 'theirs');
     client.lines('EXEC');
-    await proposed();
-    it.group.step();
+    await proposedCommands();
+    node.group.step();
     await client.expect('*-1\r\n');
     await client.lines('GET a').expect('$6\r\ntheirs\r\n');
   });
 
   test('an in-flight write on the same connection aborts the transaction', async () => {
     client.lines('WATCH a', 'SET a own', 'MULTI', 'SET a 1', 'EXEC', 'GET a');
-    await until(() => it.group.writes.length === 2);
-    it.group.step(2);
+    await until(() => node.group.writes.length === 2);
+    node.group.step(2);
     await client.expect(`+OK\r\n+OK\r\n+OK\r\n${QUEUED}*-1\r\n$3\r\nown\r\n`);
   });
 
   test('waits for a linearizable state, and later commands wait for it', async () => {
-    it.group.canReadNow = false;
-    it.group.foreign('SET', 'a', 'x');
+    node.group.canReadNow = false;
+    node.group.foreign('SET', 'a', 'x');
     client.lines('WATCH a', 'MULTI', 'SET a 1', 'EXEC');
-    await until(() => it.group.reads.length === 1);
-    it.group.admitReads();
+    await until(() => node.group.reads.length === 1);
+    node.group.admitReads();
     expect(client.received).toBe('');
-    it.group.applyNext();
-    it.group.admitReads();
-    await proposed();
-    it.group.step();
+    node.group.applyNext();
+    node.group.admitReads();
+    await proposedCommands();
+    node.group.step();
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*1\r\n+OK\r\n`);
   });
 
   test('a key that expires counts as changed until it has been removed', async () => {
-    it.group.foreign('SET', 'soon', 'x', 'PX', '200');
-    it.group.applyNext();
+    node.group.foreign('SET', 'soon', 'x', 'PX', '200');
+    node.group.applyNext();
     await client.lines('WATCH soon', 'MULTI', 'SET b 1').expect(`+OK\r\n+OK\r\n${QUEUED}`);
     await sleep(210);
     await client.lines('EXEC').expect('*-1\r\n');
-    expect(it.group.writes).toHaveLength(0);
+    expect(node.group.writes).toHaveLength(0);
     // Expired for this node, but not in replicated time: the entry itself removes the key, which is
     // a change.
     client.lines('WATCH soon', 'MULTI', 'SET b 1', 'EXEC');
-    await proposed();
-    it.group.step();
+    await proposedCommands();
+    node.group.step();
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*-1\r\n`);
     client.lines('WATCH soon', 'MULTI', 'SET b 1', 'EXEC');
-    await proposed();
-    it.group.step();
+    await proposedCommands();
+    node.group.step();
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*1\r\n+OK\r\n`);
   });
 
   test('may be in another database than the transaction', async () => {
     client.lines('WATCH a', 'SELECT 3', 'MULTI', 'SET b 1', 'EXEC');
-    expect(await proposed()).toEqual(['WATCH a', 'MULTI', 'SELECT 3', 'SET b 1', 'EXEC']);
-    it.group.foreign('SET', 'a', 'x');
-    it.group.step();
+    expect(await proposedCommands()).toEqual(['WATCH a', 'MULTI', 'SELECT 3', 'SET b 1', 'EXEC']);
+    node.group.foreign('SET', 'a', 'x');
+    node.group.step();
     await client.expect(`+OK\r\n+OK\r\n+OK\r\n${QUEUED}*-1\r\n`);
     await client
       .lines('WATCH a', 'SELECT 0', 'WATCH a')
@@ -160,18 +160,18 @@ describe('WATCH', () => {
 
   test('a connection that ends before its EXEC has run leaves no watch', async () => {
     await client.lines('WATCH a').expect('+OK\r\n');
-    it.group.canReadNow = false;
+    node.group.canReadNow = false;
     client.lines('MULTI', 'GET a', 'EXEC');
-    await until(() => it.group.reads.length > 0);
+    await until(() => node.group.reads.length > 0);
     client.socket.resetAndDestroy();
-    await until(() => it.server.clients.size === 0);
-    expect(it.server.watches.size).toBe(0);
+    await until(() => node.server.clients.size === 0);
+    expect(node.server.watches.size).toBe(0);
   });
 
   test('ends with the connection', async () => {
     await client.lines('WATCH a b c').expect('+OK\r\n');
-    expect(it.server.watches.size).toBe(3);
+    expect(node.server.watches.size).toBe(3);
     client.destroy();
-    await until(() => it.server.watches.size === 0);
+    await until(() => node.server.watches.size === 0);
   });
 });

@@ -7,18 +7,18 @@ import { sleep } from '../../../../harness/waiting.js';
 import { Wire } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
-let made: ReturnType<typeof makeServer>;
+let node: ReturnType<typeof makeServer>;
 let admin: Wire;
 beforeEach(() => {
   // With a stopped clock, a busy machine cannot end a connection's time slice.
-  made = makeServer([], { ...systemClock, monotonic: () => 0 });
+  node = makeServer([], { ...systemClock, monotonic: () => 0 });
   admin = connect();
 });
-afterEach(() => made.server.close());
+afterEach(() => node.server.close());
 
 function connect(remote = '127.0.0.1:5'): Wire {
   const wire = new Wire(remote);
-  made.server.accept(wire);
+  node.server.accept(wire);
   return wire;
 }
 
@@ -27,7 +27,7 @@ async function askAll(wire: Wire, ...lines: string[]): Promise<unknown[]> {
   const before = wire.replies.length;
   for (const line of lines) wire.send(`${line}\r\n`);
   while (wire.replies.length < before + lines.length) {
-    made.server.flushOutputs();
+    node.server.flushOutputs();
     await sleep(1);
   }
   return wire.replies.slice(before);
@@ -77,7 +77,7 @@ describe('a user', () => {
     expect(await ask(ann, 'ACL DELUSER ann bob carl')).toBe('2');
     await sleep(5);
     expect(await ask(admin, 'ACL USERS')).toBe('default');
-    expect(made.server.clients.size).toBe(1);
+    expect(node.server.clients.size).toBe(1);
     bob.send('PING\r\n');
     expect(bob.replies).toHaveLength(1);
     expect(await ask(admin, 'ACL DELUSER default')).toMatch(/'default' user cannot be removed/);
@@ -93,12 +93,12 @@ describe('a user', () => {
 
   it('cannot revoke HTTP sessions by name', async () => {
     expect(await ask(admin, 'ACL DELUSER "login 0 id 9999999999999" ann')).toBe('0');
-    expect(Buffer.concat(made.group.log).toString('latin1')).not.toContain('login');
+    expect(Buffer.concat(node.group.log).toString('latin1')).not.toContain('login');
   });
 
   it('has no password in the log', async () => {
     await logIn('ann', '>hunter2', '<hunter2');
-    const log = Buffer.concat(made.group.log).toString('latin1');
+    const log = Buffer.concat(node.group.log).toString('latin1');
     expect(log).toContain('SETUSER');
     expect(log).not.toContain('hunter2');
   });
@@ -106,13 +106,15 @@ describe('a user', () => {
   it('without a password on another machine may not change users or passwords', async () => {
     await ask(admin, 'ACL SETUSER open on nopass +@all ~*');
     await ask(admin, 'CONFIG SET protected-mode no');
-    const far = connect('10.0.0.9:5');
-    expect(await ask(far, 'AUTH open x')).toBe('OK');
+    const remoteClient = connect('10.0.0.9:5');
+    expect(await ask(remoteClient, 'AUTH open x')).toBe('OK');
     for (const line of ['ACL SETUSER open off', 'ACL DELUSER open', 'CONFIG SET requirepass x']) {
-      expect(await ask(far, line)).toMatch(/NOPERM this needs a connection that authenticated/);
+      expect(await ask(remoteClient, line)).toMatch(
+        /NOPERM this needs a connection that authenticated/,
+      );
     }
-    const near = await logIn('conf', '+config');
-    expect(await ask(near, 'CONFIG SET requirepass x')).toMatch(
+    const localClient = await logIn('conf', '+config');
+    expect(await ask(localClient, 'CONFIG SET requirepass x')).toMatch(
       /no permissions to run the 'acl\|set/,
     );
   });
@@ -140,7 +142,7 @@ describe('rules are checked', () => {
       'port,6379',
       "ReplyError: NOPERM User ann has no permissions to run the 'config|resetstat' command",
     ]);
-    expect(made.group.keyspace.database(0).size).toBe(0);
+    expect(node.group.keyspace.database(0).size).toBe(0);
   });
 
   it('when a command is queued by MULTI, and again by EXEC', async () => {
@@ -166,14 +168,14 @@ describe('rules are checked', () => {
 
   it('when a write is applied, if the user changed while it was in flight', async () => {
     const ann = await logIn('ann', '+@all', '~*');
-    made.group.automatic = false;
+    node.group.automatic = false;
     ann.send('SET a 1\r\nSET b 2\r\n');
-    made.group.foreign('ACL', 'SETUSER', 'ann', 'resetkeys', '~b');
-    made.group.step(2);
+    node.group.foreign('ACL', 'SETUSER', 'ann', 'resetkeys', '~b');
+    node.group.step(2);
     ann.send('MULTI\r\nSET b 3\r\nEXEC\r\n');
-    made.group.foreign('ACL', 'DELUSER', 'ann');
-    made.group.step(1);
-    made.server.flushOutputs();
+    node.group.foreign('ACL', 'DELUSER', 'ann');
+    node.group.step(1);
+    node.server.flushOutputs();
     expect(ann.replies.slice(1).map(String)).toEqual([
       'ReplyError: NOPERM No permissions to access a key',
       'OK',
@@ -181,18 +183,18 @@ describe('rules are checked', () => {
       'QUEUED',
       'ReplyError: NOPERM The user of this connection no longer exists',
     ]);
-    expect(made.group.keyspace.database(0).size).toBe(1);
+    expect(node.group.keyspace.database(0).size).toBe(1);
   });
 
   it('again when a read had to wait', async () => {
     const ann = await logIn('ann', '+get', '~*');
-    made.group.automatic = false;
-    made.group.canReadNow = false;
+    node.group.automatic = false;
+    node.group.canReadNow = false;
     ann.send('GET a\r\n');
-    made.group.foreign('ACL', 'SETUSER', 'ann', 'resetkeys');
-    made.group.step(0);
-    made.group.admitReads();
-    made.server.flushOutputs();
+    node.group.foreign('ACL', 'SETUSER', 'ann', 'resetkeys');
+    node.group.step(0);
+    node.group.admitReads();
+    node.server.flushOutputs();
     expect(String(ann.replies.at(-1))).toMatch(/NOPERM No permissions to access a key/);
   });
 
@@ -222,7 +224,7 @@ describe('rules are checked', () => {
     expect(await ask(others[2]!, 'UNSUBSCRIBE')).toMatch(/unsubscribe/);
     await ask(admin, 'ACL SETUSER ann resetchannels &a* &p?');
     await sleep(5);
-    const { clients } = made.server;
+    const { clients } = node.server;
     expect([...clients.keys()]).toEqual([1, 2, 3, 5]);
   });
 

@@ -12,48 +12,48 @@ import { startServer, type TestServer } from '../test-server.js';
 const OOM = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 const KIB = 1024;
 
-let it: TestServer;
+let node: TestServer;
 let policy: MemoryPolicy;
 let client: RawClient;
 const clients: RawClient[] = [];
 
 function connect(): RawClient {
-  const one = new RawClient(it.port);
+  const one = new RawClient(node.port);
   clients.push(one);
   return one;
 }
 
 beforeEach(async () => {
-  it = await startServer();
-  policy = new MemoryPolicy(it.server, new Rng(1));
-  it.settings.onChange(() => policy.reload());
-  it.group.onBatch = () => {
+  node = await startServer();
+  policy = new MemoryPolicy(node.server, new Rng(1));
+  node.settings.onChange(() => policy.reload());
+  node.group.onBatch = () => {
     policy.check();
-    it.server.flushOutputs();
+    node.server.flushOutputs();
   };
   client = connect();
 });
 
 afterEach(async () => {
   for (const one of clients.splice(0)) one.destroy();
-  await it.close();
+  await node.close();
 });
 
-function limit(maxmemory: number, rule: string): void {
-  setConfig(it.settings, ['maxmemory', String(maxmemory), 'maxmemory-policy', rule]);
+function setMaxmemory(maxmemory: number, rule: string): void {
+  setConfig(node.settings, ['maxmemory', String(maxmemory), 'maxmemory-policy', rule]);
 }
 
 /** SET commands with values of 1 KiB. */
-function sets(count: number, name: string): string[] {
+function setCommands(count: number, name: string): string[] {
   return Array.from({ length: count }, (_, i) => `SET ${name}${i} ${'x'.repeat(KIB)}`);
 }
 
 test('a pipeline far above the limit gets no error, and the data ends below it', async () => {
-  limit(100 * KIB, 'allkeys-lru');
+  setMaxmemory(100 * KIB, 'allkeys-lru');
   for (let round = 0; round < 20; round++) {
-    await client.lines(...sets(100, `${round}:`)).expect('+OK\r\n'.repeat(100));
+    await client.lines(...setCommands(100, `${round}:`)).expect('+OK\r\n'.repeat(100));
   }
-  const { keyspace } = it.group;
+  const { keyspace } = node.group;
   await until(() => keyspace.bytes <= 100 * KIB);
   expect(keyspace.bytes).toBeGreaterThan(90 * KIB);
   expect(keyspace.stats.evicted).toBe(2000 - keyspace.size);
@@ -61,60 +61,60 @@ test('a pipeline far above the limit gets no error, and the data ends below it',
 
 describe('at the hard limit', () => {
   test('nothing is evicted without maxmemory', async () => {
-    it.group.capacities.hardLimit = 10 * KIB;
-    limit(0, 'allkeys-lru');
-    await client.lines(...sets(12, 'k')).expect('+OK\r\n'.repeat(10) + OOM.repeat(2));
-    expect(it.group.keyspace.size).toBe(10);
+    node.group.capacities.hardLimit = 10 * KIB;
+    setMaxmemory(0, 'allkeys-lru');
+    await client.lines(...setCommands(12, 'k')).expect('+OK\r\n'.repeat(10) + OOM.repeat(2));
+    expect(node.group.keyspace.size).toBe(10);
   });
 
   test('keys are evicted if maxmemory is higher', async () => {
-    it.group.capacities.hardLimit = 10 * KIB;
-    limit(1000 * KIB, 'allkeys-lru');
-    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
-    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+    node.group.capacities.hardLimit = 10 * KIB;
+    setMaxmemory(1000 * KIB, 'allkeys-lru');
+    await client.lines(...setCommands(50, 'k')).expect('+OK\r\n'.repeat(50));
+    await until(() => node.group.keyspace.bytes <= 10 * KIB);
   });
 
   test('a limit that drops below the data evicts nothing until maxmemory is lowered', async () => {
-    limit(1000 * KIB, 'allkeys-lru');
-    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
-    it.group.capacities.hardLimit = 10 * KIB;
+    setMaxmemory(1000 * KIB, 'allkeys-lru');
+    await client.lines(...setCommands(50, 'k')).expect('+OK\r\n'.repeat(50));
+    node.group.capacities.hardLimit = 10 * KIB;
     policy.check();
     await client.lines('SET a 1', 'DEL k0').expect(`${OOM}:1\r\n`);
     await client.lines('DEL k1', 'DBSIZE').expect(':1\r\n:48\r\n');
-    limit(10 * KIB, 'allkeys-lru');
-    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+    setMaxmemory(10 * KIB, 'allkeys-lru');
+    await until(() => node.group.keyspace.bytes <= 10 * KIB);
   });
 });
 
 test('writes wait while they outrun a snapshot, and reads do not', async () => {
-  it.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0 };
+  node.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0 };
   policy.check();
   client.lines('SET a 1');
-  await until(() => it.server.stats.bytesIn > 0);
+  await until(() => node.server.stats.bytesIn > 0);
   await connect().lines('EXISTS a').expect(':0\r\n');
-  it.group.services.snapshots.backlog = null;
+  node.group.services.snapshots.backlog = null;
   policy.check();
   await client.expect('+OK\r\n');
 });
 
 test('one command evicts many keys', async () => {
-  await client.lines(...sets(200, 'k')).expect('+OK\r\n'.repeat(200));
-  const entries = it.group.log.length;
-  limit(100 * KIB, 'allkeys-random');
-  await until(() => it.group.keyspace.bytes <= 100 * KIB);
-  expect(it.group.log.length).toBe(entries + 1);
+  await client.lines(...setCommands(200, 'k')).expect('+OK\r\n'.repeat(200));
+  const entries = node.group.log.length;
+  setMaxmemory(100 * KIB, 'allkeys-random');
+  await until(() => node.group.keyspace.bytes <= 100 * KIB);
+  expect(node.group.log.length).toBe(entries + 1);
 });
 
 test('a volatile policy refuses writes once no key with an expiry is left', async () => {
   client.lines('SET a 1 EX 1000', 'SELECT 3', 'SET b 1 EX 1000', 'SET c 1');
   await client.expect('+OK\r\n'.repeat(4));
-  limit(1, 'volatile-ttl');
-  await until(() => it.group.keyspace.size === 1);
+  setMaxmemory(1, 'volatile-ttl');
+  await until(() => node.group.keyspace.size === 1);
   await client.lines('SET c 2', 'GET c').expect(`${OOM}$1\r\n1\r\n`);
 });
 
 test('a database at its key limit refuses writes, even without maxmemory', async () => {
-  const isFull = vi.spyOn(it.group.keyspace, 'isFull', 'get').mockReturnValue(true);
+  const isFull = vi.spyOn(node.group.keyspace, 'isFull', 'get').mockReturnValue(true);
   await client.lines('SET a 1').expect('+OK\r\n');
   await client.lines('SET b 1', 'DEL a').expect(`${OOM}:1\r\n`);
   isFull.mockReturnValue(false);
@@ -123,54 +123,54 @@ test('a database at its key limit refuses writes, even without maxmemory', async
 });
 
 test('only the leader evicts, and the others refuse nothing meanwhile', async () => {
-  it.group.leads = false;
-  limit(50, 'allkeys-lru');
+  node.group.leads = false;
+  setMaxmemory(50, 'allkeys-lru');
   await client.lines('SET a 1').expect('+OK\r\n');
   await client.lines('SET b 1').expect('+OK\r\n');
-  expect(it.group.keyspace.size).toBe(2);
-  it.group.leads = true;
+  expect(node.group.keyspace.size).toBe(2);
+  node.group.leads = true;
   policy.check();
-  await until(() => it.group.keyspace.size === 0);
+  await until(() => node.group.keyspace.size === 0);
 });
 
 test('memory counts as full whenever another key would not fit', async () => {
-  limit(40, 'noeviction');
+  setMaxmemory(40, 'noeviction');
   await client
     .lines('SET a 1')
     .expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n");
-  limit(50, 'noeviction');
+  setMaxmemory(50, 'noeviction');
   await client.lines('SET a 1').expect('+OK\r\n');
 });
 
 test('a lost eviction is retried', async () => {
   await client.lines('SET a 1').expect('+OK\r\n');
-  it.group.automatic = false;
-  limit(1, 'allkeys-lru');
-  expect(it.group.writes.length).toBe(1);
+  node.group.automatic = false;
+  setMaxmemory(1, 'allkeys-lru');
+  expect(node.group.writes.length).toBe(1);
   policy.check();
-  expect(it.group.writes.length).toBe(1);
-  it.group.failWrite(UNKNOWN_OUTCOME);
-  it.group.step();
-  expect(it.group.keyspace.size).toBe(0);
+  expect(node.group.writes.length).toBe(1);
+  node.group.failWrite(UNKNOWN_OUTCOME);
+  node.group.step();
+  expect(node.group.keyspace.size).toBe(0);
 });
 
 test('writes are throttled above maxmemory, but not after the limit is lowered', async () => {
-  it.group.leads = false;
-  limit(100 * KIB, 'allkeys-lru');
-  await client.lines(...sets(2000, 'k')).expect('+OK\r\n'.repeat(2000));
-  it.group.waitingBytes = 1;
+  node.group.leads = false;
+  setMaxmemory(100 * KIB, 'allkeys-lru');
+  await client.lines(...setCommands(2000, 'k')).expect('+OK\r\n'.repeat(2000));
+  node.group.waitingBytes = 1;
   client.lines('SET a 1');
-  await until(() => [...it.server.clients.values()].some((one) => one.blocked));
-  limit(99 * KIB, 'allkeys-lru');
-  it.server.flushOutputs();
+  await until(() => [...node.server.clients.values()].some((one) => one.blocked));
+  setMaxmemory(99 * KIB, 'allkeys-lru');
+  node.server.flushOutputs();
   await client.expect('+OK\r\n');
 });
 
 test('a client with many writes does not keep the others waiting', async () => {
-  it.group.leads = false;
-  limit(100 * KIB, 'allkeys-lru');
-  await client.lines(...sets(2000, 'k')).expect('+OK\r\n'.repeat(2000));
-  const { group, server } = it;
+  node.group.leads = false;
+  setMaxmemory(100 * KIB, 'allkeys-lru');
+  await client.lines(...setCommands(2000, 'k')).expect('+OK\r\n'.repeat(2000));
+  const { group, server } = node;
   group.onWrite = () => group.waitingBytes++;
   group.onBatch = () => {
     group.waitingBytes = group.writes.length;
@@ -187,28 +187,28 @@ test('a client with many writes does not keep the others waiting', async () => {
 
 describe('with a large backlog of unapplied writes', () => {
   beforeEach(() => {
-    limit(100 * KIB, 'allkeys-lru');
-    it.group.waitingBytes = 2 ** 30;
+    setMaxmemory(100 * KIB, 'allkeys-lru');
+    node.group.waitingBytes = 2 ** 30;
   });
 
   test('writes wait, reads do not', async () => {
     const reader = connect();
     client.lines('SET a 1', 'GET a');
-    await until(() => [...it.server.clients.values()].some((one) => one.blocked));
+    await until(() => [...node.server.clients.values()].some((one) => one.blocked));
     await reader.lines('GET a').expect('$-1\r\n');
-    it.group.waitingBytes = 0;
+    node.group.waitingBytes = 0;
     policy.check();
-    it.server.flushOutputs();
+    node.server.flushOutputs();
     await client.expect('+OK\r\n$1\r\n1\r\n');
   });
 
   test('writes do not wait if they would be rejected, or if memory is far below the limit', async () => {
-    it.group.refused = UNKNOWN_OUTCOME;
+    node.group.refused = UNKNOWN_OUTCOME;
     policy.check();
     await client.lines('SET a 1').expect(`-${UNKNOWN_OUTCOME.text}\r\n`);
-    it.group.refused = null;
-    it.group.capacities.hardLimit = 2 ** 50;
-    limit(0, 'allkeys-lru');
+    node.group.refused = null;
+    node.group.capacities.hardLimit = 2 ** 50;
+    setMaxmemory(0, 'allkeys-lru');
     await client.lines('SET a 1').expect('+OK\r\n');
   });
 });

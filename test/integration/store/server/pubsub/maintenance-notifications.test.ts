@@ -27,8 +27,8 @@ it('a stopping node redirects clients to another member and waits for them to le
   client.send(resp(...ON, 'internal-ip'));
   await client.answer(/\+OK\r\n$/);
   const moved = MaintenanceNotifications.of(server.server).moveClients();
-  const place = '10.0.0.2:7000';
-  const message = `>4\r\n$6\r\nMOVING\r\n:1\r\n:2\r\n$${place.length}\r\n${place}\r\n`;
+  const endpoint = '10.0.0.2:7000';
+  const message = `>4\r\n$6\r\nMOVING\r\n:1\r\n:2\r\n$${endpoint.length}\r\n${endpoint}\r\n`;
   expect(await client.answer(/7000\r\n$/)).toContain(message);
   client.destroy();
   await moved;
@@ -55,8 +55,8 @@ it('redirects clients in Cluster mode that come back', async () => {
   group.current = { ...LEADER, leaderId: 'node-2' };
   const moved = MaintenanceNotifications.of(running).moveClients();
   const again = new RawClient(server.port);
-  const told = await again.send(resp('GET', 'foo') + resp('PING')).answer(/PONG\r\n$/);
-  expect(told).toBe('-MOVED 12182 10.0.0.2:7000\r\n+PONG\r\n');
+  const replies = await again.send(resp('GET', 'foo') + resp('PING')).answer(/PONG\r\n$/);
+  expect(replies).toBe('-MOVED 12182 10.0.0.2:7000\r\n+PONG\r\n');
   again.destroy();
   client.destroy();
   await moved;
@@ -73,8 +73,9 @@ it('notifies clients of leaderless periods until they turn notifications off', a
   await client.answer(/\+OK\r\n$/);
   lead('');
   lead('node-2');
-  const news = />3\r\n\$12\r\nFAILING_OVER\r\n:1\r\n:5\r\n>2\r\n\$11\r\nFAILED_OVER\r\n:2\r\n/;
-  expect(await client.answer(news)).toMatch(news);
+  const notifications =
+    />3\r\n\$12\r\nFAILING_OVER\r\n:1\r\n:5\r\n>2\r\n\$11\r\nFAILED_OVER\r\n:2\r\n/;
+  expect(await client.answer(notifications)).toMatch(notifications);
   client.send(resp('CLIENT', 'MAINT_NOTIFICATIONS', 'OFF'));
   await client.answer(/:2\r\n\+OK\r\n$/);
   lead('');

@@ -8,28 +8,28 @@ import { setConfig } from '../../../../harness/settings.js';
 import { until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 const open: RawClient[] = [];
 
 beforeEach(async () => {
-  it = await startServer();
+  node = await startServer();
 });
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  await it.close();
+  await node.close();
 });
 
 function client(): RawClient {
-  const made = new RawClient(it.port);
-  open.push(made);
-  return made;
+  const connection = new RawClient(node.port);
+  open.push(connection);
+  return connection;
 }
 
 async function subscriber(channel: string): Promise<RawClient> {
-  const made = client().lines(`SUBSCRIBE ${channel}`);
-  await made.expect(`*3\r\n$9\r\nsubscribe\r\n$${channel.length}\r\n${channel}\r\n:1\r\n`);
-  return made;
+  const connection = client().lines(`SUBSCRIBE ${channel}`);
+  await connection.expect(`*3\r\n$9\r\nsubscribe\r\n$${channel.length}\r\n${channel}\r\n:1\r\n`);
+  return connection;
 }
 
 const message = (text: string): string =>
@@ -37,34 +37,34 @@ const message = (text: string): string =>
 
 test('messages of other members arrive after the writes before them', async () => {
   const one = await subscriber('a');
-  it.group.automatic = false;
-  it.group.foreign('SET', 'k', 'new');
-  it.group.foreign('PUBLISH', 'a', 'look');
-  it.group.step(0);
+  node.group.automatic = false;
+  node.group.foreign('SET', 'k', 'new');
+  node.group.foreign('PUBLISH', 'a', 'look');
+  node.group.step(0);
   await one.expect(message('look'));
-  expect(it.group.keyspace.database(0).has('k', 0)).toBe(true);
+  expect(node.group.keyspace.database(0).has('k', 0)).toBe(true);
 });
 
 test('a subscription begins when the node is up to date, without old messages', async () => {
-  it.group.automatic = false;
-  it.group.canReadNow = false;
-  it.group.foreign('PUBLISH', 'a', 'old');
+  node.group.automatic = false;
+  node.group.canReadNow = false;
+  node.group.foreign('PUBLISH', 'a', 'old');
   const one = client().lines('SUBSCRIBE a');
-  await until(() => it.group.reads.length === 1);
-  it.group.step(0);
-  it.group.admitReads();
+  await until(() => node.group.reads.length === 1);
+  node.group.step(0);
+  node.group.admitReads();
   await one.expect('*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n');
-  it.group.foreign('PUBLISH', 'a', 'new');
-  it.group.step(0);
+  node.group.foreign('PUBLISH', 'a', 'new');
+  node.group.step(0);
   await one.expect(message('new'));
 });
 
 test('a node that cannot find out whether it is up to date closes the connection', async () => {
-  it.group.automatic = false;
-  it.group.canReadNow = false;
+  node.group.automatic = false;
+  node.group.canReadNow = false;
   const one = client().lines('SUBSCRIBE a');
-  await until(() => it.group.reads.length === 1);
-  it.group.failRead(CLUSTER_DOWN);
+  await until(() => node.group.reads.length === 1);
+  node.group.failRead(CLUSTER_DOWN);
   expect(await one.closed()).toBe('');
 });
 
@@ -72,19 +72,19 @@ test('disconnects subscribers that may have missed messages', async () => {
   const one = await subscriber('a');
   const other = client().lines('PING');
   await other.expect('+PONG\r\n');
-  it.server.noteGap();
+  node.server.noteGap();
   expect(await one.closed()).toBe('');
   expect(other.ended).toBe(false);
-  expect(it.server.subscriptions.channels).toBe(0);
+  expect(node.server.subscriptions.channels).toBe(0);
 });
 
 test('closing a client removes its subscriptions', async () => {
   const one = client().lines('SUBSCRIBE a b', 'PSUBSCRIBE a*', 'SSUBSCRIBE s');
   await one.answer(/ssubscribe/);
-  expect(it.server.subscriptions).toMatchObject({ channels: 2, patterns: 1, shardChannels: 1 });
+  expect(node.server.subscriptions).toMatchObject({ channels: 2, patterns: 1, shardChannels: 1 });
   one.destroy();
-  await until(() => it.server.clients.size === 0);
-  expect(it.server.subscriptions).toMatchObject({ channels: 0, patterns: 0, shardChannels: 0 });
+  await until(() => node.server.clients.size === 0);
+  expect(node.server.subscriptions).toMatchObject({ channels: 0, patterns: 0, shardChannels: 0 });
 });
 
 test('messages that a client caused itself come after the reply', async () => {
@@ -100,22 +100,22 @@ test('messages that a client caused itself come after the reply', async () => {
 });
 
 test('a slow subscriber is disconnected at its limit, and the others miss nothing', async () => {
-  setConfig(it.settings, ['client-output-buffer-limit', 'pubsub 4mb 0 0']);
-  const lazy = await subscriber('a');
-  lazy.socket.pause();
+  setConfig(node.settings, ['client-output-buffer-limit', 'pubsub 4mb 0 0']);
+  const slowReader = await subscriber('a');
+  slowReader.socket.pause();
   const reader = await subscriber('a');
   const publisher = client();
   const text = 'x'.repeat(100_000);
   const count = 200;
   for (let i = 0; i < count; i++) publisher.send(resp('PUBLISH', 'a', text));
   await reader.length(count * message(text).length);
-  await until(() => it.server.clients.size === 2);
+  await until(() => node.server.clients.size === 2);
   expect(reader.received === message(text).repeat(count)).toBe(true);
-  expect(it.server.subscriptions.channels).toBe(1);
+  expect(node.server.subscriptions.channels).toBe(1);
 });
 
 test('subscription memory is accounted for, and capped per client', async () => {
-  setConfig(it.settings, ['maxmemory-clients', '20mb']);
+  setConfig(node.settings, ['maxmemory-clients', '20mb']);
   const modest = await subscriber('a');
   const greedy = client();
   for (let i = 0; i < 100; i++) {
@@ -123,7 +123,7 @@ test('subscription memory is accounted for, and capped per client', async () => 
     greedy.lines(`SUBSCRIBE ${names.join(' ')}`);
   }
   await greedy.closed();
-  await until(() => it.server.subscriptions.channels === 1);
+  await until(() => node.server.subscriptions.channels === 1);
   expect(modest.ended).toBe(false);
 });
 
@@ -133,9 +133,9 @@ test('the subscriptions of a client that has gone are removed in several turns',
   greedy.lines(`SUBSCRIBE ${names.slice(0, 5000).join(' ')}`);
   greedy.lines(`PSUBSCRIBE ${names.slice(5000).join(' ')}`);
   await greedy.answer(/:10000\r\n$/);
-  for (const each of it.server.clients.values()) each.close('now');
-  expect(it.server.subscriptions.channels).toBeGreaterThan(0);
-  await until(() => it.server.subscriptions.channels + it.server.subscriptions.patterns === 0);
+  for (const each of node.server.clients.values()) each.close('now');
+  expect(node.server.subscriptions.channels).toBeGreaterThan(0);
+  await until(() => node.server.subscriptions.channels + node.server.subscriptions.patterns === 0);
 });
 
 test.each([['UNSUBSCRIBE'], ['RESET']])(
@@ -147,9 +147,9 @@ test.each([['UNSUBSCRIBE'], ['RESET']])(
     greedy.lines(command, 'PING');
     const counts = new Set<number>();
     do {
-      counts.add(it.server.subscriptions.channels);
+      counts.add(node.server.subscriptions.channels);
       await new Promise(setImmediate);
-    } while (it.server.subscriptions.channels > 0);
+    } while (node.server.subscriptions.channels > 0);
     expect(counts.size).toBeGreaterThan(4);
     await greedy.answer(/\+PONG\r\n$/);
   },
@@ -160,11 +160,11 @@ test('each node emits keyspace notifications for writes from all nodes', async (
   const one = await subscriber('__keyspace@0__:k');
   const event = (name: string): string =>
     `*3\r\n$7\r\nmessage\r\n$16\r\n__keyspace@0__:k\r\n$${name.length}\r\n${name}\r\n`;
-  it.group.automatic = false;
-  it.group.foreign('LPUSH', 'k', 'not selected');
-  it.group.foreign('SET', 'k', 'v');
-  it.group.foreign('DEL', 'k');
-  it.group.step(0);
+  node.group.automatic = false;
+  node.group.foreign('LPUSH', 'k', 'not selected');
+  node.group.foreign('SET', 'k', 'v');
+  node.group.foreign('DEL', 'k');
+  node.group.step(0);
   await one.expect(event('set'));
   await client().lines('GET k').expect('$-1\r\n');
   await one.expect(event('keymiss'));
@@ -173,7 +173,7 @@ test('each node emits keyspace notifications for writes from all nodes', async (
 test('emits no notification for a key of another shard', async () => {
   await client().lines('CONFIG SET notify-keyspace-events E$').expect('+OK\r\n');
   const one = await subscriber('__keyevent@0__:set');
-  it.group.machine.keyspace.isElsewhere = (key) => key === 'a';
+  node.group.machine.keyspace.isElsewhere = (key) => key === 'a';
   await client().lines('SET a v', 'SET b v').expect('+OK\r\n+OK\r\n');
   await one.expect('*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nb\r\n');
 });
@@ -183,11 +183,11 @@ test('a key miss is reported on the node that the client asked, even for writes'
   const one = await subscriber('__keyevent@0__:keymiss');
   const missed = (key: string): string =>
     `*3\r\n$7\r\nmessage\r\n$22\r\n__keyevent@0__:keymiss\r\n$1\r\n${key}\r\n`;
-  it.group.automatic = false;
-  it.group.foreign('GETSET', 'x', 'v');
-  it.group.foreign('GETDEL', 'y');
-  it.group.step(0);
-  it.group.automatic = true;
+  node.group.automatic = false;
+  node.group.foreign('GETSET', 'x', 'v');
+  node.group.foreign('GETDEL', 'y');
+  node.group.step(0);
+  node.group.automatic = true;
   const writer = client().lines('GETSET a v', 'GETDEL b', 'SET c v GET');
   await writer.expect('$-1\r\n'.repeat(3));
   writer.lines('MULTI', 'GET d', 'SET d v', 'EXEC');

@@ -10,63 +10,61 @@ import { startServer, type TestServer } from '../test-server.js';
 const interpreter = LuaInterpreter.of(readLuaBinary());
 const REFUSED = 'NOREPLICAS Not enough good replicas to write.';
 
-let running: TestServer;
+let node: TestServer;
 let client: RespClient;
 
 beforeEach(async () => {
-  running = await startServer([], interpreter);
-  followReplicas(running.server);
-  client = await RespClient.connect('127.0.0.1', running.port, 5000);
+  node = await startServer([], interpreter);
+  followReplicas(node.server);
+  client = await RespClient.connect('127.0.0.1', node.port, 5000);
   await client.call(['SET', 'k', 'v']);
 });
 
 afterEach(async () => {
   await client.call(['CONFIG', 'SET', 'min-replicas-to-write', '0']);
   client.close();
-  await running.close();
+  await node.close();
 });
 
-function say(...command: readonly string[]): Promise<unknown> {
+function call(...command: readonly string[]): Promise<unknown> {
   return client.call(command).catch((error: Error) => error.message);
 }
 
-function connected(): number {
-  return running.group.status().peers.filter((peer) => peer.connected).length;
+function connectedPeers(): number {
+  return node.group.status().peers.filter((peer) => peer.connected).length;
 }
 
 it('rejects only writes while too few members are connected', async () => {
-  await say('CONFIG', 'SET', 'min-replicas-to-write', String(connected()));
-  expect(await say('SET', 'k', 'w')).toBe('OK');
-  await say('CONFIG', 'SET', 'min-replicas-to-write', String(connected() + 1));
+  await call('CONFIG', 'SET', 'min-replicas-to-write', String(connectedPeers()));
+  expect(await call('SET', 'k', 'w')).toBe('OK');
+  await call('CONFIG', 'SET', 'min-replicas-to-write', String(connectedPeers() + 1));
   for (const write of [
     ['SET', 'k', 'x'],
     ['DEL', 'k'],
     ['BLPOP', 'list', '0'],
   ]) {
-    expect(await say(...write)).toBe(REFUSED);
+    expect(await call(...write)).toBe(REFUSED);
   }
-  expect(await say('GET', 'k')).toBe('w');
-  expect(await say('PUBLISH', 'channel', 'message')).toBe(0);
-  await say('CONFIG', 'SET', 'min-replicas-to-write', '0');
-  expect(await say('DEL', 'k')).toBe(1);
+  expect(await call('GET', 'k')).toBe('w');
+  expect(await call('PUBLISH', 'channel', 'message')).toBe(0);
+  await call('CONFIG', 'SET', 'min-replicas-to-write', '0');
+  expect(await call('DEL', 'k')).toBe(1);
 });
 
 it('refuses a transaction as a whole', async () => {
-  await say('MULTI');
-  await say('SET', 'k', 'x');
-  running.server.settings.apply(
-    running.server.settings.check(['min-replicas-to-write', '99']) as never,
-  );
-  expect(await say('EXEC')).toMatch(/^EXECABORT .*NOREPLICAS/);
-  expect(await say('GET', 'k')).toBe('v');
+  await call('MULTI');
+  await call('SET', 'k', 'x');
+  node.server.settings.apply(node.server.settings.check(['min-replicas-to-write', '99']) as never);
+  expect(await call('EXEC')).toMatch(/^EXECABORT .*NOREPLICAS/);
+  expect(await call('GET', 'k')).toBe('v');
 });
 
 it('lets scripts read', async () => {
-  await say('CONFIG', 'SET', 'min-replicas-to-write', '99');
+  await call('CONFIG', 'SET', 'min-replicas-to-write', '99');
   const read = "return redis.call('GET', KEYS[1])";
-  expect(await say('EVAL', read, '1', 'k')).toBe('v');
-  expect(await say('EVAL', `#!lua flags=no-writes\n${read}`, '1', 'k')).toBe('v');
-  expect(await say('EVAL', `#!lua\n${read}`, '1', 'k')).toBe(REFUSED);
-  expect(await say('EVAL', "return redis.call('SET', KEYS[1], 'x')", '1', 'k')).toBe(REFUSED);
-  expect(await say('GET', 'k')).toBe('v');
+  expect(await call('EVAL', read, '1', 'k')).toBe('v');
+  expect(await call('EVAL', `#!lua flags=no-writes\n${read}`, '1', 'k')).toBe('v');
+  expect(await call('EVAL', `#!lua\n${read}`, '1', 'k')).toBe(REFUSED);
+  expect(await call('EVAL', "return redis.call('SET', KEYS[1], 'x')", '1', 'k')).toBe(REFUSED);
+  expect(await call('GET', 'k')).toBe('v');
 });

@@ -4,27 +4,27 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { startServer, type TestServer } from '../test-server.js';
 
-let it: TestServer;
+let node: TestServer;
 let reader: RawClient;
 let writer: RawClient;
 
 beforeEach(async () => {
-  it = await startServer();
-  reader = new RawClient(it.port);
-  writer = new RawClient(it.port);
+  node = await startServer();
+  reader = new RawClient(node.port);
+  writer = new RawClient(node.port);
 });
 
 afterEach(async () => {
   reader.destroy();
   writer.destroy();
-  await it.close();
+  await node.close();
 });
 
 const OK = '+OK\r\n';
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
-const changed = (...keys: string[]) =>
+const invalidation = (...keys: string[]) =>
   `>2\r\n${bulk('invalidate')}*${keys.length}\r\n${keys.map(bulk).join('')}`;
-const ALL_CHANGED = `>2\r\n${bulk('invalidate')}_\r\n`;
+const INVALIDATE_ALL = `>2\r\n${bulk('invalidate')}_\r\n`;
 
 /** Sends HELLO 3 and CLIENT TRACKING ON with the options. */
 async function track(client: RawClient, options = ''): Promise<void> {
@@ -48,7 +48,7 @@ describe('a client', () => {
     reader.lines('GET a', 'GET absent');
     await reader.expect('$1\r\n1\r\n_\r\n');
     await write('SET a 2', 'SET a 3', 'SET b 2', 'SET absent 1');
-    await reader.expect(changed('a') + changed('absent'));
+    await reader.expect(invalidation('a') + invalidation('absent'));
     reader.lines('PING');
     await reader.expect('+PONG\r\n');
   });
@@ -56,17 +56,17 @@ describe('a client', () => {
   test('gets the invalidation for its own write after the reply, unless NOLOOP is set', async () => {
     await track(reader);
     reader.lines('GET a', 'SET a 1', 'GET a', 'CLIENT TRACKING ON NOLOOP', 'SET a 2');
-    await reader.expect(`_\r\n${OK}${changed('a')}$1\r\n1\r\n${OK}${OK}`);
+    await reader.expect(`_\r\n${OK}${invalidation('a')}$1\r\n1\r\n${OK}${OK}`);
     await write('SET a 3');
-    await reader.expect(changed('a'));
+    await reader.expect(invalidation('a'));
   });
 
   test('gets invalidations for keys that a transaction has read', async () => {
     await track(reader);
     reader.lines('MULTI', 'GET a', 'SET a 1', 'GET b', 'EXEC');
-    await reader.expect(`${OK}${'+QUEUED\r\n'.repeat(3)}*3\r\n_\r\n${OK}_\r\n${changed('a')}`);
+    await reader.expect(`${OK}${'+QUEUED\r\n'.repeat(3)}*3\r\n_\r\n${OK}_\r\n${invalidation('a')}`);
     await write('MSET a 1 b 2');
-    await reader.expect(changed('b'));
+    await reader.expect(invalidation('b'));
   });
 
   test.each(['', 'BCAST'])(
@@ -75,14 +75,14 @@ describe('a client', () => {
       await track(reader, mode);
       reader.lines('GET a');
       await reader.expect('_\r\n');
-      it.group.automatic = false;
-      it.group.canReadNow = false;
-      it.group.foreign('MSET', 'a', '1', 'b', '1');
+      node.group.automatic = false;
+      node.group.canReadNow = false;
+      node.group.foreign('MSET', 'a', '1', 'b', '1');
       reader.lines('GET b');
-      while (it.group.reads.length === 0) await new Promise(setImmediate);
-      it.group.applyNext();
-      it.group.admitReads();
-      await reader.expect(`${mode === '' ? changed('a') : changed('a', 'b')}$1\r\n1\r\n`);
+      while (node.group.reads.length === 0) await new Promise(setImmediate);
+      node.group.applyNext();
+      node.group.admitReads();
+      await reader.expect(`${mode === '' ? invalidation('a') : invalidation('a', 'b')}$1\r\n1\r\n`);
     },
   );
 
@@ -92,8 +92,8 @@ describe('a client', () => {
     reader.lines('GET absent');
     await reader.expect('_\r\n');
     await write('FLUSHALL');
-    await reader.expect(ALL_CHANGED);
-    expect(it.server.tracking).toMatchObject({ clients: 1, keys: 0, items: 0 });
+    await reader.expect(INVALIDATE_ALL);
+    expect(node.server.tracking).toMatchObject({ clients: 1, keys: 0, items: 0 });
   });
 
   test('gets one invalidation when several databases are flushed, even if empty', async () => {
@@ -102,7 +102,7 @@ describe('a client', () => {
     await write('MSET a 1 b 2');
     await write('FLUSHDB ASYNC');
     reader.lines('PING');
-    await reader.expect(`${ALL_CHANGED}${ALL_CHANGED}+PONG\r\n`);
+    await reader.expect(`${INVALIDATE_ALL}${INVALIDATE_ALL}+PONG\r\n`);
   });
 
   test('gets invalidations for expired keys', async () => {
@@ -110,18 +110,18 @@ describe('a client', () => {
     await write('SET a 1 EX 1000');
     reader.lines('GET a');
     await reader.expect('$1\r\n1\r\n');
-    it.group.now = () => Date.now() + 1_000_000;
+    node.group.now = () => Date.now() + 1_000_000;
     await write('SET other 1');
-    await reader.expect(changed('a'));
+    await reader.expect(invalidation('a'));
   });
 
   test('is disconnected when this node may have missed changes', async () => {
     await track(reader);
-    it.server.noteGap();
+    node.server.noteGap();
     await reader.closed();
     writer.lines('PING');
     await writer.expect('+PONG\r\n');
-    expect(it.server.tracking.clients).toBe(0);
+    expect(node.server.tracking.clients).toBe(0);
   });
 });
 
@@ -133,7 +133,7 @@ describe('tracked keys', () => {
     await reader.answer(/_\r\n_\r\n_\r\n$/);
     await reader.expect(reader.received);
     await write('MSET a 1 b 1 c 1 d 1 e 1 f 1');
-    await reader.expect(changed('b') + changed('d') + changed('e'));
+    await reader.expect(invalidation('b') + invalidation('d') + invalidation('e'));
   });
 
   test('with OPTOUT are all but those read after CLIENT CACHING NO', async () => {
@@ -141,17 +141,17 @@ describe('tracked keys', () => {
     reader.lines('GET a', 'CLIENT CACHING NO', 'GET b', 'GET c');
     await reader.expect(`_\r\n${OK}_\r\n_\r\n`);
     await write('MSET a 1 b 1 c 1');
-    await reader.expect(changed('a') + changed('c'));
+    await reader.expect(invalidation('a') + invalidation('c'));
   });
 
   test('with BCAST are all keys matching the prefixes, invalidated once per turn', async () => {
     await track(reader, 'BCAST PREFIX a PREFIX bb');
     await write('MULTI', 'SET a1 1', 'SET b1 1', 'SET bb 1', 'SET a1 2', 'SET a2 1', 'EXEC');
     await reader.answer(/bb\r\n/);
-    expect(reader.received).toBe(changed('a1', 'a2') + changed('bb'));
+    expect(reader.received).toBe(invalidation('a1', 'a2') + invalidation('bb'));
     reader.lines('RESET');
     await reader.answer(/RESET\r\n/);
-    expect(it.server.tracking).toMatchObject({ clients: 0, prefixes: 0 });
+    expect(node.server.tracking).toMatchObject({ clients: 0, prefixes: 0 });
   });
 
   test('with BCAST exclude keys read before the mode was switched', async () => {
@@ -161,7 +161,7 @@ describe('tracked keys', () => {
     await reader.expect(`_\r\n${OK}${OK}`);
     writer.lines('MSET a 1 b 1');
     await writer.expect(OK);
-    await reader.expect(changed('b'));
+    await reader.expect(invalidation('b'));
   });
 
   test('with BCAST and NOLOOP exclude keys that the client changed itself', async () => {
@@ -169,7 +169,7 @@ describe('tracked keys', () => {
     reader.lines('SET mine 1');
     await reader.expect(OK);
     await write('SET theirs 1');
-    await reader.expect(changed('theirs'));
+    await reader.expect(invalidation('theirs'));
   });
 });
 
@@ -202,7 +202,7 @@ describe('redirection', () => {
   test('notifies the tracking client if the target is gone', async () => {
     const id = await redirect('3');
     writer.destroy();
-    while (it.server.clients.size > 1) await new Promise(setImmediate);
+    while (node.server.clients.size > 1) await new Promise(setImmediate);
     reader.lines('SET a 1');
     await reader.expect(`${OK}>2\r\n${bulk('tracking-redir-broken')}:${id}\r\n`);
     reader.lines('CLIENT TRACKINGINFO', 'CLIENT INFO');
@@ -217,17 +217,17 @@ describe('keys above the tracking table limit', () => {
     reader.lines('MGET a b c d e');
     await reader.answer(/invalidate[\s\S]*invalidate[\s\S]*invalidate[\s\S]*\r\n.\r\n$/);
     expect(reader.received).toBe(
-      `*5\r\n${'_\r\n'.repeat(5)}${['b', 'c', 'd'].map((k) => changed(k)).join('')}`,
+      `*5\r\n${'_\r\n'.repeat(5)}${['b', 'c', 'd'].map((k) => invalidation(k)).join('')}`,
     );
-    expect(it.server.tracking).toMatchObject({ keys: 2, items: 2 });
+    expect(node.server.tracking).toMatchObject({ keys: 2, items: 2 });
     await write('CONFIG SET tracking-table-max-keys 1');
-    expect(it.server.tracking).toMatchObject({ keys: 1, items: 1 });
+    expect(node.server.tracking).toMatchObject({ keys: 1, items: 1 });
   });
 });
 
 describe('valkey-go', () => {
   const commands = (...lines: string[]) => lines.map((line) => resp(...line.split(' '))).join('');
-  const connect = [
+  const handshake = [
     'HELLO 3',
     'CLIENT TRACKING ON OPTIN',
     'CLIENT SETINFO LIB-NAME valkey',
@@ -235,7 +235,7 @@ describe('valkey-go', () => {
   ];
 
   test('connects with one pipeline, and detects a standalone server', async () => {
-    reader.send(commands(...connect));
+    reader.send(commands(...handshake));
     await reader.answer(/(?:\+OK\r\n){3}$/);
     expect(reader.received).toMatch(/^%7\r\n[\s\S]*\$5\r\nproto\r\n:3\r\n/);
     await reader.expect(reader.received);
@@ -248,22 +248,22 @@ describe('valkey-go', () => {
 
   test('fills its cache with one pipeline, even if reads wait for the leader', async () => {
     await write('SET a 1', 'SET b 1 PX 60000000');
-    reader.send(commands(...connect));
+    reader.send(commands(...handshake));
     await reader.answer(/(?:\+OK\r\n){3}$/);
     await reader.expect(reader.received);
-    it.group.automatic = false;
-    it.group.canReadNow = false;
+    node.group.automatic = false;
+    node.group.canReadNow = false;
     const read = (key: string) =>
       commands('CLIENT CACHING YES', 'MULTI', `PTTL ${key}`, `GET ${key}`, 'EXEC');
     reader.send(read('a') + read('b'));
-    while (it.group.reads.length === 0) await new Promise(setImmediate);
-    it.group.foreign('MSET', 'a', '2', 'c', '2');
-    it.group.admitReads();
+    while (node.group.reads.length === 0) await new Promise(setImmediate);
+    node.group.foreign('MSET', 'a', '2', 'c', '2');
+    node.group.admitReads();
     const queued = `${OK}${OK}${'+QUEUED\r\n'.repeat(2)}`;
     await reader.expect(`${queued}*2\r\n:-1\r\n$1\r\n1\r\n${queued}*2\r\n:`);
     await reader.answer(/^\d+\r\n\$1\r\n1\r\n$/);
     await reader.expect(reader.received);
-    it.group.applyNext();
-    await reader.expect(changed('a'));
+    node.group.applyNext();
+    await reader.expect(invalidation('a'));
   });
 });
