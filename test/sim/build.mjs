@@ -55,7 +55,7 @@ export function build(name, patches) {
     symlinkSync(join(ROOT, 'node_modules'), join(work, 'node_modules'));
     compile(work);
     if (isMutant) linkMissing(build('plain', []), join(work, 'out'));
-    // Another run may have built the same meanwhile.
+    // A concurrent run may have finished the same build.
     if (!existsSync(target)) renameSync(join(work, 'out'), target);
   } finally {
     rmSync(work, { recursive: true, force: true });

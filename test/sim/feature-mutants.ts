@@ -1,4 +1,4 @@
-// Faults in features whose clients have guarantees of their own (cluster/features.ts).
+// Mutants of features that have their own clients and checks (cluster/features.ts).
 
 import type { Mutant } from './mutant.js';
 

@@ -17,9 +17,9 @@ const HELP = `usage: npm run sim -- [--seeds N] [--seed S] [--profile P] [--muta
   --seeds N     run seeds 1 to N (default 100; with --mutants at most N for each, default 1000)
   --seed S      run this seed only
   --from F      with --seeds: begin at seed F
-  --profile P   what goes wrong: one of the profiles, or "all" in turn (default swarm)
+  --profile P   the fault profile, or "all" in turn (default swarm)
   --ms T        simulated ms of the phase with faults (default 20000, with --mutants 5000)
-  --mutant M    with this one-line fault built in
+  --mutant M    build with this mutant (a one-line bug)
   --mutants     every mutant with its profile (or those of --mutant A,B), until each is caught
   --jobs N      processes at a time (default: one for each core)
   --twice       run each seed twice and compare the traces
@@ -35,7 +35,7 @@ const NIGHTLY_SEEDS = 5000;
 const PROGRESS = 500;
 /** Number of nightly seeds that run twice. */
 const TWICE = 200;
-/** Simulated duration of the phase with faults, ms: of a run, and of one with a mutant. */
+/** Simulated duration of the fault phase in ms, for normal runs and for mutant runs. */
 const FAULTS_MS = 20_000;
 const MUTANT_MS = 5000;
 

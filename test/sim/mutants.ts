@@ -1,4 +1,4 @@
-// Faults in consensus, storage and exactly-once writes, followed by those in features.
+// Mutants of consensus, storage and exactly-once writes, followed by the lists of the other files.
 
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
@@ -274,7 +274,7 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'this.keyspace.deleteExpired(this.time + (this.writes % 64), RECLAIM_PER_ENTRY);',
     profile: 'crash',
   },
-  // The time of the log.
+  // Log timestamps.
   {
     name: 'keys-expire-by-the-leaders-clock',
     file: 'store/replica/voter-clocks.ts',

@@ -1,4 +1,4 @@
-// Faults in the rebalancer (cluster/rebalancing.ts).
+// Mutants of the rebalancer (cluster/rebalancing.ts).
 
 import type { Mutant } from './mutant.js';
 

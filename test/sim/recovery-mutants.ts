@@ -1,4 +1,4 @@
-// Faults in disaster recovery and shard removal (cluster/recovery.ts, cluster/removal.ts).
+// Mutants of disaster recovery and shard removal (cluster/recovery.ts, cluster/removal.ts).
 
 import type { Mutant } from './mutant.js';
 

@@ -1,4 +1,4 @@
-// Faults in slot migration (cluster/moving-slots.ts).
+// Mutants of slot migration (cluster/moving-slots.ts).
 
 import type { Mutant } from './mutant.js';
 

@@ -86,7 +86,7 @@ export class Summary {
       .map(([name]) => name);
   }
 
-  /** Prints rare situations. Those never hit are an error only in a long run. */
+  /** Prints the coverage probes. A probe that was never hit fails only a nightly run. */
   #printProbes() {
     const hits = [...probeHits(this.#sums.entries())];
     const hit = hits.filter(([, count]) => count > 0);

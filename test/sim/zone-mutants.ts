@@ -1,4 +1,4 @@
-// Faults in zones, priorities and the replacement of voters (cluster/zones.ts).
+// Mutants of zones, priorities and voter replacement (cluster/zones.ts).
 
 import type { Mutant } from './mutant.js';
 

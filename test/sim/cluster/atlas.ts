@@ -10,7 +10,7 @@ export interface Atlas {
   readonly hosts: readonly SimHost[];
   /** Memberships that some running node uses now. */
   readonly inForce: readonly Membership[];
-  /** Membership changes are among the faults of this run. */
+  /** True if the set of voters can change in this run. */
   readonly votersChange: boolean;
 }
 
@@ -29,9 +29,7 @@ export function mayDamage(host: SimHost, atlas: Atlas): boolean {
   return isQuorum(isWhole, atlas) && isQuorum(isWhole, { ...atlas, inForce });
 }
 
-/**
- * Whether the hosts that `isOne` accepts are a majority of the voters of each membership in force.
- */
+/** True if the hosts that pass `isIncluded` form a quorum of every membership in force. */
 export function isQuorum(isOne: (id: string) => boolean, { inForce }: Atlas): boolean {
   return inForce.every(({ voters, outgoing }) =>
     [voters, outgoing].every(
@@ -41,8 +39,8 @@ export function isQuorum(isOne: (id: string) => boolean, { inForce }: Atlas): bo
 }
 
 /**
- * Used while voters change: true if the host is not a voter and no membership has a single voter,
- * since that one would depend on this host as soon as it were added.
+ * Used while voters change. True if the host is not a voter and no membership has a sole voter,
+ * whose quorum would depend on this host as soon as it was added.
  */
 function isOutsideAllQuorums({ id }: SimHost, { inForce }: Atlas): boolean {
   return inForce.every(({ voters, outgoing }) => {

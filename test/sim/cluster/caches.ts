@@ -10,7 +10,7 @@ import type { Simulation } from './simulation.js';
 const CLIENTS_PER_NODE = 2;
 /** Longest pause between two reads, ms. */
 const PAUSE_MS = 100;
-/** Once all nodes are available, each client must read all keys within this time. */
+/** How long the clients keep reading once all nodes are available. */
 const SERVED_MS = 5000;
 
 class Cache implements Listener {
@@ -34,7 +34,7 @@ class Cache implements Listener {
   received(reply: string): void {
     if (reply.startsWith('>')) this.#forget(textsOf(reply).slice(1));
     else if (reply.startsWith('*')) this.#compare(textsOf(reply));
-    // The reply to HELLO.
+    // The HELLO reply and push messages do not trigger another read.
     if (reply.startsWith('%') || reply.startsWith('>')) return;
     const { rng } = this.#simulation;
     this.#simulation.later(rng.below(PAUSE_MS), () => this.#read());

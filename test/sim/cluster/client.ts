@@ -26,13 +26,13 @@ export interface Operation {
   readonly user: string;
   /** Number of the connection, unique over all clients. */
   readonly connection: number;
-  /** The text of its log entry, see identityOf; for reads the command. */
+  /** The commands as they appear in the log; see identityOf. */
   identity: string;
   /** Microseconds. */
   readonly invokedAt: number;
   /** Infinity until there is a reply. */
   returnedAt: number;
-  /** Null: there will be no reply. */
+  /** Null while the reply is pending, or if it was lost. */
   reply: string | null;
   /** For a transaction under WATCH: the reply of GET before it. */
   watched: string | null;
@@ -51,7 +51,7 @@ export interface ClientOptions {
   readonly thinkMs: number;
   readonly burstMax: number;
   readonly watchMs: number;
-  /** Ms without a reply after which it closes the connection. */
+  /** The client disconnects after waiting this long for a reply. */
   readonly replyTimeoutMs: number;
   readonly port: number;
 }

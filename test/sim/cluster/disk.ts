@@ -14,7 +14,7 @@ export interface DiskOptions {
   /** Minimum and maximum duration of a sync, in microseconds. */
   readonly syncMin: number;
   readonly syncMax: number;
-  /** Bytes that a sync writes in a ms; Infinity for no limit. */
+  /** Sync throughput; Infinity for no limit. */
   readonly bytesPerMs: number;
   /** Longest duration of any other operation, microseconds. */
   readonly otherMax: number;
@@ -46,7 +46,7 @@ export class SimDisk {
   readonly options: DiskOptions;
   readonly rng: Rng;
   calm = false;
-  /** Operations that failed on purpose so far. */
+  /** Number of injected I/O errors so far. */
   faults = 0;
   readonly troubles: DiskFaultState = noTroubles();
   onDirectory: (path: string) => void = () => {};
@@ -230,7 +230,7 @@ function applyTo(names: Map<string, Inode>, change: NameChange): void {
   if (change.kind === 'link') names.set(change.path, change.inode);
   else if (change.kind === 'unlink') names.delete(change.path);
   else if (names.get(change.from) === change.inode) {
-    // A rename is about one file, not about another one that had the name before.
+    // Replay the rename only if the old name still refers to the same inode.
     names.delete(change.from);
     names.set(change.to, change.inode);
   }
@@ -367,7 +367,7 @@ class DiskView implements Disk {
     throw fault(operation, path, 'EIO');
   }
 
-  /** Throws ENOSPC when the device is full; some of the bytes may have been written. */
+  /** Deducts `bytes` from the free space, or throws ENOSPC. */
   takeRoom(operation: string, path: string, bytes: number): void {
     const { troubles } = this.#disk;
     if (troubles.room < bytes) {

@@ -97,7 +97,7 @@ export class Caller implements Actor {
     return this.heard[0] ?? '-CLOSED the node has closed the connection';
   }
 
-  /** An error reply is unexpected, unless it says to try again, as on a slow network. */
+  /** Retries "try again" errors, which a slow network can cause. Any other error fails the run. */
   async call(line: string, tries = 5): Promise<string> {
     const reply = await this.ask(line);
     if (tries > 1 && reply.includes('these slots: try again')) return this.call(line, tries - 1);

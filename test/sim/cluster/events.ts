@@ -10,7 +10,7 @@
 import { promiseHooks } from 'node:v8';
 import { Heap } from '../../../src/base/heap.js';
 
-/** What an event happens to: a process or a client. Events of an actor that is gone are skipped. */
+/** The owner of an event: a process or a client. Events of a dead actor are skipped. */
 export interface Actor {
   readonly number: number;
   alive: boolean;
@@ -39,7 +39,7 @@ export function expectMicrotasks(): void {
   promisesMoved = true;
 }
 
-/** Watches the promises and uncaught errors of this process until the result is called. */
+/** Watches this process's promises and uncaught errors. Returns a function that stops watching. */
 function watchProcess(caught: (error: unknown) => void): () => void {
   const unhook = promiseHooks.createHook({ init: expectMicrotasks, settled: expectMicrotasks });
   process.on('unhandledRejection', caught).on('uncaughtException', caught);

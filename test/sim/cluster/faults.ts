@@ -1,4 +1,5 @@
-// The faults of a run, one function for each. A fault counts only when it really happened.
+// Fault injection, with one function per fault. Only faults that were actually injected are
+// counted.
 
 import { rosterMember } from '../../../src/store/raft/roster.js';
 import { CORRUPT_KEY, type SimHost } from './host.js';
@@ -249,7 +250,9 @@ function rotFile(simulation: Simulation, host: SimHost, path: string): void {
   simulation.line(`${host.id} rot in ${path}`);
 }
 
-/** The leader takes a snapshot while a member is unavailable. It is corrupted before transfer. */
+/**
+ * The leader takes a snapshot while a member is isolated. The file is corrupted before transfer.
+ */
 function rotBase(simulation: Simulation): boolean {
   const { rng, options, net } = simulation;
   const leader = simulation.leaderHost();
@@ -329,7 +332,7 @@ function crash(simulation: Simulation, host: SimHost, powerCut: boolean): boolea
   return true;
 }
 
-/** Sends a command to any node, as an operator does. */
+/** Sends an operator's command to the host. False if its node is not ready. */
 function order(simulation: Simulation, host: SimHost, command: readonly string[]): boolean {
   if (host.active?.ready !== true) return false;
   simulation.ask(host, command);
@@ -407,7 +410,7 @@ function replaceCut(simulation: Simulation): boolean {
   return true;
 }
 
-/** A leader that transferred its leadership does not learn the outcome. */
+/** Isolates the host and schedules the end of the partition. */
 export function cutOff(simulation: Simulation, host: SimHost): void {
   isolate(simulation, host);
   healLater(simulation);

@@ -96,7 +96,7 @@ export class FormationRun extends Stage {
   /** True if the cluster must form without an operator's intervention. */
   get #mustForm(): boolean {
     const holders = this.#candidates.filter(({ hadData }) => hadData).length;
-    // The second of two is alone in its list, and may take writes before the first reaches it.
+    // With two nodes, the second lists only itself and may accept writes before the first connects.
     const isUnnamed = this.#lists === 'unnamed';
     if (isUnnamed) return holders === 0 && this.options.secret && this.options.nodes > 2;
     return this.#lists === 'same' && holders < 2;

@@ -33,7 +33,7 @@ function functionsOf(owner: Functions): string[] {
   );
 }
 
-/** Runs `run` while all these functions throw. */
+/** Runs `run` with every function in FORBIDDEN replaced by a stub that throws. */
 export async function sealed<T>(
   run: () => Promise<T>,
   escaped: (door: string) => void,
@@ -44,7 +44,7 @@ export async function sealed<T>(
       const real = owner[name];
       const trap = (): never => {
         escaped(name);
-        throw new Error(`the simulation reached for the real ${name}`);
+        throw new Error(`the simulation called the real ${name}`);
       };
       owner[name] = trap;
       open.push(() => {

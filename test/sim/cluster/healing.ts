@@ -84,7 +84,7 @@ export function cutRest(
   const draw = (cut: boolean): boolean => (lastCut ? rng.below(2) === 0 : cut);
   for (const host of rest) {
     const outside = host.address;
-    // A leader that is heard but hears nobody prevents the election of one that can serve.
+    // A leader that can send but not receive may block the election of a working leader.
     const deaf = lastCut && host === leader;
     const inwards = deaf || draw(inside.some((address) => net.isCut(address, outside)));
     const outwards = !deaf && draw(inside.some((address) => net.isCut(outside, address)));

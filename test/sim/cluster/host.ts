@@ -25,7 +25,7 @@ import type { Options } from './options.js';
 
 /** What a host reports about its processes. */
 export interface HostEvents {
-  /** The process ended itself because of an error. It no longer exists when this is called. */
+  /** Called after the process has exited because of an error. */
   onFatal(process: SimProcess, error: unknown): void;
   /** The process shut down gracefully. */
   onStopped(process: SimProcess): void;
@@ -68,7 +68,7 @@ export class SimProcess implements Actor {
   /** The node accepts clients. */
   ready = false;
   stopping = false;
-  /** Disk operations that had failed on purpose when the process started. */
+  /** The disk's count of injected errors when the process started. */
   readonly diskFaultsBefore: number;
 
   constructor(number: number, host: SimHost, make: (process: SimProcess) => Node) {
@@ -103,25 +103,25 @@ export class SimHost {
   readonly clockFaults: ClockFaults;
   readonly rng: Rng;
   process: SimProcess | null = null;
-  /** The process is not restarted, either for good or until the simulation repairs the host. */
+  /** Prevents restarts until the simulation repairs the host. */
   stayDown = false;
   /** Stored data was changed or lost. Cleared when the host is a full member again. */
   damaged = false;
   /** The running process has not read the damaged data yet. */
   damageUnread = false;
-  /** Its data in memory was changed, or may come from a member whose data was. */
+  /** True if the in-memory data was corrupted, or may have been copied from a corrupt member. */
   corrupt = false;
   /** The process is killed first; the host loses power soon after the next start. */
   killThenCut = false;
-  /** The membership it used when last seen; it may be down now. */
+  /** The host's last observed membership, kept while the host is down. */
   inForce: Membership | null = null;
-  /** It belongs to another cluster, so the checks of the group do not apply to it. */
+  /** True for hosts outside the tested cluster, which are exempt from the invariant checks. */
   readonly stranger: boolean;
   /** The host's wall clock may be arbitrarily wrong. */
   wrongClock = false;
-  /** It has been a full member, now or in an earlier process, and still has its data. */
+  /** True if the host was admitted as a member and has not lost its data since. */
   admitted = false;
-  /** The highest level that its next process supports. */
+  /** The highest feature level that the host's next process supports. */
   featureLevel = FEATURE_LEVEL;
   readonly #events: Events;
   readonly #net: SimNet;
@@ -245,7 +245,7 @@ export class SimHost {
     if (process === null || process.paused) return;
     process.paused = true;
     this.#events.schedule(1000 * ms, this.#events.world, () => {
-      // It may have been stopped meanwhile.
+      // The process may have received SIGSTOP in the meantime.
       if (process.alive && !process.second.paused) this.#events.resume(process);
     });
   }

@@ -110,7 +110,7 @@ export abstract class InterruptedMigration extends Stage {
     for (const shard of this.shards) await this.start(shard);
     for (const { address } of others)
       await this.retryUntilDone(first, `GROUPS ADD ${address} ${LOGIN}`);
-    await this.until('the shards do not meet', () =>
+    await this.until('the shards do not discover each other', () =>
       this.shards.every(({ slots }) => slots.map?.shards.size === 2),
     );
   }

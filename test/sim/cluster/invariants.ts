@@ -14,7 +14,7 @@ import { findTtlViolation } from './key-times.js';
 import { type Hosts, MembershipInvariants } from './membership-invariants.js';
 import { Mirror } from './mirror.js';
 
-/** Identifies an entry. Its leader drew the seed at random. */
+/** What the checker remembers of an entry. The fingerprint includes the entry's random seed. */
 interface Seen {
   readonly print: string;
   readonly prevTerm: number;
@@ -32,7 +32,7 @@ export class Violation extends Error {}
 export class Invariants {
   /** committed[i]: the entry at index i; index 0 is a placeholder. */
   readonly committed: (LogRecord | null)[] = [null];
-  /** Simulated time at which it was first committed, microseconds. */
+  /** By index: when the entry was first committed, in simulated microseconds. */
   readonly committedAt: number[] = [0];
   /** When the entry with this index and term was made, microseconds. */
   readonly #madeAt = new Map<string, number>();
@@ -47,7 +47,7 @@ export class Invariants {
   /** The highest term in which each host has answered a vote request or an append. */
   readonly #promised = new Map<string, number>();
   readonly #digests = new Map<number, string>();
-  /** Keyed by the core, since a process can make a new one without ending. */
+  /** Keyed by Raft core, because a process can replace its core without restarting. */
   readonly #mirrors = new WeakMap<object, Mirror>();
   readonly #hosts: Hosts;
   readonly #membershipInvariants: MembershipInvariants;

@@ -42,7 +42,7 @@ export interface MemberNetParts {
   /** Address of the host. */
   readonly host: string;
   readonly main: Actor;
-  /** The second thread of the process, and its clock. */
+  /** The process's liveness thread, and that thread's clock. */
   readonly second: Actor;
   readonly clock: Clock;
 }

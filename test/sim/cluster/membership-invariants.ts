@@ -86,7 +86,7 @@ export class MembershipInvariants {
     }
     const members = allMembers(core.membership);
     for (const peer of status.peers) {
-      if (!members.includes(peer.id)) this.#fail(`I15 ${id} counts ${peer.id}, which is no member`);
+      if (!members.includes(peer.id)) this.#fail(`I15 ${id} counts ${peer.id}, which is not a member`);
       this.#peer(id, core.term, status.lastIndex, peer);
     }
     if (core.membership === mirror.membership) return;

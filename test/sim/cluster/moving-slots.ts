@@ -22,7 +22,7 @@ import { listenToMoves, type StepFault } from './slot-handover.js';
 import { Stage } from './stage.js';
 
 const CLIENTS = 9;
-/** Delay of stale messages, such as a paused node writes to its log when it resumes. */
+/** Maximum delay of a stale message, like those that a paused node logs when it resumes. */
 const LATE_MS = 5000;
 /** One step in this many gets a late duplicate. */
 const LATE_ONE_IN = 12;
@@ -102,7 +102,7 @@ export class MovingSlotsRun extends Stage {
     for (const { hosts } of this.groups) for (const host of hosts) host.resume();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
     for (const client of clients) client.stop();
-    if (!this.#isSettled()) this.fail(`a move does not end: ${this.#describe()}`);
+    if (!this.#isSettled()) this.fail(`a migration does not finish: ${this.#describe()}`);
     await this.runFor(this.options.writeTimeoutMs + 5000, () => clients.every(({ idle }) => idle));
     for (const client of clients) client.close();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
@@ -320,7 +320,7 @@ export class MovingSlotsRun extends Stage {
     if (this.rng.below(LATE_ONE_IN) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
     if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);
     if (step !== 'complete' || this.rng.below(2) === 0) return;
-    // These do harm only within their own attempt, which is short.
+    // A stale piece or an eviction can only harm the current attempt, so write both immediately.
     const first = this.#firstPieces.get(source);
     if (first?.[1] === number) writeLate(0, ['SLOTS', ...first]);
     writeLate(0, [EVICT, ...TAGS.map(spareKey)], SPARE_DATABASE);

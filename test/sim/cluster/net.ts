@@ -14,7 +14,7 @@ export interface NetOptions {
   /** One in this many deliveries is late, by up to `lateMax`; 0 for none. */
   readonly lateOneIn: number;
   readonly lateMax: number;
-  /** Bytes that each connection transfers in a ms; Infinity for no limit. */
+  /** Bandwidth per connection; Infinity for no limit. */
   readonly bytesPerMs: number;
   /** Longest piece in which bytes are delivered; 0 for no limit. */
   readonly pieceMax: number;
@@ -36,7 +36,7 @@ export class SimNet {
   readonly events: Events;
   readonly options: NetOptions;
   readonly rng: Rng;
-  /** From now on there are no late deliveries. */
+  /** Disables late and fragmented deliveries. */
   calm = false;
   tap: Tap | null = null;
   readonly #listeners = new Map<string, ListenerEntry>();

@@ -7,7 +7,7 @@ import { placementFlags } from './zone-layouts.js';
 export const RESP_PORT = 6379;
 export const RAFT_PORT = 7000;
 export const DATA_DIRECTORY = '/data';
-/** Nodes are started with one of these. The first in the log becomes that of the cluster. */
+/** Each node starts with one of these passwords. The cluster adopts the first that is logged. */
 export const PASSWORDS: readonly string[] = ['sim-0', 'sim-1', 'sim-2'];
 /** The password of every user except the default user. */
 export const USER_PASSWORD = 'sim';
@@ -73,7 +73,7 @@ export function configOf(
   return { ...command.config, logSegmentSize: options.segmentBytes };
 }
 
-/** Places n1 to n<count>, with addresses that begin with `network`. */
+/** Returns the nodes n1 to n<count>, with addresses that begin with `network`. */
 export function placesOf(network: string, count: number): NodePlace[] {
   return Array.from({ length: count }, (_, i) => ({
     id: `n${i + 1}`,

@@ -173,7 +173,7 @@ export class Operations {
     return ['SET', this.#key('b'), this.#unique() + padding];
   }
 
-  /** A script, a function, which may not exist yet, or the library with that function. */
+  /** An EVAL, a FUNCTION LOAD, or an FCALL of a function that may not be loaded yet. */
   #script(): Command {
     const draw = this.#rng.below(4);
     const body = "redis.call('INCRBY', KEYS[1], ARGV[1]); return {v, math.random(1000000)}";

@@ -138,7 +138,7 @@ export interface Options {
   readonly limits: ReplicationLimits;
   readonly net: NetOptions;
   readonly disk: DiskOptions;
-  /** Largest relative difference between the clock rates of two hosts. */
+  /** Largest relative deviation of a host's clock rate from simulated time. */
   readonly drift: number;
   /** Microseconds by which each reading advances a clock. */
   readonly readingCost: number;
@@ -148,7 +148,7 @@ export interface Options {
   /** Mean time between faults, ms. */
   readonly faultEveryMs: number;
   readonly pauseMaxMs: number;
-  /** No fault is a reason to replace the leader. */
+  /** If true, a leader change during the fault phase fails the run. */
   readonly leaderStays: boolean;
   readonly workload: WorkloadOptions;
 }

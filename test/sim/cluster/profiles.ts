@@ -20,7 +20,7 @@ function featured(feature: Feature): Narrowing {
   });
 }
 
-/** Clients without pauses on few keys, so that even a short moment of stale reads is noticed. */
+/** Frequent requests on few keys, so that even a brief window of stale reads is detected. */
 function eager(options: Options, rng: Rng): WorkloadOptions {
   return {
     ...options.workload,

@@ -155,7 +155,7 @@ export class RebalancingRun extends MovingSlotsRun {
     await this.runFor(SETTLE_MS, () => !this.#hasWork);
     const state = `${this.groups.map(slotCount).join()} ${JSON.stringify(this.#policy)}`;
     if (this.#hasWork) this.fail(`a rebalance does not finish: ${state}`);
-    else if (!this.#isEven) this.fail(`the shards are not even: ${state}`);
+    else if (!this.#isEven) this.fail(`the shards are not balanced: ${state}`);
   }
 }
 

@@ -45,7 +45,7 @@ export class RemovalRun extends InterruptedMigration {
     await this.until('a shard does not learn of its removal', () => removed.slots.isRemoved);
 
     await this.retryUntilDone(this.pick(first, third), `GROUPS ADD ${removed.address} ${LOGIN}`);
-    await this.until('a shard that was added again stays out', () =>
+    await this.until('a shard that was added again does not rejoin', () =>
       [first, third].every(isKnownTo),
     );
     await this.migrate(MIGRATING, removed);

@@ -44,7 +44,7 @@ export class Replay {
   readonly users = new Users(allCommands);
   time = 0;
   index = 0;
-  /** There is one member, whose reads may see a time between two entries. */
+  /** True in a single-node cluster, where reads can observe a time between two entries. */
   isAlone = false;
   /** Called with the unit's identity before it takes effect. */
   onBefore: (identity: string) => void = () => {};

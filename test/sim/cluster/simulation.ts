@@ -27,7 +27,7 @@ import { drawOptions, type ProfileName } from './profiles.js';
 import { isOfDamage, isSetAside, suspicionOf } from './suspicions.js';
 import { type Verdict, Witness } from './witness.js';
 
-/** Limit for the healed group to serve, in election timeouts. */
+/** How long the healed cluster may take to serve again, in election timeouts. */
 const PATIENCE = 60;
 /** A run with more events is stopped as an endless loop. */
 const EVENTS_MAX = 2_000_000;
@@ -104,7 +104,7 @@ export class Simulation {
   }
 
   async run(): Promise<Outcome> {
-    // The calls that probes.mjs adds to the sources end here.
+    // Receives the calls that probes.mjs inserts into the sources.
     Object.assign(globalThis, { simProbe: (name: string) => this.count(`probe ${name}`) });
     for (const host of [...this.hosts, ...this.strangers]) {
       this.later(this.rng.below(300), () => host.start());
@@ -336,7 +336,8 @@ export class Simulation {
   }
 
   /**
-   * Whether all follow one leader, maybe another host, and have applied the log it had at first.
+   * Returns a check that all these hosts follow one leader, which need not be among them, and have
+   * applied the log that it had when first observed.
    */
   #settling(all: readonly SimHost[]): () => boolean {
     let term = 0;
@@ -354,7 +355,7 @@ export class Simulation {
     };
   }
 
-  /** Starts a client that writes and reads until both succeeded. Returns whether they did. */
+  /** Starts a client that retries a write and a read. Returns a check that both have succeeded. */
   #probe(host: SimHost): () => boolean {
     const name = `${host.id}-${this.#phase}`;
     const history: Operation[] = [];

@@ -13,7 +13,7 @@ import { type SlotGroup, TAGS } from './slot-groups.js';
 const TTL_MS = 30_000;
 /** Tolerance for expiry times, because a shard's clock stops while it has no leader. */
 const TTL_TOLERANCE_MS = 8000;
-/** Its keys may be flushed and evicted, so only slot-handover.ts looks at them. */
+/** This database may be flushed or evicted from, so only slot-handover.ts checks its keys. */
 export const SPARE_DATABASE = 1;
 
 /** Commands without keys, such as FLUSHDB, run only in the spare database. */
@@ -91,7 +91,7 @@ export class SlotClients {
     return rng.below(6) === 0 ? [call, ...fixtureFor(command, tag)] : [call];
   }
 
-  /** Creates a key of its own, or deletes an earlier one. */
+  /** Creates a unique key, or deletes one that was created earlier. */
   #single(tag: string, token: string): Command {
     const earlier = this.history[this.#rng.below(this.history.length)];
     const [name, key, , expiry] = earlier?.plan.commands[0] ?? [''];
@@ -153,7 +153,7 @@ export class SlotClients {
         this.#fail(`${key}: length ${length} at ${invokedAt / 1000} after ${older.length}`);
       }
       if (reply!.startsWith('$') && !value.startsWith(reply!.slice(reply!.indexOf('\n') + 1, -2))) {
-        this.#fail(`${key}: read what never was`);
+        this.#fail(`${key}: a read returned a value that was never written`);
       }
       seen.push({ at: returnedAt, length });
     }

@@ -53,11 +53,11 @@ async function moveAwayAndBack(scene: Scene): Promise<void> {
   await operator.call(`SET {e}brief x PX ${BRIEF_MS}`);
   await cutWhileFrozen(scene, host);
   await scene.runFor(BRIEF_MS, () => false);
-  expect(!subscriber.hasHeard('{e}brief'), 'the target tells of the expiry of a copy');
-  expect(waiter.heard.length === 0, `a blocked client is sent away early: ${waiter.heard}`);
+  expect(!subscriber.hasHeard('{e}brief'), 'the target publishes the expiry of a key that it does not own');
+  expect(waiter.heard.length === 0, `a blocked client is unblocked too early: ${waiter.heard}`);
   scene.net.heal();
   await settle(scene, target);
-  await until(scene, 'a blocked client stays behind', () => waiter.hasHeard('-MOVED'));
+  await until(scene, 'a blocked client is not redirected', () => waiter.hasHeard('-MOVED'));
   await scene.runFor(THAW_MS, () => cache.hasHeard('invalidate'));
   const isTold = cache.hasHeard('invalidate');
   await other.send(`GROUPS MOVE ${MOVING} ${source.address}`);
@@ -66,10 +66,10 @@ async function moveAwayAndBack(scene: Scene): Promise<void> {
   await watcher.call('MULTI');
   await watcher.call('SET {e}absent x');
   expect((await watcher.call('EXEC')) === '*-1\r\n', 'WATCH outlasts a change of owner');
-  expect(isTold, 'a cache is not told of the move');
+  expect(isTold, 'a tracking client gets no invalidation after the migration');
 }
 
-/** Writes to the frozen slot wait, others do not, and the source goes on alone. */
+/** Writes to the frozen slot wait, other writes succeed, and the source lifts the freeze itself. */
 async function cutWhileFrozen(scene: Scene, host: SimHost): Promise<void> {
   const { source, target, net } = scene;
   const held = new Caller(scene, host);
@@ -103,7 +103,7 @@ async function cutAfterDecision(scene: Scene, from: SlotGroup, to: SlotGroup): P
 
 function settle(scene: Scene, owner: SlotGroup): Promise<void> {
   const { source, target } = scene;
-  return until(scene, 'a move without faults does not end', () => {
+  return until(scene, 'a migration without faults does not finish', () => {
     return owner.best!.machine.slots.owns(MOVING) && source.isSettled && target.isSettled;
   });
 }

@@ -113,7 +113,7 @@ Slots.prototype.change = function (this: Slots, args, context) {
 
 function compare(expected: ReadonlyMap<string, string>, taken: ReadonlyMap<string, string>): void {
   for (const [key, value] of expected) {
-    if (taken.get(key) !== value) listener?.fail(`${key} has not arrived as it was`);
+    if (taken.get(key) !== value) listener?.fail(`${key} was lost or changed in the migration`);
   }
   for (const key of taken.keys()) {
     // The source may evict a spare key after it has sent the last piece.

@@ -1,6 +1,5 @@
-// Decides which log messages of a node are findings. A node recovers from many faults by itself,
-// and only its log shows that there was one. So each message of level error is a finding, unless
-// the faults of this run explain it.
+// Decides which log messages fail a run. A node recovers from many faults by itself, so its log may
+// be the only evidence of a bug. Every error fails the run unless an injected fault explains it.
 
 import { OperationalError } from '../../../src/base/errors.js';
 import type { LogFields } from '../../../src/observe/logger.js';
@@ -45,7 +44,7 @@ export function isSetAside(event: string): boolean {
   return DAMAGE_EVENTS.has(event);
 }
 
-/** Why this message is a finding; null if it is none. */
+/** Returns the failure that this log message indicates, or null if the message is expected. */
 export function suspicionOf(
   level: string,
   event: string,

@@ -50,7 +50,7 @@ export class WaitingClients implements FeatureClients {
     const simulation = this.#simulation;
     for (let taken = -1; this.#left() !== ''; taken = this.#delivered().length) {
       if (this.#delivered().length === taken) {
-        simulation.fail(`a client waits beside an element: ${this.#left()}`);
+        simulation.fail(`a client stays blocked on a non-empty list: ${this.#left()}`);
         return;
       }
       await simulation.runFor(SERVED_MS, () => this.#left() === '');

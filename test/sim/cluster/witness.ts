@@ -15,7 +15,7 @@ import { Replay, type Unit } from './replay.js';
 const NULL_ARRAY = '*-1\r\n';
 const UNKNOWN = /^-UNKNOWN /;
 
-/** Most units in one entry. A position is index * UNITS_MAX + unit. */
+/** Maximum number of writes per entry. A position is index * UNITS_MAX + the write's number. */
 const UNITS_MAX = 2 ** 20;
 /** Limits the time span searched between two entries, which can be hours after a restart. */
 const EARLY_MS_MAX = 5000;
@@ -163,7 +163,7 @@ export class Witness {
       } else if (isDefinite(reply)) {
         this.verdict.definite++;
       } else if (reply === NULL_ARRAY && operation.watched !== null) {
-        // The node saw that the watched key had changed, and answered without the group.
+        // The node saw that the watched key had changed, and aborted without proposing an entry.
         this.verdict.acknowledged++;
       } else {
         this.#finding('lost', operation, 'acknowledged and not in the log');
@@ -308,7 +308,7 @@ export class Witness {
     if (placed) this.#reads = this.#reads.filter((read) => this.#floors.has(read));
   }
 
-  /** Keys expire for the reads of a lone member before the next entry, but not after its time. */
+  /** On a single node, reads see keys expire between entries. Tries each time up to `end`. */
   #tryReadsUntil(replay: Replay, end: number): void {
     const first = Math.max(replay.time + 1, replay.keyspace.nextDeadline());
     for (let time = first; time <= Math.min(end, first + EARLY_MS_MAX); time++) {

@@ -86,7 +86,9 @@ export class Zones implements FeatureClients {
     return this.#layout.nodes.some(({ zone }) => weight(after, zone) > weight(before, zone));
   }
 
-  /** Z5: the right number of members vote, and one of the highest priority leads. */
+  /**
+   * Z5: the number of voters is as configured, and the leader has the highest priority among them.
+   */
   async #settle(): Promise<void> {
     const simulation = this.#simulation;
     const { replication, nodes } = this.#layout;

@@ -19,14 +19,14 @@ interface Event {
   readonly run: () => void;
 }
 
-/** Limit for the healed group to converge, in election timeouts. */
+/** How long the healed group may take to converge, in election timeouts. */
 const PATIENCE = 60;
 
 export interface Outcome {
   readonly events: number;
   readonly committed: number;
   readonly terms: number;
-  /** Hash of every event, message and random draw, so equal runs have equal traces. */
+  /** Hash of the time and term of every message, used to check that a run is deterministic. */
   readonly trace: number;
 }
 

@@ -14,7 +14,7 @@ try {
     },
   }));
 } catch (error) {
-  console.error(`scenarios: ${error.message}; known are --update and --only NAME`);
+  console.error(`scenarios: ${error.message}; the options are --update and --only NAME`);
   process.exit(2);
 }
 const args = ['vitest', 'run', 'test/sim/scenarios'];

@@ -1,6 +1,5 @@
-// Runs all scenario files and compares the traces. With UPDATE_SCENARIOS=1 (npm run tool --
-// scenarios --
-// --update) it rewrites the traces; errors still fail.
+// Runs all scenario files and compares the traces. With UPDATE_SCENARIOS=1, which main.mjs sets for
+// --update, it rewrites the traces instead. Errors still fail the test.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -21,7 +20,7 @@ for (const [folder, runFile] of FOLDERS) {
     .sort();
 
   describe(folder, () => {
-    it('are there', () => {
+    it('contains at least one file', () => {
       expect(files.length).toBeGreaterThan(0);
     });
 

@@ -151,7 +151,7 @@ function addNodes(world: World, { words: ids, options }: Command): void {
   };
   const terms = list('log')?.map(Number) ?? [];
   for (const id of words) {
-    if (world.nodes.has(id)) throw new Error(`node ${id} is there already`);
+    if (world.nodes.has(id)) throw new Error(`node ${id} already exists`);
     const disk = newDisk(`${id}-1`, membership, terms);
     const node = new ScenarioNode({ ...config, id }, disk, world);
     world.nodes.set(id, node);
@@ -203,7 +203,7 @@ function metBy(world: World, roster: Roster, ids: readonly string[]): Roster {
   return known;
 }
 
-/** For each time, all running nodes tick and then settle. Leaves events only. */
+/** Ticks and stabilizes the running nodes, `times` times. Traces events but not steps. */
 function run(world: World, { words: [times, ...ids] }: Command): void {
   const { detail } = world.trace;
   if (detail === 'full') world.trace.detail = 'brief';
@@ -216,7 +216,7 @@ function run(world: World, { words: [times, ...ids] }: Command): void {
 }
 
 function tick(node: ScenarioNode, times: number): void {
-  if (!node.awake) throw new Error(`${node.id} does not run`);
+  if (!node.awake) throw new Error(`${node.id} is stopped or paused`);
   for (let i = 0; i < times; i++) {
     node.passTime(TICK_MS);
     node.act((core) => core.tick());
@@ -234,7 +234,7 @@ function wipe(world: World, { words: [id], options }: Command): void {
 
 function stopped(world: World, id: string | undefined): ScenarioNode {
   const node = world.node(id);
-  if (node.running) throw new Error(`${id} runs`);
+  if (node.running) throw new Error(`${id} is still running`);
   return node;
 }
 
@@ -286,6 +286,6 @@ function count(word: string | undefined): number {
 
 function oneOf<T extends string>(word: string, allowed: readonly T[]): T {
   const found = allowed.find((each) => each === word);
-  if (found === undefined) throw new Error(`${word} is none of ${allowed.join(', ')}`);
+  if (found === undefined) throw new Error(`${word} is not one of ${allowed.join(', ')}`);
   return found;
 }

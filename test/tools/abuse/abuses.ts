@@ -240,7 +240,7 @@ export const ABUSES: readonly Abuse[] = [
       await follower.start();
     },
     followerMayRefuse: true,
-    // Commands wait 5 s for a node that loads its data. The refusal may take as long as a reply.
+    // Commands wait up to 5 s for a loading node, plus the usual latency limit for the error.
     waitMsMax: 5000 + 1000,
   },
   {
@@ -281,8 +281,8 @@ export const ABUSES: readonly Abuse[] = [
       await scene.seconds(20);
       const more = Math.round(memoryOf(scene.follower) - before);
       scene.notes.push(`memory +${more} MB`);
-      // maxmemory-clients, by default
-      if (more > 512) throw new Error('the clients took more memory than all together may');
+      // 512 MB is the default of maxmemory-clients.
+      if (more > 512) throw new Error('the clients used more memory than maxmemory-clients allows');
     },
   },
 ];

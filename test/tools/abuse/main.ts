@@ -105,7 +105,7 @@ let wrong = 0;
 const chosen = ABUSES.filter(({ name }) => only.some((text) => name.includes(text)));
 if (chosen.length === 0) {
   const names = ABUSES.map(({ name }) => `  ${name}`).join('\n');
-  throw new Error(`--only has no text of one of these names:\n${names}`);
+  throw new Error(`--only matches none of these cases:\n${names}`);
 }
 for (const abuse of chosen) if (!(await play(abuse))) wrong++;
 console.log(`${chosen.length} rows, ${wrong} wrong`);

@@ -30,7 +30,7 @@ export class Scene {
     return sleep(1000 * count * this.#scale);
   }
 
-  /** Connections that send these bytes and read nothing until the end of the row. */
+  /** Opens connections that send these bytes and never read. They stay open until the case ends. */
   connect({ port }: Daemon, count: number, bytes: string | Buffer): void {
     for (let i = 0; i < count; i++) {
       const socket = createConnection({ port, host: '127.0.0.1' });

@@ -23,7 +23,9 @@ export interface BacklogPlan {
 
 export interface BacklogResult {
   readonly leasesPerProbe: number;
-  /** The other sender's place among the messages that left after it was accepted, from 1. */
+  /**
+   * The 1-based position of the other sender's message among the deliveries after its acceptance.
+   */
   readonly place: number;
   readonly peakConnections: number;
   /** The most messages by which any interval exceeded the rate. */

@@ -74,7 +74,7 @@ export async function* bullmq({ rounds }: Bench): AsyncGenerator<Figure> {
     for (const [concurrency, times] of CONCURRENCIES) {
       const measure = (library: Library): Promise<number> => rate(library, concurrency);
       const rates = medianPair(...(await inTurn(libraries, measure, rounds)));
-      const what = `jobs with ${concurrency} at a time, ${where}`;
+      const what = `jobs at concurrency ${concurrency}, ${where}`;
       yield { what, unit: '/s', ...rates, goal: atLeast(times) };
     }
     // Libraries that share nothing but the store, as in two processes.
@@ -84,7 +84,7 @@ export async function* bullmq({ rounds }: Bench): AsyncGenerator<Figure> {
       [elsewhere, 'another'],
     ] as const) {
       const [own, base] = await latencies(libraries, adders, rounds * JOBS_EACH_ROUND);
-      const what = `from adding in ${who} process to starting, ${where}`;
+      const what = `pickup latency, enqueued in ${who} process, ${where}`;
       yield { what, unit: 'ms', ours: own, base, goal: atMost(1) };
     }
     for (const library of [...libraries, ...elsewhere]) await library.close();

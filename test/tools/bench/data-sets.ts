@@ -6,13 +6,13 @@ import type { Load } from './load-client.js';
 export interface DataSet {
   readonly name: string;
   readonly keys: number;
-  /** Makes one key; a `#` becomes its number, nine digits. */
+  /** The command that creates one key. Each `#` is replaced by the key's nine-digit number. */
   readonly command: readonly string[];
   /** Limit for memory use and load time, relative to redis-server. */
   readonly memoryMax: number;
 }
 
-/** Words that `command` gets for each of eight elements. */
+/** The command arguments for eight elements. */
 const eight = (element: (n: number) => readonly string[]): string[] =>
   Array.from({ length: 8 }, (_, n) => element(n)).flat();
 

@@ -42,8 +42,8 @@ export function median(numbers: readonly number[]): number {
 }
 
 /**
- * Of figures that were measured in pairs, the pair with the median ratio: the speed of a machine
- * changes between rounds more than within one.
+ * Returns the pair of measurements with the median ratio. Pairs stay together because machine speed
+ * varies more between rounds than within a round.
  */
 export function medianPair(
   ours: readonly number[],

@@ -69,7 +69,7 @@ function queueNames(): readonly string[] {
   return quarters.flat();
 }
 
-/** Groups, and clients with all queues. */
+/** The servers of one setup, with their clients and queues. */
 interface Store {
   readonly groups: readonly Pick<Target, 'daemons' | 'ports' | 'stop'>[];
   readonly clients: readonly (Redis | ClusterClient)[];
@@ -100,7 +100,7 @@ async function separate(
   return storeOf(nodes, clients);
 }
 
-/** Adds, leases and acknowledges `part` of a round's jobs. Returns the time of each node, s. */
+/** Adds, leases and acknowledges a fraction of a round's jobs. Returns each node's CPU seconds. */
 async function work({ groups, queues }: Store, part = 1): Promise<readonly number[]> {
   const before = groups.map(processorSeconds);
   await Promise.all(
@@ -172,7 +172,7 @@ async function shares(what: string, several: readonly Store[], one: Store): Prom
   }
 }
 
-/** The longest wait of a client that writes keys of all slots, ms, until `done` resolves. */
+/** Writes keys across the slots until `done` resolves. Returns the maximum latency in ms. */
 async function longestWait(client: ClusterClient, done: Promise<unknown>): Promise<number> {
   let isDone = false;
   void done.then(() => {

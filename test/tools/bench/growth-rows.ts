@@ -99,13 +99,13 @@ export const GROWTH_ROWS: Readonly<Record<string, GrowthRow>> = {
   },
   transaction: {
     size: 50_000,
-    steps: [{ what: 'MULTI with so many SETs', run: setInTransaction }],
+    steps: [{ what: 'one MULTI with that many SETs', run: setInTransaction }],
   },
   watch: {
     size: 50_000,
-    // It compares each key with all before it, which takes 16 s for 50,000.
+    // Redis compares each watched key with all earlier ones, which takes 16 s for 50,000 keys.
     onlyHelios: true,
-    steps: [{ what: 'WATCH of so many keys, and EXEC', run: watchKeys }],
+    steps: [{ what: 'WATCH of that many keys, then EXEC', run: watchKeys }],
   },
   connections: { size: 500, steps: [{ what: 'open, with a PING on each', run: connectAll }] },
   messages: {
@@ -141,7 +141,7 @@ async function finishJobs(bed: StepContext): Promise<void> {
   }
 }
 
-/** Others are served while the workers wait. */
+/** Starts long-polling workers, then enqueues one job for each. */
 async function waitForJobs(bed: StepContext): Promise<void> {
   const path = '/queues/waited-for';
   const workers = Array.from({ length: bed.size }, () =>

@@ -1,6 +1,6 @@
 // `npm run bench -- --only growth`: does ten times the work take more than ten times as long?
 // Each row of growth-rows.ts is done at one and at ten times its size, on Helios and redis-server.
-// The cost is the processor time of the server, which other programs hardly change.
+// The cost is the server's CPU time, which other processes barely affect.
 // `--only growth/NAME` measures one row.
 
 import { ask } from '../../harness/resp-client.js';
@@ -34,7 +34,7 @@ export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
   for (const name of names) {
     const row = GROWTH_ROWS[name];
     if (row === undefined) {
-      throw new Error(`--only growth/NAME has one of ${Object.keys(GROWTH_ROWS).join(', ')}`);
+      throw new Error(`--only growth/NAME must name one of ${Object.keys(GROWTH_ROWS).join(', ')}`);
     }
     const ours = await measure(row, await heliosForGrowth(), load);
     const base = row.onlyHelios === true ? null : await measure(row, await redis(), load);
@@ -44,14 +44,14 @@ export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
       const what = `${name}, ${(TIMES * row.size).toLocaleString('en')}: ${step.what}`;
       yield { what, unit: 's', ours: large.seconds, base: theirs?.[1].seconds ?? 0 };
       yield {
-        what: '  growth, for each of the work',
+        what: '  growth of the cost per unit of work',
         unit: 'x',
         ours: growthOf(small, large),
         base: theirs === undefined ? 0 : growthOf(...theirs),
         goal: goalOf(step.reason),
       };
       yield {
-        what: `  another client waits, ${Math.round(small.wait)} ms at a tenth`,
+        what: `  max latency of another client (${Math.round(small.wait)} ms at 1/10 size)`,
         unit: 'ms',
         ours: large.wait,
         base: theirs?.[1].wait ?? 0,

@@ -26,7 +26,7 @@ interface Way {
 
 const WAYS: readonly Way[] = [
   { name: 'in batches of 1,000', jobs: 40_000, size: 1000, parallel: 6, goal: 10 },
-  { name: 'one in a request', jobs: 6000, size: 1, parallel: 96, goal: 1 },
+  { name: 'one per request', jobs: 6000, size: 1, parallel: 96, goal: 1 },
 ];
 
 const SEQUENTIAL: Way = { name: 'one at a time', jobs: 600, size: 1, parallel: 1, goal: 0 };
@@ -59,7 +59,7 @@ export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
         const goal = { text: `>= ${way.goal * base}`, met: () => ours >= way.goal * base };
         yield { what: `${step}, ${way.name}`, unit: '/s', ours, base, goal };
         const cost = median(samples.map((sample) => sample[step].cost));
-        yield { what: '  processor time for one', unit: 'us', ours: cost, base: 0 };
+        yield { what: '  CPU time per job', unit: 'us', ours: cost, base: 0 };
       }
     }
     const sequential = await measure(SEQUENTIAL, post, cluster);

@@ -41,7 +41,7 @@ export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
     const ours = middle(0, 'rate');
     const base = middle(1, 'rate');
     yield { what: `${step}, three nodes`, unit: '/s', ours, base, goal };
-    const what = '  processor time for one';
+    const what = '  CPU time per job';
     yield { what, unit: 'us', ours: middle(0, 'cost'), base: middle(1, 'cost') };
   }
 }

@@ -1,4 +1,4 @@
-// Compiles load.c, the client that all benchmarks of speed use, and runs it.
+// Compiles and runs load.c, the load generator of the benchmarks.
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ export function compileLoad(directory: string): Load {
   const source = join(REPOSITORY, 'test/tools/bench/load.c');
   const { error, status } = spawnSync('cc', ['-O2', '-o', program, source], { stdio: 'inherit' });
   if (error !== undefined) throw new Error('needs a C compiler (Debian: apt-get install gcc)');
-  if (status !== 0) throw new Error('the compiler refuses load.c, which needs Linux');
+  if (status !== 0) throw new Error('cannot compile load.c, which requires Linux');
   return (port, command, options) => run(program, port, command, options);
 }
 

@@ -25,9 +25,9 @@ export async function* loading({ load, rounds }: Bench): AsyncGenerator<Figure> 
     const whole = figures(full, 'seconds');
     const base = figures(empty, 'seconds');
     yield { what: `start with ${data.keys} ${data.name}`, ...whole };
-    yield { what: '  processor time', ...figures(full, 'processor') };
+    yield { what: '  CPU time', ...figures(full, 'processor') };
     const extra = { ours: whole.ours - base.ours, base: whole.base - base.base };
-    yield { what: '  longer than without data', unit: 's', ...extra, goal: atMost(1.5) };
+    yield { what: '  time added by loading the data', unit: 's', ...extra, goal: atMost(1.5) };
   }
 }
 

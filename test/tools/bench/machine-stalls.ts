@@ -14,13 +14,13 @@ function kernelThreads(prefix: string): string[] {
     try {
       return /^[0-9]+$/.test(pid) && readFileSync(`/proc/${pid}/comm`, 'latin1').startsWith(prefix);
     } catch {
-      return false; // it has ended meanwhile
+      return false; // The process has exited.
     }
   });
 }
 
 export class MachineStalls {
-  /** Ms of performance.now(), in order. */
+  /** The stalls in chronological order, in performance.now() time. */
   readonly spans: Array<readonly [from: number, to: number]> = [];
   readonly #files = kernelThreads('kdamond').map((pid) => `/proc/${pid}/schedstat`);
   #ran = 0;
@@ -35,7 +35,7 @@ export class MachineStalls {
     return this.#files.length > 0;
   }
 
-  /** Call it every few milliseconds: a stall lies between two calls. */
+  /** Records a stall if one occurred since the last call. Call this every few milliseconds. */
   look(): void {
     const now = performance.now();
     const ran = this.#runTime();

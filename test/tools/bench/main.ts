@@ -41,13 +41,13 @@ interface Row {
 
 const ROWS: Readonly<Record<string, Row>> = {
   memory: { about: 'growth of resident memory with data', run: memory },
-  loading: { about: 'start with a snapshot, until it knows its keys', run: loading },
+  loading: { about: 'startup time with a snapshot', run: loading },
   flush: {
     about: 'after values of up to 3 MB and FLUSHALL',
     run: flush,
     beside: 'new process',
   },
-  eviction: { about: 'errors of a cache that is full', run: eviction },
+  eviction: { about: 'write errors of a full cache', run: eviction },
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
   workloads: { about: 'scripts and large values on three servers', run: workloads },
@@ -55,7 +55,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
   mail: { about: 'fixed costs of a mail node', run: mailCosts, beside: '0.4.0' },
   platform: {
-    about: 'the most synced writes that a server in Node can reach',
+    about: 'upper bound for synced writes in Node',
     run: platform,
     measures: 'bare server',
   },
@@ -68,7 +68,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, beside: 'BullMQ' },
   idle: { about: 'CPU time of three lightly loaded nodes', run: idle, beside: 'etcd' },
   'disk-writes': { about: 'much data, 10 writes per second', run: diskWrites, rounds: 1 },
-  growth: { about: 'ten times the work, beside what it costs', run: growth },
+  growth: { about: 'cost of ten times the work', run: growth },
   tail: { about: 'latency of replicated SETs at a fixed rate', run: tail, rounds: 5 },
 };
 const ROUNDS = 3;
@@ -97,9 +97,9 @@ async function main(): Promise<void> {
   const [only, part = null] = values.only?.split('/') ?? [];
   const names = only === undefined ? Object.keys(ROWS) : [only];
   const unknown = names.find((name) => ROWS[name] === undefined);
-  if (unknown !== undefined) throw new Error(`--only is one of ${Object.keys(ROWS).join(', ')}`);
+  if (unknown !== undefined) throw new Error(`--only must be one of ${Object.keys(ROWS).join(', ')}`);
   const rounds = values.rounds === undefined ? null : Number(values.rounds);
-  if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds is a number from 1');
+  if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds must be at least 1');
   if (!HAS_REDIS) throw new Error('needs redis-server (Debian: apt-get install redis)');
   const directory = temporaryDirectory();
   try {

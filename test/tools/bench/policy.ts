@@ -1,7 +1,6 @@
-// `npm run tool -- bench-policy`: how long helios-policy takes to answer Postfix at 1,000
-// recipients a second, each of which counts for two limits. A late answer delays none of the other
-// requests. The exit status is 1 if the median is 2 ms or more. Options: --nodes N of the store
-// (3), --rate N (1000), --seconds N (20), --greylist: also asks whether a client is known.
+// `npm run tool -- bench-policy`: the latency of helios-policy under an open-loop load, with two
+// rate limits per recipient. Exits with 1 if the median is 2 ms or more. Options: --nodes N store
+// nodes (3), --rate N per second (1000), --seconds N (20), --greylist (enables greylisting).
 
 import { parseArgs } from 'node:util';
 import { Cluster } from '../../harness/cluster.js';
@@ -71,6 +70,6 @@ await cluster.stop();
 
 times.sort((a, b) => a - b);
 const at = (share: number): string => times[Math.floor(times.length * share)]!.toFixed(2);
-console.log(`${rate} requests a second: ${[...answers].map((each) => each.join(' ')).join(', ')}`);
+console.log(`${rate} requests per second: ${[...answers].map((each) => each.join(' ')).join(', ')}`);
 console.log(`median ${at(0.5)} ms, 90 % ${at(0.9)} ms, 99 % ${at(0.99)} ms`);
 process.exit(Number(at(0.5)) < GOAL_MS ? 0 : 1);

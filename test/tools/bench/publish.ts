@@ -45,7 +45,7 @@ export async function* publish({ load, rounds }: Bench): AsyncGenerator<Figure> 
     yield { what, unit: '/s', ours: middle(0, 'rate'), base: middle(1, 'rate') };
     const ours = middle(0, 'cost');
     const base = middle(1, 'cost');
-    yield { what: '  processor time for one', unit: 'us', ours, base };
+    yield { what: '  CPU time per message', unit: 'us', ours, base };
   }
   for (const crowd of crowds) crowd.close();
 }

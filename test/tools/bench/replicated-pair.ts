@@ -68,5 +68,5 @@ export async function measureInTurn<Side, Name extends string>(
 export function selectParts<T>(parts: Readonly<Record<string, T>>, name: string | null): T[] {
   if (name === null) return Object.values(parts);
   if (Object.hasOwn(parts, name)) return [parts[name]!];
-  throw new Error(`the part is one of ${Object.keys(parts).join(', ')}`);
+  throw new Error(`the part must be one of ${Object.keys(parts).join(', ')}`);
 }

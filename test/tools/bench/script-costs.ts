@@ -14,11 +14,11 @@ const { values } = parseArgs({ options: { only: { type: 'string', default: '' } 
 
 const SIZE = 200_000;
 const MEASURED_MS = 150;
-/** Keeps a statement that is much faster than its work within the budget. */
+/** Stops the repetitions before an overcharged statement exhausts the script's budget. */
 const MEASURED_WORK = 1000 * WORK_PER_MS;
 const TOLERANCE = 3;
 
-/** The data: scripts that make a collection of SIZE elements in parts. */
+/** Lua statements that build the test data. Each runs SIZE times. */
 const FILL: Readonly<Record<string, string>> = {
   list: "redis.call('RPUSH', 'list', 'element:' .. i)",
   ints: "redis.call('SADD', 'ints', i)",

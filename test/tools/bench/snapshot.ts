@@ -128,7 +128,9 @@ function quantile(sorted: readonly number[], part: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? Number.NaN;
 }
 
-/** Longest block of any node within the moments `kept`, and the median of its 200 ms maxima. */
+/**
+ * The longest event loop stall and the median of the 200 ms maxima, in intervals that pass `kept`.
+ */
 function blocks(
   file: string,
   begun: Moment,

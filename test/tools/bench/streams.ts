@@ -48,6 +48,6 @@ export async function* streams({ load, rounds }: Bench): AsyncGenerator<Figure> 
       return { rate: median(found.map((s) => s.rate)), cost: median(found.map((s) => s.cost)) };
     });
     yield { what, unit: '/s', ours: ours!.rate, base: base!.rate };
-    yield { what: '  processor time for one', unit: 'us', ours: ours!.cost, base: base!.cost };
+    yield { what: '  CPU time per request', unit: 'us', ours: ours!.cost, base: base!.cost };
   }
 }

@@ -1,6 +1,6 @@
 // `npm run bench -- --only tail`: p99 of replicated writes that come at a fixed rate, beside
 // redis-server at equal guarantees: two replicas, a sync of each write on all, WAIT 1 after each.
-// Three bare servers (bare-server.ts) show how much of the difference is that of Node.
+// Three bare servers (bare-server.ts) show how much of the difference is due to Node.
 
 import { atMost, type Bench, type Figure, medianPair } from './figure.js';
 import { bareThree, heliosThree, redisReplicated, type Target } from './targets.js';
@@ -32,7 +32,7 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
   const full: number[][] = [];
   const own: number[][] = [];
   const same: number[][] = [];
-  // Helios is last, so that no long pause comes between this and its rounds.
+  // Warm Helios up last, so that it does not sit idle before the measured rounds.
   const cold = [2, 1, 0].map((side) => send(side, send(side).perSecond / 2, SECONDS_COLD).p99);
   for (let round = 0; round < rounds; round++) {
     const rates = sides.map((_, side) => send(side).perSecond / 2);
@@ -46,9 +46,9 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
     return { what, unit, ...medianPair(ours!, base!) };
   };
   yield { what: 'p99 at half load, first half minute', unit: 'ms', ours: cold[2]!, base: cold[1]! };
-  yield figure('half of what it can take: SETs', '/s', full);
-  yield { ...figure('p99 at half of what it can take', 'ms', own), goal: atMost(1.2) };
-  yield figure('p99, both at half of what the slower one can take', 'ms', same);
-  yield figure('bare servers: half of what they can take', '/s', full, 2);
-  yield figure('bare servers: p99 at that', 'ms', own, 2);
+  yield figure('SET rate at half load', '/s', full);
+  yield { ...figure('p99 at half load', 'ms', own), goal: atMost(1.2) };
+  yield figure('p99, both at the half load of the slower server', 'ms', same);
+  yield figure('bare servers: SET rate at half load', '/s', full, 2);
+  yield figure('bare servers: p99 at half load', 'ms', own, 2);
 }

@@ -80,7 +80,7 @@ export async function redisReplicated(): Promise<Target> {
 
 const BARE_SERVER = fileURLToPath(new URL('bare-server.js', import.meta.url));
 
-/** See bare-server.ts for the options; `--log` gets its file here. */
+/** See bare-server.ts for the options. This function supplies the file name for `--log`. */
 export async function bareServer(...options: readonly string[]): Promise<Target> {
   const directory = temporaryDirectory();
   const port = await freePort();

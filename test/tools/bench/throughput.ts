@@ -144,7 +144,7 @@ function* compare(
       const rate = medianPair(all(i + 1, 'rate'), all(0, 'rate'));
       const cost = medianPair(all(i + 1, 'cost'), all(0, 'cost'));
       yield { what: `${what}, pipeline ${pipeline}`, unit: '/s', ...rate, goal: goals?.[pipeline] };
-      yield { what: '  processor time for one', unit: 'us', ...cost };
+      yield { what: '  CPU time per request', unit: 'us', ...cost };
     }
   }
 }

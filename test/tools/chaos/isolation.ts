@@ -7,7 +7,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 
 const ROOT = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const USER = ['--user', '--map-root-user'];
-/** Tests everything that a run needs. */
+/** A shell script that succeeds if all required namespace features work. */
 const TRIAL =
   'mount -t tmpfs tmpfs /run && mkdir /run/netns && ip link set lo up && ip link add br0 type bridge && ' +
   'ip netns add n1 && ip link add v1 type veth peer name eth0 netns n1 && ' +
@@ -19,7 +19,7 @@ export interface Box {
   readonly reason: string;
 }
 
-/** Tries what a run needs, in namespaces that are removed again. */
+/** Checks whether namespaces are available by creating temporary ones. */
 export function findBox(): Box {
   const options = process.getuid?.() === 0 ? [ROOT] : [[...USER, ...ROOT]];
   let reason = '';

@@ -24,14 +24,14 @@ export const USAGE = `npm run tool -- chaos [options]
   --nodes N      3 to 7 daemons (3)
   --faults LIST  comma-separated, or all, fast, none (all), of
                  ${allFaults.map(({ name }) => name).join(', ')}
-  --seed S       choices of faults and load; timing is the machine's (drawn)
-  --epoch N      seconds of load between two judgements (60)
+  --seed S       seed for faults and load; timing is not reproducible (random)
+  --epoch N      seconds of load between two history checks (60)
   --hold N       longest time a fault is held, seconds (60)
-  --sabotage X   break the daemons on purpose and see it found (none):
+  --sabotage X   break the daemons on purpose, to test the checkers (none):
                  ${Object.keys(SABOTAGE).join(', ')}
-  --keep         keep data and logs also of a good run
+  --keep         keep data and logs even if the run passes
   --quiet        only the result
-Exit code: 0 nothing wrong; 1 something lost, doubled, stale or broken; 2 wrong arguments;
+Exit code: 0 nothing wrong; 1 something lost, duplicated, stale or broken; 2 wrong arguments;
 4 too much of the history could not be decided.`;
 
 function numberIn(name: string, text: string, low: number, high: number): number {

@@ -1,4 +1,4 @@
-// Decides whether a CI run has passed, and words its summary.
+// Decides whether a CI run has passed, and builds its summary.
 
 import { type Result, titleOf } from './results.js';
 import { reasonToSkip } from './skips.js';

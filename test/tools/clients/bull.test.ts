@@ -98,7 +98,7 @@ it('completes every job, even when the leader is killed', async () => {
     },
     60_000,
   );
-  await eventually('an event of each', () => done.size === completed);
+  await eventually('every job has sent its completion event', () => done.size === completed);
   expect(stalled).toContain(String(abandoned.id));
   expect((await queue.getJob(flaky.id))!.attemptsMade).toBeGreaterThanOrEqual(2);
 });

@@ -68,7 +68,7 @@ it('pub/sub: no message is missing, and clients subscribe again', async () => {
     expect(received.get(follower)).toEqual(twice);
   }
   await leader.start();
-  await eventually('the third subscribes again', async () => {
+  await eventually('the client of the restarted node resubscribes', async () => {
     await publisher.publish('news', 'again');
     return received.get(leader)!.includes('again');
   });

@@ -106,10 +106,10 @@ async function expectConnected(sites: readonly Site[]): Promise<void> {
     server.emit('note', 'to all');
     server.serverSideEmit('hint', at);
     const all = (): unknown[] => sites.map(({ notes }) => notes);
-    await eventually('all clients have it', () => sites.every((s) => s.notes.includes('to all')));
+    await eventually('all clients receive the broadcast', () => sites.every((s) => s.notes.includes('to all')));
     expect(all()).toEqual([['to a room', 'to all'], ['to all'], ['to a room', 'to all']]);
     const others = sites.filter((site) => site.server !== server);
-    await eventually('the other servers have it', () => others.every((s) => s.hints.length > 0));
+    await eventually('the other servers receive the event', () => others.every((s) => s.hints.length > 0));
     expect(others.map(({ hints }) => hints)).toEqual([[at], [at]]);
     expect(await server.serverSideEmitWithAck('question')).toHaveLength(2);
     const answers: string[] = await server.timeout(10_000).emitWithAck('ask');
@@ -133,7 +133,7 @@ it.each(Object.keys(ADAPTERS))('%s', async (name) => {
     if (i === DURING / 2) await leader.kill();
     from!.server.emit('note', i);
   }
-  await eventually('the other client has all', () => to!.notes.includes(DURING - 1));
+  await eventually('the other client receives the last event', () => to!.notes.includes(DURING - 1));
   expect(to!.notes).toEqual(numbers);
 
   await leader.start();

@@ -55,7 +55,7 @@ class Run implements BoxedWork {
     const keys = this.#write(play);
     const mail = this.#send(play);
     const graceful = await play.update('helios');
-    this.#report(graceful, 'a rolling update of the store: each node ends by itself');
+    this.#report(graceful, 'a rolling update of the store: each node shuts down gracefully');
     await this.#evictLeader(play);
     await this.#crashLeader(play);
     this.#report(await play.update('helios-smtp'), 'a rolling update of the mail nodes');
@@ -75,7 +75,7 @@ class Run implements BoxedWork {
   }
 
   async #leader(play: Emulator): Promise<Pod> {
-    return eventually('one leads', async () => {
+    return eventually('a leader is elected', async () => {
       for (const pod of play.readyOf('helios')) {
         const client = await RespClient.connect(pod.plan.address, 6379, REPLY_MS_MAX);
         const info = fieldsOf(String(await client.call(['INFO', 'raft'])));
@@ -96,13 +96,15 @@ class Run implements BoxedWork {
   async #crashLeader(play: Emulator): Promise<void> {
     const leader = await this.#leader(play);
     leader.crash();
-    await eventually('it is not ready', () => !leader.isReady);
+    await eventually('the killed pod is no longer ready', () => !leader.isReady);
     await play.allReady('helios');
     const others = play.podsOf('helios').filter((pod) => pod !== leader && pod.restarts > 0);
     this.#report(others.length === 0, `${leader.plan.name}, which led, was killed and is back`);
   }
 
-  /** Adds numbers to a list, each through a node that is ready, as helios-redis selects it. */
+  /**
+   * Appends numbers to a list through any ready pod, as the helios-redis Service would route them.
+   */
   async #write(play: Emulator): Promise<{ acknowledged: number[]; longest: number; lost: number }> {
     const acknowledged: number[] = [];
     let client: RespClient | null = null;
@@ -145,7 +147,7 @@ class Run implements BoxedWork {
     this.#report(isGood, `${acknowledged.length} writes: ${missing.length} missing; ${facts}`);
   }
 
-  /** The recipients of accepted mail. */
+  /** Sends mail until the run ends. Returns the recipients of the accepted messages. */
   async #send(play: Emulator): Promise<string[]> {
     const accepted: string[] = [];
     for (let next = 0; !this.#isOver; next++) {
@@ -173,6 +175,6 @@ await runBoxed<Options>({
   usage: 'npm run tool -- kubernetes [--keep]',
   parse: (args) => ({ keep: args.includes('--keep') }),
   argumentsOf: (_options, args) => args,
-  title: () => 'Kubernetes, played with the manifests of examples/kubernetes',
+  title: () => 'Kubernetes, emulated with the manifests of examples/kubernetes',
   work: (_options, place) => new Run(place),
 });

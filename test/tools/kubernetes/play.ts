@@ -84,9 +84,7 @@ export class Emulator {
     );
   }
 
-  /**
-   * Deletes a pod and starts another of its name, with its volume. False if it had to be killed.
-   */
+  /** Recreates a pod with the same name and volume. False if the old pod had to be killed. */
   async replace(pod: Pod): Promise<boolean> {
     const { name, workload } = pod.plan;
     const isGraceful = await pod.remove();

@@ -43,11 +43,11 @@ export function differenceOf(
   const isWhole = text === body || unfolded(text) === body;
   if (!isWhole) {
     const at = [...body].findIndex((letter, place) => letter !== text[place]);
-    return `its body has ${text.length} bytes, not ${body.length}; the first other one is ${at}`;
+    return `its body has ${text.length} bytes, not ${body.length}; the first difference is at offset ${at}`;
   }
-  if (text.split('\r\n').some((line) => line.length > 998)) return 'it has a line above 998 bytes';
+  if (text.split('\r\n').some((line) => line.length > 998)) return 'it has a line longer than 998 bytes';
   const header = arrived.slice(0, start);
-  if (!header.includes(`\r\nSubject: ${name}\r\n`)) return 'its subject is another one';
+  if (!header.includes(`\r\nSubject: ${name}\r\n`)) return 'its subject has changed';
   return hasTls === /\bwith e?smtps\b/i.test(header) ? '' : `it should have TLS: ${hasTls}`;
 }
 

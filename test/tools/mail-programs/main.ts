@@ -50,11 +50,11 @@ const debs = options.packages ?? '';
 
 function reasonToSkip(): string | null {
   const get = `apt-get download ${PACKAGES.join(' ')}`;
-  if (debs === '') return `no --packages DIR; make one, and there: ${get}`;
+  if (debs === '') return `--packages DIR is required; create the directory and run in it: ${get}`;
   const missing = missingIn(debs, PACKAGES);
-  if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; there: ${get}`;
-  if (process.getuid?.() !== 0) return 'servers for mail need root';
-  return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl') ? null : 'programs are missing';
+  if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; run in it: ${get}`;
+  if (process.getuid?.() !== 0) return 'the mail servers require root';
+  return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl') ? null : 'requires unshare, dpkg, useradd and openssl';
 }
 
 const skipped = reasonToSkip();
@@ -150,9 +150,9 @@ async function pass(at: Endpoint, domain: string, letter: TestMessage, hasTls: b
     (_, number) => `${letter.name}-${at.port}-${number}@${domain}`,
   );
   await send(at, letter, to);
-  await eventually('it arrives', () => to.every((one) => arrivalsOf(one).length > 0), ARRIVAL_MS);
+  await eventually('the message arrives', () => to.every((one) => arrivalsOf(one).length > 0), ARRIVAL_MS);
   const twice = to.filter((one) => arrivalsOf(one).length > 1).length;
-  if (twice > 0) return `${twice} recipients have it twice`;
+  if (twice > 0) return `${twice} recipients received duplicates`;
   const differences = to.flatMap((one) =>
     arrivalsOf(one).map(({ text }) => differenceOf(letter, text, hasTls)),
   );
@@ -164,15 +164,15 @@ async function refuse(at: Endpoint, good: string, bad: string) {
   const from = `${bad.replace('@', '-')}@back.test`;
   const reply = await sendOne(at.port, { host: at.host, from, to: [good, bad] });
   if (!reply.startsWith('250')) return reply;
-  await eventually('the good one has it', () => arrivalsOf(good).length === 1, ARRIVAL_MS);
+  await eventually('the valid recipient receives the message', () => arrivalsOf(good).length === 1, ARRIVAL_MS);
   const [notice] = await eventually(
-    'the sender is told',
+    'the sender receives a bounce',
     () => (arrivalsOf(from).length > 0 ? arrivalsOf(from) : null),
     ARRIVAL_MS,
   );
   const isRight =
     notice?.from === '' && notice.text.includes(bad) && /\b5\.\d\.\d/.test(notice.text);
-  return isRight ? '' : 'the notice does not say what was refused';
+  return isRight ? '' : 'the bounce lacks the null sender, the rejected recipient or a status code';
 }
 
 const own = { host: '127.0.0.1', port: helios };
@@ -186,7 +186,7 @@ if (!options.speed) {
     const packages = ['swaks', 'libnet-ssleay-perl'];
     startInRoot(home, debs, { packages, users: [], files: {}, run });
     const arrived = (): boolean => arrivalsOf('swaks@elsewhere.test').length > 0;
-    await eventually('it arrives', arrived, ARRIVAL_MS);
+    await eventually('the message arrives', arrived, ARRIVAL_MS);
     const [message] = arrivalsOf('swaks@elsewhere.test');
     return message?.text.startsWith('DKIM-Signature: ') ? '' : 'it has no signature';
   });
@@ -198,7 +198,7 @@ if (!options.speed) {
     const port = await freePort();
     running.push(startInRoot(home, debs, rspamdPlan(port)));
     const url = `http://127.0.0.1:${port}`;
-    await eventually('it answers', () =>
+    await eventually('rspamd answers', () =>
       fetch(`${url}/ping`).then(
         ({ ok }) => ok,
         () => false,
@@ -227,7 +227,7 @@ for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
     return greeting.startsWith('220');
   };
   const starts = await check(`${name} starts`, async () => {
-    await eventually('it greets', greets);
+    await eventually('the server sends its greeting', greets);
     return '';
   });
   if (!starts) continue;
@@ -244,7 +244,7 @@ for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
     const domain = `${name}.test`;
     await check(`${name} gets ${letter.name}`, () => pass(own, domain, letter, hasTls));
   }
-  await check(`${name} is refused a recipient`, () =>
+  await check(`${name} bounces a recipient that Helios rejects`, () =>
     refuse(place, `good-${name}@out.test`, `bad-${name}@closed.test`),
   );
   // Helios verifies the recipient with that server, so Helios itself rejects it.

@@ -64,7 +64,7 @@ export function startInRoot(directory: string, debs: string, plan: RootPlan): Ch
   );
   const script = [...users, plan.run].join('\n');
   const box = ['--mount', '--pid', '--fork', '--kill-child'];
-  // A file, since Postfix cannot open a pipe again.
+  // Log to a file, because Postfix cannot reopen a pipe.
   const log = openSync(join(directory, 'log'), 'a');
   return spawn('unshare', [...box, 'sh', '-c', ENTER, 'sh', directory, script], {
     stdio: ['ignore', log, log],

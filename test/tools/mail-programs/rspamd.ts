@@ -52,7 +52,7 @@ export async function filterProblem(port: number, end: Sink): Promise<string> {
   for (const [letter, expected] of ACTIONS) {
     const reply = await send(letter);
     if (!reply.startsWith('250')) return reply;
-    const { text } = await eventually('it arrives', () => {
+    const { text } = await eventually('the message arrives', () => {
       return end.received.find(({ to }) => to.includes(`filter-${letter}@out.test`)) ?? null;
     });
     if (!expected.test(text)) return `${letter} has no ${expected}`;

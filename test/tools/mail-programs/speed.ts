@@ -41,7 +41,7 @@ export async function compare(end: Sink, rivals: readonly ComparedServer[]): Pro
   }
 }
 
-/** The time until all have arrived, in ms. */
+/** Sends the load and returns the time in ms until the last message has arrived. */
 async function deliver(
   end: Sink,
   { host, port, domain }: ComparedServer,

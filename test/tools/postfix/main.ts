@@ -22,7 +22,7 @@ const ROUND_MS = 60_000;
 
 const reason = postfixUnavailableReason();
 if (reason !== null) {
-  console.error(`There is no trial: it ${reason}.`);
+  console.error(`Cannot run: this tool ${reason}.`);
   process.exit(1);
 }
 
@@ -39,7 +39,7 @@ const servers = await Promise.all(
   policies.map(({ port }) => Postfix.start([setUp.replaceAll('10031', String(port))])),
 );
 
-/** The reply to one message of the user. */
+/** Sends one message as `user` and returns the SMTP reply. */
 async function send(server: Postfix, user: string): Promise<string> {
   const client = SmtpClient.open(server.port);
   try {

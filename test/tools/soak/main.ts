@@ -30,7 +30,7 @@ const SOURCE_MESSAGES = 200;
 const ARRIVAL_MS = 600_000;
 
 if (!hasPrograms('smtp-source')) {
-  console.log('smtp-source is missing; the package postfix has it');
+  console.log('smtp-source is missing; install the postfix package');
   process.exit(1);
 }
 
@@ -86,7 +86,7 @@ const seconds = (): number => Math.round((performance.now() - started) / 1_000);
 const progress = setInterval(async () => {
   const { accepted, missing } = ledger;
   const states = (await nodesOf(proxy)).map(({ state }) => state).join(' ');
-  console.log(`${seconds()} s: ${accepted} accepted, ${missing} on their way; nodes ${states}`);
+  console.log(`${seconds()} s: ${accepted} accepted, ${missing} in flight; nodes ${states}`);
 }, 10_000);
 
 const senders = new Senders(ledger, proxy.smtpPort);
@@ -98,7 +98,7 @@ clearTimeout(end);
 sending = false;
 const sentAfter = seconds();
 await Promise.all([killing, source]);
-const all = eventually('all have arrived', () => ledger.missing === 0, ARRIVAL_MS);
+const all = eventually('all messages arrive', () => ledger.missing === 0, ARRIVAL_MS);
 await all.catch((error: unknown) => console.error(String(error)));
 clearInterval(progress);
 

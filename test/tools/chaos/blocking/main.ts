@@ -18,7 +18,7 @@ interface Options {
 
 const USAGE = `npm run tool -- chaos-blocking [options]
   --clients N    clients that wait while the leader is killed (2000)
-  --keep         keep data and logs also of a good run
+  --keep         keep data and logs even if the run passes
 Exit code 1 if something is wrong.`;
 
 const SIZE = 3;
@@ -56,7 +56,7 @@ class BlockingRun implements BoxedWork {
     await this.#cluster?.stop();
   }
 
-  /** Prints what a part has found, and counts it as a fault unless it is `good`. */
+  /** Prints the result of a check, and counts it if it failed. */
   #report(good: boolean, text: string): void {
     console.log(`${good ? 'ok   ' : 'WRONG'} ${text}`);
     if (!good) this.#faults++;
@@ -100,10 +100,10 @@ class BlockingRun implements BoxedWork {
     const least = Math.min(...crowd.shares) / length;
     const leader = (await this.#cluster!.leader()).number;
     const text = `shares of the nodes: ${shares.join(', ')}; the leader is node ${leader}`;
-    this.#report(least >= SHARE_MIN, `${text}; a job each ${pause} ms`);
+    this.#report(least >= SHARE_MIN, `${text}; one job every ${pause} ms`);
   }
 
-  /** The leader is killed, then as many elements are pushed as clients wait. */
+  /** Kills the leader, then pushes one element per blocked client. */
   async #killBefore(): Promise<void> {
     const { clients } = this.#options;
     const cluster = this.#cluster!;
@@ -171,14 +171,14 @@ class BlockingRun implements BoxedWork {
     }
     await cluster.network.apply();
     const started = performance.now();
-    await cluster.eventually('the clients are sent away', WAIT_MS_MAX, () => {
+    await cluster.eventually('the clients are unblocked', WAIT_MS_MAX, () => {
       return crowd.refusals.length >= there;
     });
     const took = (performance.now() - started) / 1000;
     await crowd.stop();
     await cluster.heal();
     const good = crowd.refusals.every((error) => error.startsWith('UNBLOCKED '));
-    this.#report(good, `a node that was cut off sent ${there} clients away; ${took.toFixed(1)} s`);
+    this.#report(good, `a partitioned node unblocked ${there} clients; ${took.toFixed(1)} s`);
   }
 }
 

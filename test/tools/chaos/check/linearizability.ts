@@ -10,7 +10,7 @@ export interface Model<S, O> {
   readonly initial: S;
   /** Possible states after the operation; empty if it cannot have had this reply in `state`. */
   step(state: S, operation: O): readonly S[];
-  /** A text that is equal exactly for equal states. */
+  /** Serializes a state. Two keys are equal if and only if the states are. */
   key(state: S): string;
 }
 

@@ -1,4 +1,4 @@
-// The nodes of one run: started, healed, waited for, compared, stopped.
+// Starts, heals, compares and stops the nodes of one chaos run.
 
 import { mkdirSync } from 'node:fs';
 import { ATLASD } from '../../../harness/daemon.js';
@@ -60,7 +60,7 @@ export class ChaosCluster {
     return this.nodes.filter((node) => node.running);
   }
 
-  /** The running node that leads, once a majority of the nodes names it. */
+  /** Waits for a running leader that a majority of the nodes recognizes. */
   leader(ms = 15_000): Promise<ChaosNode> {
     return this.eventually('a leader with a majority', ms, async () => {
       const named = await this.leadersNamed();

@@ -1,5 +1,5 @@
-// Whether a command that failed was executed. If the connection broke or timed out after the
-// command was sent, that is unknown.
+// Classifies a failed command by whether it may have been executed. The outcome is unknown if the
+// connection broke or timed out after the command was sent.
 
 import { isDefinite } from '../../../harness/definite-errors.js';
 import { ServerError } from '../../../harness/resp-client.js';

@@ -23,9 +23,9 @@ interface Options {
 
 const USAGE = `npm run tool -- bench-failover [options]
   --kills N      leaders killed (50)
-  --others N     leaders stopped, transferred from and cut off, each (20)
+  --others N     repetitions of each other event: stop, transfer, partition (20)
   --nodes N      3 to 7 daemons (3)
-  --clients N    writing clients at each node that stays (2)
+  --clients N    writing clients per follower (2)
   --keep         keep data and logs`;
 
 interface Event {
@@ -157,7 +157,7 @@ class FailoverBench implements BoxedWork {
     const undo = await event.strike(leader, cluster);
     await sleep(WATCH_MS);
     const before = load.times.length;
-    await cluster.eventually('writes afterwards', 60_000, async () =>
+    await cluster.eventually('writes resume', 60_000, async () =>
       load.times.length > before ? true : null,
     );
     await undo();

@@ -1,5 +1,5 @@
-// Faults of processes: killed, paused, stopped, without data, with a bad disk or clock. Also
-// snapshots and leadership transfers, which are requests.
+// Process faults: kills, pauses, restarts, data loss, and disk and clock faults. Requested
+// snapshots and leadership transfers are also scheduled as faults.
 
 import { rmSync } from 'node:fs';
 import { playFault } from '../../../harness/faults.js';

@@ -116,7 +116,7 @@ try {
 const sum = (of: (writer: Writer) => number): number => {
   return writers.reduce((total, writer) => total + of(writer), 0);
 };
-console.log(`${moves} moves, ${faults} faults, ${sum(({ moved }) => moved)} times MOVED`);
+console.log(`${moves} moves, ${faults} faults, ${sum(({ moved }) => moved)} MOVED redirects`);
 console.log(
   `${sum(({ acknowledged }) => acknowledged.size)} writes acknowledged, ` +
     `${sum(({ unknown }) => unknown.size)} with an unknown outcome`,

@@ -43,9 +43,9 @@ export class Writer {
     const found = new Set(numbers);
     const lost = [...this.acknowledged].find((number) => !found.has(number));
     if (lost !== undefined) return `${this.key}: ${lost} was acknowledged and is lost`;
-    if (found.size < numbers.length) return `${this.key}: a number is there twice`;
+    if (found.size < numbers.length) return `${this.key}: a number was appended twice`;
     const strange = numbers.find((n) => !this.acknowledged.has(n) && !this.unknown.has(n));
-    if (strange !== undefined) return `${this.key}: ${strange} was refused and is there`;
+    if (strange !== undefined) return `${this.key}: ${strange} was rejected but is in the list`;
     // A write with an unknown outcome may be applied late.
     const known = numbers.filter((number) => this.acknowledged.has(number));
     const isOrdered = known.every((number, at) => at === 0 || known[at - 1]! < number);

@@ -25,11 +25,11 @@ interface Options {
 }
 
 const USAGE = `npm run tool -- chaos-membership [options]
-  --seed S       choice of nodes, kills and load (drawn)
+  --seed S       seed for nodes, kills and load (random)
   --rest N       seconds of load between two steps (3)
   --calm         no kills
-  --keep         keep data and logs also of a good run
-Exit code as of npm run tool -- chaos.`;
+  --keep         keep data and logs even if the run passes
+Exit codes are the same as for npm run tool -- chaos.`;
 
 const SIZE = 3;
 const WORKERS_PER_NODE = 3;
@@ -109,7 +109,7 @@ class MembershipRun implements BoxedWork {
     return node;
   }
 
-  /** Its clients continue for a while, since replies of a removed node are checked too. */
+  /** The node's clients keep running briefly, so that a removed node's replies are checked too. */
   async #remove(node: ChaosNode, load: Load): Promise<void> {
     await this.#step(`remove ${node.id}`, removing(node), () => {});
     const cluster = this.#cluster!;

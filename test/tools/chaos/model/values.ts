@@ -1,4 +1,4 @@
-// The immutable values of the model, and a text for each that is equal exactly for equal values.
+// The model's immutable values, and their canonical serialization.
 
 export type Value =
   | { readonly kind: 'text'; readonly text: string }

@@ -48,7 +48,7 @@ export async function readEverything(
   return lists;
 }
 
-/** An append must be in the list at every node, so the shortest list counts. */
+/** Keeps the shorter list, because every node must have each acknowledged append. */
 function shorter(known: readonly string[] | undefined, reply: Reply): readonly string[] {
   const list = reply as readonly string[];
   return known !== undefined && known.length <= list.length ? known : list;

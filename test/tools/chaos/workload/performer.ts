@@ -16,8 +16,7 @@ function onWire(command: Command): Command {
 }
 
 /**
- * Gives equal replies one form: sorted where Redis promises no order, and pairs as a flat list
- * (ioredis makes objects).
+ * Normalizes a reply: sorts unordered collections, and flattens the objects that ioredis returns.
  */
 function normal(command: Command, reply: Reply): Reply {
   if (command[0] === 'SMEMBERS') return [...(reply as string[])].sort();

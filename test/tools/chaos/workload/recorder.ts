@@ -35,7 +35,7 @@ export class Recorder {
     return ++this.#sequence;
   }
 
-  /** Starts or ends measuring gaps, which count only during load. */
+  /** Restarts the gap timer when the load begins, so that idle time between epochs is excluded. */
   restartGap(): void {
     this.#lastWrite = performance.now();
   }

@@ -12,7 +12,7 @@ import { eventually } from '../../../harness/waiting.js';
 export interface ShardedSystem {
   /** The nodes that are running. */
   ports(): readonly number[];
-  /** The slot has no keys. */
+  /** Migrates a slot, which must be empty. */
   migrate(slot: number, from: number, to: number): Promise<void>;
   kill(port: number): Promise<unknown>;
   stop(): Promise<void>;

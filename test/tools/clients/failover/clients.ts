@@ -102,7 +102,7 @@ function writers(connect: Connect) {
   };
 }
 
-/** redis-py as Debian has it, in a process of its own. */
+/** Runs the redis-py writers in a child process. */
 async function redisPy(mode: Mode, ports: readonly number[]): Promise<Writers> {
   const script = join(import.meta.dirname, 'redis-py.py');
   const args = [script, mode, String(AFTER), ...ports.map(String)];

@@ -42,7 +42,7 @@ async function helios(...args: readonly string[]): Promise<void> {
   expect(code, output).toBe(0);
 }
 
-/** Migrates slots back and forth. Both shards keep other slots: redis-py needs two masters. */
+/** The slots that migrate. Both shards keep other slots, because redis-py needs two masters. */
 const MOVED = '0-5999';
 
 async function moveSlots(): Promise<void> {

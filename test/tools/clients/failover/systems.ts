@@ -36,14 +36,14 @@ export async function startHelios(mode: Mode): Promise<System> {
       let leader = await cluster.leader();
       if (mode === 'plain' && leader === follower) {
         await ask(leader.port, `RAFT.TRANSFER ${first.id}`);
-        leader = await eventually('it has handed over', async () => {
+        leader = await eventually('leadership is transferred', async () => {
           const now = await cluster.leader();
           return now === follower ? null : now;
         });
       }
       if (event === 'transferred') await ask(leader.port, 'RAFT.TRANSFER');
       else await leader.end(event === 'killed' ? 'SIGKILL' : 'SIGTERM');
-      await eventually('another leads', async () => (await cluster.leader()) !== leader);
+      await eventually('another node is the leader', async () => (await cluster.leader()) !== leader);
     },
     repair: async () => {
       await cluster.startAll();
@@ -72,7 +72,7 @@ class RedisNodes {
     return daemon;
   }
 
-  /** The process that has the master's role for slot 0, according to itself. */
+  /** The node that reports itself as the master of slot 0. */
   async master(): Promise<Daemon> {
     return eventually('a master', async () => {
       for (const node of this.nodes.filter((each) => each.running)) {
@@ -89,7 +89,7 @@ class RedisNodes {
     for (const node of this.nodes) {
       if (node.running) continue;
       node.launch();
-      await eventually('it answers', async () => (await cli(node.port, 'PING')) === 'PONG');
+      await eventually('the server answers PING', async () => (await cli(node.port, 'PING')) === 'PONG');
     }
   }
 
@@ -116,7 +116,7 @@ export async function startSentinels(): Promise<System> {
     const about = await cli(first, 'SENTINEL', 'MASTER', 'mymaster');
     return /num-slaves\n2\n/.test(about) && /num-other-sentinels\n2\n/.test(about);
   };
-  await eventually('the Sentinels know all', others);
+  await eventually('Sentinel has discovered all replicas and peers', others);
   return {
     ports: sentinels.nodes.map(({ port }) => port),
     change: async (event) => {
@@ -158,7 +158,7 @@ export async function startRedisCluster(): Promise<System> {
     return redis.nodes.find(({ port }) => line!.includes(`:${port}@`))!;
   };
   const synced = async (): Promise<true> =>
-    eventually('each has its replica', async () => {
+    eventually('every master has a replica', async () => {
       const infos = await Promise.all(ports.map((port) => cli(port, 'CLUSTER', 'NODES')));
       const agreed = infos.every((info) => (info.match(/slave /g) ?? []).length === 3);
       const healthy = infos.every((info) => !/fail|handshake/.test(info));
