@@ -11,7 +11,7 @@ import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
 
 /** A mutant that the first short seed finds. */
-const SAMPLE = 'ack-before-flush';
+const SAMPLE_MUTANT = 'ack-before-flush';
 
 function sim(...args: string[]): Promise<{ code: number | null; output: string }> {
   return new Promise((resolve) => {
@@ -45,7 +45,7 @@ describe('simulated clusters', { timeout: 900_000 }, () => {
 
   it.runIf(WITH_SLOW)('fail when a mutant is built in', async () => {
     // With more jobs, the other processes would keep running after the mutant is caught.
-    const args = ['--mutants', '--mutant', SAMPLE, '--ms', '1500', '--jobs', '1'];
+    const args = ['--mutants', '--mutant', SAMPLE_MUTANT, '--ms', '1500', '--jobs', '1'];
     const { code, output } = await sim(...args);
     expect(output).toContain('1 mutants, alive: none');
     expect(code).toBe(0);

@@ -9,7 +9,7 @@ import { type DiskOptions, SimDisk } from './cluster/disk.js';
 import type { Actor, Events } from './cluster/events.js';
 
 /** All operations complete at once, in the order requested. */
-const atOnce = {
+const immediateEvents = {
   now: 0,
   schedule(_wait: number, _actor: Actor, run: () => void) {
     setImmediate(run);
@@ -18,7 +18,7 @@ const atOnce = {
 
 const actor = (): Actor => ({ number: 1, alive: true, paused: false, backlog: [] });
 
-function make(over: Partial<DiskOptions> = {}, seed = 1): SimDisk {
+function createDisk(overrides: Partial<DiskOptions> = {}, seed = 1): SimDisk {
   const options: DiskOptions = {
     syncMin: 1,
     syncMax: 1,
@@ -26,21 +26,21 @@ function make(over: Partial<DiskOptions> = {}, seed = 1): SimDisk {
     otherMax: 1,
     crash: 'prefix',
     namesInOrder: true,
-    ...over,
+    ...overrides,
   };
-  return new SimDisk(atOnce, options, new Rng(seed));
+  return new SimDisk(immediateEvents, options, new Rng(seed));
 }
 
 describe('the simulated disk', () => {
   diskConformance(async () => {
-    const disk = make().of(actor());
+    const disk = createDisk().of(actor());
     await disk.makeDirectory('/d');
     return { disk, directory: '/d' };
   });
 });
 
 /** A file with eight synced bytes, and `more` appended without a sync. */
-async function halfSynced(disk: Disk, more: string): Promise<void> {
+async function writePartlySyncedFile(disk: Disk, more: string): Promise<void> {
   await disk.makeDirectory('/d');
   const file = await disk.open('/d/f', { create: true });
   await append(file, 'durable.');
@@ -53,8 +53,8 @@ describe('a power cut', () => {
   it('keeps synced bytes and any prefix of the rest', async () => {
     const lengths = new Set<number>();
     for (let seed = 0; seed < 60; seed++) {
-      const disk = make({}, seed);
-      await halfSynced(disk.of(actor()), 'lost');
+      const disk = createDisk({}, seed);
+      await writePartlySyncedFile(disk.of(actor()), 'lost');
       disk.loseUnsynced();
       const left = (await disk.of(actor()).readFile('/d/f')).latin1Slice();
       expect('durable.lost').toContain(left);
@@ -67,8 +67,8 @@ describe('a power cut', () => {
   it('may leave zeros after some sector, or nothing', async () => {
     const endings = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = make({ crash: seed % 2 === 0 ? 'zeros' : 'drop' }, seed);
-      await halfSynced(disk.of(actor()), 'x'.repeat(2000));
+      const disk = createDisk({ crash: seed % 2 === 0 ? 'zeros' : 'drop' }, seed);
+      await writePartlySyncedFile(disk.of(actor()), 'x'.repeat(2000));
       disk.loseUnsynced();
       const left = await disk.of(actor()).readFile('/d/f');
       const zeros = left.indexOf(0);
@@ -82,8 +82,8 @@ describe('a power cut', () => {
   it('undoes renames whose directory was not synced', async () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = make({}, seed);
-      await halfSynced(disk.of(actor()), '');
+      const disk = createDisk({}, seed);
+      await writePartlySyncedFile(disk.of(actor()), '');
       await disk.of(actor()).rename('/d/f', '/d/g');
       disk.loseUnsynced();
       found.add(disk.files().join());
@@ -92,7 +92,7 @@ describe('a power cut', () => {
   });
 
   it('frees the locks of the process that died, and no others', async () => {
-    const disk = make();
+    const disk = createDisk();
     const first = actor();
     const second = actor();
     await disk.of(first).lock('/lock');

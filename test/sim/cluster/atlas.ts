@@ -6,7 +6,7 @@ import { majority } from '../../../src/store/raft/quorum.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import type { SimHost } from './host.js';
 
-export interface Atlas {
+export interface FaultAtlas {
   readonly hosts: readonly SimHost[];
   /** Memberships that some running node uses now. */
   readonly inForce: readonly Membership[];
@@ -14,11 +14,11 @@ export interface Atlas {
   readonly votersChange: boolean;
 }
 
-export function mayDamage(host: SimHost, atlas: Atlas): boolean {
-  if (host.damaged || host.stranger) return false;
+export function mayDamage(host: SimHost, atlas: FaultAtlas): boolean {
+  if (host.damaged || host.foreign) return false;
   if (atlas.votersChange) return isOutsideAllQuorums(host, atlas);
   if (!host.admitted) return false;
-  const isWhole = (id: string): boolean => {
+  const isIntact = (id: string): boolean => {
     const other = atlas.hosts.find((each) => each.id === id)!;
     return other !== host && other.admitted && !other.damaged;
   };
@@ -26,14 +26,14 @@ export function mayDamage(host: SimHost, atlas: Atlas): boolean {
   const inForce = atlas.inForce.map((each) => {
     return { ...each, voters: [...each.voters, ...each.learners] };
   });
-  return isQuorum(isWhole, atlas) && isQuorum(isWhole, { ...atlas, inForce });
+  return isQuorum(isIntact, atlas) && isQuorum(isIntact, { ...atlas, inForce });
 }
 
 /** True if the hosts that pass `isIncluded` form a quorum of every membership in force. */
-export function isQuorum(isOne: (id: string) => boolean, { inForce }: Atlas): boolean {
+export function isQuorum(isIncluded: (id: string) => boolean, { inForce }: FaultAtlas): boolean {
   return inForce.every(({ voters, outgoing }) =>
     [voters, outgoing].every(
-      (half) => half.length === 0 || half.filter(isOne).length >= majority(half.length),
+      (half) => half.length === 0 || half.filter(isIncluded).length >= majority(half.length),
     ),
   );
 }
@@ -42,7 +42,7 @@ export function isQuorum(isOne: (id: string) => boolean, { inForce }: Atlas): bo
  * Used while voters change. True if the host is not a voter and no membership has a sole voter,
  * whose quorum would depend on this host as soon as it was added.
  */
-function isOutsideAllQuorums({ id }: SimHost, { inForce }: Atlas): boolean {
+function isOutsideAllQuorums({ id }: SimHost, { inForce }: FaultAtlas): boolean {
   return inForce.every(({ voters, outgoing }) => {
     return !voters.includes(id) && !outgoing.includes(id) && voters.length !== 1;
   });

@@ -11,7 +11,7 @@ const CLIENTS_PER_NODE = 2;
 /** Longest pause between two reads, ms. */
 const PAUSE_MS = 100;
 /** How long the clients keep reading once all nodes are available. */
-const SERVED_MS = 5000;
+const DRAIN_MS = 5000;
 
 class Cache implements Listener {
   readonly setupCommands: readonly Command[];
@@ -19,7 +19,7 @@ class Cache implements Listener {
   readonly #send: Send;
   readonly #values = new Map<string, string>();
   /** Keys of the pending command. */
-  #asked: readonly string[] = [];
+  #pendingKeys: readonly string[] = [];
 
   constructor(simulation: Simulation, send: Send) {
     const mode = simulation.rng.below(2) === 0 ? [] : ['BCAST', 'PREFIX', 'cached:'];
@@ -32,8 +32,8 @@ class Cache implements Listener {
   }
 
   received(reply: string): void {
-    if (reply.startsWith('>')) this.#forget(textsOf(reply).slice(1));
-    else if (reply.startsWith('*')) this.#compare(textsOf(reply));
+    if (reply.startsWith('>')) this.#invalidate(flattenReply(reply).slice(1));
+    else if (reply.startsWith('*')) this.#compare(flattenReply(reply));
     // The HELLO reply and push messages do not trigger another read.
     if (reply.startsWith('%') || reply.startsWith('>')) return;
     const { rng } = this.#simulation;
@@ -43,18 +43,18 @@ class Cache implements Listener {
   #read(): void {
     const { rng, options } = this.#simulation;
     const key = (): string => `cached:${rng.below(options.workload.keys)}`;
-    this.#asked = [key(), key(), key()];
-    this.#send(['MGET', ...this.#asked]);
+    this.#pendingKeys = [key(), key(), key()];
+    this.#send(['MGET', ...this.#pendingKeys]);
   }
 
   /** A null key list invalidates every key. */
-  #forget(keys: readonly string[]): void {
+  #invalidate(keys: readonly string[]): void {
     if (keys[0] === '_') this.#values.clear();
     for (const key of keys) this.#values.delete(key);
   }
 
   #compare(values: readonly string[]): void {
-    for (const [i, key] of this.#asked.entries()) {
+    for (const [i, key] of this.#pendingKeys.entries()) {
       const cached = this.#values.get(key);
       if (cached !== undefined && cached !== values[i]) {
         this.#simulation.fail(
@@ -67,7 +67,7 @@ class Cache implements Listener {
 }
 
 /** Flattens an array reply into its strings, with `_` for null. */
-function textsOf(reply: string): string[] {
+function flattenReply(reply: string): string[] {
   return reply.split('\r\n').filter((word) => word !== '' && !/^[$*>]\d+$/.test(word));
 }
 
@@ -90,13 +90,13 @@ export class Caches implements FeatureClients {
     for (const client of this.#clients) client.connect();
   }
 
-  async untilServed(): Promise<void> {
-    await this.#simulation.runFor(SERVED_MS, () => false);
+  async drain(): Promise<void> {
+    await this.#simulation.runFor(DRAIN_MS, () => false);
   }
 
   close(): void {
     for (const client of this.#clients) client.close();
   }
 
-  judge(): void {}
+  verify(): void {}
 }

@@ -14,14 +14,14 @@ import { SimConnection } from './connection.js';
 import type { Actor, Events, SimEvent } from './events.js';
 import type { SimNet } from './net.js';
 import { PASSWORDS, USER_PASSWORD } from './node-config.js';
-import type { Command, Plan } from './operations.js';
+import type { Command, OperationPlan } from './operations.js';
 import { ReplyReader } from './reply-reader.js';
 
 /**
  * An operation that was sent, with its reply if there was one. `reply` holds the bytes as received.
  */
 export interface Operation {
-  readonly plan: Plan;
+  readonly plan: OperationPlan;
   readonly client: number;
   readonly user: string;
   /** Number of the connection, unique over all clients. */
@@ -38,10 +38,10 @@ export interface Operation {
   watched: string | null;
 }
 
-interface Waiting {
+interface PendingOperation {
   readonly operation: Operation;
   /** Replies still expected for the commands sent. */
-  owed: number;
+  repliesLeft: number;
   phase: number;
   /** The first error among the replies before the last one. */
   refusal: string | null;
@@ -60,7 +60,7 @@ export const DEFAULT_USER = 'default';
 
 let connections = 0;
 
-export function restartConnections(): void {
+export function resetConnectionNumbers(): void {
   connections = 0;
 }
 
@@ -76,17 +76,17 @@ export class SimClient implements Actor {
   readonly #targets: readonly string[];
   readonly #user: string;
   /** AUTH with each password that the user may have. */
-  readonly #attempts: readonly Command[];
-  readonly #nextPlan: () => Plan;
+  readonly #authCommands: readonly Command[];
+  readonly #nextPlan: () => OperationPlan;
   readonly #history: Operation[];
   #connection: Connection | null = null;
   #connectionNumber = 0;
   /** A burst scheduled for the previous connection may fire before this one is open. */
   #isOpen = false;
   /** Replies to the AUTH attempts. */
-  #logins: string[] = [];
+  #authReplies: string[] = [];
   #reader = new ReplyReader();
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: PendingOperation[] = [];
   #stopped = false;
 
   constructor(parts: {
@@ -98,13 +98,13 @@ export class SimClient implements Actor {
     options: ClientOptions;
     /** Addresses of nodes; the first is preferred. */
     targets: readonly string[];
-    nextPlan: () => Plan;
+    nextPlan: () => OperationPlan;
     history: Operation[];
   }) {
     this.number = parts.number;
     this.#user = parts.user;
     const passwords = parts.user === DEFAULT_USER ? PASSWORDS : [USER_PASSWORD];
-    this.#attempts = passwords.map((password) => ['AUTH', parts.user, password]);
+    this.#authCommands = passwords.map((password) => ['AUTH', parts.user, password]);
     this.#events = parts.events;
     this.#net = parts.net;
     this.#rng = parts.rng;
@@ -136,9 +136,9 @@ export class SimClient implements Actor {
   }
 
   describe(): string {
-    const waiting = this.#waiting.map(({ operation, owed, phase }) => {
+    const waiting = this.#waiting.map(({ operation, repliesLeft, phase }) => {
       const text = operation.plan.commands.join(' ').slice(0, 100);
-      return `${text} since ${operation.invokedAt / 1000} (${owed} owed, phase ${phase})`;
+      return `${text} since ${operation.invokedAt / 1000} (${repliesLeft} owed, phase ${phase})`;
     });
     return `client ${this.number} at ${this.#connection?.remote}: ${waiting.join('; ')}`;
   }
@@ -157,19 +157,19 @@ export class SimClient implements Actor {
     const to = { host: this.#targets[at]!, port: this.#options.port };
     const connection = this.#net.of(`10.1.0.${this.number}`, this).connect(to, () => {
       this.#isOpen = true;
-      connection.write(encodeAll(this.#attempts));
+      connection.write(encodeAll(this.#authCommands));
       this.#burst();
     });
-    this.#logins = [];
+    this.#authReplies = [];
     this.#isOpen = false;
     this.#connection = connection;
     this.#connectionNumber = ++connections;
     this.#reader = new ReplyReader();
     connection.onData((chunk) => this.#received(connection, chunk));
-    connection.onClose(() => this.#lost(connection));
+    connection.onClose(() => this.#onDisconnect(connection));
   }
 
-  #lost(connection: Connection): void {
+  #onDisconnect(connection: Connection): void {
     if (this.#connection !== connection) return;
     this.#connection = null;
     for (const { operation } of this.#waiting.splice(0)) operation.reply = null;
@@ -183,7 +183,7 @@ export class SimClient implements Actor {
     const bytes: Buffer[] = [];
     for (let i = 0; i < count; i++) {
       const plan = this.#nextPlan();
-      bytes.push(this.#ask(plan));
+      bytes.push(this.#beginOperation(plan));
       // The commands after WATCH depend on the reply to GET.
       if (plan.kind === 'watch') break;
     }
@@ -191,7 +191,7 @@ export class SimClient implements Actor {
     connection.write(Buffer.concat(bytes));
   }
 
-  #ask(plan: Plan): Buffer {
+  #beginOperation(plan: OperationPlan): Buffer {
     const operation: Operation = {
       plan,
       client: this.number,
@@ -204,7 +204,7 @@ export class SimClient implements Actor {
       watched: null,
     };
     this.#history.push(operation);
-    this.#waiting.push({ operation, owed: plan.commands.length, phase: 0, refusal: null });
+    this.#waiting.push({ operation, repliesLeft: plan.commands.length, phase: 0, refusal: null });
     return encodeAll(plan.commands);
   }
 
@@ -220,16 +220,16 @@ export class SimClient implements Actor {
 
   #received(connection: Connection, chunk: Buffer): void {
     for (const reply of this.#reader.push(chunk)) {
-      if (this.#logins.length < this.#attempts.length) {
-        this.#logins.push(reply);
-        if (this.#isRefused) connection.destroy();
+      if (this.#authReplies.length < this.#authCommands.length) {
+        this.#authReplies.push(reply);
+        if (this.#hasAuthFailed) connection.destroy();
         continue;
       }
-      if (this.#isRefused) return;
+      if (this.#hasAuthFailed) return;
       const waiting = this.#waiting[0];
       if (waiting === undefined) throw new Error(`a reply without a request: ${reply}`);
-      waiting.owed--;
-      if (waiting.owed > 0) {
+      waiting.repliesLeft--;
+      if (waiting.repliesLeft > 0) {
         if (reply.startsWith('-')) waiting.refusal ??= reply;
         continue;
       }
@@ -246,11 +246,14 @@ export class SimClient implements Actor {
    * copy is damaged, or the user does not exist. The client reconnects, and the commands it sent
    * are not executed.
    */
-  get #isRefused(): boolean {
-    return this.#logins.length === this.#attempts.length && !this.#logins.includes('+OK\r\n');
+  get #hasAuthFailed(): boolean {
+    return (
+      this.#authReplies.length === this.#authCommands.length &&
+      !this.#authReplies.includes('+OK\r\n')
+    );
   }
 
-  #continueWatch(connection: Connection, waiting: Waiting, reply: string): void {
+  #continueWatch(connection: Connection, waiting: PendingOperation, reply: string): void {
     const { operation } = waiting;
     const refusal = waiting.refusal ?? (reply.startsWith('-') ? reply : null);
     if (refusal !== null) {
@@ -264,15 +267,15 @@ export class SimClient implements Actor {
     operation.watched = reply;
     operation.identity = identityOf(commands);
     waiting.phase = 1;
-    waiting.owed = commands.length;
-    const go = (): void => {
+    waiting.repliesLeft = commands.length;
+    const sendTransaction = (): void => {
       if (this.#connection === connection) connection.write(encodeAll(commands));
     };
-    if (this.#options.watchMs === 0) go();
-    else this.#later(this.#options.watchMs, go);
+    if (this.#options.watchMs === 0) sendTransaction();
+    else this.#later(this.#options.watchMs, sendTransaction);
   }
 
-  #finish(waiting: Waiting, reply: string): void {
+  #finish(waiting: PendingOperation, reply: string): void {
     waiting.operation.reply = reply;
     waiting.operation.returnedAt = this.#events.now;
     this.#waiting.shift();
@@ -284,11 +287,11 @@ export class SimClient implements Actor {
 export function identityOf(commands: readonly Command[]): string {
   return commands
     .filter(([name]) => name !== 'MULTI' && name !== 'EXEC')
-    .map((command) => inLog(command).join(' '))
+    .map((command) => asLogged(command).join(' '))
     .join('\n');
 }
 
-function inLog(command: Command): Command {
+function asLogged(command: Command): Command {
   const [name, subcommand, user, ...rules] = command;
   if (name !== 'ACL') return command;
   if (subcommand === 'DELUSER') return deleteUsersCommand([user!, ...rules]);

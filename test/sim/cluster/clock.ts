@@ -12,7 +12,7 @@ export const EPOCH = 1_700_000_000_000;
  * Microseconds between handling the available input and running what was deferred to the end of the
  * turn.
  */
-const TURN = 20;
+const END_OF_TURN_MICROS = 20;
 
 export interface ClockFaults {
   /** Simulated microseconds per microsecond of this clock: at 1.05 the clock is slow. */
@@ -61,7 +61,7 @@ export class SimClock implements Clock {
   }
 
   endOfTurn(run: () => void): void {
-    this.#events.schedule(TURN, this.#actor, run);
+    this.#events.schedule(END_OF_TURN_MICROS, this.#actor, run);
   }
 
   soon(run: () => void): void {

@@ -12,7 +12,7 @@ const HIGH_WATER_MARK = 16 * 1024;
 /** On a slow path bytes arrive in pieces of this size. */
 const PACKET_BYTES = 16 * 1024;
 /** Prefix of the addresses of clients. */
-export const CLIENTS = '10.1.';
+export const CLIENT_SUBNET = '10.1.';
 
 interface Segment {
   readonly bytes: Buffer;
@@ -108,7 +108,7 @@ export class SimConnection implements Connection {
 
   resume(): void {
     this.#readingPaused = false;
-    this.other?.sendAgain();
+    this.other?.retransmit();
   }
 
   end(): void {
@@ -137,7 +137,7 @@ export class SimConnection implements Connection {
   }
 
   /** The path changed: waiting segments are sent again after TCP's retransmission timeout. */
-  sendAgain(): void {
+  retransmit(): void {
     if (this.#segments.length === 0) return;
     if (this.#delivery !== null && this.#stalledSince < 0) return;
     const wait = this.#stalledSince < 0 ? 0 : this.#net.rng.below(200_000);
@@ -168,7 +168,7 @@ export class SimConnection implements Connection {
   #sendFin(): void {
     if (this.closed || this.#finSent) return;
     this.#finSent = true;
-    this.#queue({ bytes: NOTHING, fin: true, at: 0 });
+    this.#queue({ bytes: EMPTY_BUFFER, fin: true, at: 0 });
   }
 
   #queue(segment: Segment): void {
@@ -190,7 +190,7 @@ export class SimConnection implements Connection {
     // If the process is gone, the kernel answers.
     const actor = receiver.alive ? receiver : events.world;
     this.#delivery = events.schedule(wait, actor, this.#deliver);
-    this.#delivery.fromClient = this.host.startsWith(CLIENTS);
+    this.#delivery.fromClient = this.host.startsWith(CLIENT_SUBNET);
   }
 
   readonly #deliver = (): void => {
@@ -209,7 +209,7 @@ export class SimConnection implements Connection {
       return;
     }
     if (other.#readingPaused && !first.fin) return;
-    this.#handOver(other);
+    this.#deliverTo(other);
     if (this.#segments.length > 0) {
       const { now } = this.#net.events;
       this.#deliverAfter(Math.max(this.#pieceDelay(), this.#segments[0]!.at - now));
@@ -227,13 +227,13 @@ export class SimConnection implements Connection {
       return false;
     }
     if (this.#stalledSince < 0) this.#stalledSince = events.now;
-    if (events.now - this.#stalledSince >= options.patience) {
+    if (events.now - this.#stalledSince >= options.timeoutMicros) {
       this.#dropSegments();
       if (!this.closed) this.break('ETIMEDOUT');
       else this.#net.closed(this);
       return true;
     }
-    const wait = Math.min(blocked, options.patience);
+    const wait = Math.min(blocked, options.timeoutMicros);
     this.#delivery = events.schedule(wait, events.world, () => {
       this.#delivery = null;
       if (this.#segments.length > 0) this.#deliverAfter(0);
@@ -250,7 +250,7 @@ export class SimConnection implements Connection {
   }
 
   /** Delivers the bytes that have arrived by now, whole or only a part of them. */
-  #handOver(other: SimConnection): void {
+  #deliverTo(other: SimConnection): void {
     const { events } = this.#net;
     const chunk = this.#takeArrived(events.now);
     if (chunk.length > 0) {
@@ -270,7 +270,7 @@ export class SimConnection implements Connection {
     const { pieceMax } = this.#net.options;
     let count = 0;
     while (count < segments.length && segments[count]!.at <= now && !segments[count]!.fin) count++;
-    if (count === 0) return NOTHING;
+    if (count === 0) return EMPTY_BUFFER;
     const taken = segments.splice(0, count);
     const all = count === 1 ? taken[0]!.bytes : Buffer.concat(taken.map(({ bytes }) => bytes));
     if (pieceMax === 0 || this.#net.calm || all.length <= 1) return all;
@@ -324,7 +324,7 @@ export class SimConnection implements Connection {
   }
 }
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY_BUFFER = Buffer.alloc(0);
 
 function asBuffer(data: Uint8Array): Buffer {
   return Buffer.from(data.buffer, data.byteOffset, data.byteLength);

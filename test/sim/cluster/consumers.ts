@@ -12,7 +12,7 @@ const CLIENTS_PER_NODE = 2;
 /** Idle time after which another consumer may claim an entry. */
 const MIN_IDLE_MS = 300;
 /** Once all nodes are available, all entries must be acknowledged within this time. */
-const SERVED_MS = 5000;
+const DRAIN_MS = 5000;
 const GROUP = ['jobs', 'workers'];
 const ID = /\d+-\d+/g;
 
@@ -57,10 +57,10 @@ export class Consumers implements FeatureClients {
     return ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', unique, 'STREAMS', stream, '>'];
   }
 
-  async untilServed(): Promise<void> {
-    await this.#simulation.runFor(SERVED_MS, () => false);
+  async drain(): Promise<void> {
+    await this.#simulation.runFor(DRAIN_MS, () => false);
     for (const client of this.#clients) client.stop();
-    await this.#simulation.runFor(SERVED_MS, () => this.#clients.every(({ idle }) => idle));
+    await this.#simulation.runFor(DRAIN_MS, () => this.#clients.every(({ idle }) => idle));
   }
 
   /** The witness checks the replies too. */
@@ -69,7 +69,7 @@ export class Consumers implements FeatureClients {
     this.#simulation.history.push(...this.#histories.flat());
   }
 
-  judge(): void {
+  verify(): void {
     const { history } = this.#simulation;
     const delivered = new Set<string>();
     /** When the acknowledgement was answered. */

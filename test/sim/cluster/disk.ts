@@ -34,11 +34,11 @@ export interface DiskFaultState {
   failSyncs: number;
   failReads: number;
   /** Bytes until the device is full; Infinity for no limit. */
-  room: number;
+  bytesLeft: number;
   /** Simulated time in microseconds until which no operation completes. */
   stalledUntil: number;
   /** Operations until the process crashes in the middle of one; Infinity for never. */
-  operationsToLive: number;
+  operationsUntilCrash: number;
 }
 
 export class SimDisk {
@@ -48,9 +48,9 @@ export class SimDisk {
   calm = false;
   /** Number of injected I/O errors so far. */
   faults = 0;
-  readonly troubles: DiskFaultState = noTroubles();
+  readonly faultState: DiskFaultState = healthyDiskState();
   onDirectory: (path: string) => void = () => {};
-  /** Called when operationsToLive has run out: the process crashes now. */
+  /** Called when operationsUntilCrash has run out: the process crashes now. */
   onLastOperation: () => void = () => {};
   /** The newest bytes of a file, beginning at `from`, are durable. */
   onSynced: (path: string, inode: Inode, from: number) => void = () => {};
@@ -80,19 +80,19 @@ export class SimDisk {
    * a sync has to write.
    */
   later(actor: Actor, operation: string, run: () => void, bytes = 0): void {
-    const { troubles, options, events, rng } = this;
+    const { faultState, options, events, rng } = this;
     let wait =
       operation === 'sync'
         ? options.syncMin + rng.below(options.syncMax - options.syncMin + 1)
         : rng.below(options.otherMax + 1);
     wait += (1000 * bytes) / options.bytesPerMs;
-    if (troubles.stalledUntil > events.now) wait += troubles.stalledUntil - events.now;
+    if (faultState.stalledUntil > events.now) wait += faultState.stalledUntil - events.now;
     events.schedule(wait, actor, () => {
-      if (--troubles.operationsToLive > 0) {
+      if (--faultState.operationsUntilCrash > 0) {
         run();
         return;
       }
-      troubles.operationsToLive = Number.POSITIVE_INFINITY;
+      faultState.operationsUntilCrash = Number.POSITIVE_INFINITY;
       const happened = rng.below(2) === 0;
       this.onLastOperation();
       // The operation took effect, but the process that requested it is gone.
@@ -216,13 +216,13 @@ export class SimDisk {
   }
 }
 
-export function noTroubles(): DiskFaultState {
+export function healthyDiskState(): DiskFaultState {
   return {
     failSyncs: 0,
     failReads: 0,
-    room: Number.POSITIVE_INFINITY,
+    bytesLeft: Number.POSITIVE_INFINITY,
     stalledUntil: 0,
-    operationsToLive: Number.POSITIVE_INFINITY,
+    operationsUntilCrash: Number.POSITIVE_INFINITY,
   };
 }
 
@@ -250,7 +250,7 @@ class DiskView implements Disk {
     await this.step('open');
     let inode = this.#disk.lookUp(path);
     if (inode === undefined) {
-      if (!create) throw fault('open', path, 'ENOENT');
+      if (!create) throw diskError('open', path, 'ENOENT');
       inode = new Inode();
       this.#disk.link(path, inode);
     }
@@ -260,7 +260,7 @@ class DiskView implements Disk {
   async readFile(path: string): Promise<Buffer> {
     await this.step('read');
     const inode = this.#disk.lookUp(path);
-    if (inode === undefined) throw fault('read', path, 'ENOENT');
+    if (inode === undefined) throw diskError('read', path, 'ENOENT');
     this.failRead('read', path);
     return inode.read(0, inode.size);
   }
@@ -272,7 +272,7 @@ class DiskView implements Disk {
     const inode = new Inode();
     this.#disk.link(temporary, inode);
     await this.step('write');
-    this.takeRoom('replace', path, bytes.length);
+    this.allocate('replace', path, bytes.length);
     inode.append([bytes]);
     await this.step('sync');
     this.failSync('replace', path, inode);
@@ -286,7 +286,7 @@ class DiskView implements Disk {
   async rename(from: string, to: string): Promise<void> {
     await this.step('rename');
     if (this.#disk.isDirectory(from)) return this.#disk.renameDirectory(from, to);
-    if (this.#disk.lookUp(from) === undefined) throw fault('rename', from, 'ENOENT');
+    if (this.#disk.lookUp(from) === undefined) throw diskError('rename', from, 'ENOENT');
     this.#disk.rename(from, to);
   }
 
@@ -302,7 +302,7 @@ class DiskView implements Disk {
 
   async list(directory: string): Promise<string[]> {
     await this.step('list');
-    if (!this.#disk.isDirectory(directory)) throw fault('list', directory, 'ENOENT');
+    if (!this.#disk.isDirectory(directory)) throw diskError('list', directory, 'ENOENT');
     return this.#disk.list(directory);
   }
 
@@ -322,13 +322,13 @@ class DiskView implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     await this.step('sync');
-    if (!this.#disk.isDirectory(path)) throw fault('sync', path, 'ENOENT');
+    if (!this.#disk.isDirectory(path)) throw diskError('sync', path, 'ENOENT');
     this.#disk.syncDirectory(path);
   }
 
   async freeBytes(_directory: string): Promise<number> {
     await this.step('stat');
-    return this.#disk.troubles.room;
+    return this.#disk.faultState.bytesLeft;
   }
 
   async lock(path: string): Promise<{ release(): Promise<void> }> {
@@ -351,30 +351,30 @@ class DiskView implements Disk {
   }
 
   failRead(operation: string, path: string): void {
-    if (this.#disk.troubles.failReads <= 0) return;
-    this.#disk.troubles.failReads--;
+    if (this.#disk.faultState.failReads <= 0) return;
+    this.#disk.faultState.failReads--;
     this.#disk.faults++;
-    throw fault(operation, path, 'EIO');
+    throw diskError(operation, path, 'EIO');
   }
 
   failSync(operation: string, path: string, inode: Inode): void {
-    if (this.#disk.troubles.failSyncs <= 0) return;
-    this.#disk.troubles.failSyncs--;
+    if (this.#disk.faultState.failSyncs <= 0) return;
+    this.#disk.faultState.failSyncs--;
     this.#disk.faults++;
     // After a failed fsync the kernel marks the pages clean, and their contents are lost (Rebello
     // et al., ATC 2020).
     inode.crash('drop', this.#disk.rng);
-    throw fault(operation, path, 'EIO');
+    throw diskError(operation, path, 'EIO');
   }
 
   /** Deducts `bytes` from the free space, or throws ENOSPC. */
-  takeRoom(operation: string, path: string, bytes: number): void {
-    const { troubles } = this.#disk;
-    if (troubles.room < bytes) {
+  allocate(operation: string, path: string, bytes: number): void {
+    const { faultState } = this.#disk;
+    if (faultState.bytesLeft < bytes) {
       this.#disk.faults++;
-      throw fault(operation, path, 'ENOSPC');
+      throw diskError(operation, path, 'ENOSPC');
     }
-    troubles.room -= bytes;
+    faultState.bytesLeft -= bytes;
   }
 }
 
@@ -401,10 +401,14 @@ class FileView implements DiskFile {
     this.#begin('append');
     let bytes = 0;
     for (const buffer of buffers) bytes += buffer.length;
-    const { troubles, rng } = this.#disk;
+    const { faultState, rng } = this.#disk;
     // As on a real disk, a small append only copies into the page cache, in the calling thread.
-    if (bytes < 4096 && troubles.room > bytes && troubles.stalledUntil <= this.#disk.events.now) {
-      troubles.room -= bytes;
+    if (
+      bytes < 4096 &&
+      faultState.bytesLeft > bytes &&
+      faultState.stalledUntil <= this.#disk.events.now
+    ) {
+      faultState.bytesLeft -= bytes;
       this.#inode.append(buffers);
       this.#busy = false;
       done(null);
@@ -412,18 +416,18 @@ class FileView implements DiskFile {
     }
     this.#view.later('write', () => {
       this.#busy = false;
-      if (troubles.room < bytes) {
+      if (faultState.bytesLeft < bytes) {
         const part = Buffer.concat(buffers).subarray(
           0,
-          rng.below(Math.min(troubles.room, bytes) + 1),
+          rng.below(Math.min(faultState.bytesLeft, bytes) + 1),
         );
         this.#inode.append([part]);
-        troubles.room = 0;
+        faultState.bytesLeft = 0;
         this.#disk.faults++;
-        done(fault('write', this.#path, 'ENOSPC'));
+        done(diskError('write', this.#path, 'ENOSPC'));
         return;
       }
-      troubles.room -= bytes;
+      faultState.bytesLeft -= bytes;
       this.#inode.append(buffers);
       done(null);
     });
@@ -468,7 +472,7 @@ class FileView implements DiskFile {
   }
 }
 
-function fault(operation: string, path: string, errno: string): DiskError {
+function diskError(operation: string, path: string, errno: string): DiskError {
   const cause: NodeJS.ErrnoException = new Error(`simulated ${errno}`);
   cause.code = errno;
   return new DiskError(operation, path, cause);

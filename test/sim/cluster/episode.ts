@@ -10,7 +10,7 @@ import { ReplyReader } from './reply-reader.js';
 export const SETTLE_MS = 60_000;
 export const OK = '+OK\r\n';
 
-export interface Setting {
+export interface EpisodeContext {
   readonly events: Events;
   readonly net: SimNet;
   runFor(ms: number, done: () => boolean): Promise<void>;
@@ -38,32 +38,36 @@ export function cut(net: SimNet, some: readonly SimHost[], others: readonly SimH
   }
 }
 
-export function expect(holds: boolean, otherwise: string): void {
-  if (!holds) throw new ExpectationError(otherwise);
+export function expect(holds: boolean, failureMessage: string): void {
+  if (!holds) throw new ExpectationError(failureMessage);
 }
 
-export async function until(scene: Setting, otherwise: string, done: () => boolean): Promise<void> {
-  await scene.runFor(SETTLE_MS, done);
-  expect(done(), otherwise);
+export async function until(
+  context: EpisodeContext,
+  failureMessage: string,
+  done: () => boolean,
+): Promise<void> {
+  await context.runFor(SETTLE_MS, done);
+  expect(done(), failureMessage);
 }
 
 /** One connection to a node. */
-export class Caller implements Actor {
+export class ScriptedClient implements Actor {
   readonly number = 250;
   readonly alive = true;
   readonly paused = false;
   readonly backlog: SimEvent[] = [];
   /** Replies and messages since the last command. */
-  heard: string[] = [];
-  readonly #scene: Setting;
+  received: string[] = [];
+  readonly #context: EpisodeContext;
   readonly #write: (bytes: Buffer) => void;
-  #isKnown = false;
+  #isAuthenticated = false;
   #isClosed = false;
 
-  constructor(scene: Setting, { address: host }: SimHost) {
-    this.#scene = scene;
+  constructor(context: EpisodeContext, { address: host }: SimHost) {
+    this.#context = context;
     const reader = new ReplyReader();
-    const connection = scene.net
+    const connection = context.net
       .of(`10.1.0.${this.number}`, this)
       .connect({ host, port: RESP_PORT }, () =>
         this.#write(encodeCommand(['AUTH', PASSWORDS[0]!])),
@@ -74,27 +78,31 @@ export class Caller implements Actor {
     });
     connection.onData((chunk) => {
       for (const reply of reader.push(chunk)) {
-        if (this.#isKnown) this.heard.push(reply);
-        this.#isKnown = true;
+        if (this.#isAuthenticated) this.received.push(reply);
+        this.#isAuthenticated = true;
       }
     });
   }
 
-  hasHeard(text: string): boolean {
-    return this.heard.some((reply) => reply.includes(text));
+  hasReceived(text: string): boolean {
+    return this.received.some((reply) => reply.includes(text));
   }
 
   async send(line: string): Promise<void> {
-    if (!this.#isKnown)
-      await until(this.#scene, 'no reply to AUTH', () => this.#isKnown || this.#isClosed);
-    this.heard = [];
+    if (!this.#isAuthenticated)
+      await until(this.#context, 'no reply to AUTH', () => this.#isAuthenticated || this.#isClosed);
+    this.received = [];
     this.#write(encodeCommand(line.split(' ')));
   }
 
   async ask(line: string): Promise<string> {
     await this.send(line);
-    await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0 || this.#isClosed);
-    return this.heard[0] ?? '-CLOSED the node has closed the connection';
+    await until(
+      this.#context,
+      `no reply to ${line}`,
+      () => this.received.length > 0 || this.#isClosed,
+    );
+    return this.received[0] ?? '-CLOSED the node has closed the connection';
   }
 
   /** Retries "try again" errors, which a slow network can cause. Any other error fails the run. */

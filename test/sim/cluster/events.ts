@@ -32,11 +32,11 @@ export interface SimEvent {
 const yieldToNode = setImmediate;
 
 /** Set by V8 when there may be microtasks. */
-let promisesMoved = false;
+let mayHaveMicrotasks = false;
 
 /** Called by code that queues a microtask directly. */
 export function expectMicrotasks(): void {
-  promisesMoved = true;
+  mayHaveMicrotasks = true;
 }
 
 /** Watches this process's promises and uncaught errors. Returns a function that stops watching. */
@@ -59,7 +59,7 @@ export class Events {
   #current: Actor = this.world;
   #order = 0;
   /** An event has run, and its microtasks may still be pending. */
-  #open = false;
+  #isEventUnfinished = false;
   readonly #heap = new Heap<SimEvent>(
     (a, b) => a.at < b.at || (a.at === b.at && a.order < b.order),
   );
@@ -126,7 +126,7 @@ export class Events {
   /** False when microtasks have to run before the next event. */
   #runSome(done: () => boolean): boolean {
     // The previous event and its microtasks are finished.
-    if (this.#open) this.#finish();
+    if (this.#isEventUnfinished) this.#finish();
     while (!done()) {
       const event = this.#heap.pop();
       if (event === undefined) throw new Error('no events are left');
@@ -143,7 +143,7 @@ export class Events {
       } catch (error) {
         this.onError(actor, error);
       }
-      if (promisesMoved) return false;
+      if (mayHaveMicrotasks) return false;
       this.#finish();
     }
     return true;
@@ -152,15 +152,15 @@ export class Events {
   #begin(actor: Actor): void {
     this.count++;
     this.#current = actor;
-    this.#open = true;
+    this.#isEventUnfinished = true;
     this.mix(this.now + actor.number * 7);
-    promisesMoved = false;
+    mayHaveMicrotasks = false;
   }
 
   #finish(): void {
     const actor = this.#current;
     this.#current = this.world;
-    this.#open = false;
+    this.#isEventUnfinished = false;
     this.afterEvent(actor);
   }
 }

@@ -8,16 +8,16 @@ import type { Fault } from './options.js';
 import type { Simulation } from './simulation.js';
 
 const SECTOR = 512;
-const IMPOSTOR = '10.8.0.1';
+const IMPOSTOR_ADDRESS = '10.8.0.1';
 /** Interval between the operator's attempts to readmit a host that lost its key. */
 const READMIT_MS = 3000;
 /** Directory of the files with term and vote. */
-const STABLE = '/data/raft/';
+const STABLE_STORE_DIRECTORY = '/data/raft/';
 
 /** Returns false when the fault was not possible. */
-type Perform = (simulation: Simulation, host: SimHost) => boolean;
+type Injector = (simulation: Simulation, host: SimHost) => boolean;
 
-const PERFORM: { readonly [F in Fault]: Perform } = {
+const INJECTORS: { readonly [F in Fault]: Injector } = {
   powerCut: (simulation, host) => crash(simulation, host, true),
   kill: (simulation, host) => crash(simulation, host, false),
   powerCutAll: (simulation) => {
@@ -27,13 +27,13 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
   },
   crashInOperation: (simulation, host) => {
     if (!host.running) return false;
-    host.disk.troubles.operationsToLive = 1 + simulation.rng.below(30);
+    host.disk.faultState.operationsUntilCrash = 1 + simulation.rng.below(30);
     return true;
   },
   killThenCut: (simulation, host) => {
     if (!host.running) return false;
     host.killThenCut = true;
-    host.disk.troubles.operationsToLive = 1 + simulation.rng.below(20);
+    host.disk.faultState.operationsUntilCrash = 1 + simulation.rng.below(20);
     return true;
   },
   wipeWitness: (simulation) => wipeWitness(simulation),
@@ -64,7 +64,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
     const { process } = host;
     if (process?.ready !== true || process.paused) return false;
     const ms = simulation.rng.below(simulation.options.pauseMaxMs);
-    simulation.line(`${host.id} busy for ${ms} ms`);
+    simulation.log(`${host.id} busy for ${ms} ms`);
     host.blockMainThread(ms);
     return true;
   },
@@ -118,29 +118,29 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
   },
   failSync: (_, host) => {
     if (!host.running) return false;
-    host.disk.troubles.failSyncs = 1;
+    host.disk.faultState.failSyncs = 1;
     return true;
   },
   failRead: (_, host) => {
-    host.disk.troubles.failReads = 1;
+    host.disk.faultState.failReads = 1;
     return true;
   },
   diskFull: (simulation, host) => {
-    const { troubles } = host.disk;
-    if (troubles.room !== Number.POSITIVE_INFINITY) return false;
-    troubles.room = simulation.rng.below(5000);
+    const { faultState } = host.disk;
+    if (faultState.bytesLeft !== Number.POSITIVE_INFINITY) return false;
+    faultState.bytesLeft = simulation.rng.below(5000);
     simulation.later(simulation.rng.below(10_000), () => {
-      troubles.room = Number.POSITIVE_INFINITY;
+      faultState.bytesLeft = Number.POSITIVE_INFINITY;
     });
     return true;
   },
   stall: (simulation, host) => {
     const ms = simulation.rng.below(simulation.options.pauseMaxMs);
-    host.disk.troubles.stalledUntil = simulation.events.now + 1000 * ms;
+    host.disk.faultState.stalledUntil = simulation.events.now + 1000 * ms;
     return true;
   },
   clockStep: (simulation, host) => {
-    if (simulation.options.rightMajority && !host.wrongClock) return false;
+    if (simulation.options.skewsMinorityClocks && !host.wrongClock) return false;
     const reach = simulation.rng.below(3) === 0 ? 100_000 : 2000;
     host.clockFaults.offset += simulation.rng.below(2 * reach) - reach;
     return true;
@@ -181,54 +181,63 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
       host.keyValue.damage();
       for (const path of host.disk.files()) {
         const inode = host.disk.inode(path)!;
-        if (path.startsWith(STABLE)) inode.overwrite(0, Buffer.alloc(inode.size, 'garbled'));
+        if (path.startsWith(STABLE_STORE_DIRECTORY))
+          inode.overwrite(0, Buffer.alloc(inode.size, 'garbled'));
       }
     });
   },
   misroute: (simulation) => misroute(simulation),
   impostor: (simulation, host) => impersonate(simulation, host),
-  rotateKey: (simulation, host) => order(simulation, host, ['RAFT.ROTATEKEY', host.id]),
-  transfer: (simulation, host) => order(simulation, host, ['RAFT.TRANSFER']),
+  rotateKey: (simulation, host) => sendAdminCommand(simulation, host, ['RAFT.ROTATEKEY', host.id]),
+  transfer: (simulation, host) => sendAdminCommand(simulation, host, ['RAFT.TRANSFER']),
   clogTransfer: (simulation) => clogTransfer(simulation),
   clogReset: (simulation, host) => clogReset(simulation, host),
   corruptMemory: (simulation, host) => corruptMemory(simulation, host),
   transferCut: (simulation) => {
     const leader = simulation.leaderHost();
-    if (leader === null || !order(simulation, leader, ['RAFT.TRANSFER'])) return false;
+    if (leader === null || !sendAdminCommand(simulation, leader, ['RAFT.TRANSFER'])) return false;
     simulation.cutAtElection = leader;
     return true;
   },
   addPeer: (simulation, host) => {
     const spare = simulation.anySpare();
-    return spare !== null && order(simulation, host, ['RAFT.ADDPEER', spare.id, raftAt(spare)]);
+    return (
+      spare !== null &&
+      sendAdminCommand(simulation, host, ['RAFT.ADDPEER', spare.id, raftAddressOf(spare)])
+    );
   },
   removePeer: (simulation, host) => {
-    return order(simulation, host, ['RAFT.REMOVEPEER', simulation.anyHost().id]);
+    return sendAdminCommand(simulation, host, ['RAFT.REMOVEPEER', simulation.anyHost().id]);
   },
   replacePeer: (simulation, host) => {
     const spare = simulation.anySpare();
     const { id } = simulation.anyHost();
-    return spare !== null && order(simulation, host, ['RAFT.REPLACE', id, spare.id, raftAt(spare)]);
+    return (
+      spare !== null &&
+      sendAdminCommand(simulation, host, ['RAFT.REPLACE', id, spare.id, raftAddressOf(spare)])
+    );
   },
   replaceCut: (simulation) => replaceCut(simulation),
   resetPeer: (simulation) => {
     const spare = simulation.anySpare();
-    return spare !== null && order(simulation, spare, ['RAFT.RESET', spare.id]);
+    return spare !== null && sendAdminCommand(simulation, spare, ['RAFT.RESET', spare.id]);
   },
-  demote: (simulation, host) => order(simulation, host, ['RAFT.DEMOTE', simulation.anyHost().id]),
-  promote: (simulation, host) => order(simulation, host, ['RAFT.PROMOTE', simulation.anyHost().id]),
+  demote: (simulation, host) =>
+    sendAdminCommand(simulation, host, ['RAFT.DEMOTE', simulation.anyHost().id]),
+  promote: (simulation, host) =>
+    sendAdminCommand(simulation, host, ['RAFT.PROMOTE', simulation.anyHost().id]),
   save: (simulation, host) => {
-    return order(simulation, host, ['BGSAVE']);
+    return sendAdminCommand(simulation, host, ['BGSAVE']);
   },
 };
 
-export function performFault(simulation: Simulation): void {
+export function injectFault(simulation: Simulation): void {
   const { rng, options } = simulation;
   const fault = options.faults[rng.below(options.faults.length)]!;
-  if (PERFORM[fault](simulation, simulation.anyHost())) simulation.count(`fault ${fault}`);
+  if (INJECTORS[fault](simulation, simulation.anyHost())) simulation.count(`fault ${fault}`);
 }
 
-function raftAt({ address }: SimHost): string {
+function raftAddressOf({ address }: SimHost): string {
   return `${address}:${RAFT_PORT}`;
 }
 
@@ -247,7 +256,7 @@ function rotFile(simulation: Simulation, host: SimHost, path: string): void {
   const inode = host.disk.inode(path)!;
   inode.rot(simulation.rng.below(inode.size), simulation.rng.below(8));
   host.damaged = true;
-  simulation.line(`${host.id} rot in ${path}`);
+  simulation.log(`${host.id} rot in ${path}`);
 }
 
 /**
@@ -256,11 +265,11 @@ function rotFile(simulation: Simulation, host: SimHost, path: string): void {
 function rotBase(simulation: Simulation): boolean {
   const { rng, options, net } = simulation;
   const leader = simulation.leaderHost();
-  const away = simulation.anyHost();
-  if (leader === null || leader === away) return false;
-  isolate(simulation, away);
+  const isolated = simulation.anyHost();
+  if (leader === null || leader === isolated) return false;
+  isolate(simulation, isolated);
   simulation.later(rng.below(2 * options.electionMs), () => {
-    if (!order(simulation, leader, ['BGSAVE'])) return;
+    if (!sendAdminCommand(simulation, leader, ['BGSAVE'])) return;
     simulation.later(rng.below(options.electionMs), () => {
       const base = leader.disk.files().find((path) => path.endsWith('.base.rdb'));
       const may = simulation.faultsAllowed && leader.running && simulation.mayDamage(leader);
@@ -283,15 +292,15 @@ function wipeWitness(simulation: Simulation): boolean {
   const leader = simulation.leaderHost();
   const others = hosts.filter((host) => host !== leader);
   if (leader === null || others.length !== 2) return false;
-  const [away, witness] = rng.below(2) === 0 ? others : [...others].reverse();
-  isolate(simulation, away!);
+  const [isolated, witness] = rng.below(2) === 0 ? others : [...others].reverse();
+  isolate(simulation, isolated!);
   simulation.later(rng.below(2 * options.electionMs), () => {
     if (!simulation.faultsAllowed || !simulation.mayDamage(witness!)) return;
     witness!.crash(true);
     simulation.wipeSoon(witness!);
     simulation.startLater(witness!);
     net.heal();
-    cutOff(simulation, leader);
+    isolateTemporarily(simulation, leader);
   });
   return true;
 }
@@ -304,7 +313,7 @@ function loseFiles(simulation: Simulation, host: SimHost, lose: () => void): boo
     lose();
     host.damaged = true;
     host.admitted = false;
-    simulation.line(`${host.id} lost files`);
+    simulation.log(`${host.id} lost files`);
   });
   simulation.startLater(host);
   return true;
@@ -322,7 +331,7 @@ function misdirect(simulation: Simulation, host: SimHost): void {
   const bytes = source.read(SECTOR * rng.below(Math.ceil(source.size / SECTOR)), SECTOR);
   target.overwrite(SECTOR * rng.below(sectors), bytes);
   host.damaged = true;
-  simulation.line(`${host.id} a sector of ${from} was written to ${to}`);
+  simulation.log(`${host.id} a sector of ${from} was written to ${to}`);
 }
 
 function crash(simulation: Simulation, host: SimHost, powerCut: boolean): boolean {
@@ -333,7 +342,11 @@ function crash(simulation: Simulation, host: SimHost, powerCut: boolean): boolea
 }
 
 /** Sends an operator's command to the host. False if its node is not ready. */
-function order(simulation: Simulation, host: SimHost, command: readonly string[]): boolean {
+function sendAdminCommand(
+  simulation: Simulation,
+  host: SimHost,
+  command: readonly string[],
+): boolean {
   if (host.active?.ready !== true) return false;
   simulation.ask(host, command);
   return true;
@@ -381,13 +394,13 @@ function deposeAndSave(simulation: Simulation): boolean {
   const leader = simulation.leaderHost();
   if (leader === null) return false;
   isolate(simulation, leader);
-  const look = (): void => {
+  const poll = (): void => {
     if (!simulation.faultsAllowed) return;
     const next = simulation.leaderHost() ?? leader;
-    if (next === leader) simulation.later(1, look);
-    else if (order(simulation, next, ['BGSAVE'])) healLater(simulation);
+    if (next === leader) simulation.later(1, poll);
+    else if (sendAdminCommand(simulation, next, ['BGSAVE'])) healLater(simulation);
   };
-  look();
+  poll();
   return true;
 }
 
@@ -397,27 +410,31 @@ function replaceCut(simulation: Simulation): boolean {
   const leader = simulation.leaderHost();
   const spare = simulation.anySpare();
   if (leader === null || spare === null) return false;
-  const command = ['RAFT.REPLACE', simulation.anyHost().id, spare.id, raftAt(spare)];
-  if (!order(simulation, leader, command)) return false;
+  const command = ['RAFT.REPLACE', simulation.anyHost().id, spare.id, raftAddressOf(spare)];
+  if (!sendAdminCommand(simulation, leader, command)) return false;
   if (rng.below(2) === 0) {
     simulation.splitAtReplacement = true;
     return true;
   }
   simulation.later(rng.below(rng.below(2) === 0 ? 40 : options.electionMs), () => {
     if (!simulation.faultsAllowed) return;
-    PERFORM[rng.below(4) === 0 ? 'isolateLeader' : 'partition'](simulation, leader);
+    INJECTORS[rng.below(4) === 0 ? 'isolateLeader' : 'partition'](simulation, leader);
   });
   return true;
 }
 
 /** Isolates the host and schedules the end of the partition. */
-export function cutOff(simulation: Simulation, host: SimHost): void {
+export function isolateTemporarily(simulation: Simulation, host: SimHost): void {
   isolate(simulation, host);
   healLater(simulation);
 }
 
 /** The leader and the new member are partitioned from the rest during the membership change. */
-export function splitOff(simulation: Simulation, leader: SimHost, newcomer: string): void {
+export function isolateWithNewMember(
+  simulation: Simulation,
+  leader: SimHost,
+  newcomer: string,
+): void {
   const { hosts, net } = simulation;
   const inside = hosts.filter((host) => host === leader || host.id === newcomer);
   for (const host of inside) {
@@ -435,7 +452,11 @@ function clogTransfer(simulation: Simulation): boolean {
   const { rng, net, options } = simulation;
   const leader = simulation.leaderHost();
   const to = simulation.anyHost();
-  if (leader === null || leader === to || !order(simulation, leader, ['RAFT.TRANSFER', to.id])) {
+  if (
+    leader === null ||
+    leader === to ||
+    !sendAdminCommand(simulation, leader, ['RAFT.TRANSFER', to.id])
+  ) {
     return false;
   }
   simulation.later(rng.below(20), () => {
@@ -470,31 +491,31 @@ function corruptMemory(simulation: Simulation, host: SimHost): boolean {
   if (!whole || !simulation.mayDamage(host)) return false;
   machine.keyspace.database(0).set(CORRUPT_KEY, 'x');
   host.corrupt = true;
-  simulation.line(`${host.id} has ${CORRUPT_KEY} in memory`);
+  simulation.log(`${host.id} has ${CORRUPT_KEY} in memory`);
   return true;
 }
 
 /** For a while a host of another cluster answers at an address of this one, or the reverse. */
 function misroute(simulation: Simulation): boolean {
-  const { rng, net, strangers, hosts, options } = simulation;
-  const at = rng.below(strangers.length);
-  const stranger = strangers[at];
+  const { rng, net, foreignHosts, hosts, options } = simulation;
+  const at = rng.below(foreignHosts.length);
+  const foreign = foreignHosts[at];
   const host = hosts[at];
-  if (stranger === undefined || host === undefined) return false;
+  if (foreign === undefined || host === undefined) return false;
   // A node that was never a member cannot know which cluster it belongs to.
   const isMember = ({ process }: SimHost): boolean => {
     return process === null || process.parts?.core.admission === 'admitted';
   };
   if (!hosts.every((each) => each.admitted && isMember(each))) return false;
-  if (!strangers.every(isMember)) return false;
-  const [meant, instead] = rng.below(2) === 0 ? [host, stranger] : [stranger, host];
+  if (!foreignHosts.every(isMember)) return false;
+  const [meant, instead] = rng.below(2) === 0 ? [host, foreign] : [foreign, host];
   net.misroute(meant.address, RAFT_PORT, instead.address);
-  for (const other of [...hosts, ...strangers]) {
+  for (const other of [...hosts, ...foreignHosts]) {
     net.reset(other.address, meant.address, () => rng.below(2) === 0);
   }
   simulation.later(rng.below(8 * options.electionMs), () => {
     net.misroute(meant.address, RAFT_PORT, null);
-    for (const other of [...hosts, ...strangers]) {
+    for (const other of [...hosts, ...foreignHosts]) {
       net.reset(other.address, instead.address, () => rng.below(2) === 0);
     }
   });
@@ -528,14 +549,14 @@ export function readmitLater(simulation: Simulation, host: SimHost): void {
  */
 function impersonate(simulation: Simulation, host: SimHost): boolean {
   const { rng, net, hosts, options } = simulation;
-  const isWhole = hosts.every((each) => each.admitted && !each.damaged && !each.stayDown);
-  if (!isWhole || !host.running) return false;
+  const allIntact = hosts.every((each) => each.admitted && !each.damaged && !each.stayDown);
+  if (!allIntact || !host.running) return false;
   host.crash(false);
   host.stayDown = true;
-  const place = { id: host.id, address: IMPOSTOR };
+  const place = { id: host.id, address: IMPOSTOR_ADDRESS };
   const withoutSecret = { ...options, secret: false };
   const impostor = simulation.makeHost(place, hosts, rng.uint32(), withoutSecret);
-  net.misroute(host.address, RAFT_PORT, IMPOSTOR);
+  net.misroute(host.address, RAFT_PORT, IMPOSTOR_ADDRESS);
   impostor.start();
   simulation.later(rng.below(8 * options.electionMs), () => {
     const index = impostor.active?.parts?.core.lastIndex ?? 0;

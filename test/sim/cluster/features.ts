@@ -14,11 +14,11 @@ import { Zones } from './zones.js';
 export interface FeatureClients {
   start(): void;
   /** Waits for the clients' outstanding results. Called once all nodes are available. */
-  untilServed(): Promise<void>;
+  drain(): Promise<void>;
   close(): void;
   onLog?(process: SimProcess, event: string, fields?: LogFields): void;
   /** `witness` has replayed the log. */
-  judge(witness: Witness): void;
+  verify(witness: Witness): void;
 }
 
 const CLIENTS = {

@@ -5,44 +5,44 @@
 
 import { allMembers } from '../../../src/store/raft/membership.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
+import { BaseRun } from './base-run.js';
 import type { Operation, SimClient } from './client.js';
 import type { SimHost } from './host.js';
-import { configOf, type NodePlace, placesOf } from './node-config.js';
-import type { Plan } from './operations.js';
-import { Stage } from './stage.js';
+import { configOf, type NodeAddress, nodeAddresses } from './node-config.js';
+import type { OperationPlan } from './operations.js';
 
 /** The peer lists are identical, omit the first node, or differ per node. */
-type Lists = 'same' | 'unnamed' | 'partial';
+type PeerListKind = 'same' | 'unnamed' | 'partial';
 
-interface Candidate {
-  readonly place: NodePlace;
+interface FormingNode {
+  readonly place: NodeAddress;
   readonly host: SimHost;
   /** True if the node ran standalone first. */
   readonly wasAlone: boolean;
   readonly hadData: boolean;
 }
 
-const LOOK_MS = 10;
+const POLL_MS = 10;
 const START_MS_MAX = 5000;
 const CRASH_MS_MAX = 3000;
 const CUT_MS_MAX = 4000;
 const WRITERS = 2;
 const SETTLE_MS = 90_000;
 
-export class FormationRun extends Stage {
-  readonly #lists: Lists;
-  readonly #candidates: readonly Candidate[];
+export class FormationRun extends BaseRun {
+  readonly #peerListKind: PeerListKind;
+  readonly #nodes: readonly FormingNode[];
   readonly #writers: SimClient[] = [];
   readonly #written: Operation[] = [];
-  #faults = true;
+  #hasFaults = true;
 
   constructor(seed: number, durationMs: number) {
     super(seed, 'formation', durationMs);
-    this.#lists = this.pick('same', 'same', 'unnamed', 'partial');
-    const places = placesOf('10.0.0', this.options.nodes);
+    this.#peerListKind = this.pick('same', 'same', 'unnamed', 'partial');
+    const places = nodeAddresses('10.0.0', this.options.nodes);
     const withData = this.pick(0, 1, 1, 2);
     const first = this.rng.below(places.length);
-    this.#candidates = places.map((place, i) => {
+    this.#nodes = places.map((place, i) => {
       const hadData = (i - first + places.length) % places.length < withData;
       const wasAlone = hadData || this.rng.below(2) === 0;
       return { place, host: this.makeHost(place), wasAlone, hadData };
@@ -50,18 +50,18 @@ export class FormationRun extends Stage {
   }
 
   protected async play(): Promise<void> {
-    this.count(`formation ${this.#lists}`);
+    this.count(`formation ${this.#peerListKind}`);
     await this.#serveAlone();
-    for (const { place, host } of this.#candidates) {
+    for (const { place, host } of this.#nodes) {
       host.reconfigure(configOf(place, this.#peersOf(place), this.options));
       this.startWithin(host, START_MS_MAX);
     }
-    this.#look();
+    this.#observe();
     this.#crashLater();
     this.#cutLater();
     for (let i = 1; i <= WRITERS; i++) this.#writeAnywhere(i);
     await this.runFor(this.options.durationMs, () => false);
-    this.#faults = false;
+    this.#hasFaults = false;
     this.net.heal();
     for (const writer of this.#writers) writer.stop();
     await this.runFor(SETTLE_MS, () => this.#isFormed());
@@ -76,13 +76,13 @@ export class FormationRun extends Stage {
 
   /** Runs the standalone phase, before peers are configured. */
   async #serveAlone(): Promise<void> {
-    const alone = this.#candidates.filter(({ wasAlone }) => wasAlone);
+    const alone = this.#nodes.filter(({ wasAlone }) => wasAlone);
     for (const { place, host, hadData } of alone) {
       host.reconfigure({ ...configOf(place, [], this.options), raftBootstrapGrace: 50 });
       host.start();
       if (hadData) this.#write(place);
     }
-    const isReady = ({ host, place, hadData }: Candidate): boolean => {
+    const isReady = ({ host, place, hadData }: FormingNode): boolean => {
       const parts = host.active?.parts;
       if (!parts?.core.membershipSettled) return false;
       return !hadData || hasKey(parts, place.id);
@@ -95,17 +95,17 @@ export class FormationRun extends Stage {
 
   /** True if the cluster must form without an operator's intervention. */
   get #mustForm(): boolean {
-    const holders = this.#candidates.filter(({ hadData }) => hadData).length;
+    const holders = this.#nodes.filter(({ hadData }) => hadData).length;
     // With two nodes, the second lists only itself and may accept writes before the first connects.
-    const isUnnamed = this.#lists === 'unnamed';
+    const isUnnamed = this.#peerListKind === 'unnamed';
     if (isUnnamed) return holders === 0 && this.options.secret && this.options.nodes > 2;
-    return this.#lists === 'same' && holders < 2;
+    return this.#peerListKind === 'same' && holders < 2;
   }
 
   /** Writes to any node, including nodes that have not joined a cluster yet. */
   #writeAnywhere(number: number): void {
     let count = 0;
-    const places = this.#candidates.map(({ place }) => place.address);
+    const places = this.#nodes.map(({ place }) => place.address);
     const first = this.rng.below(places.length);
     const writer = this.makeClient({
       number,
@@ -128,13 +128,18 @@ export class FormationRun extends Stage {
 
   /** Finds an acknowledged write that no node has. */
   #lostWrite(): Operation | undefined {
-    const running = this.#candidates.flatMap(({ host }) => host.active?.parts ?? []);
+    const running = this.#nodes.flatMap(({ host }) => host.active?.parts ?? []);
     return this.#acknowledged.find(({ plan }) => !running.some((one) => hasKey(one, plan.key)));
   }
 
-  #write({ id, address }: NodePlace): void {
+  #write({ id, address }: NodeAddress): void {
     let written = false;
-    const plan: Plan = { commands: [['SET', id, '1']], kind: 'write', key: id, next: () => [] };
+    const plan: OperationPlan = {
+      commands: [['SET', id, '1']],
+      kind: 'write',
+      key: id,
+      next: () => [],
+    };
     const client = this.makeClient({
       number: 1000 + Number(id.slice(1)),
       thinkMs: 50,
@@ -150,17 +155,17 @@ export class FormationRun extends Stage {
     client.start();
   }
 
-  #peersOf({ id }: NodePlace): readonly NodePlace[] {
-    const places = this.#candidates.map(({ place }) => place);
-    if (this.#lists === 'same') return places;
-    if (this.#lists === 'unnamed') return places.slice(1);
+  #peersOf({ id }: NodeAddress): readonly NodeAddress[] {
+    const places = this.#nodes.map(({ place }) => place);
+    if (this.#peerListKind === 'same') return places;
+    if (this.#peerListKind === 'unnamed') return places.slice(1);
     const others = places.filter((place) => place.id !== id && this.rng.below(2) === 0);
     return others.length > 0 ? others : places;
   }
 
   /** Periodically checks which nodes serve clients, and with what data. */
-  #look(): void {
-    const serving = this.#candidates.flatMap(({ host }) => {
+  #observe(): void {
+    const serving = this.#nodes.flatMap(({ host }) => {
       const parts = host.active?.parts;
       return parts?.core.membershipSettled && parts.ownCluster.refusal === null ? [parts] : [];
     });
@@ -168,15 +173,15 @@ export class FormationRun extends Stage {
     for (const [i, one] of serving.entries()) {
       for (const other of serving.slice(i + 1)) this.#checkPair(one, other);
     }
-    this.later(LOOK_MS, () => this.#look());
+    this.later(POLL_MS, () => this.#observe());
   }
 
   #checkData(parts: GroupParts): void {
     const { core, nodeId } = parts;
     if (parts.machine.appliedIndex < core.commitIndex) return;
     const members = allMembers(core.membership);
-    const holders = this.#candidates.filter(({ hadData, place }) => {
-      return hadData && (this.#lists === 'same' || members.includes(place.id));
+    const holders = this.#nodes.filter(({ hadData, place }) => {
+      return hadData && (this.#peerListKind === 'same' || members.includes(place.id));
     });
     if (holders.length > 1) this.fail(`${nodeId} serves although several nodes have data`);
     const lost = holders.find(({ place }) => !hasKey(parts, place.id));
@@ -188,22 +193,22 @@ export class FormationRun extends Stage {
     const b = other.core.membership;
     if (a.roster.clusterId === b.roster.clusterId) return;
     const common = allMembers(a).filter((id) => allMembers(b).includes(id));
-    if (this.#lists !== 'same' && common.length === 0) return;
+    if (this.#peerListKind !== 'same' && common.length === 0) return;
     this.fail(`two clusters serve: ${allMembers(a).join()} and ${allMembers(b).join()}`);
   }
 
   /** True if all nodes are voters in one cluster. */
   #isFormed(): boolean {
-    return this.#candidates.every(({ host }) => {
+    return this.#nodes.every(({ host }) => {
       const core = host.active?.parts?.core;
-      return core?.leader !== '' && core?.membership.voters.length === this.#candidates.length;
+      return core?.leader !== '' && core?.membership.voters.length === this.#nodes.length;
     });
   }
 
   #crashLater(): void {
     this.later(this.rng.below(CRASH_MS_MAX), () => {
-      if (!this.#faults) return;
-      const { host } = this.#candidates[this.rng.below(this.#candidates.length)]!;
+      if (!this.#hasFaults) return;
+      const { host } = this.#nodes[this.rng.below(this.#nodes.length)]!;
       if (host.running) {
         this.count('fault crash while the cluster forms');
         host.crash(this.rng.below(2) === 0);
@@ -216,11 +221,11 @@ export class FormationRun extends Stage {
   /** Schedules a temporary two-way network partition. */
   #cutLater(): void {
     this.later(this.rng.below(CUT_MS_MAX), () => {
-      if (!this.#faults) return;
+      if (!this.#hasFaults) return;
       this.net.heal();
-      const isHere = this.#candidates.map(() => this.rng.below(2) === 0);
-      for (const [i, { place: a }] of this.#candidates.entries()) {
-        for (const [j, { place: b }] of this.#candidates.entries()) {
+      const isHere = this.#nodes.map(() => this.rng.below(2) === 0);
+      for (const [i, { place: a }] of this.#nodes.entries()) {
+        for (const [j, { place: b }] of this.#nodes.entries()) {
           if (isHere[i] !== isHere[j]) this.net.cut(a.address, b.address);
         }
       }
@@ -230,11 +235,11 @@ export class FormationRun extends Stage {
   }
 
   #hostOf(id: string): SimHost {
-    return this.#candidates.find(({ place }) => place.id === id)!.host;
+    return this.#nodes.find(({ place }) => place.id === id)!.host;
   }
 
   #describe(): string {
-    return this.#candidates
+    return this.#nodes
       .map(
         ({ host }) => `${host.id} ${JSON.stringify(host.active?.parts?.core.status() ?? 'down')}`,
       )

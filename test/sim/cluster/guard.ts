@@ -34,20 +34,20 @@ function functionsOf(owner: Functions): string[] {
 }
 
 /** Runs `run` with every function in FORBIDDEN replaced by a stub that throws. */
-export async function sealed<T>(
+export async function withoutRealIo<T>(
   run: () => Promise<T>,
-  escaped: (door: string) => void,
+  onViolation: (functionName: string) => void,
 ): Promise<T> {
-  const open: (() => void)[] = [];
+  const restorers: (() => void)[] = [];
   for (const [owner, names] of FORBIDDEN) {
     for (const name of names) {
       const real = owner[name];
       const trap = (): never => {
-        escaped(name);
+        onViolation(name);
         throw new Error(`the simulation called the real ${name}`);
       };
       owner[name] = trap;
-      open.push(() => {
+      restorers.push(() => {
         owner[name] = real;
       });
     }
@@ -56,7 +56,7 @@ export async function sealed<T>(
   try {
     return await run();
   } finally {
-    for (const reopen of open) reopen();
+    for (const restore of restorers) restore();
     syncBuiltinESMExports();
   }
 }

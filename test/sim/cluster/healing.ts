@@ -3,14 +3,14 @@
 
 import { majority } from '../../../src/store/raft/quorum.js';
 import { rosterMember } from '../../../src/store/raft/roster.js';
-import { type Atlas, isQuorum } from './atlas.js';
+import { type FaultAtlas, isQuorum } from './atlas.js';
 import type { SimHost } from './host.js';
 import type { Simulation } from './simulation.js';
 
 /**
  * A random majority of the undamaged voters; all hosts if membership changes are among the faults.
  */
-export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
+export function chooseCore(simulation: Simulation, atlas: FaultAtlas): SimHost[] {
   const { hosts, rng } = simulation;
   const voters = hosts.filter(({ id }) => atlas.inForce[0]!.voters.includes(id));
   const needed = majority(voters.length);
@@ -34,7 +34,7 @@ export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
  * Adds the memberships in which the learners have become voters. A leader may still promote a
  * learner that was just cut off, because it takes an election timeout to notice the cut.
  */
-function withPromotions(atlas: Atlas): Atlas {
+function withPromotions(atlas: FaultAtlas): FaultAtlas {
   const promoted = atlas.inForce.map((membership) => {
     const { voters, learners, roster } = membership;
     const pending = learners.filter((id) => rosterMember(roster, id)?.promote);
@@ -47,9 +47,9 @@ function withPromotions(atlas: Atlas): Atlas {
  * Permanent cuts are allowed only when every host is an undamaged voter. Otherwise a leader that
  * reaches only one such host could make it a voter, and the core could no longer do without them.
  */
-function allowsPermanentCuts({ hosts, options }: Simulation, { inForce }: Atlas): boolean {
+function allowsPermanentCuts({ hosts, options }: Simulation, { inForce }: FaultAtlas): boolean {
   const isWhole = hosts.every(({ admitted, damaged }) => admitted && !damaged);
-  return options.lastCut && isWhole && inForce.every(({ learners }) => learners.length === 0);
+  return options.permanentCuts && isWhole && inForce.every(({ learners }) => learners.length === 0);
 }
 
 /**
@@ -75,17 +75,17 @@ export function cutRest(
   simulation: Simulation,
   core: readonly SimHost[],
   rest: readonly SimHost[],
-  atlas: Atlas,
+  atlas: FaultAtlas,
 ): void {
   const { net, rng } = simulation;
   const leader = simulation.leaderHost();
   const inside = core.map(({ address }) => address);
-  const lastCut = allowsPermanentCuts(simulation, atlas);
-  const draw = (cut: boolean): boolean => (lastCut ? rng.below(2) === 0 : cut);
+  const permanentCuts = allowsPermanentCuts(simulation, atlas);
+  const draw = (cut: boolean): boolean => (permanentCuts ? rng.below(2) === 0 : cut);
   for (const host of rest) {
     const outside = host.address;
     // A leader that can send but not receive may block the election of a working leader.
-    const deaf = lastCut && host === leader;
+    const deaf = permanentCuts && host === leader;
     const inwards = deaf || draw(inside.some((address) => net.isCut(address, outside)));
     const outwards = !deaf && draw(inside.some((address) => net.isCut(outside, address)));
     for (const address of inside) {

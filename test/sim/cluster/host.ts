@@ -15,7 +15,7 @@ import type { Membership } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { Config } from '../../../src/store/settings/load.js';
 import { type ClockFaults, SimClock } from './clock.js';
-import { noTroubles, SimDisk } from './disk.js';
+import { healthyDiskState, SimDisk } from './disk.js';
 import { entropyFrom } from './entropy.js';
 import type { Actor, Events, SimEvent } from './events.js';
 import { SimKeyValue } from './key-value.js';
@@ -61,7 +61,7 @@ export class SimProcess implements Actor {
   readonly number: number;
   readonly host: SimHost;
   readonly node: Node;
-  readonly second: Actor = new LivenessThread(this);
+  readonly livenessThread: Actor = new LivenessThread(this);
   readonly backlog: SimEvent[] = [];
   alive = true;
   paused = false;
@@ -83,11 +83,11 @@ export class SimProcess implements Actor {
   }
 }
 
-let lives = 0;
+let processCount = 0;
 
 /** Restarts the numbering of processes with every run, so that two runs of a seed are equal. */
-export function restartNumbers(): void {
-  lives = 0;
+export function resetProcessNumbers(): void {
+  processCount = 0;
 }
 
 /** Read before a run begins, since the real disk is not accessible during one. */
@@ -116,7 +116,7 @@ export class SimHost {
   /** The host's last observed membership, kept while the host is down. */
   inForce: Membership | null = null;
   /** True for hosts outside the tested cluster, which are exempt from the invariant checks. */
-  readonly stranger: boolean;
+  readonly foreign: boolean;
   /** The host's wall clock may be arbitrarily wrong. */
   wrongClock = false;
   /** True if the host was admitted as a member and has not lost its data since. */
@@ -139,9 +139,9 @@ export class SimHost {
     config: Config;
     hooks: HostEvents;
     seed: number;
-    stranger: boolean;
+    foreign: boolean;
   }) {
-    this.stranger = parts.stranger;
+    this.foreign = parts.foreign;
     this.id = parts.id;
     this.address = parts.address;
     this.#events = parts.events;
@@ -181,7 +181,7 @@ export class SimHost {
     if (this.process !== null) return;
     this.damageUnread = false;
     this.#net.setPower(this.address, true);
-    const process = new SimProcess(++lives, this, (self) => this.#makeNode(self));
+    const process = new SimProcess(++processCount, this, (self) => this.#makeNode(self));
     this.process = process;
     this.#events.schedule(1, process, () => {
       process.node.start().then(
@@ -203,7 +203,7 @@ export class SimHost {
     this.#events.schedule(0, this.#events.world, () => {
       this.keyValue.crash(this.rng);
       if (powerCut) this.disk.loseUnsynced();
-      Object.assign(this.disk.troubles, { operationsToLive: Number.POSITIVE_INFINITY });
+      Object.assign(this.disk.faultState, { operationsUntilCrash: Number.POSITIVE_INFINITY });
     });
   }
 
@@ -228,7 +228,7 @@ export class SimHost {
   pause(): void {
     if (this.process === null) return;
     this.process.paused = true;
-    this.process.second.paused = true;
+    this.process.livenessThread.paused = true;
   }
 
   /** SIGCONT. */
@@ -236,7 +236,7 @@ export class SimHost {
     const { process } = this;
     if (!process?.paused) return;
     this.#events.resume(process, clientsFirst);
-    this.#events.resume(process.second);
+    this.#events.resume(process.livenessThread);
   }
 
   /** Blocks the main thread for `ms`, as a slow command would. */
@@ -246,7 +246,7 @@ export class SimHost {
     process.paused = true;
     this.#events.schedule(1000 * ms, this.#events.world, () => {
       // The process may have received SIGSTOP in the meantime.
-      if (process.alive && !process.second.paused) this.#events.resume(process);
+      if (process.alive && !process.livenessThread.paused) this.#events.resume(process);
     });
   }
 
@@ -265,7 +265,7 @@ export class SimHost {
   }
 
   repair(): void {
-    Object.assign(this.disk.troubles, noTroubles());
+    Object.assign(this.disk.faultState, healthyDiskState());
   }
 
   /** An uncaught error ends the process, as in main.ts. */
@@ -285,7 +285,7 @@ export class SimHost {
     process.backlog.length = 0;
     this.process = null;
     this.#net.processEnded(process, silently);
-    this.#net.processEnded(process.second, silently);
+    this.#net.processEnded(process.livenessThread, silently);
   }
 
   #makeNode(process: SimProcess): Node {
@@ -307,13 +307,13 @@ export class SimHost {
   }
 
   platformOf(process: SimProcess): Platform {
-    const { second } = process;
+    const { livenessThread } = process;
     const links = {
       net: this.#net,
       host: this.address,
       main: process,
-      second,
-      clock: new SimClock(this.#events, second, this.clockFaults),
+      livenessThread,
+      clock: new SimClock(this.#events, livenessThread, this.clockFaults),
     };
     return {
       clock: new SimClock(this.#events, process, this.clockFaults),
@@ -322,7 +322,7 @@ export class SimHost {
       memberKeys: this.#keys,
       memberNet: (identity) => memberNetOf(links, identity),
       entropy: entropyFrom(new Rng(this.rng.uint32())),
-      process: FACTS,
+      process: PROCESS_FACTS,
       openKeyValue: (directory) => this.keyValue.open(directory, process),
       luaBinary: () => (this.#options.workload.scripts ? readLuaBinary() : null),
     };
@@ -331,7 +331,7 @@ export class SimHost {
 
 const MEMORY = { rss: 1e8, used: 5e7, heapUsed: 4e7, heapTotal: 6e7, external: 1e7 };
 
-const FACTS: ProcessFacts = {
+const PROCESS_FACTS: ProcessFacts = {
   pid: 1,
   executable: 'helios-atlasd',
   hostname: 'simulated',

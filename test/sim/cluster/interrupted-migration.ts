@@ -3,14 +3,14 @@
 // migrations are interrupted.
 
 import type { Slots } from '../../../src/store/machine/sharding/slots.js';
+import { BaseRun } from './base-run.js';
 import type { Operation, SimClient } from './client.js';
-import { Caller, expect, failureOf, OK, type Setting, until } from './episode.js';
+import { type EpisodeContext, expect, failureOf, OK, ScriptedClient, until } from './episode.js';
 import type { SimHost } from './host.js';
-import { configOf, PASSWORDS, placesOf, RESP_PORT } from './node-config.js';
+import { configOf, nodeAddresses, PASSWORDS, RESP_PORT } from './node-config.js';
 import { write } from './operations.js';
 import { slotOf, TAGS } from './slot-groups.js';
-import { listenToMoves } from './slot-handover.js';
-import { Stage } from './stage.js';
+import { setMigrationListener } from './slot-handover.js';
 
 const STEPS = ['move', 'begin', 'piece', 'freeze', 'complete', 'give', 'take', 'told', 'deleted'];
 /** The steps of both migrations are numbered from 0. */
@@ -49,13 +49,13 @@ export class SimShard {
   }
 }
 
-export abstract class InterruptedMigration extends Stage {
+export abstract class InterruptedMigration extends BaseRun {
   protected readonly shards = [
     this.#makeShard('10.0.0'),
     this.#makeShard('10.2.0'),
     this.#makeShard('10.3.0'),
   ] as const;
-  protected readonly setting: Setting = {
+  protected readonly context: EpisodeContext = {
     events: this.events,
     net: this.net,
     runFor: (ms, done) => this.runFor(ms, done),
@@ -72,12 +72,12 @@ export abstract class InterruptedMigration extends Stage {
 
   protected async play(): Promise<void> {
     const ignore = (): void => {};
-    listenToMoves({
+    setMigrationListener({
       hasLegacyTargets: false,
-      told: ignore,
-      freezes: ignore,
-      decides: ignore,
-      decided: ignore,
+      onMessage: ignore,
+      beforeFreeze: ignore,
+      beforeDecision: ignore,
+      afterDecision: ignore,
       // A recovery may undo a decision. These profiles check the keys instead.
       fail: ignore,
       applied: (_slots, [, step = '']) => this.#noteStep(step),
@@ -96,7 +96,7 @@ export abstract class InterruptedMigration extends Stage {
   }
 
   #makeShard(network: string): SimShard {
-    const places = placesOf(network, this.options.nodes);
+    const places = nodeAddresses(network, this.options.nodes);
     const hosts = places.map((place) => {
       const host = this.makeHost(place, `${place.id} of ${network}`);
       host.reconfigure(configOf(place, places, this.options));
@@ -132,13 +132,13 @@ export abstract class InterruptedMigration extends Stage {
       await this.until('a slot does not arrive', () => from.slots.owns(slotOf(MIGRATING)));
       await this.settle();
       this.#step = this.#started++ * STEPS.length - 1;
-      await new Caller(this.setting, from.contact).send(
+      await new ScriptedClient(this.context, from.contact).send(
         `GROUPS MOVE ${slotOf(MIGRATING)} ${to.address}`,
       );
     }
     await this.until(`step ${step} is not reached`, () => this.#step! >= step);
     await this.runFor(this.pick(0, 0, 1, 10), () => false);
-    this.line(`${event} at step ${step}`);
+    this.log(`${event} at step ${step}`);
     this.count(`${event} after ${STEPS[step % STEPS.length]}`);
   }
 
@@ -213,8 +213,8 @@ export abstract class InterruptedMigration extends Stage {
   }
 
   protected async ask(host: SimHost, command: string): Promise<string> {
-    const reply = await new Caller(this.setting, host).ask(command);
-    this.line(`${host.address} ${command}: ${reply.trim()}`);
+    const reply = await new ScriptedClient(this.context, host).ask(command);
+    this.log(`${host.address} ${command}: ${reply.trim()}`);
     return reply;
   }
 
@@ -234,8 +234,8 @@ export abstract class InterruptedMigration extends Stage {
     }
   }
 
-  protected until(otherwise: string, done: () => boolean): Promise<void> {
-    return until(this.setting, otherwise, done);
+  protected until(failureMessage: string, done: () => boolean): Promise<void> {
+    return until(this.context, failureMessage, done);
   }
 }
 

@@ -12,10 +12,10 @@ import type { Entry, Membership } from '../../../src/store/raft/types.js';
 import type { SimProcess } from './host.js';
 import { findTtlViolation } from './key-times.js';
 import { type Hosts, MembershipInvariants } from './membership-invariants.js';
-import { Mirror } from './mirror.js';
+import { ObservedState } from './observed-state.js';
 
 /** What the checker remembers of an entry. The fingerprint includes the entry's random seed. */
-interface Seen {
+interface SeenEntry {
   readonly print: string;
   readonly prevTerm: number;
 }
@@ -27,7 +27,7 @@ const RAFT_FRAME = 4;
 const VOTE_RESPONSE = 3;
 const APPEND_RESPONSE = 6;
 
-export class Violation extends Error {}
+export class InvariantError extends Error {}
 
 export class Invariants {
   /** committed[i]: the entry at index i; index 0 is a placeholder. */
@@ -42,13 +42,13 @@ export class Invariants {
   readonly #leaders = new Map<number, string>();
   /** The last leader that all members followed. */
   #followed = '';
-  readonly #entries = new Map<string, Seen>();
+  readonly #entries = new Map<string, SeenEntry>();
   readonly #votes = new Map<string, string>();
   /** The highest term in which each host has answered a vote request or an append. */
   readonly #promised = new Map<string, number>();
   readonly #digests = new Map<number, string>();
   /** Keyed by Raft core, because a process can replace its core without restarting. */
-  readonly #mirrors = new WeakMap<object, Mirror>();
+  readonly #observedStates = new WeakMap<object, ObservedState>();
   readonly #hosts: Hosts;
   readonly #membershipInvariants: MembershipInvariants;
   readonly #byAddress: ReadonlyMap<string, string>;
@@ -74,24 +74,28 @@ export class Invariants {
   check(process: SimProcess): void {
     const { parts } = process;
     if (parts === null) return;
-    let mirror = this.#mirrors.get(parts.core);
-    if (mirror === undefined) {
-      mirror = this.#begin(process);
-      this.#mirrors.set(parts.core, mirror);
+    let observed = this.#observedStates.get(parts.core);
+    if (observed === undefined) {
+      observed = this.#startObserving(process);
+      this.#observedStates.set(parts.core, observed);
     }
-    if (!mirror.moved(parts)) return;
-    this.#followLog(process, mirror);
-    this.#order(process, mirror);
-    if (parts.core.role === 'leader') this.#leader(process, mirror);
-    if (parts.core.commitIndex > mirror.commit) this.#commit(process, mirror);
-    if (parts.machine.appliedIndex > mirror.applied) this.#applied(process, mirror);
-    this.#membershipInvariants.order(process, mirror, (index) => this.committed[index]?.term ?? -1);
+    if (!observed.hasChanged(parts)) return;
+    this.#followLog(process, observed);
+    this.#checkIndexOrder(process, observed);
+    if (parts.core.role === 'leader') this.#checkLeader(process, observed);
+    if (parts.core.commitIndex > observed.commit) this.#checkCommit(process, observed);
+    if (parts.machine.appliedIndex > observed.applied) this.#checkApplied(process, observed);
+    this.#membershipInvariants.checkCommittedState(
+      process,
+      observed,
+      (index) => this.committed[index]?.term ?? -1,
+    );
     if (parts.core.role === 'leader') {
-      this.#membershipInvariants.leader(process, mirror, this.commitIndex);
+      this.#membershipInvariants.leader(process, observed, this.commitIndex);
     }
     this.#noteAdmission(process);
     process.host.inForce = parts.core.membership;
-    mirror.note(parts);
+    observed.update(parts);
   }
 
   #noteAdmission({ host, parts }: SimProcess): void {
@@ -125,9 +129,9 @@ export class Invariants {
     const message = decodeRaft(body, from, to, () => 'no entries here');
     if (typeof message === 'string') return;
     this.#promised.set(from, Math.max(this.#promised.get(from) ?? 0, message.term));
-    if (message.type === 'voteResponse' && message.granted) this.#voted(from, to, message.term);
+    if (message.type === 'voteResponse' && message.granted) this.#checkVote(from, to, message.term);
     else if (message.type === 'appendResponse' && message.accepted) {
-      this.#accepted(from, message.term, message.index);
+      this.#checkAcceptance(from, message.term, message.index);
     }
   }
 
@@ -138,10 +142,10 @@ export class Invariants {
   }
 
   fail(what: string): never {
-    throw new Violation(what);
+    throw new InvariantError(what);
   }
 
-  #voted(voter: string, candidate: string, term: number): void {
+  #checkVote(voter: string, candidate: string, term: number): void {
     const key = `${voter}/${term}`;
     const before = this.#votes.get(key);
     if (before !== undefined && before !== candidate) {
@@ -150,7 +154,7 @@ export class Invariants {
     this.#votes.set(key, candidate);
   }
 
-  #accepted(follower: string, term: number, index: number): void {
+  #checkAcceptance(follower: string, term: number, index: number): void {
     const { host, durable } = this.#hosts.get(follower)!;
     const parts = host.process?.parts;
     if (parts === undefined || parts === null || parts.core.term !== term) return;
@@ -165,7 +169,7 @@ export class Invariants {
   }
 
   /** A process started: its term must be at least the highest one it answered in before. */
-  #begin(process: SimProcess): Mirror {
+  #startObserving(process: SimProcess): ObservedState {
     const { id } = process.host;
     const { core, machine } = process.parts!;
     const promised = this.#promised.get(id) ?? 0;
@@ -174,13 +178,13 @@ export class Invariants {
     }
     // The log may be a new one, if the old one was set aside.
     this.#hosts.get(id)!.durable.reread();
-    const mirror = new Mirror(core.commitIndex, machine.appliedIndex);
+    const observed = new ObservedState(core.commitIndex, machine.appliedIndex);
     this.#compareDigest(process, machine.appliedIndex);
-    return mirror;
+    return observed;
   }
 
   /** I3: index and term identify an entry, and through the previous term everything before it. */
-  #followLog(process: SimProcess, mirror: Mirror): void {
+  #followLog(process: SimProcess, observed: ObservedState): void {
     const { core } = process.parts!;
     const { lastIndex } = core;
     let from = lastIndex + 1;
@@ -192,19 +196,19 @@ export class Invariants {
       tail = core.tailFrom(from);
       const first = tail[0];
       if (first === undefined || first.index > from) break;
-      if (mirror.terms.get(first.index) === first.term) break;
+      if (observed.terms.get(first.index) === first.term) break;
     }
-    mirror.truncateTo(lastIndex);
+    observed.truncateTo(lastIndex);
     let previous = -1;
     for (const entry of tail) {
       const prevTerm = previous;
-      if (mirror.terms.get(entry.index) !== entry.term) this.#appended(entry, prevTerm);
-      mirror.terms.set(entry.index, entry.term);
+      if (observed.terms.get(entry.index) !== entry.term) this.#checkLogMatching(entry, prevTerm);
+      observed.terms.set(entry.index, entry.term);
       previous = entry.term;
     }
   }
 
-  #appended(entry: Entry<LoggedRecord>, prevTerm: number): void {
+  #checkLogMatching(entry: Entry<LoggedRecord>, prevTerm: number): void {
     const { record } = entry.body;
     const key = `${entry.index}/${entry.term}`;
     const print = fingerprint(record);
@@ -221,17 +225,17 @@ export class Invariants {
   }
 
   /** I9 within one process, and I10. */
-  #order(process: SimProcess, mirror: Mirror): void {
+  #checkIndexOrder(process: SimProcess, observed: ObservedState): void {
     const { core, machine, store } = process.parts!;
     const { id } = process.host;
-    const back =
-      core.term < mirror.term ||
-      core.commitIndex < mirror.commit ||
+    const hasRegressed =
+      core.term < observed.term ||
+      core.commitIndex < observed.commit ||
       // Corrupt data is rebuilt from an earlier entry.
-      (machine.appliedIndex < mirror.applied && !process.host.corrupt);
-    if (back) {
+      (machine.appliedIndex < observed.applied && !process.host.corrupt);
+    if (hasRegressed) {
       const now = `${core.term} ${core.commitIndex} ${machine.appliedIndex}`;
-      this.fail(`I9 ${id} went back: term, commit, applied ${mirror.describe()} to ${now}`);
+      this.fail(`I9 ${id} went back: term, commit, applied ${observed.describe()} to ${now}`);
     }
     const snapshot = store.snapshot?.index ?? 0;
     const ordered =
@@ -245,7 +249,7 @@ export class Invariants {
     if (core.fault !== '') this.fail(`${id} reports a fault: ${core.fault}`);
   }
 
-  #leader(process: SimProcess, mirror: Mirror): void {
+  #checkLeader(process: SimProcess, observed: ObservedState): void {
     const { core } = process.parts!;
     const { id } = process.host;
     const known = this.#leaders.get(core.term);
@@ -254,9 +258,9 @@ export class Invariants {
       this.fail(`E5 ${id} leads term ${core.term} in place of ${this.#followed}`);
     }
     if (this.#isFollowedByAll(id, core.term)) this.#followed = id;
-    const led = mirror.role === 'leader' && mirror.term === core.term;
-    if (led && core.lastIndex < mirror.last) this.fail(`I2 leader ${id} lost entries`);
-    if (!led) this.#complete(process, mirror);
+    const led = observed.role === 'leader' && observed.term === core.term;
+    if (led && core.lastIndex < observed.last) this.fail(`I2 leader ${id} lost entries`);
+    if (!led) this.#checkLeaderCompleteness(process, observed);
     this.#leaders.set(core.term, id);
   }
 
@@ -268,12 +272,12 @@ export class Invariants {
   }
 
   /** I4: a new leader has everything that was committed in earlier terms. */
-  #complete(process: SimProcess, mirror: Mirror): void {
+  #checkLeaderCompleteness(process: SimProcess, observed: ObservedState): void {
     const { core } = process.parts!;
     const first = core.status().firstIndex;
     for (let index = this.commitIndex; index >= first; index--) {
       if (this.#committedIn[index]! >= core.term) continue;
-      if (mirror.terms.get(index) !== this.committed[index]!.term) {
+      if (observed.terms.get(index) !== this.committed[index]!.term) {
         const who = `leader ${process.host.id} of term ${core.term}`;
         this.fail(`I4 ${who} lacks committed entry ${index}`);
       }
@@ -281,13 +285,13 @@ export class Invariants {
   }
 
   /** I6, I7, I11. */
-  #commit(process: SimProcess, mirror: Mirror): void {
+  #checkCommit(process: SimProcess, observed: ObservedState): void {
     const { core } = process.parts!;
     const { id } = process.host;
     const before = this.membership;
-    const counting = this.#countingTerm(process, mirror);
+    const counting = this.#countingTerm(process, observed);
     let first = false;
-    for (const entry of mirror.afterCommit(process.parts!)) {
+    for (const entry of observed.afterCommit(process.parts!)) {
       if (entry.index > core.commitIndex) break;
       const known = this.committed[entry.index];
       if (known === undefined || known === null) {
@@ -301,18 +305,19 @@ export class Invariants {
       this.fail(`${id} committed ${core.commitIndex}, which it does not have`);
     }
     if (!first) return;
-    const term = mirror.terms.get(core.commitIndex);
+    const term = observed.terms.get(core.commitIndex);
     if (term !== counting)
       this.fail(`I11 ${id} in term ${counting} counted an entry of term ${term}`);
     // A leader counts with the membership that was in force before this event.
-    const led = mirror.role === 'leader' && mirror.term === counting && mirror.membership !== null;
-    const inForce = led ? [mirror.membership!] : [core.membership, before];
+    const led =
+      observed.role === 'leader' && observed.term === counting && observed.membership !== null;
+    const inForce = led ? [observed.membership!] : [core.membership, before];
     const isDurable = (index: number, by: Membership): boolean =>
-      this.#durableOn(by, index, mirror.terms.get(index) ?? counting);
+      this.#durableOn(by, index, observed.terms.get(index) ?? counting);
     if (inForce.some((membership) => isDurable(core.commitIndex, membership))) return;
     // Once the joint membership is committed, the leader can commit more entries in the same event,
     // counting with the membership that follows it.
-    const joint = led && isJoint(mirror.membership!) ? this.#lastChange(process) : 0;
+    const joint = led && isJoint(observed.membership!) ? this.#lastChange(process) : 0;
     const continued = joint > 0 && !isJoint(core.membership);
     if (continued && isDurable(joint, inForce[0]!) && isDurable(core.commitIndex, core.membership))
       return;
@@ -341,10 +346,10 @@ export class Invariants {
   /**
    * In one event a leader may handle an acknowledgement first and a message of a newer term later.
    */
-  #countingTerm(process: SimProcess, mirror: Mirror): number {
+  #countingTerm(process: SimProcess, observed: ObservedState): number {
     const { core } = process.parts!;
-    const deposed = mirror.role === 'leader' && mirror.term < core.term;
-    return deposed && core.role !== 'leader' ? mirror.term : core.term;
+    const deposed = observed.role === 'leader' && observed.term < core.term;
+    return deposed && core.role !== 'leader' ? observed.term : core.term;
   }
 
   #commitFirst(entry: Entry<LoggedRecord>, term: number, id: string): void {
@@ -377,10 +382,10 @@ export class Invariants {
   }
 
   /** I5: members with the same applied index have the same state. */
-  #applied(process: SimProcess, mirror: Mirror): void {
+  #checkApplied(process: SimProcess, observed: ObservedState): void {
     const { machine } = process.parts!;
     const now = Math.floor(machine.appliedIndex / DIGEST_EVERY);
-    if (now === Math.floor(mirror.applied / DIGEST_EVERY)) return;
+    if (now === Math.floor(observed.applied / DIGEST_EVERY)) return;
     this.#compareDigest(process, machine.appliedIndex);
   }
 

@@ -35,7 +35,8 @@ export function findTtlViolation(
     const at = madeAt.get(`${index}/${term}`)! / 1000;
     const early = time - FACTOR * at;
     const late = time - at / FACTOR;
-    if (early > soonest + SLACK_MS) return `keys expire ${early - soonest} ms early at entry ${index}`;
+    if (early > soonest + SLACK_MS)
+      return `keys expire ${early - soonest} ms early at entry ${index}`;
     if (late < latest - SLACK_MS) return `keys expire ${latest - late} ms late at entry ${index}`;
     soonest = Math.min(soonest, early);
     latest = Math.max(latest, late);

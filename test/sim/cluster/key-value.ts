@@ -30,8 +30,8 @@ export class SimKeyValue {
       put: async (key, value) => {
         if (actor.alive) this.#writing.set(key, { store, value });
         await wait();
-        if (this.#disk.troubles.failSyncs > 0) {
-          this.#disk.troubles.failSyncs--;
+        if (this.#disk.faultState.failSyncs > 0) {
+          this.#disk.faultState.failSyncs--;
           this.#disk.faults++;
           throw new Error('simulated EIO');
         }

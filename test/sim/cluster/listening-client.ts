@@ -55,7 +55,7 @@ export class ListeningClient implements Actor {
     };
     const listener = this.#listen(send);
     const reader = new ReplyReader();
-    let isKnown = false;
+    let isAuthenticated = false;
     const connection = net.of(`10.1.0.${this.number}`, this).connect(to, () => {
       for (const command of [['AUTH', PASSWORDS[0]!], ...listener.setupCommands]) send(command);
     }) as SimConnection;
@@ -64,8 +64,8 @@ export class ListeningClient implements Actor {
       for (const reply of reader.push(chunk)) {
         if (reply.startsWith('-')) connection.destroy();
         if (connection.closed) return;
-        if (isKnown) listener.received(reply);
-        isKnown = true;
+        if (isAuthenticated) listener.received(reply);
+        isAuthenticated = true;
       }
     });
     connection.onClose(() => this.#lost());

@@ -43,12 +43,12 @@ export interface MemberNetParts {
   readonly host: string;
   readonly main: Actor;
   /** The process's liveness thread, and that thread's clock. */
-  readonly second: Actor;
+  readonly livenessThread: Actor;
   readonly clock: Clock;
 }
 
 export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): MemberNet {
-  const { net, host, main, second } = parts;
+  const { net, host, main, livenessThread } = parts;
   let key = fingerprintOf(identity.key);
   const dial = (
     from: Actor,
@@ -79,13 +79,13 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
     startLiveness(tickMs) {
       const ticks = new MainTicks();
       const liveness = new Liveness(ticks, tickMs, parts.clock, (to, opened) =>
-        dial(second, to, opened),
+        dial(livenessThread, to, opened),
       );
       return {
         tick: (delayed) => ticks.tick(delayed),
         sleepUntil: (time) => ticks.sleepUntil(time),
         enterScript: () => ticks.enterScript(),
-        order: (order) => void net.events.schedule(1, second, () => liveness.order(order)),
+        order: (order) => void net.events.schedule(1, livenessThread, () => liveness.order(order)),
         stop: async () => liveness.stop(),
       };
     },

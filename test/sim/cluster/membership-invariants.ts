@@ -6,7 +6,7 @@ import { rosterMember } from '../../../src/store/raft/roster.js';
 import type { Membership, PeerStatus } from '../../../src/store/raft/types.js';
 import type { DurableLog } from './durable-log.js';
 import type { SimHost, SimProcess } from './host.js';
-import type { Mirror } from './mirror.js';
+import type { ObservedState } from './observed-state.js';
 
 export type Hosts = ReadonlyMap<string, { host: SimHost; durable: DurableLog }>;
 
@@ -16,7 +16,7 @@ export class MembershipInvariants {
   readonly #fail: (what: string) => never;
   readonly #committed: { readonly index: number; readonly membership: Membership }[];
   /** By UUID of a data directory: index of the entry that added it to the group. */
-  readonly #entered = new Map<string, number>();
+  readonly #addedAtIndex = new Map<string, number>();
 
   /** The last term in which each leader heard from a quorum. */
   readonly #heardIn = new Map<string, number>();
@@ -40,17 +40,21 @@ export class MembershipInvariants {
     const back = next.roster.members.find(({ uuid }) => gone.includes(uuid));
     if (back !== undefined) this.#fail(`I15 at ${index}: ${back.id} rejoined with a removed UUID`);
     for (const { uuid } of next.roster.members) {
-      if (!this.#entered.has(uuid)) this.#entered.set(uuid, index);
+      if (!this.#addedAtIndex.has(uuid)) this.#addedAtIndex.set(uuid, index);
     }
     this.#committed.push({ index, membership: next });
   }
 
   /** I17: a node's snapshot and committed membership agree with what was committed. */
-  order({ host, parts }: SimProcess, mirror: Mirror, termAt: (index: number) => number): void {
+  checkCommittedState(
+    { host, parts }: SimProcess,
+    observed: ObservedState,
+    termAt: (index: number) => number,
+  ): void {
     const { core, store } = parts!;
     const { snapshot } = store;
-    if (snapshot !== null && snapshot.index !== mirror.snapshot) {
-      mirror.snapshot = snapshot.index;
+    if (snapshot !== null && snapshot.index !== observed.snapshot) {
+      observed.snapshot = snapshot.index;
       const term = termAt(snapshot.index);
       if (term >= 0 && term !== snapshot.term) {
         this.#fail(
@@ -59,8 +63,8 @@ export class MembershipInvariants {
       }
     }
     const { committedMembership } = core;
-    if (committedMembership === mirror.committedMembership) return;
-    mirror.committedMembership = committedMembership;
+    if (committedMembership === observed.committedMembership) return;
+    observed.committedMembership = committedMembership;
     const expected = this.#inForceAt(core.commitIndex);
     const joining = allMembers(committedMembership).length === 0;
     if (core.commitIndex === 0 || joining || sameMembership(expected, committedMembership)) return;
@@ -69,7 +73,7 @@ export class MembershipInvariants {
   }
 
   /** `commitIndex` is that of the whole group. */
-  leader(process: SimProcess, mirror: Mirror, commitIndex: number): void {
+  leader(process: SimProcess, observed: ObservedState, commitIndex: number): void {
     const { core } = process.parts!;
     const { id } = process.host;
     const status = core.status();
@@ -77,7 +81,7 @@ export class MembershipInvariants {
     if (own !== null && status.durableIndex > own) {
       this.#fail(`I12 ${id} counts itself at ${status.durableIndex}, durable ${own}`);
     }
-    if (mirror.membership === core.membership && !isJoint(core.membership)) {
+    if (observed.membership === core.membership && !isJoint(core.membership)) {
       const heard = status.peers.filter(({ alive, learner }) => alive && !learner).length;
       const { voters } = core.membership;
       const quorum = (heard + (voters.includes(id) ? 1 : 0)) * 2 > voters.length;
@@ -86,21 +90,23 @@ export class MembershipInvariants {
     }
     const members = allMembers(core.membership);
     for (const peer of status.peers) {
-      if (!members.includes(peer.id)) this.#fail(`I15 ${id} counts ${peer.id}, which is not a member`);
-      this.#peer(id, core.term, status.lastIndex, peer);
+      if (!members.includes(peer.id))
+        this.#fail(`I15 ${id} counts ${peer.id}, which is not a member`);
+      this.#checkPeerProgress(id, core.term, status.lastIndex, peer);
     }
-    if (core.membership === mirror.membership) return;
+    if (core.membership === observed.membership) return;
     // A new leader may not know yet that an earlier leader's entries are committed.
     const known = Math.max(core.commitIndex, commitIndex);
     const pending = core.tailFrom(known + 1).filter(({ membership }) => membership !== null);
     if (pending.length > 1) this.#fail(`I14 ${id}: ${pending.length} changes are pending`);
-    const led = mirror.role === 'leader' && mirror.term === core.term;
-    if (led && mirror.membership !== null) this.#promotions(id, mirror.membership, core.membership);
-    mirror.membership = core.membership;
+    const led = observed.role === 'leader' && observed.term === core.term;
+    if (led && observed.membership !== null)
+      this.#checkPromotions(id, observed.membership, core.membership);
+    observed.membership = core.membership;
   }
 
   /** I16. Also, a leader must not assume that a peer has entries its disk does not have. */
-  #peer(leader: string, term: number, lastIndex: number, peer: PeerStatus): void {
+  #checkPeerProgress(leader: string, term: number, lastIndex: number, peer: PeerStatus): void {
     const { id, match, next } = peer;
     if (match >= next || next - 1 > lastIndex) {
       this.#fail(`I16 ${leader} on ${id}: match ${match}, next ${next}, last ${lastIndex}`);
@@ -115,11 +121,11 @@ export class MembershipInvariants {
   }
 
   /** M7: a learner that becomes a voter has at least the entry that added it. */
-  #promotions(leader: string, before: Membership, now: Membership): void {
+  #checkPromotions(leader: string, before: Membership, now: Membership): void {
     for (const id of now.voters) {
       // The leader may not know yet that this host has just lost its data.
       if (!before.learners.includes(id) || this.#hosts.get(id)!.host.damaged) continue;
-      const entered = this.#entered.get(rosterMember(now.roster, id)?.uuid ?? '') ?? 0;
+      const entered = this.#addedAtIndex.get(rosterMember(now.roster, id)?.uuid ?? '') ?? 0;
       const durable = this.#durableOf(id);
       if (durable !== null && durable < entered) {
         this.#fail(

@@ -9,26 +9,32 @@ import { ServerPort } from '../../../src/store/replica/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
 import type { Shards } from '../../../src/store/server/sharding/shards.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
+import { BaseRun } from './base-run.js';
 import type { Operation, SimClient } from './client.js';
 import { SETTLE_MS } from './episode.js';
 import { SimProcess } from './host.js';
-import { configOf, PASSWORDS, placesOf } from './node-config.js';
+import { configOf, nodeAddresses, PASSWORDS } from './node-config.js';
 import { type Command, read } from './operations.js';
 import type { ProfileName } from './profiles.js';
 import { KEYED_WRITES, SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
 import { playEpisodes } from './slot-episodes.js';
 import { SLOTS, SlotGroup, TAGS } from './slot-groups.js';
-import { listenToMoves, type StepFault } from './slot-handover.js';
-import { Stage } from './stage.js';
+import { type StepFault, setMigrationListener } from './slot-handover.js';
 
 const CLIENTS = 9;
 /** Maximum delay of a stale message, like those that a paused node logs when it resumes. */
 const LATE_MS = 5000;
 /** One step in this many gets a late duplicate. */
 const LATE_ONE_IN = 12;
-const STEPS: ReadonlySet<string> = new Set(['begin', 'piece', 'complete', 'take', 'drop']);
+const DUPLICATED_STEPS: ReadonlySet<string> = new Set([
+  'begin',
+  'piece',
+  'complete',
+  'take',
+  'drop',
+]);
 const ALL_STEPS = [
-  ...STEPS,
+  ...DUPLICATED_STEPS,
   'news',
   'fate',
   'renew',
@@ -46,7 +52,7 @@ const STEP_FAULT_MS = 1500;
 const OPERATOR_MS = 3000;
 const HOUR_MS = 3_600_000;
 
-export class MovingSlotsRun extends Stage {
+export class MovingSlotsRun extends BaseRun {
   protected readonly groups: readonly SlotGroup[];
   /** By source: the first piece of its last attempt. */
   readonly #firstPieces = new Map<string, readonly string[]>();
@@ -57,7 +63,7 @@ export class MovingSlotsRun extends Stage {
   constructor(seed: number, durationMs: number, profile: ProfileName = 'slots') {
     super(seed, profile, durationMs);
     this.groups = ['10.0.0', '10.2.0', '10.3.0'].map((network) => {
-      const places = placesOf(network, this.options.nodes);
+      const places = nodeAddresses(network, this.options.nodes);
       const hosts = places.map((place) => {
         const host = this.makeHost(place, `${place.id} of ${network}`);
         host.reconfigure(configOf(place, places, this.options));
@@ -68,15 +74,15 @@ export class MovingSlotsRun extends Stage {
     const ahead = this.pick(0, HOUR_MS, -HOUR_MS);
     for (const { clockFaults } of this.groups[1]!.hosts) clockFaults.offset = ahead;
     this.events.afterEvent = (actor) => {
-      if (actor instanceof SimProcess) this.#look(actor);
+      if (actor instanceof SimProcess) this.#observe(actor);
     };
-    listenToMoves({
+    setMigrationListener({
       hasLegacyTargets: this.#hasLegacyTargets,
-      told: (target, change) => this.#disturb(target, change),
+      onMessage: (target, change) => this.#injectLateDuplicates(target, change),
       faultOf: (step) => this.#faultOf(step),
-      freezes: (source) => this.#writeBeforeFreeze(source),
-      decided: (source) => this.#followUp(source),
-      decides: (source) => this.#overtake(source),
+      beforeFreeze: (source) => this.#writeBeforeFreeze(source),
+      afterDecision: (source) => this.#startNextMigration(source),
+      beforeDecision: (source) => this.#overtakeDecision(source),
       fail: (what) => this.fail(what),
     });
   }
@@ -92,8 +98,8 @@ export class MovingSlotsRun extends Stage {
     this.startOperators();
     this.repeat(1000, () => this.breakStep());
     this.repeat(3 * this.options.electionMs, () => this.#crash());
-    this.repeat(6 * this.options.electionMs, () => this.#cut());
-    if (clocksJump) this.repeat(1000, () => this.#jump());
+    this.repeat(6 * this.options.electionMs, () => this.#partition());
+    if (clocksJump) this.repeat(1000, () => this.#stepClock());
     await this.runFor(this.options.durationMs, () => false);
     this.hasFaults = false;
     // A source lifts its freeze if a reply takes a second, as it can with late deliveries.
@@ -106,7 +112,7 @@ export class MovingSlotsRun extends Stage {
     await this.runFor(this.options.writeTimeoutMs + 5000, () => clients.every(({ idle }) => idle));
     for (const client of clients) client.close();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
-    if (this.failure === '') work.judge(clocksJump ? null : this.events.now);
+    if (this.failure === '') work.verify(clocksJump ? null : this.events.now);
     const answered = work.history.filter(({ reply }) => reply !== null && reply[0] !== '-');
     this.counts.set('acknowledged', answered.length);
     if (this.failure === '') await this.conclude(clocksJump);
@@ -137,7 +143,8 @@ export class MovingSlotsRun extends Stage {
     for (const { hosts } of this.groups) for (const host of hosts) host.start();
     await this.runFor(SETTLE_MS, () => this.groups.every(({ isServing }) => isServing));
     for (const other of others) {
-      const isAdded = (): boolean => first.best?.machine.slots.map?.shards.has(other.id) === true;
+      const isAdded = (): boolean =>
+        first.mostCurrent?.machine.slots.map?.shards.has(other.id) === true;
       while (!isAdded() && this.failure === '' && this.events.now < 2000 * SETTLE_MS) {
         this.ask(first, ['GROUPS', 'ADD', other.address, 'AUTH', PASSWORDS[0]!]);
         await this.runFor(3000, isAdded);
@@ -146,9 +153,9 @@ export class MovingSlotsRun extends Stage {
     }
   }
 
-  #look({ host, parts }: SimProcess): void {
+  #observe({ host, parts }: SimProcess): void {
     if (parts === null) return;
-    this.groups.find(({ hosts }) => hosts.includes(host))!.look(parts, this.events.now);
+    this.groups.find(({ hosts }) => hosts.includes(host))!.observe(parts, this.events.now);
     const twice = SLOTS.find((_, i) => this.groups.filter(({ owned }) => owned[i]).length > 1);
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
@@ -214,7 +221,7 @@ export class MovingSlotsRun extends Stage {
     });
     client.start();
     this.later(OPERATOR_MS, () => {
-      this.line(`${command.join(' ')}: ${history[0]?.reply}`);
+      this.log(`${command.join(' ')}: ${history[0]?.reply}`);
       client.stop();
       client.close();
     });
@@ -257,7 +264,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** Temporarily partitions the network, either between nodes or between shards. */
-  #cut(): void {
+  #partition(): void {
     this.net.heal();
     if (this.rng.below(2) === 0) return;
     const partsGroups = this.rng.below(2) === 0;
@@ -270,7 +277,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** Steps the clock of one member or of a whole shard. */
-  #jump(): void {
+  #stepClock(): void {
     const { hosts } = this.pick(...this.groups);
     const ms = this.pick(1, -1) * this.pick(500, 5000, HOUR_MS);
     this.count('fault clock while slots move');
@@ -293,7 +300,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** The next migration to the same target follows at once, as during a rebalance. */
-  #followUp(source: Shards): void {
+  #startNextMigration(source: Shards): void {
     const { slots } = source;
     const slot = SLOTS.find((each) => slots.owns(each));
     const target = this.groups.find(({ id }) => id === slots.given.at(-1)?.group);
@@ -310,10 +317,10 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** Called with each message between shards: its target also writes late duplicates. */
-  #disturb(targetId: string, change: readonly string[]): void {
+  #injectLateDuplicates(targetId: string, change: readonly string[]): void {
     const [step, number, source, piece] = change as [string, string, string, string];
     const target = this.groups.find(({ id }) => id === targetId);
-    if (!this.hasFaults || !STEPS.has(step) || target === undefined) return;
+    if (!this.hasFaults || !DUPLICATED_STEPS.has(step) || target === undefined) return;
     const writeLate = (ms: number, command: Command, db = 0): void => {
       this.later(ms, () => this.write(target, command, db));
     };
@@ -329,7 +336,7 @@ export class MovingSlotsRun extends Stage {
   /**
    * An operator cancels a move and begins another, and both come before the decision in the log.
    */
-  #overtake(source: Shards): void {
+  #overtakeDecision(source: Shards): void {
     const { slots } = source;
     if (!this.hasFaults || slots.leaving === null || this.rng.below(8) > 0) return;
     const { number, group } = slots.leaving;

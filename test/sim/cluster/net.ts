@@ -4,7 +4,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { Connection, Listener, Net } from '../../../src/platform/net.js';
-import { CLIENTS, SimConnection } from './connection.js';
+import { CLIENT_SUBNET, SimConnection } from './connection.js';
 import type { Actor, Events } from './events.js';
 
 export interface NetOptions {
@@ -19,7 +19,7 @@ export interface NetOptions {
   /** Longest piece in which bytes are delivered; 0 for no limit. */
   readonly pieceMax: number;
   /** Microseconds until a sender gives up a connection whose path is cut. */
-  readonly patience: number;
+  readonly timeoutMicros: number;
 }
 
 interface ListenerEntry {
@@ -79,7 +79,7 @@ export class SimNet {
   setPower(host: string, on: boolean): void {
     if (!on) this.#withoutPower.add(host);
     else if (this.#withoutPower.delete(host)) {
-      for (const connection of this.#open) connection.sendAgain();
+      for (const connection of this.#open) connection.retransmit();
     }
   }
 
@@ -117,7 +117,7 @@ export class SimNet {
     this.#misrouted.clear();
     for (const path of [...this.#cuts]) if (!keep(path)) this.#cuts.delete(path);
     for (const path of [...this.#clogs.keys()]) if (!keep(path)) this.#clogs.delete(path);
-    for (const connection of this.#open) connection.sendAgain();
+    for (const connection of this.#open) connection.retransmit();
   }
 
   /** From now on another host answers at this address and port; null restores the right one. */
@@ -225,7 +225,7 @@ export class SimNet {
     const accept = this.events.schedule(0, entry.actor, () => {
       if (!accepted.closed) entry.accept(accepted);
     });
-    accept.fromClient = host.startsWith(CLIENTS);
+    accept.fromClient = host.startsWith(CLIENT_SUBNET);
     this.events.schedule(this.delay(), dialed.actor, () => {
       if (!dialed.closed) opened();
     });

@@ -14,7 +14,7 @@ export const USER_PASSWORD = 'sim';
 
 const POLICIES = ['noeviction', 'allkeys-lru', 'volatile-ttl', 'allkeys-random', 'volatile-lfu'];
 
-const PACKED = [
+const PACKED_ENCODING_LIMITS = [
   'hash-max-listpack-entries',
   'list-max-listpack-size',
   'set-max-intset-entries',
@@ -23,17 +23,17 @@ const PACKED = [
 ];
 
 /** Longer than any run, so that a spare keeps waiting to be added to a cluster. */
-const GRACE = '1h';
+const BOOTSTRAP_GRACE = '1h';
 
-export interface NodePlace {
+export interface NodeAddress {
   readonly id: string;
   readonly address: string;
 }
 
 /** Without `peers` the node is a spare, which waits to be added. */
 export function configOf(
-  { id, address }: NodePlace,
-  peers: readonly NodePlace[],
+  { id, address }: NodeAddress,
+  peers: readonly NodeAddress[],
   options: Options,
   directory = DATA_DIRECTORY,
 ): Config {
@@ -49,7 +49,9 @@ export function configOf(
     `-requirepass=${PASSWORDS[options.workload.limitsMemory ? number % PASSWORDS.length : 0]}`,
     `-raft-node-id=${id}`,
     `-raft-addr=${address}:${RAFT_PORT}`,
-    ...(peers.length === 0 ? [`-raft-bootstrap-grace=${GRACE}`] : [`-raft-peers=${list}`]),
+    ...(peers.length === 0
+      ? [`-raft-bootstrap-grace=${BOOTSTRAP_GRACE}`]
+      : [`-raft-peers=${list}`]),
     `-raft-heartbeat-timeout=${options.heartbeatMs}ms`,
     `-raft-election-timeout=${options.electionMs}ms`,
     `-write-timeout=${options.writeTimeoutMs}ms`,
@@ -63,7 +65,7 @@ export function configOf(
     // These settings are cluster-wide, but each member starts with different values.
     `-maxmemory-samples=${2 + number}`,
     // Low limits make most collections outgrow their packed encoding.
-    ...PACKED.map((limit) => `-${limit}=${number}`),
+    ...PACKED_ENCODING_LIMITS.map((limit) => `-${limit}=${number}`),
     ...(options.workload.limitsMemory
       ? [`-maxmemory=${number}mb`, `-maxmemory-policy=${POLICIES[number % POLICIES.length]}`]
       : []),
@@ -74,7 +76,7 @@ export function configOf(
 }
 
 /** Returns the nodes n1 to n<count>, with addresses that begin with `network`. */
-export function placesOf(network: string, count: number): NodePlace[] {
+export function nodeAddresses(network: string, count: number): NodeAddress[] {
   return Array.from({ length: count }, (_, i) => ({
     id: `n${i + 1}`,
     address: `${network}.${i + 1}`,

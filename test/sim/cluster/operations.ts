@@ -8,7 +8,7 @@ import type { Feature, WorkloadOptions } from './options.js';
 export type Command = readonly string[];
 
 /** One operation to send. */
-export interface Plan {
+export interface OperationPlan {
   /** Sent at once; for `watch` only the first part of the operation. */
   readonly commands: readonly Command[];
   readonly kind: 'write' | 'read' | 'watch';
@@ -17,7 +17,7 @@ export interface Plan {
   readonly next: (value: string) => readonly Command[];
 }
 
-const NOTHING_MORE = (): readonly Command[] => [];
+const NO_FOLLOW_UP = (): readonly Command[] => [];
 
 /** Larger than any other number in the workload. */
 const FIRST_TOKEN = 1_000_000;
@@ -45,7 +45,7 @@ export class Operations {
     this.#rng = rng;
   }
 
-  next(): Plan {
+  next(): OperationPlan {
     const { feature } = this.#options;
     if (feature !== null && this.#rng.below(3) === 0) return write([this.#forFeature(feature)]);
     const draw = this.#rng.below(100);
@@ -66,7 +66,11 @@ export class Operations {
    * Operations for the final checks. If the `last` write was refused because of maxmemory, the next
    * one removes the limit. `padding`: additional bytes in the value.
    */
-  probe(name: string, last?: { reply: string | null }, padding = 0): { write: Plan; read: Plan } {
+  probe(
+    name: string,
+    last?: { reply: string | null },
+    padding = 0,
+  ): { write: OperationPlan; read: OperationPlan } {
     const key = `probe:${name}`;
     const unlimited = ['CONFIG', 'SET', 'maxmemory', '0', 'lfu-decay-time', this.#unique()];
     const set = ['SET', key, this.#unique() + 'x'.repeat(padding)];
@@ -113,7 +117,7 @@ export class Operations {
     return [...decay, 'maxmemory', limit, 'maxmemory-policy', policy];
   }
 
-  #read(): Plan {
+  #read(): OperationPlan {
     const k = (kind: string): string => this.#key(kind);
     const reads: readonly (() => Command)[] = [
       () => ['GET', k('r')],
@@ -135,27 +139,27 @@ export class Operations {
 
   #write(): Command {
     const k = (kind: string): string => this.#key(kind);
-    const one = (): string => this.#unique();
+    const unique = (): string => this.#unique();
     const writes: readonly (() => Command)[] = [
-      () => ['SET', k('r'), one()],
-      () => ['SET', k('r'), one(), 'NX'],
-      () => ['INCRBY', k('c'), one()],
-      () => ['RPUSH', k('l'), one()],
-      () => ['LPUSH', k('l'), one()],
-      () => ['LREM', k('l'), '1', one()],
-      () => ['SADD', k('s'), one()],
-      () => ['HSET', k('h'), k('f'), one()],
-      () => ['HINCRBY', k('h'), 'n', one()],
-      () => ['ZADD', k('z'), one(), k('m')],
-      () => ['APPEND', k('a'), one()],
-      () => ['DEL', k('r'), k('v'), k('l'), one()],
-      () => ['SET', k('v'), one(), 'PX', String(1 + this.#rng.below(1500))],
-      () => ['PEXPIRE', k('r'), String(Number(one()) - FIRST_TOKEN + 100)],
-      () => ['GETSET', k('r'), one()],
-      () => ['SETRANGE', k('b'), String(this.#rng.below(20)), one()],
+      () => ['SET', k('r'), unique()],
+      () => ['SET', k('r'), unique(), 'NX'],
+      () => ['INCRBY', k('c'), unique()],
+      () => ['RPUSH', k('l'), unique()],
+      () => ['LPUSH', k('l'), unique()],
+      () => ['LREM', k('l'), '1', unique()],
+      () => ['SADD', k('s'), unique()],
+      () => ['HSET', k('h'), k('f'), unique()],
+      () => ['HINCRBY', k('h'), 'n', unique()],
+      () => ['ZADD', k('z'), unique(), k('m')],
+      () => ['APPEND', k('a'), unique()],
+      () => ['DEL', k('r'), k('v'), k('l'), unique()],
+      () => ['SET', k('v'), unique(), 'PX', String(1 + this.#rng.below(1500))],
+      () => ['PEXPIRE', k('r'), String(Number(unique()) - FIRST_TOKEN + 100)],
+      () => ['GETSET', k('r'), unique()],
+      () => ['SETRANGE', k('b'), String(this.#rng.below(20)), unique()],
       () => this.#expiringField(),
-      () => ['PFADD', k('p'), one()],
-      () => ['GEOADD', k('g'), String(this.#rng.below(360) - 180), `10.${one()}`, k('m')],
+      () => ['PFADD', k('p'), unique()],
+      () => ['GEOADD', k('g'), String(this.#rng.below(360) - 180), `10.${unique()}`, k('m')],
       () => this.#large(),
     ];
     return writes[this.#rng.below(writes.length)]!();
@@ -186,7 +190,7 @@ export class Operations {
   }
 
   /** Appends to the value read, unless another client changed it meanwhile. */
-  #watch(): Plan {
+  #watch(): OperationPlan {
     const key = this.#key('w');
     const token = this.#unique();
     return {
@@ -209,10 +213,10 @@ export class Operations {
   }
 }
 
-export function read(command: Command): Plan {
-  return { commands: [command], kind: 'read', key: '', next: NOTHING_MORE };
+export function read(command: Command): OperationPlan {
+  return { commands: [command], kind: 'read', key: '', next: NO_FOLLOW_UP };
 }
 
-export function write(commands: readonly Command[]): Plan {
-  return { commands, kind: 'write', key: '', next: NOTHING_MORE };
+export function write(commands: readonly Command[]): OperationPlan {
+  return { commands, kind: 'write', key: '', next: NO_FOLLOW_UP };
 }

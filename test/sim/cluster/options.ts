@@ -74,7 +74,7 @@ const MEMBERSHIP: ReadonlySet<Fault> = new Set([
   'resetPeer',
 ]);
 
-export function isOfMembership(fault: Fault): boolean {
+export function isMembershipFault(fault: Fault): boolean {
   return MEMBERSHIP.has(fault);
 }
 
@@ -117,9 +117,9 @@ export interface Options {
   /** Zones, priorities and roles of the nodes. With it, leaders change the voters by themselves. */
   readonly layout?: ZoneLayout;
   /** There is a second cluster whose members have the same ids. */
-  readonly strangers: boolean;
+  readonly hasForeignCluster: boolean;
   /** In the end, members outside of the healed core stay cut off in one direction. */
-  readonly lastCut: boolean;
+  readonly permanentCuts: boolean;
   /** Simulated duration of the phase with faults, ms. */
   readonly durationMs: number;
   readonly electionMs: number;
@@ -143,7 +143,7 @@ export interface Options {
   /** Microseconds by which each reading advances a clock. */
   readonly readingCost: number;
   /** The wall clocks of a minority are wrong, and only these step; see key-times.ts. */
-  readonly rightMajority: boolean;
+  readonly skewsMinorityClocks: boolean;
   readonly faults: readonly Fault[];
   /** Mean time between faults, ms. */
   readonly faultEveryMs: number;
@@ -162,8 +162,8 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
   return {
     nodes: pick(rng, 1, 2, 3, 3, 3, 4, 5),
     spares: 0,
-    strangers: false,
-    lastCut: rng.below(4) === 0,
+    hasForeignCluster: false,
+    permanentCuts: rng.below(4) === 0,
     electionMs,
     heartbeatMs: electionMs / pick(rng, 3, 4, 5),
     writeTimeoutMs: pick(rng, 1000, 3000, 10_000),
@@ -184,7 +184,7 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
     disk: drawDisk(rng),
     drift: pick(rng, 0, 0, 0.01, 0.05),
     readingCost: pick(rng, 1, 1, 50, 2000),
-    rightMajority: false,
+    skewsMinorityClocks: false,
     faults: drawFaults(rng),
     faultEveryMs: pick(rng, 150, 500, 1500, 4000),
     pauseMaxMs: pick(rng, 100, 2000, 10_000),
@@ -213,7 +213,7 @@ function drawNet(rng: Rng): NetOptions {
     lateOneIn: pick(rng, 0, 0, 5, 100),
     lateMax: pick(rng, 20_000, 200_000),
     pieceMax: pick(rng, 0, 0, 3, 50),
-    patience: pick(rng, 1_000_000, 5_000_000, 20_000_000),
+    timeoutMicros: pick(rng, 1_000_000, 5_000_000, 20_000_000),
   };
 }
 

@@ -4,10 +4,10 @@ import type { Rng } from '../../../src/base/rng.js';
 import { drawSwarm, type Feature, type Options, pick, type WorkloadOptions } from './options.js';
 import { REPLICATED_LAYOUTS, ZONE_LAYOUTS } from './zone-layouts.js';
 
-type Narrowing = (options: Options, rng: Rng) => Partial<Options>;
+type ProfileOverrides = (options: Options, rng: Rng) => Partial<Options>;
 
 /** Clients of a feature, while leaders change and members receive snapshots. */
-function featured(feature: Feature): Narrowing {
+function featureProfile(feature: Feature): ProfileOverrides {
   return (options, rng) => ({
     nodes: pick(rng, 2, 3, 3),
     snapshotWrites: pick(rng, 0, 20),
@@ -21,7 +21,7 @@ function featured(feature: Feature): Narrowing {
 }
 
 /** Frequent requests on few keys, so that even a brief window of stale reads is detected. */
-function eager(options: Options, rng: Rng): WorkloadOptions {
+function hotKeyWorkload(options: Options, rng: Rng): WorkloadOptions {
   return {
     ...options.workload,
     clientsPerNode: 3,
@@ -32,7 +32,7 @@ function eager(options: Options, rng: Rng): WorkloadOptions {
   };
 }
 
-const sharded: Narrowing = ({ net, workload }, rng) => ({
+const sharded: ProfileOverrides = ({ net, workload }, rng) => ({
   workload: { ...workload, scripts: true },
   // With messages cut into a few bytes each, a run is over before its first migration.
   net: { ...net, pieceMax: pick(rng, 0, 0, 200) },
@@ -42,7 +42,7 @@ const sharded: Narrowing = ({ net, workload }, rng) => ({
 });
 
 /** For runs that choose their own faults (interrupted-migration.ts). */
-const scripted: Narrowing = ({ net, workload }) => ({
+const scripted: ProfileOverrides = ({ net, workload }) => ({
   workload: { ...workload, scripts: false, limitsMemory: false },
   net: { ...net, pieceMax: 0, lateOneIn: 0 },
   faults: [],
@@ -81,13 +81,13 @@ const PROFILES = {
     nodes: pick(rng, 3, 3, 5),
     faults: ['pauseLeader', 'pauseIsolated', 'pauseIsolated', 'pause', 'clockStep'],
     faultEveryMs: 4 * options.electionMs,
-    workload: eager(options, rng),
+    workload: hotKeyWorkload(options, rng),
     pauseMaxMs: 4 * options.electionMs,
   }),
   /** Members whose clocks are wrong, step and drift become leaders. Keys must expire in time. */
   clocks: (options, rng) => ({
     nodes: pick(rng, 3, 3, 4, 5),
-    rightMajority: true,
+    skewsMinorityClocks: true,
     drift: pick(rng, 0, 0.01),
     readingCost: 1,
     faults: ['clockStep', 'transfer', 'isolateLeader', 'powerCutAll', 'kill', 'pauseLeader'],
@@ -101,7 +101,7 @@ const PROFILES = {
     drift: pick(rng, 0, 0.01),
     faults: ['pauseIsolated', 'isolateLeader', 'transferCut', 'transferCut', 'restart', 'oneWay'],
     faultEveryMs: 3 * options.electionMs,
-    workload: eager(options, rng),
+    workload: hotKeyWorkload(options, rng),
     pauseMaxMs: 4 * options.electionMs,
   }),
   /** Power cuts in the middle of operations, on one host or on all. */
@@ -140,7 +140,7 @@ const PROFILES = {
   /** A single voter: it must not acknowledge a write before its own disk has it. */
   single: (options, rng) => ({
     disk: { ...options.disk, syncMin: 5000, syncMax: pick(rng, 20_000, 100_000) },
-    workload: eager(options, rng),
+    workload: hotKeyWorkload(options, rng),
     nodes: pick(rng, 1, 1, 2),
     faults: ['powerCut', 'crashInOperation', 'kill', 'save'],
     faultEveryMs: pick(rng, 300, 1000),
@@ -198,7 +198,7 @@ const PROFILES = {
   /** Long cuts in one direction only. */
   asymmetric: (options, rng) => ({
     nodes: pick(rng, 3, 3, 5),
-    lastCut: true,
+    permanentCuts: true,
     faults: ['oneWay', 'oneWay', 'heal', 'clog', 'reset'],
     faultEveryMs: 3 * options.electionMs,
   }),
@@ -329,7 +329,7 @@ const PROFILES = {
   /** Another cluster, or a node without the member's key, answers at addresses of this one. */
   strangers: (options, rng) => ({
     nodes: pick(rng, 2, 3, 3),
-    strangers: true,
+    hasForeignCluster: true,
     faults: ['misroute', 'misroute', 'impostor', 'impostor', 'heal', 'kill', 'isolateLeader'],
     faultEveryMs: 2 * options.electionMs,
   }),
@@ -379,11 +379,11 @@ const PROFILES = {
     faultEveryMs: 2 * options.electionMs,
     workload: { ...options.workload, limitsMemory: true, keys: pick(rng, 10, 40) },
   }),
-  blocking: featured('blocking'),
-  messages: featured('messages'),
-  caches: featured('caches'),
-  groups: featured('groups'),
-  users: featured('users'),
+  blocking: featureProfile('blocking'),
+  messages: featureProfile('messages'),
+  caches: featureProfile('caches'),
+  groups: featureProfile('groups'),
+  users: featureProfile('users'),
   formation: (_, rng) => ({ nodes: pick(rng, 2, 3, 3, 4, 5), faults: [] }),
   slots: sharded,
   /** Scripts in the workload. Each node loads an interpreter, so starts are slow. */
@@ -435,13 +435,13 @@ const PROFILES = {
   },
   /** A running or stopped shard is removed during a migration. */
   removal: (options, rng) => ({ ...scripted(options, rng), nodes: pick(rng, 1, 1, 3) }),
-} satisfies Record<string, Narrowing>;
+} satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;
 export const PROFILE_NAMES = Object.keys(PROFILES) as ProfileName[];
 
 export function drawOptions(rng: Rng, profile: ProfileName, durationMs: number): Options {
   const drawn = { ...drawSwarm(rng), durationMs };
-  const narrow: Narrowing = PROFILES[profile];
+  const narrow: ProfileOverrides = PROFILES[profile];
   return { ...drawn, ...narrow(drawn, rng) };
 }

@@ -30,9 +30,9 @@ export class RebalancingRun extends MovingSlotsRun {
     const checks = new RebalanceChecks((what) => this.fail(what));
     extendListener({
       applied: (slots, args, before) => checks.applied(slots, args, before),
-      writes: (shards, step) => this.#interfere(shards, step),
-      decides: () => {},
-      decided: () => {},
+      beforeWrite: (shards, step) => this.#interfere(shards, step),
+      beforeDecision: () => {},
+      afterDecision: () => {},
     });
   }
 
@@ -49,7 +49,7 @@ export class RebalancingRun extends MovingSlotsRun {
     });
     this.repeat(1500, () => {
       const slot = this.pick(...PINNABLE);
-      const source = this.groups.find(({ best }) => best?.machine.slots.owns(slot));
+      const source = this.groups.find(({ mostCurrent: best }) => best?.machine.slots.owns(slot));
       const target = this.pick(...this.groups.filter((group) => group !== source));
       if (source) this.ask(source, ['GROUPS', 'MOVE', String(slot), target.address]);
     });
@@ -60,16 +60,16 @@ export class RebalancingRun extends MovingSlotsRun {
       await this.runFor(QUIET_MS, () => false);
       await this.#retryUntilDone(
         ['START'],
-        ({ paused }) => !paused && (this.#hasWork || this.#isEven),
+        ({ paused }) => !paused && (this.#hasWork || this.#isBalanced),
       );
     }
-    await this.#expectEven();
+    await this.#expectBalanced();
     const staying = this.groups.filter(({ id }) => !this.#policy?.draining.includes(id));
     const last = this.pick(...staying);
     for (const { id } of staying.filter((group) => group !== last)) {
       await this.#retryUntilDone(['DRAIN', id], ({ draining }) => draining.includes(id));
     }
-    await this.#expectEven();
+    await this.#expectBalanced();
   }
 
   #randomAction(): readonly string[] {
@@ -117,7 +117,9 @@ export class RebalancingRun extends MovingSlotsRun {
 
   /** The state of the shard that owns slot 0. */
   get #coordinator(): Slots | undefined {
-    return this.groups.map(({ best }) => best?.machine.slots).find((slots) => slots?.owns(0));
+    return this.groups
+      .map(({ mostCurrent: best }) => best?.machine.slots)
+      .find((slots) => slots?.owns(0));
   }
 
   get #policy(): RebalancePolicy | undefined {
@@ -129,7 +131,7 @@ export class RebalancingRun extends MovingSlotsRun {
     return slots === undefined || hasWork(slots.rebalance.policy, slots.shardIds);
   }
 
-  get #isEven(): boolean {
+  get #isBalanced(): boolean {
     const draining = this.#policy?.draining ?? [];
     const share = SLOT_COUNT / (this.groups.length - draining.length);
     return this.groups.every((group) => {
@@ -151,14 +153,14 @@ export class RebalancingRun extends MovingSlotsRun {
     this.fail(`GROUPS REBALANCE ${action.join(' ')} has no effect`);
   }
 
-  async #expectEven(): Promise<void> {
+  async #expectBalanced(): Promise<void> {
     await this.runFor(SETTLE_MS, () => !this.#hasWork);
     const state = `${this.groups.map(slotCount).join()} ${JSON.stringify(this.#policy)}`;
     if (this.#hasWork) this.fail(`a rebalance does not finish: ${state}`);
-    else if (!this.#isEven) this.fail(`the shards are not balanced: ${state}`);
+    else if (!this.#isBalanced) this.fail(`the shards are not balanced: ${state}`);
   }
 }
 
-function slotCount({ best, id }: SlotGroup): number {
+function slotCount({ mostCurrent: best, id }: SlotGroup): number {
   return best?.machine.slots.map?.slotsOf(id).length ?? 0;
 }

@@ -14,14 +14,14 @@ import {
   SimShard,
   STEP_COUNT,
 } from './interrupted-migration.js';
+import { NODE_REMOVED_EVENT } from './log-failures.js';
 import { slotOf, TAGS } from './slot-groups.js';
-import { REMOVED } from './suspicions.js';
 
-interface Victim {
+interface FailedShard {
   readonly shard: SimShard;
   readonly formerId: string;
   /** The hash tag of a slot that stays on this shard. */
-  readonly resident: string;
+  readonly residentTag: string;
   readonly voters: readonly SimHost[];
   readonly replica: SimHost;
 }
@@ -31,7 +31,7 @@ export class RecoveryRun extends InterruptedMigration {
     const [first, second, third] = this.shards;
     await this.migrate('c', second);
     await this.migrate('d', third);
-    const both = [victimOf(first, 'b'), victimOf(second, 'c')];
+    const both = [failedShardOf(first, 'b'), failedShardOf(second, 'c')];
     const victims = this.pick(both.slice(0, 1), both.slice(1), both.slice(1), both);
     await this.startWriters();
     await this.until('a replica lacks the first keys', () =>
@@ -57,7 +57,7 @@ export class RecoveryRun extends InterruptedMigration {
   }
 
   /** Resolves with false if the replicas have every entry that the voters have committed. */
-  async #loseVoters(victims: readonly Victim[]): Promise<boolean> {
+  async #loseVoters(victims: readonly FailedShard[]): Promise<boolean> {
     const lagFrom = this.rng.below(STEP_COUNT);
     const isPartitioned = this.rng.below(3) > 0;
     await this.advanceTo(lagFrom, isPartitioned ? 'replica partitioned' : 'voters lost');
@@ -80,20 +80,23 @@ export class RecoveryRun extends InterruptedMigration {
   }
 
   /** When the newest write that the replica has was sent, in microseconds. */
-  #lagStart({ replica, resident }: Victim): number {
+  #lagStart({ replica, residentTag }: FailedShard): number {
     const database = replica.active!.parts!.machine.keyspace.database(0);
     const newest = this.acknowledged.findLast((operation) => {
       const key = keyOf(operation);
-      return key.startsWith(`{${resident}}`) && database.peek(key, 0) !== undefined;
+      return key.startsWith(`{${residentTag}}`) && database.peek(key, 0) !== undefined;
     });
     return newest?.invokedAt ?? 0;
   }
 
   /** Follows the manual if RAFT.RECOVER could not claim the slots by itself. */
-  async #claim({ shard, resident }: Victim, victims: readonly Victim[]): Promise<void> {
+  async #claim(
+    { shard, residentTag }: FailedShard,
+    victims: readonly FailedShard[],
+  ): Promise<void> {
     const other = victims.find((each) => each.shard !== shard);
     const options = other === undefined ? LOGIN : `FORCE WITH ${other.shard.address} ${LOGIN}`;
-    const hasClaimed = (): boolean => shard.slots.owns(slotOf(resident));
+    const hasClaimed = (): boolean => shard.slots.owns(slotOf(residentTag));
     for (let attempt = 0; attempt < 5 && !hasClaimed(); attempt++) {
       await this.ask(shard.contact, `GROUPS CLAIM ${options}`);
     }
@@ -122,9 +125,9 @@ export class RecoveryRun extends InterruptedMigration {
   }
 
   /** The old voters return, meet the new timeline, and restart where they cannot reach it. */
-  async #checkFence({ voters, replica, resident }: Victim): Promise<void> {
+  async #checkFence({ voters, replica, residentTag }: FailedShard): Promise<void> {
     const others = this.shards.flatMap(({ hosts }) => hosts).filter((host) => host !== replica);
-    this.expectedErrors.add(REMOVED);
+    this.expectedErrors.add(NODE_REMOVED_EVENT);
     this.net.heal();
     cut(this.net, voters, others);
     for (const voter of voters) voter.start();
@@ -140,16 +143,16 @@ export class RecoveryRun extends InterruptedMigration {
       voters.every(({ active }) => active?.ready),
     );
     await this.runFor(3 * this.options.electionMs, () => new SimShard(voters).isServing);
-    const reply = await this.ask(voters[0]!, `SET {${resident}}fenced x`);
+    const reply = await this.ask(voters[0]!, `SET {${residentTag}}fenced x`);
     expect(reply !== OK, 'a fenced voter accepts a write after a restart');
   }
 }
 
-function victimOf(shard: SimShard, resident: string): Victim {
+function failedShardOf(shard: SimShard, residentTag: string): FailedShard {
   const { hosts, slots } = shard;
   return {
     shard,
-    resident,
+    residentTag,
     formerId: slots.self,
     voters: hosts.slice(0, -1),
     replica: hosts.at(-1)!,

@@ -20,7 +20,7 @@ import { nextCommand } from '../../../src/store/resp/request.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 
 /** One write of a client as found in the log. */
-export interface Unit {
+export interface ReplayedWrite {
   readonly identity: string;
   /** False for a repeat and for a write after a gap: these have no effect. */
   readonly ran: boolean;
@@ -48,7 +48,7 @@ export class Replay {
   isAlone = false;
   /** Called with the unit's identity before it takes effect. */
   onBefore: (identity: string) => void = () => {};
-  onUnit: (unit: Unit) => void = () => {};
+  onWrite: (unit: ReplayedWrite) => void = () => {};
   readonly #context: ExecutionContext;
   readonly #reading: ExecutionContext;
   readonly #lastSeq = new Map<string, { incarnation: number; seq: number }>();
@@ -82,7 +82,7 @@ export class Replay {
     this.#context.begin(this.time, this.time, record.seed, 0);
     this.#context.outOfMemory = record.outOfMemory;
     for (const run of record.runs) {
-      for (let i = 0; i < run.count; i++) this.#unit(run, run.firstSeq + i);
+      for (let i = 0; i < run.count; i++) this.#applyWrite(run, run.firstSeq + i);
     }
   }
 
@@ -114,11 +114,11 @@ export class Replay {
     return this.#shared.set(pairs);
   }
 
-  #unit(run: OriginRun, seq: number): void {
+  #applyWrite(run: OriginRun, seq: number): void {
     const commands = this.#commands();
     const ran = this.#admit(run, seq);
     const guard = run.watchIndex > 0 ? commands.shift()! : null;
-    const transaction = isWord(commands[0]!, 'multi');
+    const transaction = isCommand(commands[0]!, 'multi');
     const body = transaction ? commands.slice(1, -1) : commands;
     const identity = body.map((args) => args.join(' ')).join('\n');
     this.onBefore(ran ? identity : '');
@@ -128,7 +128,7 @@ export class Replay {
     const isGone = author?.deleted === true;
     const runs = ran && holds && !refused && !isGone;
     const replies = body.map((args): Reply => {
-      if (!isWord(args, 'select')) return runs ? this.#execute(args, author, transaction) : null;
+      if (!isCommand(args, 'select')) return runs ? this.#execute(args, author, transaction) : null;
       this.#select(args);
       return OK;
     });
@@ -137,7 +137,7 @@ export class Replay {
     else if (!holds) reply = NULL_ARRAY;
     else if (refused) reply = new ErrorReply(transaction ? `${ABORTED}: ${OOM}` : OOM);
     const user = author === null || isGone ? null : author.name;
-    this.onUnit({ identity, ran, user, reply: encodeReply(reply, 2) });
+    this.onWrite({ identity, ran, user, reply: encodeReply(reply, 2) });
   }
 
   /** The commands of the next unit: a single one, or WATCH, MULTI ... EXEC. Skips SELECT. */
@@ -145,14 +145,14 @@ export class Replay {
     const commands: string[][] = [];
     for (;;) {
       const args = this.#next();
-      const outside = !commands.some((each) => isWord(each, 'multi'));
-      if (outside && isWord(args, 'select')) {
+      const outside = !commands.some((each) => isCommand(each, 'multi'));
+      if (outside && isCommand(args, 'select')) {
         this.#select(args);
         continue;
       }
       commands.push(args);
-      if (isWord(args, 'exec')) return commands;
-      if (outside && !isWord(args, 'multi') && !isWord(args, 'watch')) return commands;
+      if (isCommand(args, 'exec')) return commands;
+      if (outside && !isCommand(args, 'multi') && !isCommand(args, 'watch')) return commands;
     }
   }
 
@@ -211,6 +211,6 @@ function needsMemory(args: readonly string[]): boolean {
   return allCommands.find(args)?.flags.includes('denyoom') ?? false;
 }
 
-function isWord(args: readonly string[], lower: string): boolean {
+function isCommand(args: readonly string[], lower: string): boolean {
   return args[0]!.toLowerCase() === lower;
 }

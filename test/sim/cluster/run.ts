@@ -2,8 +2,9 @@
 // test/sim/main.mjs and by the tests, always as a separate Node process.
 
 import RedisParser from 'redis-parser';
+import type { BaseRun } from './base-run.js';
 import { FormationRun } from './formation.js';
-import { sealed } from './guard.js';
+import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
@@ -13,7 +14,6 @@ import { RecoveryRun } from './recovery.js';
 import { RemovalRun } from './removal.js';
 import { ScanningScriptsRun } from './scanning-scripts.js';
 import { Simulation } from './simulation.js';
-import type { Stage } from './stage.js';
 
 interface Job {
   readonly seeds: readonly number[];
@@ -34,7 +34,7 @@ function profileOf(seed: number, { profiles }: Job): ProfileName {
   return profiles[seed % profiles.length]!;
 }
 
-function make(profile: ProfileName, seed: number, durationMs: number): Stage | Simulation {
+function createRun(profile: ProfileName, seed: number, durationMs: number): BaseRun | Simulation {
   if (profile === 'formation') return new FormationRun(seed, durationMs);
   if (profile === 'slots') return new MovingSlotsRun(seed, durationMs);
   if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
@@ -46,17 +46,17 @@ function make(profile: ProfileName, seed: number, durationMs: number): Stage | S
 
 async function runSeed(seed: number, job: Job): Promise<Outcome> {
   const profile = profileOf(seed, job);
-  const simulation = make(profile, seed, job.durationMs);
+  const simulation = createRun(profile, seed, job.durationMs);
   const lines: string[] = [];
   if (job.verbose) {
     simulation.onLine = (line) => lines.push(line);
     lines.push(JSON.stringify(simulation.options));
   }
   let escaped = '';
-  const outcome = await sealed(
+  const outcome = await withoutRealIo(
     () => simulation.run(),
-    (door) => {
-      escaped = door;
+    (functionName) => {
+      escaped = functionName;
     },
   );
   for (const line of lines) process.stderr.write(`${line}\n`);

@@ -11,7 +11,7 @@ import { MovingSlotsRun } from './moving-slots.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
 /** ARGV: the prefix of the keys that the script creates and deletes, and a number. */
-const STEP = `
+const SCAN_SCRIPT = `
 local cursor, trail = unpack(redis.call('HMGET', KEYS[1], 'cursor', 'trail'))
 local page = redis.call('SCAN', cursor or 0, 'COUNT', 7)
 for _, key in ipairs(page[2]) do
@@ -63,8 +63,8 @@ export class ScanningScriptsRun extends MovingSlotsRun {
     if (owner === undefined) return;
     const tag = `{${TAGS[at]}}`;
     const number = String(this.rng.below(1000));
-    this.count(`scan step at level ${owner.best?.machine.level ?? 'unknown'}`);
-    this.write(owner, ['EVAL', STEP, '1', `${tag}scan`, `${tag}token:`, number], 0);
+    this.count(`scan step at level ${owner.mostCurrent?.machine.level ?? 'unknown'}`);
+    this.write(owner, ['EVAL', SCAN_SCRIPT, '1', `${tag}scan`, `${tag}token:`, number], 0);
   }
 
   /** Renumbers the slots of one member only, which must be harmless below the level. */

@@ -8,27 +8,27 @@ import type { LogFields } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import { allMembers, membershipOf } from '../../../src/store/raft/membership.js';
 import type { Membership } from '../../../src/store/raft/types.js';
-import { type Atlas, mayDamage } from './atlas.js';
-import { DEFAULT_USER, type Operation, restartConnections, SimClient } from './client.js';
+import { type FaultAtlas, mayDamage } from './atlas.js';
+import { DEFAULT_USER, type Operation, resetConnectionNumbers, SimClient } from './client.js';
 import { DurableLog } from './durable-log.js';
 import { type Actor, Events } from './events.js';
-import { cutOff, performFault, readmitLater, splitOff } from './faults.js';
+import { injectFault, isolateTemporarily, isolateWithNewMember, readmitLater } from './faults.js';
 import { type FeatureClients, makeFeatureClients } from './features.js';
 import { chooseCore, cutRest } from './healing.js';
-import { type HostEvents, restartNumbers, SimHost, SimProcess } from './host.js';
-import { Invariants, Violation } from './invariants.js';
+import { type HostEvents, resetProcessNumbers, SimHost, SimProcess } from './host.js';
+import { InvariantError, Invariants } from './invariants.js';
 import { skewClocks } from './key-times.js';
+import { isCorruptionError, isSetAside, logFailureOf } from './log-failures.js';
 import { SimNet } from './net.js';
-import { configOf, type NodePlace, placesOf, RAFT_PORT, RESP_PORT } from './node-config.js';
-import { type Command, Operations, type Plan } from './operations.js';
-import { isOfMembership, type Options } from './options.js';
+import { configOf, type NodeAddress, nodeAddresses, RAFT_PORT, RESP_PORT } from './node-config.js';
+import { type Command, type OperationPlan, Operations } from './operations.js';
+import { isMembershipFault, type Options } from './options.js';
 import type { Outcome } from './outcome.js';
 import { drawOptions, type ProfileName } from './profiles.js';
-import { isOfDamage, isSetAside, suspicionOf } from './suspicions.js';
 import { type Verdict, Witness } from './witness.js';
 
 /** How long the healed cluster may take to serve again, in election timeouts. */
-const PATIENCE = 60;
+const RECOVERY_ELECTION_TIMEOUTS = 60;
 /** A run with more events is stopped as an endless loop. */
 const EVENTS_MAX = 2_000_000;
 
@@ -40,7 +40,7 @@ export class Simulation {
   /** Hosts of the tested group: the first members, and the spares. */
   readonly hosts: SimHost[] = [];
   /** Members of another cluster, with the ids of our first members. */
-  readonly strangers: SimHost[] = [];
+  readonly foreignHosts: SimHost[] = [];
   /** Draws the faults. */
   readonly rng: Rng;
   readonly counts = new Map<string, number>();
@@ -59,7 +59,7 @@ export class Simulation {
   readonly #clientRng: Rng;
   readonly #luaBinary: Uint8Array | null;
   readonly #probeHistories: Operation[][] = [];
-  readonly #featured: FeatureClients | null;
+  readonly #featureClients: FeatureClients | null;
   #clientNumber = 1000;
   #failure = '';
   /** Some disk's data was changed or lost in this run. */
@@ -68,8 +68,8 @@ export class Simulation {
   #core: readonly SimHost[] = [];
 
   constructor(seed: number, profile: ProfileName, durationMs: number) {
-    restartNumbers();
-    restartConnections();
+    resetProcessNumbers();
+    resetConnectionNumbers();
     this.seed = seed;
     const rng = new Rng(seed);
     this.options = drawOptions(new Rng(rng.uint32()), profile, durationMs);
@@ -78,27 +78,27 @@ export class Simulation {
     this.#clientRng = new Rng(rng.uint32());
     this.#operations = new Operations(this.options.workload, new Rng(rng.uint32()));
     this.#luaBinary = this.options.workload.scripts ? readLuaBinary() : null;
-    const places = placesOf('10.0.0', this.options.nodes + this.options.spares);
+    const places = nodeAddresses('10.0.0', this.options.nodes + this.options.spares);
     const members = places.slice(0, this.options.nodes);
     for (const place of places) {
       this.#addHost(place, members.includes(place) ? members : [], rng.uint32());
     }
-    if (this.options.rightMajority) skewClocks(this);
-    this.#featured = makeFeatureClients(this);
-    const others = placesOf('10.9.0', this.options.strangers ? 2 : 0);
-    for (const place of others) this.#addStranger(place, others, rng.uint32());
+    if (this.options.skewsMinorityClocks) skewClocks(this);
+    this.#featureClients = makeFeatureClients(this);
+    const others = nodeAddresses('10.9.0', this.options.hasForeignCluster ? 2 : 0);
+    for (const place of others) this.#addForeignHost(place, others, rng.uint32());
     const voters = members.map(({ id }) => id);
     this.#invariants = new Invariants(this.#durable, membershipOf(voters, []));
     this.#invariants.now = () => this.events.now;
     this.#invariants.leaderStays = () => this.options.leaderStays && this.faultsAllowed;
     this.net.tap = (from, to, port, bytes) => {
-      if (port === RAFT_PORT) this.#guard(() => this.#invariants.sent(from, to, bytes));
+      if (port === RAFT_PORT) this.#catchViolation(() => this.#invariants.sent(from, to, bytes));
     };
-    this.events.onError = (actor, error) => this.#thrown(actor, error);
+    this.events.onError = (actor, error) => this.#onUncaught(actor, error);
     this.events.afterEvent = (actor) => {
       if (this.events.count > EVENTS_MAX) this.fail(`not finished after ${EVENTS_MAX} events`);
-      if (actor instanceof SimProcess && !actor.host.stranger) {
-        this.#guard(() => this.#invariants.check(actor));
+      if (actor instanceof SimProcess && !actor.host.foreign) {
+        this.#catchViolation(() => this.#invariants.check(actor));
       }
     };
   }
@@ -106,16 +106,16 @@ export class Simulation {
   async run(): Promise<Outcome> {
     // Receives the calls that probes.mjs inserts into the sources.
     Object.assign(globalThis, { simProbe: (name: string) => this.count(`probe ${name}`) });
-    for (const host of [...this.hosts, ...this.strangers]) {
+    for (const host of [...this.hosts, ...this.foreignHosts]) {
       this.later(this.rng.below(300), () => host.start());
     }
     this.#startClients();
-    this.#featured?.start();
+    this.#featureClients?.start();
     if (this.options.faults.length > 0) this.#faultLater();
     await this.runFor(this.options.durationMs, () => false);
-    await this.#liveness();
+    await this.#checkLiveness();
     let verdict: Verdict | null = null;
-    if (this.#failure === '') verdict = this.#judge();
+    if (this.#failure === '') verdict = this.#verify();
     return {
       seed: this.seed,
       failure: this.#failure,
@@ -186,11 +186,11 @@ export class Simulation {
     return this.#invariants.membership;
   }
 
-  #atlas(): Atlas {
+  #atlas(): FaultAtlas {
     const known = this.hosts.map(({ inForce }) => inForce).filter((each) => each !== null);
     const inForce = [this.#invariants.membership, ...known];
     const { layout, faults } = this.options;
-    const votersChange = layout !== undefined || faults.some(isOfMembership);
+    const votersChange = layout !== undefined || faults.some(isMembershipFault);
     return { hosts: this.hosts, inForce, votersChange };
   }
 
@@ -204,13 +204,13 @@ export class Simulation {
       host.wipe();
       this.#invariants.wiped(host.id);
       this.#durable.get(host.id)!.durable.reread();
-      this.line(`${host.id} wiped`);
+      this.log(`${host.id} wiped`);
     });
   }
 
   /** Sends one command of an operator. The reply is not checked. */
   ask(host: SimHost, command: Command): void {
-    const plan: Plan = { commands: [command], kind: 'read', key: '', next: () => [] };
+    const plan: OperationPlan = { commands: [command], kind: 'read', key: '', next: () => [] };
     let asked = false;
     const client = this.makeClient([host], () => {
       if (asked) client.stop();
@@ -223,7 +223,7 @@ export class Simulation {
 
   // The phases of a run.
 
-  async #liveness(): Promise<void> {
+  async #checkLiveness(): Promise<void> {
     if (this.#failure !== '') return;
     this.#phase = 'core';
     for (const client of this.#clients) client.stop();
@@ -232,13 +232,13 @@ export class Simulation {
     if (this.#failure !== '') return;
     this.#phase = 'whole';
     this.net.heal();
-    for (const host of [...this.hosts, ...this.strangers]) this.#heal(host);
+    for (const host of [...this.hosts, ...this.foreignHosts]) this.#heal(host);
     await this.#untilServing(this.hosts, 'the whole group');
     await this.#untilRebuilt();
     if (this.#failure !== '') return;
     await this.#untilAnswered();
-    await this.#featured?.untilServed();
-    this.#featured?.close();
+    await this.#featureClients?.drain();
+    this.#featureClients?.close();
     for (const client of this.#clients) client.close();
     await this.runFor(100, () => false);
     await this.#untilEqual();
@@ -265,9 +265,9 @@ export class Simulation {
 
   /** Waits until all follow one leader and each node serves a write and a read. */
   async #untilServing(all: readonly SimHost[], who: string): Promise<void> {
-    const patience = PATIENCE * this.options.electionMs + 20_000;
-    const isSettled = this.#settling(all);
-    await this.runFor(patience, isSettled);
+    const timeoutMs = RECOVERY_ELECTION_TIMEOUTS * this.options.electionMs + 20_000;
+    const isSettled = this.#convergenceCheck(all);
+    await this.runFor(timeoutMs, isSettled);
     if (this.#failure !== '') return;
     if (!isSettled()) {
       this.fail(`no convergence of ${who}: ${this.#describe(all)}`);
@@ -279,7 +279,7 @@ export class Simulation {
       // The host may have been removed meanwhile.
       return (): boolean => done() || !this.#isMember(host);
     });
-    await this.runFor(patience, () => probes.every((done) => done()));
+    await this.runFor(timeoutMs, () => probes.every((done) => done()));
     if (this.#failure === '' && !probes.every((done) => done())) {
       this.fail(`${who} does not serve: ${this.#describe(hosts)}`);
     }
@@ -294,7 +294,8 @@ export class Simulation {
     if (this.#failure !== '' || corrupt() === 0) return;
     const history: Operation[] = [];
     // A snapshot is due when the log is half as large as the previous one: send large values.
-    const next = (): Plan => this.#operations.probe('rebuild', history.at(-1), 20_000).write;
+    const next = (): OperationPlan =>
+      this.#operations.probe('rebuild', history.at(-1), 20_000).write;
     const writer = this.makeClient(this.hosts, next, history);
     writer.start();
     this.#probeHistories.push(history);
@@ -339,7 +340,7 @@ export class Simulation {
    * Returns a check that all these hosts follow one leader, which need not be among them, and have
    * applied the log that it had when first observed.
    */
-  #settling(all: readonly SimHost[]): () => boolean {
+  #convergenceCheck(all: readonly SimHost[]): () => boolean {
     let term = 0;
     let index = 0;
     return () => {
@@ -359,9 +360,9 @@ export class Simulation {
   #probe(host: SimHost): () => boolean {
     const name = `${host.id}-${this.#phase}`;
     const history: Operation[] = [];
-    const served = (kind: Plan['kind']): boolean =>
+    const served = (kind: OperationPlan['kind']): boolean =>
       history.some(({ plan, reply }) => plan.kind === kind && reply !== null && reply[0] !== '-');
-    const next = (): Plan => {
+    const next = (): OperationPlan => {
       const { write, read } = this.#operations.probe(name, history.at(-1));
       return served('write') ? read : write;
     };
@@ -390,27 +391,27 @@ export class Simulation {
   // Hosts and clients, and what nodes log.
 
   makeHost(
-    place: NodePlace,
-    peers: readonly NodePlace[],
+    place: NodeAddress,
+    peers: readonly NodeAddress[],
     seed: number,
     options = this.options,
   ): SimHost {
     const { events, net } = this;
     const config = configOf(place, peers, options);
-    const stranger = !place.address.startsWith('10.0.');
+    const foreign = !place.address.startsWith('10.0.');
     const hooks: HostEvents = {
       onFatal: (process, error) => this.#fatal(process, error),
       onStopped: (process) => this.startLater(process.host),
-      onLog: (process, level, event, fields) => this.#logged(process, level, event, fields),
+      onLog: (process, level, event, fields) => this.#onLog(process, level, event, fields),
     };
-    return new SimHost({ ...place, events, net, options, config, hooks, seed, stranger });
+    return new SimHost({ ...place, events, net, options, config, hooks, seed, foreign });
   }
 
-  #logged(process: SimProcess, level: string, event: string, fields?: LogFields): void {
+  #onLog(process: SimProcess, level: string, event: string, fields?: LogFields): void {
     const { host } = process;
     const { damaged } = host;
     this.count(`log ${event}`);
-    this.#featured?.onLog?.(process, event, fields);
+    this.#featureClients?.onLog?.(process, event, fields);
     if (event === 'Starting election') this.#crashMembersAtElection(host);
     if (isSetAside(event)) host.admitted = false;
     // The node answers no votes or appends until it is admitted again under a new UUID.
@@ -431,7 +432,7 @@ export class Simulation {
     }
     if (event === 'Member replaced' && this.splitAtReplacement && this.faultsAllowed) {
       this.splitAtReplacement = false;
-      splitOff(this, host, String(fields?.member).split(' by ')[1]!);
+      isolateWithNewMember(this, host, String(fields?.member).split(' by ')[1]!);
     }
     // RAFT.RESET discards the term and vote on purpose.
     if (event === 'Starting again' && fields?.reason === 'RAFT.RESET') {
@@ -445,18 +446,18 @@ export class Simulation {
     if (event.startsWith('QUARANTINE') && corrupt) host.corrupt = true;
     const anyDisk = this.#diskHarmed || this.hosts.some(({ disk }) => disk.faults > 0);
     if (event === 'Generated a new member key' && !this.options.secret) readmitLater(this, host);
-    const suspicion = suspicionOf(level, event, fields, { damaged, anyDisk, corrupt });
+    const suspicion = logFailureOf(level, event, fields, { damaged, anyDisk, corrupt });
     if (suspicion !== null) this.fail(`${host.id} ${suspicion}`);
-    this.line(`${host.id} ${level} ${event} ${JSON.stringify(fields ?? {})}`);
+    this.log(`${host.id} ${level} ${event} ${JSON.stringify(fields ?? {})}`);
   }
 
-  #addStranger(place: NodePlace, peers: readonly NodePlace[], seed: number): void {
+  #addForeignHost(place: NodeAddress, peers: readonly NodeAddress[], seed: number): void {
     const host = this.makeHost(place, peers, seed);
-    this.strangers.push(host);
+    this.foreignHosts.push(host);
     host.disk.onLastOperation = () => host.crash(true);
   }
 
-  #addHost(place: NodePlace, peers: readonly NodePlace[], seed: number): void {
+  #addHost(place: NodeAddress, peers: readonly NodeAddress[], seed: number): void {
     const { id } = place;
     const host = this.makeHost(place, peers, seed);
     const durable = new DurableLog(host.disk);
@@ -465,7 +466,7 @@ export class Simulation {
     const crash = host.crash.bind(host);
     host.crash = (powerCut) => {
       crash(powerCut);
-      this.line(`${id} crashed${powerCut ? ' (power)' : ''}`);
+      this.log(`${id} crashed${powerCut ? ' (power)' : ''}`);
       this.events.schedule(0, this.events.world, () => durable.reread());
     };
     host.disk.onLastOperation = () => {
@@ -477,19 +478,19 @@ export class Simulation {
 
   #crashMembersAtElection(candidate: SimHost): void {
     if (this.cutAtElection !== null && this.cutAtElection !== candidate && this.faultsAllowed) {
-      cutOff(this, this.cutAtElection);
+      isolateTemporarily(this, this.cutAtElection);
       this.cutAtElection = null;
     }
     if (this.crashesAtElection === 0 || this.#phase !== 'safety') return;
     this.crashesAtElection--;
     for (const { running, disk } of this.hosts) {
       if (running && this.rng.below(3) > 0) {
-        disk.troubles.operationsToLive = 1 + this.rng.below(6);
+        disk.faultState.operationsUntilCrash = 1 + this.rng.below(6);
       }
     }
   }
 
-  line(text: string): void {
+  log(text: string): void {
     this.onLine(`${(this.events.now / 1000).toFixed(3)} ${text}`);
   }
 
@@ -498,7 +499,7 @@ export class Simulation {
     for (const host of this.hosts) {
       const others = this.hosts.filter((each) => each !== host);
       for (let i = 0; i < clientsPerNode; i++) {
-        const next = (): Plan => this.#operations.next();
+        const next = (): OperationPlan => this.#operations.next();
         const client = this.makeClient([host, ...others], next, this.history);
         this.#clients.push(client);
         client.start();
@@ -508,7 +509,7 @@ export class Simulation {
 
   makeClient(
     targets: readonly SimHost[],
-    nextPlan: () => Plan,
+    nextPlan: () => OperationPlan,
     history: Operation[],
     pace = this.options.workload,
     user = DEFAULT_USER,
@@ -530,23 +531,23 @@ export class Simulation {
   #faultLater(): void {
     this.later(this.rng.below(2 * this.options.faultEveryMs), () => {
       if (this.#phase !== 'safety') return;
-      performFault(this);
+      injectFault(this);
       this.#faultLater();
     });
   }
 
   // Errors.
 
-  #guard(check: () => void): void {
+  #catchViolation(check: () => void): void {
     try {
       check();
     } catch (error) {
-      if (!(error instanceof Violation)) throw error;
+      if (!(error instanceof InvariantError)) throw error;
       this.fail(error.message);
     }
   }
 
-  #thrown(actor: Actor, error: unknown): void {
+  #onUncaught(actor: Actor, error: unknown): void {
     if (actor instanceof SimProcess) actor.host.uncaught(actor, error);
     else this.fail(`error in the simulator: ${(error as Error).stack ?? String(error)}`);
   }
@@ -556,8 +557,8 @@ export class Simulation {
     const { host } = process;
     const isDiskError = error instanceof OperationalError && error.code === 'E_DISK';
     const expected = isDiskError && host.disk.faults > process.diskFaultsBefore;
-    this.line(`${host.id} fatal ${String(error)}`);
-    if (host.damaged && isOfDamage(error)) {
+    this.log(`${host.id} fatal ${String(error)}`);
+    if (host.damaged && isCorruptionError(error)) {
       // The message tells the operator to let it rejoin with an empty directory.
       this.count(`damage refused: ${(error as OperationalError).code}`);
       this.wipeSoon(host);
@@ -574,7 +575,7 @@ export class Simulation {
   }
 
   fail(what: string): void {
-    this.line(`failed: ${what.slice(0, 60)}`);
+    this.log(`failed: ${what.slice(0, 60)}`);
     if (this.#failure === '') this.#failure = what;
   }
 
@@ -588,14 +589,15 @@ export class Simulation {
   }
 
   /** Checks the replies to clients, and that each member's state equals a replay of the log. */
-  #judge(): Verdict {
+  #verify(): Verdict {
     const history = [...this.history, ...this.#probeHistories.flat()];
     history.sort((a, b) => a.invokedAt - b.invokedAt);
     const { committed, committedAt } = this.#invariants;
-    if (this.options.rightMajority) this.#guard(() => this.#invariants.checkLifetimes());
+    if (this.options.skewsMinorityClocks)
+      this.#catchViolation(() => this.#invariants.checkLifetimes());
     const witness = new Witness(history, committed, committedAt, this.#luaBinary);
-    const verdict = witness.judge();
-    this.#featured?.judge(witness);
+    const verdict = witness.verify();
+    this.#featureClients?.verify(witness);
     if (verdict.findings.length > 0) this.fail(verdict.findings.join('\n'));
     for (const host of this.hosts) {
       const { id, process } = host;

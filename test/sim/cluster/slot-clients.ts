@@ -6,7 +6,7 @@ import { dataCommands } from '../../../src/store/commands/registry.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';
 import type { Operation } from './client.js';
-import { type Command, type Plan, read, write } from './operations.js';
+import { type Command, type OperationPlan, read, write } from './operations.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
 /** TTL of expiring keys. */
@@ -21,7 +21,7 @@ export const KEYED_WRITES = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0)
 const WITH_UNDECLARED_KEY =
   "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('INCR', ARGV[2])";
 /** The errors that cluster clients retry. */
-const RETRIED = /^-(?:TRYAGAIN|MOVED|CLUSTERDOWN|LOADING) /;
+const RETRYABLE_ERROR = /^-(?:TRYAGAIN|MOVED|CLUSTERDOWN|LOADING) /;
 
 export function spareKey(tag: string): string {
   return `{${tag}}spare`;
@@ -45,7 +45,7 @@ export class SlotClients {
     this.#favourites = KEYED_WRITES.filter((command) => command.group === group);
   }
 
-  next(client: number): Plan {
+  next(client: number): OperationPlan {
     const tag = this.#tagFor(client);
     const token = `${this.#token++},`;
     const draw = this.#rng.below(320);
@@ -56,7 +56,7 @@ export class SlotClients {
     }
     if (draw < 70) return write([['APPEND', `{${tag}}list`, token]]);
     if (draw < 125) return read(['GET', `{${tag}}list`]);
-    if (draw < 145) return write([this.#single(tag, token)]);
+    if (draw < 145) return write([this.#setOrDelete(tag, token)]);
     if (draw < 155) return read(['KEYS', '*list']);
     if (draw < 165) {
       const command = draw === 164 ? ['FLUSHDB'] : ['SET', spareKey(tag), token];
@@ -92,7 +92,7 @@ export class SlotClients {
   }
 
   /** Creates a unique key, or deletes one that was created earlier. */
-  #single(tag: string, token: string): Command {
+  #setOrDelete(tag: string, token: string): Command {
     const earlier = this.history[this.#rng.below(this.history.length)];
     const [name, key, , expiry] = earlier?.plan.commands[0] ?? [''];
     if (name === 'SET' && expiry === undefined) return ['DEL', key!];
@@ -101,19 +101,19 @@ export class SlotClients {
   }
 
   /** Runs after all migrations finish. `now` is in microseconds, or null if clocks have jumped. */
-  judge(now: number | null): void {
+  verify(now: number | null): void {
     for (const [i, tag] of TAGS.entries()) {
-      const owner = this.#groups.find(({ owned }) => owned[i])!.best!;
+      const owner = this.#groups.find(({ owned }) => owned[i])!.mostCurrent!;
       for (const key of [`{${tag}}list`, `{${tag}}watched`]) {
-        this.#checkText(key, textAt(owner, key));
+        this.#checkAppends(key, textAt(owner, key));
       }
       for (const operation of this.history) {
         const [name, key, , expiry] = operation.plan.commands[0]!;
         if (name === 'EVAL') this.#checkScript(owner, tag, operation);
-        if (name === 'KEYS') this.#checkShown(tag, operation);
+        if (name === 'KEYS') this.#checkKeysReply(tag, operation);
         if (name !== 'SET' || !key!.startsWith(`{${tag}}`)) continue;
-        if (expiry === undefined) this.#checkSingle(owner, operation);
-        else if (now !== null) this.#checkLife(owner, operation, now);
+        if (expiry === undefined) this.#checkPersistentKey(owner, operation);
+        else if (now !== null) this.#checkTtl(owner, operation, now);
       }
     }
   }
@@ -122,18 +122,18 @@ export class SlotClients {
     const [, , , key, token] = plan.commands[0]!;
     if (key !== `{${tag}}scripted` || reply === null) return;
     const times = textAt(owner, key).split(token!).length - 1;
-    const isWrong = RETRIED.test(reply) ? times > 0 : reply.startsWith(':') && times !== 1;
+    const isWrong = RETRYABLE_ERROR.test(reply) ? times > 0 : reply.startsWith(':') && times !== 1;
     if (isWrong) this.#fail(`${key}: a script wrote ${times} times and got ${reply}`);
   }
 
-  #checkShown(tag: string, { client, reply, invokedAt, returnedAt }: Operation): void {
+  #checkKeysReply(tag: string, { client, reply, invokedAt, returnedAt }: Operation): void {
     if (!reply?.includes(`{${tag}}`)) return;
     if (this.#groups[client % this.#groups.length]!.hasOwned(tag, invokedAt, returnedAt)) return;
     this.#fail(`KEYS shows {${tag}}list of the other group at ${invokedAt / 1000}`);
   }
 
   /** Each write appends a unique string, so the resulting lengths give the order of writes. */
-  #checkText(key: string, value: string): void {
+  #checkAppends(key: string, value: string): void {
     const own = this.history.filter(({ plan }) => plan.commands[0]![1] === key);
     const seen: { readonly at: number; readonly length: number }[] = [];
     for (const operation of own) {
@@ -159,19 +159,22 @@ export class SlotClients {
     }
   }
 
-  #checkSingle(owner: GroupParts, { plan, reply }: Operation): void {
+  #checkPersistentKey(owner: GroupParts, { plan, reply }: Operation): void {
     const key = plan.commands[0]![1]!;
     const isThere = textAt(owner, key) !== '';
     const deletions = this.history.filter(({ plan: { commands } }) => {
       return commands[0]![0] === 'DEL' && commands[0]![1] === key;
     });
     const isDeleted = deletions.some((one) => one.reply === ':1\r\n');
-    const mayBe = deletions.some((one) => one.reply === null || one.reply.startsWith('-UNKNOWN'));
+    const mayBeDeleted = deletions.some(
+      (one) => one.reply === null || one.reply.startsWith('-UNKNOWN'),
+    );
     if (isThere && isDeleted) this.#fail(`${key} was deleted and came back`);
-    if (!isThere && !isDeleted && !mayBe && reply === '+OK\r\n') this.#fail(`${key} is lost`);
+    if (!isThere && !isDeleted && !mayBeDeleted && reply === '+OK\r\n')
+      this.#fail(`${key} is lost`);
   }
 
-  #checkLife(
+  #checkTtl(
     owner: GroupParts,
     { plan, reply, invokedAt, returnedAt }: Operation,
     now: number,

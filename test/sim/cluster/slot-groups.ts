@@ -32,7 +32,7 @@ export class SlotGroup {
 
   /** Empty while the shard has not joined or no member runs. */
   get id(): string {
-    return this.best?.machine.slots.self ?? '';
+    return this.mostCurrent?.machine.slots.self ?? '';
   }
 
   get address(): string {
@@ -40,7 +40,7 @@ export class SlotGroup {
   }
 
   /** The member with the highest applied index. */
-  get best(): GroupParts | null {
+  get mostCurrent(): GroupParts | null {
     const all = this.hosts.flatMap(({ active }) => active?.parts ?? []);
     all.sort((a, b) => b.machine.appliedIndex - a.machine.appliedIndex);
     return all[0] ?? null;
@@ -67,7 +67,7 @@ export class SlotGroup {
   }
 
   /** Notes what a member has applied. */
-  look({ machine }: GroupParts, now: number): void {
+  observe({ machine }: GroupParts, now: number): void {
     if (machine.appliedIndex <= this.index) return;
     this.index = machine.appliedIndex;
     const slots = SLOTS.map((slot) => machine.slots.owns(slot));

@@ -19,18 +19,18 @@ export interface StepFault {
   readonly drops: boolean;
 }
 
-export interface MoveListener {
+export interface MigrationListener {
   /** Targets accept steps as 0.3.0 does, so only the guards of the source protect the keys. */
   readonly hasLegacyTargets: boolean;
   /** Called with each message to another shard. `change` begins with the name of the step. */
-  told(target: string, change: readonly string[]): void;
+  onMessage(target: string, change: readonly string[]): void;
   /** Called before a leader freezes the slots, when it has copied their keys once. */
-  freezes(source: Shards): void;
+  beforeFreeze(source: Shards): void;
   /** Called before and after a leader writes its decision to the log. */
-  decides(source: Shards): void;
-  decided(source: Shards): void;
+  beforeDecision(source: Shards): void;
+  afterDecision(source: Shards): void;
   /** Awaited before a node writes a step to its log. */
-  writes?(shards: Shards, step: readonly string[]): Promise<void>;
+  beforeWrite?(shards: Shards, step: readonly string[]): Promise<void>;
   /** Called after a member has applied a SLOTS entry. */
   applied?(slots: Slots, args: readonly string[], before: StateBefore): void;
   faultOf(step: string): StepFault | null;
@@ -39,29 +39,29 @@ export interface MoveListener {
 
 const LEGACY_LEVEL = 3;
 
-let listener: MoveListener | null = null;
+let listener: MigrationListener | null = null;
 /** By source and number of the migration. */
-const given = new Map<string, ReadonlyMap<string, string>>();
+const keysAtDecision = new Map<string, ReadonlyMap<string, string>>();
 
 /** Replaces the listener of the previous run. */
-export function listenToMoves(next: MoveListener): void {
+export function setMigrationListener(next: MigrationListener): void {
   listener = next;
-  given.clear();
+  keysAtDecision.clear();
 }
 
-export function extendListener(hooks: Partial<MoveListener>): void {
+export function extendListener(hooks: Partial<MigrationListener>): void {
   listener = { ...listener!, ...hooks };
 }
 
 async function withFault<T>({ server }: Shards, step: string, run: () => Promise<T>): Promise<T> {
   const fault = listener?.faultOf(step) ?? null;
-  const strike = async ({ delayMs, drops }: StepFault): Promise<void> => {
+  const inject = async ({ delayMs, drops }: StepFault): Promise<void> => {
     await pause(server.clock, delayMs);
     if (drops) throw new RefusedError(`UNKNOWN the simulator dropped ${step}`);
   };
-  if (fault?.hits === 'request') await strike(fault);
+  if (fault?.hits === 'request') await inject(fault);
   const reply = await run();
-  if (fault?.hits === 'reply') await strike(fault);
+  if (fault?.hits === 'reply') await inject(fault);
   return reply;
 }
 
@@ -70,7 +70,7 @@ Shards.prototype.ask = function (this: Shards, target, ...words) {
   const [verb = '', ...args] = words;
   const change = verb === 'TELL' ? args : [verb.toLowerCase(), ...args];
   return withFault(this, change[0]!, () => {
-    listener?.told(target, change);
+    listener?.onMessage(target, change);
     return ask.call(this, target, ...words);
   });
 };
@@ -81,11 +81,11 @@ Shards.prototype.exchangeGossip = function (this: Shards, ...args) {
 
 Shards.prototype.write = function (this: Shards, step, ...args) {
   return withFault(this, step, async () => {
-    if (listener?.writes) await listener.writes(this, [step, ...args]);
-    if (step === 'freeze') listener?.freezes(this);
-    if (step === 'give') listener?.decides(this);
+    if (listener?.beforeWrite) await listener.beforeWrite(this, [step, ...args]);
+    if (step === 'freeze') listener?.beforeFreeze(this);
+    if (step === 'give') listener?.beforeDecision(this);
     const reply = await write.call(this, step, ...args);
-    if (step === 'give') listener?.decided(this);
+    if (step === 'give') listener?.afterDecision(this);
     return reply;
   });
 };
@@ -102,9 +102,12 @@ Slots.prototype.change = function (this: Slots, args, context) {
   const reply = change.call(this, args, isLegacy ? { ...context, level: LEGACY_LEVEL } : context);
   listener?.applied?.(this, args, before);
   if (args[1] === 'give' && leaving !== null && this.leaving === null) {
-    given.set(`${this.self} ${leaving.number}`, persistentKeys(context.keyspace, leaving.slots));
+    keysAtDecision.set(
+      `${this.self} ${leaving.number}`,
+      persistentKeys(context.keyspace, leaving.slots),
+    );
   }
-  const expected = arriving && given.get(`${arriving.group} ${arriving.number}`);
+  const expected = arriving && keysAtDecision.get(`${arriving.group} ${arriving.number}`);
   if (!expected || this.arriving?.number === arriving.number) return reply;
   if (args[1] !== 'take') listener?.fail(`${args[1]} discards the keys of a decided migration`);
   else compare(expected, persistentKeys(context.keyspace, arriving.slots));

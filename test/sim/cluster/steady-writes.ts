@@ -2,11 +2,11 @@
 
 import { REPLICATION_LIMITS } from '../../../src/store/replica/boot/start-core.js';
 import { encodeCommand } from '../../../src/store/resp/request.js';
+import { BaseRun } from './base-run.js';
 import type { SimHost } from './host.js';
-import { configOf, PASSWORDS, placesOf, RESP_PORT } from './node-config.js';
+import { configOf, nodeAddresses, PASSWORDS, RESP_PORT } from './node-config.js';
 import type { Options } from './options.js';
 import { ReplyReader } from './reply-reader.js';
-import { Stage } from './stage.js';
 
 export interface SteadyLoad {
   readonly roundTripMs: number;
@@ -28,18 +28,18 @@ const SETTLE_MS = 2000;
 const TIMEOUT_MS = 30_000;
 
 export async function measureWrites(load: SteadyLoad): Promise<WriteFigures> {
-  const stage = new SteadyWrites(load);
-  const { failure } = await stage.run();
+  const run = new SteadyWrites(load);
+  const { failure } = await run.run();
   if (failure !== '') throw new Error(failure);
-  const sorted = stage.latencies.sort((a, b) => a - b);
+  const sorted = run.latencies.sort((a, b) => a - b);
   return {
     medianMs: sorted[WRITES / 2]!,
     slowestMs: sorted.at(-1)!,
-    writesPerEntry: WRITES / stage.entries,
+    writesPerEntry: WRITES / run.entries,
   };
 }
 
-class SteadyWrites extends Stage {
+class SteadyWrites extends BaseRun {
   readonly latencies: number[] = [];
   entries = 0;
   readonly #load: SteadyLoad;
@@ -65,7 +65,7 @@ class SteadyWrites extends Stage {
   }
 
   protected async play(): Promise<void> {
-    const places = placesOf('10.0.0', 3);
+    const places = nodeAddresses('10.0.0', 3);
     const hosts = places.map((place) => {
       const host = this.makeHost(place);
       host.reconfigure(configOf(place, places, this.options));

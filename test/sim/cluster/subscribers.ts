@@ -11,7 +11,7 @@ import type { Witness } from './witness.js';
 
 const CLIENTS_PER_NODE = 2;
 /** Once all nodes are available, messages must arrive within this time. */
-const SERVED_MS = 2000;
+const DRAIN_MS = 2000;
 
 class Subscription implements Listener {
   readonly setupCommands: readonly (readonly string[])[];
@@ -66,8 +66,8 @@ export class Subscribers implements FeatureClients {
     client.connect();
   }
 
-  async untilServed(): Promise<void> {
-    await this.#simulation.runFor(SERVED_MS, () => false);
+  async drain(): Promise<void> {
+    await this.#simulation.runFor(DRAIN_MS, () => false);
   }
 
   close(): void {
@@ -77,7 +77,7 @@ export class Subscribers implements FeatureClients {
     }
   }
 
-  judge({ published }: Witness): void {
+  verify({ published }: Witness): void {
     const log = published.map(({ plan }) => plan.commands[0]![2]!);
     const places = new Map(log.map((message, place) => [message, place]));
     for (const { messages, askedAt, confirmedAt, isComplete } of this.#all) {

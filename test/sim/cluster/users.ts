@@ -6,11 +6,11 @@
 
 import type { Operation, SimClient } from './client.js';
 import type { FeatureClients } from './features.js';
-import { type Command, type Plan, read, USERS, write } from './operations.js';
+import { type Command, type OperationPlan, read, USERS, write } from './operations.js';
 import type { Simulation } from './simulation.js';
 
 /** Once all nodes are available, replies must arrive within this time. */
-const SERVED_MS = 5000;
+const DRAIN_MS = 5000;
 
 export class ChangingUsers implements FeatureClients {
   readonly #simulation: Simulation;
@@ -25,7 +25,7 @@ export class ChangingUsers implements FeatureClients {
 
   start(): void {
     const pace = { ...this.#simulation.options.workload, thinkMs: 20, burstMax: 5 };
-    const next = (): Plan => this.#next();
+    const next = (): OperationPlan => this.#next();
     for (const host of this.#simulation.hosts) {
       for (const user of USERS) {
         this.#clients.push(this.#simulation.makeClient([host], next, this.#history, pace, user));
@@ -34,7 +34,7 @@ export class ChangingUsers implements FeatureClients {
     for (const client of this.#clients) client.start();
   }
 
-  #next(): Plan {
+  #next(): OperationPlan {
     const { rng } = this.#simulation;
     const key = `own:${rng.below(3)}`;
     const number = String(this.#number++);
@@ -48,9 +48,9 @@ export class ChangingUsers implements FeatureClients {
     return write([writes[draw % writes.length]!]);
   }
 
-  async untilServed(): Promise<void> {
+  async drain(): Promise<void> {
     for (const client of this.#clients) client.stop();
-    await this.#simulation.runFor(SERVED_MS, () => this.#clients.every(({ idle }) => idle));
+    await this.#simulation.runFor(DRAIN_MS, () => this.#clients.every(({ idle }) => idle));
   }
 
   /** The witness checks the replies. */
@@ -59,5 +59,5 @@ export class ChangingUsers implements FeatureClients {
     this.#simulation.history.push(...this.#history);
   }
 
-  judge(): void {}
+  verify(): void {}
 }

@@ -11,7 +11,7 @@ import type { Witness } from './witness.js';
 
 const CLIENTS_PER_NODE = 2;
 /** Once all nodes are available, elements must be popped within this time. */
-const SERVED_MS = 5000;
+const DRAIN_MS = 5000;
 
 export class WaitingClients implements FeatureClients {
   readonly #simulation: Simulation;
@@ -46,18 +46,18 @@ export class WaitingClients implements FeatureClients {
   }
 
   /** Waits until all lists are empty. */
-  async untilServed(): Promise<void> {
+  async drain(): Promise<void> {
     const simulation = this.#simulation;
-    for (let taken = -1; this.#left() !== ''; taken = this.#delivered().length) {
+    for (let taken = -1; this.#nonEmptyList() !== ''; taken = this.#delivered().length) {
       if (this.#delivered().length === taken) {
-        simulation.fail(`a client stays blocked on a non-empty list: ${this.#left()}`);
+        simulation.fail(`a client stays blocked on a non-empty list: ${this.#nonEmptyList()}`);
         return;
       }
-      await simulation.runFor(SERVED_MS, () => this.#left() === '');
+      await simulation.runFor(DRAIN_MS, () => this.#nonEmptyList() === '');
     }
   }
 
-  judge({ pops }: Witness): void {
+  verify({ pops }: Witness): void {
     const delivered = this.#delivered();
     const arrived = new Set(delivered);
     const popped = new Set(pops);
@@ -80,7 +80,7 @@ export class WaitingClients implements FeatureClients {
   }
 
   /** A list that is not empty; '' if there is none. */
-  #left(): string {
+  #nonEmptyList(): string {
     const machine = this.#simulation.leaderHost()?.active?.parts?.machine;
     const database = machine?.keyspace.database(0);
     return this.#lists.find((list) => database?.has(list, 0) === true) ?? '';

@@ -10,13 +10,13 @@
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
 import type { Operation } from './client.js';
-import { Replay, type Unit } from './replay.js';
+import { Replay, type ReplayedWrite } from './replay.js';
 
 const NULL_ARRAY = '*-1\r\n';
 const UNKNOWN = /^-UNKNOWN /;
 
-/** Maximum number of writes per entry. A position is index * UNITS_MAX + the write's number. */
-const UNITS_MAX = 2 ** 20;
+/** A write's position is its entry's index times this limit, plus its number within the entry. */
+const WRITES_PER_ENTRY_MAX = 2 ** 20;
 /** Limits the time span searched between two entries, which can be hours after a restart. */
 const EARLY_MS_MAX = 5000;
 
@@ -36,7 +36,7 @@ export interface Verdict {
   findings: string[];
 }
 
-interface Found {
+interface LoggedWrite {
   position: number;
   reply: string;
   count: number;
@@ -65,12 +65,12 @@ export class Witness {
   readonly #log: readonly (LogRecord | null)[];
   readonly #committedAt: readonly number[];
   readonly #writes = new Map<string, Operation>();
-  readonly #found = new Map<string, Found>();
+  readonly #found = new Map<string, LoggedWrite>();
   #position = 0;
   #valueBefore: string | null = null;
   /** Reads without a position yet, in the order sent. */
   #reads: Operation[] = [];
-  readonly #floors = new Map<Operation, number>();
+  readonly #earliestPositions = new Map<Operation, number>();
 
   constructor(
     history: readonly Operation[],
@@ -86,31 +86,31 @@ export class Witness {
     for (const operation of history) {
       if (operation.plan.kind !== 'read') this.#writes.set(operation.identity, operation);
     }
-    this.replay.onUnit = (unit) => this.#unit(unit);
-    this.replay.onBefore = (identity) => this.#before(identity);
+    this.replay.onWrite = (unit) => this.#recordWrite(unit);
+    this.replay.onBefore = (identity) => this.#captureWatchedValue(identity);
   }
 
   /**
    * First checks the writes, since they limit where reads can be. Then replays again with the
    * reads.
    */
-  judge(): Verdict {
+  verify(): Verdict {
     this.#placeWrites();
-    this.#judgeWrites();
-    this.#judgeReads();
+    this.#checkWrites();
+    this.#checkReads();
     return this.verdict;
   }
 
   #placeWrites(): void {
     for (const record of this.#log) {
       if (record === null) continue;
-      this.#position = record.index * UNITS_MAX;
+      this.#position = record.index * WRITES_PER_ENTRY_MAX;
       this.replay.apply(record);
     }
   }
 
   /** The value that a transaction under WATCH finds at its position in the log. */
-  #before(identity: string): void {
+  #captureWatchedValue(identity: string): void {
     const operation = this.#writes.get(identity);
     const guarded = operation !== undefined && operation.watched !== null;
     this.#valueBefore = guarded
@@ -118,7 +118,7 @@ export class Witness {
       : null;
   }
 
-  #unit(unit: Unit): void {
+  #recordWrite(unit: ReplayedWrite): void {
     this.#position++;
     if (!unit.ran) return;
     const operation = this.#writes.get(unit.identity);
@@ -129,27 +129,27 @@ export class Witness {
       }
       // Nodes send these: evictions, the first password, and the settings of a node without others.
       if (/^(?:EVICT|CONFIG SET|ACL SETUSER) /.test(unit.identity)) return;
-      this.#finding('wrong', null, `the log has ${unit.identity}, which no client sent`);
+      this.#reportViolation('wrong', null, `the log has ${unit.identity}, which no client sent`);
       return;
     }
     if (unit.user !== null && unit.user !== operation.user) {
-      this.#finding('wrong', operation, `in the log as a write of ${unit.user}`);
+      this.#reportViolation('wrong', operation, `in the log as a write of ${unit.user}`);
     }
     const held = unit.reply !== NULL_ARRAY;
     if (this.#valueBefore !== null && held && this.#valueBefore !== operation.watched) {
-      this.#finding('wrong', operation, `EXEC ran on ${this.#valueBefore}`);
+      this.#reportViolation('wrong', operation, `EXEC ran on ${this.#valueBefore}`);
     }
     const known = this.#found.get(unit.identity);
     if (known !== undefined) {
       known.count++;
-      this.#finding('duplicated', operation, `applied ${known.count} times`);
+      this.#reportViolation('duplicated', operation, `applied ${known.count} times`);
       return;
     }
     if (unit.identity.startsWith('PUBLISH ')) this.published.push(operation);
     this.#found.set(unit.identity, { position: this.#position, reply: unit.reply, count: 1 });
   }
 
-  #judgeWrites(): void {
+  #checkWrites(): void {
     for (const operation of this.#history) {
       if (operation.plan.kind === 'read') continue;
       const found = this.#found.get(operation.identity);
@@ -166,23 +166,23 @@ export class Witness {
         // The node saw that the watched key had changed, and aborted without proposing an entry.
         this.verdict.acknowledged++;
       } else {
-        this.#finding('lost', operation, 'acknowledged and not in the log');
+        this.#reportViolation('lost', operation, 'acknowledged and not in the log');
       }
     }
-    this.#judgeOrder();
+    this.#checkOrder();
   }
 
   #wrongReply(operation: Operation, expected: string): void {
     if (isDefinite(operation.reply!)) {
-      this.#finding('wrong', operation, 'refused as not executed, but executed');
+      this.#reportViolation('wrong', operation, 'refused as not executed, but executed');
     } else if (!operation.identity.startsWith('PUBLISH ')) {
       // The replay does not know how many clients subscribe.
-      this.#finding('wrong', operation, `the replay's reply is ${expected}`);
+      this.#reportViolation('wrong', operation, `the replay's reply is ${expected}`);
     }
   }
 
   /** Checks real time, and the order within each connection. */
-  #judgeOrder(): void {
+  #checkOrder(): void {
     const placed = this.#history.filter(({ plan, identity }) => {
       return plan.kind !== 'read' && this.#found.has(identity);
     });
@@ -197,7 +197,7 @@ export class Witness {
       }
       const position = this.#positionOf(operation);
       if (position < highest) {
-        this.#finding(
+        this.#reportViolation(
           'wrong',
           operation,
           'in the log before an operation that was answered before this one was sent',
@@ -205,7 +205,7 @@ export class Witness {
       }
       const previous = byConnection.get(operation.connection) ?? 0;
       if (position < previous)
-        this.#finding('wrong', operation, 'not in the order of its connection');
+        this.#reportViolation('wrong', operation, 'not in the order of its connection');
       byConnection.set(operation.connection, position);
     }
   }
@@ -215,12 +215,12 @@ export class Witness {
   }
 
   /** Replays the log again and tries at each position the reads that may be there. */
-  #judgeReads(): void {
+  #checkReads(): void {
     this.#reads = this.#history.filter(({ plan, reply }) => plan.kind === 'read' && reply !== null);
-    this.#refusedReads();
-    this.#setFloors();
+    this.#dropRefusedReads();
+    this.#computeEarliestPositions();
     const replay = new Replay(this.#luaBinary);
-    replay.onUnit = () => {
+    replay.onWrite = () => {
       this.#position++;
       this.#tryReads(replay);
     };
@@ -230,16 +230,16 @@ export class Witness {
       if (record === null) continue;
       if (replay.isAlone) this.#tryReadsUntil(replay, record.time);
       this.#dropLate(record.index);
-      this.#position = record.index * UNITS_MAX;
+      this.#position = record.index * WRITES_PER_ENTRY_MAX;
       replay.apply(record);
       if (record.kind !== 'batch') this.#tryReads(replay);
     }
     for (const read of this.#reads) {
-      this.#finding('stale', read, 'not a reply of any state it may have seen');
+      this.#reportViolation('stale', read, 'not a reply of any state it may have seen');
     }
   }
 
-  #refusedReads(): void {
+  #dropRefusedReads(): void {
     this.#reads = this.#reads.filter((read) => {
       if (!isDefinite(read.reply!)) return true;
       this.verdict.definite++;
@@ -251,7 +251,7 @@ export class Witness {
   /**
    * A read must see every write answered before it was sent, and earlier ones of its connection.
    */
-  #setFloors(): void {
+  #computeEarliestPositions(): void {
     const answered = this.#history
       .filter((each) => {
         return each.plan.kind !== 'read' && isAnswered(each) && this.#found.has(each.identity);
@@ -264,7 +264,7 @@ export class Witness {
         highest = Math.max(highest, this.#positionOf(answered[at]!));
         at++;
       }
-      this.#floors.set(read, highest);
+      this.#earliestPositions.set(read, highest);
     }
     const own = new Map<number, number>();
     for (const operation of this.#history) {
@@ -274,9 +274,9 @@ export class Witness {
         if (found !== undefined && isAnswered(operation)) own.set(connection, found.position);
         continue;
       }
-      const floor = this.#floors.get(operation);
+      const floor = this.#earliestPositions.get(operation);
       if (floor !== undefined) {
-        this.#floors.set(operation, Math.max(floor, own.get(connection) ?? 0));
+        this.#earliestPositions.set(operation, Math.max(floor, own.get(connection) ?? 0));
       }
     }
   }
@@ -294,10 +294,11 @@ export class Witness {
     for (const read of this.#reads) {
       // A read that returned before this one was sent has no position yet.
       if (earliestReturn < read.invokedAt) break;
-      const may = this.#floors.get(read)! <= this.#position && read.returnedAt >= committedAt;
+      const may =
+        this.#earliestPositions.get(read)! <= this.#position && read.returnedAt >= committedAt;
       if (may && !behind.has(read.connection)) {
         if (replay.read(read.plan.commands[0]!, read.user) === read.reply) {
-          this.#floors.delete(read);
+          this.#earliestPositions.delete(read);
           placed = true;
           continue;
         }
@@ -305,7 +306,7 @@ export class Witness {
       behind.add(read.connection);
       earliestReturn = Math.min(earliestReturn, read.returnedAt);
     }
-    if (placed) this.#reads = this.#reads.filter((read) => this.#floors.has(read));
+    if (placed) this.#reads = this.#reads.filter((read) => this.#earliestPositions.has(read));
   }
 
   /** On a single node, reads see keys expire between entries. Tries each time up to `end`. */
@@ -323,20 +324,21 @@ export class Witness {
     const late = this.#reads.filter(({ returnedAt }) => returnedAt < at);
     if (late.length === 0) return;
     for (const read of late) {
-      this.#finding('stale', read, `not a reply of any state before entry ${index}`);
-      this.#floors.delete(read);
+      this.#reportViolation('stale', read, `not a reply of any state before entry ${index}`);
+      this.#earliestPositions.delete(read);
     }
-    this.#reads = this.#reads.filter((read) => this.#floors.has(read));
+    this.#reads = this.#reads.filter((read) => this.#earliestPositions.has(read));
   }
 
-  #finding(
+  #reportViolation(
     kind: 'lost' | 'duplicated' | 'stale' | 'wrong',
     operation: Operation | null,
     what: string,
   ): void {
     this.verdict[kind]++;
     if (this.verdict.findings.length >= 5) return;
-    const asked = operation === null ? '' : describe(operation, this.#floors.get(operation));
+    const asked =
+      operation === null ? '' : describe(operation, this.#earliestPositions.get(operation));
     this.verdict.findings.push(`${kind}: ${what} ${asked}`.replaceAll('\r\n', ' '));
   }
 }
@@ -350,7 +352,7 @@ function describe(operation: Operation, floor: number | undefined): string {
   const { plan, identity, invokedAt, returnedAt, reply, client, connection } = operation;
   const text = (identity || plan.commands.join(' ')).slice(0, 200);
   const who = `client ${client} connection ${connection}`;
-  const place = floor === undefined ? '' : ` floor ${floor / UNITS_MAX}`;
+  const place = floor === undefined ? '' : ` floor ${floor / WRITES_PER_ENTRY_MAX}`;
   const at = `${invokedAt / 1000} to ${returnedAt / 1000} ms`;
   return `(${who}: ${text} at ${at}${place}, answered ${reply?.slice(0, 200)})`;
 }

@@ -47,7 +47,7 @@ export class Zones implements FeatureClients {
     }
   }
 
-  async untilServed(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#settle();
     const leader = this.#simulation.leaderHost();
     if (leader === null) return;
@@ -61,7 +61,7 @@ export class Zones implements FeatureClients {
     await this.#settle();
   }
 
-  judge(): void {
+  verify(): void {
     const replica = this.#voters().find(({ id }) => this.#nodeOf(id).isReplica);
     if (replica !== undefined) this.#simulation.fail(`Z1 the replica ${replica.id} votes`);
   }
@@ -170,7 +170,7 @@ export class Zones implements FeatureClients {
   async #fullDisk(preferred: SimHost, other: SimHost): Promise<void> {
     const simulation = this.#simulation;
     // Below disk_free_min, but enough for the log.
-    preferred.disk.troubles.room = 2 ** 24;
+    preferred.disk.faultState.bytesLeft = 2 ** 24;
     await simulation.runFor(1000, () => false);
     simulation.ask(preferred, ['RAFT.TRANSFER', other.id]);
     await simulation.runFor(QUIET_MS, () => simulation.leaderHost() === other);

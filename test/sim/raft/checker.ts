@@ -9,7 +9,7 @@ import type { Entry, Membership, RaftStatus, SnapshotMeta } from '../../../src/s
 import type { SimulatedNode } from './node.js';
 import type { Body } from './store.js';
 
-interface Seen {
+interface SeenEntry {
   readonly body: Body;
   readonly prevTerm: number;
 }
@@ -18,7 +18,7 @@ interface Seen {
  * Messages that need no durable state: a pre-vote changes nothing, and requests and refusals may be
  * forgotten.
  */
-const PROMISES_NOTHING: ReadonlySet<string> = new Set([
+const NEEDS_NO_DURABLE_STATE: ReadonlySet<string> = new Set([
   'preVote',
   'preVoteResponse',
   'readIndex',
@@ -28,7 +28,7 @@ const PROMISES_NOTHING: ReadonlySet<string> = new Set([
 export class Checker {
   readonly #nodes: readonly SimulatedNode[];
   readonly #leaders = new Map<number, string>();
-  readonly #entries = new Map<string, Seen>();
+  readonly #entries = new Map<string, SeenEntry>();
   readonly #votes = new Map<string, string>();
   /** committed[i]: the entry at index i; index 0 is a placeholder. */
   readonly committed: (Entry<Body> | null)[] = [null];
@@ -66,7 +66,7 @@ export class Checker {
   sent(node: SimulatedNode, message: Message<Body>): void {
     const { store } = node;
     const { hardState } = store;
-    if (!PROMISES_NOTHING.has(message.type) && hardState.term < message.term) {
+    if (!NEEDS_NO_DURABLE_STATE.has(message.type) && hardState.term < message.term) {
       this.fail(
         `I13 ${node.id} sent ${message.type} of term ${message.term}, durable ${hardState.term}`,
       );
@@ -113,11 +113,11 @@ export class Checker {
   check(node: SimulatedNode, before: RaftStatus | null): RaftStatus {
     const status = node.core!.status();
     if (status.fault !== '') this.fail(`${node.id} fault: ${status.fault}`);
-    this.#order(node, status);
-    if (before !== null) this.#monotone(status, before);
-    if (status.role === 'leader') this.#leader(node, status, before);
+    this.#checkIndexOrder(node, status);
+    if (before !== null) this.#checkMonotonicity(status, before);
+    if (status.role === 'leader') this.#checkLeader(node, status, before);
     const floor = before?.commitIndex ?? node.store.snapshot.index;
-    if (status.commitIndex > floor) this.#commit(node, status, before, floor);
+    if (status.commitIndex > floor) this.#checkCommit(node, status, before, floor);
     if (node.core!.canReadNow && status.appliedIndex < this.commitIndex) {
       this.fail(`${node.id} may read now at ${status.appliedIndex} of ${this.commitIndex}`);
     }
@@ -129,7 +129,7 @@ export class Checker {
   }
 
   /** I10. */
-  #order(node: SimulatedNode, s: RaftStatus): void {
+  #checkIndexOrder(node: SimulatedNode, s: RaftStatus): void {
     const installing = s.appliedIndex < s.firstIndex - 1;
     const ordered =
       (installing || s.appliedIndex <= s.durableIndex) &&
@@ -146,7 +146,7 @@ export class Checker {
   }
 
   /** I9 within one process. Across restarts, I13 checks the durable term and vote. */
-  #monotone(now: RaftStatus, before: RaftStatus): void {
+  #checkMonotonicity(now: RaftStatus, before: RaftStatus): void {
     const kept =
       now.term >= before.term &&
       (now.term > before.term || before.vote === '' || now.vote === before.vote) &&
@@ -155,13 +155,13 @@ export class Checker {
     if (!kept) this.fail(`I9 ${now.id} went back: ${JSON.stringify({ before, now })}`);
   }
 
-  #leader(node: SimulatedNode, s: RaftStatus, before: RaftStatus | null): void {
+  #checkLeader(node: SimulatedNode, s: RaftStatus, before: RaftStatus | null): void {
     const known = this.#leaders.get(s.term);
     if (known !== undefined && known !== s.id)
       this.fail(`I1 ${known} and ${s.id} lead term ${s.term}`);
     const led = before?.role === 'leader' && before.term === s.term;
     if (led && s.lastIndex < before.lastIndex) this.fail(`I2 leader ${s.id} lost entries`);
-    if (!led) this.#complete(node, s);
+    if (!led) this.#checkLeaderCompleteness(node, s);
     this.#leaders.set(s.term, s.id);
     for (const peer of s.peers) {
       if (peer.match >= peer.next || peer.next - 1 > Math.max(s.lastIndex, peer.match)) {
@@ -171,7 +171,7 @@ export class Checker {
   }
 
   /** I4: a new leader has everything that was committed in earlier terms. */
-  #complete(node: SimulatedNode, s: RaftStatus): void {
+  #checkLeaderCompleteness(node: SimulatedNode, s: RaftStatus): void {
     for (let index = s.firstIndex; index <= this.commitIndex; index++) {
       if (this.#committedIn[index]! >= s.term) break;
       if (node.log.get(index)?.term !== this.committed[index]!.term) {
@@ -181,7 +181,7 @@ export class Checker {
   }
 
   /** I6, I7, I11. */
-  #commit(node: SimulatedNode, s: RaftStatus, before: RaftStatus | null, from: number): void {
+  #checkCommit(node: SimulatedNode, s: RaftStatus, before: RaftStatus | null, from: number): void {
     for (let index = Math.max(from + 1, s.firstIndex); index <= s.commitIndex; index++) {
       const entry = node.log.get(index);
       if (entry === undefined) this.fail(`${s.id} committed ${index} and does not have it`);

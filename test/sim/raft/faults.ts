@@ -4,9 +4,9 @@ import type { SimulatedNode } from './node.js';
 import { type Fault, TICK } from './options.js';
 import type { Simulation } from './simulation.js';
 
-type Perform = (simulation: Simulation, node: SimulatedNode) => void;
+type Injector = (simulation: Simulation, node: SimulatedNode) => void;
 
-const PERFORM: { readonly [F in Fault]: Perform } = {
+const INJECTORS: { readonly [F in Fault]: Injector } = {
   crash: (simulation, node) => crash(simulation, node),
   crashAll: (simulation) => {
     if (simulation.faultRng.below(3) > 0) return;
@@ -41,7 +41,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
     const { faultRng, nodes } = simulation;
     const to = nodes[faultRng.below(nodes.length)]!.id;
     const named = faultRng.below(2) === 0;
-    leaders(simulation, node).act((core) => void core.transferLeadership(named ? to : null));
+    leaderOr(simulation, node).act((core) => void core.transferLeadership(named ? to : null));
   },
   campaign: (_simulation, node) => node.act((core) => core.campaign()),
   compact: (simulation, node) => {
@@ -55,7 +55,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
     const ids = nodes.map(({ id }) => id);
     const voters = ids.filter(() => faultRng.below(3) > 0);
     const learners = ids.filter(() => faultRng.below(3) === 0);
-    leaders(simulation, node).act((core) => void core.proposeMembership(voters, learners));
+    leaderOr(simulation, node).act((core) => void core.proposeMembership(voters, learners));
   },
   linkDown: (simulation, node) => {
     const to = simulation.nodes[simulation.faultRng.below(simulation.nodes.length)]!.id;
@@ -63,16 +63,16 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
   },
   unreachable: (simulation, node) => {
     const to = simulation.nodes[simulation.faultRng.below(simulation.nodes.length)]!.id;
-    leaders(simulation, node).act((core) => core.unreachable(to));
+    leaderOr(simulation, node).act((core) => core.unreachable(to));
   },
 };
 
-export function performFault(simulation: Simulation): void {
+export function injectFault(simulation: Simulation): void {
   const { faultRng, nodes, options } = simulation;
   const fault = options.faults[faultRng.below(options.faults.length)]!;
   const node = nodes[faultRng.below(nodes.length)]!;
   if (node.pausedUntil > simulation.now && fault !== 'crash') return;
-  PERFORM[fault](simulation, node);
+  INJECTORS[fault](simulation, node);
 }
 
 /**
@@ -102,9 +102,9 @@ function healLater(simulation: Simulation): void {
 }
 
 /** A running leader if there is one, otherwise the drawn node. */
-function leaders(simulation: Simulation, drawn: SimulatedNode): SimulatedNode {
+function leaderOr(simulation: Simulation, fallback: SimulatedNode): SimulatedNode {
   const awake = simulation.nodes.filter(
     (node) => node.core?.role === 'leader' && node.pausedUntil <= simulation.now,
   );
-  return awake[simulation.faultRng.below(Math.max(1, awake.length))] ?? drawn;
+  return awake[simulation.faultRng.below(Math.max(1, awake.length))] ?? fallback;
 }

@@ -40,7 +40,7 @@ export class SimulatedNode {
   readonly #world: World;
   core: RaftCore<Body> | null = null;
   /** Increases with every start and crash. */
-  life = 0;
+  incarnation = 0;
   pausedUntil = 0;
   /** The log as the core reported it. */
   readonly log = new Map<number, Entry<Body>>();
@@ -65,7 +65,7 @@ export class SimulatedNode {
 
   start(): void {
     const { store } = this;
-    this.life++;
+    this.incarnation++;
     this.log.clear();
     this.reads.clear();
     for (const entry of store.entries) this.log.set(entry.index, entry);
@@ -89,7 +89,7 @@ export class SimulatedNode {
   }
 
   crash(kept: (pending: number) => number): void {
-    this.life++;
+    this.incarnation++;
     this.core = null;
     this.store.crash(kept);
   }

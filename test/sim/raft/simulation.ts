@@ -8,7 +8,7 @@ import { membershipOf } from '../../../src/store/raft/membership.js';
 import type { Message } from '../../../src/store/raft/messages.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import { Checker } from './checker.js';
-import { performFault } from './faults.js';
+import { injectFault } from './faults.js';
 import { SimulatedNode, type World } from './node.js';
 import { drawOptions, type Options, TICK } from './options.js';
 import type { Body } from './store.js';
@@ -20,7 +20,7 @@ interface Event {
 }
 
 /** How long the healed group may take to converge, in election timeouts. */
-const PATIENCE = 60;
+const RECOVERY_ELECTION_TIMEOUTS = 60;
 
 export interface Outcome {
   readonly events: number;
@@ -107,9 +107,9 @@ export class Simulation implements World {
   }
 
   later(node: SimulatedNode, wait: number, what: () => void): void {
-    const { life } = node;
+    const { incarnation } = node;
     const run = (): void => {
-      if (node.life !== life) return;
+      if (node.incarnation !== incarnation) return;
       if (node.pausedUntil > this.now) this.at(node.pausedUntil - this.now, run);
       else what();
     };
@@ -230,7 +230,7 @@ export class Simulation implements World {
   #fault(): void {
     this.at(1 + this.faultRng.below(2 * this.options.faultEvery), () => {
       if (this.healed) return;
-      performFault(this);
+      injectFault(this);
       this.#fault();
     });
   }
@@ -249,15 +249,15 @@ export class Simulation implements World {
     const backlog = Math.max(...this.nodes.map((node) => node.core!.lastIndex));
     // With the smallest window, catching up takes a round trip and a sync for each entry.
     const catchUp = (backlog - Math.min(...this.nodes.map((node) => node.applied))) * 4 * TICK;
-    const patience = PATIENCE * electionTicks * TICK + catchUp;
-    const deadline = this.now + patience;
+    const timeout = RECOVERY_ELECTION_TIMEOUTS * electionTicks * TICK + catchUp;
+    const deadline = this.now + timeout;
     this.#runUntil(() => this.now >= deadline || this.#settled());
     if (!this.#settled()) this.checker.fail(`no convergence: ${this.describe()}`);
     const goal = this.checker.commitIndex + 1;
     const reached = (): boolean => this.#members().every((node) => node.applied >= goal);
-    this.#runUntil(() => this.now >= deadline + patience || reached());
+    this.#runUntil(() => this.now >= deadline + timeout || reached());
     if (!reached()) this.checker.fail(`nothing new applied everywhere: ${this.describe()}`);
-    this.#readEverywhere(deadline + 2 * patience);
+    this.#readEverywhere(deadline + 2 * timeout);
   }
 
   /**

@@ -46,13 +46,13 @@ export class Invariants {
     this.#commits.delete(node);
   }
 
-  asked(node: string, id: number, nodes: Iterable<ScenarioNode>): void {
+  readRequested(node: string, id: number, nodes: Iterable<ScenarioNode>): void {
     let floor = 0;
     for (const each of nodes) if (each.running) floor = Math.max(floor, each.core.commitIndex);
     this.#reads.set(`${node}/${id}`, Math.max(floor, ...this.#committed.keys()));
   }
 
-  answered(node: string, id: number, index: number): void {
+  readAnswered(node: string, id: number, index: number): void {
     const floor = this.#reads.get(`${node}/${id}`);
     require(floor !==
       undefined, `${node} answered read ${id}, which is unknown or already answered`);

@@ -45,7 +45,7 @@ class ScriptedRng extends Rng {
 }
 
 /** A record of the ordered stream to the disk. A torn write keeps only the first ones. */
-type Record =
+type DiskRecord =
   | { readonly kind: 'hardState'; readonly hardState: HardState }
   | { readonly kind: 'entry'; readonly entry: Entry<Body> }
   | { readonly kind: 'admitted' }
@@ -54,16 +54,16 @@ type Record =
 interface Write {
   readonly number: number;
   readonly token: number;
-  readonly records: readonly Record[];
+  readonly records: readonly DiskRecord[];
   readonly afterwards: readonly Message<Body>[];
 }
 
 /** What a node uses of the scenario's world. */
-export interface Surroundings {
+export interface NodeEnvironment {
   readonly trace: Trace;
   post(message: Message<Body>): void;
   /** A read got this index; -1: refused. */
-  answered(node: string, id: number, index: number): void;
+  readAnswered(node: string, id: number, index: number): void;
   /** The roster of these members with the UUIDs of their disks. */
   rosterOf(ids: readonly string[]): Roster;
 }
@@ -90,10 +90,10 @@ export class ScenarioNode {
   readonly disk: Disk;
   readonly #config: Settings;
   readonly #trace: Trace;
-  readonly #world: Surroundings;
+  readonly #world: NodeEnvironment;
   #core: RaftCore<Body> | null = null;
   #rng = new ScriptedRng(0);
-  #life = 0;
+  #incarnation = 0;
   #writes: Write[] = [];
   #written = 0;
   #commitIndex = 0;
@@ -104,11 +104,11 @@ export class ScenarioNode {
   /** Work that `stabilize` does not do for this node. */
   readonly held = new Set<string>();
   /** Peers that need a snapshot. */
-  wanted: string[] = [];
+  snapshotRequests: string[] = [];
   /** Entries applied since the last start. */
   applied: Entry<Body>[] = [];
 
-  constructor(config: Settings, disk: Disk, world: Surroundings) {
+  constructor(config: Settings, disk: Disk, world: NodeEnvironment) {
     this.id = config.id;
     this.disk = disk;
     this.#config = config;
@@ -140,7 +140,7 @@ export class ScenarioNode {
 
   start(): void {
     const { jitter } = this.#rng;
-    this.#rng = new ScriptedRng(1000 * ++this.#life);
+    this.#rng = new ScriptedRng(1000 * ++this.#incarnation);
     this.#rng.jitter = jitter;
     const { hardState, snapshot, entries, admission, uuid } = this.disk;
     const firstRoster = (initial: Membership): Roster => this.#world.rosterOf(allMembers(initial));
@@ -160,7 +160,7 @@ export class ScenarioNode {
     this.#writes = [];
     this.#written = 0;
     this.applied = [];
-    this.wanted = [];
+    this.snapshotRequests = [];
     this.#commitIndex = snapshot.index;
     this.#membership = membershipText(this.#core.membership);
   }
@@ -196,11 +196,11 @@ export class ScenarioNode {
       const ready = this.act((core) => core.takeReady());
       if (ready === null) return any;
       any = true;
-      this.#carryOut(ready);
+      this.#handleReady(ready);
     }
   }
 
-  #carryOut(ready: Ready<Body>): void {
+  #handleReady(ready: Ready<Body>): void {
     const { id } = this;
     if (ready.fault !== '') this.#trace.event(`${id} FAULT: ${ready.fault}`);
     if (ready.change !== null) this.#trace.event(`${id} ${changeText(ready.change)}`);
@@ -209,10 +209,10 @@ export class ScenarioNode {
     for (const read of ready.reads) {
       const answer = read.index < 0 ? 'is refused' : `may run at ${read.index}`;
       this.#trace.event(`${id} read ${read.id} ${answer}`);
-      this.#world.answered(id, read.id, read.index);
+      this.#world.readAnswered(id, read.id, read.index);
     }
     for (const peer of ready.sendSnapshotTo) {
-      this.wanted.push(peer);
+      this.snapshotRequests.push(peer);
       this.#trace.event(`${id} wants to stream a snapshot to ${peer}`);
     }
     if (ready.commitIndex > this.#commitIndex) {
@@ -222,7 +222,7 @@ export class ScenarioNode {
   }
 
   #submit(ready: Ready<Body>): void {
-    const records: Record[] = [];
+    const records: DiskRecord[] = [];
     const texts: string[] = [];
     if (ready.hardState !== null) {
       records.push({ kind: 'hardState', hardState: ready.hardState });
@@ -268,7 +268,7 @@ export class ScenarioNode {
     this.act((core) => core.appended(token));
   }
 
-  #persist(record: Record): void {
+  #persist(record: DiskRecord): void {
     const { disk } = this;
     if (record.kind === 'hardState') {
       disk.hardState = record.hardState;
@@ -338,7 +338,7 @@ export function newDisk(uuid: string, membership: Membership, terms: readonly nu
 }
 
 /** The roster of these nodes with the UUIDs of their disks. */
-export function seenRoster(disks: readonly (readonly [id: string, disk: Disk])[]): Roster {
+export function rosterFromDisks(disks: readonly (readonly [id: string, disk: Disk])[]): Roster {
   let roster = initialRoster([]);
   for (const [id, { uuid }] of disks) {
     roster = withMember(roster, { id, uuid, key: '', address: `${id}:7000`, promote: true });

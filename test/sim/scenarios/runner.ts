@@ -17,7 +17,7 @@ export interface Outcome {
 /** Words before a verb that reduce its trace. */
 const DETAILS: Readonly<Record<string, Detail>> = { quietly: 'quiet', briefly: 'brief' };
 
-const NOTHING = 'nothing to see';
+const EMPTY_TRACE = 'nothing to see';
 
 export function runScenario(file: string, text: string): Outcome {
   const scenario = parseScenario(file, text);
@@ -34,7 +34,7 @@ export function runScenario(file: string, text: string): Outcome {
       errors.push(`${file}:${line}: ${command}: ${error}`);
       lines.push(`ERROR ${error}`);
     }
-    return lines.length === 0 ? [NOTHING] : lines;
+    return lines.length === 0 ? [EMPTY_TRACE] : lines;
   });
   return { scenario, traces, errors };
 }

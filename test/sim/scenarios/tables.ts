@@ -44,19 +44,19 @@ const QUESTIONS: Readonly<Record<string, Question>> = {
     return jointVote(incoming!, outgoing!, votes);
   },
   /** start a b c + d: sets the membership. */
-  start: (table, words) => answer(table, target(words)),
+  start: (table, words) => applyMembership(table, parseMembership(words)),
   /** to a b d: takes the next step towards these voters (and + learners). */
   to: (table, words) => {
     if (isJoint(table.membership)) return 'refused: another change is in progress';
-    const wanted = target(words);
+    const wanted = parseMembership(words);
     if (wanted.voters.length === 0) return 'refused: no voters would remain';
     if (sameMembership(table.membership, wanted)) return 'refused: nothing to change';
-    return answer(table, stepTowards(table.membership, wanted));
+    return applyMembership(table, stepTowards(table.membership, wanted));
   },
   /** leave: the joint membership is committed. */
   leave: (table) => {
     if (!isJoint(table.membership)) return 'not joint';
-    return answer(table, leaveJoint(table.membership));
+    return applyMembership(table, leaveJoint(table.membership));
   },
 };
 
@@ -77,14 +77,14 @@ export function runTable(file: string, text: string): Outcome {
 }
 
 /** Takes a step and checks that all quorums before and after it overlap. */
-function answer(table: Table, next: Membership): string {
-  const apart = table.membership.voters.length > 0 && canDisagree(table.membership, next);
+function applyMembership(table: Table, next: Membership): string {
+  const apart = table.membership.voters.length > 0 && hasDisjointQuorums(table.membership, next);
   table.membership = next;
   return `${membershipText(next)}${apart ? ' NOT SAFE' : ''}`;
 }
 
 /** Whether a quorum of `a` and one of `b` have no common member. Tries all sets of voters. */
-function canDisagree(a: Membership, b: Membership): boolean {
+function hasDisjointQuorums(a: Membership, b: Membership): boolean {
   const halvesOf = (m: Membership) => [m.voters, m.outgoing].filter((half) => half.length > 0);
   const everyone = [...new Set([...halvesOf(a), ...halvesOf(b)].flat())];
   for (let set = 0; set < 2 ** everyone.length; set++) {
@@ -98,7 +98,7 @@ function canDisagree(a: Membership, b: Membership): boolean {
   return false;
 }
 
-function target(words: readonly string[]): Membership {
+function parseMembership(words: readonly string[]): Membership {
   const plus = words.indexOf('+');
   const voters = plus < 0 ? words : words.slice(0, plus);
   return membershipOf(voters, plus < 0 ? [] : words.slice(plus + 1));

@@ -27,7 +27,7 @@ const PROPOSAL_BYTES = 10;
 export const VERBS: Readonly<Record<string, Verb>> = {
   'add-nodes': addNodes,
   jitter: (world, { words: [id, ticks] }) => {
-    world.node(id).jitter = count(ticks);
+    world.node(id).jitter = parseCount(ticks);
   },
   'process-ready': (world, { words }) => {
     for (const node of world.nodesOf(words)) if (node.awake) node.processReady();
@@ -40,14 +40,14 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     }
   },
   'repeat-completion': (world, { words: [id, token] }) =>
-    world.node(id).repeatCompletion(count(token)),
+    world.node(id).repeatCompletion(parseCount(token)),
   apply: (world, { words }) => {
     for (const node of world.nodesOf(words)) node.apply();
   },
   stabilize: (world, { words }) => world.stabilize(world.nodesOf(words)),
   run,
   tick: (world, { words: [times, ...ids] }) => {
-    for (const node of world.nodesOf(ids)) tick(node, count(times));
+    for (const node of world.nodesOf(ids)) tick(node, parseCount(times));
   },
   campaign: (world, { words: [id] }) => world.node(id).act((core) => core.campaign()),
   propose,
@@ -58,8 +58,8 @@ export const VERBS: Readonly<Record<string, Verb>> = {
   },
   read: (world, { words: [id, ...reads] }) => {
     for (const read of reads) {
-      world.asked(id!, count(read));
-      world.node(id).act((core) => core.readIndex(count(read)));
+      world.readRequested(id!, parseCount(read));
+      world.node(id).act((core) => core.readIndex(parseCount(read)));
     }
   },
   compact: (world, { words: [id], options }) => world.node(id).compact(option(options, 'keep', 0)),
@@ -84,13 +84,13 @@ export const VERBS: Readonly<Record<string, Verb>> = {
   },
   restart: (world, { words }) => {
     for (const id of words) {
-      stopped(world, id).start();
+      stoppedNode(world, id).start();
       world.trace.event(`${id} starts again`);
     }
   },
   wipe,
   'edit-disk': (world, { words: [id], options }) => {
-    const { disk } = stopped(world, id);
+    const { disk } = stoppedNode(world, id);
     disk.hardState = { term: option(options, 'term', 0), vote: options.get('vote') ?? '' };
   },
   partition: (world, { words }) =>
@@ -102,13 +102,13 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     ),
   cut: (world, { words: [from, , to] }) => world.cut(world.node(from).id, world.node(to).id),
   heal: (world) => world.heal(),
-  deliver: (world, command) => some(world.deliver(selection(command))),
-  drop: (world, command) => some(world.drop(selection(command))),
-  late: (world, command) => some(world.setAside(selection(command))),
-  'release-late': (world) => some(world.releaseAside()),
-  duplicate: (world, command) => some(world.duplicate(selection(command))),
+  deliver: (world, command) => requireMessages(world.deliver(selection(command))),
+  drop: (world, command) => requireMessages(world.drop(selection(command))),
+  late: (world, command) => requireMessages(world.setAside(selection(command))),
+  'release-late': (world) => requireMessages(world.releaseAside()),
+  duplicate: (world, command) => requireMessages(world.duplicate(selection(command))),
   'pass-time': (world, { words: [ms, ...ids] }) => {
-    for (const node of world.nodesOf(ids)) node.passTime(count(ms));
+    for (const node of world.nodesOf(ids)) node.passTime(parseCount(ms));
   },
   flying: (world) => {
     for (const line of world.flying()) world.trace.event(line);
@@ -188,14 +188,14 @@ function proposeMembership(world: World, { words: [id, ...ids] }: Command): void
   const voters = plus < 0 ? ids : ids.slice(0, plus);
   const learners = plus < 0 ? [] : ids.slice(plus + 1);
   const { core } = world.node(id);
-  const roster = metBy(world, core.membership.roster, [...voters, ...learners]);
+  const roster = extendRoster(world, core.membership.roster, [...voters, ...learners]);
   const result = world.node(id).act(() => core.proposeMembership(voters, learners, roster));
   if (typeof result === 'string') world.trace.event(`${id} refuses: ${result}`);
   else world.trace.step(`${id} appends ${entryText(result)}`);
 }
 
 /** The roster plus the nodes that are not in it yet, with the UUIDs of their disks. */
-function metBy(world: World, roster: Roster, ids: readonly string[]): Roster {
+function extendRoster(world: World, roster: Roster, ids: readonly string[]): Roster {
   let known = roster;
   for (const member of world.rosterOf(ids).members) {
     if (rosterMember(known, member.id)?.uuid !== member.uuid) known = withMember(known, member);
@@ -208,7 +208,7 @@ function run(world: World, { words: [times, ...ids] }: Command): void {
   const { detail } = world.trace;
   if (detail === 'full') world.trace.detail = 'brief';
   const nodes = world.nodesOf(ids);
-  for (let i = 0; i < count(times); i++) {
+  for (let i = 0; i < parseCount(times); i++) {
     for (const node of nodes) if (node.awake) tick(node, 1);
     world.stabilize(nodes);
   }
@@ -225,14 +225,14 @@ function tick(node: ScenarioNode, times: number): void {
 
 /** Replaces the disk of a stopped node by a new one. */
 function wipe(world: World, { words: [id], options }: Command): void {
-  const node = stopped(world, id);
+  const node = stoppedNode(world, id);
   const membership = membershipOf(options.get('voters')?.split(',') ?? [], []);
-  const life = Number(node.disk.uuid.split('-')[1]) + 1;
-  Object.assign(node.disk, newDisk(`${node.id}-${life}`, membership, []));
+  const incarnation = Number(node.disk.uuid.split('-')[1]) + 1;
+  Object.assign(node.disk, newDisk(`${node.id}-${incarnation}`, membership, []));
   world.invariants.forget(node.id);
 }
 
-function stopped(world: World, id: string | undefined): ScenarioNode {
+function stoppedNode(world: World, id: string | undefined): ScenarioNode {
   const node = world.node(id);
   if (node.running) throw new Error(`${id} is still running`);
   return node;
@@ -252,7 +252,7 @@ function diskLine(world: World, { id, disk, unflushed }: ScenarioNode): void {
 function leaseOf(word: string | undefined): Settings['leaseMs'] {
   if (word === undefined) return null;
   const [promise, duration] = word.split('/');
-  return { promise: count(promise), duration: count(duration) };
+  return { promise: parseCount(promise), duration: parseCount(duration) };
 }
 
 function selection({ words, options }: Command): Selection {
@@ -262,21 +262,21 @@ function selection({ words, options }: Command): Selection {
     to: words[0] === 'all' ? undefined : words,
     from: options.get('from'),
     type: type === undefined ? undefined : oneOf(type, MESSAGE_TYPES),
-    count: limit === undefined ? undefined : count(limit),
+    count: limit === undefined ? undefined : parseCount(limit),
   };
 }
 
 /** A verb about messages that finds none is a mistake in the scenario. */
-function some(messages: number): void {
+function requireMessages(messages: number): void {
   if (messages === 0) throw new Error('no such message is in flight');
 }
 
 function option(options: Command['options'], name: string, fallback: number): number {
   const value = options.get(name);
-  return value === undefined ? fallback : count(value);
+  return value === undefined ? fallback : parseCount(value);
 }
 
-function count(word: string | undefined): number {
+function parseCount(word: string | undefined): number {
   const value = Number(word);
   if (word === undefined || !Number.isSafeInteger(value) || value < 0) {
     throw new Error(`${word ?? 'nothing'} is not a count`);

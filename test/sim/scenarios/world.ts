@@ -6,7 +6,7 @@ import type { Message, MessageType } from '../../../src/store/raft/messages.js';
 import type { Roster } from '../../../src/store/raft/types.js';
 import { type Body, messageText } from './describe.js';
 import { Invariants } from './invariants.js';
-import { type ScenarioNode, type Surroundings, seenRoster } from './node.js';
+import { type NodeEnvironment, rosterFromDisks, type ScenarioNode } from './node.js';
 import { Trace } from './trace.js';
 
 /** Selects messages in flight; fields that are not given match all. */
@@ -21,7 +21,7 @@ export interface Selection {
 /** Rounds after which `stabilize` fails, because the nodes never settle. */
 const ROUNDS_MAX = 200;
 
-export class World implements Surroundings {
+export class World implements NodeEnvironment {
   readonly trace = new Trace();
   readonly nodes = new Map<string, ScenarioNode>();
   readonly invariants = new Invariants();
@@ -49,17 +49,17 @@ export class World implements Surroundings {
     if (lost === '') this.#inFlight.push(message);
   }
 
-  answered(node: string, id: number, index: number): void {
-    this.invariants.answered(node, id, index);
+  readAnswered(node: string, id: number, index: number): void {
+    this.invariants.readAnswered(node, id, index);
   }
 
   rosterOf(ids: readonly string[]): Roster {
     const known = ids.filter((id) => this.nodes.has(id));
-    return seenRoster(known.map((id) => [id, this.node(id).disk] as const));
+    return rosterFromDisks(known.map((id) => [id, this.node(id).disk] as const));
   }
 
-  asked(node: string, id: number): void {
-    this.invariants.asked(node, id, this.nodes.values());
+  readRequested(node: string, id: number): void {
+    this.invariants.readRequested(node, id, this.nodes.values());
   }
 
   /** Cuts the connections between nodes of different groups. */
@@ -127,7 +127,7 @@ export class World implements Surroundings {
 
   /** Sends the newest snapshot of `from`, as a message. */
   sendSnapshot(from: ScenarioNode, to: string): void {
-    from.wanted = from.wanted.filter((id) => id !== to);
+    from.snapshotRequests = from.snapshotRequests.filter((id) => id !== to);
     const { term } = from.core;
     this.post({ type: 'snapshot', from: from.id, to, term, meta: from.disk.snapshot });
   }
@@ -152,7 +152,7 @@ export class World implements Surroundings {
     }
     if (!node.held.has('apply')) busy = node.apply() || busy;
     if (node.held.has('snapshots')) return busy;
-    for (const to of [...node.wanted]) {
+    for (const to of [...node.snapshotRequests]) {
       this.sendSnapshot(node, to);
       busy = true;
     }

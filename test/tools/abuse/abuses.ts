@@ -4,16 +4,16 @@ import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, type Command, encodeCommand } from '../../harness/resp-client.js';
-import { Crowd, send } from './crowd.js';
+import type { AbuseContext } from './context.js';
 import { type Fill, hash, keys, list, pendingStream, set, sortedSet, values } from './data.js';
-import type { Scene } from './scene.js';
+import { LoadClients, send } from './load-clients.js';
 
 export interface Abuse {
   readonly name: string;
   readonly data?: (scaled: (count: number) => number) => readonly Fill[];
   /** Setup that runs before the well-behaved clients connect. */
-  readonly before?: (scene: Scene) => Promise<void>;
-  readonly run: (scene: Scene) => Promise<void>;
+  readonly before?: (context: AbuseContext) => Promise<void>;
+  readonly run: (context: AbuseContext) => Promise<void>;
   /** The longest single command: others may wait 1.5 times as long as Redis takes for it. */
   readonly longest?: Command;
   /** Overrides the latency limit for well-behaved clients. */
@@ -26,30 +26,30 @@ export interface Abuse {
 const SCRIPT_MS_MAX = 1000 + 5000 * Math.max(1, 3 / cpus().length);
 
 /** A script that calls a command again and again. */
-function repeated(scene: Scene, call: string): Command {
-  return ['EVAL', `for i=1,${scene.scaled(100_000)} do redis.call(${call}) end`, '0'];
+function loopScript(context: AbuseContext, call: string): Command {
+  return ['EVAL', `for i=1,${context.scaled(100_000)} do redis.call(${call}) end`, '0'];
 }
 
 function script(name: string, data: NonNullable<Abuse['data']>, call: string): Abuse {
   return {
     name: `script: ${name} 100,000 times`,
     data,
-    run: async (scene) => {
-      const [ms, error] = await send(scene.leader.port, repeated(scene, call));
-      scene.notes.push(`the script ended after ${ms} ms ${error}`);
+    run: async (context) => {
+      const [ms, error] = await send(context.leader.port, loopScript(context, call));
+      context.notes.push(`the script ended after ${ms} ms ${error}`);
     },
     waitMsMax: SCRIPT_MS_MAX,
   };
 }
 
 /** Many clients repeat one command for ten seconds, followed by five idle seconds. */
-function crowded(size: number, command: Command, at: 'leader' | 'follower'): Abuse['run'] {
-  return async (scene) => {
-    const crowd = new Crowd(scene[at].port, size, command);
-    await scene.seconds(10);
-    crowd.leave();
-    scene.notes.push(`${crowd.replies} replies`);
-    await scene.seconds(5);
+function manyClients(size: number, command: Command, at: 'leader' | 'follower'): Abuse['run'] {
+  return async (context) => {
+    const clients = new LoadClients(context[at].port, size, command);
+    await context.sleepSeconds(10);
+    clients.close();
+    context.notes.push(`${clients.replies} replies`);
+    await context.sleepSeconds(5);
   };
 }
 
@@ -61,15 +61,15 @@ function once(command: Command): Abuse['run'] {
 }
 
 /** SET of the largest value that the node accepts, or of `bytes`. */
-async function setLarge({ port }: Daemon, scene: Scene, bytes?: number): Promise<void> {
+async function setLarge({ port }: Daemon, context: AbuseContext, bytes?: number): Promise<void> {
   const limit = Number((await ask(port, 'CONFIG GET proto-max-bulk-len')).split(',')[1]);
-  const size = scene.scaled(bytes ?? limit);
+  const size = context.scaled(bytes ?? limit);
   const [ms, error] = await send(port, ['SET', 'large', 'v'.repeat(size)]);
-  scene.notes.push(`${Math.round(size / 1e6)} MB took ${ms} ms ${error}`);
-  await scene.seconds(3);
+  context.notes.push(`${Math.round(size / 1e6)} MB took ${ms} ms ${error}`);
+  await context.sleepSeconds(3);
 }
 
-function memoryOf({ pid }: Daemon): number {
+function residentMegabytes({ pid }: Daemon): number {
   return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]) / 1024;
 }
 
@@ -77,7 +77,7 @@ function names(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `name:${i}`);
 }
 
-const announced = encodeCommand(['SET', 'announced', '']).replace('$0\r\n\r\n', '');
+const incompleteSet = encodeCommand(['SET', 'announced', '']).replace('$0\r\n\r\n', '');
 
 const CLAIM_ALL = ['XAUTOCLAIM', 'stream', 'group', 'two', '0', '-', 'COUNT', '1000000'];
 
@@ -100,9 +100,9 @@ export const ABUSES: readonly Abuse[] = [
   {
     name: 'a member restarts after a long script',
     data: (scaled) => [list('list', scaled(1_000_000))],
-    before: async (scene) => {
-      await send(scene.leader.port, repeated(scene, "'LPOS','list','nope'"));
-      await scene.follower.kill();
+    before: async (context) => {
+      await send(context.leader.port, loopScript(context, "'LPOS','list','nope'"));
+      await context.follower.kill();
     },
     run: async ({ follower, notes }) => {
       const started = performance.now();
@@ -115,96 +115,96 @@ export const ABUSES: readonly Abuse[] = [
   },
   {
     name: 'SET of the largest value at the leader',
-    run: (scene) => setLarge(scene.leader, scene),
+    run: (context) => setLarge(context.leader, context),
   },
   {
     name: 'SET of the largest value at a follower',
-    run: (scene) => setLarge(scene.follower, scene),
+    run: (context) => setLarge(context.follower, context),
   },
   {
     name: 'SET of 400 MB at the leader',
-    run: (scene) => setLarge(scene.leader, scene, 400_000_000),
+    run: (context) => setLarge(context.leader, context, 400_000_000),
   },
   {
     name: 'a member returns after 30 s, 40 MB/s of writes',
-    before: async (scene) => {
-      scene.write(scene.leader, 40);
-      scene.follower.pause();
-      await scene.seconds(30);
+    before: async (context) => {
+      context.write(context.leader, 40);
+      context.follower.pause();
+      await context.sleepSeconds(30);
     },
-    run: async (scene) => {
-      scene.follower.resume();
-      await scene.seconds(20);
+    run: async (context) => {
+      context.follower.resume();
+      await context.sleepSeconds(20);
     },
     followerMayRefuse: true,
   },
   {
     name: '100 clients read hashes of 50,000 fields',
     data: (scaled) => [hash('hash', scaled(50_000))],
-    run: crowded(100, ['HGETALL', 'hash'], 'leader'),
+    run: manyClients(100, ['HGETALL', 'hash'], 'leader'),
   },
   {
     name: '60 clients read a hash of 1 M fields',
     data: (scaled) => [hash('hash', scaled(1_000_000))],
-    run: crowded(60, ['HGETALL', 'hash'], 'follower'),
+    run: manyClients(60, ['HGETALL', 'hash'], 'follower'),
     longest: ['HGETALL', 'hash'],
   },
   {
     name: '10 clients send KEYS * over 1 M keys',
     data: (scaled) => [keys(scaled(1_000_000))],
-    run: crowded(10, ['KEYS', '*'], 'leader'),
+    run: manyClients(10, ['KEYS', '*'], 'leader'),
     longest: ['KEYS', '*'],
   },
   {
     name: '100 clients send 30 MB each of a large value',
-    run: async (scene) => {
-      const before = memoryOf(scene.follower);
-      const bytes = Buffer.alloc(scene.scaled(30_000_000), 'v');
-      const length = scene.scaled(33_000_000);
-      scene.connect(scene.follower, 100, Buffer.from(`${announced}$${length}\r\n${bytes}`));
-      await scene.seconds(10);
-      scene.notes.push(`memory +${Math.round(memoryOf(scene.follower) - before)} MB`);
+    run: async (context) => {
+      const before = residentMegabytes(context.follower);
+      const bytes = Buffer.alloc(context.scaled(30_000_000), 'v');
+      const length = context.scaled(33_000_000);
+      context.connect(context.follower, 100, Buffer.from(`${incompleteSet}$${length}\r\n${bytes}`));
+      await context.sleepSeconds(10);
+      context.notes.push(`memory +${Math.round(residentMegabytes(context.follower) - before)} MB`);
     },
   },
   {
     name: 'a client waits for 1 M keys, again, and leaves',
-    run: async (scene) => {
-      const wait = ['BLPOP', ...names(scene.scaled(1_000_000))];
-      const [ms, error] = await send(scene.leader.port, [...wait, '0.1']);
-      scene.notes.push(`BLPOP took ${ms} ms ${error}`);
-      const waiting = new Crowd(scene.leader.port, 1, [...wait, '0']);
-      await scene.seconds(8);
-      waiting.leave();
-      await scene.seconds(4);
+    run: async (context) => {
+      const wait = ['BLPOP', ...names(context.scaled(1_000_000))];
+      const [ms, error] = await send(context.leader.port, [...wait, '0.1']);
+      context.notes.push(`BLPOP took ${ms} ms ${error}`);
+      const waiting = new LoadClients(context.leader.port, 1, [...wait, '0']);
+      await context.sleepSeconds(8);
+      waiting.close();
+      await context.sleepSeconds(4);
     },
   },
   {
     name: 'a client subscribes to 1 M channels, three times',
-    run: async (scene) => {
-      const subscribe = ['SUBSCRIBE', ...names(scene.scaled(1_000_000))];
+    run: async (context) => {
+      const subscribe = ['SUBSCRIBE', ...names(context.scaled(1_000_000))];
       const commands = [subscribe, ['UNSUBSCRIBE'], subscribe, ['RESET'], subscribe];
-      const [ms, error] = await send(scene.leader.port, ...commands);
-      scene.notes.push(`took ${ms} ms ${error}`);
-      await scene.seconds(4);
+      const [ms, error] = await send(context.leader.port, ...commands);
+      context.notes.push(`took ${ms} ms ${error}`);
+      await context.sleepSeconds(4);
     },
   },
   {
     name: '100 subscribers read none of 200 MB',
-    run: async (scene) => {
-      const before = memoryOf(scene.follower);
-      scene.connect(scene.follower, 100, encodeCommand(['SUBSCRIBE', 'news']));
-      await scene.seconds(1);
+    run: async (context) => {
+      const before = residentMegabytes(context.follower);
+      context.connect(context.follower, 100, encodeCommand(['SUBSCRIBE', 'news']));
+      await context.sleepSeconds(1);
       const message = 'm'.repeat(100_000);
-      for (let i = scene.scaled(2000); i > 0; i--) {
-        await send(scene.leader.port, ['PUBLISH', 'news', message]);
+      for (let i = context.scaled(2000); i > 0; i--) {
+        await send(context.leader.port, ['PUBLISH', 'news', message]);
       }
-      scene.notes.push(`memory +${Math.round(memoryOf(scene.follower) - before)} MB`);
+      context.notes.push(`memory +${Math.round(residentMegabytes(context.follower) - before)} MB`);
     },
   },
   {
     name: 'a stream with 1 M pending entries',
     data: (scaled) => [pendingStream('stream', scaled(1_000_000))],
-    run: async (scene) => {
+    run: async (context) => {
       const commands: Command[] = [
         ['XPENDING', 'stream', 'group', '-', '+', '1000000'],
         CLAIM_ALL,
@@ -212,8 +212,8 @@ export const ABUSES: readonly Abuse[] = [
         ['XGROUP', 'DESTROY', 'stream', 'group'],
       ];
       for (const command of commands) {
-        const [ms, error] = await send(scene.leader.port, command);
-        scene.notes.push(`${command[0]} took ${ms} ms ${error}`);
+        const [ms, error] = await send(context.leader.port, command);
+        context.notes.push(`${command[0]} took ${ms} ms ${error}`);
       }
     },
     longest: CLAIM_ALL,
@@ -245,42 +245,46 @@ export const ABUSES: readonly Abuse[] = [
   },
   {
     name: '300,000 keys expire at once',
-    run: async (scene) => {
+    run: async (context) => {
       const many = `for i=1,1000 do redis.call('SET',ARGV[1]..i,'v','PXAT',ARGV[2]) end`;
       const at = String(Date.now() + 5000);
-      for (let n = 0; n < scene.scaled(300); n++) {
-        await send(scene.leader.port, ['EVAL', many, '0', `expires:${n}:`, at]);
+      for (let n = 0; n < context.scaled(300); n++) {
+        await send(context.leader.port, ['EVAL', many, '0', `expires:${n}:`, at]);
       }
-      await scene.seconds(8);
+      await context.sleepSeconds(8);
     },
   },
   {
     name: '5,000 connections, half of them with garbage',
-    run: async (scene) => {
-      scene.connect(scene.leader, scene.scaled(2500), '');
-      scene.connect(scene.leader, scene.scaled(2500), '*3\r\n$-7\r\n\u0000garbage\r\n\r\n$$$');
-      await scene.seconds(5);
+    run: async (context) => {
+      context.connect(context.leader, context.scaled(2500), '');
+      context.connect(
+        context.leader,
+        context.scaled(2500),
+        '*3\r\n$-7\r\n\u0000garbage\r\n\r\n$$$',
+      );
+      await context.sleepSeconds(5);
     },
   },
   {
     name: '200 clients do not read their replies',
     data: () => [values(1, 1_000_000)],
-    run: async (scene) => {
-      const request = encodeCommand(['GET', 'value:0']).repeat(scene.scaled(500));
-      scene.connect(scene.follower, 200, request);
-      await scene.seconds(10);
+    run: async (context) => {
+      const request = encodeCommand(['GET', 'value:0']).repeat(context.scaled(500));
+      context.connect(context.follower, 200, request);
+      await context.sleepSeconds(10);
     },
   },
   {
     name: '200 clients send 10 MB of commands and read nothing',
     data: () => [values(1, 1_000_000)],
-    run: async (scene) => {
-      const before = memoryOf(scene.follower);
-      const request = encodeCommand(['GET', 'value:0']).repeat(scene.scaled(350_000));
-      scene.connect(scene.follower, 200, request);
-      await scene.seconds(20);
-      const more = Math.round(memoryOf(scene.follower) - before);
-      scene.notes.push(`memory +${more} MB`);
+    run: async (context) => {
+      const before = residentMegabytes(context.follower);
+      const request = encodeCommand(['GET', 'value:0']).repeat(context.scaled(350_000));
+      context.connect(context.follower, 200, request);
+      await context.sleepSeconds(20);
+      const more = Math.round(residentMegabytes(context.follower) - before);
+      context.notes.push(`memory +${more} MB`);
       // 512 MB is the default of maxmemory-clients.
       if (more > 512) throw new Error('the clients used more memory than maxmemory-clients allows');
     },

@@ -45,7 +45,7 @@ export async function withBystanders(
 
 let stopped = false;
 
-async function stand(port: number): Promise<Observation> {
+async function runBystander(port: number): Promise<Observation> {
   const seen: Observation = {
     port,
     replies: 0,
@@ -83,7 +83,7 @@ async function stand(port: number): Promise<Observation> {
 }
 
 if (!isMainThread) {
-  const all = (workerData as readonly number[]).map(stand);
+  const all = (workerData as readonly number[]).map(runBystander);
   parentPort!.once('message', () => {
     stopped = true;
   });

@@ -10,7 +10,7 @@ const REPLY_MS_MAX = 120_000;
 export type Fill = (port: number) => Promise<void>;
 
 /** `wordsOf` returns the arguments for element number `n`. */
-function filled(count: number, start: Command, wordsOf: (n: number) => Command): Fill {
+function batchedFill(count: number, start: Command, wordsOf: (n: number) => Command): Fill {
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     let sent: Promise<unknown>[] = [];
@@ -29,19 +29,20 @@ function filled(count: number, start: Command, wordsOf: (n: number) => Command):
   };
 }
 
-export const keys = (count: number): Fill => filled(count, ['MSET'], (n) => [`key:${n}`, `${n}`]);
+export const keys = (count: number): Fill =>
+  batchedFill(count, ['MSET'], (n) => [`key:${n}`, `${n}`]);
 
 export const list = (name: string, count: number): Fill =>
-  filled(count, ['RPUSH', name], (n) => [`element-${n}`]);
+  batchedFill(count, ['RPUSH', name], (n) => [`element-${n}`]);
 
 export const set = (name: string, count: number): Fill =>
-  filled(count, ['SADD', name], (n) => [`member-${n}`]);
+  batchedFill(count, ['SADD', name], (n) => [`member-${n}`]);
 
 export const hash = (name: string, count: number): Fill =>
-  filled(count, ['HSET', name], (n) => [`field-${n}`, `value-${n}`]);
+  batchedFill(count, ['HSET', name], (n) => [`field-${n}`, `value-${n}`]);
 
 export const sortedSet = (name: string, count: number): Fill =>
-  filled(count, ['ZADD', name], (n) => [`${n}`, `member-${n}`]);
+  batchedFill(count, ['ZADD', name], (n) => [`${n}`, `member-${n}`]);
 
 /** A stream whose entries are all pending in the consumer group `group`. */
 export function pendingStream(name: string, count: number): Fill {

@@ -12,8 +12,8 @@ import { raftInfo } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { ABUSES, type Abuse } from './abuses.js';
 import { type Observation, withBystanders } from './bystanders.js';
-import { send } from './crowd.js';
-import { Scene } from './scene.js';
+import { AbuseContext } from './context.js';
+import { send } from './load-clients.js';
 
 const WAIT_MS_MAX = 1000;
 const REDIS_FACTOR = 1.5;
@@ -29,7 +29,7 @@ const SCALE = Number(values.scale);
 const scaled = (count: number): number => Math.max(1, Math.round(count * SCALE));
 
 /** The latency limit for well-behaved clients, in ms. */
-async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promise<number> {
+async function latencyLimitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promise<number> {
   if (longest === undefined || !HAS_REDIS) return waitMsMax;
   const directory = temporaryDirectory();
   const redis = await RedisServer.start(directory);
@@ -41,22 +41,22 @@ async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promi
 }
 
 /** Describes the case's failures, if any. */
-function faultsOf(
+function failuresOf(
   abuse: Abuse,
-  scene: Scene,
+  context: AbuseContext,
   seen: readonly Observation[],
   limit: number,
 ): string[] {
-  const faults: string[] = [];
+  const failures: string[] = [];
   for (const { port, longestMs, longest, errors } of seen) {
-    const at = port === scene.leader.port ? 'leader' : `follower ${port}`;
+    const at = port === context.leader.port ? 'leader' : `follower ${port}`;
     const isLate = SCALE === 1 && longestMs > limit;
-    if (isLate) faults.push(`a client of the ${at} waited too long: ${longest}`);
-    const mayRefuse = abuse.followerMayRefuse === true && port === scene.follower.port;
+    if (isLate) failures.push(`a client of the ${at} waited too long: ${longest}`);
+    const mayRefuse = abuse.followerMayRefuse === true && port === context.follower.port;
     const bad = errors.filter((error) => !mayRefuse || !isHarmless(error));
-    if (bad.length > 0) faults.push(`${bad.length} errors at the ${at}: ${bad[0]}`);
+    if (bad.length > 0) failures.push(`${bad.length} errors at the ${at}: ${bad[0]}`);
   }
-  return faults;
+  return failures;
 }
 
 function isHarmless(error: string): boolean {
@@ -68,34 +68,34 @@ async function termOf(port: number): Promise<string> {
 }
 
 /** Runs one case and returns whether it passed. */
-async function play(abuse: Abuse): Promise<boolean> {
-  const limit = await limitOf(abuse);
+async function runCase(abuse: Abuse): Promise<boolean> {
+  const limit = await latencyLimitOf(abuse);
   const cluster = await Cluster.start(3);
-  const scene = new Scene(cluster, await cluster.leader(), SCALE);
-  const { leader, follower, notes } = scene;
+  const context = new AbuseContext(cluster, await cluster.leader(), SCALE);
+  const { leader, follower, notes } = context;
   let seen: Observation[] = [];
-  const faults: string[] = [];
+  const failures: string[] = [];
   try {
     for (const fill of abuse.data?.(scaled) ?? []) await fill(leader.port);
     const term = await termOf(leader.port);
-    await abuse.before?.(scene);
+    await abuse.before?.(context);
     const [third] = cluster.others(leader).filter((each) => each !== follower);
     const ports = [leader.port, follower.port, third!.port];
-    seen = await withBystanders(ports, () => abuse.run(scene));
+    seen = await withBystanders(ports, () => abuse.run(context));
     const now = await termOf(leader.port);
-    if (now !== term) faults.push(`the term went from ${term} to ${now}`);
-    faults.push(...faultsOf(abuse, scene, seen, limit));
+    if (now !== term) failures.push(`the term went from ${term} to ${now}`);
+    failures.push(...failuresOf(abuse, context, seen, limit));
   } catch (error) {
-    faults.push((error as Error).message);
+    failures.push((error as Error).message);
   } finally {
-    scene.end();
-    await cluster.stop().catch((error: Error) => faults.push(error.message));
+    context.end();
+    await cluster.stop().catch((error: Error) => failures.push(error.message));
   }
   const waits = seen.map(({ longestMs }) => Math.round(longestMs).toFixed(0).padStart(9));
   console.log(`${abuse.name.padEnd(50)}${waits.join('')}${limit.toFixed(0).padStart(9)}`);
   for (const note of notes) console.log(`    ${note}`);
-  for (const fault of faults) console.log(`    WRONG: ${fault}`);
-  return faults.length === 0;
+  for (const fault of failures) console.log(`    WRONG: ${fault}`);
+  return failures.length === 0;
 }
 
 console.log('longest wait of a well-behaved client, ms');
@@ -107,6 +107,6 @@ if (chosen.length === 0) {
   const names = ABUSES.map(({ name }) => `  ${name}`).join('\n');
   throw new Error(`--only matches none of these cases:\n${names}`);
 }
-for (const abuse of chosen) if (!(await play(abuse))) wrong++;
+for (const abuse of chosen) if (!(await runCase(abuse))) wrong++;
 console.log(`${chosen.length} rows, ${wrong} wrong`);
 process.exit(wrong > 0 ? 1 : 0);

@@ -37,7 +37,7 @@ export interface BacklogResult {
   readonly deliveryCpuMs: number;
 }
 
-interface Stage {
+interface Deployment {
   readonly cluster: Cluster;
   readonly nodes: Daemon[];
   readonly smarthost: Provider;
@@ -63,28 +63,29 @@ export function violationsOf(result: BacklogResult): string[] {
 export async function backlogDrill(plan: BacklogPlan): Promise<BacklogResult> {
   const cluster = await Cluster.start(3);
   const smarthost = await Provider.start(() => '421 4.3.2 down for maintenance');
-  const stage: Stage = { cluster, smarthost, nodes: [] };
+  const deployment: Deployment = { cluster, smarthost, nodes: [] };
   try {
-    for (const id of ['mail-1', 'mail-2']) stage.nodes.push(await mailNode(id, stage, plan));
-    await Promise.all(stage.nodes.map((node) => node.start()));
-    return await run(stage, plan);
+    for (const id of ['mail-1', 'mail-2'])
+      deployment.nodes.push(await mailNode(id, deployment, plan));
+    await Promise.all(deployment.nodes.map((node) => node.start()));
+    return await run(deployment, plan);
   } finally {
-    await Promise.all(stage.nodes.map((node) => node.kill()));
+    await Promise.all(deployment.nodes.map((node) => node.kill()));
     smarthost.close();
     await cluster.stop(/./);
   }
 }
 
-async function run(stage: Stage, plan: BacklogPlan): Promise<BacklogResult> {
-  const { cluster, nodes, smarthost } = stage;
+async function run(deployment: Deployment, plan: BacklogPlan): Promise<BacklogResult> {
+  const { cluster, nodes, smarthost } = deployment;
   const { messages, perSecond, cpuMs = () => 0 } = plan;
   const { received } = smarthost;
-  const patienceMs = 90_000 + (5_000 * messages) / perSecond;
+  const timeoutMs = 90_000 + (5_000 * messages) / perSecond;
   const used = (): number => cpuMs([...cluster.daemons, ...nodes].filter((each) => each.running));
   const delivered = (count: number): Promise<unknown> =>
-    eventually(`${count} messages arrive`, () => received.length >= count, patienceMs);
+    eventually(`${count} messages arrive`, () => received.length >= count, timeoutMs);
   const emptied = (command: string): Promise<unknown> =>
-    eventually(`${command} is 0`, async () => (await read(stage, command)) === 0, patienceMs);
+    eventually(`${command} is 0`, async () => (await read(deployment, command)) === 0, timeoutMs);
 
   const atStart = used();
   await Promise.all(
@@ -92,7 +93,7 @@ async function run(stage: Stage, plan: BacklogPlan): Promise<BacklogResult> {
   );
   await emptied(`ZCARD ${QUEUE}ready`);
   const queueCpuMs = (used() - atStart) / messages;
-  const leasesPerProbe = await measureProbes(stage, plan.probes);
+  const leasesPerProbe = await measureProbes(deployment, plan.probes);
 
   const atRecovery = used();
   smarthost.script = () => undefined;
@@ -117,13 +118,13 @@ async function run(stage: Stage, plan: BacklogPlan): Promise<BacklogResult> {
   };
 }
 
-async function read({ cluster }: Stage, command: string): Promise<number> {
+async function read({ cluster }: Deployment, command: string): Promise<number> {
   return Number(await ask(cluster.daemons.find(({ running }) => running)!.port, command));
 }
 
-async function measureProbes(stage: Stage, probes: number): Promise<number> {
-  const { sessions } = stage.smarthost;
-  const leases = (): Promise<number> => read(stage, `HGET ${QUEUE}counts leased`);
+async function measureProbes(deployment: Deployment, probes: number): Promise<number> {
+  const { sessions } = deployment.smarthost;
+  const leases = (): Promise<number> => read(deployment, `HGET ${QUEUE}counts leased`);
   const leasesBefore = await leases();
   const before = sessions.length;
   await eventually('the smarthost is probed', () => sessions.length >= before + probes, 60_000);
@@ -154,7 +155,7 @@ async function submit({ port }: Daemon, first: number, messages: number): Promis
 
 async function mailNode(
   id: string,
-  { cluster, smarthost }: Stage,
+  { cluster, smarthost }: Deployment,
   { perSecond }: BacklogPlan,
 ): Promise<Daemon> {
   const port = await freePort();

@@ -38,7 +38,7 @@ function bytesOf(turn: readonly Received[]): Buffer {
   return Buffer.concat(turn.map(({ chunk }) => chunk));
 }
 
-function syncing(path: string): Step {
+function syncStep(path: string): Step {
   const file = openSync(path, 'a');
   return (turn, done) => {
     writeSync(file, bytesOf(turn));
@@ -49,13 +49,13 @@ function syncing(path: string): Step {
   };
 }
 
-function members(): TlsMemberNet {
+function createMemberNet(): TlsMemberNet {
   return new TlsMemberNet({ key: systemKeys.create(), authorities: '' });
 }
 
-function asking(port: number): Step {
+function roundTripStep(port: number): Step {
   let onAnswer = (): void => {};
-  const other = members().connect({ host: HOST, port }, () => {});
+  const other = createMemberNet().connect({ host: HOST, port }, () => {});
   other.onData(() => onAnswer());
   return (_, done) => {
     onAnswer = done;
@@ -63,7 +63,7 @@ function asking(port: number): Step {
   };
 }
 
-function copying(sync: Step, ports: readonly string[]): Step {
+function replicationStep(sync: Step, ports: readonly string[]): Step {
   /** The number of requests sent, and the number synced on each of the three servers. */
   let sent = 0;
   const synced = [0, 0, 0];
@@ -75,7 +75,7 @@ function copying(sync: Step, ports: readonly string[]): Step {
     onMajority = null;
   };
   const others = ports.map((port, at) => {
-    const other = members().connect({ host: HOST, port: Number(port) }, () => {});
+    const other = createMemberNet().connect({ host: HOST, port: Number(port) }, () => {});
     other.onData((chunk) => note(at + 1, chunk.length / OK.length));
     return other;
   });
@@ -90,7 +90,7 @@ function copying(sync: Step, ports: readonly string[]): Step {
 }
 
 /** Runs one step at a time. Without a pace, the next step starts as soon as possible. */
-function afterEach(step: Step, pace: ReadPace | null): (received: Received) => void {
+function batchedHandler(step: Step, pace: ReadPace | null): (received: Received) => void {
   let waiting: Received[] = [];
   let isBusy = false;
   let isScheduled = false;
@@ -125,11 +125,15 @@ const options = {
   member: { type: 'boolean' },
 } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
-const own = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
-const step = own !== null && values.copy ? copying(own, values.copy) : own;
-const take = step === null ? answer : afterEach(step, values.ask ? new ReadPace() : null);
+const own = values.log
+  ? syncStep(values.log)
+  : values.ask
+    ? roundTripStep(Number(values.ask))
+    : null;
+const step = own !== null && values.copy ? replicationStep(own, values.copy) : own;
+const take = step === null ? answer : batchedHandler(step, values.ask ? new ReadPace() : null);
 const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
-await (values.member ? members() : tcp).listen(at, (connection: Connection) => {
+await (values.member ? createMemberNet() : tcp).listen(at, (connection: Connection) => {
   connection.onData((chunk) => take({ connection, chunk }));
 });
 console.log('Listening');

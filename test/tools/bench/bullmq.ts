@@ -6,7 +6,7 @@ import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { JobWorker } from '../../../src/client/jobs/worker.js';
 import { atLeast, atMost, type Bench, type Figure, median, medianPair } from './figure.js';
-import { heliosOne, heliosThree, type Target } from './targets.js';
+import { startHeliosCluster, startHeliosNode, type Target } from './targets.js';
 
 const JOBS = 300;
 /** Pairs of worker concurrency and target speedup. */
@@ -18,7 +18,7 @@ const WARM_UP_SAMPLES = 8;
 const SAMPLES_EACH_ROUND = 9;
 /** Number of jobs sent one at a time to an idle worker. */
 const JOBS_EACH_ROUND = 200;
-const FIRST_JOBS = 300;
+const WARM_UP_JOBS = 300;
 
 /** A queue with workers in this process. */
 interface Library {
@@ -32,7 +32,7 @@ interface Library {
 
 const PAYLOAD = { to: 'user@example.com', subject: 'Hello' };
 
-function ours({ port }: Target): Library {
+function heliosLibrary({ port }: Target): Library {
   const redis = new Redis(port, '127.0.0.1');
   const queue = new JobQueue(new RedisJobStore(redis), 'ours');
   return {
@@ -49,7 +49,7 @@ function ours({ port }: Target): Library {
   };
 }
 
-function theirs({ port }: Target): Library {
+function bullmqLibrary({ port }: Target): Library {
   const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
   const queue = new Queue('theirs', { connection, defaultJobOptions: { removeOnComplete: true } });
   return {
@@ -67,23 +67,23 @@ function theirs({ port }: Target): Library {
 }
 
 export async function* bullmq({ rounds }: Bench): AsyncGenerator<Figure> {
-  for (const start of [heliosOne, heliosThree]) {
+  for (const start of [startHeliosNode, startHeliosCluster]) {
     const target = await start('every');
-    const where = start === heliosOne ? 'one node' : 'three nodes';
-    const libraries = [ours(target), theirs(target)] as const;
+    const where = start === startHeliosNode ? 'one node' : 'three nodes';
+    const libraries = [heliosLibrary(target), bullmqLibrary(target)] as const;
     for (const [concurrency, times] of CONCURRENCIES) {
       const measure = (library: Library): Promise<number> => rate(library, concurrency);
-      const rates = medianPair(...(await inTurn(libraries, measure, rounds)));
+      const rates = medianPair(...(await measureInTurn(libraries, measure, rounds)));
       const what = `jobs at concurrency ${concurrency}, ${where}`;
       yield { what, unit: '/s', ...rates, goal: atLeast(times) };
     }
     // Libraries that share nothing but the store, as in two processes.
-    const elsewhere = [ours(target), theirs(target)] as const;
-    for (const [adders, who] of [
+    const elsewhere = [heliosLibrary(target), bullmqLibrary(target)] as const;
+    for (const [producers, who] of [
       [libraries, 'the same'],
       [elsewhere, 'another'],
     ] as const) {
-      const [own, base] = await latencies(libraries, adders, rounds * JOBS_EACH_ROUND);
+      const [own, base] = await latencies(libraries, producers, rounds * JOBS_EACH_ROUND);
       const what = `pickup latency, enqueued in ${who} process, ${where}`;
       yield { what, unit: 'ms', ours: own, base, goal: atMost(1) };
     }
@@ -91,9 +91,9 @@ export async function* bullmq({ rounds }: Bench): AsyncGenerator<Figure> {
   }
 }
 
-type Both<T> = readonly [ours: T, theirs: T];
+type Both<T> = readonly [heliosLibrary: T, bullmqLibrary: T];
 
-async function inTurn(
+async function measureInTurn(
   libraries: Both<Library>,
   measure: (library: Library) => Promise<number>,
   rounds: number,
@@ -129,21 +129,21 @@ async function rate(library: Library, concurrency: number): Promise<number> {
 /** Median time in ms from enqueue to pickup by an idle worker. The libraries alternate. */
 async function latencies(
   libraries: Both<Library>,
-  adders: Both<Library>,
+  producers: Both<Library>,
   jobs: number,
 ): Promise<Both<number>> {
   let onStarted = (): void => {};
   const workers = await Promise.all(libraries.map((each) => each.work(1, () => onStarted())));
   const times: Both<number[]> = [[], []];
-  for (let job = 0; job < FIRST_JOBS + jobs; job++) {
-    for (const [at, adder] of adders.entries()) {
+  for (let job = 0; job < WARM_UP_JOBS + jobs; job++) {
+    for (const [at, producer] of producers.entries()) {
       // The worker has recorded the end of the last job, and waits again.
       await new Promise((resolve) => setTimeout(resolve, 10));
       const started = new Promise<void>((resolve) => (onStarted = resolve));
       const begun = performance.now();
-      const added = adder.add();
+      const added = producer.add();
       await started;
-      if (job >= FIRST_JOBS) times[at]!.push(performance.now() - begun);
+      if (job >= WARM_UP_JOBS) times[at]!.push(performance.now() - begun);
       await added;
     }
   }

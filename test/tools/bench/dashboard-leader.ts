@@ -11,7 +11,7 @@ import { eventually } from '../../harness/waiting.js';
 const TRIES = 5;
 
 /** Records when the page showed each summary text, in Unix ms. */
-const WATCH = `
+const RECORD_SUMMARIES = `
   const summary = document.getElementById('summary');
   window.shown = [];
   new MutationObserver(() => window.shown.push([Date.now(), summary.textContent]))
@@ -26,14 +26,16 @@ const cluster = await Cluster.prepare([all, all, all], (node) => [
 const browser = await openBrowser();
 
 /** Returns the ms from the kill to the election, and from there to the page. */
-async function kill(isOwn: boolean): Promise<readonly [election: number, page: number]> {
+async function measureFailover(
+  isServedByLeader: boolean,
+): Promise<readonly [election: number, page: number]> {
   const old = await cluster.leader();
   const others = cluster.others(old);
-  const server = isOwn ? old : others[0]!;
+  const server = isServedByLeader ? old : others[0]!;
   const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(server)}/`);
   const summary = page.locator('#summary');
   await summary.filter({ hasText: 'All 3 nodes answer' }).waitFor();
-  await page.evaluate(WATCH);
+  await page.evaluate(RECORD_SUMMARIES);
   const killedAt = Date.now();
   await old.kill();
   const next = await eventually('a node leads', async () => {
@@ -53,10 +55,12 @@ async function kill(isOwn: boolean): Promise<readonly [election: number, page: n
 try {
   await cluster.startAll();
   await cluster.ready();
-  for (const isOwn of [false, true]) {
-    process.stdout.write(`The page is from ${isOwn ? 'the killed node' : 'another node'}:\n`);
+  for (const isServedByLeader of [false, true]) {
+    process.stdout.write(
+      `The page is from ${isServedByLeader ? 'the killed node' : 'another node'}:\n`,
+    );
     for (let turn = 0; turn < TRIES; turn++) {
-      const [election, page] = await kill(isOwn);
+      const [election, page] = await measureFailover(isServedByLeader);
       process.stdout.write(`  elected after ${election} ms, on the page ${page} ms later\n`);
     }
   }

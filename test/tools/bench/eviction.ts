@@ -1,18 +1,18 @@
 // `npm run bench -- --only eviction`: whether a cache that is full answers writes with errors.
 
 import { ask } from '../../harness/resp-client.js';
-import { type Bench, type Figure, NONE } from './figure.js';
+import { type Bench, EXPECT_ZERO, type Figure } from './figure.js';
 import type { Load } from './load-client.js';
-import { heliosOne, redis, type Target } from './targets.js';
+import { redis, startHeliosNode, type Target } from './targets.js';
 
 const REQUESTS = 1_500_000;
 const COMMAND = ['SET', 'key:000#', 'x'.repeat(200)];
 
 export async function* eviction({ load }: Bench): AsyncGenerator<Figure> {
-  const ours = await errors(load, await heliosOne('interval'));
+  const ours = await errors(load, await startHeliosNode('interval'));
   const base = await errors(load, await redis());
   const what = `${REQUESTS} SETs of 200 bytes, maxmemory 256mb, allkeys-lru`;
-  yield { what, unit: 'errors', ours, base, goal: NONE };
+  yield { what, unit: 'errors', ours, base, goal: EXPECT_ZERO };
 }
 
 async function errors(load: Load, { port, stop }: Target): Promise<number> {

@@ -34,7 +34,7 @@ export function atLeast(limit: number): Goal {
   return { text: `>= ${limit}`, met: (ours, base) => ours / base >= limit };
 }
 
-export const NONE: Goal = { text: 'none', met: (ours) => ours === 0 };
+export const EXPECT_ZERO: Goal = { text: 'none', met: (ours) => ours === 0 };
 
 export function median(numbers: readonly number[]): number {
   const sorted = [...numbers].sort((a, b) => a - b);

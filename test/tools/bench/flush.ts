@@ -5,7 +5,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 import { atMost, type Figure } from './figure.js';
-import { heliosOne, heliosThree, residentMegabytes, type Target } from './targets.js';
+import { residentMegabytes, startHeliosCluster, startHeliosNode, type Target } from './targets.js';
 
 const CLIENTS = 20;
 const VALUES = 400;
@@ -16,8 +16,8 @@ const REPLY_MS_MAX = 60_000;
 const IDLE_MS = 10_000;
 
 export async function* flush(): AsyncGenerator<Figure> {
-  yield* afterFlush('one node', await heliosOne('interval'));
-  yield* afterFlush('the largest of three', await heliosThree('interval'));
+  yield* afterFlush('one node', await startHeliosNode('interval'));
+  yield* afterFlush('the largest of three', await startHeliosCluster('interval'));
 }
 
 async function* afterFlush(which: string, target: Target): AsyncGenerator<Figure> {

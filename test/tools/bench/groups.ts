@@ -20,8 +20,8 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 import { median } from './figure.js';
-import { OtherClient } from './other-client.js';
-import { processorSeconds, redis, type Target } from './targets.js';
+import { LatencyProbe } from './latency-probe.js';
+import { cpuSeconds, redis, type Target } from './targets.js';
 
 const { values } = parseArgs({
   options: {
@@ -41,15 +41,15 @@ const JOBS = 4096;
 if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
 const QUIET_MS = 5000;
 
-async function groupsOf(count: number): Promise<readonly Cluster[]> {
+async function startShards(count: number): Promise<readonly Cluster[]> {
   const groups = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
   const [first, ...others] = groups.map(({ ports }) => ports[0]!);
-  for (const port of others) await helios(first!, 'groups', 'add', `127.0.0.1:${port}`);
-  await helios(first!, 'groups', 'even');
+  for (const port of others) await heliosCli(first!, 'groups', 'add', `127.0.0.1:${port}`);
+  await heliosCli(first!, 'groups', 'even');
   return groups;
 }
 
-async function helios(port: number, ...args: readonly string[]): Promise<void> {
+async function heliosCli(port: number, ...args: readonly string[]): Promise<void> {
   const program = join(REPOSITORY, 'bin/helios-cli');
   const { code, output } = await run(program, ['--port', String(port), ...args]);
   if (code !== 0) throw new Error(`${args.join(' ')}: ${output}`);
@@ -85,13 +85,13 @@ function storeOf(groups: Store['groups'], clients: Store['clients']): Store {
   return { groups, clients, queues };
 }
 
-async function joined(count: number): Promise<Store> {
-  const groups = await groupsOf(count);
+async function startSharded(count: number): Promise<Store> {
+  const groups = await startShards(count);
   return storeOf(groups, [clientOf(groups)]);
 }
 
 /** Starts independent nodes. */
-async function separate(
+async function startIndependent(
   count: number,
   start: () => Promise<Store['groups'][number]> = () => Cluster.start(1),
 ): Promise<Store> {
@@ -101,8 +101,8 @@ async function separate(
 }
 
 /** Adds, leases and acknowledges a fraction of a round's jobs. Returns each node's CPU seconds. */
-async function work({ groups, queues }: Store, part = 1): Promise<readonly number[]> {
-  const before = groups.map(processorSeconds);
+async function runJobs({ groups, queues }: Store, part = 1): Promise<readonly number[]> {
+  const before = groups.map(cpuSeconds);
   await Promise.all(
     queues.map(async (queue) => {
       for (let i = 0; i < (part * JOBS) / QUEUES; i++) {
@@ -111,7 +111,7 @@ async function work({ groups, queues }: Store, part = 1): Promise<readonly numbe
       }
     }),
   );
-  return groups.map((group, at) => processorSeconds(group) - before[at]!);
+  return groups.map((group, at) => cpuSeconds(group) - before[at]!);
 }
 
 /** CPU seconds of one shard for its share, and of a single node for the whole workload. */
@@ -122,34 +122,38 @@ type Pair = readonly [part: number, whole: number];
  * not compete for cores and caches. Machine speed varies within a second, so the baseline `one`
  * runs the same number of jobs, across all queues, just before each shard.
  */
-async function inTurn(store: Store, one: Store): Promise<readonly Pair[]> {
+async function measureInTurn(store: Store, one: Store): Promise<readonly Pair[]> {
   const count = store.groups.length;
   const pairs: Pair[] = [];
   for (let from = 0; from < QUEUES; from += QUEUES / count) {
-    const [time = 0] = await work(one, 1 / count);
+    const [time = 0] = await runJobs(one, 1 / count);
     const queues = store.queues.slice(from, from + QUEUES / count);
-    pairs.push([Math.max(...(await work({ ...store, queues }))), count * time]);
+    pairs.push([Math.max(...(await runJobs({ ...store, queues }))), count * time]);
   }
   return pairs;
 }
 
-async function atOnce(store: Store, one: Store): Promise<readonly Pair[]> {
-  const [whole = 0] = await work(one);
-  return (await work(store)).map((time) => [time, whole]);
+async function measureConcurrently(store: Store, one: Store): Promise<readonly Pair[]> {
+  const [whole = 0] = await runJobs(one);
+  return (await runJobs(store)).map((time) => [time, whole]);
 }
 
 /** Gives each node equal work. They alternate because V8 discards code during long pauses. */
 async function warmUp(stores: readonly Store[], rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {
-    for (const store of stores) for (const _ of store.groups) await work(store);
+    for (const store of stores) for (const _ of store.groups) await runJobs(store);
   }
 }
 
 /** `what` is the label for a single node in the output. */
-async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
+async function benchmarkScaling(
+  what: string,
+  several: readonly Store[],
+  one: Store,
+): Promise<void> {
   const rows = several.flatMap((store) => [
-    { store, how: 'each in turn', run: inTurn, rounds: [] as (readonly Pair[])[] },
-    { store, how: 'all at once', run: atOnce, rounds: [] },
+    { store, how: 'each in turn', run: measureInTurn, rounds: [] as (readonly Pair[])[] },
+    { store, how: 'all at once', run: measureConcurrently, rounds: [] },
   ]);
   await warmUp([one, ...several], what === 'node' ? WARM_UP_ROUNDS : 1);
   for (let round = 0; round < ROUNDS; round++) {
@@ -188,10 +192,10 @@ async function longestWait(client: ClusterClient, done: Promise<unknown>): Promi
   return longest;
 }
 
-async function moves(): Promise<void> {
-  const groups = await groupsOf(2);
+async function benchmarkMigration(): Promise<void> {
+  const groups = await startShards(2);
   const [port = 0, to = 0] = groups.map(({ ports }) => ports[0]!);
-  await helios(port, 'groups', 'move', `0-${SLOTS - 1}`, `127.0.0.1:${port}`);
+  await heliosCli(port, 'groups', 'move', `0-${SLOTS - 1}`, `127.0.0.1:${port}`);
   const filler = await RespClient.connect('127.0.0.1', port, 60_000);
   for (let at = 0; at < KEYS; at++) {
     void filler.call(['HSET', `session:${at}`, 'user', `user-${at}`, 'ip', '192.0.2.1']);
@@ -199,13 +203,13 @@ async function moves(): Promise<void> {
   }
   await filler.call(['PING']);
   const half = SLOTS / 2;
-  const stays = keySlot('other client') < half ? `${half}-${SLOTS - 1}` : `0-${half - 1}`;
-  const other = new OtherClient(port);
+  const migratingSlots = keySlot('other client') < half ? `${half}-${SLOTS - 1}` : `0-${half - 1}`;
+  const other = new LatencyProbe(port);
   const client = clientOf(groups);
   const without = await longestWait(client, sleep(QUIET_MS));
   const quiet = await other.longestWait();
   const begun = performance.now();
-  const move = helios(port, 'groups', 'move', stays, `127.0.0.1:${to}`);
+  const move = heliosCli(port, 'groups', 'move', migratingSlots, `127.0.0.1:${to}`);
   const during = await longestWait(client, move);
   const seconds = (performance.now() - begun) / 1000;
   const busy = await other.longestWait();
@@ -222,10 +226,18 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-await shares('node', [await joined(2), await joined(4), await separate(4)], await separate(1));
+await benchmarkScaling(
+  'node',
+  [await startSharded(2), await startSharded(4), await startIndependent(4)],
+  await startIndependent(1),
+);
 if (HAS_REDIS) {
   const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
-  await shares('redis-server', [await separate(4, durable)], await separate(1, durable));
+  await benchmarkScaling(
+    'redis-server',
+    [await startIndependent(4, durable)],
+    await startIndependent(1, durable),
+  );
 }
-await moves();
+await benchmarkMigration();
 process.exit(0);

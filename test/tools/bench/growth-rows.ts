@@ -18,7 +18,7 @@ export interface StepContext {
 
 interface Step {
   readonly what: string;
-  readonly run: (bed: StepContext) => Promise<void> | void;
+  readonly run: (context: StepContext) => Promise<void> | void;
   /** The step takes a snapshot, which must not delay other clients. */
   readonly isSnapshot?: boolean;
   /** Why its cost may grow faster than the work. */
@@ -53,7 +53,7 @@ const snapshot: Step = {
 };
 
 /** Sends the command once per number, substituting the number for `#`. */
-function each(...command: Command): Step['run'] {
+function commandPerKey(...command: Command): Step['run'] {
   return ({ load, port, size }) => {
     load(port, command, { keys: size, requests: size, connections: 10, pipeline: 50 });
   };
@@ -64,7 +64,7 @@ function largeValue(...command: Command): GrowthRow {
     what,
     run: async ({ port }) => void (await ask(port, line)),
   });
-  const add = { what: 'add', run: each(...command) };
+  const add = { what: 'add', run: commandPerKey(...command) };
   const steps = [add, snapshot, one('copy', 'COPY value copy'), one('delete', 'UNLINK value copy')];
   return { size: 100_000, steps };
 }
@@ -78,7 +78,7 @@ export const GROWTH_ROWS: Readonly<Record<string, GrowthRow>> = {
   keys: {
     size: 100_000,
     steps: [
-      { what: 'set', run: each('SET', 'key:#', 'text:#') },
+      { what: 'set', run: commandPerKey('SET', 'key:#', 'text:#') },
       snapshot,
       { what: 'delete all', run: async ({ port }) => void (await ask(port, 'FLUSHALL')) },
     ],
@@ -116,40 +116,40 @@ export const GROWTH_ROWS: Readonly<Record<string, GrowthRow>> = {
 
 const JOB = { payload: { to: 'user@example.com', subject: 'Hello' } };
 
-async function post(bed: StepContext, path: string, body: object): Promise<unknown> {
-  const answer = await http(bed.target.daemons[0]!, 'POST', `/v1${path}`, body);
+async function post(context: StepContext, path: string, body: object): Promise<unknown> {
+  const answer = await http(context.target.daemons[0]!, 'POST', `/v1${path}`, body);
   if (answer.status !== 200) throw new Error(`${path}: ${JSON.stringify(answer)}`);
   return answer.body;
 }
 
-async function addJobs(bed: StepContext): Promise<void> {
+async function addJobs(context: StepContext): Promise<void> {
   const jobs = Array<object>(BATCH).fill(JOB);
-  for (let n = 0; n < bed.size; n += BATCH)
-    await post(bed, '/queues/bench/enqueue_batch', { jobs });
+  for (let n = 0; n < context.size; n += BATCH)
+    await post(context, '/queues/bench/enqueue_batch', { jobs });
 }
 
 interface Leased {
   readonly jobs: readonly { readonly id: string; readonly lease_id: string }[];
 }
 
-async function finishJobs(bed: StepContext): Promise<void> {
-  for (let n = 0; n < bed.size; n += BATCH) {
-    const { jobs } = (await post(bed, '/queues/bench/lease', { max_jobs: BATCH })) as Leased;
+async function finishJobs(context: StepContext): Promise<void> {
+  for (let n = 0; n < context.size; n += BATCH) {
+    const { jobs } = (await post(context, '/queues/bench/lease', { max_jobs: BATCH })) as Leased;
     if (jobs.length !== BATCH) throw new Error(`${jobs.length} jobs were leased`);
     const leases = jobs.map(({ id, lease_id }) => ({ job_id: id, lease_id }));
-    await post(bed, '/ack_batch', { leases });
+    await post(context, '/ack_batch', { leases });
   }
 }
 
 /** Starts long-polling workers, then enqueues one job for each. */
-async function waitForJobs(bed: StepContext): Promise<void> {
+async function waitForJobs(context: StepContext): Promise<void> {
   const path = '/queues/waited-for';
-  const workers = Array.from({ length: bed.size }, () =>
-    post(bed, `${path}/lease`, { wait_ms: 60_000 }),
+  const workers = Array.from({ length: context.size }, () =>
+    post(context, `${path}/lease`, { wait_ms: 60_000 }),
   );
-  const jobs = Array<object>(Math.min(BATCH, bed.size)).fill(JOB);
-  for (let n = 0; n < bed.size; n += jobs.length)
-    await post(bed, `${path}/enqueue_batch`, { jobs });
+  const jobs = Array<object>(Math.min(BATCH, context.size)).fill(JOB);
+  for (let n = 0; n < context.size; n += jobs.length)
+    await post(context, `${path}/enqueue_batch`, { jobs });
   for (const worker of workers) {
     const [job] = ((await worker) as Leased).jobs;
     if (job === undefined) throw new Error('a worker got no job');

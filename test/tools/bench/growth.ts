@@ -8,11 +8,11 @@ import { sleep } from '../../harness/waiting.js';
 import type { Bench, Figure, Goal } from './figure.js';
 import { atMost } from './figure.js';
 import { GROWTH_ROWS, type GrowthRow, type StepContext } from './growth-rows.js';
+import { LatencyProbe } from './latency-probe.js';
 import type { Load } from './load-client.js';
-import { OtherClient } from './other-client.js';
-import { heliosForGrowth, processorSeconds, redis, type Target } from './targets.js';
+import { cpuSeconds, heliosForGrowth, redis, type Target } from './targets.js';
 
-const TIMES = 10;
+const SCALE_FACTOR = 10;
 /** How much faster than the work the cost may grow. */
 const GROWTH_MAX = 1.3;
 /** CPU time has a resolution of 10 ms, so growth below this cost is not measurable. */
@@ -41,7 +41,7 @@ export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
     for (const [i, step] of row.steps.entries()) {
       const [small, large] = ours.map((costs) => costs[i]!) as [Cost, Cost];
       const theirs = base?.map((costs) => costs[i]!) as [Cost, Cost] | undefined;
-      const what = `${name}, ${(TIMES * row.size).toLocaleString('en')}: ${step.what}`;
+      const what = `${name}, ${(SCALE_FACTOR * row.size).toLocaleString('en')}: ${step.what}`;
       yield { what, unit: 's', ours: large.seconds, base: theirs?.[1].seconds ?? 0 };
       yield {
         what: '  growth of the cost per unit of work',
@@ -55,7 +55,7 @@ export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
         unit: 'ms',
         ours: large.wait,
         base: theirs?.[1].wait ?? 0,
-        goal: step.isSnapshot ? longerThan(large.quiet) : undefined,
+        goal: step.isSnapshot ? latencyGoal(large.quiet) : undefined,
       };
     }
   }
@@ -66,26 +66,26 @@ function goalOf(reason: string | undefined): Goal {
   return { ...atMost(GROWTH_MAX), text: reason, met: () => true };
 }
 
-function longerThan(quiet: number): Goal {
+function latencyGoal(quiet: number): Goal {
   const limit = Math.round(quiet + EXTRA_LATENCY_MS_MAX);
   return { text: `<= ${limit}`, met: (ours) => ours <= limit };
 }
 
 function growthOf(small: Cost, large: Cost): number {
   if (large.seconds < SECONDS_MIN) return 0;
-  return large.seconds / Math.max(small.seconds, SECONDS_MIN / TIMES) / TIMES;
+  return large.seconds / Math.max(small.seconds, SECONDS_MIN / SCALE_FACTOR) / SCALE_FACTOR;
 }
 
 /** The costs of all steps, first at the size of the row and then at ten times that. */
 async function measure(row: GrowthRow, target: Target, load: Load): Promise<Cost[][]> {
-  const other = new OtherClient(target.port);
+  const other = new LatencyProbe(target.port);
   const costs: Cost[][] = [];
   try {
     // V8 compiles the hot functions during the first round.
-    for (const size of [row.size, row.size, TIMES * row.size]) {
+    for (const size of [row.size, row.size, SCALE_FACTOR * row.size]) {
       await ask(target.port, 'FLUSHALL');
-      const bed: StepContext = { load, size, target, port: target.port };
-      costs.push(await measureSteps(row, bed, other));
+      const context: StepContext = { load, size, target, port: target.port };
+      costs.push(await measureSteps(row, context, other));
     }
   } finally {
     await other.stop();
@@ -94,16 +94,20 @@ async function measure(row: GrowthRow, target: Target, load: Load): Promise<Cost
   return costs.slice(1);
 }
 
-async function measureSteps(row: GrowthRow, bed: StepContext, other: OtherClient): Promise<Cost[]> {
+async function measureSteps(
+  row: GrowthRow,
+  context: StepContext,
+  other: LatencyProbe,
+): Promise<Cost[]> {
   const costs: Cost[] = [];
   for (const step of row.steps) {
     await other.longestWait();
     if (step.isSnapshot) await sleep(QUIET_MS);
     const quiet = await other.longestWait();
-    const before = processorSeconds(bed.target);
-    await step.run(bed);
+    const before = cpuSeconds(context.target);
+    await step.run(context);
     const wait = await other.longestWait();
-    costs.push({ seconds: processorSeconds(bed.target) - before, wait, quiet });
+    costs.push({ seconds: cpuSeconds(context.target) - before, wait, quiet });
   }
   return costs;
 }

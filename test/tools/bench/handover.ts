@@ -4,9 +4,9 @@
 import { RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 import { type Bench, type Figure, median } from './figure.js';
-import { heliosOne, heliosThree, redis, redisReplicated } from './targets.js';
+import { redis, redisReplicated, startHeliosCluster, startHeliosNode } from './targets.js';
 
-const OTHERS = 1000;
+const BLOCKED_CLIENTS = 1000;
 const ELEMENTS = 500;
 const TIMEOUT_MS = 600_000;
 
@@ -17,9 +17,9 @@ interface Side {
 
 export async function* handover({ rounds }: Bench): AsyncGenerator<Figure> {
   const everysec = await redis('--appendonly', 'yes');
-  const one = await heliosOne('interval');
+  const one = await startHeliosNode('interval');
   yield* compare(rounds, everysec, [{ what: 'one node, synced each second', port: one.port }]);
-  const three = await heliosThree('every');
+  const three = await startHeliosCluster('every');
   const follower = three.ports.find((port) => port !== three.port)!;
   yield* compare(rounds, await redisReplicated(), [
     { what: 'leader of three (redis: AOF always)', port: three.port },
@@ -34,7 +34,7 @@ async function* compare(
   ours: readonly Side[],
 ): AsyncGenerator<Figure> {
   const ports = [base.port, ...ours.map(({ port }) => port)];
-  const waiting = await Promise.all(ports.map(crowd));
+  const waiting = await Promise.all(ports.map(startBlockedClients));
   const samples = ports.map((): number[][] => []);
   for (let round = 0; round < rounds; round++) {
     for (const [i, port] of ports.entries()) samples[i]!.push(await measure(port));
@@ -49,9 +49,9 @@ async function* compare(
   }
 }
 
-async function crowd(port: number): Promise<RespClient[]> {
+async function startBlockedClients(port: number): Promise<RespClient[]> {
   const clients: RespClient[] = [];
-  for (let i = 0; i < OTHERS; i++) {
+  for (let i = 0; i < BLOCKED_CLIENTS; i++) {
     const client = await RespClient.connect('127.0.0.1', port, TIMEOUT_MS);
     client.call(['BLPOP', `other:${i}`, '0']).catch(() => {});
     clients.push(client);

@@ -5,16 +5,16 @@ import { Agent, request } from 'node:http';
 import { Cluster } from '../../harness/cluster.js';
 import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
 import { type Bench, type Figure, median } from './figure.js';
-import { processorSeconds } from './targets.js';
+import { cpuSeconds } from './targets.js';
 
 /** Jobs per second that RivetQ claims. */
-const CLAIMS = { enqueue: 2000, lease: 5000, ack: 8000 } as const;
-type Step = keyof typeof CLAIMS;
-const STEPS = Object.keys(CLAIMS) as readonly Step[];
+const RIVETQ_RATES = { enqueue: 2000, lease: 5000, ack: 8000 } as const;
+type Step = keyof typeof RIVETQ_RATES;
+const STEPS = Object.keys(RIVETQ_RATES) as readonly Step[];
 
 const WARM_UP_ROUNDS = 3;
 
-interface Way {
+interface RequestPattern {
   readonly name: string;
   readonly jobs: number;
   /** Jobs per request. */
@@ -24,12 +24,18 @@ interface Way {
   readonly goal: number;
 }
 
-const WAYS: readonly Way[] = [
+const PATTERNS: readonly RequestPattern[] = [
   { name: 'in batches of 1,000', jobs: 40_000, size: 1000, parallel: 6, goal: 10 },
   { name: 'one per request', jobs: 6000, size: 1, parallel: 96, goal: 1 },
 ];
 
-const SEQUENTIAL: Way = { name: 'one at a time', jobs: 600, size: 1, parallel: 1, goal: 0 };
+const SEQUENTIAL: RequestPattern = {
+  name: 'one at a time',
+  jobs: 600,
+  size: 1,
+  parallel: 1,
+  goal: 0,
+};
 
 interface Sample {
   readonly rate: number;
@@ -47,17 +53,18 @@ export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
   const agent = new Agent({ keepAlive: true, maxSockets: 32 });
   try {
     await cluster.ready();
-    const post = poster(cluster.daemons.map(httpPort), agent);
-    for (const way of WAYS) {
+    const post = roundRobinPost(cluster.daemons.map(httpPort), agent);
+    for (const pattern of PATTERNS) {
       // V8 compiles the hot functions during the first jobs.
-      for (let i = 0; i < WARM_UP_ROUNDS; i++) await measure(way, post, cluster);
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) await measure(pattern, post, cluster);
       const samples: Record<Step, Sample>[] = [];
-      for (let round = 0; round < rounds; round++) samples.push(await measure(way, post, cluster));
+      for (let round = 0; round < rounds; round++)
+        samples.push(await measure(pattern, post, cluster));
       for (const step of STEPS) {
         const ours = median(samples.map((sample) => sample[step].rate));
-        const base = CLAIMS[step];
-        const goal = { text: `>= ${way.goal * base}`, met: () => ours >= way.goal * base };
-        yield { what: `${step}, ${way.name}`, unit: '/s', ours, base, goal };
+        const base = RIVETQ_RATES[step];
+        const goal = { text: `>= ${pattern.goal * base}`, met: () => ours >= pattern.goal * base };
+        yield { what: `${step}, ${pattern.name}`, unit: '/s', ours, base, goal };
         const cost = median(samples.map((sample) => sample[step].cost));
         yield { what: '  CPU time per job', unit: 'us', ours: cost, base: 0 };
       }
@@ -77,7 +84,7 @@ type Nodes = Pick<Cluster, 'daemons'>;
 type Post = (path: string, body: object) => Promise<unknown>;
 
 /** Sends requests to the nodes in turn. */
-function poster(ports: readonly number[], agent: Agent): Post {
+function roundRobinPost(ports: readonly number[], agent: Agent): Post {
   let turn = 0;
   return (path, body) =>
     new Promise((resolve, reject) => {
@@ -96,22 +103,27 @@ function poster(ports: readonly number[], agent: Agent): Post {
     });
 }
 
-async function measure(way: Way, post: Post, nodes: Nodes): Promise<Record<Step, Sample>> {
-  const { size } = way;
+async function measure(
+  pattern: RequestPattern,
+  post: Post,
+  nodes: Nodes,
+): Promise<Record<Step, Sample>> {
+  const { size } = pattern;
   const job = { payload: { to: 'user@example.com', subject: 'Hello' } };
   const leased: Leased[] = [];
   const at = '/v1/queues/bench';
-  const enqueue = await timed(way, nodes, () =>
+  const enqueue = await timed(pattern, nodes, () =>
     size === 1
       ? post(`${at}/enqueue`, job)
       : post(`${at}/enqueue_batch`, { jobs: Array<object>(size).fill(job) }),
   );
-  const lease = await timed(way, nodes, async () => {
+  const lease = await timed(pattern, nodes, async () => {
     const { jobs } = (await post(`${at}/lease`, { max_jobs: size })) as { jobs: Leased[] };
     leased.push(...jobs);
   });
-  if (leased.length !== way.jobs) throw new Error(`${leased.length} of ${way.jobs} were leased`);
-  const ack = await timed(way, nodes, () => {
+  if (leased.length !== pattern.jobs)
+    throw new Error(`${leased.length} of ${pattern.jobs} were leased`);
+  const ack = await timed(pattern, nodes, () => {
     const leases = leased.splice(0, size).map(({ id, lease_id }) => ({ job_id: id, lease_id }));
     return size === 1 ? post('/v1/ack', leases[0]!) : post('/v1/ack_batch', { leases });
   });
@@ -119,7 +131,7 @@ async function measure(way: Way, post: Post, nodes: Nodes): Promise<Record<Step,
 }
 
 async function timed(
-  { jobs, size, parallel }: Way,
+  { jobs, size, parallel }: RequestPattern,
   nodes: Nodes,
   run: () => Promise<unknown>,
 ): Promise<Sample> {
@@ -130,9 +142,9 @@ async function timed(
       await run();
     }
   };
-  const before = processorSeconds(nodes);
+  const before = cpuSeconds(nodes);
   const started = performance.now();
   await Promise.all(Array.from({ length: parallel }, work));
   const seconds = (performance.now() - started) / 1000;
-  return { rate: jobs / seconds, cost: ((processorSeconds(nodes) - before) / jobs) * 1e6 };
+  return { rate: jobs / seconds, cost: ((cpuSeconds(nodes) - before) / jobs) * 1e6 };
 }

@@ -6,7 +6,7 @@ import type { Job } from '../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { type Bench, type Figure, median } from './figure.js';
-import { heliosThree, processorSeconds, redisReplicated, type Target } from './targets.js';
+import { cpuSeconds, redisReplicated, startHeliosCluster, type Target } from './targets.js';
 
 const JOBS = 40_000;
 const BATCH = 1_000;
@@ -25,7 +25,7 @@ interface Sample {
 }
 
 export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
-  const targets = [await heliosThree('every'), await redisReplicated()];
+  const targets = [await startHeliosCluster('every'), await redisReplicated()];
   const samples = targets.map((): Record<Step, Sample>[] => []);
   for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {
     for (const [i, target] of targets.entries()) {
@@ -35,14 +35,14 @@ export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
     }
   }
   for (const step of STEPS) {
-    const middle = (i: number, key: keyof Sample): number =>
+    const medianOf = (i: number, key: keyof Sample): number =>
       median(samples[i]!.map((sample) => sample[step][key]));
     const goal = { text: `>= ${GOALS[step]}`, met: (ours: number) => ours >= GOALS[step] };
-    const ours = middle(0, 'rate');
-    const base = middle(1, 'rate');
+    const ours = medianOf(0, 'rate');
+    const base = medianOf(1, 'rate');
     yield { what: `${step}, three nodes`, unit: '/s', ours, base, goal };
     const what = '  CPU time per job';
-    yield { what, unit: 'us', ours: middle(0, 'cost'), base: middle(1, 'cost') };
+    yield { what, unit: 'us', ours: medianOf(0, 'cost'), base: medianOf(1, 'cost') };
   }
 }
 
@@ -83,9 +83,9 @@ async function inBatches(step: (count: number) => Promise<unknown>): Promise<voi
 }
 
 async function timed(target: Target, run: () => Promise<void>): Promise<Sample> {
-  const before = processorSeconds(target);
+  const before = cpuSeconds(target);
   const started = performance.now();
   await run();
   const seconds = (performance.now() - started) / 1_000;
-  return { rate: JOBS / seconds, cost: ((processorSeconds(target) - before) / JOBS) * 1e6 };
+  return { rate: JOBS / seconds, cost: ((cpuSeconds(target) - before) / JOBS) * 1e6 };
 }

@@ -8,7 +8,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { startEtcd } from './etcd.js';
 import { atMost, type Bench, type Figure, medianPair } from './figure.js';
 import { cpuMs, type Pair, selectParts } from './replicated-pair.js';
-import { heliosOne, heliosThree, redis, type Target } from './targets.js';
+import { redis, startHeliosCluster, startHeliosNode, type Target } from './targets.js';
 
 const VALUE = 'v'.repeat(100);
 const WRITES_PER_SECOND = 10;
@@ -23,7 +23,7 @@ type Put = (key: string, value: string) => Promise<unknown>;
 
 export async function* idle({ rounds }: Bench): AsyncGenerator<Figure> {
   if (!hasPrograms('etcd')) return;
-  const helios = await heliosThree('every');
+  const helios = await startHeliosCluster('every');
   const ours = { daemons: helios.daemons, put: await writerTo(helios) };
   const base = await startEtcd();
   try {
@@ -45,7 +45,7 @@ export async function* idle({ rounds }: Bench): AsyncGenerator<Figure> {
 
 export async function* diskWrites({ load, rounds, part }: Bench): AsyncGenerator<Figure> {
   const keys = selectParts(KEY_COUNTS, part ?? '1m')[0]!;
-  const ours = await heliosOne('every');
+  const ours = await startHeliosNode('every');
   const base = await redis('--appendonly', 'yes', '--appendfsync', 'always');
   for (const { port } of [base, ours]) {
     load(port, ['SET', 'key:#', VALUE], { keys, requests: keys, connections: 10, pipeline: 200 });

@@ -36,7 +36,7 @@ export class MachineStalls {
   }
 
   /** Records a stall if one occurred since the last call. Call this every few milliseconds. */
-  look(): void {
+  poll(): void {
     const now = performance.now();
     const ran = this.#runTime();
     if (ran - this.#ran > RUN_NS) this.spans.push([this.#looked, now + AFTER_MS]);
@@ -45,13 +45,13 @@ export class MachineStalls {
   }
 
   /** True if a stall overlaps [from, to], in performance.now() time. */
-  touch(from: number, to: number): boolean {
+  overlaps(from: number, to: number): boolean {
     let low = 0;
     let high = this.spans.length;
     while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.spans[middle]![1] < from) low = middle + 1;
-      else high = middle;
+      const medianOf = (low + high) >>> 1;
+      if (this.spans[medianOf]![1] < from) low = medianOf + 1;
+      else high = medianOf;
     }
     return low < this.spans.length && this.spans[low]![0] <= to;
   }

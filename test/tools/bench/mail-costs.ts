@@ -18,7 +18,7 @@ import { eventually } from '../../harness/waiting.js';
 import { atMost, type Bench, type Figure, type Goal, median, medianPair } from './figure.js';
 import { prepareNode } from './relay.js';
 import { cpuMs, selectParts } from './replicated-pair.js';
-import { heliosThree, type Target } from './targets.js';
+import { startHeliosCluster, type Target } from './targets.js';
 
 interface Setup {
   readonly store: Target;
@@ -66,7 +66,7 @@ function below(limit: number): Goal {
 
 export async function* mailCosts({ rounds, part }: Bench): AsyncGenerator<Figure> {
   const released = builtRelease('0.4.0');
-  const store = await heliosThree('every');
+  const store = await startHeliosCluster('every');
   for (const { measure, ...figure } of selectParts(PARTS, part)) {
     const ours: number[] = [];
     const base: number[] = [];

@@ -1,5 +1,5 @@
 // `npm run bench`: compares Helios with redis-server, alternating within one run. --only NAME or
-// NAME/PART selects one of ROWS, and --rounds N sets the measurements per server.
+// NAME/PART selects one of BENCHMARKS, and --rounds N sets the measurements per server.
 
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -29,23 +29,23 @@ import { platform, reads, throttle, writes } from './throughput.js';
 import { tokenExpiry } from './token-expiry.js';
 import { workloads } from './workloads.js';
 
-interface Row {
+interface Benchmark {
   readonly about: string;
   /** Label of the first column. Default: Helios. */
   readonly measures?: string;
   /** Label of the second column. Default: redis-server. */
-  readonly beside?: string;
+  readonly baseline?: string;
   readonly run: (bench: Bench) => AsyncGenerator<Figure>;
   readonly rounds?: number;
 }
 
-const ROWS: Readonly<Record<string, Row>> = {
+const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   memory: { about: 'growth of resident memory with data', run: memory },
   loading: { about: 'startup time with a snapshot', run: loading },
   flush: {
     about: 'after values of up to 3 MB and FLUSHALL',
     run: flush,
-    beside: 'new process',
+    baseline: 'new process',
   },
   eviction: { about: 'write errors of a full cache', run: eviction },
   reads: { about: 'GET, 50 connections', run: reads },
@@ -53,7 +53,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
-  mail: { about: 'fixed costs of a mail node', run: mailCosts, beside: '0.4.0' },
+  mail: { about: 'fixed costs of a mail node', run: mailCosts, baseline: '0.4.0' },
   platform: {
     about: 'upper bound for synced writes in Node',
     run: platform,
@@ -64,9 +64,9 @@ const ROWS: Readonly<Record<string, Row>> = {
   publish: { about: 'PUBLISH to 1,000 subscribers', run: publish },
   handover: { about: 'from RPUSH to the reply of BLPOP', run: handover },
   jobs: { about: 'job queues in batches of 1,000', run: jobs },
-  'http-jobs': { about: 'job queues over HTTP', run: httpJobs, beside: 'RivetQ says' },
-  bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, beside: 'BullMQ' },
-  idle: { about: 'CPU time of three lightly loaded nodes', run: idle, beside: 'etcd' },
+  'http-jobs': { about: 'job queues over HTTP', run: httpJobs, baseline: 'RivetQ says' },
+  bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, baseline: 'BullMQ' },
+  idle: { about: 'CPU time of three lightly loaded nodes', run: idle, baseline: 'etcd' },
   'disk-writes': { about: 'much data, 10 writes per second', run: diskWrites, rounds: 1 },
   growth: { about: 'cost of ten times the work', run: growth },
   tail: { about: 'latency of replicated SETs at a fixed rate', run: tail, rounds: 5 },
@@ -95,9 +95,10 @@ async function main(): Promise<void> {
     options: { only: { type: 'string' }, rounds: { type: 'string' } },
   });
   const [only, part = null] = values.only?.split('/') ?? [];
-  const names = only === undefined ? Object.keys(ROWS) : [only];
-  const unknown = names.find((name) => ROWS[name] === undefined);
-  if (unknown !== undefined) throw new Error(`--only must be one of ${Object.keys(ROWS).join(', ')}`);
+  const names = only === undefined ? Object.keys(BENCHMARKS) : [only];
+  const unknown = names.find((name) => BENCHMARKS[name] === undefined);
+  if (unknown !== undefined)
+    throw new Error(`--only must be one of ${Object.keys(BENCHMARKS).join(', ')}`);
   const rounds = values.rounds === undefined ? null : Number(values.rounds);
   if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds must be at least 1');
   if (!HAS_REDIS) throw new Error('needs redis-server (Debian: apt-get install redis)');
@@ -106,9 +107,15 @@ async function main(): Promise<void> {
     const load = compileLoad(directory);
     printMachine();
     for (const name of names) {
-      const { about, run, measures = 'helios', beside = 'redis', rounds: usual } = ROWS[name]!;
+      const {
+        about,
+        run,
+        measures = 'helios',
+        baseline = 'redis',
+        rounds: usual,
+      } = BENCHMARKS[name]!;
       console.log('');
-      print(`${name}: ${about}`, measures, beside, 'ratio', 'goal');
+      print(`${name}: ${about}`, measures, baseline, 'ratio', 'goal');
       for await (const figure of run({ load, part, rounds: rounds ?? usual ?? ROUNDS })) {
         printFigure(figure);
       }

@@ -5,7 +5,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { DATA_SETS, type DataSet, fill } from './data-sets.js';
 import { atMost, type Bench, type Figure } from './figure.js';
 import type { Load } from './load-client.js';
-import { heliosOne, redis, residentMegabytes, type Target } from './targets.js';
+import { redis, residentMegabytes, startHeliosNode, type Target } from './targets.js';
 
 /** Helios collects garbage after a few seconds with no requests and no snapshot. */
 const IDLE_MS = 20_000;
@@ -13,7 +13,7 @@ const SAVE_MS_MAX = 60_000;
 
 export async function* memory({ load }: Bench): AsyncGenerator<Figure> {
   for (const data of DATA_SETS) {
-    const ours = await growth(load, await heliosOne('interval'), data);
+    const ours = await growth(load, await startHeliosNode('interval'), data);
     const base = await growth(load, await redis(), data);
     const what = `${data.keys} ${data.name}`;
     yield { what, unit: 'MB', ours, base, goal: atMost(data.memoryMax) };

@@ -70,6 +70,8 @@ await cluster.stop();
 
 times.sort((a, b) => a - b);
 const at = (share: number): string => times[Math.floor(times.length * share)]!.toFixed(2);
-console.log(`${rate} requests per second: ${[...answers].map((each) => each.join(' ')).join(', ')}`);
+console.log(
+  `${rate} requests per second: ${[...answers].map((each) => each.join(' ')).join(', ')}`,
+);
 console.log(`median ${at(0.5)} ms, 90 % ${at(0.9)} ms, 99 % ${at(0.99)} ms`);
 process.exit(Number(at(0.5)) < GOAL_MS ? 0 : 1);

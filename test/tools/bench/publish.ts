@@ -7,7 +7,7 @@ import { encodeCommand } from '../../../src/store/resp/request.js';
 import { eventually } from '../../harness/waiting.js';
 import { type Bench, type Figure, median } from './figure.js';
 import type { Load } from './load-client.js';
-import { heliosOne, processorSeconds, redis, type Target } from './targets.js';
+import { cpuSeconds, redis, startHeliosNode, type Target } from './targets.js';
 
 const SUBSCRIBERS = 1000;
 const MESSAGE = ['message', 'news', 'x'.repeat(20)];
@@ -29,63 +29,63 @@ interface Sample {
 }
 
 export async function* publish({ load, rounds }: Bench): AsyncGenerator<Figure> {
-  const targets = [await heliosOne('interval'), await redis()];
-  const crowds: Crowd[] = [];
-  for (const { port } of targets) crowds.push(await Crowd.at(port));
+  const targets = [await startHeliosNode('interval'), await redis()];
+  const subscribersByTarget: Subscribers[] = [];
+  for (const { port } of targets) subscribersByTarget.push(await Subscribers.at(port));
   for (const { what, ...size } of LOADS) {
     const samples = targets.map((): Sample[] => []);
     // The first round warms the servers up.
     for (let round = 0; round <= rounds; round++) {
       for (const [i, target] of targets.entries()) {
-        const sample = await measure(load, target, crowds[i]!, size);
+        const sample = await measure(load, target, subscribersByTarget[i]!, size);
         if (round > 0) samples[i]!.push(sample);
       }
     }
-    const middle = (i: number, key: keyof Sample) => median(samples[i]!.map((s) => s[key]));
-    yield { what, unit: '/s', ours: middle(0, 'rate'), base: middle(1, 'rate') };
-    const ours = middle(0, 'cost');
-    const base = middle(1, 'cost');
+    const medianOf = (i: number, key: keyof Sample) => median(samples[i]!.map((s) => s[key]));
+    yield { what, unit: '/s', ours: medianOf(0, 'rate'), base: medianOf(1, 'rate') };
+    const ours = medianOf(0, 'cost');
+    const base = medianOf(1, 'cost');
     yield { what: '  CPU time per message', unit: 'us', ours, base };
   }
-  for (const crowd of crowds) crowd.close();
+  for (const subscribers of subscribersByTarget) subscribers.close();
 }
 
 async function measure(
   load: Load,
   target: Target,
-  crowd: Crowd,
+  subscribers: Subscribers,
   size: { readonly connections: number; readonly requests: number },
 ): Promise<Sample> {
   const [, channel, text] = MESSAGE;
-  const before = processorSeconds(target);
+  const before = cpuSeconds(target);
   const begun = performance.now();
-  crowd.bytes = 0;
+  subscribers.bytes = 0;
   load(target.port, ['PUBLISH', channel!, text!], { keys: 1, ...size });
   const expected = size.requests * SUBSCRIBERS * MESSAGE_BYTES;
-  await eventually('all subscribers have all messages', () => crowd.bytes === expected);
+  await eventually('all subscribers have all messages', () => subscribers.bytes === expected);
   const seconds = (performance.now() - begun) / 1000;
-  const cost = ((processorSeconds(target) - before) / size.requests) * 1e6;
+  const cost = ((cpuSeconds(target) - before) / size.requests) * 1e6;
   return { rate: size.requests / seconds, cost };
 }
 
 /** The subscribers of a server. */
-class Crowd {
+class Subscribers {
   /** Total bytes received by all subscribers. */
   bytes = 0;
   readonly #sockets: Socket[] = [];
 
-  static async at(port: number): Promise<Crowd> {
-    const crowd = new Crowd();
+  static async at(port: number): Promise<Subscribers> {
+    const subscribers = new Subscribers();
     for (let i = 0; i < SUBSCRIBERS; i++) {
       const socket = createConnection({ host: '127.0.0.1', port });
       socket.write(encodeCommand(['SUBSCRIBE', MESSAGE[1]!]));
       await once(socket, 'data');
       socket.on('data', (chunk) => {
-        crowd.bytes += chunk.length;
+        subscribers.bytes += chunk.length;
       });
-      crowd.#sockets.push(socket);
+      subscribers.#sockets.push(socket);
     }
-    return crowd;
+    return subscribers;
   }
 
   close(): void {

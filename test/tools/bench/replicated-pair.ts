@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Figure, medianPair } from './figure.js';
-import { heliosThree, redisReplicated, type Target } from './targets.js';
+import { redisReplicated, startHeliosCluster, type Target } from './targets.js';
 
 export interface Pair<T> {
   readonly ours: T;
@@ -21,7 +21,7 @@ export async function startPair(): Promise<Pair<Target>> {
   if (freeBytes(MEMORY_DIRECTORY) >= FREE_BYTES_MIN) process.env.TMPDIR = MEMORY_DIRECTORY;
   else console.log(`(${MEMORY_DIRECTORY} has less than 3 GiB free, so the data is on disk)`);
   try {
-    return { ours: await heliosThree('every'), base: await redisReplicated() };
+    return { ours: await startHeliosCluster('every'), base: await redisReplicated() };
   } finally {
     if (TMPDIR === undefined) delete process.env.TMPDIR;
     else process.env.TMPDIR = TMPDIR;

@@ -31,7 +31,7 @@ const FILL: Readonly<Record<string, string>> = {
 };
 
 /** Lua statements by name; `i` counts the runs. */
-const ROWS: Readonly<Record<string, string>> = {
+const STATEMENTS: Readonly<Record<string, string>> = {
   'Lua: empty loop': '',
   'Lua: arithmetic': 'x = (x + i * 3) % 1000003',
   'Lua: concatenation': "x = 'user:' .. i .. ':name'",
@@ -157,18 +157,18 @@ interface Run {
 }
 
 /** This process's CPU time, in ms. */
-function now(): number {
+function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
 
 /** Runs a script in an entry of its own. */
 function timed(member: LoneMachine, script: string): Run {
-  const begun = now();
+  const begun = cpuMs();
   const before = member.machine.work;
   const reply = member.write('eval', script, '0');
   if (reply instanceof ErrorReply) throw new Error(`${script}: ${reply.text}`);
-  return { ms: now() - begun, work: member.machine.work - before };
+  return { ms: cpuMs() - begun, work: member.machine.work - before };
 }
 
 function fill(member: LoneMachine): void {
@@ -180,7 +180,7 @@ function fill(member: LoneMachine): void {
 }
 
 /** The time and work of one run of a statement, without those of the rest of the script. */
-function measured(member: LoneMachine, statement: string): Run {
+function measureStatement(member: LoneMachine, statement: string): Run {
   const dump = statement.includes('dump') ? "local dump = redis.call('DUMP', 'set')" : '';
   const script = (count: number): string =>
     `${LOCALS} ${dump} for i = 1, ${count} do ${statement} end`;
@@ -196,7 +196,7 @@ function measured(member: LoneMachine, statement: string): Run {
   }
 }
 
-function shownTime(ms: number): string {
+function formatTime(ms: number): string {
   return ms < 0.1 ? `${(ms * 1000).toFixed(2)} µs` : `${ms.toFixed(2)} ms`;
 }
 
@@ -209,12 +209,12 @@ function main(): void {
   console.log(
     `${''.padEnd(28)}${'a run'.padStart(12)}${'work'.padStart(12)}${'ratio'.padStart(8)}`,
   );
-  for (const [name, statement] of Object.entries(ROWS)) {
+  for (const [name, statement] of Object.entries(STATEMENTS)) {
     if (!name.toLowerCase().includes(values.only.toLowerCase())) continue;
-    const { ms, work } = measured(member, statement);
+    const { ms, work } = measureStatement(member, statement);
     const ratio = (ms * WORK_PER_MS) / work;
     const mark = ratio > TOLERANCE || ratio < 1 / TOLERANCE ? '  !' : '';
-    const cells = [shownTime(ms).padStart(12), work.toFixed(0).padStart(12)];
+    const cells = [formatTime(ms).padStart(12), work.toFixed(0).padStart(12)];
     console.log(name.padEnd(28) + cells.join('') + ratio.toFixed(2).padStart(8) + mark);
   }
 }

@@ -18,7 +18,7 @@ import { RespClient } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sleep } from '../../harness/waiting.js';
 import { MachineStalls } from './machine-stalls.js';
-import { heliosOne, heliosThree } from './targets.js';
+import { startHeliosCluster, startHeliosNode } from './targets.js';
 
 const { values } = parseArgs({
   options: {
@@ -31,7 +31,7 @@ const { values } = parseArgs({
     backup: { type: 'boolean', default: false },
   },
 });
-const WHAT = values.backup ? 'backup' : 'snapshot';
+const OPERATION = values.backup ? 'backup' : 'snapshot';
 const KEYS = Number(values.keys);
 const RATE = Number(values.rate);
 const SECONDS = Number(values.seconds);
@@ -41,7 +41,7 @@ const VALUE = 'v'.repeat(64);
 const PROBE = join(REPOSITORY, 'test/tools/bench/loop-probe.mjs');
 const REPLY_MS_MAX = 120_000;
 
-interface Moment {
+interface Timestamp {
   /** performance.now() and Date.now(). */
   readonly mono: number;
   readonly wall: number;
@@ -50,7 +50,7 @@ interface Moment {
 /** When a request was due and how long its reply took, ms. */
 type Sample = readonly [due: number, latency: number];
 
-interface Blocks {
+interface LoopStalls {
   readonly longest: number;
   readonly typical: number;
 }
@@ -79,15 +79,15 @@ class Load {
   constructor(clients: readonly RespClient[]) {
     const send = (): void => {
       if (this.#stopped) return;
-      this.stalls.look();
+      this.stalls.poll();
       const due = ((performance.now() - this.#begun) / 1000) * RATE;
-      while (this.#sent < due) this.#one(clients[this.#sent % clients.length]!);
+      while (this.#sent < due) this.#sendRequest(clients[this.#sent % clients.length]!);
       setTimeout(send, 1);
     };
     send();
   }
 
-  #one(client: RespClient): void {
+  #sendRequest(client: RespClient): void {
     const due = this.#begun + (this.#sent / RATE) * 1000;
     const key = keyName(Math.floor(Math.random() * KEYS));
     const words = this.#sent % 2 === 0 ? ['SET', key, VALUE] : ['GET', key];
@@ -131,12 +131,12 @@ function quantile(sorted: readonly number[], part: number): number {
 /**
  * The longest event loop stall and the median of the 200 ms maxima, in intervals that pass `kept`.
  */
-function blocks(
+function loopStalls(
   file: string,
-  begun: Moment,
-  ended: Moment,
+  begun: Timestamp,
+  ended: Timestamp,
   kept: (from: number, to: number) => boolean,
-): Blocks {
+): LoopStalls {
   const rows = readFileSync(file, 'latin1')
     .split('\n')
     .map((line): readonly [number, number] => {
@@ -149,7 +149,11 @@ function blocks(
 }
 
 /** Prints one row and returns its p99, ms. */
-function row(name: string, samples: readonly Sample[], { longest, typical }: Blocks): number {
+function printRow(
+  name: string,
+  samples: readonly Sample[],
+  { longest, typical }: LoopStalls,
+): number {
   const times = samples.map(([, ms]) => ms).sort((a, b) => a - b);
   const p99 = quantile(times, 0.99);
   const cells = [quantile(times, 0.5), p99, times.at(-1) ?? Number.NaN, longest, typical];
@@ -162,18 +166,24 @@ function row(name: string, samples: readonly Sample[], { longest, typical }: Blo
 }
 
 /** Prints a row for all requests and one that excludes any machine stalls. Returns the p99. */
-function summary(name: string, load: Load, begun: Moment, ended: Moment, file: string): number[] {
+function summary(
+  name: string,
+  load: Load,
+  begun: Timestamp,
+  ended: Timestamp,
+  file: string,
+): number[] {
   const { samples, stalls } = load;
   const within = samples.filter(([due]) => due >= begun.mono && due < ended.mono);
-  const all = row(
+  const all = printRow(
     name,
     within,
-    blocks(file, begun, ended, () => true),
+    loopStalls(file, begun, ended, () => true),
   );
   if (!stalls.possible) return [all];
-  const kept = (from: number, to: number): boolean => !stalls.touch(from, to);
+  const kept = (from: number, to: number): boolean => !stalls.overlaps(from, to);
   const clear = within.filter(([due, ms]) => kept(due, due + ms));
-  return [all, row('  without its stalls', clear, blocks(file, begun, ended, kept))];
+  return [all, printRow('  without its stalls', clear, loopStalls(file, begun, ended, kept))];
 }
 
 function printRatios(what: string, ratios: readonly number[]): void {
@@ -181,14 +191,16 @@ function printRatios(what: string, ratios: readonly number[]): void {
   console.log(`${''.padEnd(26)}${what} ${text} (goal <= 2)`);
 }
 
-const now = (): Moment => ({ mono: performance.now(), wall: Date.now() });
+const now = (): Timestamp => ({ mono: performance.now(), wall: Date.now() });
 
 async function main(): Promise<void> {
   const directory = temporaryDirectory();
   const file = join(directory, 'loop');
   const options = { env: { BENCH_LOOP_FILE: file, NODE_OPTIONS: `--import=${PROBE}` } };
   const alone = values.nodes === '1';
-  const target = await (alone ? heliosOne('interval', options) : heliosThree('every', options));
+  const target = await (alone
+    ? startHeliosNode('interval', options)
+    : startHeliosCluster('every', options));
   const clients: RespClient[] = [];
   const connect = async (port: number): Promise<RespClient> => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
@@ -223,7 +235,7 @@ async function main(): Promise<void> {
       else await saveEverywhere(controls);
       const ended = now();
       const seconds = ((ended.mono - begun.mono) / 1000).toFixed(1);
-      const during = summary(`${WHAT} ${round} (${seconds} s)`, load, begun, ended, file);
+      const during = summary(`${OPERATION} ${round} (${seconds} s)`, load, begun, ended, file);
       ratios.push(during.map((p99, i) => p99 / before[i]!));
       printRatios('p99 ratio', ratios.at(-1)!);
       await sleep(2000);

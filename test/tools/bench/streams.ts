@@ -3,7 +3,7 @@
 
 import { ask } from '../../harness/resp-client.js';
 import { type Bench, type Figure, median } from './figure.js';
-import { heliosOne, processorSeconds, redis, type Target } from './targets.js';
+import { cpuSeconds, redis, startHeliosNode, type Target } from './targets.js';
 
 const ENTRIES = 50_000;
 const COMMANDS = {
@@ -20,7 +20,7 @@ interface Sample {
 
 export async function* streams({ load, rounds }: Bench): AsyncGenerator<Figure> {
   const targets: readonly Target[] = [
-    await heliosOne('interval'),
+    await startHeliosNode('interval'),
     await redis('--appendonly', 'yes'),
   ];
   const samples = new Map<string, Sample[]>();
@@ -31,10 +31,10 @@ export async function* streams({ load, rounds }: Bench): AsyncGenerator<Figure> 
       await ask(target.port, 'DEL s');
       await ask(target.port, 'XGROUP CREATE s g 0 MKSTREAM');
       for (const [what, command] of figures) {
-        const before = processorSeconds(target);
+        const before = cpuSeconds(target);
         const options = { keys: 10, requests: ENTRIES };
         const { requests, seconds } = load(target.port, command, options);
-        const cost = ((processorSeconds(target) - before) / requests) * 1e6;
+        const cost = ((cpuSeconds(target) - before) / requests) * 1e6;
         const key = what + target.name;
         if (round > 0) {
           samples.set(key, [...(samples.get(key) ?? []), { rate: requests / seconds, cost }]);

@@ -3,7 +3,7 @@
 // Three bare servers (bare-server.ts) show how much of the difference is due to Node.
 
 import { atMost, type Bench, type Figure, medianPair } from './figure.js';
-import { bareThree, heliosThree, redisReplicated, type Target } from './targets.js';
+import { redisReplicated, startBareCluster, startHeliosCluster, type Target } from './targets.js';
 
 const KEYS = 100_000;
 const SET = ['SET', 'k:#', 'v:#ab'];
@@ -20,9 +20,9 @@ interface Sample {
 
 export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
   const sides: readonly Target[] = [
-    await heliosThree('every'),
+    await startHeliosCluster('every'),
     await redisReplicated(),
-    await bareThree(),
+    await startBareCluster(),
   ];
   const send = (side: number, rate = 0, seconds = rate > 0 ? SECONDS : SECONDS_FULL): Sample => {
     const options = { keys: KEYS, seconds, wait: side === 1, ...(rate > 0 && { rate }) };

@@ -21,7 +21,7 @@ export interface Target {
 }
 
 /** Total CPU time of the target's processes. */
-export function processorSeconds({ daemons }: Pick<Target, 'daemons'>): number {
+export function cpuSeconds({ daemons }: Pick<Target, 'daemons'>): number {
   return daemons.reduce((sum, { pid }) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]!.split(' ');
     return sum + (Number(fields[11]) + Number(fields[12])) / 100;
@@ -45,7 +45,7 @@ export async function stopTargets(): Promise<void> {
   for (const target of started.splice(0)) await target.stop();
 }
 
-function alone(name: string, server: Daemon, directory: string): Target {
+function singleServerTarget(name: string, server: Daemon, directory: string): Target {
   const { port } = server;
   return add({
     name,
@@ -63,7 +63,7 @@ function alone(name: string, server: Daemon, directory: string): Target {
 export async function redis(...flags: readonly string[]): Promise<Target> {
   const directory = temporaryDirectory();
   const server = await RedisServer.start(directory, ...flags);
-  return alone(['redis-server', ...flags].join(' '), server, directory);
+  return singleServerTarget(['redis-server', ...flags].join(' '), server, directory);
 }
 
 /** A redis-server with two replicas. All of them sync each write before they go on. */
@@ -92,10 +92,10 @@ export async function bareServer(...options: readonly string[]): Promise<Target>
   const how = { command: [process.execPath, BARE_SERVER], printsWhenOpen: 'Listening' };
   const server = new Daemon(place, flags, how);
   await server.start();
-  return alone('a bare server', server, directory);
+  return singleServerTarget('a bare server', server, directory);
 }
 
-export async function bareThree(): Promise<Target> {
+export async function startBareCluster(): Promise<Target> {
   const others = [await bareServer('--member', '--log'), await bareServer('--member', '--log')];
   const main = await bareServer('--log', ...others.map(({ port }) => `--copy=${port}`));
   return { ...main, daemons: [main, ...others].flatMap(({ daemons }) => daemons) };
@@ -103,23 +103,23 @@ export async function bareThree(): Promise<Target> {
 
 type Fsync = 'every' | 'interval' | 'none';
 
-export async function heliosOne(
+export async function startHeliosNode(
   fsync: Fsync,
   options?: DaemonOptions,
   ...flags: readonly string[]
 ): Promise<Target> {
   const directory = temporaryDirectory();
   const server = await startAlone(`${directory}/data`, [`-aof-fsync=${fsync}`, ...flags], options);
-  return alone(`helios, one, aof_fsync ${fsync}`, server, directory);
+  return singleServerTarget(`helios, one, aof_fsync ${fsync}`, server, directory);
 }
 
 /** One node with the HTTP API, which takes no snapshot unless it is asked to. */
 export function heliosForGrowth(): Promise<Target> {
   const flags = ['-snapshot-interval-cmds=0', '-snapshot-interval-time=0', FREE_HTTP_PORT];
-  return heliosOne('interval', {}, ...flags);
+  return startHeliosNode('interval', {}, ...flags);
 }
 
-export async function heliosThree(fsync: Fsync, options?: DaemonOptions): Promise<Target> {
+export async function startHeliosCluster(fsync: Fsync, options?: DaemonOptions): Promise<Target> {
   const cluster = await Cluster.start(3, [`-aof-fsync=${fsync}`], options);
   const { port } = await cluster.leader();
   return add({

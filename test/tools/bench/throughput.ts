@@ -7,11 +7,11 @@ import { atLeast, type Bench, type Figure, type Goal, medianPair } from './figur
 import type { Load } from './load-client.js';
 import {
   bareServer,
-  heliosOne,
-  heliosThree,
-  processorSeconds,
+  cpuSeconds,
   redis,
   redisReplicated,
+  startHeliosCluster,
+  startHeliosNode,
   type Target,
 } from './targets.js';
 
@@ -52,7 +52,7 @@ interface Side {
   readonly wait?: boolean;
 }
 
-interface Ours extends Side {
+interface MeasuredSide extends Side {
   readonly what: string;
   /** Goals by pipeline depth. */
   readonly goals?: Readonly<Record<number, Goal>>;
@@ -74,8 +74,8 @@ interface Sample {
 }
 
 export async function* reads(bench: Bench): AsyncGenerator<Figure> {
-  const one = await heliosOne('interval');
-  const three = await heliosThree('every');
+  const one = await startHeliosNode('interval');
+  const three = await startHeliosCluster('every');
   const port = three.ports.find((each) => each !== three.port)!;
   const goals = { 1: atLeast(0.6), 16: atLeast(0.6) };
   const alone = { 1: atLeast(0.8), 16: atLeast(0.7) };
@@ -92,10 +92,10 @@ export async function* reads(bench: Bench): AsyncGenerator<Figure> {
 export async function* writes(bench: Bench): AsyncGenerator<Figure> {
   const everysec = await redis('--appendonly', 'yes');
   yield* compare(bench, SET, { target: everysec }, [
-    { what: 'SET, one node, synced each second', target: await heliosOne('interval') },
+    { what: 'SET, one node, synced each second', target: await startHeliosNode('interval') },
   ]);
   const replicated = { target: await redisReplicated(), wait: true };
-  const three = await heliosThree('every');
+  const three = await startHeliosCluster('every');
   const goals = { 1: atLeast(1.2), 16: atLeast(1.2), 64: atLeast(1.2) };
   const ours = [{ what: 'SET, three nodes (redis: with WAIT 1)', target: three, goals }];
   yield* compare(bench, SET, replicated, ours, [1, 16, 64]);
@@ -114,7 +114,7 @@ export async function* throttle(bench: Bench): AsyncGenerator<Figure> {
   const sha = createHash('sha1').update(GCRA).digest('hex');
   const base = { target: everysec, command: ['EVALSHA', sha, '1', 't:#', ...LIMIT] };
   yield* compare(bench, THROTTLE, base, [
-    { what: 'CL.THROTTLE, one node (redis: Lua)', target: await heliosOne('interval') },
+    { what: 'CL.THROTTLE, one node (redis: Lua)', target: await startHeliosNode('interval') },
   ]);
 }
 
@@ -123,7 +123,7 @@ function* compare(
   { load, rounds }: Bench,
   command: readonly string[],
   base: Side,
-  ours: readonly Ours[],
+  ours: readonly MeasuredSide[],
   pipelines: readonly number[] = [1, 16],
 ): Generator<Figure> {
   const sides = [base, ...ours];
@@ -155,10 +155,10 @@ function measure(
   { target, command = usual, port = target.port, wait = false }: Side,
   pipeline: number,
 ): Turn {
-  const before = processorSeconds(target);
+  const before = cpuSeconds(target);
   const options = { keys: KEYS, seconds: SECONDS, pipeline, wait };
   const { requests, seconds } = load(port, command, options);
-  return { requests, seconds, processor: processorSeconds(target) - before };
+  return { requests, seconds, processor: cpuSeconds(target) - before };
 }
 
 function sampleOf(turns: readonly Turn[]): Sample {

@@ -22,7 +22,7 @@ export interface EpochOptions {
   /** Largest difference between wall clocks, ms. */
   readonly clockError: number;
   /** Runs during the load, until the end of the epoch. Without it the epoch lasts `seconds`. */
-  readonly meanwhile?: (load: Load) => Promise<void>;
+  readonly duringLoad?: (load: Load) => Promise<void>;
 }
 
 /** Long, since a busy machine starts processes slowly. */
@@ -30,16 +30,13 @@ const HEAL_MS_MAX = 60_000;
 const TIMEOUT_MS = 6000;
 const PAUSE_MS = 12;
 
-/**
- * Constant values that make snapshots longer than one read of a file or one message, as with real
- * data.
- */
-const BALLAST = Array.from({ length: 500 }, (_, i) => [`ballast:${i}`, 'x'.repeat(1000)]).flat();
+/** Makes a snapshot span several file reads and messages, as with real data. */
+const FILLER = Array.from({ length: 500 }, (_, i) => [`ballast:${i}`, 'x'.repeat(1000)]).flat();
 
-async function startAnew(cluster: ChaosCluster): Promise<void> {
+async function resetData(cluster: ChaosCluster): Promise<void> {
   await cluster.eventually('an empty data set', HEAL_MS_MAX, async () => {
     const leader = await cluster.leader();
-    const replies = [await leader.ask('FLUSHALL'), await leader.ask('MSET', ...BALLAST)];
+    const replies = [await leader.ask('FLUSHALL'), await leader.ask('MSET', ...FILLER)];
     return replies.every((reply) => reply === 'OK');
   });
 }
@@ -75,7 +72,7 @@ async function finishEpoch(
 
 export async function runEpoch(options: EpochOptions): Promise<EpochEnd> {
   const { cluster, recorder, number, seconds, seed, workersPerNode } = options;
-  await startAnew(cluster);
+  await resetData(cluster);
   const groups = new KeyGroups(number);
   const load = new Load(
     { recorder, groups, seed, workersPerNode, pauseMs: PAUSE_MS, timeoutMs: TIMEOUT_MS },
@@ -90,7 +87,7 @@ export async function runEpoch(options: EpochOptions): Promise<EpochEnd> {
   let finalLists: ReadonlyMap<string, readonly string[]> = new Map();
   let failure: string | null = null;
   try {
-    await (options.meanwhile === undefined ? rest : options.meanwhile(load));
+    await (options.duringLoad === undefined ? rest : options.duringLoad(load));
     await nemesis.stop();
     finalLists = await finishEpoch(options, load, groups);
   } catch (error) {

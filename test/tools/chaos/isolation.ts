@@ -8,23 +8,23 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 const ROOT = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const USER = ['--user', '--map-root-user'];
 /** A shell script that succeeds if all required namespace features work. */
-const TRIAL =
+const FEATURE_TEST =
   'mount -t tmpfs tmpfs /run && mkdir /run/netns && ip link set lo up && ip link add br0 type bridge && ' +
   'ip netns add n1 && ip link add v1 type veth peer name eth0 netns n1 && ' +
   'ip netns exec n1 iptables -A INPUT -s 10.0.0.1 -j DROP';
 
-export interface Box {
+export interface NamespaceSupport {
   /** Arguments of unshare(1); null if namespaces are not available. */
   readonly unshare: readonly string[] | null;
   readonly reason: string;
 }
 
 /** Checks whether namespaces are available by creating temporary ones. */
-export function findBox(): Box {
+export function detectNamespaces(): NamespaceSupport {
   const options = process.getuid?.() === 0 ? [ROOT] : [[...USER, ...ROOT]];
   let reason = '';
   for (const unshare of options) {
-    const { status, stderr, error } = spawnSync('unshare', [...unshare, 'sh', '-c', TRIAL]);
+    const { status, stderr, error } = spawnSync('unshare', [...unshare, 'sh', '-c', FEATURE_TEST]);
     if (status === 0) return { unshare, reason: '' };
     reason = error === undefined ? stderr.toString().trim() : error.message;
   }

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Daemon, unexpectedErrors } from '../../harness/daemon.js';
 import { describe } from './check/history.js';
-import type { Judgement, Violation } from './check/verdict.js';
+import type { CheckResult, Violation } from './check/verdict.js';
 import type { Recorder } from './workload/recorder.js';
 
 export interface Totals {
@@ -16,17 +16,17 @@ export interface Totals {
   readonly failures: string[];
 }
 
-export function noResults(): Totals {
+export function emptyTotals(): Totals {
   return { parts: 0, undecided: 0, transactions: 0, violations: [], failures: [] };
 }
 
 export const UNDECIDED_SHARE_MAX = 0.01;
 
-export function addTo(totals: Totals, judgement: Judgement, transactions: number): void {
-  totals.parts += judgement.parts;
-  totals.undecided += judgement.undecided;
+export function addTo(totals: Totals, result: CheckResult, transactions: number): void {
+  totals.parts += result.parts;
+  totals.undecided += result.undecided;
   totals.transactions += transactions;
-  totals.violations.push(...judgement.violations);
+  totals.violations.push(...result.violations);
 }
 
 export function exitCodeOf(totals: Totals): number {
@@ -41,7 +41,7 @@ export function failuresOf(nodes: readonly Daemon[], explained: RegExp): string[
 }
 
 /** Prints the result, writes violations to `directory` and returns the exit code. */
-export function conclude(
+export function reportResults(
   totals: Totals,
   recorder: Recorder,
   faults: ReadonlyMap<string, number>,

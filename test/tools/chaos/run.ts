@@ -4,14 +4,14 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FAULT_DAEMON } from '../../harness/faults.js';
-import type { BoxedWork, Place } from './boxed-program.js';
+import { checkInThread } from './check-thread.js';
 import { ChaosCluster } from './cluster/chaos-cluster.js';
 import { runEpoch } from './epoch.js';
 import { explainedBy, type Fault } from './faults/fault.js';
 import { CLOCK_STEP_MS_MAX } from './faults/process-faults.js';
-import { judgeInThread } from './judge-thread.js';
+import type { IsolatedRun, RunEnvironment } from './isolated-program.js';
 import type { ChaosOptions } from './options.js';
-import { addTo, conclude, exitCodeOf, failuresOf, noResults } from './report.js';
+import { addTo, emptyTotals, exitCodeOf, failuresOf, reportResults } from './report.js';
 import { programDirectory, SABOTAGE } from './sabotage.js';
 import { Recorder } from './workload/recorder.js';
 
@@ -30,21 +30,21 @@ const WORKERS_PER_NODE = 4;
 /** Margin for the machine's own timing error, added to any injected clock skew. */
 const CLOCK_ERROR_MS = 20;
 
-export class Run implements BoxedWork {
+export class Run implements IsolatedRun {
   readonly #options: ChaosOptions;
-  readonly #place: Place;
+  readonly #environment: RunEnvironment;
   readonly #faults: readonly Fault[];
   readonly #recorder = new Recorder();
   readonly #counts = new Map<string, number>();
-  readonly #totals = noResults();
+  readonly #totals = emptyTotals();
   readonly #started = performance.now();
   #cluster: ChaosCluster | null = null;
 
-  constructor(options: ChaosOptions, place: Place) {
+  constructor(options: ChaosOptions, environment: RunEnvironment) {
     this.#options = options;
-    this.#place = place;
+    this.#environment = environment;
     this.#faults = options.faults.filter(
-      ({ needs }) => needs !== 'network' || place.network.cuttable,
+      ({ needs }) => needs !== 'network' || environment.network.cuttable,
     );
   }
 
@@ -58,8 +58,8 @@ export class Run implements BoxedWork {
     }
     await this.#cluster?.stop();
     this.#totals.failures.push(...this.#nodeFailures());
-    const { directory } = this.#place;
-    return conclude(this.#totals, this.#recorder, this.#counts, this.#options.seed, directory);
+    const { directory } = this.#environment;
+    return reportResults(this.#totals, this.#recorder, this.#counts, this.#options.seed, directory);
   }
 
   async stop(): Promise<void> {
@@ -67,7 +67,7 @@ export class Run implements BoxedWork {
   }
 
   async #start(): Promise<void> {
-    const { network, directory } = this.#place;
+    const { network, directory } = this.#environment;
     const launched = this.#faults.some(({ needs }) => needs === 'launcher');
     const { sabotage } = this.#options;
     const program = programDirectory(sabotage, directory);
@@ -106,11 +106,11 @@ export class Run implements BoxedWork {
         clockError: CLOCK_ERROR_MS + clockStep,
       });
       if (failure !== null) this.#totals.failures.push(failure);
-      const judgement = await judgeInThread(history);
-      addTo(this.#totals, judgement, history.transactions.length);
+      const result = await checkInThread(history);
+      addTo(this.#totals, result, history.transactions.length);
       const { acknowledged, unknown } = this.#recorder.counts;
-      const judged = `${judgement.parts} parts (${judgement.undecided} undecided)`;
-      const found = `${judgement.violations.length} violations`;
+      const judged = `${result.parts} parts (${result.undecided} undecided)`;
+      const found = `${result.violations.length} violations`;
       this.#note(
         `epoch ${number}: ${acknowledged} acknowledged, ${unknown} unknown so far; ${judged}, ${found}`,
       );
@@ -124,7 +124,7 @@ export class Run implements BoxedWork {
 
   #note(text: string): void {
     const line = `${((performance.now() - this.#started) / 1000).toFixed(2).padStart(8)} ${text}`;
-    appendFileSync(join(this.#place.directory, 'run.log'), `${line}\n`);
+    appendFileSync(join(this.#environment.directory, 'run.log'), `${line}\n`);
     if (!this.#options.quiet) console.log(line);
   }
 }

@@ -13,13 +13,13 @@ const NUMBERS = Array.from({ length: COUNT }, (_, i) => String(i));
 let cluster: Cluster;
 let leader: Daemon;
 let followers: Daemon[];
-const closings: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3);
 });
 afterEach(async () => {
-  for (const close of closings.splice(0).reverse()) await close();
+  for (const close of cleanups.splice(0).reverse()) await close();
 });
 afterAll(() => cluster?.stop());
 
@@ -38,7 +38,7 @@ async function connect(daemon: Daemon, clientSideCache?: BasicClientSideCache) {
   const client = createClient({ RESP: 3, socket: socketTo(daemon), ...cache });
   client.on('error', () => {});
   await client.connect();
-  closings.push(() => client.destroy());
+  cleanups.push(() => client.destroy());
   return client;
 }
 
@@ -81,7 +81,7 @@ it('blocking pops on a pool deliver each element once', async () => {
     const pool = createClientPool({ socket: socketTo(daemon) }, { minimum: 1, maximum: 10 });
     pool.on('error', () => {});
     await pool.connect();
-    closings.push(() => pool.destroy());
+    cleanups.push(() => pool.destroy());
     const pop = async (): Promise<void> => {
       for (;;) {
         const found = await pool.blPop('work', 0);

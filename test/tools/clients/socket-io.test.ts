@@ -25,23 +25,23 @@ interface Site {
   readonly hints: unknown[];
 }
 
-const DURING = 100;
+const EVENT_COUNT = 100;
 
 let cluster: Cluster;
-const closings: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3);
 });
 afterEach(async () => {
-  for (const close of closings.splice(0).reverse()) await close();
+  for (const close of cleanups.splice(0).reverse()) await close();
 });
 afterAll(() => cluster?.stop());
 
 function ioredis(port: number): Redis {
   const client = new Redis(port, '127.0.0.1', { retryStrategy: () => 50 });
   client.on('error', () => {});
-  closings.push(() => client.disconnect());
+  cleanups.push(() => client.disconnect());
   return client;
 }
 
@@ -49,7 +49,7 @@ async function nodeRedis(port: number) {
   const client = createClient({ socket: { host: '127.0.0.1', port, reconnectStrategy: () => 50 } });
   client.on('error', () => {});
   await client.connect();
-  closings.push(() => client.close());
+  cleanups.push(() => client.close());
   // The adapters ignore the result of PUBLISH. If the server (Helios or Redis) is killed before it
   // replies, node-redis produces an unhandled rejection.
   const publish = client.publish.bind(client);
@@ -78,13 +78,13 @@ const ADAPTERS: Readonly<Record<string, (port: number) => Adapter | Promise<Adap
 async function openSite(adapter: Adapter, room: string): Promise<Site> {
   const port = await freePort();
   const server = new Server(port, { adapter });
-  closings.push(() => server.close());
+  cleanups.push(() => server.close());
   const [notes, hints]: [unknown[], unknown[]] = [[], []];
   server.on('connection', (socket) => socket.join(room));
   server.on('hint', (hint) => hints.push(hint));
   server.on('question', (answer) => answer(room));
   const client = io(`http://127.0.0.1:${port}`, { transports: ['websocket'] });
-  closings.push(() => client.disconnect());
+  cleanups.push(() => client.disconnect());
   client.on('note', (note) => notes.push(note));
   client.on('ask', (answer) => answer(room));
   await eventually('the client is connected', () => client.connected);
@@ -106,10 +106,14 @@ async function expectConnected(sites: readonly Site[]): Promise<void> {
     server.emit('note', 'to all');
     server.serverSideEmit('hint', at);
     const all = (): unknown[] => sites.map(({ notes }) => notes);
-    await eventually('all clients receive the broadcast', () => sites.every((s) => s.notes.includes('to all')));
+    await eventually('all clients receive the broadcast', () =>
+      sites.every((s) => s.notes.includes('to all')),
+    );
     expect(all()).toEqual([['to a room', 'to all'], ['to all'], ['to a room', 'to all']]);
     const others = sites.filter((site) => site.server !== server);
-    await eventually('the other servers receive the event', () => others.every((s) => s.hints.length > 0));
+    await eventually('the other servers receive the event', () =>
+      others.every((s) => s.hints.length > 0),
+    );
     expect(others.map(({ hints }) => hints)).toEqual([[at], [at]]);
     expect(await server.serverSideEmitWithAck('question')).toHaveLength(2);
     const answers: string[] = await server.timeout(10_000).emitWithAck('ask');
@@ -128,12 +132,14 @@ it.each(Object.keys(ADAPTERS))('%s', async (name) => {
 
   const [from, to] = sites.filter((_, i) => cluster.daemons[i] !== leader);
   to!.notes.length = 0;
-  const numbers = Array.from({ length: DURING }, (_, i) => i);
+  const numbers = Array.from({ length: EVENT_COUNT }, (_, i) => i);
   for (const i of numbers) {
-    if (i === DURING / 2) await leader.kill();
+    if (i === EVENT_COUNT / 2) await leader.kill();
     from!.server.emit('note', i);
   }
-  await eventually('the other client receives the last event', () => to!.notes.includes(DURING - 1));
+  await eventually('the other client receives the last event', () =>
+    to!.notes.includes(EVENT_COUNT - 1),
+  );
   expect(to!.notes).toEqual(numbers);
 
   await leader.start();

@@ -8,9 +8,9 @@ import { sendOne } from '../../e2e/smtp/client.js';
 import { type Sink, startSink } from '../../e2e/smtp/next-hop.js';
 import { fieldsOf, passwordAt, RespClient } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { type BoxedWork, type Place, runBoxed } from '../chaos/boxed-program.js';
+import { type IsolatedRun, type RunEnvironment, runIsolated } from '../chaos/isolated-program.js';
+import { Emulator } from './emulator.js';
 import { manifestsOf } from './manifests.js';
-import { Emulator } from './play.js';
 import type { Pod } from './pod.js';
 
 interface Options {
@@ -22,24 +22,24 @@ const BRIDGE_ADDRESS = '10.77.0.254';
 const MAILBOXES = 'mailboxes.example.org';
 const REPLY_MS_MAX = 10_000;
 
-class Run implements BoxedWork {
-  readonly #place: Place;
-  #faults = 0;
+class Run implements IsolatedRun {
+  readonly #environment: RunEnvironment;
+  #failures = 0;
   #isOver = false;
 
-  constructor(place: Place) {
-    this.#place = place;
+  constructor(environment: RunEnvironment) {
+    this.#environment = environment;
   }
 
   async execute(): Promise<number> {
-    const { directory, network } = this.#place;
+    const { directory, network } = this.#environment;
     if (!network.cuttable) {
       console.log('skipped: it needs network namespaces');
       return 0;
     }
     mkdirSync(directory, { recursive: true });
     const sink = await startSink({ at: { host: BRIDGE_ADDRESS, port: 25 } });
-    const play = await Emulator.start({
+    const emulator = await Emulator.start({
       directory,
       network,
       address: BRIDGE_ADDRESS,
@@ -47,22 +47,22 @@ class Run implements BoxedWork {
       manifests: [...manifestsOf('store.yaml'), ...manifestsOf('mail.yaml')],
       secret: { password: passwordAt(BRIDGE_ADDRESS)!, 'cluster-secret': 'a secret of this run' },
     });
-    await play.create(play.workload('helios'));
+    await emulator.create(emulator.workload('helios'));
     this.#report(true, 'three nodes find each other by name, and are ready');
-    await play.create(play.workload('helios-smtp'));
+    await emulator.create(emulator.workload('helios-smtp'));
     this.#report(true, 'mail nodes find the store by its SRV records');
 
-    const keys = this.#write(play);
-    const mail = this.#send(play);
-    const graceful = await play.update('helios');
+    const keys = this.#write(emulator);
+    const mail = this.#send(emulator);
+    const graceful = await emulator.update('helios');
     this.#report(graceful, 'a rolling update of the store: each node shuts down gracefully');
-    await this.#evictLeader(play);
-    await this.#crashLeader(play);
-    this.#report(await play.update('helios-smtp'), 'a rolling update of the mail nodes');
+    await this.#evictLeader(emulator);
+    await this.#crashLeader(emulator);
+    this.#report(await emulator.update('helios-smtp'), 'a rolling update of the mail nodes');
     this.#isOver = true;
-    await this.#check(play, await keys);
+    await this.#check(emulator, await keys);
     await this.#checkMail(sink, await mail);
-    return this.#faults > 0 ? 1 : 0;
+    return this.#failures > 0 ? 1 : 0;
   }
 
   async stop(): Promise<void> {
@@ -71,12 +71,12 @@ class Run implements BoxedWork {
 
   #report(isGood: boolean, text: string): void {
     console.log(`${isGood ? 'ok   ' : 'WRONG'} ${text}`);
-    if (!isGood) this.#faults += 1;
+    if (!isGood) this.#failures += 1;
   }
 
-  async #leader(play: Emulator): Promise<Pod> {
+  async #leader(emulator: Emulator): Promise<Pod> {
     return eventually('a leader is elected', async () => {
-      for (const pod of play.readyOf('helios')) {
+      for (const pod of emulator.readyOf('helios')) {
         const client = await RespClient.connect(pod.plan.address, 6379, REPLY_MS_MAX);
         const info = fieldsOf(String(await client.call(['INFO', 'raft'])));
         client.close();
@@ -86,26 +86,28 @@ class Run implements BoxedWork {
     });
   }
 
-  async #evictLeader(play: Emulator): Promise<void> {
-    const leader = await this.#leader(play);
-    const isGraceful = await play.replace(leader);
-    await play.allReady('helios');
+  async #evictLeader(emulator: Emulator): Promise<void> {
+    const leader = await this.#leader(emulator);
+    const isGraceful = await emulator.replace(leader);
+    await emulator.allReady('helios');
     this.#report(isGraceful, `${leader.plan.name}, which led, was evicted and is back elsewhere`);
   }
 
-  async #crashLeader(play: Emulator): Promise<void> {
-    const leader = await this.#leader(play);
+  async #crashLeader(emulator: Emulator): Promise<void> {
+    const leader = await this.#leader(emulator);
     leader.crash();
     await eventually('the killed pod is no longer ready', () => !leader.isReady);
-    await play.allReady('helios');
-    const others = play.podsOf('helios').filter((pod) => pod !== leader && pod.restarts > 0);
+    await emulator.allReady('helios');
+    const others = emulator.podsOf('helios').filter((pod) => pod !== leader && pod.restarts > 0);
     this.#report(others.length === 0, `${leader.plan.name}, which led, was killed and is back`);
   }
 
   /**
    * Appends numbers to a list through any ready pod, as the helios-redis Service would route them.
    */
-  async #write(play: Emulator): Promise<{ acknowledged: number[]; longest: number; lost: number }> {
+  async #write(
+    emulator: Emulator,
+  ): Promise<{ acknowledged: number[]; longest: number; lost: number }> {
     const acknowledged: number[] = [];
     let client: RespClient | null = null;
     let longest = 0;
@@ -114,7 +116,7 @@ class Run implements BoxedWork {
     for (let next = 0; !this.#isOver; next++) {
       try {
         if (client?.usable !== true) {
-          const ready = play.readyOf('helios');
+          const ready = emulator.readyOf('helios');
           const { address } = ready[next % ready.length]!.plan;
           client = await RespClient.connect(address, 6379, REPLY_MS_MAX);
         }
@@ -133,10 +135,10 @@ class Run implements BoxedWork {
   }
 
   async #check(
-    play: Emulator,
+    emulator: Emulator,
     { acknowledged, longest, lost }: { acknowledged: number[]; longest: number; lost: number },
   ): Promise<void> {
-    const { address } = play.readyOf('helios')[0]!.plan;
+    const { address } = emulator.readyOf('helios')[0]!.plan;
     const client = await RespClient.connect(address, 6379, REPLY_MS_MAX);
     const kept = (await client.call(['LRANGE', 'numbers', '0', '-1'])) as readonly string[];
     client.close();
@@ -148,10 +150,10 @@ class Run implements BoxedWork {
   }
 
   /** Sends mail until the run ends. Returns the recipients of the accepted messages. */
-  async #send(play: Emulator): Promise<string[]> {
+  async #send(emulator: Emulator): Promise<string[]> {
     const accepted: string[] = [];
     for (let next = 0; !this.#isOver; next++) {
-      const ready = play.readyOf('helios-smtp');
+      const ready = emulator.readyOf('helios-smtp');
       const to = `user${next}@example.org`;
       const host = ready[next % ready.length]?.plan.address ?? '';
       const reply = await sendOne(2525, { host, to: [to] }).catch(String);
@@ -170,11 +172,11 @@ class Run implements BoxedWork {
   }
 }
 
-await runBoxed<Options>({
+await runIsolated<Options>({
   file: fileURLToPath(import.meta.url),
   usage: 'npm run tool -- kubernetes [--keep]',
   parse: (args) => ({ keep: args.includes('--keep') }),
   argumentsOf: (_options, args) => args,
   title: () => 'Kubernetes, emulated with the manifests of examples/kubernetes',
-  work: (_options, place) => new Run(place),
+  work: (_options, environment) => new Run(environment),
 });

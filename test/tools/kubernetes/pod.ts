@@ -42,7 +42,7 @@ export class Pod {
     this.plan = plan;
     [this.#container] = plan.workload.spec.template.spec.containers;
     this.#child = this.#run();
-    void this.#watch(this.#container.readinessProbe, (passes) => this.#becomes(passes));
+    void this.#watch(this.#container.readinessProbe, (passes) => this.#setReady(passes));
     void this.#watch(this.#container.livenessProbe, (passes) => {
       if (!passes) this.#child.kill('SIGKILL');
     });
@@ -75,7 +75,7 @@ export class Pod {
   #run(): ChildProcess {
     const { prefix, logFile } = this.plan;
     const variables = this.#variables();
-    const expand = (text: string): string => this.#mounted(expanded(text, variables));
+    const expand = (text: string): string => this.#toHostPaths(expandVariables(text, variables));
     const { command = ['bin/helios-atlasd'], args } = this.#container;
     const [program = '', ...more] = [...prefix, join(REPOSITORY, command[0]!), ...args.map(expand)];
     const env = Object.fromEntries([...variables].map(([name, text]) => [name, expand(text)]));
@@ -86,7 +86,7 @@ export class Pod {
     });
     closeSync(log);
     child.once('exit', () => {
-      this.#becomes(false);
+      this.#setReady(false);
       if (this.isTerminating) return;
       this.restarts += 1;
       this.#child = this.#run();
@@ -101,19 +101,19 @@ export class Pod {
       const field = path === 'metadata.name' ? this.plan.name : NAMESPACE;
       const key = valueFrom?.secretKeyRef?.key;
       const text = value ?? (key === undefined ? field : this.plan.secret[key]!);
-      variables.set(name, expanded(text, variables));
+      variables.set(name, expandVariables(text, variables));
     }
     return variables;
   }
 
-  #mounted(text: string): string {
+  #toHostPaths(text: string): string {
     return Object.entries(this.plan.volumes).reduce(
       (result, [path, directory]) => result.replace(path, directory),
       text,
     );
   }
 
-  #becomes(isReady: boolean): void {
+  #setReady(isReady: boolean): void {
     if (this.isReady === isReady) return;
     this.isReady = isReady;
     this.plan.onChange();
@@ -138,6 +138,6 @@ export class Pod {
 }
 
 /** Expands `$(NAME)` references to previously defined variables. */
-function expanded(text: string, variables: ReadonlyMap<string, string>): string {
+function expandVariables(text: string, variables: ReadonlyMap<string, string>): string {
   return text.replace(/\$\((\w+)\)/g, (all, name: string) => variables.get(name) ?? all);
 }

@@ -19,7 +19,7 @@ import { hasPrograms } from '../../harness/programs.js';
 import { userWith } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { differenceOf, LETTERS, type TestMessage, textOf } from './letters.js';
+import { differenceOf, TEST_MESSAGES, type TestMessage, textOf } from './messages.js';
 import { missingIn, startInRoot } from './private-root.js';
 import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
 import { REAL_SERVERS } from './servers.js';
@@ -54,7 +54,9 @@ function reasonToSkip(): string | null {
   const missing = missingIn(debs, PACKAGES);
   if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; run in it: ${get}`;
   if (process.getuid?.() !== 0) return 'the mail servers require root';
-  return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl') ? null : 'requires unshare, dpkg, useradd and openssl';
+  return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl')
+    ? null
+    : 'requires unshare, dpkg, useradd and openssl';
 }
 
 const skipped = reasonToSkip();
@@ -68,25 +70,35 @@ const running: ChildProcess[] = [];
 const cert = join(directory, 'own.pem');
 const key = join(directory, 'own.key');
 // Debian 12's OpenSMTPD supports only RSA keys.
-const made = ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '9', '-subj', '/CN=own'];
-execFileSync('openssl', [...made, '-keyout', key, '-out', cert], { stdio: 'ignore' });
+const certificateArgs = [
+  'req',
+  '-x509',
+  '-newkey',
+  'rsa:2048',
+  '-nodes',
+  '-days',
+  '9',
+  '-subj',
+  '/CN=own',
+];
+execFileSync('openssl', [...certificateArgs, '-keyout', key, '-out', cert], { stdio: 'ignore' });
 const tls = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
 const store = await startAlone(join(directory, 'store'));
-const end = await startSink();
+const sink = await startSink();
 
-const places = new Map<string, Endpoint>();
+const endpoints = new Map<string, Endpoint>();
 for (const [at, { name }] of REAL_SERVERS.entries()) {
   const host = `127.0.0.${at + 2}`;
-  places.set(name, { host, port: await freePort(host) });
+  endpoints.set(name, { host, port: await freePort(host) });
 }
 const encrypted = REAL_SERVERS.filter(({ hasTls }) => hasTls).map(({ name }) => name);
-const tlsRules = encrypted.map((name) => `"${places.get(name)!.host}:required"`);
+const tlsRules = encrypted.map((name) => `"${endpoints.get(name)!.host}:required"`);
 const ownDomains = ['out.test', 'back.test'];
 const routes = [
-  ...[...places].map(([name, place]) => `"${name}.test:${formatEndpoint(place)}"`),
-  ...[...ownDomains, 'elsewhere.test'].map((domain) => `"${domain}:127.0.0.1:${end.port}"`),
+  ...[...endpoints].map(([name, endpoint]) => `"${name}.test:${formatEndpoint(endpoint)}"`),
+  ...[...ownDomains, 'elsewhere.test'].map((domain) => `"${domain}:127.0.0.1:${sink.port}"`),
 ];
-const domains = [...[...places.keys()].map((name) => `${name}.test`), ...ownDomains];
+const domains = [...[...endpoints.keys()].map((name) => `${name}.test`), ...ownDomains];
 const dkimFile = join(directory, 'dkim.pem');
 const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
 writeFileSync(dkimFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -110,31 +122,31 @@ running.push(node);
 const { smtp_port: helios } = await registeredPorts('trial', store);
 
 const problems: string[] = [];
-const endAll = async (): Promise<void> => {
+const stopAll = async (): Promise<void> => {
   for (const child of running) await endProcess(child, 'SIGKILL');
-  await end.close();
+  await sink.close();
   await store.kill();
 };
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.on(signal, () => void endAll().then(() => process.exit(130)));
+  process.on(signal, () => void stopAll().then(() => process.exit(130)));
 }
 
 /** Sends the message in as many transactions as it needs. */
-async function send({ port, host }: Endpoint, letter: TestMessage, to: readonly string[]) {
+async function send({ port, host }: Endpoint, testMessage: TestMessage, to: readonly string[]) {
   const client = SmtpClient.open(port, host);
   await client.reply();
   await client.say('EHLO client.test');
-  const body = textOf(letter).replace(/^\./gm, '..');
+  const body = textOf(testMessage).replace(/^\./gm, '..');
   for (let at = 0; at < to.length; at += RECIPIENTS_MAX) {
     const some = to.slice(at, at + RECIPIENTS_MAX);
     const reply = await client.message({ from: 'a@back.test', to: some, body });
-    if (!reply.startsWith('250')) throw new Error(`${letter.name}: ${reply}`);
+    if (!reply.startsWith('250')) throw new Error(`${testMessage.name}: ${reply}`);
   }
   client.end();
 }
 
 const arrivalsOf = (address: string): Received[] =>
-  end.received.filter(({ to }) => to.includes(address));
+  sink.received.filter(({ to }) => to.includes(address));
 
 async function check(what: string, work: () => Promise<string>): Promise<boolean> {
   const problem = await work().catch((error: Error) => String(error.message));
@@ -144,45 +156,58 @@ async function check(what: string, work: () => Promise<string>): Promise<boolean
 }
 
 /** Submits mail to `at` for recipients in `domain`, and checks its delivery. */
-async function pass(at: Endpoint, domain: string, letter: TestMessage, hasTls: boolean) {
+async function checkDelivery(
+  at: Endpoint,
+  domain: string,
+  testMessage: TestMessage,
+  hasTls: boolean,
+) {
   const to = Array.from(
-    { length: letter.recipients },
-    (_, number) => `${letter.name}-${at.port}-${number}@${domain}`,
+    { length: testMessage.recipients },
+    (_, number) => `${testMessage.name}-${at.port}-${number}@${domain}`,
   );
-  await send(at, letter, to);
-  await eventually('the message arrives', () => to.every((one) => arrivalsOf(one).length > 0), ARRIVAL_MS);
+  await send(at, testMessage, to);
+  await eventually(
+    'the message arrives',
+    () => to.every((one) => arrivalsOf(one).length > 0),
+    ARRIVAL_MS,
+  );
   const twice = to.filter((one) => arrivalsOf(one).length > 1).length;
   if (twice > 0) return `${twice} recipients received duplicates`;
   const differences = to.flatMap((one) =>
-    arrivalsOf(one).map(({ text }) => differenceOf(letter, text, hasTls)),
+    arrivalsOf(one).map(({ text }) => differenceOf(testMessage, text, hasTls)),
   );
   return differences.find((difference) => difference !== '') ?? '';
 }
 
 /** The second server rejects one recipient, so the first server must send a bounce. */
-async function refuse(at: Endpoint, good: string, bad: string) {
+async function checkBounce(at: Endpoint, good: string, bad: string) {
   const from = `${bad.replace('@', '-')}@back.test`;
   const reply = await sendOne(at.port, { host: at.host, from, to: [good, bad] });
   if (!reply.startsWith('250')) return reply;
-  await eventually('the valid recipient receives the message', () => arrivalsOf(good).length === 1, ARRIVAL_MS);
-  const [notice] = await eventually(
+  await eventually(
+    'the valid recipient receives the message',
+    () => arrivalsOf(good).length === 1,
+    ARRIVAL_MS,
+  );
+  const [bounce] = await eventually(
     'the sender receives a bounce',
     () => (arrivalsOf(from).length > 0 ? arrivalsOf(from) : null),
     ARRIVAL_MS,
   );
   const isRight =
-    notice?.from === '' && notice.text.includes(bad) && /\b5\.\d\.\d/.test(notice.text);
+    bounce?.from === '' && bounce.text.includes(bad) && /\b5\.\d\.\d/.test(bounce.text);
   return isRight ? '' : 'the bounce lacks the null sender, the rejected recipient or a status code';
 }
 
-const own = { host: '127.0.0.1', port: helios };
+const heliosEndpoint = { host: '127.0.0.1', port: helios };
 if (!options.speed) {
   await check('swaks logs in over TLS, and its message is signed', async () => {
     const home = join(directory, 'swaks');
     mkdirSync(home);
     const login = '--tls --auth PLAIN --auth-user ann --auth-password pw';
-    const ends = '--from ann@back.test --to swaks@elsewhere.test --header "Subject: swaks"';
-    const run = `exec swaks --server 127.0.0.1:${helios} ${login} ${ends}`;
+    const envelope = '--from ann@back.test --to swaks@elsewhere.test --header "Subject: swaks"';
+    const run = `exec swaks --server 127.0.0.1:${helios} ${login} ${envelope}`;
     const packages = ['swaks', 'libnet-ssleay-perl'];
     startInRoot(home, debs, { packages, users: [], files: {}, run });
     const arrived = (): boolean => arrivalsOf('swaks@elsewhere.test').length > 0;
@@ -209,19 +234,19 @@ if (!options.speed) {
     const second = spawnNode({ ...plan, id: 'filtered' }, filtered);
     running.push(second);
     const { smtp_port: at } = await registeredPorts('filtered', store);
-    const problem = await filterProblem(at, end);
+    const problem = await filterProblem(at, sink);
     await endProcess(second, 'SIGTERM');
     return problem;
   });
 }
 for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
-  const place = places.get(name)!;
+  const endpoint = endpoints.get(name)!;
   const home = join(directory, name);
   mkdirSync(home);
-  const around = { ...place, helios, end: end.port, ...tls };
-  running.push(startInRoot(home, debs, planOf(around)));
+  const environment = { ...endpoint, helios, sinkPort: sink.port, ...tls };
+  running.push(startInRoot(home, debs, planOf(environment)));
   const greets = async (): Promise<boolean> => {
-    const client = SmtpClient.open(place.port, place.host);
+    const client = SmtpClient.open(endpoint.port, endpoint.host);
     const greeting = await client.reply();
     client.end();
     return greeting.startsWith('220');
@@ -232,20 +257,24 @@ for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
   });
   if (!starts) continue;
   if (options.speed) {
-    const rivals = [
-      { name: 'Helios', ...own, domain: 'out.test' },
-      { name: 'Postfix', ...place, domain: 'postfix.test' },
+    const servers = [
+      { name: 'Helios', ...heliosEndpoint, domain: 'out.test' },
+      { name: 'Postfix', ...endpoint, domain: 'postfix.test' },
     ];
-    await compare(end, rivals);
+    await compare(sink, servers);
     break;
   }
-  for (const letter of LETTERS) {
-    await check(`${name} sends ${letter.name}`, () => pass(place, 'out.test', letter, true));
+  for (const testMessage of TEST_MESSAGES) {
+    await check(`${name} sends ${testMessage.name}`, () =>
+      checkDelivery(endpoint, 'out.test', testMessage, true),
+    );
     const domain = `${name}.test`;
-    await check(`${name} gets ${letter.name}`, () => pass(own, domain, letter, hasTls));
+    await check(`${name} gets ${testMessage.name}`, () =>
+      checkDelivery(heliosEndpoint, domain, testMessage, hasTls),
+    );
   }
   await check(`${name} bounces a recipient that Helios rejects`, () =>
-    refuse(place, `good-${name}@out.test`, `bad-${name}@closed.test`),
+    checkBounce(endpoint, `good-${name}@out.test`, `bad-${name}@closed.test`),
   );
   // Helios verifies the recipient with that server, so Helios itself rejects it.
   await check(`${name} refuses a recipient`, async () => {
@@ -254,7 +283,7 @@ for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
   });
 }
 
-await endAll();
+await stopAll();
 if (options.keep || problems.length > 0) console.log(`logs are in ${directory}`);
 else rmSync(directory, { recursive: true });
 console.log(problems.length === 0 ? 'all good' : `${problems.length} problems`);

@@ -20,16 +20,16 @@ export interface RootPlan {
 /** The packages that are not in the directory. */
 export function missingIn(directory: string, packages: readonly string[]): string[] {
   const found = readdirSync(directory);
-  return packages.filter((name) => !found.some((file) => isOf(file, name)));
+  return packages.filter((name) => !found.some((file) => isPackageFile(file, name)));
 }
 
-function isOf(file: string, name: string): boolean {
+function isPackageFile(file: string, name: string): boolean {
   return file.startsWith(`${name}_`) && file.endsWith('.deb');
 }
 
 // This shell remains PID 1 of the namespace, so --kill-child kills it and all other processes.
 // Postfix as PID 1 would survive, because changing user clears the parent-death signal.
-const ENTER = `
+const CHROOT_SCRIPT = `
 set -e
 mount --make-rprivate /
 mount -t tmpfs tmpfs "$1/room"
@@ -47,7 +47,7 @@ exit
 export function startInRoot(directory: string, debs: string, plan: RootPlan): ChildProcess {
   for (const name of ['package', 'room']) mkdirSync(join(directory, name));
   for (const file of readdirSync(debs)) {
-    if (!plan.packages.some((name) => isOf(file, name))) continue;
+    if (!plan.packages.some((name) => isPackageFile(file, name))) continue;
     execFileSync('dpkg', ['-x', join(debs, file), join(directory, 'package')]);
   }
   // Remove the systemd units: their directory would hide the host's /lib symlink.
@@ -66,7 +66,7 @@ export function startInRoot(directory: string, debs: string, plan: RootPlan): Ch
   const box = ['--mount', '--pid', '--fork', '--kill-child'];
   // Log to a file, because Postfix cannot reopen a pipe.
   const log = openSync(join(directory, 'log'), 'a');
-  return spawn('unshare', [...box, 'sh', '-c', ENTER, 'sh', directory, script], {
+  return spawn('unshare', [...box, 'sh', '-c', CHROOT_SCRIPT, 'sh', directory, script], {
     stdio: ['ignore', log, log],
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
   });

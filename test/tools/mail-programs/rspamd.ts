@@ -42,20 +42,20 @@ const ACTIONS = [
 const PATTERN = 'JS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST-EMAIL*C.34X';
 
 /** Tests the mail node on `port`, which uses this filter, and describes any failure. */
-export async function filterProblem(port: number, end: Sink): Promise<string> {
-  const send = (letter: string) => {
-    const to = [`filter-${letter}@out.test`];
-    return sendOne(port, { to, body: `Subject: offer\r\n\r\n${letter}${PATTERN}\r\n` });
+export async function filterProblem(port: number, sink: Sink): Promise<string> {
+  const send = (selector: string) => {
+    const to = [`filter-${selector}@out.test`];
+    return sendOne(port, { to, body: `Subject: offer\r\n\r\n${selector}${PATTERN}\r\n` });
   };
   const refusal = await send('X');
   if (!refusal.startsWith('554 5.7.1')) return `spam got ${refusal}`;
-  for (const [letter, expected] of ACTIONS) {
-    const reply = await send(letter);
+  for (const [selector, expected] of ACTIONS) {
+    const reply = await send(selector);
     if (!reply.startsWith('250')) return reply;
     const { text } = await eventually('the message arrives', () => {
-      return end.received.find(({ to }) => to.includes(`filter-${letter}@out.test`)) ?? null;
+      return sink.received.find(({ to }) => to.includes(`filter-${selector}@out.test`)) ?? null;
     });
-    if (!expected.test(text)) return `${letter} has no ${expected}`;
+    if (!expected.test(text)) return `${selector} has no ${expected}`;
   }
   return '';
 }

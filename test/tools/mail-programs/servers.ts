@@ -9,7 +9,7 @@ export interface RelayEnvironment {
   readonly port: number;
   readonly helios: number;
   /** The sink's port. */
-  readonly end: number;
+  readonly sinkPort: number;
   readonly cert: string;
   readonly key: string;
 }
@@ -18,7 +18,7 @@ export interface RealServer {
   readonly name: string;
   /** False for Debian 12's OpenSMTPD, whose server-side TLS handshakes always fail. */
   readonly hasTls: boolean;
-  readonly plan: (around: RelayEnvironment) => RootPlan;
+  readonly plan: (environment: RelayEnvironment) => RootPlan;
 }
 
 const CERT = '/etc/trial/own.pem';
@@ -44,7 +44,7 @@ const POSTFIX_SERVICES = [
 const postfix: RealServer = {
   name: 'postfix',
   hasTls: true,
-  plan: ({ host, port, helios, end, cert, key }) => ({
+  plan: ({ host, port, helios, sinkPort, cert, key }) => ({
     packages: ['postfix'],
     users: ['postfix', 'postdrop'],
     files: {
@@ -64,7 +64,7 @@ smtpd_recipient_restrictions =
   check_recipient_access inline:{{nobody@postfix.test = 550 5.1.1 no such user}}
   permit_mynetworks reject
 transport_maps = inline:{
-  { postfix.test = smtp:[127.0.0.1]:${end} }, { back.test = smtp:[127.0.0.1]:${end} } }
+  { postfix.test = smtp:[127.0.0.1]:${sinkPort} }, { back.test = smtp:[127.0.0.1]:${sinkPort} } }
 relayhost = [127.0.0.1]:${helios}
 smtp_tls_policy_maps = inline:{{[127.0.0.1]:${helios} = encrypt}}
 smtpd_tls_security_level = may
@@ -98,7 +98,7 @@ maillog_file = /dev/stdout
 const exim: RealServer = {
   name: 'exim',
   hasTls: true,
-  plan: ({ host, port, helios, end, cert, key }) => ({
+  plan: ({ host, port, helios, sinkPort, cert, key }) => ({
     packages: ['exim4-base', 'exim4-daemon-light', 'libidn12'],
     users: ['Debian-exim'],
     files: {
@@ -127,7 +127,7 @@ begin routers
 end:
   driver = manualroute
   domains = exim.test : back.test
-  route_list = * 127.0.0.1::${end}
+  route_list = * 127.0.0.1::${sinkPort}
   transport = end
   self = send
 helios:
@@ -157,7 +157,7 @@ begin retry
 const opensmtpd: RealServer = {
   name: 'opensmtpd',
   hasTls: false,
-  plan: ({ host, port, helios, end }) => ({
+  plan: ({ host, port, helios, sinkPort }) => ({
     packages: ['opensmtpd'],
     users: ['opensmtpd', 'opensmtpq'],
     files: {
@@ -165,7 +165,7 @@ const opensmtpd: RealServer = {
       '/etc/smtpd.conf': `
 smtp max-message-size "${SIZE_MAX}"
 listen on ${host} port ${port}
-action end relay host "smtp://127.0.0.1:${end}"
+action end relay host "smtp://127.0.0.1:${sinkPort}"
 action helios relay host "smtp+tls://127.0.0.1:${helios}" tls no-verify
 match from any for rcpt-to "nobody@opensmtpd.test" reject
 match from any for domain { "opensmtpd.test", "back.test" } action end

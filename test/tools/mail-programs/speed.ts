@@ -20,35 +20,35 @@ const ROUNDS = 5;
 const LINE = `${'0123456789'.repeat(7)}\r\n`;
 
 /** Prints a line for each size. */
-export async function compare(end: Sink, rivals: readonly ComparedServer[]): Promise<void> {
+export async function compare(sink: Sink, servers: readonly ComparedServer[]): Promise<void> {
   for (const load of LOADS) {
-    const times = rivals.map((): number[] => []);
+    const times = servers.map((): number[] => []);
     // The first round only warms up.
     for (let round = 0; round <= ROUNDS; round += 1) {
-      for (const [at, rival] of rivals.entries()) {
-        const ms = await deliver(end, rival, load);
+      for (const [at, server] of servers.entries()) {
+        const ms = await deliver(sink, server, load);
         if (round > 0) times[at]!.push(ms);
       }
     }
     const medians = times.map((list) => list.sort((a, b) => a - b)[Math.floor(ROUNDS / 2)]!);
-    const rates = rivals.map(({ name }, at) => {
+    const rates = servers.map(({ name }, at) => {
       const perSecond = (load.messages / medians[at]!) * 1_000;
       return `${name} ${perSecond.toFixed(1)}/s`;
     });
     const ratio = (medians[1]! / medians[0]!).toFixed(2);
-    const names = rivals.map(({ name }) => name).join(' to ');
+    const names = servers.map(({ name }) => name).join(' to ');
     console.log(`${load.name}: ${rates.join(', ')}; ${names} is ${ratio} to 1`);
   }
 }
 
 /** Sends the load and returns the time in ms until the last message has arrived. */
 async function deliver(
-  end: Sink,
+  sink: Sink,
   { host, port, domain }: ComparedServer,
   { bytes, messages, clients }: (typeof LOADS)[number],
 ): Promise<number> {
   const body = `Subject: speed\r\n\r\n${LINE.repeat(Math.ceil(bytes / LINE.length))}`;
-  end.received.length = 0;
+  sink.received.length = 0;
   let left = messages;
   const talk = async (): Promise<void> => {
     const client = SmtpClient.open(port, host);
@@ -62,7 +62,7 @@ async function deliver(
     client.end();
   };
   const started = performance.now();
-  const arrived = end.until(() => end.received.length >= messages);
+  const arrived = sink.until(() => sink.received.length >= messages);
   await Promise.all(Array.from({ length: clients }, talk));
   await arrived;
   return performance.now() - started;

@@ -19,7 +19,7 @@ import { ask, RespClient } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { queriesOf } from './dashboards.js';
 
-const OWN = 'examples/monitoring/grafana-dashboard.json';
+const EXAMPLE_DASHBOARD = 'examples/monitoring/grafana-dashboard.json';
 const RANGE = '10s';
 const LOAD_MS = 15_000;
 
@@ -73,7 +73,7 @@ const storage = `--storage.tsdb.path=${join(cluster.directory, 'prometheus')}`;
 const flags = [`--config.file=${file}`, storage, `--web.listen-address=${web}`];
 const prometheus = spawn(options.prometheus, flags, { stdio: 'ignore' });
 
-async function answerTo(query: string): Promise<{ value: [number, string] }[]> {
+async function queryPrometheus(query: string): Promise<{ value: [number, string] }[]> {
   const response = await fetch(`http://${web}/api/v1/query?${new URLSearchParams({ query })}`);
   const { data, error } = (await response.json()) as {
     data?: { result: { value: [number, string] }[] };
@@ -84,7 +84,7 @@ async function answerTo(query: string): Promise<{ value: [number, string] }[]> {
 }
 
 /** Generates keys with and without TTLs, hits, misses, evictions, an error and mail. */
-async function work(until: number): Promise<void> {
+async function generateLoad(until: number): Promise<void> {
   const client = await RespClient.connect('127.0.0.1', leader.port, 30_000);
   const value = 'x'.repeat(10_000);
   for (let i = 0; performance.now() < until; i++) {
@@ -101,13 +101,13 @@ async function work(until: number): Promise<void> {
 
 let missing = 0;
 try {
-  await eventually('Prometheus answers', async () => (await answerTo('up')).length > 0);
-  await work(performance.now() + LOAD_MS);
-  for (const name of [OWN, ...options.dashboard]) {
+  await eventually('Prometheus answers', async () => (await queryPrometheus('up')).length > 0);
+  await generateLoad(performance.now() + LOAD_MS);
+  for (const name of [EXAMPLE_DASHBOARD, ...options.dashboard]) {
     const queries = queriesOf(readFileSync(name, 'utf8'), RANGE);
     console.log(`${name}: ${queries.length} queries`);
     for (const query of queries) {
-      const result = await answerTo(query);
+      const result = await queryPrometheus(query);
       if (result.length === 0) missing += 1;
       const values = result.slice(0, 3).map(({ value }) => Number(value[1]).toPrecision(4));
       const shown =

@@ -13,9 +13,9 @@ import { run } from '../../harness/programs.js';
 import { RespClient } from '../../harness/resp-client.js';
 import { balancerConfig } from '../../harness/store-balancer.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { type BoxedWork, type Place, runBoxed } from '../chaos/boxed-program.js';
+import { type IsolatedRun, type RunEnvironment, runIsolated } from '../chaos/isolated-program.js';
 import type { Application, Operation } from './application.js';
-import { PROGRAMS } from './programs.js';
+import { APPLICATIONS } from './programs.js';
 
 interface Options {
   readonly only: string;
@@ -23,24 +23,24 @@ interface Options {
   readonly reportPrimary: boolean;
 }
 
-const FRONT = 6370;
+const BALANCER_PORT = 6370;
 const PASSWORD = 'long-password-of-the-store';
 const OPERATIONS_BEFORE = 10;
 const OPERATIONS_AFTER = 30;
 
-class Drill implements BoxedWork {
+class Drill implements IsolatedRun {
   readonly #options: Options;
-  readonly #place: Place;
+  readonly #environment: RunEnvironment;
   #cluster: Cluster | null = null;
-  #faults = 0;
+  #failures = 0;
 
-  constructor(options: Options, place: Place) {
+  constructor(options: Options, environment: RunEnvironment) {
     this.#options = options;
-    this.#place = place;
+    this.#environment = environment;
   }
 
   async execute(): Promise<number> {
-    const { directory, network } = this.#place;
+    const { directory, network } = this.#environment;
     if (!network.cuttable || spawnSync('haproxy', ['-v']).status !== 0) {
       console.log('skipped: it needs haproxy and network namespaces');
       return 0;
@@ -52,9 +52,9 @@ class Drill implements BoxedWork {
     const client = await RespClient.connect('127.0.0.1', this.#cluster.ports[0]!, 10_000);
     await client.call(['CONFIG', 'SET', 'requirepass', PASSWORD]);
     client.close();
-    for (const program of selected(this.#options)) await this.#try(program);
+    for (const program of selected(this.#options)) await this.#testApplication(program);
     await this.stop();
-    return this.#faults > 0 ? 1 : 0;
+    return this.#failures > 0 ? 1 : 0;
   }
 
   async stop(): Promise<void> {
@@ -62,16 +62,16 @@ class Drill implements BoxedWork {
     this.#cluster = null;
   }
 
-  async #try(program: Application): Promise<void> {
+  async #testApplication(program: Application): Promise<void> {
     const { name, marker } = program;
     if (!isInstalled(program)) {
       console.log(`skip  ${name}: it is not installed`);
       return;
     }
-    const directory = join(this.#place.directory, name);
+    const directory = join(this.#environment.directory, name);
     mkdirSync(directory);
     const leader = await this.#leader();
-    const balancer = await this.#balance(directory, leader);
+    const balancer = await this.#startBalancer(directory, leader);
     const page = blockWith('docs/use/load-balancer.md', marker);
     const settings = page.replaceAll('PASSWORD', PASSWORD);
     try {
@@ -83,7 +83,7 @@ class Drill implements BoxedWork {
       this.#report(name, before, after);
       if (program.verify) console.log(`ok    ${name}: ${await program.verify(setup)}`);
     } catch (error) {
-      this.#faults += 1;
+      this.#failures += 1;
       const { message, cause } = error as Error;
       console.log(`WRONG ${name}: ${message} ${String(cause ?? '')}`);
     }
@@ -96,7 +96,7 @@ class Drill implements BoxedWork {
   #report(name: string, before: readonly Failure[], after: readonly Failure[]): void {
     const last = after.at(-1)?.number ?? 0;
     const isGood = before.length === 0 && last < OPERATIONS_BEFORE + OPERATIONS_AFTER / 2;
-    if (!isGood) this.#faults += 1;
+    if (!isGood) this.#failures += 1;
     const reasons = [...new Set([...before, ...after].map(({ reason }) => reason))];
     const text = `${after.length} of ${OPERATIONS_AFTER} failed after the kill`;
     console.log(`${isGood ? 'ok   ' : 'WRONG'} ${name}: ${text} ${reasons.join('; ')}`);
@@ -120,15 +120,15 @@ class Drill implements BoxedWork {
   }
 
   /** All connections go to the leader as long as it runs: that is the worst case. */
-  async #balance(directory: string, leader: Daemon): Promise<ChildProcess> {
+  async #startBalancer(directory: string, leader: Daemon): Promise<ChildProcess> {
     const others = this.#cluster!.others(leader);
     const ports = [leader, ...others].map(({ port }) => port);
     const file = join(directory, 'haproxy.cfg');
-    const text = balancerConfig(FRONT, ports).replace('balance leastconn', 'balance first');
+    const text = balancerConfig(BALANCER_PORT, ports).replace('balance leastconn', 'balance first');
     writeFileSync(file, text);
     const balancer = spawn('haproxy', ['-db', '-f', file], { stdio: 'ignore' });
     await eventually('HAProxy answers', async () => {
-      const client = await RespClient.connect('127.0.0.1', FRONT, 10_000);
+      const client = await RespClient.connect('127.0.0.1', BALANCER_PORT, 10_000);
       const reply = await client.call(['RAFT.READY']);
       client.close();
       return reply === 'OK';
@@ -138,7 +138,7 @@ class Drill implements BoxedWork {
 }
 
 function selected({ only }: Options): readonly Application[] {
-  return PROGRAMS.filter(({ name }) => name.toLowerCase().includes(only));
+  return APPLICATIONS.filter(({ name }) => name.toLowerCase().includes(only));
 }
 
 function isInstalled({ needs }: Application): boolean {
@@ -146,7 +146,7 @@ function isInstalled({ needs }: Application): boolean {
 }
 
 async function store(...command: string[]): Promise<string> {
-  const client = await RespClient.connect('127.0.0.1', FRONT, 30_000);
+  const client = await RespClient.connect('127.0.0.1', BALANCER_PORT, 30_000);
   try {
     await client.call(['AUTH', PASSWORD]);
     return String((await client.call(command)) ?? '');
@@ -170,7 +170,7 @@ async function failuresOf(work: Operation, from: number, count: number): Promise
   return failures;
 }
 
-await runBoxed<Options>({
+await runIsolated<Options>({
   file: fileURLToPath(import.meta.url),
   usage: 'npm run tool -- one-address [--only NAME] [--report-primary] [--keep]',
   parse(args) {
@@ -187,5 +187,5 @@ await runBoxed<Options>({
   },
   argumentsOf: (_options, args) => args,
   title: () => 'Applications behind HAProxy, while the leader is killed',
-  work: (options, place) => new Drill(options, place),
+  work: (options, environment) => new Drill(options, environment),
 });

@@ -163,7 +163,7 @@ service anvil {
 };
 
 /** rspamd comes last, because its million keys slow down restarts. */
-export const PROGRAMS: readonly Application[] = [
+export const APPLICATIONS: readonly Application[] = [
   dovecot,
   spamassassin,
   haraka,

@@ -61,7 +61,7 @@ interface Round {
 async function runRound(user: string): Promise<Round> {
   const round: Round = { passed: 0, replies: new Map() };
   const startedAt = performance.now();
-  let further = EXTRA_ATTEMPTS;
+  let extraAttemptsLeft = EXTRA_ATTEMPTS;
   let killing: Promise<void> | null = null;
   const killLeader = async (): Promise<void> => {
     const leader = await cluster.leader();
@@ -71,11 +71,11 @@ async function runRound(user: string): Promise<Round> {
     await leader.start();
   };
   const sender = async (first: number): Promise<void> => {
-    for (let turn = first; further > 0; turn += 1) {
+    for (let turn = first; extraAttemptsLeft > 0; turn += 1) {
       if (performance.now() - startedAt > ROUND_MS) return;
       const reply = await send(servers[turn % servers.length]!, user);
       if (reply.startsWith('250')) round.passed += 1;
-      else if (round.passed >= LIMIT) further -= 1;
+      else if (round.passed >= LIMIT) extraAttemptsLeft -= 1;
       const kind = reply.replace(/<.*?>: |\d+ (?:second|minute|hour)s?|queued as .*|\r\n/g, '');
       round.replies.set(kind, (round.replies.get(kind) ?? 0) + 1);
       if (round.passed >= LIMIT / 3) killing ??= killLeader();

@@ -18,7 +18,7 @@ export function postfixUnavailableReason(): string | null {
 }
 
 /** This configuration makes no DNS queries. */
-const MAIN = `compatibility_level = 3.6
+const MAIN_CF = `compatibility_level = 3.6
 myhostname = mx.ours.test
 inet_interfaces = 127.0.0.1
 inet_protocols = ipv4
@@ -76,7 +76,7 @@ data_directory = ${directory}/data
 maillog_file = ${directory}/log
 maillog_file_prefixes = ${directory}
 `;
-    writeFileSync(join(directory, 'etc/main.cf'), MAIN + places);
+    writeFileSync(join(directory, 'etc/main.cf'), MAIN_CF + places);
     const smtp = `127.0.0.1:${port} inet n - n - - smtpd\n`;
     writeFileSync(join(directory, 'etc/master.cf'), smtp + SERVICES);
     const env = { ...process.env, MAIL_CONFIG: join(directory, 'etc') };

@@ -125,7 +125,10 @@ async function failOver(sites: Deployment, needsPromotion: boolean): Promise<voi
 async function failBack(sites: Deployment, wasPromoted: boolean): Promise<void> {
   await sites.restoreHome();
   for (const daemon of wasPromoted ? sites.at('home') : []) {
-    await eventually('the old voter is fenced', async () => (await raftInfo(daemon.port)).raft_fenced === '1');
+    await eventually(
+      'the old voter is fenced',
+      async () => (await raftInfo(daemon.port)).raft_fenced === '1',
+    );
     await heliosCli(daemon, 'reset', daemon.id);
   }
   await leaderAtHome(sites, wasPromoted ? 4 : 3);

@@ -57,7 +57,7 @@ await untilNodes(proxy, 3);
 let sending = true;
 const kills = { nodes: 0, stores: 0 };
 
-async function killSome(): Promise<void> {
+async function killRandomNodes(): Promise<void> {
   for (;;) {
     await sleep(Number(values['kill-every']) * 1_000);
     if (!sending) return;
@@ -77,7 +77,7 @@ async function killSome(): Promise<void> {
   }
 }
 
-async function useSource(senders: Senders): Promise<void> {
+async function runSmtpSource(senders: Senders): Promise<void> {
   for (let run = 1; sending; run += 1) await senders.source(run, SOURCE_MESSAGES);
 }
 
@@ -90,9 +90,9 @@ const progress = setInterval(async () => {
 }, 10_000);
 
 const senders = new Senders(ledger, proxy.smtpPort);
-const killing = killSome();
+const killing = killRandomNodes();
 const end = setTimeout(() => senders.stop(), Number(values.minutes) * 60_000);
-const source = useSource(senders);
+const source = runSmtpSource(senders);
 await senders.send(MESSAGES, Number(values.sessions));
 clearTimeout(end);
 sending = false;

@@ -15,7 +15,7 @@ export interface Sink {
 
 /** The header in which the sender has written the length of the body. */
 export const LENGTH_HEADER = 'X-Length';
-const DEFERRED = 0.02;
+const DEFERRAL_RATE = 0.02;
 
 export async function startSink(ledger: Ledger): Promise<Sink> {
   const server = new SMTPServer({
@@ -24,7 +24,7 @@ export async function startSink(ledger: Ledger): Promise<Sink> {
     logger: false,
     onRcptTo({ address }, _session, done) {
       if (address.endsWith('@gone.test')) done(new SmtpReply(550, '5.1.1 no such user'));
-      else if (Math.random() < DEFERRED) done(new SmtpReply(450, '4.2.0 later'));
+      else if (Math.random() < DEFERRAL_RATE) done(new SmtpReply(450, '4.2.0 later'));
       else done();
     },
     onData(stream, session, done) {
@@ -37,7 +37,7 @@ export async function startSink(ledger: Ledger): Promise<Sink> {
       stream.on('error', () => undefined);
       stream.on('end', () => {
         sink.bytes += length;
-        if (!isWhole(head, length)) sink.damaged.push(nameOf(session));
+        if (!isComplete(head, length)) sink.damaged.push(nameOf(session));
         const queueId = /^X-Helios-Queue-Id: (\S+)/m.exec(head)?.[1] ?? '';
         const { mailFrom } = session.envelope;
         const isBounce = mailFrom === false || mailFrom.address === '';
@@ -57,7 +57,7 @@ function nameOf({ envelope }: SMTPServerSession): string {
   return (envelope.rcptTo[0]?.address ?? '').split('@')[0] ?? '';
 }
 
-function isWhole(head: string, length: number): boolean {
+function isComplete(head: string, length: number): boolean {
   const end = head.indexOf('\r\n\r\n');
   const expected = new RegExp(`^${LENGTH_HEADER}: (\\d+)`, 'm').exec(head.slice(0, end))?.[1];
   return expected === undefined || length - end - 4 === Number(expected);

@@ -6,10 +6,10 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { fieldsOf } from '../../../harness/resp-client.js';
 import { sleep } from '../../../harness/waiting.js';
-import { type BoxedWork, type Place, runBoxed } from '../boxed-program.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
-import { Crowd, type CrowdOptions } from './crowd.js';
+import { type IsolatedRun, type RunEnvironment, runIsolated } from '../isolated-program.js';
+import { BlockedClients, type BlockedClientsOptions } from './blocked-clients.js';
 
 interface Options {
   readonly clients: number;
@@ -29,27 +29,27 @@ const SHARE_MIN = 0.1;
 const WRITE_TIMEOUT_MS = 2000;
 const WAIT_MS_MAX = 60_000;
 
-class BlockingRun implements BoxedWork {
+class BlockingRun implements IsolatedRun {
   readonly #options: Options;
-  readonly #place: Place;
+  readonly #environment: RunEnvironment;
   #cluster: ChaosCluster | null = null;
-  #faults = 0;
+  #failures = 0;
 
-  constructor(options: Options, place: Place) {
+  constructor(options: Options, environment: RunEnvironment) {
     this.#options = options;
-    this.#place = place;
+    this.#environment = environment;
   }
 
   async execute(): Promise<number> {
-    const { directory, network } = this.#place;
+    const { directory, network } = this.#environment;
     const flags = [`-write-timeout=${WRITE_TIMEOUT_MS}ms`];
     this.#cluster = await ChaosCluster.start({ directory, network, size: SIZE, flags });
-    for (const pause of [0, 2, 10]) await this.#workers(pause);
-    await this.#killBefore();
-    await this.#killMeanwhile();
-    if (network.cuttable) await this.#cutOff();
+    for (const pause of [0, 2, 10]) await this.#checkFairness(pause);
+    await this.#killBeforePushes();
+    await this.#killDuringPushes();
+    if (network.cuttable) await this.#partitionNode();
     await this.stop();
-    return this.#faults > 0 ? 1 : 0;
+    return this.#failures > 0 ? 1 : 0;
   }
 
   async stop(): Promise<void> {
@@ -59,17 +59,17 @@ class BlockingRun implements BoxedWork {
   /** Prints the result of a check, and counts it if it failed. */
   #report(good: boolean, text: string): void {
     console.log(`${good ? 'ok   ' : 'WRONG'} ${text}`);
-    if (!good) this.#faults++;
+    if (!good) this.#failures++;
   }
 
-  async #gather(options: Omit<CrowdOptions, 'nodes'>): Promise<Crowd> {
+  async #blockClients(options: Omit<BlockedClientsOptions, 'nodes'>): Promise<BlockedClients> {
     const { nodes } = this.#cluster!;
-    const crowd = new Crowd({ nodes, ...options });
+    const blocked = new BlockedClients({ nodes, ...options });
     await this.#cluster!.eventually('all clients wait', WAIT_MS_MAX, async () => {
       const waiting = await Promise.all(nodes.map(waitingAt));
       return waiting.reduce((sum, count) => sum + count, 0) === options.clients;
     });
-    return crowd;
+    return blocked;
   }
 
   /** Pushes elements one after another at the nodes that run. Returns those acknowledged. */
@@ -87,36 +87,44 @@ class BlockingRun implements BoxedWork {
   }
 
   /** Workers that take one job after another. */
-  async #workers(pause: number): Promise<void> {
+  async #checkFairness(pause: number): Promise<void> {
     const clients = SIZE * WORKERS_PER_NODE;
     const key = `jobs:${pause}`;
-    const crowd = await this.#gather({ clients, command: ['BLPOP', key, '0'], once: false });
+    const blocked = await this.#blockClients({
+      clients,
+      command: ['BLPOP', key, '0'],
+      once: false,
+    });
     const { length } = await this.#push(key, JOBS, pause);
     await this.#cluster!.eventually('all jobs are taken', WAIT_MS_MAX, () => {
-      return crowd.elements.length === length;
+      return blocked.elements.length === length;
     });
-    await crowd.stop();
-    const shares = crowd.shares.map((count) => `${((100 * count) / length).toFixed(0)} %`);
-    const least = Math.min(...crowd.shares) / length;
+    await blocked.stop();
+    const shares = blocked.shares.map((count) => `${((100 * count) / length).toFixed(0)} %`);
+    const least = Math.min(...blocked.shares) / length;
     const leader = (await this.#cluster!.leader()).number;
     const text = `shares of the nodes: ${shares.join(', ')}; the leader is node ${leader}`;
     this.#report(least >= SHARE_MIN, `${text}; one job every ${pause} ms`);
   }
 
   /** Kills the leader, then pushes one element per blocked client. */
-  async #killBefore(): Promise<void> {
+  async #killBeforePushes(): Promise<void> {
     const { clients } = this.#options;
     const cluster = this.#cluster!;
-    const crowd = await this.#gather({ clients, command: ['BLPOP', 'before', '0'], once: true });
+    const blocked = await this.#blockClients({
+      clients,
+      command: ['BLPOP', 'before', '0'],
+      once: true,
+    });
     const leader = await cluster.leader();
     await leader.kill();
     const started = performance.now();
     let pushed = 0;
     while (pushed < clients) pushed += (await this.#push('before', clients - pushed, 0)).length;
-    await cluster.eventually('every client has an element', WAIT_MS_MAX, () => crowd.left === 0);
+    await cluster.eventually('every client has an element', WAIT_MS_MAX, () => blocked.left === 0);
     const took = ((performance.now() - started) / 1000).toFixed(1);
-    const different = new Set(crowd.elements).size;
-    const text = `${different} elements for ${clients} clients, ${crowd.broken} of them at the leader`;
+    const different = new Set(blocked.elements).size;
+    const text = `${different} elements for ${clients} clients, ${blocked.broken} of them at the leader`;
     this.#report(different === clients, `${text} that was killed before; ${took} s`);
     leader.launch();
     await cluster.ready(WAIT_MS_MAX);
@@ -126,11 +134,11 @@ class BlockingRun implements BoxedWork {
    * The leader is killed while elements are pushed. Replies to its clients may be lost with it:
    * their elements are in the list to which BLMOVE has moved them.
    */
-  async #killMeanwhile(): Promise<void> {
+  async #killDuringPushes(): Promise<void> {
     const { clients } = this.#options;
     const cluster = this.#cluster!;
     const command = ['BLMOVE', 'during', 'taken', 'LEFT', 'RIGHT', '0'];
-    const crowd = await this.#gather({ clients, command, once: false });
+    const blocked = await this.#blockClients({ clients, command, once: false });
     const leader = await cluster.leader();
     const pushing = this.#push('during', clients, 0);
     await sleep(200);
@@ -143,42 +151,49 @@ class BlockingRun implements BoxedWork {
     });
     const taken = (await leader.ask('LRANGE', 'taken', '0', '-1')) as string[];
     await cluster.eventually('the replies have come', WAIT_MS_MAX, () => {
-      return crowd.elements.length + crowd.broken >= taken.length;
+      return blocked.elements.length + blocked.broken >= taken.length;
     });
-    await crowd.stop();
-    const got = new Set(crowd.elements);
+    await blocked.stop();
+    const got = new Set(blocked.elements);
     const all = new Set(taken);
     const lost = taken.filter((element) => !got.has(element)).length;
     const good =
-      got.size === crowd.elements.length &&
+      got.size === blocked.elements.length &&
       all.size === taken.length &&
       pushed.every((element) => all.has(element)) &&
-      crowd.elements.every((element) => all.has(element)) &&
-      lost <= crowd.broken;
+      blocked.elements.every((element) => all.has(element)) &&
+      lost <= blocked.broken;
     const text = `${taken.length} elements taken once each while the leader was killed`;
-    this.#report(good, `${text}; ${lost} replies lost with ${crowd.broken} connections`);
+    this.#report(good, `${text}; ${lost} replies lost with ${blocked.broken} connections`);
   }
 
-  async #cutOff(): Promise<void> {
+  async #partitionNode(): Promise<void> {
     const { clients } = this.#options;
     const cluster = this.#cluster!;
-    const crowd = await this.#gather({ clients, command: ['BLPOP', 'cut', '0'], once: true });
+    const blocked = await this.#blockClients({
+      clients,
+      command: ['BLPOP', 'cut', '0'],
+      once: true,
+    });
     const [node, ...others] = cluster.nodes;
-    const there = await waitingAt(node!);
+    const blockedCount = await waitingAt(node!);
     for (const other of others) {
-      cluster.network.thin(node!.number, other.number, 1);
-      cluster.network.thin(other.number, node!.number, 1);
+      cluster.network.setPacketLoss(node!.number, other.number, 1);
+      cluster.network.setPacketLoss(other.number, node!.number, 1);
     }
     await cluster.network.apply();
     const started = performance.now();
     await cluster.eventually('the clients are unblocked', WAIT_MS_MAX, () => {
-      return crowd.refusals.length >= there;
+      return blocked.refusals.length >= blockedCount;
     });
     const took = (performance.now() - started) / 1000;
-    await crowd.stop();
+    await blocked.stop();
     await cluster.heal();
-    const good = crowd.refusals.every((error) => error.startsWith('UNBLOCKED '));
-    this.#report(good, `a partitioned node unblocked ${there} clients; ${took.toFixed(1)} s`);
+    const good = blocked.refusals.every((error) => error.startsWith('UNBLOCKED '));
+    this.#report(
+      good,
+      `a partitioned node unblocked ${blockedCount} clients; ${took.toFixed(1)} s`,
+    );
   }
 }
 
@@ -202,11 +217,11 @@ function parse(args: readonly string[]): Options {
   return { clients, keep: values.keep };
 }
 
-await runBoxed({
+await runIsolated({
   file: fileURLToPath(import.meta.url),
   usage: USAGE,
   parse,
   argumentsOf: (_, args) => args,
   title: ({ clients }) => `blocked clients at ${SIZE} nodes, up to ${clients}`,
-  work: (options, place) => new BlockingRun(options, place),
+  work: (options, environment) => new BlockingRun(options, environment),
 });

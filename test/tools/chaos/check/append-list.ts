@@ -8,8 +8,8 @@ import { Graph } from './graph.js';
 import type { Operation } from './history.js';
 
 /**
- * ww: overwrites or appends after it. wr: reads what it wrote. rw: writes after what it read. time:
- * begins after it returned.
+ * An edge from A to B. ww: B appends after A. wr: B reads what A wrote. rw: B appends to the list
+ * that A read. time: B begins after A returned.
  */
 type Dependency = 'ww' | 'wr' | 'rw' | 'time';
 

@@ -9,7 +9,7 @@ import { checkAppends } from './append-list.js';
 import type { Guard, Operation } from './history.js';
 import { checkLinearizable, type Model } from './linearizability.js';
 import { partitionByKeys } from './partition.js';
-import { judge } from './verdict.js';
+import { checkHistory } from './verdict.js';
 
 interface Extra {
   readonly guards?: readonly Guard[];
@@ -243,14 +243,14 @@ describe('list-append transactions', () => {
     expect(kinds({ x: ['1'] }, read(0, 'RPUSH x 1; LRANGE x', 1, []))).toContain('internal');
   });
 
-  const meanwhile = (text: string, ...replies: Reply[]): Operation => op(0, 100, text, replies);
+  const concurrent = (text: string, ...replies: Reply[]): Operation => op(0, 100, text, replies);
 
   it('find G0, writes of two transactions interleaved', () => {
     const found = kinds(
       { x: ['1', '2'], y: ['4', '3'] },
-      meanwhile('RPUSH x 1; RPUSH y 3', 1, 2),
-      meanwhile('RPUSH x 2; RPUSH y 4', 2, 1),
-      meanwhile('LRANGE x; LRANGE y', ['1', '2'], ['4', '3']),
+      concurrent('RPUSH x 1; RPUSH y 3', 1, 2),
+      concurrent('RPUSH x 2; RPUSH y 4', 2, 1),
+      concurrent('LRANGE x; LRANGE y', ['1', '2'], ['4', '3']),
     );
     expect(found).toContain('G0');
   });
@@ -258,8 +258,8 @@ describe('list-append transactions', () => {
   it('find G1c, two transactions that saw each other', () => {
     const found = kinds(
       { x: ['1'], y: ['2'] },
-      meanwhile('RPUSH x 1; LRANGE y', 1, ['2']),
-      meanwhile('RPUSH y 2; LRANGE x', 1, ['1']),
+      concurrent('RPUSH x 1; LRANGE y', 1, ['2']),
+      concurrent('RPUSH y 2; LRANGE x', 1, ['1']),
     );
     expect(found).toEqual(['G1c']);
   });
@@ -267,8 +267,8 @@ describe('list-append transactions', () => {
   it('find G-single, a read between two writes of one transaction', () => {
     const found = kinds(
       { x: ['1'], y: ['2'] },
-      meanwhile('RPUSH x 1; RPUSH y 2', 1, 1),
-      meanwhile('LRANGE x; LRANGE y', [], ['2']),
+      concurrent('RPUSH x 1; RPUSH y 2', 1, 1),
+      concurrent('LRANGE x; LRANGE y', [], ['2']),
       read(200, 'LRANGE x', ['1']),
     );
     expect(found).toEqual(['G-single']);
@@ -277,9 +277,9 @@ describe('list-append transactions', () => {
   it('find G2, write skew', () => {
     const found = kinds(
       { x: ['1'], y: ['2'] },
-      meanwhile('LRANGE y; RPUSH x 1', [], 1),
-      meanwhile('LRANGE x; RPUSH y 2', [], 1),
-      meanwhile('LRANGE x; LRANGE y', ['1'], ['2']),
+      concurrent('LRANGE y; RPUSH x 1', [], 1),
+      concurrent('LRANGE x; RPUSH y 2', [], 1),
+      concurrent('LRANGE x; LRANGE y', ['1'], ['2']),
     );
     expect(found).toEqual(['G2']);
   });
@@ -306,9 +306,12 @@ describe('list-append transactions', () => {
 
 describe('the verdict', () => {
   const of = (...operations: Operation[]): string[] =>
-    judge({ operations, transactions: [], finalLists: new Map(), clockError: 0 }).violations.map(
-      ({ kind }) => kind,
-    );
+    checkHistory({
+      operations,
+      transactions: [],
+      finalLists: new Map(),
+      clockError: 0,
+    }).violations.map(({ kind }) => kind);
   const final = (at: number, text: string, reply: Reply): Operation =>
     op(at, at + 1, text, [reply], { settled: true });
 

@@ -1,5 +1,5 @@
 // Checks one epoch's history and classifies violations as lost, duplicated or stale. It has no side
-// effects and runs in its own thread (judge-thread.ts).
+// effects and runs in its own thread (check-thread.ts).
 
 import type { Reply } from '../../../harness/resp-client.js';
 import { keysOf, readsOnly, redisModel } from '../model/redis-model.js';
@@ -24,7 +24,7 @@ export interface Violation {
   readonly operations: readonly Operation[];
 }
 
-export interface Judgement {
+export interface CheckResult {
   readonly parts: number;
   readonly undecided: number;
   readonly steps: number;
@@ -39,7 +39,7 @@ function flat(reply: Reply): Reply[] {
 }
 
 /** True if one unique value was popped twice, or is in a list twice. */
-function doubled(part: readonly Operation[]): boolean {
+function hasDuplicate(part: readonly Operation[]): boolean {
   const popped = new Set<string>();
   for (const { commands, replies, outcome } of part) {
     if (outcome !== 'ok') continue;
@@ -54,7 +54,8 @@ function doubled(part: readonly Operation[]): boolean {
         popped.add(reply);
       }
       if (name === 'INCR') {
-        if (popped.has(`+${reply}`) && !part.some((op) => op.commands.some(lowers))) return true;
+        if (popped.has(`+${reply}`) && !part.some((op) => op.commands.some(decreasesCounter)))
+          return true;
         popped.add(`+${reply}`);
       }
     }
@@ -62,7 +63,7 @@ function doubled(part: readonly Operation[]): boolean {
   return false;
 }
 
-function lowers([name, , by]: readonly string[]): boolean {
+function decreasesCounter([name, , by]: readonly string[]): boolean {
   return name === 'DECR' || name === 'DEL' || (name === 'INCRBY' && Number(by) <= 0);
 }
 
@@ -71,7 +72,7 @@ function lowers([name, , by]: readonly string[]): boolean {
  * with writes and final reads. If these are linearizable, only a read was wrong.
  */
 function kindOf(part: readonly Operation[], clockError: number): Violation['kind'] {
-  if (doubled(part)) return 'duplicated';
+  if (hasDuplicate(part)) return 'duplicated';
   const writes = part.filter((operation) => operation.settled || !readsOnly(operation));
   const { verdict } = checkLinearizable(writes, redisModel(clockError));
   return verdict === 'linearizable' ? 'stale' : 'lost';
@@ -91,7 +92,7 @@ function violationOf(
   };
 }
 
-function judgeParts(history: History): Judgement {
+function checkPartitions(history: History): CheckResult {
   const model = redisModel(history.clockError);
   const relevant = history.operations.filter(
     (operation) =>
@@ -127,8 +128,8 @@ function violationOfAnomaly(anomaly: Anomaly, transactions: readonly Operation[]
   };
 }
 
-export function judge(history: History): Judgement {
-  const parts = judgeParts(history);
+export function checkHistory(history: History): CheckResult {
+  const parts = checkPartitions(history);
   const { transactions } = history;
   const { anomalies } = checkAppends(transactions, history.finalLists);
   return {

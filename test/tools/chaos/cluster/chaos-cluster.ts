@@ -63,7 +63,7 @@ export class ChaosCluster {
   /** Waits for a running leader that a majority of the nodes recognizes. */
   leader(ms = 15_000): Promise<ChaosNode> {
     return this.eventually('a leader with a majority', ms, async () => {
-      const named = await this.leadersNamed();
+      const named = await this.reportedLeaders();
       for (const node of this.running) {
         const followers = [...named.values()].filter((leader) => leader === node.id).length;
         if (named.get(node.id) === node.id && followers * 2 > this.nodes.length) return node;
@@ -73,7 +73,7 @@ export class ChaosCluster {
   }
 
   /** The leader id reported by each reachable node. */
-  async leadersNamed(): Promise<Map<string, string>> {
+  async reportedLeaders(): Promise<Map<string, string>> {
     const named = new Map<string, string>();
     const awake = this.running.filter((node) => !node.paused);
     await Promise.all(
@@ -96,12 +96,12 @@ export class ChaosCluster {
 
   /** Waits until every node accepts clients and names the same leader. */
   async ready(ms: number): Promise<void> {
-    await this.eventually('all nodes name one leader', ms, () => this.isWhole());
+    await this.eventually('all nodes name one leader', ms, () => this.isHealthy());
   }
 
   /** True when every node answers and names the same leader. */
-  async isWhole(): Promise<boolean> {
-    const named = await this.leadersNamed();
+  async isHealthy(): Promise<boolean> {
+    const named = await this.reportedLeaders();
     const leaders = new Set(named.values());
     return named.size === this.nodes.length && leaders.size === 1 && !leaders.has('');
   }

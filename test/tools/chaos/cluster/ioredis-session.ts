@@ -21,7 +21,7 @@ export interface Session {
   close(): void;
 }
 
-function translated(error: unknown): Error {
+function toSessionError(error: unknown): Error {
   const { name, message } = error as Error;
   return name === 'ReplyError' ? new ServerError(message) : new NoAnswer(message);
 }
@@ -66,7 +66,7 @@ export class IoredisSession implements Session {
     try {
       return (await this.#client.call(name!, ...args)) as Reply;
     } catch (error) {
-      throw translated(error);
+      throw toSessionError(error);
     }
   }
 
@@ -80,7 +80,7 @@ export class IoredisSession implements Session {
       if (wrong !== undefined) throw wrong[0];
       return replies.map(([, reply]) => reply as Reply);
     } catch (error) {
-      throw translated(error);
+      throw toSessionError(error);
     }
   }
 

@@ -16,7 +16,7 @@ export interface Network {
    * From now on `to` loses the fraction `loss` of the packets that `from` sends; 1 cuts the link, 0
    * restores it.
    */
-  thin(from: number, to: number, loss: number): void;
+  setPacketLoss(from: number, to: number, loss: number): void;
   /** Applies all changes since the last call. */
   apply(): Promise<void>;
   /** Restores all links; resolves when the rules are gone. */
@@ -75,7 +75,7 @@ export class NamespaceNetwork implements Network {
     await system(['ip', '-n', name, 'link', 'set', 'lo', 'up']);
   }
 
-  thin(from: number, to: number, loss: number): void {
+  setPacketLoss(from: number, to: number, loss: number): void {
     const senders = this.#loss.get(to) ?? new Map<number, number>();
     this.#loss.set(to, senders);
     senders.set(from, loss);
@@ -137,7 +137,7 @@ export class LoopbackNetwork implements Network {
     return Promise.resolve();
   }
 
-  thin(): void {}
+  setPacketLoss(): void {}
 
   apply(): Promise<void> {
     return Promise.resolve();

@@ -7,9 +7,9 @@ import { cpus, loadavg, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { sleep } from '../../../harness/waiting.js';
-import { type BoxedWork, type Place, runBoxed } from '../boxed-program.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
+import { type IsolatedRun, type RunEnvironment, runIsolated } from '../isolated-program.js';
 import { longestGap, percentile } from './gaps.js';
 import { SteadyLoad } from './steady-load.js';
 
@@ -34,7 +34,7 @@ interface Event {
   readonly goal: number | null;
   readonly count: (options: Options) => number;
   /** Makes the leader lose its leadership. Returns a function that undoes the fault. */
-  strike(leader: ChaosNode, cluster: ChaosCluster): Promise<() => Promise<void>>;
+  inject(leader: ChaosNode, cluster: ChaosCluster): Promise<() => Promise<void>>;
 }
 
 const EVENTS: readonly Event[] = [
@@ -43,13 +43,13 @@ const EVENTS: readonly Event[] = [
     name: 'nothing',
     goal: null,
     count: ({ others }) => others,
-    strike: async () => async () => {},
+    inject: async () => async () => {},
   },
   {
     name: 'SIGKILL',
     goal: 1000,
     count: ({ kills }) => kills,
-    async strike(leader) {
+    async inject(leader) {
       await leader.kill();
       return async () => leader.launch();
     },
@@ -58,7 +58,7 @@ const EVENTS: readonly Event[] = [
     name: 'SIGTERM',
     goal: 50,
     count: ({ others }) => others,
-    async strike(leader) {
+    async inject(leader) {
       const ended = leader.end('SIGTERM');
       return async () => {
         await ended;
@@ -70,7 +70,7 @@ const EVENTS: readonly Event[] = [
     name: 'RAFT.TRANSFER',
     goal: 50,
     count: ({ others }) => others,
-    async strike(leader) {
+    async inject(leader) {
       await leader.ask('RAFT.TRANSFER');
       return async () => {};
     },
@@ -79,12 +79,12 @@ const EVENTS: readonly Event[] = [
     name: 'cut off',
     goal: null,
     count: ({ others }) => others,
-    async strike(leader, cluster) {
+    async inject(leader, cluster) {
       const { network } = cluster;
       for (const other of cluster.nodes) {
         if (other === leader) continue;
-        network.thin(leader.number, other.number, 1);
-        network.thin(other.number, leader.number, 1);
+        network.setPacketLoss(leader.number, other.number, 1);
+        network.setPacketLoss(other.number, leader.number, 1);
       }
       await network.apply();
       return () => network.heal();
@@ -95,19 +95,19 @@ const EVENTS: readonly Event[] = [
 const WATCH_MS = 1500;
 const SETTLE_MS = 300;
 
-class FailoverBench implements BoxedWork {
+class FailoverBench implements IsolatedRun {
   readonly #options: Options;
-  readonly #place: Place;
+  readonly #environment: RunEnvironment;
   #cluster: ChaosCluster | null = null;
   #missed = 0;
 
-  constructor(options: Options, place: Place) {
+  constructor(options: Options, environment: RunEnvironment) {
     this.#options = options;
-    this.#place = place;
+    this.#environment = environment;
   }
 
   async execute(): Promise<number> {
-    const { directory, network } = this.#place;
+    const { directory, network } = this.#environment;
     const { nodes } = this.#options;
     this.#cluster = await ChaosCluster.start({ directory, network, size: nodes, flags: [] });
     for (const event of EVENTS) {
@@ -154,7 +154,7 @@ class FailoverBench implements BoxedWork {
     await cluster.eventually('writes', 15_000, async () => (load.times.length > 50 ? true : null));
     await sleep(SETTLE_MS);
     const from = performance.now();
-    const undo = await event.strike(leader, cluster);
+    const undo = await event.inject(leader, cluster);
     await sleep(WATCH_MS);
     const before = load.times.length;
     await cluster.eventually('writes resume', 60_000, async () =>
@@ -201,7 +201,7 @@ function machine(): string {
   );
 }
 
-await runBoxed({
+await runIsolated({
   file: fileURLToPath(import.meta.url),
   usage: USAGE,
   parse,
@@ -210,5 +210,5 @@ await runBoxed({
     `${machine()}\n${nodes} nodes, default settings, ${clients} writing clients at each node that ` +
     `stays; ${kills} kills, ${others} of the others\nlongest time without an acknowledged write: ` +
     'p50, p99, max',
-  work: (options, place) => new FailoverBench(options, place),
+  work: (options, environment) => new FailoverBench(options, environment),
 });

@@ -35,9 +35,12 @@ export interface Fault {
 const EXPECTED_REASON = "Snapshot failed.*another member's snapshot takes its place";
 
 /** Matches error lines in the logs that the faults of this run explain. */
-export function explainedBy(faults: readonly Fault[], played: ReadonlyMap<string, number>): RegExp {
+export function explainedBy(
+  faults: readonly Fault[],
+  injected: ReadonlyMap<string, number>,
+): RegExp {
   const explained = faults.flatMap(({ name, explains }) =>
-    explains !== undefined && played.has(name) ? [explains.source] : [],
+    explains !== undefined && injected.has(name) ? [explains.source] : [],
   );
   return new RegExp([EXPECTED_REASON, ...explained].join('|'));
 }
@@ -55,7 +58,7 @@ export function anyNode({ cluster, rng }: FaultContext): ChaosNode {
 /** The node that most nodes name as leader, or any node if none is named. */
 export async function leaderOrAny(context: FaultContext): Promise<ChaosNode> {
   const { cluster } = context;
-  const named = await cluster.leadersNamed();
+  const named = await cluster.reportedLeaders();
   const votes = new Map<string, number>();
   for (const leader of named.values()) votes.set(leader, (votes.get(leader) ?? 0) + 1);
   const [most] = [...votes].sort(([, a], [, b]) => b - a);

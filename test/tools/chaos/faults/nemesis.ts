@@ -26,7 +26,7 @@ export interface NemesisOptions {
 const LANES = 2;
 /** Acknowledged writes that a lane waits for before its next fault, up to a time limit. */
 const WRITES_BETWEEN = 60;
-const PATIENCE_MS = 15_000;
+const WRITES_TIMEOUT_MS = 15_000;
 
 export class Nemesis {
   readonly #options: NemesisOptions;
@@ -70,22 +70,22 @@ export class Nemesis {
       const fault = faults[rng.below(faults.length)]!;
       this.counts.set(fault.name, (this.counts.get(fault.name) ?? 0) + 1);
       await fault.run(context);
-      await this.#writesFlow();
+      await this.#waitForWrites();
       await this.#sleep(rng.below(calmMsMax));
     }
   }
 
   async #clusterIsReady(): Promise<boolean> {
     const { gentle, cluster } = this.#options;
-    if (!gentle || (await cluster.isWhole())) return true;
+    if (!gentle || (await cluster.isHealthy())) return true;
     await this.#sleep(50);
     return false;
   }
 
   /** On a slow machine faults come less often, so that the cluster is not down all the time. */
-  async #writesFlow(): Promise<void> {
+  async #waitForWrites(): Promise<void> {
     const enough = this.#options.writes() + WRITES_BETWEEN;
-    const until = performance.now() + PATIENCE_MS;
+    const until = performance.now() + WRITES_TIMEOUT_MS;
     while (this.#running && this.#options.writes() < enough && performance.now() < until) {
       await this.#sleep(50);
     }

@@ -7,7 +7,7 @@ import { anyNode, duration, type Fault, type FaultContext, leaderOrAny } from '.
 
 type Direction = 'both' | 'out' | 'in';
 
-async function held(context: FaultContext, what: string): Promise<void> {
+async function applyThenHeal(context: FaultContext, what: string): Promise<void> {
   const { network } = context.cluster;
   const ms = duration(context, 100, 20_000);
   context.note(`${what} for ${ms.toFixed(0)} ms`);
@@ -20,8 +20,8 @@ function cut(context: FaultContext, a: ChaosNode, b: ChaosNode, direction: Direc
   const { network } = context.cluster;
   const from = a.number;
   const to = b.number;
-  if (direction !== 'in') network.thin(from, to, 1);
-  if (direction !== 'out') network.thin(to, from, 1);
+  if (direction !== 'in') network.setPacketLoss(from, to, 1);
+  if (direction !== 'out') network.setPacketLoss(to, from, 1);
 }
 
 async function isolate(
@@ -32,7 +32,7 @@ async function isolate(
   for (const other of context.cluster.nodes) {
     if (other !== node) cut(context, node, other, direction);
   }
-  await held(context, `isolate ${node.id} (${direction})`);
+  await applyThenHeal(context, `isolate ${node.id} (${direction})`);
 }
 
 function shuffled<T>(items: readonly T[], context: FaultContext): T[] {
@@ -79,7 +79,7 @@ export const networkFaults: readonly Fault[] = [
       const [a, b] = shuffled(context.cluster.nodes, context);
       const direction = context.rng.below(2) === 0 ? 'both' : oneWay(context);
       cut(context, a!, b!, direction);
-      await held(context, `link ${a!.id} - ${b!.id} (${direction})`);
+      await applyThenHeal(context, `link ${a!.id} - ${b!.id} (${direction})`);
     },
   },
   {
@@ -93,7 +93,7 @@ export const networkFaults: readonly Fault[] = [
       for (const a of few) {
         for (const b of nodes) if (!few.includes(b)) cut(context, a, b, direction);
       }
-      await held(context, `cut off ${few.map(({ id }) => id).join(', ')} (${direction})`);
+      await applyThenHeal(context, `cut off ${few.map(({ id }) => id).join(', ')} (${direction})`);
     },
   },
   {
@@ -104,9 +104,9 @@ export const networkFaults: readonly Fault[] = [
       const { nodes, network } = context.cluster;
       const loss = 0.02 + context.rng.float() * 0.3;
       for (const a of nodes) {
-        for (const b of nodes) if (a !== b) network.thin(a.number, b.number, loss);
+        for (const b of nodes) if (a !== b) network.setPacketLoss(a.number, b.number, loss);
       }
-      await held(context, `${(loss * 100).toFixed(0)} % of all packets lost`);
+      await applyThenHeal(context, `${(loss * 100).toFixed(0)} % of all packets lost`);
     },
   },
 ];

@@ -26,7 +26,7 @@ async function pauseAndResume(context: FaultContext, node: ChaosNode): Promise<v
 const wiped = new WeakSet<ChaosCluster>();
 
 /** Every member has its data and its vote, so one member may lose its data. */
-async function isSound(cluster: ChaosCluster): Promise<boolean> {
+async function allAreVoters(cluster: ChaosCluster): Promise<boolean> {
   const infos = await Promise.all(cluster.nodes.map((node) => node.raftInfo()));
   return infos.every((info) => {
     const voters = Number(info.raft_voters);
@@ -42,7 +42,7 @@ async function wipeOne(context: FaultContext): Promise<void> {
   const { cluster } = context;
   if (wiped.has(cluster)) return;
   wiped.add(cluster);
-  if (await isSound(cluster).catch(() => false)) {
+  if (await allAreVoters(cluster).catch(() => false)) {
     const node = anyNode(context);
     context.note(`wipe ${node.id}`);
     await node.kill();
@@ -50,7 +50,7 @@ async function wipeOne(context: FaultContext): Promise<void> {
     await context.sleep(duration(context, 10, 2000));
     node.launch();
     // The other lane may cause faults meanwhile.
-    while (!(await isSound(cluster).catch(() => false)) && !(await context.over(200)));
+    while (!(await allAreVoters(cluster).catch(() => false)) && !(await context.over(200)));
   }
   wiped.delete(cluster);
 }

@@ -28,7 +28,7 @@ let moves = 0;
 let faults = 0;
 
 /** Sends a command to a running member. Errors are expected, so they are returned. */
-async function tell(group: Cluster, ...words: readonly string[]): Promise<unknown> {
+async function callShard(group: Cluster, ...words: readonly string[]): Promise<unknown> {
   const running = group.daemons.filter((daemon) => daemon.running);
   const client = await RespClient.connect('127.0.0.1', running[0]!.port, 5000).catch(() => null);
   try {
@@ -47,20 +47,20 @@ async function moveSlots(): Promise<void> {
     const last = Math.min(SLOTS - 1, first + rng.below(SLOTS / 2));
     const owned = await ownedBy(groups[from]!);
     const slots = owned.filter((slot) => slot >= first && slot <= last);
-    const text = rangesOf(slots);
+    const text = formatSlots(slots);
     const to = `127.0.0.1:${groups[1 - from]!.ports[0]}`;
     if (
       text !== '' &&
-      typeof (await tell(groups[from]!, 'GROUPS', 'MOVE', text, to)) === 'number'
+      typeof (await callShard(groups[from]!, 'GROUPS', 'MOVE', text, to)) === 'number'
     ) {
       moves += 1;
     }
-    if (rng.below(10) === 0) await tell(groups[from]!, 'GROUPS', 'CANCEL');
+    if (rng.below(10) === 0) await callShard(groups[from]!, 'GROUPS', 'CANCEL');
     await sleep(50);
   }
 }
 
-async function fail(): Promise<void> {
+async function injectFaults(): Promise<void> {
   while (!isOver()) {
     await sleep(500 + rng.below(2000));
     const daemon = groups[rng.below(2)]!.daemons[rng.below(3)]!;
@@ -78,7 +78,7 @@ async function fail(): Promise<void> {
 }
 
 async function ownedBy(group: Cluster): Promise<readonly number[]> {
-  const lines = await tell(group, 'GROUPS', 'LIST');
+  const lines = await callShard(group, 'GROUPS', 'LIST');
   if (!Array.isArray(lines)) return [];
   const own = lines.map(String).find((line) => line.includes(' self=yes ')) ?? '';
   const text = / slots=(\S*)/.exec(own)?.[1] ?? '';
@@ -90,21 +90,21 @@ function slotsOf(range: string): number[] {
   return Array.from({ length: last - first + 1 }, (_, at) => first + at);
 }
 
-function rangesOf(slots: readonly number[]): string {
+function formatSlots(slots: readonly number[]): string {
   return slots.length === 0 ? '' : `${slots.join(',')}`;
 }
 
 /** True if every slot has one owner and no migration is running. */
 async function areSettled(): Promise<boolean> {
   const [a, b] = await Promise.all(groups.map(ownedBy));
-  const open = await Promise.all(groups.map((group) => tell(group, 'GROUPS', 'MOVES')));
+  const open = await Promise.all(groups.map((group) => callShard(group, 'GROUPS', 'MOVES')));
   const isQuiet = open.every((lines) => Array.isArray(lines) && lines.length === 0);
   return isQuiet && a!.length + b!.length === SLOTS && new Set([...a!, ...b!]).size === SLOTS;
 }
 
 await ask(ports[0]!, `GROUPS ADD 127.0.0.1:${groups[1].ports[0]}`);
 const writers = Array.from({ length: WRITERS }, (_, at) => new Writer(`list:${at}`, ports));
-await Promise.all([moveSlots(), fail(), ...writers.map((writer) => writer.run(isOver))]);
+await Promise.all([moveSlots(), injectFaults(), ...writers.map((writer) => writer.run(isOver))]);
 const problems: string[] = [];
 try {
   await eventually('every move ends, and every slot has one owner', areSettled, SETTLE_MS);

@@ -69,7 +69,7 @@ export class Writer {
         await this.#send(['RPUSH', this.key, String(number)]);
         return true;
       } catch (error) {
-        if (!(error instanceof NotSent) && !isRefusal(error)) return false;
+        if (!(error instanceof NotSentError) && !isRefusal(error)) return false;
         await sleep(PAUSE_MS);
       }
     }
@@ -84,16 +84,16 @@ export class Writer {
       const [, port] = /^MOVED \d+ .*:(\d+)$/.exec((error as Error).message) ?? [];
       if (port === undefined) {
         // The next member may answer.
-        this.#leave(this.#ports[(this.#ports.indexOf(this.#port) + 1) % this.#ports.length]!);
+        this.#switchTo(this.#ports[(this.#ports.indexOf(this.#port) + 1) % this.#ports.length]!);
       } else {
         this.moved += 1;
-        this.#leave(Number(port));
+        this.#switchTo(Number(port));
       }
       throw error;
     }
   }
 
-  #leave(port: number): void {
+  #switchTo(port: number): void {
     this.#client?.close();
     this.#client = null;
     this.#port = port;
@@ -103,13 +103,13 @@ export class Writer {
     try {
       return await RespClient.connect('127.0.0.1', this.#port, REPLY_MS_MAX);
     } catch {
-      this.#leave(this.#ports[Math.floor(Math.random() * this.#ports.length)]!);
-      throw new NotSent();
+      this.#switchTo(this.#ports[Math.floor(Math.random() * this.#ports.length)]!);
+      throw new NotSentError();
     }
   }
 }
 
-class NotSent extends Error {}
+class NotSentError extends Error {}
 
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof ServerError)) return false;

@@ -31,7 +31,7 @@ export function removing(node: ChaosNode): Change {
   return { command: ['RAFT.REMOVEPEER', node.id], done: (roles) => !roles.has(node.id) };
 }
 
-async function askLong(node: ChaosNode, command: readonly string[]): Promise<unknown> {
+async function callWithLongTimeout(node: ChaosNode, command: readonly string[]): Promise<unknown> {
   const session = await RespClient.connect(node.host, node.port, ANSWER_MS_MAX);
   try {
     return await session.call(command);
@@ -69,7 +69,7 @@ export async function applyChange(
         const { running } = cluster;
         const node = running[rng.below(running.length)] ?? leader;
         asked++;
-        last = String(await askLong(node, change.command));
+        last = String(await callWithLongTimeout(node, change.command));
         accepted = true;
       }
     } catch (error) {

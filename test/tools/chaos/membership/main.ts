@@ -6,13 +6,13 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Rng } from '../../../../src/base/rng.js';
 import { sleep } from '../../../harness/waiting.js';
-import { type BoxedWork, type Place, runBoxed } from '../boxed-program.js';
+import { checkInThread } from '../check-thread.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
 import { type EpochEnd, runEpoch } from '../epoch.js';
 import { allFaults } from '../faults/nemesis.js';
-import { judgeInThread } from '../judge-thread.js';
-import { addTo, conclude, failuresOf, noResults } from '../report.js';
+import { type IsolatedRun, type RunEnvironment, runIsolated } from '../isolated-program.js';
+import { addTo, emptyTotals, failuresOf, reportResults } from '../report.js';
 import type { Load } from '../workload/load.js';
 import { Recorder } from '../workload/recorder.js';
 import { adding, applyChange, type Change, removing } from './changes.js';
@@ -42,23 +42,23 @@ const FLAGS: readonly string[] = [
   '-write-timeout=4s',
 ];
 
-class MembershipRun implements BoxedWork {
+class MembershipRun implements IsolatedRun {
   readonly #options: Options;
-  readonly #place: Place;
+  readonly #environment: RunEnvironment;
   readonly #rng: Rng;
   readonly #recorder = new Recorder();
   readonly #faultCounts = new Map<string, number>();
   readonly #gone: ChaosNode[] = [];
   #cluster: ChaosCluster | null = null;
 
-  constructor(options: Options, place: Place) {
+  constructor(options: Options, environment: RunEnvironment) {
     this.#options = options;
-    this.#place = place;
+    this.#environment = environment;
     this.#rng = new Rng(options.seed);
   }
 
   async execute(): Promise<number> {
-    const { directory, network } = this.#place;
+    const { directory, network } = this.#environment;
     this.#cluster = await ChaosCluster.start({ directory, network, size: SIZE, flags: FLAGS });
     const { seed, kills } = this.#options;
     const end = await runEpoch({
@@ -77,7 +77,7 @@ class MembershipRun implements BoxedWork {
         calmMsMax: 3000,
         note: () => {},
       },
-      meanwhile: (load) => this.#steps(load),
+      duringLoad: (load) => this.#steps(load),
     });
     return this.#conclude(end);
   }
@@ -134,14 +134,14 @@ class MembershipRun implements BoxedWork {
   }
 
   async #conclude({ history, failure }: EpochEnd): Promise<number> {
-    const totals = noResults();
+    const totals = emptyTotals();
     if (failure !== null) totals.failures.push(failure);
     const nodes = [...this.#cluster!.nodes, ...this.#gone];
     await this.stop();
     totals.failures.push(...failuresOf(nodes, /This node was removed from the cluster/));
-    addTo(totals, await judgeInThread(history), history.transactions.length);
-    const { directory } = this.#place;
-    return conclude(totals, this.#recorder, this.#faultCounts, this.#options.seed, directory);
+    addTo(totals, await checkInThread(history), history.transactions.length);
+    const { directory } = this.#environment;
+    return reportResults(totals, this.#recorder, this.#faultCounts, this.#options.seed, directory);
   }
 }
 
@@ -165,12 +165,12 @@ function parse(args: readonly string[]): Options {
   return { seed, restSeconds, kills: !values.calm, keep: values.keep };
 }
 
-await runBoxed({
+await runIsolated({
   file: fileURLToPath(import.meta.url),
   usage: USAGE,
   parse,
   argumentsOf: ({ seed }, args) => [...args, '--seed', String(seed)],
   title: ({ seed, kills }) =>
     `membership: 3 to 5 to 3 nodes, then each original replaced; ${kills ? 'with' : 'no'} kills, seed ${seed}`,
-  work: (options, place) => new MembershipRun(options, place),
+  work: (options, environment) => new MembershipRun(options, environment),
 });

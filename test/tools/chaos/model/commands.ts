@@ -2,57 +2,57 @@
 // side effects. It supports only the forms that the workload sends, and no wrong types.
 
 import type { Reply } from '../../../harness/resp-client.js';
-import type { Deadline, Slot, State, Value } from './values.js';
+import type { Deadline, KeyEntry, State, Value } from './values.js';
 
 /** A copy of a state that one operation may change. */
 export class Draft {
-  readonly slots: Map<string, Slot>;
+  readonly byKey: Map<string, KeyEntry>;
   /** When the operation was called, ms on the clock of the test. */
   readonly call: number;
 
   constructor(state: State, call: number) {
-    this.slots = new Map(state);
+    this.byKey = new Map(state);
     this.call = call;
   }
 
   text(key: string): string | null {
-    const value = this.slots.get(key)?.value;
+    const value = this.byKey.get(key)?.value;
     if (value === undefined) return null;
     if (value.kind !== 'text') throw new Error(`${key} is a ${value.kind}`);
     return value.text;
   }
 
   list(key: string): readonly string[] {
-    const value = this.slots.get(key)?.value;
+    const value = this.byKey.get(key)?.value;
     return value?.kind === 'list' ? value.items : [];
   }
 
   fields(key: string): ReadonlyMap<string, string> {
-    const value = this.slots.get(key)?.value;
+    const value = this.byKey.get(key)?.value;
     return value?.kind === 'hash' ? value.fields : new Map();
   }
 
   members(key: string): ReadonlySet<string> {
-    const value = this.slots.get(key)?.value;
+    const value = this.byKey.get(key)?.value;
     return value?.kind === 'set' ? value.members : new Set();
   }
 
   deadline(key: string): Deadline | null {
-    return this.slots.get(key)?.deadline ?? null;
+    return this.byKey.get(key)?.deadline ?? null;
   }
 
   /** Sets a new value and removes the deadline, like SET. */
   setText(key: string, text: string): void {
-    this.slots.set(key, { value: { kind: 'text', text }, deadline: null });
+    this.byKey.set(key, { value: { kind: 'text', text }, deadline: null });
   }
 
   /** Changes a value and keeps the deadline. */
   change(key: string, value: Value): void {
-    this.slots.set(key, { value, deadline: this.deadline(key) });
+    this.byKey.set(key, { value, deadline: this.deadline(key) });
   }
 
   setList(key: string, items: readonly string[]): void {
-    if (items.length === 0) this.slots.delete(key);
+    if (items.length === 0) this.byKey.delete(key);
     else this.change(key, { kind: 'list', items });
   }
 }
@@ -88,7 +88,7 @@ function setField(draft: Draft, key: string, field: string, text: string): numbe
 function removeField(draft: Draft, key: string, field: string): number {
   const fields = new Map(draft.fields(key));
   if (!fields.delete(field)) return 0;
-  if (fields.size === 0) draft.slots.delete(key);
+  if (fields.size === 0) draft.byKey.delete(key);
   else draft.change(key, { kind: 'hash', fields });
   return 1;
 }
@@ -98,20 +98,20 @@ function changeMember(draft: Draft, key: string, member: string, add: boolean): 
   if (members.has(member) === add) return 0;
   if (add) members.add(member);
   else members.delete(member);
-  if (members.size === 0) draft.slots.delete(key);
+  if (members.size === 0) draft.byKey.delete(key);
   else draft.change(key, { kind: 'set', members });
   return 1;
 }
 
-function setDeadline(draft: Draft, key: string, span: number): number {
-  const slot = draft.slots.get(key);
-  if (slot === undefined) return 0;
-  draft.slots.set(key, { ...slot, deadline: { earliest: draft.call + span, span } });
+function setDeadline(draft: Draft, key: string, ttlMs: number): number {
+  const entry = draft.byKey.get(key);
+  if (entry === undefined) return 0;
+  draft.byKey.set(key, { ...entry, deadline: { earliest: draft.call + ttlMs, ttlMs } });
   return 1;
 }
 
 function drop(draft: Draft, keys: readonly string[]): number {
-  return keys.filter((key) => draft.slots.delete(key)).length;
+  return keys.filter((key) => draft.byKey.delete(key)).length;
 }
 
 const EFFECTS: Readonly<Record<string, Effect>> = {
@@ -132,7 +132,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   },
   GETDEL: (draft, [key]) => {
     const old = draft.text(key!);
-    draft.slots.delete(key!);
+    draft.byKey.delete(key!);
     return old;
   },
   MSET: (draft, args) => {
@@ -141,7 +141,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   },
   MGET: (draft, keys) => keys.map((key) => draft.text(key)),
   DEL: (draft, keys) => drop(draft, keys),
-  EXISTS: (draft, [key]) => (draft.slots.has(key!) ? 1 : 0),
+  EXISTS: (draft, [key]) => (draft.byKey.has(key!) ? 1 : 0),
   INCR: (draft, [key]) => increment(draft, key!, 1),
   DECR: (draft, [key]) => increment(draft, key!, -1),
   INCRBY: (draft, [key, by]) => increment(draft, key!, Number(by)),
@@ -164,11 +164,11 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   SREM: (draft, [key, member]) => changeMember(draft, key!, member!, false),
   SISMEMBER: (draft, [key, member]) => (draft.members(key!).has(member!) ? 1 : 0),
   SMEMBERS: (draft, [key]) => [...draft.members(key!)].sort(),
-  PEXPIRE: (draft, [key, span]) => setDeadline(draft, key!, Number(span)),
+  PEXPIRE: (draft, [key, ttlMs]) => setDeadline(draft, key!, Number(ttlMs)),
   PERSIST: (draft, [key]) => {
-    const slot = draft.slots.get(key!);
-    if (slot === undefined || slot.deadline === null) return 0;
-    draft.slots.set(key!, { ...slot, deadline: null });
+    const entry = draft.byKey.get(key!);
+    if (entry === undefined || entry.deadline === null) return 0;
+    draft.byKey.set(key!, { ...entry, deadline: null });
     return 1;
   },
   /**

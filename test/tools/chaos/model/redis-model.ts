@@ -25,11 +25,11 @@ function same(a: Reply, b: Reply): boolean {
 }
 
 /** PTTL returns a time, so any value up to the time that was set is accepted. */
-function remainingFits(draft: Draft, key: string, reply: Reply): boolean {
-  if (!draft.slots.has(key)) return reply === -2;
+function isValidTtl(draft: Draft, key: string, reply: Reply): boolean {
+  if (!draft.byKey.has(key)) return reply === -2;
   const deadline = draft.deadline(key);
   if (deadline === null) return reply === -1;
-  return typeof reply === 'number' && reply >= 0 && reply <= deadline.span;
+  return typeof reply === 'number' && reply >= 0 && reply <= deadline.ttlMs;
 }
 
 /** Executes the operation. Null if its replies are impossible in this state. */
@@ -41,13 +41,13 @@ function outcomeOf(state: State, operation: Operation): State | null {
   }
   for (const [i, command] of operation.commands.entries()) {
     if (command[0] === 'PTTL') {
-      if (known && !remainingFits(draft, command[1]!, operation.replies[i]!)) return null;
+      if (known && !isValidTtl(draft, command[1]!, operation.replies[i]!)) return null;
       continue;
     }
     const reply = execute(draft, command);
     if (known && !same(reply, operation.replies[i]!)) return null;
   }
-  return draft.slots;
+  return draft.byKey;
 }
 
 /**
@@ -55,12 +55,12 @@ function outcomeOf(state: State, operation: Operation): State | null {
  * a settled read a key must be gone `settleMs` after its deadline.
  */
 export function redisModel(clockError: number, settleMs = 5000): Model<State, Operation> {
-  const mayBeDead = (state: State, operation: Operation): string[] =>
+  const possiblyExpiredKeys = (state: State, operation: Operation): string[] =>
     keysOf(operation).filter((key) => {
       const deadline = state.get(key)?.deadline ?? null;
       return deadline !== null && operation.return + clockError >= deadline.earliest;
     });
-  const mustBeDead = (state: State, operation: Operation, key: string): boolean =>
+  const mustBeExpired = (state: State, operation: Operation, key: string): boolean =>
     operation.settled &&
     state.get(key)!.deadline!.earliest + settleMs + clockError < operation.call;
   return {
@@ -68,9 +68,9 @@ export function redisModel(clockError: number, settleMs = 5000): Model<State, Op
     key: stateKey,
     step(state, operation) {
       let befores: State[] = [state];
-      for (const key of mayBeDead(state, operation)) {
+      for (const key of possiblyExpiredKeys(state, operation)) {
         const dead = befores.map((each) => new Map([...each].filter(([name]) => name !== key)));
-        befores = mustBeDead(state, operation, key) ? dead : [...befores, ...dead];
+        befores = mustBeExpired(state, operation, key) ? dead : [...befores, ...dead];
       }
       const afters = befores.map((each) => outcomeOf(each, operation));
       return afters.filter((after) => after !== null);

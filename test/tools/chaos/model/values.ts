@@ -7,21 +7,21 @@ export type Value =
   | { readonly kind: 'set'; readonly members: ReadonlySet<string> };
 
 /**
- * The key may be gone from `earliest` on (ms on the clock of the test). `span` is its time to live
+ * The key may be gone from `earliest` on (ms on the clock of the test). `ttlMs` is its time to live
  * in ms.
  */
 export interface Deadline {
   readonly earliest: number;
-  readonly span: number;
+  readonly ttlMs: number;
 }
 
-export interface Slot {
+export interface KeyEntry {
   readonly value: Value;
   readonly deadline: Deadline | null;
 }
 
 /** Values by key. Missing keys have no entry. */
-export type State = ReadonlyMap<string, Slot>;
+export type State = ReadonlyMap<string, KeyEntry>;
 
 function textOf(value: Value): string {
   if (value.kind === 'text') return JSON.stringify(value.text);

@@ -5,10 +5,10 @@ import { RespClient } from '../../../harness/resp-client.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
 import { appends } from './families.js';
 import type { KeyGroups } from './key-groups.js';
-import { perform, type Scene } from './performer.js';
+import { perform, type WorkerContext } from './performer.js';
 import type { Recorder } from './recorder.js';
 
-const AT_ONCE = 50;
+const BATCH_SIZE = 50;
 
 /** Returns the lists of the list transactions. Throws if a key cannot be read. */
 export async function readEverything(
@@ -20,12 +20,12 @@ export async function readEverything(
   const all = groups.all();
   for (const [i, node] of nodes.entries()) {
     const session = await RespClient.connect(node.host, node.port, 10_000);
-    for (let at = 0; at < all.length; at += AT_ONCE) {
-      const part = all.slice(at, at + AT_ONCE);
+    for (let at = 0; at < all.length; at += BATCH_SIZE) {
+      const part = all.slice(at, at + BATCH_SIZE);
       const replies = await Promise.all(
         part.map(({ family, key }) => {
           const isTransaction = family === appends;
-          const scene: Scene = {
+          const context: WorkerContext = {
             worker: -1 - i,
             node: node.id,
             session,
@@ -33,7 +33,7 @@ export async function readEverything(
             isTransaction,
             settled: true,
           };
-          return perform(scene, family.finalRead(key));
+          return perform(context, family.finalRead(key));
         }),
       );
       part.forEach(({ family, key }, j) => {

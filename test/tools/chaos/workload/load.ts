@@ -8,7 +8,7 @@ import type { ChaosNode } from '../cluster/chaos-node.js';
 import { IoredisSession, type Session } from '../cluster/ioredis-session.js';
 import { appends, type Family, families } from './families.js';
 import type { KeyGroups } from './key-groups.js';
-import { perform, performTransaction, performWatch, type Scene } from './performer.js';
+import { perform, performTransaction, performWatch, type WorkerContext } from './performer.js';
 import type { Recorder } from './recorder.js';
 
 export interface LoadOptions {
@@ -84,7 +84,7 @@ export class Load {
     const keys = groups.keysFor(family, rng);
     const step = family.next(rng, keys, () => `${family.name}${worker}.${recorder.unique()}`);
     const isTransaction = family === appends;
-    const scene: Scene = {
+    const context: WorkerContext = {
       worker,
       node: node.id,
       session,
@@ -92,8 +92,8 @@ export class Load {
       isTransaction,
       settled: false,
     };
-    if (step.kind === 'transaction') await performTransaction(scene, step.commands);
-    else if (step.kind === 'watch') await performWatch(scene, step.key, step.commands);
-    else await Promise.all(step.commands.map((command) => perform(scene, command)));
+    if (step.kind === 'transaction') await performTransaction(context, step.commands);
+    else if (step.kind === 'watch') await performWatch(context, step.key, step.commands);
+    else await Promise.all(step.commands.map((command) => perform(context, command)));
   }
 }

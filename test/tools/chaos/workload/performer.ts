@@ -18,7 +18,7 @@ function onWire(command: Command): Command {
 /**
  * Normalizes a reply: sorts unordered collections, and flattens the objects that ioredis returns.
  */
-function normal(command: Command, reply: Reply): Reply {
+function normalizeReply(command: Command, reply: Reply): Reply {
   if (command[0] === 'SMEMBERS') return [...(reply as string[])].sort();
   if (command[0] !== 'HGETALL') return reply;
   const flat = Array.isArray(reply) ? (reply as string[]) : Object.entries(reply as object).flat();
@@ -27,7 +27,7 @@ function normal(command: Command, reply: Reply): Reply {
   return pairs.sort(([a], [b]) => (a < b ? -1 : 1)).flat();
 }
 
-export interface Scene {
+export interface WorkerContext {
   readonly worker: number;
   readonly node: string;
   readonly session: Session;
@@ -38,17 +38,17 @@ export interface Scene {
 }
 
 function record(
-  scene: Scene,
+  context: WorkerContext,
   what: { commands: readonly Command[]; guards: readonly Guard[]; call: number },
   result: { replies: readonly Reply[] } | { error: unknown },
 ): void {
-  const { worker, node, settled, recorder } = scene;
+  const { worker, node, settled, recorder } = context;
   const base = { worker, node, settled, ...what };
   const at = performance.now();
   if ('replies' in result) {
     recorder.note(
       { ...base, return: at, outcome: 'ok', replies: result.replies },
-      scene.isTransaction,
+      context.isTransaction,
     );
     return;
   }
@@ -63,34 +63,40 @@ function record(
     return: outcome === 'definite' ? at : Number.POSITIVE_INFINITY,
     replies: [],
   };
-  recorder.note(operation, scene.isTransaction);
+  recorder.note(operation, context.isTransaction);
 }
 
 /** Sends one command. Returns its reply, or undefined if there was none. */
-export async function perform(scene: Scene, command: Command): Promise<Reply | undefined> {
+export async function perform(
+  context: WorkerContext,
+  command: Command,
+): Promise<Reply | undefined> {
   const what = { commands: [command], guards: [], call: performance.now() };
   try {
-    const reply = normal(command, await scene.session.call(onWire(command)));
-    record(scene, what, { replies: [reply] });
+    const reply = normalizeReply(command, await context.session.call(onWire(command)));
+    record(context, what, { replies: [reply] });
     return reply;
   } catch (error) {
-    record(scene, what, { error });
+    record(context, what, { error });
     return undefined;
   }
 }
 
 export async function performTransaction(
-  scene: Scene,
+  context: WorkerContext,
   commands: readonly Command[],
   guards: readonly Guard[] = [],
 ): Promise<void> {
   const what = { commands, guards, call: performance.now() };
   try {
-    const replies = await scene.session.transaction(commands.map(onWire));
-    if (replies === null) scene.recorder.counts.aborted++;
-    else record(scene, what, { replies: replies.map((reply, i) => normal(commands[i]!, reply)) });
+    const replies = await context.session.transaction(commands.map(onWire));
+    if (replies === null) context.recorder.counts.aborted++;
+    else
+      record(context, what, {
+        replies: replies.map((reply, i) => normalizeReply(commands[i]!, reply)),
+      });
   } catch (error) {
-    record(scene, what, { error });
+    record(context, what, { error });
   }
 }
 
@@ -99,16 +105,16 @@ export async function performTransaction(
  * returned.
  */
 export async function performWatch(
-  scene: Scene,
+  context: WorkerContext,
   key: string,
   commands: readonly Command[],
 ): Promise<void> {
   try {
-    await scene.session.call(['WATCH', key]);
+    await context.session.call(['WATCH', key]);
   } catch {
     return;
   }
-  const value = await perform(scene, ['GET', key]);
+  const value = await perform(context, ['GET', key]);
   if (value === undefined) return;
-  await performTransaction(scene, commands, [{ key, value: value as string | null }]);
+  await performTransaction(context, commands, [{ key, value: value as string | null }]);
 }

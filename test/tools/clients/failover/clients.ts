@@ -14,7 +14,7 @@ export const HAS_REDIS_PY = spawnSync(PYTHON, ['-c', 'import redis']).status ===
 /** All in slot 0. */
 const KEYS = ['{06S}a', '{06S}b', '{06S}c', '{06S}d'];
 /** Writes per writer after the failover. */
-const AFTER = 20;
+const WRITES_AFTER_FAILOVER = 20;
 const GIVE_UP_MS = 20_000;
 
 export interface Outcome {
@@ -36,32 +36,32 @@ interface Connection {
 type Connect = (mode: Mode, ports: readonly number[]) => Promise<Connection>;
 
 const ioredis: Connect = async (mode, ports) => {
-  const places = ports.map((port) => ({ host: HOST, port }));
+  const addresses = ports.map((port) => ({ host: HOST, port }));
   const client =
     mode === 'cluster'
-      ? new Cluster(places)
+      ? new Cluster(addresses)
       : mode === 'sentinel'
-        ? new Redis({ sentinels: places, name: 'mymaster' })
+        ? new Redis({ sentinels: addresses, name: 'mymaster' })
         : new Redis(ports[0]!, HOST);
   client.on('error', () => {});
   return { incr: (key) => client.incr(key), close: () => client.disconnect() };
 };
 
 const nodeRedis: Connect = async (mode, ports) => {
-  const places = ports.map((port) => ({ host: HOST, port }));
+  const addresses = ports.map((port) => ({ host: HOST, port }));
   if (mode === 'sentinel') {
-    const client = createSentinel({ name: 'mymaster', sentinelRootNodes: places });
+    const client = createSentinel({ name: 'mymaster', sentinelRootNodes: addresses });
     client.on('error', () => {});
     await client.connect();
     return { incr: (key) => client.incr(key), close: () => client.destroy() };
   }
   if (mode === 'cluster') {
-    const client = createCluster({ rootNodes: places.map((socket) => ({ socket })) });
+    const client = createCluster({ rootNodes: addresses.map((socket) => ({ socket })) });
     client.on('error', () => {});
     await client.connect();
     return { incr: (key) => client.incr(key), close: () => client.destroy() };
   }
-  const client = createClient({ socket: places[0]! });
+  const client = createClient({ socket: addresses[0]! });
   client.on('error', () => {});
   await client.connect();
   return { incr: (key) => client.incr(key), close: () => client.destroy() };
@@ -74,7 +74,7 @@ function writers(connect: Connect) {
     let finishing = false;
     let givenUp = false;
     const write = async (key: string): Promise<void> => {
-      for (let after = 0; after < AFTER && !givenUp; ) {
+      for (let after = 0; after < WRITES_AFTER_FAILOVER && !givenUp; ) {
         try {
           await client.incr(key);
           if (finishing) after++;
@@ -105,7 +105,7 @@ function writers(connect: Connect) {
 /** Runs the redis-py writers in a child process. */
 async function redisPy(mode: Mode, ports: readonly number[]): Promise<Writers> {
   const script = join(import.meta.dirname, 'redis-py.py');
-  const args = [script, mode, String(AFTER), ...ports.map(String)];
+  const args = [script, mode, String(WRITES_AFTER_FAILOVER), ...ports.map(String)];
   const child: ChildProcess = spawn(PYTHON, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const lines = createInterface({ input: child.stdout! })[Symbol.asyncIterator]();
   await lines.next();

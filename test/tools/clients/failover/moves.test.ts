@@ -43,11 +43,11 @@ async function helios(...args: readonly string[]): Promise<void> {
 }
 
 /** The slots that migrate. Both shards keep other slots, because redis-py needs two masters. */
-const MOVED = '0-5999';
+const MIGRATING_SLOTS = '0-5999';
 
 async function moveSlots(): Promise<void> {
   for (let move = 1; move <= MOVES; move++) {
-    await helios('move', MOVED, addressOf(groups[move % 2]!));
+    await helios('move', MIGRATING_SLOTS, addressOf(groups[move % 2]!));
   }
 }
 

@@ -43,7 +43,10 @@ export async function startHelios(mode: Mode): Promise<System> {
       }
       if (event === 'transferred') await ask(leader.port, 'RAFT.TRANSFER');
       else await leader.end(event === 'killed' ? 'SIGKILL' : 'SIGTERM');
-      await eventually('another node is the leader', async () => (await cluster.leader()) !== leader);
+      await eventually(
+        'another node is the leader',
+        async () => (await cluster.leader()) !== leader,
+      );
     },
     repair: async () => {
       await cluster.startAll();
@@ -89,7 +92,10 @@ class RedisNodes {
     for (const node of this.nodes) {
       if (node.running) continue;
       node.launch();
-      await eventually('the server answers PING', async () => (await cli(node.port, 'PING')) === 'PONG');
+      await eventually(
+        'the server answers PING',
+        async () => (await cli(node.port, 'PING')) === 'PONG',
+      );
     }
   }
 
@@ -147,8 +153,8 @@ export async function startRedisCluster(): Promise<System> {
   const options = ['--cluster-enabled', 'yes', '--cluster-node-timeout', String(TIMEOUT)];
   for (let i = 0; i < 6; i++) await redis.add('redis-server', ...options);
   const ports = redis.nodes.map(({ port }) => port);
-  const places = ports.map((port) => `127.0.0.1:${port}`);
-  const create = ['--cluster', 'create', ...places, '--cluster-replicas', '1', '--cluster-yes'];
+  const addresses = ports.map((port) => `127.0.0.1:${port}`);
+  const create = ['--cluster', 'create', ...addresses, '--cluster-replicas', '1', '--cluster-yes'];
   const { code, output } = await run('redis-cli', create);
   if (code !== 0) throw new Error(output);
   const replicaOf = async (master: Daemon): Promise<Daemon> => {

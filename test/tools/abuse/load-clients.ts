@@ -9,7 +9,7 @@ const END = 'end-of-the-reply';
 const MARK = `${END}\r\n`;
 const ERROR = '-'.charCodeAt(0);
 
-export class Crowd {
+export class LoadClients {
   replies = 0;
   /** The last error reply, even if the server then closed the connection. */
   error = '';
@@ -49,7 +49,7 @@ export class Crowd {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  leave(): void {
+  close(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 }
@@ -63,8 +63,8 @@ export async function send(
   ...commands: readonly Command[]
 ): Promise<[ms: number, error: string]> {
   const started = performance.now();
-  const one = new Crowd(port, 1, ...commands);
+  const one = new LoadClients(port, 1, ...commands);
   await one.reply();
-  one.leave();
+  one.close();
   return [Math.round(performance.now() - started), one.error];
 }

@@ -27,12 +27,12 @@ const DISK_EVENTS: ReadonlySet<string> = new Set([
 /** Snapshot transfer errors that network faults cannot explain. */
 const STREAM_ERRORS = /^chunk at |^progress to |^ended at |^snapshot frame without/;
 /** Always allowed. */
-export const REMOVED = 'This node was removed from the cluster and refuses clients';
+export const NODE_REMOVED_EVENT = 'This node was removed from the cluster and refuses clients';
 
 /**
  * Damage done in this run: `damaged` to this host's disk, `corrupt` to the memory of any member.
  */
-export interface Harm {
+export interface InjectedDamage {
   readonly damaged: boolean;
   /** Some disk was damaged or failed on purpose. */
   readonly anyDisk: boolean;
@@ -45,29 +45,29 @@ export function isSetAside(event: string): boolean {
 }
 
 /** Returns the failure that this log message indicates, or null if the message is expected. */
-export function suspicionOf(
+export function logFailureOf(
   level: string,
   event: string,
   fields: LogFields | undefined,
-  harm: Harm,
+  damage: InjectedDamage,
 ): string | null {
   const error = String(fields?.error ?? '');
   // An assertion is a bug wherever it is reported.
   if (error.startsWith('AssertionError')) return `${event}: ${error}`;
-  const allowed = isAllowed(level, event, harm);
-  const broken = STREAM_ERRORS.test(String(fields?.reason ?? '')) && !harm.anyDisk;
+  const allowed = isAllowed(level, event, damage);
+  const broken = STREAM_ERRORS.test(String(fields?.reason ?? '')) && !damage.anyDisk;
   return allowed && !broken ? null : `${event} ${JSON.stringify(fields ?? {})}`;
 }
 
-function isAllowed(level: string, event: string, harm: Harm): boolean {
-  if (DAMAGE_EVENTS.has(event) || event === KEY_DAMAGED) return harm.damaged;
-  if (DISK_EVENTS.has(event)) return harm.anyDisk || harm.corrupt;
-  if (CORRUPTION_EVENTS.some((beginning) => event.startsWith(beginning))) return harm.corrupt;
-  return level !== 'error' || event === REMOVED;
+function isAllowed(level: string, event: string, damage: InjectedDamage): boolean {
+  if (DAMAGE_EVENTS.has(event) || event === KEY_DAMAGED) return damage.damaged;
+  if (DISK_EVENTS.has(event)) return damage.anyDisk || damage.corrupt;
+  if (CORRUPTION_EVENTS.some((beginning) => event.startsWith(beginning))) return damage.corrupt;
+  return level !== 'error' || event === NODE_REMOVED_EVENT;
 }
 
 /** Error codes that indicate corrupt stored data. */
-const DAMAGE = new Set([
+const CORRUPTION_CODES = new Set([
   'E_LOG_CORRUPT',
   'E_LOG_MISSING',
   'E_LOG_LOST',
@@ -76,6 +76,6 @@ const DAMAGE = new Set([
   'E_STABLE',
 ]);
 
-export function isOfDamage(error: unknown): boolean {
-  return error instanceof OperationalError && DAMAGE.has(error.code);
+export function isCorruptionError(error: unknown): boolean {
+  return error instanceof OperationalError && CORRUPTION_CODES.has(error.code);
 }

@@ -9,7 +9,7 @@ export interface Address {
   readonly port: number;
 }
 
-export interface CrowdOptions {
+export interface BlockedClientsOptions {
   readonly nodes: readonly Address[];
   readonly clients: number;
   /** The blocking command. */
@@ -21,7 +21,7 @@ export interface CrowdOptions {
 const WAIT_MS_MAX = 3_600_000;
 const PAUSE_MS = 20;
 
-export class Crowd {
+export class BlockedClients {
   /** In the order of arrival. */
   readonly elements: string[] = [];
   /** Elements that arrived at each node, in the order of the nodes. */
@@ -32,12 +32,12 @@ export class Crowd {
   broken = 0;
   /** Clients that still wait. */
   left: number;
-  readonly #options: CrowdOptions;
+  readonly #options: BlockedClientsOptions;
   readonly #sessions = new Set<RespClient>();
   readonly #clients: Promise<void>[];
   #running = true;
 
-  constructor(options: CrowdOptions) {
+  constructor(options: BlockedClientsOptions) {
     this.#options = options;
     this.shares = options.nodes.map(() => 0);
     this.left = options.clients;

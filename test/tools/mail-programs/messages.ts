@@ -13,7 +13,7 @@ export interface TestMessage {
 const HTML = 'Content-Type: text/html; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n';
 const WORDS = 'An invoice in one line, as programs make them. ';
 
-export const LETTERS: readonly TestMessage[] = [
+export const TEST_MESSAGES: readonly TestMessage[] = [
   { name: 'plain', body: 'hello\r\n.\r\n..dots\r\n\r\n', recipients: 1 },
   {
     name: 'eight-bit',
@@ -40,12 +40,13 @@ export function differenceOf(
 ): string {
   const start = arrived.indexOf('\r\n\r\n') + 4;
   const text = arrived.slice(start);
-  const isWhole = text === body || unfolded(text) === body;
-  if (!isWhole) {
-    const at = [...body].findIndex((letter, place) => letter !== text[place]);
+  const isIntact = text === body || unfolded(text) === body;
+  if (!isIntact) {
+    const at = [...body].findIndex((character, index) => character !== text[index]);
     return `its body has ${text.length} bytes, not ${body.length}; the first difference is at offset ${at}`;
   }
-  if (text.split('\r\n').some((line) => line.length > 998)) return 'it has a line longer than 998 bytes';
+  if (text.split('\r\n').some((line) => line.length > 998))
+    return 'it has a line longer than 998 bytes';
   const header = arrived.slice(0, start);
   if (!header.includes(`\r\nSubject: ${name}\r\n`)) return 'its subject has changed';
   return hasTls === /\bwith e?smtps\b/i.test(header) ? '' : `it should have TLS: ${hasTls}`;

@@ -3,9 +3,9 @@
 
 import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { type History, type Judgement, judge } from './check/verdict.js';
+import { type CheckResult, checkHistory, type History } from './check/verdict.js';
 
-export function judgeInThread(history: History): Promise<Judgement> {
+export function checkInThread(history: History): Promise<CheckResult> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(fileURLToPath(import.meta.url), { workerData: history });
     worker.once('message', resolve);
@@ -13,4 +13,4 @@ export function judgeInThread(history: History): Promise<Judgement> {
   });
 }
 
-if (!isMainThread) parentPort!.postMessage(judge(workerData as History));
+if (!isMainThread) parentPort!.postMessage(checkHistory(workerData as History));

@@ -8,7 +8,7 @@ import { sleep } from '../../harness/waiting.js';
 
 const REPLY_MS_MAX = 120_000;
 
-export class OtherClient {
+export class LatencyProbe {
   readonly #worker: Worker;
 
   constructor(port: number) {

@@ -2,28 +2,28 @@
 // network, writing clients and simulated time.
 
 import { Rng } from '../../../src/base/rng.js';
-import { DEFAULT_USER, type Operation, restartConnections, SimClient } from './client.js';
+import { DEFAULT_USER, type Operation, resetConnectionNumbers, SimClient } from './client.js';
 import { Events } from './events.js';
-import { restartNumbers, SimHost, SimProcess } from './host.js';
+import { resetProcessNumbers, SimHost, SimProcess } from './host.js';
 import { SimNet } from './net.js';
-import { configOf, type NodePlace, RESP_PORT } from './node-config.js';
-import type { Plan } from './operations.js';
+import { configOf, type NodeAddress, RESP_PORT } from './node-config.js';
+import type { OperationPlan } from './operations.js';
 import type { Options } from './options.js';
 import type { Outcome } from './outcome.js';
 import { drawOptions, type ProfileName } from './profiles.js';
 
-export interface Writing {
+export interface ClientSpec {
   readonly number: number;
   /** Addresses of nodes; the first is preferred. */
   readonly targets: readonly string[];
   readonly thinkMs: number;
   readonly replyTimeoutMs: number;
-  readonly nextPlan: () => Plan;
+  readonly nextPlan: () => OperationPlan;
   readonly history: Operation[];
   readonly watchMs?: number;
 }
 
-export abstract class Stage {
+export abstract class BaseRun {
   readonly options: Options;
   onLine: (line: string) => void = () => {};
   protected readonly rng: Rng;
@@ -36,8 +36,8 @@ export abstract class Stage {
   readonly #seed: number;
 
   constructor(seed: number, profile: ProfileName, durationMs: number) {
-    restartNumbers();
-    restartConnections();
+    resetProcessNumbers();
+    resetConnectionNumbers();
     this.#seed = seed;
     const rng = new Rng(seed);
     this.options = drawOptions(new Rng(rng.uint32()), profile, durationMs);
@@ -66,7 +66,7 @@ export abstract class Stage {
     };
   }
 
-  protected makeHost(place: NodePlace, name = place.id): SimHost {
+  protected makeHost(place: NodeAddress, name = place.id): SimHost {
     const { options } = this;
     return new SimHost({
       ...place,
@@ -75,7 +75,7 @@ export abstract class Stage {
       options,
       config: configOf(place, [], options),
       seed: this.rng.uint32(),
-      stranger: false,
+      foreign: false,
       hooks: {
         onFatal: (_process, error) => {
           this.fail(`${name} ended: ${(error as Error).stack ?? String(error)}`);
@@ -85,13 +85,13 @@ export abstract class Stage {
           this.count(`log ${event}`);
           if (level === 'error' && !this.expectedErrors.has(event))
             this.fail(`${name} ${event} ${JSON.stringify(fields ?? {})}`);
-          this.line(`${name} ${level} ${event} ${JSON.stringify(fields ?? {})}`);
+          this.log(`${name} ${level} ${event} ${JSON.stringify(fields ?? {})}`);
         },
       },
     });
   }
 
-  protected makeClient({ watchMs = 0, thinkMs, replyTimeoutMs, ...parts }: Writing): SimClient {
+  protected makeClient({ watchMs = 0, thinkMs, replyTimeoutMs, ...parts }: ClientSpec): SimClient {
     return new SimClient({
       ...parts,
       user: DEFAULT_USER,
@@ -125,12 +125,12 @@ export abstract class Stage {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  protected line(text: string): void {
+  protected log(text: string): void {
     this.onLine(`${(this.events.now / 1000).toFixed(3)} ${text}`);
   }
 
   protected fail(what: string): void {
-    this.line(`failed: ${what}`);
+    this.log(`failed: ${what}`);
     if (this.failure === '') this.failure = what;
   }
 }

@@ -5,7 +5,7 @@ import type { LoggedRecord } from '../../../src/base/log-entry.js';
 import type { Entry, Membership, Role } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 
-export class Mirror {
+export class ObservedState {
   readonly terms = new Map<number, number>();
   role: Role = 'follower';
   term = 0;
@@ -27,7 +27,7 @@ export class Mirror {
     this.applied = applied;
   }
 
-  moved({ core, machine }: GroupParts): boolean {
+  hasChanged({ core, machine }: GroupParts): boolean {
     return (
       this.#fresh ||
       core.role !== this.role ||
@@ -39,7 +39,7 @@ export class Mirror {
     );
   }
 
-  note({ core, machine }: GroupParts): void {
+  update({ core, machine }: GroupParts): void {
     this.#fresh = false;
     this.role = core.role;
     this.term = core.term;

@@ -7,23 +7,23 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LoopbackNetwork, NamespaceNetwork, type Network } from './cluster/network.js';
-import { findBox, startInside } from './isolation.js';
+import { detectNamespaces, startInside } from './isolation.js';
 
-export interface Place {
+export interface RunEnvironment {
   /** Holds data, logs and findings. */
   readonly directory: string;
   readonly network: Network;
 }
 
 /** The work of the inner process. */
-export interface BoxedWork {
+export interface IsolatedRun {
   /** Resolves with the exit code. */
   execute(): Promise<number>;
   /** Ends everything that runs; then the process exits. */
   stop(): Promise<void>;
 }
 
-export interface BoxedProgram<O extends { readonly keep: boolean }> {
+export interface IsolatedProgram<O extends { readonly keep: boolean }> {
   /** The file of the program, to start it again. */
   readonly file: string;
   readonly usage: string;
@@ -38,11 +38,11 @@ export interface BoxedProgram<O extends { readonly keep: boolean }> {
   argumentsOf(options: O, args: readonly string[]): readonly string[];
   /** First line of output. */
   title(options: O): string;
-  work(options: O, place: Place): BoxedWork;
+  work(options: O, environment: RunEnvironment): IsolatedRun;
 }
 
 const PREFIX = 'helios-chaos-';
-const BOXED = '--inside-box';
+const NAMESPACED = '--inside-box';
 const LOOPBACK = '--inside-loopback';
 
 /** Removes directories of runs whose outer process is gone and that were not to be kept. */
@@ -55,7 +55,7 @@ function removeLeftovers(): void {
   }
 }
 
-async function inside(work: BoxedWork): Promise<void> {
+async function runInnerProcess(work: IsolatedRun): Promise<void> {
   const stop = (): void => {
     work.stop().finally(() => process.exit(130));
   };
@@ -69,21 +69,21 @@ async function inside(work: BoxedWork): Promise<void> {
   }
 }
 
-function outside<O extends { readonly keep: boolean }>(
-  program: BoxedProgram<O>,
+function runOuterProcess<O extends { readonly keep: boolean }>(
+  program: IsolatedProgram<O>,
   options: O,
   args: readonly string[],
 ): void {
   removeLeftovers();
   const directory = mkdtempSync(join(tmpdir(), `${PREFIX}${process.pid}-`));
-  const { unshare, reason } = findBox();
+  const { unshare, reason } = detectNamespaces();
   console.log(program.title(options));
   if (unshare === null) {
     console.log(
       `no network namespaces here (${reason}): using loopback addresses, links are not cut`,
     );
   }
-  const mark = unshare === null ? LOOPBACK : BOXED;
+  const mark = unshare === null ? LOOPBACK : NAMESPACED;
   const more = program.argumentsOf(options, args);
   const child = startInside(unshare, [program.file, mark, directory, ...more]);
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.stdin?.end());
@@ -95,11 +95,11 @@ function outside<O extends { readonly keep: boolean }>(
 }
 
 /** Runs the program with the arguments of this process. The exit code is 2 if they are wrong. */
-export async function runBoxed<O extends { readonly keep: boolean }>(
-  program: BoxedProgram<O>,
+export async function runIsolated<O extends { readonly keep: boolean }>(
+  program: IsolatedProgram<O>,
 ): Promise<void> {
   const [mark, directory] = process.argv.slice(2);
-  const isInside = mark === BOXED || mark === LOOPBACK;
+  const isInside = mark === NAMESPACED || mark === LOOPBACK;
   const args = process.argv.slice(isInside ? 4 : 2);
   let options: O;
   try {
@@ -110,9 +110,9 @@ export async function runBoxed<O extends { readonly keep: boolean }>(
   }
   if (!isInside) {
     program.prepare?.(options);
-    outside(program, options, args);
+    runOuterProcess(program, options, args);
     return;
   }
-  const network = mark === BOXED ? await NamespaceNetwork.create() : new LoopbackNetwork();
-  await inside(program.work(options, { directory: directory!, network }));
+  const network = mark === NAMESPACED ? await NamespaceNetwork.create() : new LoopbackNetwork();
+  await runInnerProcess(program.work(options, { directory: directory!, network }));
 }

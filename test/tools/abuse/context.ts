@@ -6,7 +6,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { encodeCommand } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 
-export class Scene {
+export class AbuseContext {
   /** Printed after the case's result. */
   readonly notes: string[] = [];
   readonly leader: Daemon;
@@ -26,7 +26,7 @@ export class Scene {
     return Math.max(1, Math.round(count * this.#scale));
   }
 
-  seconds(count: number): Promise<void> {
+  sleepSeconds(count: number): Promise<void> {
     return sleep(1000 * count * this.#scale);
   }
 
