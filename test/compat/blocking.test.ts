@@ -15,7 +15,6 @@ import type { Command } from './comparison.js';
 import { command, some } from './generators.js';
 
 const CLIENTS = 5;
-/** Reply timeout. */
 const REPLY_TIMEOUT_MS = 20_000;
 const PONG = '+PONG\r\n';
 

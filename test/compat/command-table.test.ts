@@ -12,7 +12,7 @@ import type { Tree } from './resp-tree.js';
 /** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
 const isUnknownToRedis = ({ name, since }: Command) =>
   /^(?:debug\||import\||cl.throttle$)/.test(name) || !isRedisAtLeast(since.split('.', 2).join('.'));
-/** Rows that Redis 7.2 changed. */
+/** Commands whose properties changed in Redis 7.2. */
 const CHANGED = [
   'zrank',
   'zrevrank',

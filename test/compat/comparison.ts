@@ -19,7 +19,7 @@ import { isRejectedDifferently, isStoredDifferently } from './valkey-differences
 export type Command = readonly string[];
 
 export interface CompareOptions {
-  /** Overrides the table of replies whose order is not promised; undefined falls back to it. */
+  /** Overrides the UNORDERED table. Return undefined to use the table. */
   readonly order?: (args: Command) => Order | undefined;
   /** Replies that are not compared at all (the command still runs on both sides). */
   readonly ignore?: (args: Command) => boolean;

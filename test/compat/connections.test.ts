@@ -50,7 +50,7 @@ async function transcript(port: number, talk: Conversation): Promise<string[]> {
   return heard;
 }
 
-/** Waits until the connection closes or answers a PING with an argument (which may be queued). */
+/** Sends an ECHO marker, and waits for its reply or for the connection to close. */
 async function answer(client: RawClient): Promise<string> {
   const before = client.received.length;
   client.send(resp('ECHO', MARK));

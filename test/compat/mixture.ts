@@ -179,7 +179,7 @@ const OPTION_INTRODUCED_WITH: ReadonlyMap<string, string> = new Map([
 /** Hash field expiry commands. */
 export const FIELD_EXPIRY_COMMANDS = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
 
-/** Commands added in Redis 7 and later. */
+/** HyperLogLog and geo commands, and commands added after Redis 7.2. */
 const NEWER = [
   command('pfadd', key, elements),
   command('pfadd', key, some(3, member)),

@@ -3,8 +3,8 @@
 // differ.
 //   --commands N   how many (1,000,000)
 //   --seed N       the first seed (1); each sequence has one of its own
-//   --newer        mostly commands that came with Redis 7 and later
-//   --go-on        prints each difference and goes on
+// --newer        mostly HyperLogLog, geo, and commands added after Redis 7.2
+// --go-on        continues after a difference
 
 import { parseArgs } from 'node:util';
 import fc from 'fast-check';

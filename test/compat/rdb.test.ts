@@ -88,7 +88,7 @@ describe.skipIf(!HAS_REDIS)('with a real Redis', () => {
     }
   });
 
-  it('every truncated and many damaged copies of a dump are refused without a crash', async () => {
+  it('randomly truncated and corrupted dumps are rejected with E_RDB', async () => {
     const bytes = readFileSync(`${directory}/theirs.rdb`).subarray(0, 40_000);
     const rng = new Rng(4);
     for (let i = 0; i < 150; i++) {

@@ -22,7 +22,7 @@ const DIFFERENT: ReadonlySet<string> = new Set([
   'return type(newproxy)',
   'return getfenv(1) == _G',
   'local f=function() return zzz end setfenv(f,{zzz=5}) return f()',
-  // SUBSCRIBE does not exist yet.
+  // Excluded from the comparison: SUBSCRIBE inside a script.
   "return redis.call('subscribe','a')",
   // The same missing argument is reported as 'got nil' or 'got no value'.
   "return struct.pack('i')",

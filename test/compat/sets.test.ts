@@ -135,9 +135,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   });
 });
 
-/**
- * SPOP with a smaller count would leave different sets, so it pops nothing, everything, or fails.
- */
+/** Makes SPOP pop the whole set, because a partial pop would leave different sets behind. */
 function popAll(args: Command): Command {
   if (args[0] !== 'spop' || args.length > 3) return args;
   return /^[1-9][0-9]?$/.test(args[2]!) ? [args[0], args[1]!, '1000'] : args;

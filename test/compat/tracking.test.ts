@@ -157,8 +157,8 @@ function dataCommand(rng: Rng): string[] {
 }
 
 /**
- * NOLOOP comes with BCAST only: otherwise Redis forgets a key that the client itself has changed,
- * and does not tell it of the next change.
+ * NOLOOP is only combined with BCAST. Without BCAST, Redis stops tracking a key that the client
+ * itself changed, and sends no invalidation for the next change.
  */
 function options(rng: Rng): string[] {
   const all = ['optin', 'optout', 'bcast', 'bcast noloop', 'prefix b', 'prefix c', 'prefix ba'];

@@ -50,7 +50,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     platform`,
 };
 
-/** By the start of their path: files that may import more than their layer. */
+/** Additional allowed imports, by path prefix. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   'store/storage/rdb/': 'store/keyspace',
   'store/storage/foreign-data': 'store/keyspace',

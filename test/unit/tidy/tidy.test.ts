@@ -133,7 +133,7 @@ describe('imports', () => {
   });
 });
 
-/** Other files that may use files, sockets, timers and the clock. */
+/** Paths that may use files, sockets, timers and the clock directly. */
 const EXCEPT_PLATFORM = [
   /^src\/platform\//,
   // Separate programs that talk to Helios like any client.

@@ -35,7 +35,7 @@ describe('schedules', () => {
     running.push(schedule);
     return schedule;
   };
-  /** The times of the jobs that were added, without the day. */
+  /** Consumes the enqueued jobs and returns their scheduled times as DDThh:mm. */
   const added = async (): Promise<string[]> => {
     const jobs = await queue.lease({ max: 1_000 });
     await Promise.all(jobs.map((job) => queue.ack(job)));
@@ -51,7 +51,7 @@ describe('schedules', () => {
   it('respect time zones and daylight saving time', async () => {
     repeat({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
     await clock.advance(3 * DAY);
-    // Half past two is missing on the 29th: the job comes at three.
+    // 02:30 does not exist on the 29th, so the job runs at 03:00.
     expect(await added()).toEqual(['28T01:30', '29T01:00', '30T00:30']);
     const autumn = cronTimes('30 2 * * *', 'Europe/Berlin');
     const first = autumn.next(Date.UTC(2026, 9, 24, 12))!;

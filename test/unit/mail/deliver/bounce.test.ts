@@ -34,7 +34,7 @@ async function partsOf(input: BounceInput): Promise<string[]> {
 }
 
 describe('a bounce', () => {
-  it('has an explanation, a report for programs, and the header of the message', async () => {
+  it('contains an explanation, a delivery status report and the original header', async () => {
     const [head = '', explanation, report, header, end, ...rest] = await partsOf(INPUT);
     expect(head).toMatch(/^Content-Type: multipart\/report;\s+report-type=delivery-status;/m);
     expect(head).toMatch(/^From: Mail Delivery System <MAILER-DAEMON@mx\.test>\r$/m);

@@ -111,7 +111,7 @@ it('opens the circuit for a node that drops sessions, then allows one trial sess
   expect(turns(pool, 4).replaceAll('a', '')).toBe('bb');
 });
 
-it('prefers nodes of its region, and takes others when those are gone', () => {
+it('prefers nodes in its own region, and falls back to other regions', () => {
   const near = facts('a', { region: 'eu' });
   const pool = poolOf([near, facts('b', { region: 'us' })], { region: 'eu' });
   expect(turns(pool, 3)).toBe('aaa');

@@ -10,7 +10,7 @@ describe('the PROXY protocol', () => {
   it.each([
     ['of a client', 'PROXY TCP4 192.0.2.7 10.0.0.1 4711 25\r\n', CLIENT],
     ['of IPv6', 'PROXY TCP6 2001:db8::7 ::1 4711 25\r\n', { address: '2001:db8::7', port: 4711 }],
-    ['of nobody', 'PROXY UNKNOWN\r\n', null],
+    ['without an address', 'PROXY UNKNOWN\r\n', null],
   ])('reads a line %s', (_, line, origin) => {
     const all = Buffer.from(`${line}EHLO x\r\n`);
     expect(readProxyHeader(all)).toEqual({ origin, length: line.length });
@@ -21,8 +21,8 @@ describe('the PROXY protocol', () => {
 
   it.each([
     ['of a client', '2111000cc00002070a0000011267001900', CLIENT, 28],
-    ['with more in it', '2111000fc00002070a00000112670019030000aa', CLIENT, 31],
-    ['of a check by the balancer', '2000000000', null, 16],
+    ['with a TLV field', '2111000fc00002070a00000112670019030000aa', CLIENT, 31],
+    ['of a health check', '2000000000', null, 16],
     ['of another protocol', '210000020000ff', null, 18],
   ])('reads a binary header %s', (_, hex, origin, length) => {
     const all = Buffer.from(SIGNATURE + hex, 'hex');

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { afterFailure, retryDelayMs } from '../../../../src/mail/queue/retry.js';
 
 describe('retryDelayMs', () => {
-  it('follows the schedule within 10 %, then ends', () => {
+  it('follows the schedule with 10% jitter, and returns null when it is exhausted', () => {
     const schedule = [60_000, 300_000];
     expect(retryDelayMs(schedule, 1, () => 0.5)).toBe(60_000);
     expect(retryDelayMs(schedule, 1, () => 0)).toBe(54_000);

@@ -1,4 +1,4 @@
-// What a node notes about a message while it comes in.
+// The properties that a node detects while receiving a message.
 
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';

@@ -39,7 +39,7 @@ describe('configuration of the SMTP node', () => {
     });
   });
 
-  it('prefers flag to variable to file to default', () => {
+  it('gives flags precedence over environment variables, then the file, then defaults', () => {
     const text = 'node_id: from-file\nsmtp: { port: 1 }\nmetrics: { port: 2 }\n';
     const env = { NODE_ID: 'from-env', SMTP_PORT: '3', VALKEY_KEY_PREFIX: '' };
     const config = mailConfigOf(text, ['--node-id=from-flag'], env);

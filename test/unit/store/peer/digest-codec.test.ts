@@ -51,7 +51,7 @@ describe('a digest', () => {
 });
 
 describe('a request for a snapshot', () => {
-  it('round-trips through the codec, and refused with a reason if invalid', () => {
+  it('round-trips through the codec, and is rejected with a reason if invalid', () => {
     expect(decodeSnapshotWanted(encodeSnapshotWanted(77).subarray(BODY_AT))).toBe(77);
     expect(decodeSnapshotWanted(Buffer.alloc(11))).toMatch(/11 bytes, expected 12/);
     expect(decodeSnapshotWanted(Buffer.alloc(12, 1))).toMatch(/wrong CRC/);

@@ -36,7 +36,7 @@ it('assumes that messages are delayed for a while after a large write to the soc
   expect(leader.delayed()).toBe(false);
 });
 
-it('answers liveness messages only from the leader', () => {
+it('answers liveness messages only when it is a follower', () => {
   for (const [id, answers] of [
     ['a', false],
     ['c', true],

@@ -107,9 +107,9 @@ describe('a hello', () => {
     ['no object', Buffer.from('7')],
     ['no version', changed({ version: undefined })],
     ['no uuid', changed({ uuid: undefined })],
-    ['a standing of its own', changed({ standing: 'emperor' })],
+    ['an unknown standing', changed({ standing: 'emperor' })],
     ['an unknown link kind', changed({ kind: 'party' })],
-    ['a name without end', changed({ nodeId: 'x'.repeat(5000) })],
+    ['an oversized node id', changed({ nodeId: 'x'.repeat(5000) })],
   ])('with %s is refused', (_, hello) => {
     expect(decodeHello(hello)).toMatchObject({ cause: 'greeting' });
   });

@@ -70,7 +70,7 @@ describe('an election', () => {
     expect(group.core(leader).commitIndex).toBe(group.core(leader).lastIndex);
   });
 
-  it('that fails leaves the term unchanged', () => {
+  it('spreads its term to a node that is not campaigning, which stays a follower', () => {
     const group = Group.of('a', 'b', 'c');
     group.core('a').step(vote('b', 'a', 5));
     group.core('c').step(vote('b', 'c', 5));

@@ -165,7 +165,7 @@ describe('a received snapshot', () => {
     expect(member.core.takeReady()!.messages).toMatchObject([{ accepted: true, index: 3 }]);
   });
 
-  it('that contradicts the log replaces all of it', () => {
+  it('that conflicts with the log replaces the whole log', () => {
     const member = new Member('a', ABC, {}, entries(1, 1, 2, 2));
     expect(receive(member, 3, 4).snapshot).toEqual(meta(3, 4));
     expect([member.core.commitIndex, member.core.lastIndex]).toEqual([3, 3]);

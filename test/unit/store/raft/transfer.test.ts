@@ -75,7 +75,7 @@ describe('leadership transfer', () => {
     expect(core.role).toBe('candidate');
   });
 
-  it('ends if its target is no longer a voter', () => {
+  it('is refused once its target is no longer a voter', () => {
     const group = ledByA();
     group.isolate('c');
     group.propose('a', 'y');

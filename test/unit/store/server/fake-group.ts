@@ -222,7 +222,7 @@ export class FakeGroup implements Group {
   constructor(automatic = true, lua: LuaInterpreter | null = null) {
     this.automatic = automatic;
     this.machine = new Machine({ node: 'self', incarnation: 1 }, lua, allCommands);
-    // As the first entry of a leader: no write has index 1.
+    // Mimics a leader's first entry, so that no write has index 1.
     const first = {
       index: 1,
       term: 1,
@@ -333,7 +333,7 @@ export class FakeGroup implements Group {
     this.onBatch();
   }
 
-  /** Commits the oldest `count` writes and applies all there is. */
+  /** Commits the oldest `count` writes and applies all committed entries. */
   step(count = 1): void {
     this.commit(count);
     while (this.commitIndex > this.appliedIndex) this.applyNext();

@@ -77,7 +77,7 @@ it('reads included files in order, and combines the limits of client classes', (
   });
 });
 
-it('resolves relative paths in the data directory, which in the image is the volume', () => {
+it('resolves relative paths against the data directory, which is the volume in the Docker image', () => {
   expect(load('logfile a.log\ndir /srv').logFile).toBe('/srv/a.log');
   expect(load('dir ./', [], { HELIOS_IMAGE_VOLUME: '/data' }).dataDir).toBe('/data');
   expect(load('', [], { HELIOS_DATA_DIR: '/own' }).dataDir).toBe('/own');

@@ -43,8 +43,8 @@ const PARTS = {
 const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   ['only an RDB file', { 'dump.rdb': rdb() }, 0, 'dump.rdb', /no other data/],
   ['an RDB file of another name', { 'mail.rdb': rdb() }, 0, 'mail.rdb', /no other data/],
-  ['a log that was changed after the RDB file', BOTH, 9, 'appendonly.aof', /after dump.rdb was/],
-  ['a log that was given up before', BOTH, -9, 'dump.rdb', /after the last change of appendonly/],
+  ['an AOF newer than the RDB file', BOTH, 9, 'appendonly.aof', /after dump.rdb was/],
+  ['an AOF older than the RDB file', BOTH, -9, 'dump.rdb', /after the last change of appendonly/],
   [
     'appendonly no, although the log is newer',
     { ...BOTH, 'redis.conf': 'appendonly yes\r\n# appendonly yes\r\nAppendOnly "no"\r\n' },
@@ -90,7 +90,7 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
     /appendonly yes/,
   ],
   [
-    'a log in parts of another name',
+    'a multi-part AOF with a custom name',
     { ...PARTS, 'dump.rdb': rdb() },
     9,
     'x.1.incr.aof',

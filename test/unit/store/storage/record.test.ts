@@ -129,7 +129,7 @@ describe('record codec', () => {
     expect(decodeRecord(bytes, 0)).toMatchObject({ version: 7 });
   });
 
-  it('accepts any bytes without throwing', () => {
+  it('decodes arbitrary bytes as incomplete or corrupt, without throwing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.boolean(), (noise, prefixed) => {
         const bytes = Buffer.concat([

@@ -37,7 +37,7 @@ it.each([
   ['b.test', 'gmail-smtp-in.l.google.com', ['google.com', 8, 0, 50]],
   ['a.test', 'mta5.am0.yahoodns.net', ['mx:.yahoodns.net', 30, 0, 20]],
   ['slow.test', 'mta5.am0.yahoodns.net', ['domain:slow.test', 30, 6, 20]],
-])('%s at %s has the limits %j', (domain, mx, expected) => {
+])('the domain %s with MX host %s has the limits %j', (domain, mx, expected) => {
   const routing = routingOf(
     'limits: [{ mx: .yahoodns.net, concurrency: 30 }, { domain: slow.test, rate: 6 }]',
     'queue: { destination_concurrency: 8 }',

@@ -59,7 +59,7 @@ test('FUNCTION RESTORE has one budget, and loading a snapshot has none', () => {
   expect(member.write('FCALL', 'b', '0')).toBe(1);
 });
 
-test('a transaction pays for switching between libraries', () => {
+test('a transaction is charged for switching between libraries', () => {
   const member = withTinyBudget();
   member.pipeline(['a', 'b'].map(loadSlowLibrary));
   const calls = ['a', 'a', 'b'].map((name) => ['FCALL', name, '0']);

@@ -78,10 +78,10 @@ describe("a node that is in no member's peer list", () => {
 
   it.each<[string, Given]>([
     ['the cluster has data', { keys: 1 }],
-    ['a member is elsewhere', { host: 'b.example' }],
-    ['it is elsewhere', { hello: { raftAddress: 'a.example:1' } }],
-    ['somebody was removed', { roster: REMOVED, hello: { trusted: true } }],
-    ['it names others too', { hello: { trusted: true, members: 'a=a:1,b=b:1,x=x:1' } }],
+    ['a member is on another host', { host: 'b.example' }],
+    ['it is on another host', { hello: { raftAddress: 'a.example:1' } }],
+    ['a member was removed', { roster: REMOVED, hello: { trusted: true } }],
+    ['it lists other unknown nodes', { hello: { trusted: true, members: 'a=a:1,b=b:1,x=x:1' } }],
   ])('waits for the operator if %s', (_, given) => {
     expect(ask(given)).toEqual(WAITS);
   });
@@ -89,7 +89,7 @@ describe("a node that is in no member's peer list", () => {
   it.each<[string, Partial<Hello>]>([
     ['has data', { standing: 'admitted' }],
     ['has another cluster', { clusterId: 'D' }],
-    ['has an id that nobody could type', { nodeId: 'a;b' }],
+    ['has an invalid id', { nodeId: 'a;b' }],
     ['looks for another node', { to: 'c' }],
   ])('is not listed as an applicant if it %s', (_, hello) => {
     expect(ask({ hello })).toEqual({ ...WAITS, waiting: '' });

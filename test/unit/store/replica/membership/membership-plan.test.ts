@@ -113,7 +113,7 @@ describe('a leader', () => {
   });
 
   it.each<[string, Membership, Readonly<Record<string, Partial<MemberFacts>>>]>([
-    ['the old one is still running', membership('abc'), { c: { ...lost, alive: true } }],
+    ['the old instance is still running', membership('abc'), { c: { ...lost, alive: true } }],
     [
       'it does not run any more',
       membership('abc'),
@@ -147,7 +147,7 @@ describe('a leader', () => {
   it.each<[string, Partial<MemberFacts>, boolean]>([
     ['is behind', { caughtUp: false }, true],
     ['is silent', { alive: false }, true],
-    ['shall stay one', {}, false],
+    ['is a permanent learner', {}, false],
   ])('does not promote a learner that %s', (_, differ, promote) => {
     const of = membership('a', 'b', [row('a'), row('b', 'b-1', promote)]);
     expect(plan(of, { b: differ })).toBeNull();

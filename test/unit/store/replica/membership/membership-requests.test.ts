@@ -89,7 +89,7 @@ describe('REMOVEPEER', () => {
     ['an unknown id', group('abc'), '', 'z', /z is not a member; the members are a, b, c/],
     ['the last voter', group('a', 'b'), '', 'a', /a is the last voter: add another first/],
     [
-      'what the rest needs',
+      'a voter that the quorum needs',
       group('abc'),
       'b',
       'c',
@@ -139,9 +139,9 @@ describe('PROMOTE and DEMOTE', () => {
       /not caught up/,
     ],
     ['an unknown id', planPromote(group('ab'), without(), 'z'), /z is not a member/],
-    ['a learner for good', planDemote(group('a', 'b', true), without(), 'b'), /already a learner/],
+    ['a permanent learner', planDemote(group('a', 'b', true), without(), 'b'), /already a learner/],
     ['the last voter', planDemote(group('a', 'b'), without(), 'a'), /a is the last voter/],
-    ['what the rest needs', planDemote(group('abc'), without('b'), 'c'), /with c as a learner/],
+    ['a voter that the quorum needs', planDemote(group('abc'), without('b'), 'c'), /with c as a learner/],
   ])('refuse %s', (_, plan, reason) => {
     expect(plan).toMatch(reason);
   });
@@ -176,7 +176,7 @@ describe('READMIT', () => {
   });
 
   it.each<[string, Newcomer, RegExp]>([
-    ['a member as it is', newcomer('b'), /nothing to readmit/],
+    ['an unchanged member', newcomer('b'), /nothing to readmit/],
     ['the data it was removed with', newcomer('b', { uuid: 'x-1' }), /removed .* RAFT\.RESET b/],
     ["a copy of a member's key", newcomer('b', { key: 'a-key' }), /key of a: .*member\.key/],
     ["a member's directory", newcomer('b', { uuid: 'a-1' }), /b runs on the data directory of a/],

@@ -90,20 +90,20 @@ describe('a member of a cluster', () => {
       'key',
     ],
     [
-      'a full member, as it says, with another key',
+      'a node that claims full membership with another key',
       hello('b', 'b-1', { key: 'z-key' }),
       'does not have the key of that member',
       'again',
       'key',
     ],
     [
-      'a member never seen before that proves nothing',
+      'a member never seen before that has no credentials',
       hello('c', 'c-1', { standing: 'new' }),
       'has never joined',
       'again',
       'key',
     ],
-    ['a stranger', hello('y', 'y-1', { clusterId: '' }), 'y is not a member', 'again', 'stranger'],
+    ['an unknown node', hello('y', 'y-1', { clusterId: '' }), 'y is not a member', 'again', 'stranger'],
   ])('refuses %s', (_, greeting, reason, code, cause) => {
     expect(checkBy(MEMBERS, 'C').checkHello(greeting)).toEqual({
       reason: expect.stringContaining(reason),
@@ -163,7 +163,7 @@ describe('a member of a cluster', () => {
 
   it.each([
     ['the key of a removed member', hello('d', 'd-1', { key: 'x-key', vouchedBy: ['a-key'] })],
-    ['a key that one vouches for', hello('d', 'd-1', { vouchedBy: ['x-key', 'a-key'] })],
+    ['a key endorsed by a removed member', hello('d', 'd-1', { vouchedBy: ['x-key', 'a-key'] })],
     ["another member's key", hello('d', 'd-1', { key: 'b-key', vouchedBy: ['a-key'] })],
   ])('refuses a node that claims full membership with %s', (_, greeting) => {
     expect(checkBy(MEMBERS, 'C').checkHello(greeting)?.reason).toContain('d is not a member');

@@ -8,7 +8,7 @@ const POLICY = { intervalWrites: 1000, intervalMs: 300_000, intervalMsMin: 10_00
 const MB = 2 ** 20;
 const DAY = 86_400_000;
 
-/** A member whose last snapshot has `snapshotBytes`, and what it has applied since. */
+/** A member whose last snapshot is `bytes` large and `ageMs` old, with one write since. */
 function memberWith(bytes: number, policy = POLICY, ageMs = 0) {
   const machine = { writes: 0, work: 0, appliedIndex: 1, time: -ageMs, keyspace: { bytes } };
   const time = { ms: 0 };

@@ -131,7 +131,7 @@ describe('proposals of this node', () => {
     expect([...proposals.unapplied(0)]).toHaveLength(0);
   });
 
-  it('marked as patient time out only when there is no leader', () => {
+  it('marked as `patient` time out only when there is no leader', () => {
     const proposals = new Proposals();
     const patient = Object.assign(Write.of('LPOP a'), { patient: true });
     proposals.add(patient, 1);

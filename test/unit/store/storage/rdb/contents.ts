@@ -35,7 +35,7 @@ export function dumpKeyspace(keyspace: Keyspace, db: number): Map<string, string
   return out;
 }
 
-/** Like dump, but with encodings and in iteration order. */
+/** Like dumpKeyspace, but with encodings and in iteration order. */
 export function dumpExactly(keyspace: Keyspace, db: number): Map<string, string> {
   const out = new Map<string, string>();
   const { table } = keyspace.database(db);
