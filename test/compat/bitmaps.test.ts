@@ -3,15 +3,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const position = fc.oneof(
     fc.integer({ min: -140, max: 140 }).map(String),
@@ -31,7 +31,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
   ];
 
   it('return the same replies for bits and ranges', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         ...writers,
         command('getbit', key, position),
@@ -49,11 +49,11 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
       runs: 1200,
       seed: 21,
       // Redis 7.0 uses other encodings for lists and sets.
-      ignore: (args) => args[0] === 'object' && !bench.oracle.isCurrent,
+      ignore: (args) => args[0] === 'object' && !comparison.oracle.isCurrent,
     }));
 
   it('return the same replies for BITOP', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         ...writers,
         command(
@@ -94,7 +94,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
   );
 
   it('return the same replies for BITFIELD', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         ...writers,
         command('bitfield', key, steps),

@@ -29,18 +29,18 @@ const key = fc.constantFrom('a', 'b', 'c');
  * SORT and ZUNIONSTORE get their own keys, because Redis does not wake blocked clients when these
  * commands replace a value of another type.
  */
-const sorted = 'd';
-const union = 'e';
-const keys = command(key, some(2, fc.constantFrom('a', 'b', sorted, union)));
+const sortKey = 'd';
+const unionKey = 'e';
+const keys = command(key, some(2, fc.constantFrom('a', 'b', sortKey, unionKey)));
 const value = fc.constantFrom('x', 'y', 'z');
 const score = fc.constantFrom('1', '2.5', '-1');
 const end = fc.constantFrom('left', 'right');
 const edge = fc.constantFrom('min', 'max');
 /** A timeout in seconds. The next step waits for it to expire. */
-const SHORT = '0.001';
-const timeout = fc.constantFrom('0', '0', '0', SHORT);
+const SHORT_TIMEOUT = '0.001';
+const timeout = fc.constantFrom('0', '0', '0', SHORT_TIMEOUT);
 
-const waiting = [
+const blockingCommands = [
   command(fc.constantFrom('blpop', 'brpop', 'bzpopmin', 'bzpopmax'), keys, timeout),
   command('blmove', key, key, end, end, timeout),
   command('brpoplpush', key, key, timeout),
@@ -48,7 +48,7 @@ const waiting = [
   command('blmpop', timeout, '2', key, key, end),
   command('bzmpop', timeout, '2', key, key, edge, 'count', '2'),
 ];
-const others = [
+const nonBlockingCommands = [
   command(fc.constantFrom('rpush', 'lpush'), key, value, some(3, value)),
   command('zadd', key, score, value, some(2, command(score, value))),
   command(fc.constantFrom('lpop', 'zpopmin', 'del', 'persist', 'llen'), key),
@@ -57,19 +57,22 @@ const others = [
   command('copy', key, key, 'replace'),
   command('copy', key, key, 'db', '1', 'replace'),
   command('move', key, '1'),
-  command('sort', key, 'alpha', 'store', sorted),
+  command('sort', key, 'alpha', 'store', sortKey),
   command('lmove', key, key, end, end),
-  command('zunionstore', union, '2', key, key),
+  command('zunionstore', unionKey, '2', key, key),
   command('linsert', key, 'before', value, value),
   command('eval', "return redis.call('rpush', KEYS[1], 'x', 'y')", '1', key),
 ];
 const anyClient = fc.nat(CLIENTS - 1);
 const step: fc.Arbitrary<Step> = fc.oneof(
-  fc.record({ client: anyClient, commands: fc.oneof(...waiting).map((one) => [one]) }),
-  fc.record({ client: anyClient, commands: fc.oneof(...others).map((one) => [one]) }),
+  fc.record({ client: anyClient, commands: fc.oneof(...blockingCommands).map((one) => [one]) }),
+  fc.record({ client: anyClient, commands: fc.oneof(...nonBlockingCommands).map((one) => [one]) }),
   fc.record({
     client: anyClient,
-    commands: fc.array(fc.oneof(...others, ...waiting), { minLength: 2, maxLength: 4 }),
+    commands: fc.array(fc.oneof(...nonBlockingCommands, ...blockingCommands), {
+      minLength: 2,
+      maxLength: 4,
+    }),
   }),
 );
 
@@ -120,15 +123,15 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
     }
   });
 
-  async function converse(steps: readonly Step[]): Promise<void> {
+  async function compareSteps(steps: readonly Step[]): Promise<void> {
     const redis = new ClientSet(theirs.port);
     const helios = new ClientSet(ours.port);
     try {
       await Promise.all([redis.start(), helios.start()]);
-      const waits = new Set<number>();
+      const blockedClients = new Set<number>();
       const history: string[] = [];
       for (const { client, commands } of steps) {
-        if (waits.has(client)) continue;
+        if (blockedClients.has(client)) continue;
         const isOne = commands.length === 1;
         const sent = isOne ? commands : [['multi'], ...commands, ['exec']];
         history.push(`${client}: ${sent.map((args) => args.join(' ')).join('; ')}`);
@@ -136,14 +139,14 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
         for (const { clients } of [redis, helios]) {
           clients[client]!.send(sent.map((args) => resp(...args)).join(''));
         }
-        waits.add(client);
-        const isShort = sent.some((args) => args.includes(SHORT));
+        blockedClients.add(client);
+        const isShort = sent.some((args) => args.includes(SHORT_TIMEOUT));
         if (isShort) await until(() => redis.received[client] !== before[client]);
         await redis.settle();
         redis.received.forEach((text, i) => {
-          if (text !== before[i]) waits.delete(i);
+          if (text !== before[i]) blockedClients.delete(i);
         });
-        await agree(redis, helios, history);
+        await expectSameReplies(redis, helios, history);
       }
     } finally {
       redis.end();
@@ -151,7 +154,7 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
     }
   }
 
-  async function agree(
+  async function expectSameReplies(
     redis: ClientSet,
     helios: ClientSet,
     history: readonly string[],
@@ -167,6 +170,6 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
   it('get the same elements in the same order', async () => {
     const steps = fc.array(step, { minLength: 5, maxLength: 40, size: 'max' });
     const runs = { numRuns: tries(60), seed: 7 + SCALE };
-    await fc.assert(fc.asyncProperty(steps, converse), runs);
+    await fc.assert(fc.asyncProperty(steps, compareSteps), runs);
   });
 });

@@ -6,14 +6,14 @@ import { keyRange, keysOf } from '../../src/store/commands/key-specifications.js
 import { dataCommands, dataRows } from '../../src/store/commands/registry.js';
 import type { Command } from '../../src/store/commands/spec.js';
 import { IS_REDIS_7, isRedisAtLeast } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import type { Tree } from './resp-tree.js';
 
 /** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
 const isUnknownToRedis = ({ name, since }: Command) =>
   /^(?:debug\||import\||cl.throttle$)/.test(name) || !isRedisAtLeast(since.split('.', 2).join('.'));
 /** Commands whose properties changed in Redis 7.2. */
-const CHANGED = [
+const CHANGED_IN_7_2 = [
   'zrank',
   'zrevrank',
   'blpop',
@@ -24,7 +24,7 @@ const CHANGED = [
   'bzpopmax',
 ];
 
-function facts(tree: Tree) {
+function parseCommandInfo(tree: Tree) {
   const [, arity, flags, first, last, step] = tree.items;
   return {
     arity: Number(arity!.text),
@@ -34,24 +34,28 @@ function facts(tree: Tree) {
 }
 
 /** `group since version` from the flat pairs of COMMAND DOCS. */
-function origin(tree: Tree): string {
+function groupAndVersion(tree: Tree): string {
   const value = (name: string) =>
     tree.items[tree.items.findIndex((item) => item.text === name) + 1]!.text;
   return `${value('group')} since ${value('since')}`;
 }
 
 describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   it('has the same arity, flags and key positions', async () => {
     const rows = dataRows.filter(
-      (row) => !isUnknownToRedis(row) && (bench.oracle.isCurrent || !CHANGED.includes(row.name)),
+      (row) =>
+        !isUnknownToRedis(row) &&
+        (comparison.oracle.isCurrent || !CHANGED_IN_7_2.includes(row.name)),
     );
-    const [reply] = await bench.oracle.send([['command', 'info', ...rows.map((row) => row.name)]]);
+    const [reply] = await comparison.oracle.send([
+      ['command', 'info', ...rows.map((row) => row.name)],
+    ]);
     const ours: Record<string, unknown> = {};
     const theirs: Record<string, unknown> = {};
     rows.forEach((row, i) => {
@@ -62,7 +66,7 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
         flags: [...row.flags].sort(),
         keys: [first, last, step],
       };
-      theirs[row.name] = tree.items.length === 0 ? 'unknown' : facts(tree);
+      theirs[row.name] = tree.items.length === 0 ? 'unknown' : parseCommandInfo(tree);
     });
     expect(rows.length).toBeGreaterThan(60);
     expect(ours).toEqual(theirs);
@@ -70,10 +74,12 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
 
   it('has the same group and "since" version for each command', async () => {
     const rows = dataRows.filter((row) => !isUnknownToRedis(row));
-    const [reply] = await bench.oracle.send([['command', 'docs', ...rows.map((row) => row.name)]]);
+    const [reply] = await comparison.oracle.send([
+      ['command', 'docs', ...rows.map((row) => row.name)],
+    ]);
     const theirs = new Map<string, string>();
     for (let i = 0; i < reply!.items.length; i += 2) {
-      theirs.set(reply!.items[i]!.text, origin(reply!.items[i + 1]!));
+      theirs.set(reply!.items[i]!.text, groupAndVersion(reply!.items[i + 1]!));
     }
     const ours = rows.map((row) => `${row.name}: ${row.group} since ${row.since}`);
     expect(ours).toEqual(rows.map((row) => `${row.name}: ${theirs.get(row.name)}`));
@@ -95,7 +101,9 @@ describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
       ['object', 'encoding', 'a'],
       ['memory', 'usage', 'a', 'samples', '5'],
     ];
-    const replies = await bench.oracle.send(samples.map((args) => ['command', 'getkeys', ...args]));
+    const replies = await comparison.oracle.send(
+      samples.map((args) => ['command', 'getkeys', ...args]),
+    );
     samples.forEach((args, i) => {
       const keys = keysOf(dataCommands.find(args)!.keys, args);
       expect(keys.map(({ at }) => args[at])).toEqual(replies[i]!.items.map((item) => item.text));

@@ -1,11 +1,11 @@
 // Sends the same commands to a real redis-server and to our own, compares the replies one by one,
 // and the data at the end:
 //
-//   const bench = await Bench.start();     // in beforeAll, with describe.skipIf(!HAS_REDIS)
-//   await bench.compare([['set', 'k', '1'], ['incr', 'k']]);
-//   await bench.differential({ generators: [command('incr', key)], runs: 200, seed: 1 });
+//   const comparison = await Comparison.start();     // in beforeAll, if HAS_REDIS
+//   await comparison.compare([['set', 'k', '1'], ['incr', 'k']]);
+//   await comparison.differential({ generators: [command('incr', key)], runs: 200, seed: 1 });
 //
-// Arguments are byte strings (latin1). Bench.stop() in afterAll.
+// Arguments are byte strings (latin1). Comparison.stop() in afterAll.
 
 import fc from 'fast-check';
 import { dataCommands } from '../../src/store/commands/registry.js';
@@ -48,7 +48,7 @@ export interface DifferentialOptions extends CompareOptions {
 }
 
 /** Commands shown before the one that differs. */
-const SHOWN_MAX = 60;
+const CONTEXT_COMMANDS_MAX = 60;
 /** A known difference has ended the comparison of a sequence. */
 const DIVERGED = 'diverged';
 const CLOCK_KEY = '__clock__';
@@ -66,8 +66,8 @@ const UNORDERED: Readonly<Record<string, Order>> = {
   sscan: 'deep',
 };
 
-const NODES = /\$radix-tree-nodes\W+\d+/g;
-const NODES_AND_TIMES =
+const RADIX_NODE_COUNT = /\$radix-tree-nodes\W+\d+/g;
+const VERSION_DEPENDENT_FIELDS =
   / ?\$(?:radix-tree-nodes|seen-time|active-time|idle|inactive|lag)\W+(?:\d+|_)|\d{13}(-\d+)?/g;
 
 /** Commands that read the whole value of a key, by type. */
@@ -80,7 +80,7 @@ const READERS: Readonly<Record<string, (key: string) => Command>> = {
   stream: (key) => ['xinfo', 'stream', key, 'full', 'count', '0'],
 };
 
-export class Bench {
+export class Comparison {
   readonly oracle: Oracle;
   readonly subject = new Subject();
   #protocol: Protocol = 2;
@@ -89,8 +89,8 @@ export class Bench {
     this.oracle = oracle;
   }
 
-  static async start(): Promise<Bench> {
-    return new Bench(await Oracle.start());
+  static async start(): Promise<Comparison> {
+    return new Comparison(await Oracle.start());
   }
 
   stop(): Promise<void> {
@@ -138,7 +138,7 @@ export class Bench {
     if (found !== null) return found === DIVERGED ? null : found;
     const readers = [['select', '0'], ['keys', '*'], ...this.#readers()];
     const left = await this.#run(readers, { ...options, frozen: false });
-    return left === null ? null : `${listing(commands)}\nthen the data differ:\n${left}`;
+    return left === null ? null : `${formatCommands(commands)}\nthen the data differ:\n${left}`;
   }
 
   async #run(commands: readonly Command[], options: CompareOptions): Promise<string | null> {
@@ -154,7 +154,7 @@ export class Bench {
       }
       const order = orderOf(args, options);
       return (
-        `${listing(commands.slice(Math.max(0, i - SHOWN_MAX), i + 1))}\n` +
+        `${formatCommands(commands.slice(Math.max(0, i - CONTEXT_COMMANDS_MAX), i + 1))}\n` +
         `  oracle: ${render(expected[i]!, order)}\n  ours:   ${render(actual, order)}`
       );
     }
@@ -175,7 +175,7 @@ export class Bench {
     ];
     const replies = await this.oracle.send([['multi'], ...probe, ...commands, ['exec']]);
     const results = replies.at(-1)!;
-    if (results.kind !== '*') throw new Error(`transaction refused:\n${listing(commands)}`);
+    if (results.kind !== '*') throw new Error(`transaction refused:\n${formatCommands(commands)}`);
     this.subject.now = Number(results.items[1]!.text) - ttl;
     return results.items.slice(probe.length);
   }
@@ -193,7 +193,7 @@ export class Bench {
    * has fewer consumer fields, counts trimmed entries as lag, and does not freeze time in MULTI.
    */
   #comparable(tree: Tree, order: Order): string {
-    const hidden = this.oracle.isCurrent ? NODES : NODES_AND_TIMES;
+    const hidden = this.oracle.isCurrent ? RADIX_NODE_COUNT : VERSION_DEPENDENT_FIELDS;
     return render(tree, order).replace(hidden, '');
   }
 
@@ -220,6 +220,6 @@ function orderOf(args: Command, options: CompareOptions): Order {
   return options.order?.(args) ?? UNORDERED[args[0]!.toLowerCase()] ?? 'exact';
 }
 
-function listing(commands: readonly Command[]): string {
+function formatCommands(commands: readonly Command[]): string {
   return commands.map((args) => args.map((arg) => JSON.stringify(arg)).join(' ')).join('\n');
 }

@@ -39,45 +39,50 @@ const MARK = 'end-of-step-mark';
  */
 async function transcript(port: number, talk: Conversation): Promise<string[]> {
   const clients = new Map<number, RawClient>();
-  const heard: string[] = [];
+  const received: string[] = [];
   for (const [who, text] of [[0, 'FLUSHALL\r\n'] as const, ...talk]) {
     let client = clients.get(who);
     if (client === undefined) clients.set(who, (client = new RawClient(port)));
     client.send(text);
-    heard.push(await answer(client));
+    received.push(await readStepReply(client));
   }
   for (const client of clients.values()) client.destroy();
-  return heard;
+  return received;
 }
 
 /** Sends an ECHO marker, and waits for its reply or for the connection to close. */
-async function answer(client: RawClient): Promise<string> {
+async function readStepReply(client: RawClient): Promise<string> {
   const before = client.received.length;
   client.send(resp('ECHO', MARK));
   const mark = `$${MARK.length}\r\n${MARK}\r\n`;
   // The step's own reply may look like the marker's reply, which follows it.
-  const alike = ['+QUEUED\r\n', '-NOAUTH Authentication required.\r\n'];
-  const seen = (): boolean => {
+  const markerLookalikes = ['+QUEUED\r\n', '-NOAUTH Authentication required.\r\n'];
+  const isComplete = (): boolean => {
     const heard = client.received.slice(before);
-    return heard.endsWith(mark) || alike.some((end) => heard.endsWith(end) && heard !== end);
+    return (
+      heard.endsWith(mark) || markerLookalikes.some((end) => heard.endsWith(end) && heard !== end)
+    );
   };
-  while (!client.ended && !seen()) await sleep(1);
+  while (!client.ended && !isComplete()) await sleep(1);
   // A second packet that arrives late belongs to this answer too.
   await sleep(2);
   // Redis 7.0 leaves out one word of this text.
-  const heard = client.received.slice(before).replace('the HELLO AUTH', 'the HELLO <proto> AUTH');
-  return heard + (client.ended ? '<closed>' : '');
+  const received = client.received
+    .slice(before)
+    .replace('the HELLO AUTH', 'the HELLO <proto> AUTH');
+  return received + (client.ended ? '<closed>' : '');
 }
 
-const one = (...lines: string[]): Conversation => lines.map((line) => [1, `${line}\r\n`] as const);
+const fromOneClient = (...lines: string[]): Conversation =>
+  lines.map((line) => [1, `${line}\r\n`] as const);
 
 const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
   'unknown commands': [
-    ...one('FOO', 'foo bar "b z"', `foo ${'x'.repeat(300)}`, `${'y'.repeat(300)} z`),
-    ...one(
+    ...fromOneClient('FOO', 'foo bar "b z"', `foo ${'x'.repeat(300)}`, `${'y'.repeat(300)} z`),
+    ...fromOneClient(
       'foo a b c d e f g h i j k l m n o p q r s t u v w x y z a b c d e f g h i j k l m n o p',
     ),
-    ...one(
+    ...fromOneClient(
       'foo "a\\r\\nb"',
       '"fo\\r\\no"',
       'object',
@@ -86,7 +91,7 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
       '""',
     ),
   ],
-  arity: one(
+  arity: fromOneClient(
     'get',
     'get a b',
     'set a',
@@ -97,8 +102,8 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'multi x',
     'exec x',
   ),
-  ping: one('ping', 'PING hello', 'echo "a b"', 'pInG'),
-  select: one(
+  ping: fromOneClient('ping', 'PING hello', 'echo "a b"', 'pInG'),
+  select: fromOneClient(
     'select 1',
     'set a 1',
     'select 0',
@@ -108,9 +113,19 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'select x',
     'select 01',
   ),
-  'select far': one('select 99999999999', 'select 2147483648', 'select 18446744073709551616'),
-  'auth without a password': one('auth x', 'auth default x', 'auth nobody x', 'auth a b c', 'auth'),
-  hello: one(
+  'select far': fromOneClient(
+    'select 99999999999',
+    'select 2147483648',
+    'select 18446744073709551616',
+  ),
+  'auth without a password': fromOneClient(
+    'auth x',
+    'auth default x',
+    'auth nobody x',
+    'auth a b c',
+    'auth',
+  ),
+  hello: fromOneClient(
     'hello 4',
     'hello 1',
     'hello x',
@@ -119,14 +134,22 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'hello 3 setname "a b"',
     'hello 2 auth nobody x',
   ),
-  reset: one('select 3', 'set k v', 'multi', 'reset', 'get k', 'exec'),
-  'multi and exec': one('multi', 'set a 1', 'incr a', 'get a', 'lpush a x', 'exec', 'get a'),
-  'empty exec': one('multi', 'exec'),
-  'no multi': one('exec', 'discard', 'unwatch'),
-  'nested multi': one('multi', 'set a 1', 'multi', 'exec'),
-  discard: one('set a 1', 'multi', 'set a 2', 'discard', 'get a', 'exec'),
-  'error while queueing': one('multi', 'set a 1', 'nosuch', 'exec', 'get a'),
-  'arity while queueing': one(
+  reset: fromOneClient('select 3', 'set k v', 'multi', 'reset', 'get k', 'exec'),
+  'multi and exec': fromOneClient(
+    'multi',
+    'set a 1',
+    'incr a',
+    'get a',
+    'lpush a x',
+    'exec',
+    'get a',
+  ),
+  'empty exec': fromOneClient('multi', 'exec'),
+  'no multi': fromOneClient('exec', 'discard', 'unwatch'),
+  'nested multi': fromOneClient('multi', 'set a 1', 'multi', 'exec'),
+  discard: fromOneClient('set a 1', 'multi', 'set a 2', 'discard', 'get a', 'exec'),
+  'error while queueing': fromOneClient('multi', 'set a 1', 'nosuch', 'exec', 'get a'),
+  'arity while queueing': fromOneClient(
     'multi',
     'set a',
     'set a 1',
@@ -136,8 +159,8 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'set a 3',
     'exec',
   ),
-  'watch inside multi': one('multi', 'watch a', 'set a 1', 'exec'),
-  'select inside multi': one(
+  'watch inside multi': fromOneClient('multi', 'watch a', 'set a 1', 'exec'),
+  'select inside multi': fromOneClient(
     'multi',
     'set a 1',
     'select 2',
@@ -147,8 +170,8 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'select 0',
     'get a',
   ),
-  'bad select inside multi': one('multi', 'select 99', 'set a 2', 'exec', 'get a'),
-  'read only multi': one(
+  'bad select inside multi': fromOneClient('multi', 'select 99', 'set a 2', 'exec', 'get a'),
+  'read only multi': fromOneClient(
     'set a 1',
     'multi',
     'get a',
@@ -158,7 +181,7 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'exec',
     'get a',
   ),
-  'server commands inside multi': one(
+  'server commands inside multi': fromOneClient(
     'multi',
     'ping',
     'set a 1',
@@ -167,61 +190,72 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     'ping y',
     'exec',
   ),
-  'only server commands': one('multi', 'ping', 'echo x', 'exec'),
-  'watch untouched': one('set a 1', 'watch a', 'multi', 'incr a', 'exec'),
-  'watch touched by itself': one('watch a', 'set a 1', 'multi', 'incr a', 'exec', 'get a'),
+  'only server commands': fromOneClient('multi', 'ping', 'echo x', 'exec'),
+  'watch untouched': fromOneClient('set a 1', 'watch a', 'multi', 'incr a', 'exec'),
+  'watch touched by itself': fromOneClient(
+    'watch a',
+    'set a 1',
+    'multi',
+    'incr a',
+    'exec',
+    'get a',
+  ),
   'watch touched by another': [
-    ...one('set a 1', 'watch a b', 'get a'),
+    ...fromOneClient('set a 1', 'watch a b', 'get a'),
     [2, 'incr a\r\n'],
-    ...one('multi', 'set a 9', 'exec', 'get a', 'multi', 'set a 9', 'exec'),
+    ...fromOneClient('multi', 'set a 9', 'exec', 'get a', 'multi', 'set a 9', 'exec'),
   ],
   'watch touched while queueing': [
-    ...one('watch a', 'multi', 'set a 9'),
+    ...fromOneClient('watch a', 'multi', 'set a 9'),
     [2, 'set a 1\r\n'],
-    ...one('exec', 'get a'),
+    ...fromOneClient('exec', 'get a'),
   ],
   'watch and a read only multi': [
-    ...one('watch a', 'multi', 'get a'),
+    ...fromOneClient('watch a', 'multi', 'get a'),
     [2, 'set a 1\r\n'],
-    ...one('exec', 'multi', 'get a', 'exec'),
+    ...fromOneClient('exec', 'multi', 'get a', 'exec'),
   ],
-  unwatch: [...one('watch a', 'unwatch'), [2, 'set a 1\r\n'], ...one('multi', 'set a 9', 'exec')],
-  'discard unwatches': [
-    ...one('watch a', 'multi', 'discard'),
+  unwatch: [
+    ...fromOneClient('watch a', 'unwatch'),
     [2, 'set a 1\r\n'],
-    ...one('multi', 'set a 9', 'exec'),
+    ...fromOneClient('multi', 'set a 9', 'exec'),
+  ],
+  'discard unwatches': [
+    ...fromOneClient('watch a', 'multi', 'discard'),
+    [2, 'set a 1\r\n'],
+    ...fromOneClient('multi', 'set a 9', 'exec'),
   ],
   'exec unwatches': [
-    ...one('watch a', 'multi', 'exec'),
+    ...fromOneClient('watch a', 'multi', 'exec'),
     [2, 'set a 1\r\n'],
-    ...one('multi', 'set a 9', 'exec'),
+    ...fromOneClient('multi', 'set a 9', 'exec'),
   ],
   'watch in another database': [
-    ...one('watch a', 'select 1', 'multi', 'set b 1', 'exec'),
-    ...one('get b'),
+    ...fromOneClient('watch a', 'select 1', 'multi', 'set b 1', 'exec'),
+    ...fromOneClient('get b'),
   ],
   'watch in another database, touched': [
-    ...one('watch a', 'select 1', 'multi', 'set b 1'),
+    ...fromOneClient('watch a', 'select 1', 'multi', 'set b 1'),
     [2, 'set a 1\r\n'],
-    ...one('exec', 'get b'),
+    ...fromOneClient('exec', 'get b'),
   ],
   'watch is about one database': [
-    ...one('watch a'),
+    ...fromOneClient('watch a'),
     [2, 'select 1\r\nset a 1\r\n'],
-    ...one('multi', 'set b 1', 'exec'),
+    ...fromOneClient('multi', 'set b 1', 'exec'),
   ],
   'watch and flushall': [
-    ...one('set a 1', 'watch a'),
+    ...fromOneClient('set a 1', 'watch a'),
     [2, 'flushall\r\n'],
-    ...one('multi', 'set b 1', 'exec'),
+    ...fromOneClient('multi', 'set b 1', 'exec'),
   ],
   'watch and delete': [
-    ...one('set a 1', 'watch a'),
+    ...fromOneClient('set a 1', 'watch a'),
     [2, 'del a\r\n'],
-    ...one('multi', 'set b 1', 'exec'),
+    ...fromOneClient('multi', 'set b 1', 'exec'),
   ],
-  quit: one('set a 1', 'quit'),
-  'quit inside multi': one('multi', 'quit'),
+  quit: fromOneClient('set a 1', 'quit'),
+  'quit inside multi': fromOneClient('multi', 'quit'),
   'pipelined quit': [[1, 'set a 1\r\nget a\r\nquit\r\nget a\r\n']],
   'http post': [[1, 'POST / HTTP/1.1\r\nHost: x\r\n\r\nset a 1\r\n']],
   'http host': [[1, 'GET / HTTP/1.1\r\nHost: x\r\n\r\nset a 1\r\n']],
@@ -242,7 +276,7 @@ describe.skipIf(!IS_REDIS_7)('same bytes as redis-server', () => {
   });
 
   test('replies identically to AUTH and HELLO when a password is required', async () => {
-    const talk = one(
+    const talk = fromOneClient(
       'get a',
       'nosuch',
       'get',
@@ -254,7 +288,14 @@ describe.skipIf(!IS_REDIS_7)('same bytes as redis-server', () => {
       'auth nobody secret',
       'quit now',
     );
-    const login = one('auth secret', 'get a', 'reset', 'get a', 'auth default secret', 'get a');
+    const login = fromOneClient(
+      'auth secret',
+      'get a',
+      'reset',
+      'get a',
+      'auth default secret',
+      'get a',
+    );
     const limits: Conversation = [[2, `*11\r\n`]];
     const bulks: Conversation = [[3, '*1\r\n$16385\r\n']];
     const talks = [talk, login, limits, bulks];

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatDouble } from '../../src/base/numbers.js';
 import { Rng } from '../../src/base/rng.js';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 
 const EDGES = [5e-324, Number.MAX_VALUE, 2 ** -1022, 2 ** -1023, 0.5, 2 ** 52 - 0.5, 1e21, 0.1];
 
@@ -26,11 +26,11 @@ function sample(rng: Rng, kind: number): number {
 }
 
 describe.skipIf(!HAS_REDIS)('doubles against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   // redis-server before 7.2 prints doubles with 17 digits.
   it.skipIf(!HAS_REDIS_7_2)('print the same digits', async () => {
@@ -41,7 +41,7 @@ describe.skipIf(!HAS_REDIS)('doubles against redis-server', () => {
         const value = sample(rng, round % 4);
         if (Number.isFinite(value)) values.push(value);
       }
-      const replies = await bench.oracle.send(
+      const replies = await comparison.oracle.send(
         values.flatMap((value) => [
           ['zadd', 'z', String(value), 'm'],
           ['zscore', 'z', 'm'],

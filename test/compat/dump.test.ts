@@ -9,7 +9,7 @@ import type { ErrorReply, Reply } from '../../src/store/resp/reply.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Oracle } from './oracle.js';
 
-const VALUES: readonly string[][] = [
+const CREATE_COMMANDS: readonly string[][] = [
   ['SET', 'k', 'hello'],
   ['SET', 'k', '12345'],
   ['RPUSH', 'k', 'a', 'b', '17'],
@@ -37,7 +37,7 @@ class LocalStore {
 }
 
 /** Per server: the DUMP of a plain hash, and of a hash whose field `a` expires in 2100. */
-const NEWER = [
+const NEWER_SERVER_DUMPS = [
   [
     'Redis 7.4',
     'EBERAAAABACBYQIBAYFiAgIB/wwA9TZXrHV36NM=',
@@ -71,18 +71,21 @@ describe('DUMP and RESTORE', () => {
     expect(local.run('DUMP', 'missing')).toBeNull();
   });
 
-  it.each(NEWER)('restore hashes dumped by %s, including field TTLs', (_, hash, expiring) => {
-    const restore = (by: LocalStore, payload: string) =>
-      by.run('RESTORE', 'h', '0', Buffer.from(payload, 'base64').latin1Slice(), 'REPLACE');
-    expect(restore(local, hash)).toMatchObject({ text: 'OK' });
-    expect(local.run('HMGET', 'h', 'a', 'b')).toEqual(['1', '2']);
-    expect(restore(local, expiring)).toMatchObject({ text: 'OK' });
-    expect(local.run('HEXPIRETIME', 'h', 'FIELDS', '2', 'a', 'b')).toEqual([4102444800, -1]);
-    // Members of an older version would refuse it.
-    expect(restore(new LocalStore(2), hash)).toMatchObject({
-      text: expect.stringMatching(/checksum/),
-    });
-  });
+  it.each(NEWER_SERVER_DUMPS)(
+    'restore hashes dumped by %s, including field TTLs',
+    (_, hash, expiring) => {
+      const restore = (by: LocalStore, payload: string) =>
+        by.run('RESTORE', 'h', '0', Buffer.from(payload, 'base64').latin1Slice(), 'REPLACE');
+      expect(restore(local, hash)).toMatchObject({ text: 'OK' });
+      expect(local.run('HMGET', 'h', 'a', 'b')).toEqual(['1', '2']);
+      expect(restore(local, expiring)).toMatchObject({ text: 'OK' });
+      expect(local.run('HEXPIRETIME', 'h', 'FIELDS', '2', 'a', 'b')).toEqual([4102444800, -1]);
+      // Members of an older version would refuse it.
+      expect(restore(new LocalStore(2), hash)).toMatchObject({
+        text: expect.stringMatching(/checksum/),
+      });
+    },
+  );
 
   it('keep a time to live, relative or absolute', () => {
     local.run('SET', 'src', '1');
@@ -104,7 +107,7 @@ describe('DUMP and RESTORE', () => {
     });
     afterAll(() => oracle.stop());
 
-    it.each(VALUES.map((command) => [command.join(' '), command] as const))(
+    it.each(CREATE_COMMANDS.map((command) => [command.join(' '), command] as const))(
       '%s is restored in both directions',
       async (_, command) => {
         local.run('DEL', 'k');

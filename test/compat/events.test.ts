@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EVENTS } from '../../src/store/keyspace/events.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, key, some } from './generators.js';
 
 /** Database, event and key, as in the channel and message of a key event notification. */
 type KeyEvent = readonly [db: number, event: string, key: string];
 
-const LAST = '__keyevent@0__:last';
+const END_MARKER_CHANNEL = '__keyevent@0__:last';
 /** Redis sends no events for `none`, and `new` only on request. */
 const NOT_SENT: readonly string[] = [...EVENTS.none, ...EVENTS.n];
 
@@ -84,47 +84,47 @@ const EVERY_EVENT: readonly Command[] = `
   .map((args) => args.map((arg) => (arg === 'PAYLOAD' ? PAYLOAD : arg)));
 
 describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   let notifications: KeyEvent[] = [];
-  let last = (): void => {};
+  let onEndMarker = (): void => {};
 
   beforeAll(async () => {
-    bench = await Bench.start();
-    const subscriber = bench.oracle.server!.client;
+    comparison = await Comparison.start();
+    const subscriber = comparison.oracle.server!.client;
     await subscriber.psubscribe('__keyevent@*__:*');
     subscriber.on('pmessageBuffer', (_pattern: string, channel: Buffer, message: Buffer) => {
       const name = channel.toString('latin1');
       const [, db, event] = /^__keyevent@(\d+)__:(.*)$/.exec(name)!;
-      if (name === LAST) last();
+      if (name === END_MARKER_CHANNEL) onEndMarker();
       else notifications.push([Number(db), event!, message.toString('latin1')]);
     });
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   /** The events that Redis sends for the commands when some classes of events are selected. */
   async function expectedEvents(
     classes: string,
     commands: readonly Command[],
   ): Promise<KeyEvent[]> {
-    await bench.reset();
+    await comparison.reset();
     notifications = [];
     const complete = new Promise<void>((resolve) => {
-      last = resolve;
+      onEndMarker = resolve;
     });
     const selection = ['config', 'set', 'notify-keyspace-events', `E${classes}`];
-    await bench.oracle.send([selection, ...commands, ['publish', LAST, '']]);
+    await comparison.oracle.send([selection, ...commands, ['publish', END_MARKER_CHANNEL, '']]);
     await complete;
     return notifications;
   }
 
-  function ownEvents(commands: readonly Command[]): KeyEvent[] {
+  function heliosEvents(commands: readonly Command[]): KeyEvent[] {
     const events: KeyEvent[] = [];
-    bench.subject.keyspace.addListener({
+    comparison.subject.keyspace.addListener({
       keyChanged: (db, name, event) => events.push([db, event, name]),
       databaseChanged: () => {},
     });
-    bench.subject.now = Date.now();
-    for (const args of commands) bench.subject.execute(args);
+    comparison.subject.now = Date.now();
+    for (const args of commands) comparison.subject.execute(args);
     return events;
   }
 
@@ -215,7 +215,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     const sequence = fc.array(fc.oneof(...commands), { minLength: 1, maxLength: 40, size: 'max' });
     const property = fc.asyncProperty(sequence, async (sample) => {
       const expected = await expectedEvents('A', sample);
-      const own = ownEvents(sample).filter(([, event]) => !NOT_SENT.includes(event));
+      const own = heliosEvents(sample).filter(([, event]) => !NOT_SENT.includes(event));
       expect(own).toEqual(expected);
     });
     await fc.assert(property, { numRuns: 300, seed: 41 });
@@ -226,7 +226,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     async (letter) => {
       const events: readonly string[] = EVENTS[letter];
       const expected = await expectedEvents(letter, EVERY_EVENT);
-      const own = ownEvents(EVERY_EVENT).filter(([, event]) => events.includes(event));
+      const own = heliosEvents(EVERY_EVENT).filter(([, event]) => events.includes(event));
       expect(own).toEqual(expected);
       // Redis 7.0 has no hash field expiry.
       const known = events.filter((event) => !/^h(?:expired?|persist)$/.test(event));
@@ -241,8 +241,8 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
       ['debug', 'sleep', '0.01'],
       ['exists', 'a'],
     ]);
-    const own = ownEvents([setting]);
-    bench.subject.keyspace.deleteExpired(bench.subject.now + 1, 1);
+    const own = heliosEvents([setting]);
+    comparison.subject.keyspace.deleteExpired(comparison.subject.now + 1, 1);
     expect(own.slice(-1)).toEqual(expected);
   });
 });

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
@@ -14,11 +14,11 @@ const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
 const CAN_RUN = !IS_VALKEY && isRedisAtLeast('8.0');
 
 describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const amount = fc.constantFrom(
     '0',
@@ -34,7 +34,7 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
     '9007199254740993',
     '100000000000',
   );
-  const moment = fc.constantFrom(
+  const timestamp = fc.constantFrom(
     '1',
     '0',
     '4102444800',
@@ -57,7 +57,7 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
   const condition = some(2, 'nx', 'XX', 'gt', 'lt', 'zz');
   const time = fc.oneof(
     command(fc.constantFrom('ex', 'PX'), amount),
-    command(fc.constantFrom('exat', 'PXAT'), moment),
+    command(fc.constantFrom('exat', 'PXAT'), timestamp),
   );
   const generators = [
     ...anyWriter.slice(1, 2),
@@ -65,7 +65,7 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
     command('hset', key, field, text, field, text),
     command(fc.constantFrom('hexpire', 'hpexpire'), key, amount, condition, fields),
     command(fc.constantFrom('hexpire', 'hpexpire'), key, amount, fields, condition),
-    command(fc.constantFrom('hexpireat', 'hpexpireat'), key, moment, condition, fields),
+    command(fc.constantFrom('hexpireat', 'hpexpireat'), key, timestamp, condition, fields),
     command(fc.constantFrom('httl', 'hpttl', 'hexpiretime', 'hpexpiretime'), key, fields),
     command('hpersist', key, fields),
     command('hpersist', key, fields, field),
@@ -84,14 +84,14 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
     command('rename', key, key),
     command('exists', key),
   ];
-  const hasEnoughWords = (args: Command): boolean =>
+  const hasValidArity = (args: Command): boolean =>
     args.length >= (/^(hp?expire(at)?|hsetex)$/.test(args[0]!) ? 6 : 5) ||
     !/^h(p?expire|p?ttl|persist|setex|getex|getdel)/.test(args[0]!);
-  const valid = generators.map((generator) => generator.filter(hasEnoughWords));
+  const valid = generators.map((generator) => generator.filter(hasValidArity));
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies to random command sequences, RESP${protocol}`, () =>
-      bench.differential({
+      comparison.differential({
         generators: valid,
         runs: 1000,
         seed: 61 + protocol,
@@ -102,7 +102,7 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
   }
 
   it('return the same replies for DEBUG DIGEST-VALUE', () =>
-    bench.compare([
+    comparison.compare([
       ['hset', 'h', 'a', '1', 'b', '2'],
       ['hexpire', 'h', '100', 'fields', '1', 'a'],
       ['debug', 'digest-value', 'h'],

@@ -22,7 +22,7 @@ const load = (code: string, name = 'lib'): Command => [
 ];
 
 /** Libraries that cannot be loaded, or whose registration is unusual. */
-const LOADS: readonly string[] = [
+const LIBRARY_SOURCES: readonly string[] = [
   'return math.random()',
   "return redis.call('ping')",
   'return redis.setresp(3)',
@@ -58,7 +58,7 @@ const LOADS: readonly string[] = [
 ];
 
 /** Bodies of `function(keys, args)`. */
-const BODIES: readonly string[] = [
+const FUNCTION_BODIES: readonly string[] = [
   'return {keys, args, #keys, #args}',
   "return redis.call('set', keys[1], args[1])",
   "return redis.call('get', keys[1])",
@@ -144,7 +144,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
   });
   afterAll(() => oracle.stop());
 
-  function ours(args: Command): Reply {
+  function runOnHelios(args: Command): Reply {
     const row = dataCommands.find(args)!;
     if (!arityMatches(row, args.length)) return wrongArity(row.name);
     return row.logged || row.flags.includes('write') ? member.write(...args) : member.read(...args);
@@ -157,7 +157,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
     await oracle.send([['flushall'], ['function', 'flush']]);
     const theirs = await oracle.send(commands);
     for (const [i, args] of commands.entries()) {
-      const tree = treeOfReply(ours(args), protocol);
+      const tree = treeOfReply(runOnHelios(args), protocol);
       const shown = commands
         .slice(0, i + 1)
         .map((each) => each.join(' '))
@@ -167,7 +167,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
   }
 
   it.each([2, 3] as const)('return the same replies in RESP%i', async (protocol) => {
-    const listed = LOADS.flatMap((code) => [
+    const listed = LIBRARY_SOURCES.flatMap((code) => [
       load(code),
       ['function', 'list'],
       ['function', 'flush'],
@@ -177,7 +177,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
       HEADERS.map((code) => ['function', 'load', code]),
       protocol,
     );
-    const called = BODIES.flatMap((body) => [
+    const called = FUNCTION_BODIES.flatMap((body) => [
       [
         'function',
         'load',
@@ -209,7 +209,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
       });
     const dump = fc.constantFrom('dump:0', 'dump:1');
     const policy = fc.constantFrom('flush', 'append', 'replace');
-    const any = fc.oneof(
+    const anyCommand = fc.oneof(
       { weight: 3, arbitrary: command('function', 'load', library) },
       { weight: 3, arbitrary: command('function', 'load', 'replace', library) },
       command('function', 'delete', name),
@@ -220,7 +220,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
       command('function', 'stats'),
     );
     const property = fc.asyncProperty(
-      fc.array(any, { minLength: 9, maxLength: 25 }),
+      fc.array(anyCommand, { minLength: 9, maxLength: 25 }),
       async (all) => {
         const dumps = [all[0]!, all[1]!].map((args) => payloadOf(args));
         const filled = all.map((args) =>

@@ -3,36 +3,36 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, integerText, some } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const key = fc.constantFrom('a', 'b', 'c');
   const member = fc.nat(30).map((n) => `m${n}`);
   const degrees = (max: number) => fc.double({ min: -max, max, noNaN: true }).map(String);
-  const near = fc.integer({ min: -900, max: 900 }).map((n) => String(n / 1000));
-  const odd = fc.constantFrom('-180', '-85.05112878', '0', '-0.0');
-  const wrong = fc.constantFrom('181', '90', 'x', 'inf', '1e30', '-1e22', '');
+  const nearOrigin = fc.integer({ min: -900, max: 900 }).map((n) => String(n / 1000));
+  const edgeCoordinate = fc.constantFrom('-180', '-85.05112878', '0', '-0.0');
+  const invalidCoordinate = fc.constantFrom('181', '90', 'x', 'inf', '1e30', '-1e22', '');
   const longitude = fc.oneof(
     { weight: 9, arbitrary: degrees(180) },
-    { weight: 9, arbitrary: near },
-    odd,
+    { weight: 9, arbitrary: nearOrigin },
+    edgeCoordinate,
   );
   const latitude = fc.oneof(
     { weight: 9, arbitrary: degrees(85) },
-    { weight: 9, arbitrary: near },
-    odd,
+    { weight: 9, arbitrary: nearOrigin },
+    edgeCoordinate,
   );
-  const place = fc.oneof(
+  const coordinates = fc.oneof(
     { weight: 20, arbitrary: command(longitude, latitude) },
-    command(wrong, latitude),
-    command(longitude, wrong),
+    command(invalidCoordinate, latitude),
+    command(longitude, invalidCoordinate),
   );
   const unit = fc.constantFrom('m', 'km', 'KM', 'ft', 'mi');
   const length = fc.oneof(
@@ -58,12 +58,12 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
     command('bybox', length, length, unit),
     command('byradius', length, 'yards'),
   );
-  const centre = fc.oneof(command('fromlonlat', place), command('frommember', member));
+  const centre = fc.oneof(command('fromlonlat', coordinates), command('frommember', member));
   const generators = [
     ...anyWriter.slice(0, 1),
-    command('geoadd', key, place, member, place, member, place, member),
-    command('geoadd', key, some(2, 'nx', 'xx', 'CH'), place, member),
-    command('geoadd', key, place, member, '1'),
+    command('geoadd', key, coordinates, member, coordinates, member, coordinates, member),
+    command('geoadd', key, some(2, 'nx', 'xx', 'CH'), coordinates, member),
+    command('geoadd', key, coordinates, member, '1'),
     command('zadd', key, fc.constantFrom('1.5', '4e15'), member),
     command('geopos', key, some(3, member)),
     command('geohash', key, some(3, member)),
@@ -73,20 +73,20 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
     command('geosearch', key, shape, options, centre, 'withdist', 'withcoord', 'asc'),
     command('geosearchstore', key, key, centre, shape, options),
     command('geosearchstore', key, key, centre, shape),
-    command('georadius', key, place, length, unit, sorted),
-    command('georadius', key, place, length, unit, options),
-    command('georadius', key, place, length, unit, 'store', key),
-    command('georadius_ro', key, place, length, unit, options),
+    command('georadius', key, coordinates, length, unit, sorted),
+    command('georadius', key, coordinates, length, unit, options),
+    command('georadius', key, coordinates, length, unit, 'store', key),
+    command('georadius_ro', key, coordinates, length, unit, options),
     command('georadiusbymember', key, member, length, unit, options),
     // Distances that STOREDIST stores can differ in the last digit: see base/trigonometry.ts.
     command('georadiusbymember', key, member, length, unit, 'store', key),
     command('georadiusbymember_ro', key, member, length, unit, 'withdist', 'desc'),
   ];
-  const enough: Readonly<Record<string, number>> = { geosearch: 7, geosearchstore: 8 };
+  const minimumArity: Readonly<Record<string, number>> = { geosearch: 7, geosearchstore: 8 };
 
   it('return the same replies for extreme coordinates and on scores that are not valid geohashes', () =>
     // Redis finds nothing near these points, because it searches beyond the edge of the map.
-    bench.compare([
+    comparison.compare([
       ['geoadd', 'a', '180', '85.05112878', 'm1', '180', '0', 'm2', '0', '85.05112878', 'm3'],
       [
         'zadd',
@@ -120,16 +120,16 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
     ]));
 
   it('return the same replies for the hash of a score with a fraction', () =>
-    bench.compare([
+    comparison.compare([
       ['zadd', 'a', '1.5', 'm'],
       ['georadiusbymember', 'a', 'm', '1', 'km', 'withhash'],
     ]));
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies to random command sequences, RESP${protocol}`, () =>
-      bench.differential({
+      comparison.differential({
         generators: generators.map((generator) =>
-          generator.filter((args) => args.length >= (enough[args[0]!] ?? 0)),
+          generator.filter((args) => args.length >= (minimumArity[args[0]!] ?? 0)),
         ),
         runs: 700,
         seed: 71 + protocol,

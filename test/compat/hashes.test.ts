@@ -3,23 +3,23 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
 import { treeOfReply } from './resp-tree.js';
 
 const field = fc.constantFrom('f', 'g', 'h', 'i', '', '7', '\xff');
 
 describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   /**
    * Redis 7.0 has other encodings of lists and sets, and checks the arguments of HSET differently.
    */
-  const hasOtherEncodings = (args: Command) => args[0] === 'object' && !bench.oracle.isCurrent;
+  const hasOtherEncodings = (args: Command) => args[0] === 'object' && !comparison.oracle.isCurrent;
 
   const generators = [
     ...anyWriter,
@@ -50,7 +50,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
-      bench.differential({
+      comparison.differential({
         generators,
         runs: 500,
         seed: 31 + protocol,
@@ -60,10 +60,15 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
       }));
   }
 
-  const many: Command[] = Array.from({ length: 520 }, (_, i) => ['hset', 'a', `f${i}`, `${i}`]);
+  const fillCommands: Command[] = Array.from({ length: 520 }, (_, i) => [
+    'hset',
+    'a',
+    `f${i}`,
+    `${i}`,
+  ]);
 
   it('return the same replies across the limit of the small encoding', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         command(
           'hset',
@@ -91,39 +96,40 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
         command('hvals', 'a'),
         command('object', 'encoding', 'a'),
       ],
-      setup: many.slice(0, 505),
+      setup: fillCommands.slice(0, 505),
       runs: 60,
       seed: 33,
       ignore: hasOtherEncodings,
     }));
 
   it('change encoding at the same argument count and length', async () => {
-    const flood = (count: number): Command => [
+    const hsetWithPairs = (count: number): Command => [
       'hset',
       'k',
       ...Array.from({ length: count }, () => ['f', 'v']).flat(),
     ];
     const encoding = ['object', 'encoding', 'k'];
-    if (bench.oracle.isCurrent) await bench.compare([flood(513), encoding]);
-    await bench.compare([flood(512), encoding]);
-    await bench.compare([...many.slice(0, 512), ['object', 'encoding', 'a']]);
-    await bench.compare([...many.slice(0, 513), ['object', 'encoding', 'a']]);
-    await bench.compare([['hset', 'k', 'f', 'x'.repeat(64)], encoding]);
-    await bench.compare([['hset', 'k', 'f', 'x'.repeat(65)], encoding, ['hdel', 'k', 'f']]);
-    await bench.compare([['hset', 'k', 'f'.repeat(65), 'v'], encoding]);
+    if (comparison.oracle.isCurrent) await comparison.compare([hsetWithPairs(513), encoding]);
+    await comparison.compare([hsetWithPairs(512), encoding]);
+    await comparison.compare([...fillCommands.slice(0, 512), ['object', 'encoding', 'a']]);
+    await comparison.compare([...fillCommands.slice(0, 513), ['object', 'encoding', 'a']]);
+    await comparison.compare([['hset', 'k', 'f', 'x'.repeat(64)], encoding]);
+    await comparison.compare([['hset', 'k', 'f', 'x'.repeat(65)], encoding, ['hdel', 'k', 'f']]);
+    await comparison.compare([['hset', 'k', 'f'.repeat(65), 'v'], encoding]);
   });
 
   it('return random elements in the right form', async () => {
-    await bench.reset();
-    const protocolOf = (args: Command) => treeOfReply(bench.subject.execute(args), 3);
-    for (const args of [['hset', 'h', 'a', '1', 'b', '2', 'c', '3']]) bench.subject.execute(args);
-    expect(protocolOf(['hrandfield', 'h', '-10', 'withvalues']).items).toHaveLength(10);
-    const two = protocolOf(['hrandfield', 'h', '2', 'withvalues']);
+    await comparison.reset();
+    const replyTree = (args: Command) => treeOfReply(comparison.subject.execute(args), 3);
+    for (const args of [['hset', 'h', 'a', '1', 'b', '2', 'c', '3']])
+      comparison.subject.execute(args);
+    expect(replyTree(['hrandfield', 'h', '-10', 'withvalues']).items).toHaveLength(10);
+    const two = replyTree(['hrandfield', 'h', '2', 'withvalues']);
     expect(two.items).toHaveLength(2);
     for (const pair of two.items)
       expect('abc'.indexOf(pair.items[0]!.text)).toBe(Number(pair.items[1]!.text) - 1);
     expect(two.items[0]!.items[0]!.text).not.toBe(two.items[1]!.items[0]!.text);
-    expect(protocolOf(['hrandfield', 'h', '-9000000000000']).kind).toBe('-');
+    expect(replyTree(['hrandfield', 'h', '-9000000000000']).kind).toBe('-');
   });
 });
 

@@ -3,17 +3,17 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
-  const several = (max: number) =>
+  const elementsUpTo = (max: number) =>
     fc
       .tuple(fc.nat(1e6), fc.nat(max))
       .map(([from, count]) => Array.from({ length: count }, (_, i) => `element ${from + i}`));
@@ -31,9 +31,9 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
     ...anyWriter.slice(0, 3),
     command('pfadd', key, some(4, text)),
     command('pfadd', key, some(4, text)),
-    command('pfadd', key, several(30)),
-    command('pfadd', key, several(800)),
-    command('pfadd', key, several(3000)),
+    command('pfadd', key, elementsUpTo(30)),
+    command('pfadd', key, elementsUpTo(800)),
+    command('pfadd', key, elementsUpTo(3000)),
     command('set', key, damaged),
     command('pfmerge', key, some(3, key)),
     command('pfcount', key, key, some(2, key)),
@@ -42,14 +42,14 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies to random command sequences, RESP${protocol}`, () =>
-      bench.differential({ generators, runs: 400, seed: 81 + protocol, protocol }));
+      comparison.differential({ generators, runs: 400, seed: 81 + protocol, protocol }));
   }
 
   it('return the same replies for PFCOUNT of a single key', () =>
     // PFCOUNT makes Redis cache the count in the value, so the stored data is not compared.
-    bench.differential({
+    comparison.differential({
       generators: [
-        command('pfadd', key, several(2000)),
+        command('pfadd', key, elementsUpTo(2000)),
         command('pfcount', key),
         command('pfcount', key),
       ],

@@ -3,15 +3,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2, IS_REDIS_7 } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const db = fc.constantFrom('0', '1', '15', '16', '-1', 'x', '9223372036854775807');
   const goodDb = fc.constantFrom('0', '1', '2');
@@ -61,10 +61,10 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   const settings = { generators: keyCommands, ignore };
 
   it('return the same replies to random command sequences', () =>
-    bench.differential({ ...settings, runs: 1500, seed: 31 }));
+    comparison.differential({ ...settings, runs: 1500, seed: 31 }));
 
   it.skipIf(!IS_REDIS_7)('return the same replies for reference counts of values just set', () =>
-    bench.compare(
+    comparison.compare(
       ['0', '9999', '10000', '-1', 'x', '', 'y'.repeat(50)].flatMap((value) => [
         ['set', 'a', value],
         ['object', 'refcount', 'a'],
@@ -73,7 +73,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   );
 
   it('return the same replies in RESP2', () =>
-    bench.differential({ ...settings, runs: 300, seed: 32, protocol: 2 }));
+    comparison.differential({ ...settings, runs: 300, seed: 32, protocol: 2 }));
 
   it.skipIf(!HAS_REDIS_7_2)('return the same replies for the digest of every type', async () => {
     const score = fc
@@ -88,7 +88,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
       '1e-7',
       '5e-324',
     );
-    await bench.differential({
+    await comparison.differential({
       generators: [
         ...anyWriter,
         command('zadd', key, fc.oneof(score, number), text),
@@ -106,32 +106,40 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     });
   });
 
-  const when = fc.oneof(
+  const ttl = fc.oneof(
     fc.integer({ min: -2000, max: 100_000 }).map(String),
     // Times above 2^53 ms are stored as 2^53 - 1 (store/commands/deadlines.ts), so those that Redis
     // accepts are left out.
     fc.constantFrom('9223372036854775807', '-9223372036854775808', '01', '1.5', 'x', ''),
   );
-  const moment = fc.constantFrom('1', '0', '-1', '4102444800', '4102444800123', '4102444801', 'x');
+  const timestamp = fc.constantFrom(
+    '1',
+    '0',
+    '-1',
+    '4102444800',
+    '4102444800123',
+    '4102444801',
+    'x',
+  );
   const condition = some(2, 'nx', 'XX', 'gt', 'LT', 'oops');
   const expiryCommands = [
     ...anyWriter,
-    command('expire', key, when),
-    command('expire', key, when, condition),
-    command('pexpire', key, when, condition),
-    command('expireat', key, moment, condition),
-    command('pexpireat', key, moment),
-    command('pexpireat', key, moment, condition),
+    command('expire', key, ttl),
+    command('expire', key, ttl, condition),
+    command('pexpire', key, ttl, condition),
+    command('expireat', key, timestamp, condition),
+    command('pexpireat', key, timestamp),
+    command('pexpireat', key, timestamp, condition),
     command('ttl', key),
     command('pttl', key),
     command('expiretime', key),
     command('pexpiretime', key),
     command('persist', key),
-    command('set', key, text, 'ex', when),
-    command('set', key, text, 'px', when, some(2, 'get', 'nx', 'xx')),
+    command('set', key, text, 'ex', ttl),
+    command('set', key, text, 'px', ttl, some(2, 'get', 'nx', 'xx')),
     command('set', key, text, 'keepttl'),
-    command('getex', key, 'px', when),
-    command('getex', key, 'exat', moment),
+    command('getex', key, 'px', ttl),
+    command('getex', key, 'exat', timestamp),
     command('rename', key, key),
     command('copy', key, key, 'replace'),
     command('incr', key),
@@ -151,7 +159,12 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   it.skipIf(!HAS_REDIS_7_2)(
     'return the same replies for expiry commands with a frozen clock',
     async () => {
-      await bench.differential({ generators: expiryCommands, runs: 1500, seed: 33, frozen: true });
+      await comparison.differential({
+        generators: expiryCommands,
+        runs: 1500,
+        seed: 33,
+        frozen: true,
+      });
     },
   );
 
@@ -175,7 +188,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     ];
     const unit = fc.constantFrom(...'ab*?[]^-\\c', '\xe9', 'z', '\xff');
     const pattern = fc.string({ unit, maxLength: 9 });
-    await bench.differential({
+    await comparison.differential({
       setup: names.map((name) => ['set', name, '']),
       generators: [
         command('set', fc.string({ unit, maxLength: 6 }), ''),
@@ -189,7 +202,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   });
 
   it('finds with SCAN every key that exists the whole time', async () => {
-    const { subject } = bench;
+    const { subject } = comparison;
     subject.reset();
     for (let i = 0; i < 300; i++) subject.execute(['set', `stays:${i}`, '']);
     for (let i = 0; i < 300; i++) subject.execute(['set', `goes:${i}`, '']);

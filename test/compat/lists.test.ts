@@ -3,15 +3,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, integerText, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const value = fc.constantFrom('x', 'y', 'z', '1', '2', '', 'x'.repeat(70));
   const push = fc.constantFrom('lpush', 'rpush', 'lpushx', 'rpushx');
@@ -45,7 +45,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   /** Redis 7.0 has only one encoding. */
   const ignore = (args: Command) => args[0] === 'object' && !HAS_REDIS_7_2;
   /** Redis truncates the index of LSET to 32 bits, and Redis 7.0 accepts any RANK for LPOS. */
-  const admissible = (args: Command): Command =>
+  const avoidKnownDifferences = (args: Command): Command =>
     (args[0] === 'lset' && args[2]!.length > 9) ||
     (args[0] === 'lpos' && args.includes('-9223372036854775808'))
       ? ['lindex', args[1]!, '9223372036854775807']
@@ -53,8 +53,8 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
-      bench.differential({
-        generators: generators.map((generator) => generator.map(admissible)),
+      comparison.differential({
+        generators: generators.map((generator) => generator.map(avoidKnownDifferences)),
         runs: 900,
         seed: 41 + protocol,
         protocol,
@@ -62,7 +62,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
       }));
   }
 
-  const long: Command[] = [
+  const longListSetup: Command[] = [
     ['rpush', 'a', ...Array.from({ length: 900 }, (_, i) => `value-${i % 40}`)],
     ['rpush', 'b', ...Array.from({ length: 300 }, (_, i) => String(i * 1000))],
   ];
@@ -71,7 +71,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   const list = fc.constantFrom('a', 'b');
 
   it('return the same replies in the quicklist encoding', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         command(push, list, anyValue, some(5, anyValue, text)),
         command(pop, list),
@@ -90,14 +90,14 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
           fc.integer({ min: -40, max: -1 }).map(String),
         ),
       ],
-      setup: long,
+      setup: longListSetup,
       runs: 120,
       seed: 44,
       ignore: (args) => args[0] === 'lpos' && args[4] === '0',
     }));
 
   it.skipIf(!HAS_REDIS_7_2)('return the same replies for the smallest RANK', async () => {
-    await bench.compare([['lpos', 'a', 'x', 'rank', '-9223372036854775808']]);
+    await comparison.compare([['lpos', 'a', 'x', 'rank', '-9223372036854775808']]);
   });
 
   it.skipIf(!HAS_REDIS_7_2)('change encoding at the same sizes', async () => {
@@ -107,30 +107,42 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
       'k',
       ...Array.from({ length: count }, () => 'v'.repeat(length)),
     ];
-    await bench.compare([push(1, 8192), encoding]);
-    await bench.compare([push(1, 8185), encoding, ['lpush', 'k', ''], encoding]);
-    await bench.compare([push(1, 8186), encoding, ['lpop', 'k']]);
-    await bench.compare([push(80, 100), encoding, push(1, 30), encoding, push(1, 1), encoding]);
-    await bench.compare([['rpush', 'k', ...Array(4000).fill('1')], encoding, push(1, 1), encoding]);
-    await bench.compare([['rpush', 'k', ...Array(9000).fill('1')], encoding]);
+    await comparison.compare([push(1, 8192), encoding]);
+    await comparison.compare([push(1, 8185), encoding, ['lpush', 'k', ''], encoding]);
+    await comparison.compare([push(1, 8186), encoding, ['lpop', 'k']]);
+    await comparison.compare([
+      push(80, 100),
+      encoding,
+      push(1, 30),
+      encoding,
+      push(1, 1),
+      encoding,
+    ]);
+    await comparison.compare([
+      ['rpush', 'k', ...Array(4000).fill('1')],
+      encoding,
+      push(1, 1),
+      encoding,
+    ]);
+    await comparison.compare([['rpush', 'k', ...Array(9000).fill('1')], encoding]);
     const integers = ['127', '128', '-1', '4095', '-4097', '32768', '8388608', '2147483648'];
     const wide = Array.from({ length: 1200 }, (_, i) => integers[i % integers.length]!);
-    await bench.compare([
+    await comparison.compare([
       ['rpush', 'k', ...wide],
       encoding,
       ...Array(80).fill(push(1, 9)),
       encoding,
     ]);
-    await bench.compare([push(100, 100), encoding, ['ltrim', 'k', '0', '39'], encoding]);
-    await bench.compare([
+    await comparison.compare([push(100, 100), encoding, ['ltrim', 'k', '0', '39'], encoding]);
+    await comparison.compare([
       push(100, 100),
       ['ltrim', 'k', '0', '40'],
       encoding,
       ['lpop', 'k'],
       encoding,
     ]);
-    await bench.compare([push(1, 9000), ['lset', 'k', '0', 'x'], encoding]);
-    await bench.compare([
+    await comparison.compare([push(1, 9000), ['lset', 'k', '0', 'x'], encoding]);
+    await comparison.compare([
       push(1, 8000),
       ['linsert', 'k', 'before', 'no', 'v'.repeat(500)],
       encoding,

@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import type { Command } from './comparison.js';
 import { anyWriter, command, floatText, integerText, some, text } from './generators.js';
 
-const MIXED = ['a', 'b', 'c', 'd', 'e', 'h', 's', 'z', '', 'k\xff\x00'];
-const key = fc.constantFrom(...MIXED);
-export const KEYS: readonly string[] = [...MIXED, 'i', 'j'];
+const SHARED_KEYS = ['a', 'b', 'c', 'd', 'e', 'h', 's', 'z', '', 'k\xff\x00'];
+const key = fc.constantFrom(...SHARED_KEYS);
+export const KEYS: readonly string[] = [...SHARED_KEYS, 'i', 'j'];
 const field = fc.constantFrom('f', 'g', 'h', '', '7');
 const value = fc.constantFrom('x', 'y', '', '1', '2', '-7', 'x'.repeat(70));
 const member = fc.constantFrom('m', 'n', 'o', '1', '2', '');
@@ -16,25 +16,25 @@ const score = fc.constantFrom('0', '1', '2', '-1', '2.5', '1e9', 'x');
  * Only these keys get infinite scores. GEOSEARCH reads such scores as points on the edge of the
  * map, where Redis finds no neighbours.
  */
-const edgeKey = fc.constantFrom('i', 'j');
+const infiniteScoreKey = fc.constantFrom('i', 'j');
 const anyScore = fc.constantFrom('0', '2.5', 'inf', '-inf', '+Infinity', '(inf', '(-inf', 'nan');
 const index = fc.integer({ min: -6, max: 6 }).map(String);
 const count = fc.constantFrom('0', '1', '2', '3', '-1', 'x', '9223372036854775807');
 const end = fc.constantFrom('left', 'RIGHT', 'up');
 const id = fc.tuple(fc.nat(3), fc.nat(5)).map(([ms, seq]) => `${ms}-${seq}`);
-const edge = fc.oneof(id, fc.constantFrom('-', '+', 'x'));
+const rangeBound = fc.oneof(id, fc.constantFrom('-', '+', 'x'));
 const longitude = fc.integer({ min: -170, max: 170 }).map((n) => String(n + 0.25));
 const latitude = fc.integer({ min: -80, max: 80 }).map((n) => String(n + 0.5));
-const place = fc.oneof(
+const coordinates = fc.oneof(
   { weight: 9, arbitrary: command(longitude, latitude) },
   command(fc.constantFrom('181', 'x', ''), latitude),
 );
 
-const far = fc.constantFrom('100000', '9223372036854775807', '0', '-1', 'x');
-const moment = fc.constantFrom('4102444800', '4102444800123', '1', '0', 'x');
+const ttl = fc.constantFrom('100000', '9223372036854775807', '0', '-1', 'x');
+const timestamp = fc.constantFrom('4102444800', '4102444800123', '1', '0', 'x');
 const time = fc.oneof(
-  command(fc.constantFrom('ex', 'PX'), far),
-  command(fc.constantFrom('exat', 'PXAT'), moment),
+  command(fc.constantFrom('ex', 'PX'), ttl),
+  command(fc.constantFrom('exat', 'PXAT'), timestamp),
 );
 const condition = some(1, 'nx', 'XX', 'gt', 'lt', 'zz');
 const fields = fc.oneof(
@@ -74,8 +74,8 @@ const ANY_TYPE = [
   command(fc.constantFrom('type', 'persist', 'ttl', 'pttl', 'pexpiretime'), key),
   command(fc.constantFrom('rename', 'renamenx', 'copy'), key, key),
   command('copy', key, key, 'replace'),
-  command(fc.constantFrom('expire', 'pexpire'), key, far, condition),
-  command(fc.constantFrom('expireat', 'pexpireat'), key, moment, condition),
+  command(fc.constantFrom('expire', 'pexpire'), key, ttl, condition),
+  command(fc.constantFrom('expireat', 'pexpireat'), key, timestamp, condition),
   command('sort', key, 'alpha', some(1, 'desc')),
   command('sort', key, 'alpha', 'store', key),
   command('keys', fc.constantFrom('*', '[a-c]', '?')),
@@ -124,24 +124,34 @@ const SORTED_SETS = [
   command('zremrangebyrank', key, index, index),
 ];
 
-const INFINITE = [
-  command('zadd', edgeKey, some(1, 'nx', 'gt', 'LT', 'incr'), anyScore, member),
-  command('zadd', edgeKey, 'inf', 'm', '-inf', 'n', '0', 'o'),
-  command('zincrby', edgeKey, anyScore, member),
-  command(fc.constantFrom('zscore', 'zrank', 'zrevrank'), edgeKey, member, some(1, 'withscore')),
-  command(fc.constantFrom('zpopmin', 'zpopmax'), edgeKey),
-  command(fc.constantFrom('zcount', 'zrangebyscore', 'zremrangebyscore'), edgeKey, anyScore, 'inf'),
-  command('zrevrangebyscore', edgeKey, anyScore, anyScore, some(1, 'withscores')),
+const INFINITE_SCORES = [
+  command('zadd', infiniteScoreKey, some(1, 'nx', 'gt', 'LT', 'incr'), anyScore, member),
+  command('zadd', infiniteScoreKey, 'inf', 'm', '-inf', 'n', '0', 'o'),
+  command('zincrby', infiniteScoreKey, anyScore, member),
+  command(
+    fc.constantFrom('zscore', 'zrank', 'zrevrank'),
+    infiniteScoreKey,
+    member,
+    some(1, 'withscore'),
+  ),
+  command(fc.constantFrom('zpopmin', 'zpopmax'), infiniteScoreKey),
+  command(
+    fc.constantFrom('zcount', 'zrangebyscore', 'zremrangebyscore'),
+    infiniteScoreKey,
+    anyScore,
+    'inf',
+  ),
+  command('zrevrangebyscore', infiniteScoreKey, anyScore, anyScore, some(1, 'withscores')),
   command(
     fc.constantFrom('zunionstore', 'zinterstore'),
-    edgeKey,
+    infiniteScoreKey,
     '2',
-    edgeKey,
+    infiniteScoreKey,
     key,
     some(1, command('weights', fc.constantFrom('0', '-1', 'inf'), '1')),
     some(1, command('aggregate', fc.constantFrom('sum', 'min', 'max'))),
   ),
-  command('sort', edgeKey, 'alpha', some(1, 'desc')),
+  command('sort', infiniteScoreKey, 'alpha', some(1, 'desc')),
 ];
 
 const STREAMS = [
@@ -149,7 +159,7 @@ const STREAMS = [
   command('xadd', 's', fc.nat(9).map(String), field, value),
   command('xdel', key, id, id),
   command('xlen', key),
-  command('xrange', key, edge, edge, some(1, command('count', count))),
+  command('xrange', key, rangeBound, rangeBound, some(1, command('count', count))),
   command('xread', 'count', '2', 'streams', key, id),
   command('xgroup', 'create', key, 'g', fc.constantFrom('0', '$', '1-1'), some(1, 'mkstream')),
   command('xreadgroup', 'group', 'g', 'c', 'streams', key, fc.constantFrom('>', '0')),
@@ -180,23 +190,23 @@ const OPTION_INTRODUCED_WITH: ReadonlyMap<string, string> = new Map([
 export const FIELD_EXPIRY_COMMANDS = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
 
 /** HyperLogLog and geo commands, and commands added after Redis 7.2. */
-const NEWER = [
+const NEWER_COMMANDS = [
   command('pfadd', key, elements),
   command('pfadd', key, some(3, member)),
   // Always several keys: for a single key, Redis caches the count in the value.
   command('pfcount', key, key, some(1, key)),
   // Always with a source: without one, real servers skip the destination's write permission check.
   command('pfmerge', key, key, some(1, key)),
-  command('geoadd', key, some(1, 'nx', 'xx', 'ch'), place, member),
-  command('geoadd', 'z', place, 'm', place, 'n', place, 'o'),
+  command('geoadd', key, some(1, 'nx', 'xx', 'ch'), coordinates, member),
+  command('geoadd', 'z', coordinates, 'm', coordinates, 'n', coordinates, 'o'),
   command(fc.constantFrom('geopos', 'geohash'), key, member, member),
   command('geodist', key, member, member, some(1, 'km', 'FT', 'x')),
   command('geosearch', key, 'frommember', member, 'byradius', '5000', 'km'),
-  command('geosearch', key, 'fromlonlat', place, 'bybox', '9000', '5000', 'km', 'withcoord'),
-  command('geosearchstore', key, key, 'fromlonlat', place, 'byradius', '8000', 'km'),
-  command('georadius', key, place, '5000', 'km', some(1, 'withhash')),
-  command(fc.constantFrom('hexpire', 'hpexpire'), key, far, condition, fields),
-  command(fc.constantFrom('hexpireat', 'hpexpireat'), key, moment, condition, fields),
+  command('geosearch', key, 'fromlonlat', coordinates, 'bybox', '9000', '5000', 'km', 'withcoord'),
+  command('geosearchstore', key, key, 'fromlonlat', coordinates, 'byradius', '8000', 'km'),
+  command('georadius', key, coordinates, '5000', 'km', some(1, 'withhash')),
+  command(fc.constantFrom('hexpire', 'hpexpire'), key, ttl, condition, fields),
+  command(fc.constantFrom('hexpireat', 'hpexpireat'), key, timestamp, condition, fields),
   command(fc.constantFrom('httl', 'hpttl', 'hexpiretime', 'hpexpiretime'), key, fields),
   command('hpersist', key, fields),
   command('hsetex', key, some(1, 'fnx', 'FXX'), some(1, time, 'keepttl'), fieldPairs),
@@ -222,7 +232,17 @@ export interface Mixture {
 
 /** The names of all commands here. */
 export function commandNames(): string[] {
-  const lists = [STRINGS, ANY_TYPE, LISTS, SETS, HASHES, SORTED_SETS, INFINITE, STREAMS, NEWER];
+  const lists = [
+    STRINGS,
+    ANY_TYPE,
+    LISTS,
+    SETS,
+    HASHES,
+    SORTED_SETS,
+    INFINITE_SCORES,
+    STREAMS,
+    NEWER_COMMANDS,
+  ];
   const sample = lists.flat().flatMap((one) => fc.sample(one, { numRuns: 30, seed: 1 }));
   return [...new Set(sample.map(([name]) => name!))];
 }
@@ -263,16 +283,16 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     SETS,
     HASHES,
     SORTED_SETS,
-    INFINITE,
+    INFINITE_SCORES,
     STREAMS,
     anyWriter,
   ].flat();
   const all = newer
-    ? fc.oneof(...NEWER, ...NEWER, fc.oneof(...older))
-    : fc.oneof(...older, ...NEWER);
+    ? fc.oneof(...NEWER_COMMANDS, ...NEWER_COMMANDS, fc.oneof(...older))
+    : fc.oneof(...older, ...NEWER_COMMANDS);
   const isValkey = known.has('delifeq');
   const knowsWithScore = isValkey || known.has('hexpire');
-  const one = all.filter((args) => {
+  const supportedCommand = all.filter((args) => {
     const [name] = args as [string];
     // Field expiry follows Redis rather than Valkey, because Redis had it first.
     if (!known.has(name) || (isValkey && FIELD_EXPIRY_COMMANDS.test(name))) return false;
@@ -280,22 +300,23 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     if (!args.every((arg) => known.has(OPTION_INTRODUCED_WITH.get(arg) ?? name))) return false;
     return isValkey || known.has('delex') || name !== 'set' || !args.includes('ifeq');
   });
-  const through = (...caller: string[]) => one.map((args): Command[] => [[...caller, ...args]]);
+  const wrappedIn = (...caller: string[]) =>
+    supportedCommand.map((args): Command[] => [[...caller, ...args]]);
   return fc.oneof(
-    { weight: 12, arbitrary: one.map((args): Command[] => [args]) },
+    { weight: 12, arbitrary: supportedCommand.map((args): Command[] => [args]) },
     {
       weight: 2,
       arbitrary: fc
-        .array(one, { minLength: 1, maxLength: 6 })
+        .array(supportedCommand, { minLength: 1, maxLength: 6 })
         .map((queued): Command[] => [['multi'], ...queued, ['exec']]),
     },
-    { weight: 2, arbitrary: through('eval', 'return redis.call(unpack(ARGV))', '0') },
-    through('eval', 'redis.setresp(3) return redis.pcall(unpack(ARGV))', '0'),
-    through('fcall', 'call', '0'),
+    { weight: 2, arbitrary: wrappedIn('eval', 'return redis.call(unpack(ARGV))', '0') },
+    wrappedIn('eval', 'redis.setresp(3) return redis.pcall(unpack(ARGV))', '0'),
+    wrappedIn('fcall', 'call', '0'),
     // Helios allows PFCOUNT in read-only functions, because it does not modify the value.
-    through('fcall', 'read', '0').filter(([args]) => args![3] !== 'pfcount'),
+    wrappedIn('fcall', 'read', '0').filter(([args]) => args![3] !== 'pfcount'),
     // Helios requires read permission for IFEQ, because it reveals the value.
-    one
+    supportedCommand
       .filter((args) => !args.some((arg) => /^ifd?(?:eq|ne)$/.test(arg)))
       .map((args): Command[] => [['auth', 'limited', 'x'], args, ['auth', 'default', 'x']]),
   );

@@ -12,7 +12,7 @@ import { recordComparedCommands } from './compared.js';
 const SET = "return redis.call('set',KEYS[1],ARGV[1])";
 const UNLIMITED: Command = ['config', 'set', 'maxmemory', '0'];
 const LIMITED: Command = ['config', 'set', 'maxmemory', '1'];
-const MS_MAX = 5000;
+const TIMEOUT_MS = 5000;
 function script(body: string, name = 'eval'): Command {
   return [name, body, '1', 'a', 'x'];
 }
@@ -71,14 +71,14 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
 
   /** Runs the commands in sequence on a server with two keys, and returns the replies. */
   async function replies({ port }: Daemon, commands: readonly Command[]): Promise<string[]> {
-    const connect = (): Promise<RespClient> => RespClient.connect('127.0.0.1', port, MS_MAX);
+    const connect = (): Promise<RespClient> => RespClient.connect('127.0.0.1', port, TIMEOUT_MS);
     const [client, operator] = await Promise.all([connect(), connect()]);
     const all: string[] = [];
     const begin = [UNLIMITED, ['flushall'], ['mset', 'a', '1', 'b', '2'], LIMITED];
     for (const command of [...begin, ...commands]) {
       const sender = command === LIMITED || command === UNLIMITED ? operator : client;
       const reply = await sender.call(command).catch((error: Error) => error);
-      all.push(`${command.join(' ')}: ${shown(reply)}`);
+      all.push(`${command.join(' ')}: ${formatReply(reply)}`);
     }
     client.close();
     operator.close();
@@ -93,7 +93,7 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
   );
 });
 
-function shown(reply: Reply | Error): string {
+function formatReply(reply: Reply | Error): string {
   if (reply instanceof Error) return `-${reply.message}`;
-  return Array.isArray(reply) ? `[${reply.map(shown).join(', ')}]` : JSON.stringify(reply);
+  return Array.isArray(reply) ? `[${reply.map(formatReply).join(', ')}]` : JSON.stringify(reply);
 }

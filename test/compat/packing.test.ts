@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { command, some } from './generators.js';
 
 const LIMITS: Readonly<Record<string, number>> = {
@@ -24,7 +24,7 @@ const LIMITS: Readonly<Record<string, number>> = {
 const SET_LIMITS = { 'set-max-listpack-entries': 6, 'set-max-listpack-value': 13 };
 
 const key = fc.constantFrom('a', 'b');
-const place = fc.integer({ min: -9, max: 9 }).map(String);
+const index = fc.integer({ min: -9, max: 9 }).map(String);
 const score = fc.constantFrom('1', '-2', '2.5', '1734400000123', '1e20', 'inf', '0');
 /** Short names, integers, and names around the maximum packed length. */
 const name = fc.oneof(
@@ -59,10 +59,10 @@ const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
     command('zincrby', key, '1.5', name),
     command('zrem', key, name),
     command('zrank', key, name),
-    command('zrange', key, place, place, 'withscores'),
+    command('zrange', key, index, index, 'withscores'),
     command('zcount', key, score, score),
     command('zremrangebyscore', key, score, score),
-    command('zremrangebyrank', key, place, place),
+    command('zremrangebyrank', key, index, index),
     command('zpopmin', key),
     command('zunionstore', key, '2', key, key),
   ],
@@ -72,38 +72,40 @@ const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
     command('lpop', key),
     command('rpop', key),
     command('lmove', key, key, fc.constantFrom('left', 'right'), fc.constantFrom('left', 'right')),
-    command('lset', key, place, name),
+    command('lset', key, index, name),
     command('linsert', key, fc.constantFrom('before', 'after'), name, name),
-    command('lrem', key, place, name),
-    command('ltrim', key, place, place),
-    command('lrange', key, place, place),
-    command('lindex', key, place),
+    command('lrem', key, index, name),
+    command('ltrim', key, index, index),
+    command('lrange', key, index, index),
+    command('lindex', key, index),
   ],
 };
 
-const FOR_ALL = [command('rename', key, key), command('copy', key, key, 'replace')];
+const KEY_COMMANDS = [command('rename', key, key), command('copy', key, key, 'replace')];
 
 describe.skipIf(!IS_REDIS_7)('packed collections against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
-    const limits = bench.oracle.isCurrent ? { ...LIMITS, ...SET_LIMITS } : LIMITS;
+    comparison = await Comparison.start();
+    const limits = comparison.oracle.isCurrent ? { ...LIMITS, ...SET_LIMITS } : LIMITS;
     const pairs = Object.entries(limits).flatMap(([parameter, n]) => [parameter, String(n)]);
-    const [reply] = await bench.oracle.send([['config', 'set', ...pairs]]);
+    const [reply] = await comparison.oracle.send([['config', 'set', ...pairs]]);
     expect(reply).toMatchObject({ text: 'OK' });
     const all: Readonly<Record<string, number>> = { ...LIMITS, ...SET_LIMITS };
-    bench.subject.limits = packingLimits((parameter) => all[parameter]!);
+    comparison.subject.limits = packingLimits((parameter) => all[parameter]!);
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   it.each(Object.keys(FAMILIES))(
     'return the same replies for %s, with edits across the limits',
     (family) => {
       // Redis 7.0 has a single list encoding, and no listpack encoding for sets.
-      const isOther = bench.oracle.isCurrent ? false : family === 'lists' || family === 'sets';
-      const encoding = isOther ? [] : [command('object', 'encoding', key)];
-      return bench.differential({
-        generators: [...FAMILIES[family]!, ...FOR_ALL, ...encoding],
+      const encodingDiffers = comparison.oracle.isCurrent
+        ? false
+        : family === 'lists' || family === 'sets';
+      const encoding = encodingDiffers ? [] : [command('object', 'encoding', key)];
+      return comparison.differential({
+        generators: [...FAMILIES[family]!, ...KEY_COMMANDS, ...encoding],
         runs: 250,
         length: 60,
         seed: 71,

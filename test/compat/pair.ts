@@ -26,7 +26,7 @@ const UNORDERED: Readonly<Record<string, Order>> = {
   georadius: 'items',
 };
 /** Replies that depend on the clock, which both servers read at different times. */
-const TIMES = /^(?:h?p?ttl|h?p?expiretime)$/;
+const CLOCK_DEPENDENT_COMMANDS = /^(?:h?p?ttl|h?p?expiretime)$/;
 const TIME_DIFFERENCE_MAX = 100_000;
 /** Other versions differ in some error texts and in the number of digits they print. */
 const HAS_SAME_REPLY_TEXTS = /^7\.[24]/.test(REDIS_VERSION ?? '');
@@ -92,9 +92,9 @@ export class Pair {
       const own = ours[i]!;
       const agree =
         args[0] === 'exec' && theirs.kind === '*'
-          ? theirs.items.every((tree, at) => same(queued[at]!, tree, own.items[at]))
-          : same(args, theirs, own);
-      if (!agree) return described(all.slice(0, i + 1), theirs, own);
+          ? theirs.items.every((tree, at) => repliesMatch(queued[at]!, tree, own.items[at]))
+          : repliesMatch(args, theirs, own);
+      if (!agree) return describeDifference(all.slice(0, i + 1), theirs, own);
       if (args[0] === 'multi') queued.length = 0;
       else if (theirs.text === 'QUEUED') queued.push(args);
     }
@@ -102,13 +102,13 @@ export class Pair {
   }
 }
 
-function same(args: Command, theirs: Tree, own: Tree | undefined): boolean {
+function repliesMatch(args: Command, theirs: Tree, own: Tree | undefined): boolean {
   if (own === undefined) return false;
   const called = SCRIPT_COMMANDS.test(args[0]!) ? args.slice(3) : args;
   const name = called[0]?.toLowerCase() ?? '';
   const mayDiffer = !HAS_SAME_REPLY_TEXTS || FIELD_EXPIRY_COMMANDS.test(name);
   if (mayDiffer && theirs.kind === '-' && own.kind === '-') return true;
-  if (TIMES.test(name)) return isClose(theirs, own);
+  if (CLOCK_DEPENDENT_COMMANDS.test(name)) return isClose(theirs, own);
   // Redis 7.0 has another digest of scores.
   if (name === 'debug' && REDIS_VERSION === '7.0') return true;
   // The sort order is undefined for strings that are equal up to a NUL byte.
@@ -135,7 +135,7 @@ function isClose(theirs: Tree, own: Tree): boolean {
   return a < 0 || b < 0 ? a === b : Math.abs(a - b) <= TIME_DIFFERENCE_MAX;
 }
 
-function described(commands: readonly Command[], theirs: Tree, own: Tree): string {
+function describeDifference(commands: readonly Command[], theirs: Tree, own: Tree): string {
   const lines = commands.map((args) =>
     args
       .map((arg) => JSON.stringify(arg))

@@ -120,7 +120,7 @@ const channel = fc.constantFrom('a', 'b', 'ab', 'c');
 const pattern = fc.constantFrom('a*', '?', '*', '[ab]', 'a\\b', 'c');
 const names = (name: fc.Arbitrary<string>, least: number): fc.Arbitrary<string> =>
   fc.array(name, { minLength: least, maxLength: 3 }).map((list) => list.join(' '));
-const word = (name: string, args: fc.Arbitrary<string>): fc.Arbitrary<string> =>
+const commandLine = (name: string, args: fc.Arbitrary<string>): fc.Arbitrary<string> =>
   args.map((text) => `${name} ${text}`.trimEnd());
 const message = fc.nat(9999).map((number) => `m${number}`);
 const publish = fc.oneof(
@@ -129,20 +129,20 @@ const publish = fc.oneof(
 );
 const lines = fc.oneof(
   { weight: 5, arbitrary: publish },
-  word('SUBSCRIBE', names(channel, 1)),
-  word('PSUBSCRIBE', names(pattern, 1)),
-  word('SSUBSCRIBE', names(channel, 1)),
-  word('UNSUBSCRIBE', names(channel, 0)),
-  word('PUNSUBSCRIBE', names(pattern, 0)),
-  word('SUNSUBSCRIBE', names(channel, 0)),
+  commandLine('SUBSCRIBE', names(channel, 1)),
+  commandLine('PSUBSCRIBE', names(pattern, 1)),
+  commandLine('SSUBSCRIBE', names(channel, 1)),
+  commandLine('UNSUBSCRIBE', names(channel, 0)),
+  commandLine('PUNSUBSCRIBE', names(pattern, 0)),
+  commandLine('SUNSUBSCRIBE', names(channel, 0)),
   fc.array(publish, { maxLength: 3 }).map((list) => ['MULTI', ...list, 'EXEC'].join('\r\n')),
   publish.map((line) => `CLIENT REPLY OFF\r\n${line}\r\nCLIENT REPLY ON`),
   publish.map((line) => `CLIENT REPLY SKIP\r\n${line}`),
   fc.constantFrom('HELLO 2', 'HELLO 3', 'HELLO 3', 'RESET', 'PING', 'PUBSUB NUMPAT'),
   fc.constantFrom('GET k', 'EXISTS k j', 'TTL j', 'SET k v', 'DEL k j', 'MSET k 1 j 2', 'INCR n'),
   fc.constantFrom('SUBSCRIBE __keyevent@0__:del', 'PSUBSCRIBE __key*', 'PSUBSCRIBE *@0__:k'),
-  word('PUBSUB NUMSUB', names(channel, 0)),
-  word('PUBSUB SHARDNUMSUB', names(channel, 0)),
+  commandLine('PUBSUB NUMSUB', names(channel, 0)),
+  commandLine('PUBSUB SHARDNUMSUB', names(channel, 0)),
 );
 const steps = fc.array(fc.tuple(fc.nat(CLIENTS - 1), lines), { minLength: 3, maxLength: 14 });
 

@@ -26,7 +26,7 @@ const STEPS = 60;
 const REPORT_EVERY = 50_000;
 
 /** Shrinks a differing sequence to the shortest one found that still differs. */
-async function shortest(
+async function shrink(
   pair: Pair,
   parts: readonly (readonly Command[])[],
   protocol: 2 | 3,
@@ -37,9 +37,9 @@ async function shortest(
   for (let size = left.length >> 1; size > 0; size >>= 1) {
     for (let at = 0; at < left.length; ) {
       const fewer = left.toSpliced(at, size);
-      const still = await pair.difference(fewer.flat(), protocol);
-      if (still === null) at += size;
-      else [left, text] = [fewer, still];
+      const difference = await pair.difference(fewer.flat(), protocol);
+      if (difference === null) at += size;
+      else [left, text] = [fewer, difference];
     }
   }
   return text ?? first;
@@ -59,7 +59,7 @@ async function main(): Promise<number> {
       sent += commands.length;
       if ((await pair.difference(commands, protocol)) !== null) {
         differences++;
-        console.log(`seed ${seed}, RESP${protocol}:\n${await shortest(pair, parts, protocol)}\n`);
+        console.log(`seed ${seed}, RESP${protocol}:\n${await shrink(pair, parts, protocol)}\n`);
         if (!values['go-on']) break;
       }
       if (sent - reported >= REPORT_EVERY) {

@@ -63,8 +63,11 @@ describe.skipIf(!HAS_REDIS)('with a real Redis', () => {
 
   it.each([
     ['default encodings', []],
-    ['no compact encodings, no compression', ['--rdbcompression', 'no', ...compact('0')]],
-    ['only compact encodings', compact('100000')],
+    [
+      'no compact encodings, no compression',
+      ['--rdbcompression', 'no', ...compactEncodingFlags('0')],
+    ],
+    ['only compact encodings', compactEncodingFlags('100000')],
     ['no checksum', ['--rdbchecksum', 'no']],
   ])('snapshots of redis-server are loaded: %s', async (_, options) => {
     const oracle = await RedisServer.start(directory, '--dbfilename', 'theirs.rdb', ...options);
@@ -102,7 +105,7 @@ describe.skipIf(!HAS_REDIS)('with a real Redis', () => {
   });
 });
 
-function compact(limit: string): string[] {
+function compactEncodingFlags(limit: string): string[] {
   const names = ['hash-max-listpack', 'zset-max-listpack'];
   const both = names.flatMap((name) => [`--${name}-entries`, limit, `--${name}-value`, limit]);
   return [...both, '--set-max-intset-entries', limit];

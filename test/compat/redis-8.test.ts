@@ -7,27 +7,27 @@ import { afterAll, beforeAll, describe, it } from 'vitest';
 import { stringDigest } from '../../src/store/commands/strings/value-conditions.js';
 import { DEFAULT_LIMITS } from '../../src/store/keyspace/packing-limits.js';
 import { IS_VALKEY, REDIS_VERSION } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import { command, some } from './generators.js';
 import { STREAM_DELETIONS, STREAM_SETUP, STREAM_STATE } from './stream-deletions.js';
 
 const isRecent = (REDIS_VERSION ?? '').localeCompare('8.4', 'en', { numeric: true }) >= 0;
 
 describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
-    await bench.oracle.send([['config', 'set', 'stream-node-max-entries', '3']]);
-    bench.subject.limits = { ...DEFAULT_LIMITS, streamNodeEntries: 3 };
+    comparison = await Comparison.start();
+    await comparison.oracle.send([['config', 'set', 'stream-node-max-entries', '3']]);
+    comparison.subject.limits = { ...DEFAULT_LIMITS, streamNodeEntries: 3 };
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   it('DIGEST agrees for every length up to two blocks', async () => {
     const commands = Array.from({ length: 2200 }, (_, length) => [
       ['append', 'k', length === 0 ? '' : String.fromCharCode((length * 167) % 256)],
       ['digest', 'k'],
     ]);
-    await bench.compare(commands.flat());
+    await comparison.compare(commands.flat());
   });
 
   it('SET and DELEX agree on conditions', async () => {
@@ -52,12 +52,12 @@ describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
       command('rpush', 'k', 'element'),
       command('digest', 'k'),
     ];
-    await bench.differential({ generators, runs: 300, seed: 1 });
+    await comparison.differential({ generators, runs: 300, seed: 1 });
   });
 
   it('XDELEX, XACKDEL, XADD and XTRIM agree on consumer group references', async () => {
     const word = fc.constantFrom('ids', 'ids', '1', '2', '0', 'x', 'acked', 'delref');
-    await bench.differential({
+    await comparison.differential({
       setup: STREAM_SETUP,
       generators: [
         ...STREAM_DELETIONS,

@@ -145,7 +145,7 @@ describe.skipIf(!CAN_RUN)('a stopped node', () => {
 
 describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
   /** Fills a real server on `dataDir` and stops it. Returns its contents. */
-  async function foreign(...options: string[]): Promise<Map<string, string>> {
+  async function createRedisDirectory(...options: string[]): Promise<Map<string, string>> {
     const oracle = await RedisServer.start(dataDir, ...options);
     try {
       await fill(oracle.client);
@@ -160,7 +160,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     ['with an append-only file', ['--appendonly', 'yes'], 'appendonlydir.imported'],
     ['with dump.rdb only', [], 'dump.rdb'],
   ])('%s is imported once', async (_, options, kept) => {
-    const expected = await foreign(...options);
+    const expected = await createRedisDirectory(...options);
     const { port } = await start();
     expect(daemon!.output).toMatch(/Imported Redis data files/);
     expect(await contentsAt(port)).toEqual(expected);
@@ -217,7 +217,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
   );
 
   it('is not imported again when the imported data is lost', async () => {
-    await foreign();
+    await createRedisDirectory();
     const { port } = await start();
     expect(await ask(port, 'SET new 1')).toBe('OK');
     await daemon!.kill();
@@ -261,20 +261,20 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     ],
     ['damage', '*2\r\n$4\r\nINCR\r\n$1\r\naXX*1\r\n', /E_AOF: .*offset/],
   ];
-  it.each(UNUSABLE)('with %s is refused and not changed', async (_, commands, told) => {
+  it.each(UNUSABLE)('with %s is refused and not changed', async (_, commands, expectedError) => {
     const text = `*3\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$1\r\nx\r\n${commands}`;
     writeFileSync(join(dataDir, 'appendonly.aof'), text, 'latin1');
     const before = readdirSync(dataDir);
     const args = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
     const { code, stderr } = await atlasd([...args, `-raft-data-dir=${directory}/raft`]);
-    expect(stderr).toMatch(told);
+    expect(stderr).toMatch(expectedError);
     expect(code).toBe(1);
     expect(traceIn(stderr)).toBeNull();
     expect(readdirSync(dataDir)).toEqual(before);
   });
 
   it('is refused by a member of a cluster, with the flag that imports it', async () => {
-    await foreign('--appendonly', 'yes');
+    await createRedisDirectory('--appendonly', 'yes');
     const place = { id: 'node-1', port: await freePort(), raftPort: await freePort(), dataDir };
     const { code, stderr } = await atlasd([
       ...memberFlags(place),

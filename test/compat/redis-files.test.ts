@@ -39,7 +39,7 @@ function apply(keyspace: Keyspace) {
   };
 }
 
-async function imported(directory: string) {
+async function importDirectory(directory: string) {
   const data = await findForeignData(systemDisk, directory, false);
   const keyspace = new Keyspace();
   const sink = apply(keyspace);
@@ -145,13 +145,13 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
     } finally {
       await oracle.kill();
     }
-    const options2 = storeOptions(directory);
-    await expect(openLogStore(options2)).rejects.toMatchObject({ code: 'E_FOREIGN_DATA' });
-    const { keyspace, report } = await imported(directory);
+    const logOptions = storeOptions(directory);
+    await expect(openLogStore(logOptions)).rejects.toMatchObject({ code: 'E_FOREIGN_DATA' });
+    const { keyspace, report } = await importDirectory(directory);
     expect(dumpKeyspace(keyspace, 0)).toEqual(expected);
     expect(report.cutBytes).toBe(0);
     if (rewrite) expect(keyspace.database(2).peek('other', 0)).toBe('db');
-    const adoption = await Adoption.begin(options2);
+    const adoption = await Adoption.begin(logOptions);
     const writer = new SnapshotWriter(keyspace, [
       ['helios-index', '1'],
       ['helios-term', '1'],
@@ -162,7 +162,7 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
     }
     await adoption.sink.finish();
     await adoption.commit({ index: 1, term: 1 });
-    const { store, snapshot } = await openLogStore(options2);
+    const { store, snapshot } = await openLogStore(logOptions);
     await store.close();
     expect(snapshot).toMatchObject({ index: 1, term: 1 });
     const again = new Keyspace();
@@ -178,7 +178,7 @@ describe('files of Redis', () => {
     const whole = command('SELECT', '3') + command('set', 'a', '1');
     const transaction = command('MULTI') + command('SET', 'b', '2');
     writeFileSync(`${directory}/appendonly.aof`, `#TS:1\r\n${whole}${transaction}*3\r\n$3\r\nSE`);
-    const { keyspace, report } = await imported(directory);
+    const { keyspace, report } = await importDirectory(directory);
     expect([...dumpKeyspace(keyspace, 3).keys()]).toEqual(['a']);
     expect(report).toEqual({ keys: 1, commands: 1, cutBytes: transaction.length + 10 });
   });

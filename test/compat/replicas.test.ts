@@ -118,11 +118,16 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
 
   async function expectSame(): Promise<void> {
     await eventually('the same data', async () => {
-      const [own, its] = await Promise.all([client.info('replication'), replica.client.info()]);
-      expect(fieldsOf(its).slave_repl_offset).toBe(fieldsOf(own).master_repl_offset);
+      const [primaryInfo, replicaInfo] = await Promise.all([
+        client.info('replication'),
+        replica.client.info(),
+      ]);
+      expect(fieldsOf(replicaInfo).slave_repl_offset).toBe(
+        fieldsOf(primaryInfo).master_repl_offset,
+      );
       for (const db of [0, 1, 2]) {
-        const there = await databaseContents(replica.client, db);
-        expect(there).toEqual(await databaseContents(client, db));
+        const replicaContents = await databaseContents(replica.client, db);
+        expect(replicaContents).toEqual(await databaseContents(client, db));
       }
       await client.select(0);
     });

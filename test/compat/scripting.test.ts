@@ -14,7 +14,7 @@ import { type Protocol, render, treeOfReply } from './resp-tree.js';
 import { SCRIPTS } from './scripting-corpus.js';
 
 /** Scripts whose replies differ on purpose, or only in the name of a function. */
-const DIFFERENT: ReadonlySet<string> = new Set([
+const KNOWN_DIFFERENCES: ReadonlySet<string> = new Set([
   // Redis reports '?' instead of the function's name when it is called through pcall.
   'return {pcall(load,1)}',
   'return {pcall(loadstring,nil)}',
@@ -45,7 +45,7 @@ describe.skipIf(!IS_REDIS_7)('scripts against redis-server', () => {
   });
   afterAll(() => oracle.stop());
 
-  const ours = (args: readonly string[]): Reply =>
+  const runOnHelios = (args: readonly string[]): Reply =>
     machine.read(dataCommands.find(args)!, args, 0, Date.now());
 
   /** `calls`: each has the text of a script and its operands. */
@@ -56,13 +56,13 @@ describe.skipIf(!IS_REDIS_7)('scripts against redis-server', () => {
     const commands = calls.map((call) => ['eval', ...call]);
     const theirs = await oracle.send(commands);
     for (const [i, args] of commands.entries()) {
-      const tree = treeOfReply(ours(args), protocol);
+      const tree = treeOfReply(runOnHelios(args), protocol);
       expect(render(tree, 'exact'), args[1]).toBe(render(theirs[i]!, 'exact'));
     }
   }
 
   const corpus = (): string[][] =>
-    SCRIPTS.filter((script) => !DIFFERENT.has(script))
+    SCRIPTS.filter((script) => !KNOWN_DIFFERENCES.has(script))
       .filter((script) => oracle.isCurrent || !SINCE_7_2.has(script))
       .map((script) => [script, ...OPERANDS]);
 

@@ -22,7 +22,7 @@ import { recordComparedCommands } from './compared.js';
 const onRedis7 = it.skipIf(!IS_REDIS_7);
 const is72 = REDIS_VERSION === '7.2';
 
-interface Facts {
+interface CommandInfo {
   readonly name: string;
   readonly arity: number;
   readonly flags: readonly string[];
@@ -45,7 +45,7 @@ type InfoTuple = readonly [
   unknown[],
 ];
 
-function factsOf(tuple: InfoTuple): Facts {
+function parseCommandInfo(tuple: InfoTuple): CommandInfo {
   const [name, arity, flags, first, last, step, categories, tips, specifications] = tuple;
   return {
     name,
@@ -69,28 +69,28 @@ function isUnknownToRedis(name: string): boolean {
   return name === 'client|capa' || name.startsWith('debug|');
 }
 
-function mapIn(pairs: unknown): Map<unknown, unknown> {
+function pairsToMap(pairs: unknown): Map<unknown, unknown> {
   const items = pairs as unknown[];
   return new Map(items.flatMap((item, i) => (i % 2 === 0 ? [[item, items[i + 1]]] : [])));
 }
 
 /** The syntax that redis-cli shows for one command in COMMAND DOCS. */
 function syntaxIn(docs: unknown): string {
-  const found = mapIn((docs as unknown[])[1]).get('arguments') as unknown[];
-  return found.map(shownArgument).join(' ');
+  const found = pairsToMap((docs as unknown[])[1]).get('arguments') as unknown[];
+  return found.map(formatArgument).join(' ');
 }
 
-function shownArgument(argument: unknown): string {
-  const fields = mapIn(argument);
+function formatArgument(argument: unknown): string {
+  const fields = pairsToMap(argument);
   const type = fields.get('type');
-  const parts = ((fields.get('arguments') ?? []) as unknown[]).map(shownArgument);
+  const parts = ((fields.get('arguments') ?? []) as unknown[]).map(formatArgument);
   const flags = (fields.get('flags') ?? []) as unknown[];
   // Redis 7.0 has no display_text field.
   const word = type === 'pure-token' ? '' : (fields.get('display_text') ?? fields.get('name'));
   const value = parts.length === 0 ? word : parts.join(type === 'oneof' ? '|' : ' ');
-  const whole = `${fields.get('token') ?? ''} ${value}`.trim();
-  const again = flags.includes('multiple_token') ? whole : value;
-  const text = flags.includes('multiple') ? `${whole} [${again} ...]` : whole;
+  const withToken = `${fields.get('token') ?? ''} ${value}`.trim();
+  const repeated = flags.includes('multiple_token') ? withToken : value;
+  const text = flags.includes('multiple') ? `${withToken} [${repeated} ...]` : withToken;
   return flags.includes('optional') ? `[${text}]` : text;
 }
 
@@ -98,8 +98,8 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   let reference: RedisServer;
   const redis = (...args: string[]): Promise<unknown> => callPlain(reference.client, ...args);
   const server = new FakeServer();
-  const me = server.connect();
-  const ours = (...args: string[]): unknown => plain(server.run(me, ...args));
+  const session = server.connect();
+  const ours = (...args: string[]): unknown => plain(server.run(session, ...args));
 
   beforeAll(async () => {
     // On a busy machine any command may be slow enough for the slow log.
@@ -130,9 +130,9 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
       const other = theirs[i];
       // Skip commands that are newer than the reference server or specific to Helios.
       if (other === null || other === undefined) continue;
-      const a = factsOf(mine[i]!);
-      const b = factsOf(other);
-      for (const key of Object.keys(a) as (keyof Facts)[]) {
+      const a = parseCommandInfo(mine[i]!);
+      const b = parseCommandInfo(other);
+      for (const key of Object.keys(a) as (keyof CommandInfo)[]) {
         const x = JSON.stringify(a[key]);
         const y = JSON.stringify(b[key]);
         if (x !== y && !isIntended(names[i]!, key))
@@ -142,7 +142,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     return found;
   }
 
-  function isIntended(name: string, key: keyof Facts): boolean {
+  function isIntended(name: string, key: keyof CommandInfo): boolean {
     return !is72 && CHANGED_SINCE_70.has(`${name} ${key}`);
   }
 
@@ -150,12 +150,14 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))(
     'implements every command, or gives the reason for omitting it',
     async () => {
-      const docs = mapIn(await redis('command', 'docs'));
-      const subcommands = (doc: unknown) => mapIn(mapIn(doc).get('subcommands') ?? []).keys();
+      const docs = pairsToMap(await redis('command', 'docs'));
+      const subcommands = (doc: unknown) =>
+        pairsToMap(pairsToMap(doc).get('subcommands') ?? []).keys();
       const names = [...docs].flatMap(([name, doc]) => [name, ...subcommands(doc)]) as string[];
       expect(names.length).toBeGreaterThan(300);
-      const isThere = (name: string) => server.commands.get(name) || absentCommands.has(name);
-      expect(names.filter((name) => !isThere(name))).toEqual([]);
+      const isAccountedFor = (name: string) =>
+        server.commands.get(name) || absentCommands.has(name);
+      expect(names.filter((name) => !isAccountedFor(name))).toEqual([]);
     },
   );
 
@@ -278,14 +280,14 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     const mine = toMap(ours('config', 'get', '*'));
     const missing = [...theirs.keys()].filter((name) => !mine.has(name) && !isOmitted(name));
     expect(missing).toEqual([]);
-    const odd: string[] = [];
+    const mismatches: string[] = [];
     for (const [name, value] of mine) {
       const other = theirs.get(name);
       if (other !== undefined && kindOf(value) !== kindOf(other) && !OTHER_KIND.has(name)) {
-        odd.push(`${name}: ${value}, Redis ${other}`);
+        mismatches.push(`${name}: ${value}, Redis ${other}`);
       }
     }
-    expect(odd).toEqual([]);
+    expect(mismatches).toEqual([]);
   });
 
   onRedis7('INFO has the fields of Redis, except for the intended differences', async () => {

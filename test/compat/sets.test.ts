@@ -3,15 +3,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, integerText, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const member = fc.oneof(
     fc.constantFrom('1', '2', '3', '-4', 'x', 'y', '', '9007199254740993'),
@@ -42,7 +42,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
-      bench.differential({
+      comparison.differential({
         generators: generators.map((generator) => generator.map(popAll)),
         runs: 700,
         seed: 51 + protocol,
@@ -62,19 +62,19 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     ['sadd', 'd', ...integers(300, 700)],
   ];
   const set = fc.constantFrom('a', 'b', 'c', 'd', 'e');
-  const any = fc.oneof(
+  const anyMember = fc.oneof(
     fc.nat(700).map(String),
     fc.nat(400).map((n) => `member-${n}`),
   );
 
   it('return the same replies across the limits of the encodings', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
-        command('sadd', set, any, some(6, any)),
-        command('srem', set, any, some(6, any)),
-        command('smismember', set, any, any),
+        command('sadd', set, anyMember, some(6, anyMember)),
+        command('srem', set, anyMember, some(6, anyMember)),
+        command('smismember', set, anyMember, anyMember),
         command('scard', set),
-        command('smove', set, set, any),
+        command('smove', set, set, anyMember),
         command(combine, set, some(3, set)),
         command(storing, set, set, some(3, set)),
         command('sintercard', '2', set, set, 'limit', fc.nat(200).map(String)),
@@ -88,7 +88,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
 
   it.skipIf(!HAS_REDIS_7_2)('start with the encoding that fits the arguments', async () => {
     const encoding = ['object', 'encoding', 'k'];
-    const floods = [
+    const memberLists = [
       integers(0, 512),
       integers(0, 513),
       names(0, 128),
@@ -103,19 +103,25 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
       ['x'.repeat(65)],
       ['1', 'x'.repeat(65)],
     ];
-    for (const flood of floods) {
-      await bench.compare([['sadd', 'k', ...flood], encoding]);
-      await bench.compare([['sadd', 'k', '5'], ['sadd', 'k', ...flood], encoding]);
-      await bench.compare([['sadd', 'k', 'y'], ['sadd', 'k', ...flood], encoding]);
+    for (const members of memberLists) {
+      await comparison.compare([['sadd', 'k', ...members], encoding]);
+      await comparison.compare([['sadd', 'k', '5'], ['sadd', 'k', ...members], encoding]);
+      await comparison.compare([['sadd', 'k', 'y'], ['sadd', 'k', ...members], encoding]);
     }
     const steps = integers(0, 128).map((n): Command => ['sadd', 'k', n]);
-    await bench.compare([...steps, ['sadd', 'k', 'x'], encoding]);
-    await bench.compare([...steps.slice(1), ['sadd', 'k', 'x'], encoding, steps[0]!, encoding]);
+    await comparison.compare([...steps, ['sadd', 'k', 'x'], encoding]);
+    await comparison.compare([
+      ...steps.slice(1),
+      ['sadd', 'k', 'x'],
+      encoding,
+      steps[0]!,
+      encoding,
+    ]);
   });
 
   it('return to a smaller encoding after a large SPOP', async () => {
-    await bench.reset();
-    const run = (args: Command) => bench.subject.execute(args);
+    await comparison.reset();
+    const run = (args: Command) => comparison.subject.execute(args);
     run(['sadd', 'k', ...names(0, 400)]);
     expect(run(['spop', 'k', '100'])).toMatchObject({ items: { length: 100 } });
     expect(run(['object', 'encoding', 'k'])).toBe('hashtable');
@@ -125,8 +131,8 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   });
 
   it.skipIf(!HAS_REDIS_7_2)('return to a smaller encoding in Redis too', async () => {
-    await bench.reset();
-    const trees = await bench.oracle.send([
+    await comparison.reset();
+    const trees = await comparison.oracle.send([
       ['sadd', 'k', ...names(0, 400)],
       ['spop', 'k', '390'],
       ['object', 'encoding', 'k'],

@@ -4,15 +4,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { command, integerText, key, some } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const element = fc.constantFrom(
     '1',
@@ -63,7 +63,7 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
 
   // Redis leaves the order open in two cases: equal texts with an alphabetic BY, and unsorted sets.
   it('return the same replies for all types', () =>
-    bench.differential({
+    comparison.differential({
       setup: weights,
       generators: [
         ...lists,
@@ -86,7 +86,7 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
     }));
 
   it('return the same replies for weights', () =>
-    bench.differential({
+    comparison.differential({
       setup: weights,
       generators: [
         ...lists,

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
 
 /** Redis 7.0 prints scores with 17 digits, so only short binary fractions look the same there. */
@@ -42,8 +42,8 @@ const limit = command('limit', index, index);
 const read = fc.constantFrom('zrange', 'zrevrange', 'zrangebyscore', 'zrevrangebyscore');
 const lexRead = fc.constantFrom('zrangebylex', 'zrevrangebylex');
 const rangeOption = command(fc.constantFrom('byscore', 'BYLEX', 'rev', 'withscores', 'x'));
-const plain = fc.constantFrom('zunion', 'zinter', 'zdiff');
-const storing = fc.constantFrom('zunionstore', 'zinterstore', 'zdiffstore');
+const setOperation = fc.constantFrom('zunion', 'zinter', 'zdiff');
+const storeOperation = fc.constantFrom('zunionstore', 'zinterstore', 'zdiffstore');
 const aggregate = command('aggregate', fc.constantFrom('sum', 'MIN', 'max', 'x', 'constructor'));
 const weights = command('weights', score, score);
 
@@ -74,10 +74,10 @@ const generators = [
   command('zmpop', integerText, key, key, fc.constantFrom('min', 'MAX', 'x')),
   command('zmpop', '2', key, key, 'min', some(2, 'count', integerText)),
   command('zrandmember', key, integerText, some(1, fc.constantFrom('withscores', 'x'))),
-  command(plain, integerText, key, key, some(2, aggregate, weights, 'withscores')),
-  command(plain, '2', key, key, some(2, aggregate, weights, 'withscores')),
-  command(storing, key, integerText, key, key, some(1, aggregate, weights, 'withscores')),
-  command(storing, key, '2', key, key, some(2, aggregate, weights)),
+  command(setOperation, integerText, key, key, some(2, aggregate, weights, 'withscores')),
+  command(setOperation, '2', key, key, some(2, aggregate, weights, 'withscores')),
+  command(storeOperation, key, integerText, key, key, some(1, aggregate, weights, 'withscores')),
+  command(storeOperation, key, '2', key, key, some(2, aggregate, weights)),
   command('zintercard', '2', key, key, some(2, 'limit', integerText)),
   command('zscan', key, '0', some(2, fc.constantFrom('match', 'count', '*', '1000', '0'))),
   command('object', 'encoding', key),
@@ -104,17 +104,17 @@ function isLexical(args: Command): boolean {
 }
 
 describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const order = (args: Command) => (args[0] === 'zscan' ? 'deep' : undefined);
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies in the compact encoding, RESP${protocol}`, () =>
-      bench.differential({
+      comparison.differential({
         generators: generators.map((generator) =>
           generator.map((args) => (isLexical(args) ? ['zcard', args[1]!] : args)),
         ),
@@ -127,7 +127,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
   }
 
   it('return the same replies for ranges by member when scores are equal', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         command('zadd', key, '1', text, some(4, command('1', text))),
         command('zrem', key, text),
@@ -153,7 +153,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
   const rank = fc.integer({ min: -1600, max: 1600 }).map(String);
 
   it('return the same replies across the limits of the encodings', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         command('zadd', sortedSet, validScore, name, some(4, command(validScore, name))),
         command('zincrby', sortedSet, fc.integer({ min: -99, max: 99 }).map(String), name),
@@ -168,7 +168,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
         command('zpopmin', sortedSet, fc.nat(20).map(String)),
         command('zpopmax', sortedSet, fc.nat(20).map(String)),
         command('zrangestore', 'e', sortedSet, rank, rank),
-        command(storing, sortedSet, '2', source, source, some(1, aggregate)),
+        command(storeOperation, sortedSet, '2', source, source, some(1, aggregate)),
         command('zintercard', '2', source, source, 'limit', fc.nat(200).map(String)),
         command('object', 'encoding', sortedSet),
       ],
@@ -184,22 +184,27 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
     const read = ['zrange', 'k', '0', '-1', 'withscores'];
     const grow = ['zadd', 'k', '1', 'x'.repeat(65)];
     const ignore = (args: Command) => args[0] === 'zrange' && !HAS_REDIS_7_2;
-    await bench.compare([grow, ...adds, scan], { order, ignore });
-    if (HAS_REDIS_7_2) await bench.compare([...adds, scan, read, grow, scan, read], { order });
+    await comparison.compare([grow, ...adds, scan], { order, ignore });
+    if (HAS_REDIS_7_2) await comparison.compare([...adds, scan, read, grow, scan, read], { order });
   });
 
   it('change encoding at the same argument count', async () => {
     const encoding = ['object', 'encoding', 'k'];
-    const same = (count: number): Command => ['zadd', 'k', ...Array(count).fill(['1', 'm']).flat()];
-    await bench.compare([same(128), encoding]);
-    if (HAS_REDIS_7_2) await bench.compare([same(128), same(129), encoding]);
-    await bench.compare([
+    const zaddDuplicates = (count: number): Command => [
+      'zadd',
+      'k',
+      ...Array(count).fill(['1', 'm']).flat(),
+    ];
+    await comparison.compare([zaddDuplicates(128), encoding]);
+    if (HAS_REDIS_7_2)
+      await comparison.compare([zaddDuplicates(128), zaddDuplicates(129), encoding]);
+    await comparison.compare([
       ['zadd', 'k', ...pairs(0, 128, (n) => n)],
       encoding,
       ['zadd', 'k', '1', 'n'],
       encoding,
     ]);
-    await bench.compare([
+    await comparison.compare([
       ['zadd', 'k', 'xx', '1', 'a'],
       ['zadd', 'k', '1', 'x'.repeat(65)],
       encoding,
@@ -216,16 +221,16 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
         [name, 'k', 'a', 'x'],
         [name, 'k', 'a', 'withscore', 'x'],
       ]);
-      await bench.compare([['zadd', 'k', '1.5', 'a', '2', 'b'], ...commands], { protocol });
+      await comparison.compare([['zadd', 'k', '1.5', 'a', '2', 'b'], ...commands], { protocol });
     }
   });
 
   it('return random elements that exist', async () => {
-    await bench.reset();
-    bench.subject.execute(['zadd', 'k', '1', 'a', '2', 'b', '3', 'c']);
-    const picked = bench.subject.execute(['zrandmember', 'k', '2']) as string[];
+    await comparison.reset();
+    comparison.subject.execute(['zadd', 'k', '1', 'a', '2', 'b', '3', 'c']);
+    const picked = comparison.subject.execute(['zrandmember', 'k', '2']) as string[];
     expect(new Set(picked).size).toBe(2);
-    expect(bench.subject.execute(['zrandmember', 'k', '-20'])).toHaveLength(20);
+    expect(comparison.subject.execute(['zrandmember', 'k', '-20'])).toHaveLength(20);
   });
 });
 

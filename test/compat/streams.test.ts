@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { HAS_REDIS, IS_REDIS_7 } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, integerText, some } from './generators.js';
 
 const key = fc.constantFrom('a', 'b');
@@ -48,7 +48,7 @@ const newId = fc.oneof(
   { weight: 4, arbitrary: fc.nat(4).map((ms) => `${ms}-*`) },
   { weight: 6, arbitrary: id },
 );
-const edge = fc.oneof(
+const rangeBound = fc.oneof(
   id,
   id.map((text) => `(${text}`),
   fc.constantFrom('-', '+', '(-', '('),
@@ -61,7 +61,7 @@ const counter = fc.oneof(small, fc.constantFrom('-1', '-2', 'x', '45035996273704
 /** Idle thresholds that the few milliseconds of a test run cannot cross. */
 const idle = fc.constantFrom('0', '0', '50000', '100000', '-5', 'x');
 /** Avoids large counts, for which Redis fails to allocate memory. */
-const claimed = fc.oneof(small, fc.constantFrom('-1', 'x', '9223372036854775807'));
+const claimCount = fc.oneof(small, fc.constantFrom('-1', 'x', '9223372036854775807'));
 
 const trimming = fc.oneof(
   command('maxlen', some(1, '~', '='), small),
@@ -98,18 +98,18 @@ const SETID = command(
 
 const READS: readonly fc.Arbitrary<Command>[] = [
   command('xlen', key),
-  command('xrange', key, edge, edge, some(1, command('count', count))),
-  command('xrevrange', key, edge, edge, some(1, command('count', count))),
+  command('xrange', key, rangeBound, rangeBound, some(1, command('count', count))),
+  command('xrevrange', key, rangeBound, rangeBound, some(1, command('count', count))),
   command('xrange', key, '-', '+'),
   command('xread', some(2, command('count', count), command('block', '1')), 'streams', key, id),
   command('xread', 'streams', key, key, id, id),
   command('xinfo', 'stream', key, some(1, command('full', some(1, command('count', count))))),
 ];
 
-const read = some(2, command('count', count), 'noack', command('block', '1'));
+const readOptions = some(2, command('count', count), 'noack', command('block', '1'));
 
 /** Redis 7.0 does not always create a consumer that gets nothing. */
-const MEMBERS: readonly fc.Arbitrary<Command>[] = [
+const GROUP_ADMIN_COMMANDS: readonly fc.Arbitrary<Command>[] = [
   command('xgroup', 'create', key, group, id, some(2, 'mkstream', command('entriesread', counter))),
   command('xgroup', 'setid', key, group, id, some(1, command('entriesread', counter))),
   command('xgroup', 'destroy', key, group),
@@ -125,7 +125,7 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     'group',
     group,
     consumer,
-    read,
+    readOptions,
     'streams',
     key,
     fc.oneof(id, fc.constant('>')),
@@ -138,8 +138,8 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     key,
     group,
     some(1, command('idle', idle)),
-    edge,
-    edge,
+    rangeBound,
+    rangeBound,
     count,
     some(1, consumer),
   ),
@@ -167,8 +167,8 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     group,
     consumer,
     '0',
-    edge,
-    some(2, command('count', claimed), 'justid'),
+    rangeBound,
+    some(2, command('count', claimCount), 'justid'),
   ),
   command('xinfo', 'groups', key),
   command('xinfo', 'consumers', key, group),
@@ -188,23 +188,23 @@ const LIMITS: Readonly<Record<string, number>> = {
 };
 
 describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
     const pairs = Object.entries(LIMITS).flatMap(([name, value]) => [name, String(value)]);
-    await bench.oracle.send([['config', 'set', ...pairs]]);
-    bench.subject.limits = packingLimits((name) => LIMITS[name] ?? 1);
+    await comparison.oracle.send([['config', 'set', ...pairs]]);
+    comparison.subject.limits = packingLimits((name) => LIMITS[name] ?? 1);
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   it('return the same replies for adding, reading and trimming entries', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         ...WRITES,
         ...READS,
         ...COMMON,
         anyWriter[0]!,
-        ...(bench.oracle.isCurrent ? [SETID] : []),
+        ...(comparison.oracle.isCurrent ? [SETID] : []),
       ],
       runs: 200,
       length: 60,
@@ -214,17 +214,17 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
 
   // Valkey computes the lag of a group differently.
   it.skipIf(!IS_REDIS_7)('return the same replies for consumer groups', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         ...WRITES,
         ...GROUPS,
         ...GROUPS,
         ...READS,
         ...COMMON,
-        ...(bench.oracle.isCurrent ? [SETID, ...MEMBERS] : []),
+        ...(comparison.oracle.isCurrent ? [SETID, ...GROUP_ADMIN_COMMANDS] : []),
       ],
       // This reply includes idle times, and Redis 7.0 does not freeze time in MULTI.
-      ignore: (args) => !bench.oracle.isCurrent && args[0] === 'xpending' && args.length > 3,
+      ignore: (args) => !comparison.oracle.isCurrent && args[0] === 'xpending' && args.length > 3,
       setup: ['a', 'b'].flatMap((name) => [
         ['xgroup', 'create', name, 'g', '0', 'mkstream'],
         ...['x', 'y', ''].map((each) => ['xgroup', 'createconsumer', name, 'g', each]),

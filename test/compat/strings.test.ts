@@ -4,26 +4,26 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { Bench, type Command } from './comparison.js';
+import { type Command, Comparison } from './comparison.js';
 import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
-  const far = fc.constantFrom('100000', '0', '-5', '9223372036854775807', '92233720368547758', 'x');
-  const moment = fc.constantFrom('1', '4102444800', '4102444800123', '9223372036854775', '0');
+  const ttl = fc.constantFrom('100000', '0', '-5', '9223372036854775807', '92233720368547758', 'x');
+  const timestamp = fc.constantFrom('1', '4102444800', '4102444800123', '9223372036854775', '0');
   const setOptions = some(
     3,
     'nx',
     'XX',
     'get',
     'keepttl',
-    command('exat', moment),
-    command('PXAT', moment),
+    command('exat', timestamp),
+    command('PXAT', timestamp),
     'persist',
     'ex',
   );
@@ -37,7 +37,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
     command('getset', key, text),
     command('getdel', key),
     command('getex', key),
-    command('getex', key, some(2, 'persist', 'keepttl', command('pxat', moment), 'nx')),
+    command('getex', key, some(2, 'persist', 'keepttl', command('pxat', timestamp), 'nx')),
     command('mget', key, key, key),
     command('mset', key, text, key, text),
     command('msetnx', key, text, key, text),
@@ -53,22 +53,27 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
     command('incrby', key, integerText),
     command('decrby', key, integerText),
     command('object', 'encoding', key),
-    command('set', key, text, fc.constantFrom('ex', 'PX'), far),
+    command('set', key, text, fc.constantFrom('ex', 'PX'), ttl),
   ];
 
   // Relative expiries depend on each side's clock (keyspace.test.ts compares them). Redis 7.0 has
   // other encodings for small sets and lists.
   const ignore = (args: Command) =>
-    args[0] === 'pexpiretime' || (args[0] === 'object' && !bench.oracle.isCurrent);
+    args[0] === 'pexpiretime' || (args[0] === 'object' && !comparison.oracle.isCurrent);
 
   it('return the same replies to random command sequences', () =>
-    bench.differential({ generators: [...simple, ...anyWriter], runs: 1500, seed: 11, ignore }));
+    comparison.differential({
+      generators: [...simple, ...anyWriter],
+      runs: 1500,
+      seed: 11,
+      ignore,
+    }));
 
   it('return the same replies in RESP2', () =>
-    bench.differential({ generators: simple, runs: 300, seed: 12, protocol: 2, ignore }));
+    comparison.differential({ generators: simple, runs: 300, seed: 12, protocol: 2, ignore }));
 
   it('return the same replies for INCRBYFLOAT', () =>
-    bench.differential({
+    comparison.differential({
       generators: [
         command('incrbyfloat', key, floatText),
         command('incrbyfloat', 'a', floatText),
@@ -81,7 +86,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
     }));
 
   it('return the same replies for LCS', () =>
-    bench.differential({
+    comparison.differential({
       setup: [
         ['set', 'a', 'ohmytext'],
         ['set', 'b', 'mynewtext'],

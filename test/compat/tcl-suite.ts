@@ -90,7 +90,7 @@ const UNITS = [
 ];
 
 /** Units tagged as unsuitable for an external server, although most of their tests work. */
-const MARKED = ['limits', 'info', 'obuf-limits', 'pubsubshard', 'auth'];
+const EXTERNAL_SKIP_UNITS = ['limits', 'info', 'obuf-limits', 'pubsubshard', 'auth'];
 /** Seconds without progress after which runtest gives up on a unit; tests wait for each write. */
 const STUCK_S = Number(values.nodes) > 1 ? 900 : 120;
 const LINE = /^\[([a-z]+)\]: (.*)$/;
@@ -118,7 +118,7 @@ function copySuite(source: string): string {
     cpSync(join(resolve(source), part), join(copy, part), { recursive: true });
   }
   mkdirSync(join(copy, 'tests/tmp'), { recursive: true });
-  for (const unit of values.marked ? MARKED : []) {
+  for (const unit of values.marked ? EXTERNAL_SKIP_UNITS : []) {
     const file = join(copy, 'tests/unit', `${unit}.tcl`);
     writeFileSync(file, readFileSync(file, 'latin1').replace(/external:skip/g, ''), 'latin1');
   }
@@ -160,14 +160,14 @@ function runUnit(
   const counts = { ok: 0, err: 0, skip: 0, ignore: 0 };
   const result: Result = { unit, counts, failures: [], passed: [], ended: false, explains: false };
   let rest = '';
-  const take = (chunk: Buffer): void => {
+  const onOutput = (chunk: Buffer): void => {
     log?.write(chunk);
     const lines = (rest + chunk.latin1Slice()).replace(COLOURS, '').split('\n');
     rest = lines.pop()!;
-    for (const line of lines) count(result, line);
+    for (const line of lines) recordLine(result, line);
   };
-  child.stdout.on('data', take);
-  child.stderr.on('data', take);
+  child.stdout.on('data', onOutput);
+  child.stderr.on('data', onOutput);
   return new Promise((done, failed) => {
     child.once('error', failed);
     child.once('close', () => {
@@ -177,7 +177,7 @@ function runUnit(
   });
 }
 
-function count(result: Result, line: string): void {
+function recordLine(result: Result, line: string): void {
   if (/^\[\d+\/\d+ done\]/.test(line)) result.ended = true;
   const [, kind, text = ''] = LINE.exec(line) ?? [];
   if (kind === 'exception' || line.startsWith('[TIMEOUT]')) result.failures.push(line);
@@ -192,7 +192,7 @@ function count(result: Result, line: string): void {
   if (kind in result.counts) result.counts[kind as Kind]++;
 }
 
-async function measure(suite: string, unit: string): Promise<Result> {
+async function runUnitOnServer(suite: string, unit: string): Promise<Result> {
   const directory = temporaryDirectory();
   let cluster: Cluster | null = null;
   try {
@@ -260,7 +260,7 @@ async function main(): Promise<number> {
   const results: Result[] = [];
   const worker = async (): Promise<void> => {
     for (let unit = units.shift(); unit !== undefined; unit = units.shift()) {
-      const result = await measure(suite, unit);
+      const result = await runUnitOnServer(suite, unit);
       report(result);
       results.push(result);
     }

@@ -22,7 +22,7 @@ const LISTENER = CLIENTS - 1;
 const STEPS = 25;
 
 /** A connection that records replies and pushes in arrival order. */
-class Peer {
+class RecordingClient {
   id = '';
   readonly #socket: Socket;
   #bytes = '';
@@ -70,7 +70,7 @@ function isPush({ kind, items }: Tree): boolean {
 }
 
 /** Renders the replies in order, sorting the pushes between them. */
-function inOrder(trees: readonly Tree[]): string[] {
+function renderInOrder(trees: readonly Tree[]): string[] {
   const texts: string[] = [];
   const pushes: string[] = [];
   for (const tree of trees) {
@@ -85,12 +85,12 @@ function inOrder(trees: readonly Tree[]): string[] {
 
 /** One of the two servers, and its clients. */
 class ServerWithClients {
-  readonly clients: Peer[];
-  readonly control: Peer;
+  readonly clients: RecordingClient[];
+  readonly control: RecordingClient;
 
   constructor(port: number) {
-    this.clients = Array.from({ length: CLIENTS }, () => new Peer(port));
-    this.control = new Peer(port);
+    this.clients = Array.from({ length: CLIENTS }, () => new RecordingClient(port));
+    this.control = new RecordingClient(port);
   }
 
   /** Resets the data and the clients. */
@@ -115,7 +115,7 @@ class ServerWithClients {
       const last = i === LISTENER ? ['ping'] : ['client', 'id'];
       const rest = (await client.call(last)).slice(0, -1);
       const trees = [...(i === who ? own : []), ...rest];
-      seen.push(inOrder(trees).map((text) => this.#withoutIds(text)));
+      seen.push(renderInOrder(trees).map((text) => this.#withoutIds(text)));
     }
     return seen;
   }
@@ -160,17 +160,17 @@ function dataCommand(rng: Rng): string[] {
  * NOLOOP is only combined with BCAST. Without BCAST, Redis stops tracking a key that the client
  * itself changed, and sends no invalidation for the next change.
  */
-function options(rng: Rng): string[] {
+function randomTrackingOptions(rng: Rng): string[] {
   const all = ['optin', 'optout', 'bcast', 'bcast noloop', 'prefix b', 'prefix c', 'prefix ba'];
   const some = all.filter(() => rng.below(6) === 0).flatMap((option) => option.split(' '));
   return rng.below(5) === 0 ? [...some, 'redirect', `#${LISTENER}`] : some;
 }
 
-function commandsOf(rng: Rng): string[][] {
+function randomCommands(rng: Rng): string[][] {
   const kind = rng.below(12);
   if (kind === 0)
     return [
-      ['client', 'tracking', 'on', ...options(rng)],
+      ['client', 'tracking', 'on', ...randomTrackingOptions(rng)],
       ['client', 'trackinginfo'],
     ];
   const caching = ['client', 'caching', pick(rng, ['yes', 'no'])];
@@ -212,10 +212,10 @@ describe.skipIf(!HAS_REDIS)('CLIENT TRACKING against redis-server', () => {
       await Promise.all(sides.map((side) => side.begin(protocols)));
       for (let who = 0; who < CLIENTS; who++) {
         if (who !== LISTENER || protocols[who] === '3') {
-          await step(who, [['client', 'tracking', 'on', ...options(rng)]]);
+          await step(who, [['client', 'tracking', 'on', ...randomTrackingOptions(rng)]]);
         }
       }
-      for (let i = 0; i < STEPS; i++) await step(rng.below(LISTENER), commandsOf(rng));
+      for (let i = 0; i < STEPS; i++) await step(rng.below(LISTENER), randomCommands(rng));
     }
   });
 });

@@ -19,7 +19,7 @@ const CATEGORIES = ['all', 'read', 'WRITE', 'admin', 'slow', 'connection', 'dang
 const PATTERNS = ['*', 'a', 'a*', 'b?', '[ab]*', '', 'x y'];
 
 /** Rules that a user and a selector in brackets can have. */
-const rights = fc.oneof(
+const permissionRule = fc.oneof(
   fc.tuple(fc.constantFrom('+', '-'), fc.constantFrom(...COMMANDS)).map((parts) => parts.join('')),
   fc
     .tuple(fc.constantFrom('+@', '-@'), fc.constantFrom(...CATEGORIES, 'none'))
@@ -41,7 +41,7 @@ const rights = fc.oneof(
   fc.constantFrom('allkeys', 'resetkeys', 'AllChannels', 'resetchannels', 'allcommands'),
   fc.constantFrom('nocommands', 'resetkeys', 'resetchannels', '+', '~', '&', '+select|', '%R'),
 );
-const own = fc.oneof(
+const userRule = fc.oneof(
   fc.constantFrom(
     'on',
     'OFF',
@@ -53,9 +53,11 @@ const own = fc.oneof(
   ),
   fc.constantFrom('skip-sanitize-payload', '', 'nonsense', '#12', '!12', ')', '(', '(+get', '~a)'),
   fc.tuple(fc.constantFrom('#', '!'), fc.constantFrom(...HASHES)).map((parts) => parts.join('')),
-  fc.array(rights, { maxLength: 3 }).map((rules) => `(${rules.join(' ')})`),
+  fc.array(permissionRule, { maxLength: 3 }).map((rules) => `(${rules.join(' ')})`),
 );
-const setUser = fc.array(fc.oneof({ weight: 3, arbitrary: rights }, own), { maxLength: 5 });
+const setUser = fc.array(fc.oneof({ weight: 3, arbitrary: permissionRule }, userRule), {
+  maxLength: 5,
+});
 
 describe.skipIf(!IS_REDIS_7)('ACL rules', () => {
   let oracle: Oracle;

@@ -6,15 +6,15 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
-import { Bench } from './comparison.js';
+import { Comparison } from './comparison.js';
 import { anyWriter, command, integerText, key, some } from './generators.js';
 
 describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against valkey-server', () => {
-  let bench: Bench;
+  let comparison: Comparison;
   beforeAll(async () => {
-    bench = await Bench.start();
+    comparison = await Comparison.start();
   });
-  afterAll(() => bench.stop());
+  afterAll(() => comparison.stop());
 
   const value = fc.constantFrom('1', '2', 'x', '', '01');
   const time = fc.oneof(
@@ -50,6 +50,12 @@ describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against val
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies to random command sequences, RESP${protocol}`, () =>
-      bench.differential({ generators, runs: 800, seed: 91 + protocol, protocol, frozen: true }));
+      comparison.differential({
+        generators,
+        runs: 800,
+        seed: 91 + protocol,
+        protocol,
+        frozen: true,
+      }));
   }
 });

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { KeySpan, keySlot, SLOTS, SlotsInBytes } from '../../../src/base/key-slot.js';
 import { Rng } from '../../../src/base/rng.js';
 
-function specified(key: string): number {
+function referenceSlot(key: string): number {
   const tag = /^[^{]*\{([^}]*)\}/.exec(key)?.[1] || key;
   let crc = 0;
   for (const byte of Buffer.from(tag, 'latin1')) {
@@ -34,7 +34,7 @@ it('computes the specified slot from a string or from a buffer range', () => {
       end += length;
       return slots.slotOf(end - length, end);
     });
-    const expected = keys.map(specified);
+    const expected = keys.map(referenceSlot);
     expect([inBytes, keys.map(keySlot)], keys.join(' ')).toEqual([expected, expected]);
   }
 });
@@ -45,10 +45,10 @@ it('a single-slot key span contains its own keys and none from another slot', ()
   for (const keys of keyLists()) {
     const slot = span.setTo(keys, [0, 1, 2]);
     if (slot < 0) continue;
-    const had = keys.filter((key) => span.has(key));
-    expect(had.slice(0, 3)).toEqual(keys.slice(0, 3));
-    expect(had.map(specified)).toEqual(had.map(() => slot));
-    between += had.length - 3;
+    const contained = keys.filter((key) => span.has(key));
+    expect(contained.slice(0, 3)).toEqual(keys.slice(0, 3));
+    expect(contained.map(referenceSlot)).toEqual(contained.map(() => slot));
+    between += contained.length - 3;
     span.clear();
     expect([...keys, '', '~'].some((key) => span.has(key))).toBe(false);
   }

@@ -35,7 +35,7 @@ const listen = fc.oneof(
 );
 const id = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/);
 
-const TEXTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
+const GENERATORS_BY_KIND: Readonly<Record<string, fc.Arbitrary<string>>> = {
   'true|false': fc.constantFrom('true', 'false', 'yes', 'no', '1', 'F', 'On'),
   'password,...': fc.constantFrom('0123456789abcdef', '0123456789abcdef,fedcba9876543210'),
   path: line,
@@ -61,8 +61,8 @@ const TEXTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
   'class hard soft seconds': fc.constantFrom('normal 1kb 2 3', 'replica 1 1 1 pubsub 0 0 0'),
 };
 
-function textsOf(row: Setting): fc.Arbitrary<string> {
-  return TEXTS[row.kind.name] ?? fc.constantFrom(...row.kind.name.split('|'));
+function validTextsOf(row: Setting): fc.Arbitrary<string> {
+  return GENERATORS_BY_KIND[row.kind.name] ?? fc.constantFrom(...row.kind.name.split('|'));
 }
 
 function nested(path: string, value: string): unknown {
@@ -97,7 +97,7 @@ describe('round trip', () => {
       const argv = [...(REQUIRED_FLAGS.get(key) ?? []), spare];
       const file = join(directory, `${key}.yaml`);
       fc.assert(
-        fc.property(textsOf(row), (text) => {
+        fc.property(validTextsOf(row), (text) => {
           const value = row.kind.parse(text);
           expect(load([...argv, `-${flagOf(row)}=${text}`])[key]).toEqual(value);
           if (text !== '') {
@@ -121,7 +121,7 @@ describe('round trip', () => {
   it('preserves the peer list', () => {
     const { kind } = atlasSettings.raftPeers;
     fc.assert(
-      fc.property(textsOf(atlasSettings.raftPeers), (text) => {
+      fc.property(validTextsOf(atlasSettings.raftPeers), (text) => {
         const peers = text === '' ? [] : text.split(',');
         expect(kind.parse(text)).toHaveLength(peers.length);
         expect(kind.parse(peers.join('\n'))).toEqual(kind.parse(text));

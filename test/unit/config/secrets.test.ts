@@ -31,7 +31,7 @@ function fileWith(content: string | Buffer): string {
   return file;
 }
 
-const inYaml = (line: string) => load([`-config=${fileWith(`atlas:\n  ${line}\n`)}`]);
+const loadYamlLine = (line: string) => load([`-config=${fileWith(`atlas:\n  ${line}\n`)}`]);
 
 it.each([
   '0123',
@@ -57,7 +57,7 @@ it.each([
   '"!a"',
   "'&a'",
 ])('accepts %s as a password in a YAML file', (typed) => {
-  const { config, output } = inYaml(`requirepass: ${typed}`);
+  const { config, output } = loadYamlLine(`requirepass: ${typed}`);
   expect(config?.requirepass).toBe(typed.replace(/^(["'])(.*)\1$/, '$2'));
   expect(output).toContain('requirepass: "(redacted)"');
 });
@@ -82,36 +82,36 @@ it.each([
   [`#${SECRET_FRAGMENT}`, /has no value/],
   ['~', /has no value/],
 ])('%s in a YAML file is refused with the reason', (typed, reason) => {
-  const { config, output } = inYaml(`requirepass: ${typed}`);
+  const { config, output } = loadYamlLine(`requirepass: ${typed}`);
   expect(config).toBeNull();
   expect(output).toMatch(reason);
   expect(output).not.toContain(SECRET_FRAGMENT);
 });
 
 it('warns when a YAML comment may have truncated a password', () => {
-  const { config, output } = inYaml(`requirepass: a #${SECRET_FRAGMENT}`);
+  const { config, output } = loadYamlLine(`requirepass: a #${SECRET_FRAGMENT}`);
   expect(config?.requirepass).toBe('a');
   expect(output).toMatch(/requirepass: ends before #.* single quotes/);
   expect(output).not.toContain(SECRET_FRAGMENT);
-  expect(inYaml('requirepass: a # of all nodes').config?.notes).toEqual([]);
+  expect(loadYamlLine('requirepass: a # of all nodes').config?.notes).toEqual([]);
 });
 
 it('rejects a missing space after the colon without leaking the password', () => {
   for (const line of [`requirepass:${SECRET_FRAGMENT}`, `{requirepass:${SECRET_FRAGMENT}}`]) {
-    const { config, output } = inYaml(line);
+    const { config, output } = loadYamlLine(line);
     expect(config).toBeNull();
     expect(output).not.toContain(SECRET_FRAGMENT);
   }
 });
 
 it('does not redact an empty password', () => {
-  expect(inYaml("requirepass: ''").output).toContain('requirepass: "" #');
+  expect(loadYamlLine("requirepass: ''").output).toContain('requirepass: "" #');
 });
 
 it('resolves YAML aliases and applies no type coercion to passwords', () => {
-  const { config } = inYaml('requirepass: &p 0123\n  cluster_secret: *p');
+  const { config } = loadYamlLine('requirepass: &p 0123\n  cluster_secret: *p');
   expect([config?.requirepass, config?.clusterSecret]).toEqual(['0123', ['0123']]);
-  expect(inYaml('requirepass: !!str 0123').config?.requirepass).toBe('0123');
+  expect(loadYamlLine('requirepass: !!str 0123').config?.requirepass).toBe('0123');
 });
 
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le');

@@ -49,9 +49,9 @@ function typeOf({ name, isList, itemKeys, hasFields }: Kind<unknown>): string {
 
 function commentOf(row: Setting, indent: string): string[] {
   const { help, fallback, fileOf } = row;
-  const what = fileOf === undefined ? help : `a file with ${fileOf.path}`;
-  const usual = fallback === '' ? '' : ` Default: ${fallback}`;
-  const text = `${what[0]!.toUpperCase()}${what.slice(1)}.${usual}`;
+  const description = fileOf === undefined ? help : `a file with ${fileOf.path}`;
+  const defaultNote = fallback === '' ? '' : ` Default: ${fallback}`;
+  const text = `${description[0]!.toUpperCase()}${description.slice(1)}.${defaultNote}`;
   const short = `${indent}/** ${text} */`;
   if (short.length <= WIDTH) return [short];
   const lines = [''];

@@ -132,10 +132,10 @@ it('pretty-prints a payload only if that is lossless', () => {
 });
 
 it('describes known events in sentences and skips unknown ones', () => {
-  const said = (type: string, data: Record<string, unknown>) => describeEvent({ type, data });
-  expect(said('leader', { leader: 'a', term: 7 })).toBe('a leads (term 7).');
-  expect(said('leader', { leader: '', term: 7 })).toBe('There is no leader. Writes wait.');
-  expect(said('member', { id: 'b', status: 'dead', role: 'voter' })).toBe('b is down.');
-  expect(said('snapshot', { node: 'a', running: false, ok: false })).toContain('could not');
-  expect(said('of a later version', {})).toBeNull();
+  const eventText = (type: string, data: Record<string, unknown>) => describeEvent({ type, data });
+  expect(eventText('leader', { leader: 'a', term: 7 })).toBe('a leads (term 7).');
+  expect(eventText('leader', { leader: '', term: 7 })).toBe('There is no leader. Writes wait.');
+  expect(eventText('member', { id: 'b', status: 'dead', role: 'voter' })).toBe('b is down.');
+  expect(eventText('snapshot', { node: 'a', running: false, ok: false })).toContain('could not');
+  expect(eventText('of a later version', {})).toBeNull();
 });

@@ -29,7 +29,7 @@ beforeEach(() => {
   return () => scheduled.close();
 });
 
-function keep(name: string, cron: string, payload = name): Promise<void> {
+function saveSchedule(name: string, cron: string, payload = name): Promise<void> {
   const job = { ...JOB, payloadText: JSON.stringify(payload) };
   return queue.slots.keep(name, serverSidePlan(name, { cron, timeZone: 'Europe/Berlin' }, job));
 }
@@ -41,9 +41,9 @@ function liveBytes(): number {
 }
 
 test('changing or deleting a schedule leaves the others of its queue running', async () => {
-  for (const name of ['kept', 'changed', 'deleted']) await keep(name, '10 * * * * *');
+  for (const name of ['kept', 'changed', 'deleted']) await saveSchedule(name, '10 * * * * *');
   await clock.advance(2_000);
-  await keep('changed', '10 * * * * *', 'new payload');
+  await saveSchedule('changed', '10 * * * * *', 'new payload');
   await queue.slots.forget('deleted');
   await clock.advance(10_000);
   const jobs = await queue.lease({ max: 10 });
@@ -52,10 +52,11 @@ test('changing or deleting a schedule leaves the others of its queue running', a
 
 test('an idle schedule takes a few kilobytes', async () => {
   const count = 500;
-  await keep('warm-up', '0 3 * * *');
+  await saveSchedule('warm-up', '0 3 * * *');
   await clock.advance(2_000);
   const before = liveBytes();
-  for (let i = 0; i < count; i++) await keep(`report-${i}`, `${i % 60} 3 ${1 + (i % 23)} * *`);
+  for (let i = 0; i < count; i++)
+    await saveSchedule(`report-${i}`, `${i % 60} 3 ${1 + (i % 23)} * *`);
   // The test clock keeps cancelled timeouts until their time has passed.
   await clock.advance(12_000);
   expect((await queue.slots.all()).filter(({ last }) => last !== null)).toHaveLength(count + 1);

@@ -10,7 +10,7 @@ import { createLogger, formatText, type LogOutput } from '../../../src/observe/l
 
 let directory: string;
 let file: string;
-const written = (name = file): string => readFileSync(name, 'utf8');
+const readLog = (name = file): string => readFileSync(name, 'utf8');
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'helios-log-'));
@@ -19,12 +19,12 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true }));
 
-async function settle(logger: LogOutput, lines: number, name = file): Promise<string[]> {
+async function waitForLines(logger: LogOutput, lines: number, name = file): Promise<string[]> {
   await vi.waitFor(() => {
     logger.flush();
-    expect(written(name).split('\n').length - 1).toBe(lines);
+    expect(readLog(name).split('\n').length - 1).toBe(lines);
   });
-  return written(name).split('\n').slice(0, -1);
+  return readLog(name).split('\n').slice(0, -1);
 }
 
 describe('text format', () => {
@@ -35,7 +35,7 @@ describe('text format', () => {
     raft.info('Won election', { votes: 2, term: 2 });
     raft.info('Entering leader state', { term: 2 });
     raft.info('Log replication successful', { peer: 'node-2', matchIndex: 42 });
-    expect(await settle(logger, 4)).toEqual([
+    expect(await waitForLines(logger, 4)).toEqual([
       '[INFO] raft: Starting election [term 2]',
       '[INFO] raft: Won election [votes 2 term 2]',
       '[INFO] raft: Entering leader state [term 2]',
@@ -47,7 +47,7 @@ describe('text format', () => {
     const logger = createLogger({ level: 'info', format: 'text', file });
     logger.warn('First', { a: 1 });
     logger.child('peer').error('Second');
-    const [first, second] = await settle(logger, 2);
+    const [first, second] = await waitForLines(logger, 2);
     expect(first).toMatch(
       /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z \[WARN\] helios: First \[a 1\]$/,
     );
@@ -82,7 +82,7 @@ describe('output', () => {
   it('writes JSON lines with level, time, scope and event', async () => {
     const logger = createLogger({ level: 'debug', format: 'json', file });
     logger.child('raft').debug('Tick', { term: 3 });
-    const [line] = await settle(logger, 1);
+    const [line] = await waitForLines(logger, 1);
     const parsed: unknown = JSON.parse(line!);
     expect(parsed).toMatchObject({ level: 'debug', scope: 'raft', event: 'Tick', term: 3 });
     expect(parsed).toHaveProperty('time');
@@ -97,7 +97,7 @@ describe('output', () => {
     logger.setLevel('error');
     child.warn('hidden again');
     expect(logger.level).toBe('error');
-    expect(await settle(logger, 1)).toEqual(['[DEBUG] x: shown']);
+    expect(await waitForLines(logger, 1)).toEqual(['[DEBUG] x: shown']);
   });
 
   it('keeps the old file if the new one cannot be opened after rotation', async () => {
@@ -107,7 +107,7 @@ describe('output', () => {
     mkdirSync(file);
     logger.reopen();
     logger.info('after');
-    const [error, after] = await settle(logger, 2, rotated);
+    const [error, after] = await waitForLines(logger, 2, rotated);
     expect(error).toMatch(/^\[ERROR\] helios: Failed to reopen the log file.*EISDIR/);
     expect(after).toBe('[INFO] helios: after');
   });
@@ -116,7 +116,7 @@ describe('output', () => {
     const logger = createLogger({ level: 'silent', format: 'text', file, timestamps: false });
     logger.fatal(new OperationalError('E_LOCKED', 'data directory in use by 42'));
     logger.fatal(new AssertionError('match <= last'));
-    expect(written()).toMatch(
+    expect(readLog()).toMatch(
       /^\[FATAL\] E_LOCKED: data directory in use by 42\n\[FATAL\] bug: AssertionError: match <= last \[stack ".*"\]\n$/,
     );
   });
@@ -132,13 +132,13 @@ describe('output', () => {
   it('writes to a new file after rotation and reopen', async () => {
     const logger = createLogger({ level: 'info', format: 'text', file, timestamps: false });
     logger.info('before');
-    await settle(logger, 1);
+    await waitForLines(logger, 1);
     const rotated = join(directory, 'out.log.1');
     renameSync(file, rotated);
     logger.reopen();
-    await vi.waitFor(() => expect(written()).toBe(''));
+    await vi.waitFor(() => expect(readLog()).toBe(''));
     logger.info('after');
-    expect(await settle(logger, 1)).toEqual(['[INFO] helios: after']);
-    expect(written(rotated)).toBe('[INFO] helios: before\n');
+    expect(await waitForLines(logger, 1)).toEqual(['[INFO] helios: after']);
+    expect(readLog(rotated)).toBe('[INFO] helios: before\n');
   });
 });

@@ -109,13 +109,16 @@ describe('metrics', () => {
 });
 
 describe('listener', () => {
-  let loads = false;
+  let isLoading = false;
 
-  async function ask(path: string, init?: RequestInit): Promise<{ status: number; text: string }> {
+  async function request(
+    path: string,
+    init?: RequestInit,
+  ): Promise<{ status: number; text: string }> {
     listener ??= await listenMetrics({
       host: '127.0.0.1',
       port: 0,
-      metrics: () => (loads ? null : metrics),
+      metrics: () => (isLoading ? null : metrics),
       logger: silentLogger,
     });
     const response = await fetch(`http://127.0.0.1:${listener.port}${path}`, init);
@@ -123,20 +126,20 @@ describe('listener', () => {
   }
 
   it('reports live but not ready while the node loads its data', async () => {
-    loads = true;
-    expect(await ask('/livez')).toEqual({ status: 200, text: 'ok\n' });
+    isLoading = true;
+    expect(await request('/livez')).toEqual({ status: 200, text: 'ok\n' });
     for (const path of ['/readyz', '/healthz', '/metrics']) {
-      expect(await ask(path)).toMatchObject({
+      expect(await request(path)).toMatchObject({
         status: 503,
         text: expect.stringMatching(/LOADING/),
       });
     }
-    expect((await ask('/other')).status).toBe(404);
-    loads = false;
+    expect((await request('/other')).status).toBe(404);
+    isLoading = false;
   });
 
   it('serves the metrics', async () => {
-    const { status, text } = await ask('/metrics?x=1');
+    const { status, text } = await request('/metrics?x=1');
     expect(status).toBe(200);
     expect(text).toContain('# TYPE valkey_commands_processed_total counter');
     expect(text).toContain('# TYPE valkey_db0_keys gauge');
@@ -144,22 +147,25 @@ describe('listener', () => {
 
   it('reports healthy while reads and writes work, and otherwise gives the reason', async () => {
     server.group.automatic = true;
-    expect(await ask('/healthz')).toEqual({ status: 200, text: 'ok\n' });
+    expect(await request('/healthz')).toEqual({ status: 200, text: 'ok\n' });
     server.group.refused = new ErrorReply('CLUSTERDOWN no leader');
-    expect(await ask('/healthz')).toEqual({ status: 503, text: 'CLUSTERDOWN no leader\n' });
-    expect((await ask('/readyz')).status).toBe(503);
-    expect((await ask('/livez')).status).toBe(200);
+    expect(await request('/healthz')).toEqual({ status: 503, text: 'CLUSTERDOWN no leader\n' });
+    expect((await request('/readyz')).status).toBe(503);
+    expect((await request('/livez')).status).toBe(200);
     server.group.refused = null;
     server.group.automatic = false;
-    const asked = ask('/readyz');
+    const pendingResponse = request('/readyz');
     await until(() => server.group.reads.length > 0);
     server.clock.advance(1000);
-    expect(await asked).toMatchObject({ status: 503, text: expect.stringMatching(/answer reads/) });
+    expect(await pendingResponse).toMatchObject({
+      status: 503,
+      text: expect.stringMatching(/answer reads/),
+    });
   });
 
   it('responds to other paths, methods and bodies with the right status', async () => {
-    expect((await ask('/nothing')).status).toBe(404);
-    expect((await ask('/metrics', { method: 'DELETE' })).status).toBe(405);
-    expect((await ask('/metrics', { method: 'POST', body: 'x' })).status).toBe(405);
+    expect((await request('/nothing')).status).toBe(404);
+    expect((await request('/metrics', { method: 'DELETE' })).status).toBe(405);
+    expect((await request('/metrics', { method: 'POST', body: 'x' })).status).toBe(405);
   });
 });

@@ -14,7 +14,7 @@ import { hasPrograms, run } from '../../harness/programs.js';
 import { queriesOf } from '../../tools/monitoring/dashboards.js';
 import { FakeServer } from '../store/server/fake-server.js';
 
-function mail(): Promise<string> {
+function mailMetricsText(): Promise<string> {
   const metrics = new SmtpMetrics('mail-1');
   metrics.watch({
     storeUp: () => false,
@@ -34,7 +34,7 @@ function mail(): Promise<string> {
 
 const PROGRAMS: Readonly<Record<string, () => Promise<string>>> = {
   'helios-atlasd': () => new Metrics(new FakeServer()).withProcessMetrics().text(),
-  'helios-smtp': mail,
+  'helios-smtp': mailMetricsText,
   'helios-proxy': () => metricsText(new ProxyMetrics({ nodes: [] }, () => 1).registry),
   'helios-policy': () => {
     const sources = { storeUp: () => true, connections: () => 1 };
@@ -62,14 +62,16 @@ describe.skipIf(!hasPrograms('promtool'))('promtool', () => {
 });
 
 it('the dashboard and the alerts use only metrics that exist', async () => {
-  const texts = await Promise.all([PROGRAMS['helios-atlasd']!(), mail()]);
+  const texts = await Promise.all([PROGRAMS['helios-atlasd']!(), mailMetricsText()]);
   const names = new Set([...texts.join('').matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
   const dashboard = readFileSync('examples/monitoring/grafana-dashboard.json', 'utf8');
   const alerts = readFileSync('examples/monitoring/alerts.yml', 'utf8').match(/expr: [^:]+/g) ?? [];
-  const asked = [...queriesOf(dashboard, '1m'), ...alerts].flatMap(
+  const queriedMetrics = [...queriesOf(dashboard, '1m'), ...alerts].flatMap(
     (query) => query.match(/\b\w+(?=\{(?:job|instance)\b)/g) ?? [],
   );
-  expect(asked.length).toBeGreaterThan(50);
-  const missing = asked.filter((name) => name !== 'up' && !names.has(name.replace(/_bucket$/, '')));
+  expect(queriedMetrics.length).toBeGreaterThan(50);
+  const missing = queriedMetrics.filter(
+    (name) => name !== 'up' && !names.has(name.replace(/_bucket$/, '')),
+  );
   expect(missing).toEqual([]);
 });

@@ -14,13 +14,13 @@ function setup() {
   const main = new MainTicks();
   const sent: string[] = [];
   const dialed: { opened: () => void; close: () => void }[] = [];
-  let look = (): void => {};
+  let poll = (): void => {};
   const clock = {
     ...systemClock,
     now: () => NOW,
     every: (ms: number, run: () => void) => {
       expect(ms).toBe(TICKS_PER_POLL * TICK_MS);
-      look = run;
+      poll = run;
       return { cancel: () => {} };
     },
   };
@@ -40,18 +40,18 @@ function setup() {
   });
   liveness.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
   /** Runs `ticks` ticks on the main thread, then one poll of the liveness thread. */
-  const pass = (ticks: number, delayed = false): string[] => {
+  const tickAndPoll = (ticks: number, delayed = false): string[] => {
     for (let i = 0; i < ticks; i++) main.tick(delayed);
     sent.length = 0;
-    look();
+    poll();
     return [...sent];
   };
-  return { main, liveness, dialed, sent, pass };
+  return { main, liveness, dialed, sent, tickAndPoll };
 }
 
 it('sends and dials nothing while the main thread is responsive', () => {
-  const { dialed, pass } = setup();
-  for (let i = 0; i < 100; i++) expect(pass(TICKS_PER_POLL - 2)).toEqual([]);
+  const { dialed, tickAndPoll } = setup();
+  for (let i = 0; i < 100; i++) expect(tickAndPoll(TICKS_PER_POLL - 2)).toEqual([]);
   expect(dialed).toEqual([]);
 });
 
@@ -60,53 +60,53 @@ it.each([
   ['is slow', 4, false],
   ['has messages that wait behind others', 10, true],
 ])('liveness messages are sent while the main thread %s', (_, ticks, delayed) => {
-  const { liveness, dialed, sent, pass } = setup();
-  expect(pass(ticks, delayed)).toEqual([]);
+  const { liveness, dialed, sent, tickAndPoll } = setup();
+  expect(tickAndPoll(ticks, delayed)).toEqual([]);
   dialed[0]!.opened();
   expect(sent).toEqual(['1 a']);
-  expect(pass(ticks, delayed)).toEqual(['1 a']);
+  expect(tickAndPoll(ticks, delayed)).toEqual(['1 a']);
   liveness.order({ frame: Buffer.from('b'), to: [{ host: 'x', port: 1 }] });
-  expect(pass(ticks, delayed)).toEqual(['1 b']);
-  expect(pass(TICKS_PER_POLL)).toEqual([]);
+  expect(tickAndPoll(ticks, delayed)).toEqual(['1 b']);
+  expect(tickAndPoll(TICKS_PER_POLL)).toEqual([]);
   expect(dialed).toHaveLength(1);
 });
 
 it.each([false, true])(
   'stops sending once the main thread has stalled for too long (delayed before: %s)',
   (delayed) => {
-    const { dialed, pass } = setup();
-    pass(1, delayed);
+    const { dialed, tickAndPoll } = setup();
+    tickAndPoll(1, delayed);
     dialed[0]!.opened();
-    for (let i = 0; i < 30; i++) expect(pass(0)).toEqual(['1 a']);
-    for (let i = 0; i < 5; i++) expect(pass(0)).toEqual([]);
-    expect(pass(1)).toEqual(['1 a']);
+    for (let i = 0; i < 30; i++) expect(tickAndPoll(0)).toEqual(['1 a']);
+    for (let i = 0; i < 5; i++) expect(tickAndPoll(0)).toEqual([]);
+    expect(tickAndPoll(1)).toEqual(['1 a']);
   },
 );
 
 it('allows a much longer stall during a script, and flags the messages accordingly', () => {
-  const { main, liveness, dialed, pass } = setup();
+  const { main, liveness, dialed, tickAndPoll } = setup();
   const to = [{ host: 'x', port: 1 }];
   liveness.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
-  pass(1);
+  tickAndPoll(1);
   dialed[0]!.opened();
   main.enterScript();
-  for (let i = 0; i < 600; i++) expect(pass(0)).toEqual(['1 script']);
-  expect(pass(0)).toEqual([]);
-  pass(1);
-  expect(pass(0)).toEqual(['1 a']);
+  for (let i = 0; i < 600; i++) expect(tickAndPoll(0)).toEqual(['1 script']);
+  expect(tickAndPoll(0)).toEqual([]);
+  tickAndPoll(1);
+  expect(tickAndPoll(0)).toEqual(['1 a']);
 });
 
 it('redials a broken or stuck connection, and closes an idle one', () => {
-  const { dialed, pass } = setup();
-  pass(0);
+  const { dialed, tickAndPoll } = setup();
+  tickAndPoll(0);
   dialed[0]!.close();
-  pass(0);
+  tickAndPoll(0);
   expect(dialed).toHaveLength(2);
-  for (let i = 0; i < 12; i++) pass(1);
+  for (let i = 0; i < 12; i++) tickAndPoll(1);
   expect(dialed).toHaveLength(3);
   dialed[2]!.opened();
-  for (let i = 0; i < 11; i++) pass(TICKS_PER_POLL);
-  expect(pass(0)).toEqual([]);
+  for (let i = 0; i < 11; i++) tickAndPoll(TICKS_PER_POLL);
+  expect(tickAndPoll(0)).toEqual([]);
   expect(dialed).toHaveLength(4);
 });
 
@@ -117,9 +117,9 @@ it.each([
 ])(
   'treats missing ticks as a stall except during an announced sleep: %s',
   (_, ticksLeft, dials) => {
-    const { main, dialed, pass } = setup();
+    const { main, dialed, tickAndPoll } = setup();
     main.sleepUntil(NOW + ticksLeft * TICK_MS);
-    pass(0);
+    tickAndPoll(0);
     expect(dialed).toHaveLength(dials);
   },
 );

@@ -28,7 +28,7 @@ class ManualClock implements Clock {
 }
 
 /** Number of steps of `ms` each until the slice is over. */
-function stepsOf(pacer: Pacer, clock: ManualClock, ms: number): number {
+function stepsUntilDue(pacer: Pacer, clock: ManualClock, ms: number): number {
   let steps = 0;
   do {
     clock.time += ms;
@@ -41,7 +41,7 @@ describe('pacer', () => {
   it('ends a slice at the first clock check after its deadline', () => {
     const clock = new ManualClock();
     const pacer = new Pacer(clock, 1);
-    const steps = stepsOf(pacer, clock, 0.05);
+    const steps = stepsUntilDue(pacer, clock, 0.05);
     expect(steps * 0.05).toBeGreaterThanOrEqual(1);
     expect(steps * 0.05).toBeLessThan(1.5);
   });
@@ -58,10 +58,10 @@ describe('pacer', () => {
   it('does not count the pause as work', async () => {
     const clock = new ManualClock();
     const pacer = new Pacer(clock, 1, 3);
-    const first = stepsOf(pacer, clock, 0.05);
+    const first = stepsUntilDue(pacer, clock, 0.05);
     const rest = pacer.rest();
     clock.time += 100;
     await rest;
-    expect(stepsOf(pacer, clock, 0.05)).toBe(first);
+    expect(stepsUntilDue(pacer, clock, 0.05)).toBe(first);
   });
 });

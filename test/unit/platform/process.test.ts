@@ -24,12 +24,12 @@ describe('systemProcess', () => {
 
 describe('signals', () => {
   it('are received until cancelled', () => {
-    let heard = 0;
-    const listening = onSignal('SIGUSR2', () => heard++);
+    let received = 0;
+    const listening = onSignal('SIGUSR2', () => received++);
     process.emit('SIGUSR2');
     listening.cancel();
     process.emit('SIGUSR2');
-    expect(heard).toBe(1);
+    expect(received).toBe(1);
     expect(process.listenerCount('SIGUSR2')).toBe(0);
   });
 });

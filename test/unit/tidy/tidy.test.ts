@@ -120,7 +120,7 @@ describe('imports', () => {
       /^node:(?:fs|net|timers|tls|dgram|dns|http|https|child_process|worker_threads)\b/;
     const violations = importViolations(src, (specifier, source) => {
       return (
-        systemModules.test(specifier) && !EXCEPT_PLATFORM.some((path) => path.test(source.path))
+        systemModules.test(specifier) && !MAY_USE_SYSTEM.some((path) => path.test(source.path))
       );
     });
     expect(violations).toEqual([]);
@@ -134,7 +134,7 @@ describe('imports', () => {
 });
 
 /** Paths that may use files, sockets, timers and the clock directly. */
-const EXCEPT_PLATFORM = [
+const MAY_USE_SYSTEM = [
   /^src\/platform\//,
   // Separate programs that talk to Helios like any client.
   /^src\/client\/connection\//,
@@ -174,7 +174,7 @@ describe('the deterministic folders', () => {
 });
 
 describe('modules outside platform/', () => {
-  const outside = src.filter((source) => !EXCEPT_PLATFORM.some((path) => path.test(source.path)));
+  const outside = src.filter((source) => !MAY_USE_SYSTEM.some((path) => path.test(source.path)));
 
   it('take time from platform/clock', () => {
     expect(matches(outside, TIME, 'time')).toEqual([]);
@@ -296,9 +296,9 @@ describe('every file', () => {
   });
 
   it('has a name that says what it contains', () => {
-    const empty = /(?:^|\/)(?:utils?|helpers?|common|misc|shared|lib|index)(?:\/|\.ts$)/;
-    const odd = /^(?:src|test)\/(?:[a-z0-9.-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.ts$/;
-    const wrong = all.filter(({ path }) => empty.test(path) || !odd.test(path));
+    const genericName = /(?:^|\/)(?:utils?|helpers?|common|misc|shared|lib|index)(?:\/|\.ts$)/;
+    const kebabCase = /^(?:src|test)\/(?:[a-z0-9.-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.ts$/;
+    const wrong = all.filter(({ path }) => genericName.test(path) || !kebabCase.test(path));
     expect(wrong.map((source) => source.path)).toEqual([]);
   });
 });
@@ -310,8 +310,8 @@ function lineLimit(line: string): number {
 
 describe('tests', () => {
   it('are never marked skip, only, todo or fails', () => {
-    const left = /\b(?:it|test|describe|suite)(?:\.\w+)*\.(?:skip|only|todo|fails)\b(?!If)/g;
-    expect(matches(tests, left, 'left out')).toEqual([]);
+    const modifiers = /\b(?:it|test|describe|suite)(?:\.\w+)*\.(?:skip|only|todo|fails)\b(?!If)/g;
+    expect(matches(tests, modifiers, 'left out')).toEqual([]);
   });
 });
 

@@ -25,7 +25,7 @@ function member(id: string, info: Readonly<Record<string, string | number>>): Me
 }
 
 /** The findings when the second of three members reports these INFO fields. */
-function found(info: Readonly<Record<string, string | number>>): string[] {
+function findingsWith(info: Readonly<Record<string, string | number>>): string[] {
   const members = [member('a', {}), member('b', info), member('c', {})];
   const view: StoreView = { members, leader: 'a', term: 1, at: 0 };
   return findingsIn(view).map(({ level, member: id, what }) => `${level} ${id}: ${what}`);
@@ -33,7 +33,7 @@ function found(info: Readonly<Record<string, string | number>>): string[] {
 
 describe('findingsIn', () => {
   it('finds nothing in a healthy cluster', () => {
-    expect(found({})).toEqual([]);
+    expect(findingsWith({})).toEqual([]);
   });
 
   it.each([
@@ -66,33 +66,37 @@ describe('findingsIn', () => {
     ],
   ])('reports a member whose INFO contains %j', (info, text) => {
     // Two of these cases also produce a finding about fault tolerance.
-    expect(found(info)).toContain(text);
+    expect(findingsWith(info)).toContain(text);
   });
 
   it('does not count unhealthy voters towards fault tolerance', () => {
     const a = member('a', {});
     const b = member('b', {});
-    const said = (c: MemberView): string[] => {
+    const summaryAndFindings = (c: MemberView): string[] => {
       const view = { members: [a, b, c], leader: 'a', term: 1, at: 0 };
       return [
         summary(view).replace(/^.*are up: /, ''),
         ...findingsIn(view).map(({ what }) => what),
       ];
     };
-    expect(said(member('c', {}))).toEqual(['1 more can fail.']);
+    expect(summaryAndFindings(member('c', {}))).toEqual(['1 more can fail.']);
     const stopped = { ...member('c', {}), info: null, isConnected: false, isStopped: true };
     const risk = 'if one more voter fails, writes are refused';
-    expect(said(stopped)).toEqual(['the next failure stops writes.', risk, 'was stopped']);
-    for (const weak of [
+    expect(summaryAndFindings(stopped)).toEqual([
+      'the next failure stops writes.',
+      risk,
+      'was stopped',
+    ]);
+    for (const unhealthy of [
       member('c', { raft_behind: 1 }),
       member('c', { helios_disk_stalled: 1 }),
       { ...member('c', {}), info: null, lag: 5_000 },
     ]) {
-      expect(said(weak).slice(0, 2)).toEqual([
+      expect(summaryAndFindings(unhealthy).slice(0, 2)).toEqual([
         'the next failure stops writes.',
         expect.any(String),
       ]);
-      expect(said(weak)).toContain(risk);
+      expect(summaryAndFindings(unhealthy)).toContain(risk);
     }
   });
 
@@ -116,7 +120,11 @@ describe('findingsIn', () => {
     [{ maxmemory: 2000 }, [/^warning .*maxmemory is .* but only/]],
     [{ used_memory_dataset: 500, memory_capacity: 400 }, [/^problem b: .*its capacity/]],
   ])('compares %o with the hard limit', (info, expected) => {
-    const findings = found({ memory_hard_limit: 1000, maxmemory_policy: 'noeviction', ...info });
+    const findings = findingsWith({
+      memory_hard_limit: 1000,
+      maxmemory_policy: 'noeviction',
+      ...info,
+    });
     expect(findings).toEqual(expected.map((text) => expect.stringMatching(text)));
   });
 
@@ -126,13 +134,13 @@ describe('findingsIn', () => {
     const b = member('b', { ...Object.fromEntries(asked.info!) });
     const silent = { ...member('a', {}), info: null, isConnected: false, problem: 'not known' };
     const fields = { raft_standing: 'new', raft_refusal0: `id=a,reason=no member: ${command}` };
-    const whats = (...members: MemberView[]): string[] =>
+    const findingTexts = (...members: MemberView[]): string[] =>
       findingsIn({ members, leader: '', term: 1, at: 0 }).map(({ what }) => what);
-    expect(whats(asked, b, member('c', {}))).toEqual([
+    expect(findingTexts(asked, b, member('c', {}))).toEqual([
       `d asks to join. To add it: ${command}`,
       'there is no leader',
     ]);
-    expect(whats(silent, member('d', fields))).toEqual([
+    expect(findingTexts(silent, member('d', fields))).toEqual([
       `rejects another node: no member: ${command}`,
     ]);
   });

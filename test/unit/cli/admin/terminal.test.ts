@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { type Terminal, terminalOn } from '../../../../src/cli/admin/terminal.js';
 
 /** Prints, and returns the bytes that arrive on standard output and standard error. */
-function printed(isTTY: boolean, print: (terminal: Terminal) => void): Buffer {
+function captureOutput(isTTY: boolean, print: (terminal: Terminal) => void): Buffer {
   const all: Buffer[] = [];
   const output = { isTTY, write: (bytes: string | Buffer) => all.push(Buffer.from(bytes)) };
   print(terminalOn(output, output, {}));
@@ -19,7 +19,7 @@ const UNICODE_CONTROLS = [
   ...range(0x2028, 0x202e),
   ...range(0x2066, 0x2069),
 ].concat(0x61c, 0x200e, 0x200f);
-const HIDDEN = new Map([
+const EXPECTED_ESCAPES = new Map([
   ...[...range(0, 8), ...range(11, 31)].map(
     (code) => [code, `\\x${code.toString(16).padStart(2, '0')}`] as const,
   ),
@@ -27,21 +27,23 @@ const HIDDEN = new Map([
 ]);
 
 it('escapes control characters on a terminal but not in a pipe', () => {
-  const around = (text: string): string => `a${text}b\tGrüße 👩‍👩‍👧 שלום\n`;
-  for (const [code, shown] of HIDDEN) {
-    const text = around(String.fromCharCode(code));
+  const embedInText = (text: string): string => `a${text}b\tGrüße 👩‍👩‍👧 שלום\n`;
+  for (const [code, shown] of EXPECTED_ESCAPES) {
+    const text = embedInText(String.fromCharCode(code));
     const line = text.slice(0, -1);
-    expect(printed(true, ({ out }) => out(line)).toString()).toBe(around(shown));
-    expect(printed(true, ({ error }) => error(line)).toString()).toBe(around(shown));
-    expect(printed(true, ({ write }) => write(Buffer.from(text))).toString()).toBe(around(shown));
-    expect(printed(false, ({ out }) => out(line)).toString()).toBe(text);
+    expect(captureOutput(true, ({ out }) => out(line)).toString()).toBe(embedInText(shown));
+    expect(captureOutput(true, ({ error }) => error(line)).toString()).toBe(embedInText(shown));
+    expect(captureOutput(true, ({ write }) => write(Buffer.from(text))).toString()).toBe(
+      embedInText(shown),
+    );
+    expect(captureOutput(false, ({ out }) => out(line)).toString()).toBe(text);
   }
 });
 
 it('escapes embedded newlines and keeps JSON output valid', () => {
-  expect(printed(true, ({ out }) => out('a\nb')).toString()).toBe('a\\x0ab\n');
-  const data = { name: String.fromCharCode(...HIDDEN.keys()) };
-  const json = printed(true, ({ out }) => out(JSON.stringify(data))).toString();
+  expect(captureOutput(true, ({ out }) => out('a\nb')).toString()).toBe('a\\x0ab\n');
+  const data = { name: String.fromCharCode(...EXPECTED_ESCAPES.keys()) };
+  const json = captureOutput(true, ({ out }) => out(JSON.stringify(data))).toString();
   expect(JSON.parse(json)).toEqual(data);
 });
 
@@ -50,6 +52,8 @@ it('prints a message correctly when it arrives byte by byte', () => {
   const inPieces = (terminal: Terminal): void => {
     for (const byte of bytes) terminal.write(Buffer.from([byte]));
   };
-  expect(printed(true, inPieces).toString()).toBe('Subject: Grüße\n\n\\x1b[2Jtext\\x0d\\x0dend\n');
-  expect(printed(false, inPieces)).toEqual(bytes);
+  expect(captureOutput(true, inPieces).toString()).toBe(
+    'Subject: Grüße\n\n\\x1b[2Jtext\\x0d\\x0dend\n',
+  );
+  expect(captureOutput(false, inPieces)).toEqual(bytes);
 });

@@ -3,25 +3,34 @@
 import { describe, expect, it } from 'vitest';
 import { describeStore, parseStoreUrl } from '../../../../src/client/connection/store-url.js';
 
-const at = (host: string, port = 6379): { host: string; port: number } => ({ host, port });
-const plain = { tls: false, username: '', password: '', db: 0 };
+const hostPort = (host: string, port = 6379): { host: string; port: number } => ({ host, port });
+const defaults = { tls: false, username: '', password: '', db: 0 };
 
 describe('VALKEY_URL', () => {
   it.each([
-    ['valkey://elemta-valkey:6379', { ...plain, hosts: [at('elemta-valkey')] }],
-    ['redis://127.0.0.1', { ...plain, hosts: [at('127.0.0.1')] }],
-    ['valkeys://h:1', { ...plain, hosts: [at('h', 1)], tls: true }],
-    ['rediss://h', { ...plain, hosts: [at('h')], tls: true }],
-    ['VALKEY://h/3', { ...plain, hosts: [at('h')], db: 3 }],
-    ['valkey://h/', { ...plain, hosts: [at('h')] }],
-    ['valkey://:pw@host:6379', { ...plain, hosts: [at('host')], password: 'pw' }],
-    ['valkey://me:pw@host', { ...plain, hosts: [at('host')], username: 'me', password: 'pw' }],
-    ['valkey://:p%40%3A%2F%25@h', { ...plain, hosts: [at('h')], password: 'p@:/%' }],
-    ['valkey://m%C3%A9:a:b@h', { ...plain, hosts: [at('h')], username: 'mé', password: 'a:b' }],
-    ['valkey://@h', { ...plain, hosts: [at('h')] }],
-    ['valkey://[::1]:7/1', { ...plain, hosts: [at('::1', 7)], db: 1 }],
-    ['valkey://[fe80::1]', { ...plain, hosts: [at('fe80::1')] }],
-    [' valkey://a:1,b,[::2]:3/2 ', { ...plain, hosts: [at('a', 1), at('b'), at('::2', 3)], db: 2 }],
+    ['valkey://elemta-valkey:6379', { ...defaults, hosts: [hostPort('elemta-valkey')] }],
+    ['redis://127.0.0.1', { ...defaults, hosts: [hostPort('127.0.0.1')] }],
+    ['valkeys://h:1', { ...defaults, hosts: [hostPort('h', 1)], tls: true }],
+    ['rediss://h', { ...defaults, hosts: [hostPort('h')], tls: true }],
+    ['VALKEY://h/3', { ...defaults, hosts: [hostPort('h')], db: 3 }],
+    ['valkey://h/', { ...defaults, hosts: [hostPort('h')] }],
+    ['valkey://:pw@host:6379', { ...defaults, hosts: [hostPort('host')], password: 'pw' }],
+    [
+      'valkey://me:pw@host',
+      { ...defaults, hosts: [hostPort('host')], username: 'me', password: 'pw' },
+    ],
+    ['valkey://:p%40%3A%2F%25@h', { ...defaults, hosts: [hostPort('h')], password: 'p@:/%' }],
+    [
+      'valkey://m%C3%A9:a:b@h',
+      { ...defaults, hosts: [hostPort('h')], username: 'mé', password: 'a:b' },
+    ],
+    ['valkey://@h', { ...defaults, hosts: [hostPort('h')] }],
+    ['valkey://[::1]:7/1', { ...defaults, hosts: [hostPort('::1', 7)], db: 1 }],
+    ['valkey://[fe80::1]', { ...defaults, hosts: [hostPort('fe80::1')] }],
+    [
+      ' valkey://a:1,b,[::2]:3/2 ',
+      { ...defaults, hosts: [hostPort('a', 1), hostPort('b'), hostPort('::2', 3)], db: 2 },
+    ],
   ])('%s', (text, expected) => {
     expect(parseStoreUrl(text)).toEqual(expected);
   });
@@ -73,7 +82,7 @@ describe('VALKEY_URL', () => {
   it('accepts any percent-encoded password', () => {
     const password = 'Zk3v/Qx9+Tm#7w@B%2=: ?é';
     const url = `valkey://:${encodeURIComponent(password)}@h`;
-    expect(parseStoreUrl(url)).toMatchObject({ password, hosts: [at('h')] });
+    expect(parseStoreUrl(url)).toMatchObject({ password, hosts: [hostPort('h')] });
   });
 
   it('is logged without user and password', () => {

@@ -32,7 +32,10 @@ const returnsOnAbort: Handler = (_, signal) =>
   new Promise((resolve) => signal.addEventListener('abort', resolve));
 
 /** Starts a worker on the jobs `a` and `b`. */
-async function work(handler: Handler, options: Partial<WorkerOptions> = {}): Promise<JobWorker> {
+async function startWorker(
+  handler: Handler,
+  options: Partial<WorkerOptions> = {},
+): Promise<JobWorker> {
   await queue.enqueueAll(['a', 'b'].map((id) => ({ id, payload: id })));
   const worker = new JobWorker(
     queue,
@@ -50,7 +53,7 @@ async function work(handler: Handler, options: Partial<WorkerOptions> = {}): Pro
 }
 
 test('stop() releases a job whose handler ignores its signal, and ignores the late result', async () => {
-  const worker = await work(() => pause(clock, 60_000));
+  const worker = await startWorker(() => pause(clock, 60_000));
   await Promise.all([worker.stop(1_000), worker.stop(1_000), clock.advance(4_000)]);
   expect(await queue.admin.get('a')).toMatchObject({ place: 'ready', tries: 0 });
   const script = vi.spyOn(store, 'script');
@@ -60,7 +63,7 @@ test('stop() releases a job whose handler ignores its signal, and ignores the la
 });
 
 test('with managesLeases, neither stop() nor a lost lease takes a job from its handler', async () => {
-  const worker = await work(hangs, { managesLeases: true, concurrency: 2 });
+  const worker = await startWorker(hangs, { managesLeases: true, concurrency: 2 });
   await queue.admin.remove(['b']);
   await clock.advance(60_000);
   expect(signals.get('b')?.aborted).toBe(false);
@@ -75,7 +78,7 @@ test.each([
 ])(
   'a lost lease aborts only its job and is reported once if the handler %s',
   async (_, handler) => {
-    await work(handler, { concurrency: 2 });
+    await startWorker(handler, { concurrency: 2 });
     await queue.admin.remove(['a']);
     await clock.advance(90_000);
     expect(signals.get('a')?.reason).toMatchObject({ code: 'E_JOB_LEASE' });
@@ -98,7 +101,7 @@ test.each<[string, Handler]>([
 });
 
 test('a lease that another worker has taken is reported when the handler returns', async () => {
-  await work(async (job) => {
+  await startWorker(async (job) => {
     if (job.id !== 'a') return;
     await queue.extend(job, 1);
     await pause(clock, 10);
@@ -109,7 +112,7 @@ test('a lease that another worker has taken is reported when the handler returns
 });
 
 test('a worker that cannot reach the store aborts its job once the lease has expired', async () => {
-  await work(throwsOnAbort);
+  await startWorker(throwsOnAbort);
   vi.spyOn(store, 'script').mockReturnValue(new Promise(() => {}));
   await clock.advance(29_000);
   expect(signals.get('a')?.aborted).toBe(false);
@@ -122,7 +125,7 @@ test('reports no lost lease when the handler acks or nacks its own job', async (
     await (id === 'a' ? queue.ack({ id, token }) : queue.nack({ id, token }, { reason: 'later' }));
     await pause(clock, 50_000);
   };
-  await work(handler, { concurrency: 2 });
+  await startWorker(handler, { concurrency: 2 });
   await clock.advance(60_000);
   expect([...signals.values()].map(({ aborted }) => aborted)).toEqual([false, false]);
   expect(errors).toEqual([]);
@@ -133,9 +136,12 @@ test.each([
   ['returns', returnsOnAbort],
   ['hangs', hangs],
 ])('the time limit fails an attempt and frees the worker if the handler %s', async (_, handler) => {
-  await work((job, signal) => (job.id === 'a' ? handler(job, signal) : pause(clock, 4_000)), {
-    timeLimitMs: 5_000,
-  });
+  await startWorker(
+    (job, signal) => (job.id === 'a' ? handler(job, signal) : pause(clock, 4_000)),
+    {
+      timeLimitMs: 5_000,
+    },
+  );
   await clock.advance(60_000);
   expect(await queue.admin.get('a')).toMatchObject({ place: 'delayed', tries: 1 });
   expect(await queue.admin.get('b')).toBeNull();

@@ -30,29 +30,29 @@ describe('schedules', () => {
     for (const schedule of running.splice(0)) schedule.stop();
   });
 
-  const repeat = (options: Partial<ScheduleOptions>): JobSchedule => {
+  const startSchedule = (options: Partial<ScheduleOptions>): JobSchedule => {
     const schedule = new JobSchedule(queue, 'report', options, (at) => ({ payload: at }));
     running.push(schedule);
     return schedule;
   };
   /** Consumes the enqueued jobs and returns their scheduled times as DDThh:mm. */
-  const added = async (): Promise<string[]> => {
+  const drainJobTimes = async (): Promise<string[]> => {
     const jobs = await queue.lease({ max: 1_000 });
     await Promise.all(jobs.map((job) => queue.ack(job)));
     return jobs.map(({ payload }) => isoTime(payload as number).slice(8, 16));
   };
 
   it('enqueue one job per occurrence, even when several processes run the schedule', async () => {
-    for (let process = 0; process < 3; process++) repeat({ everyMs: 20 * MINUTE });
+    for (let process = 0; process < 3; process++) startSchedule({ everyMs: 20 * MINUTE });
     await clock.advance(HOUR);
-    expect(await added()).toEqual(['28T00:20', '28T00:40', '28T01:00']);
+    expect(await drainJobTimes()).toEqual(['28T00:20', '28T00:40', '28T01:00']);
   });
 
   it('respect time zones and daylight saving time', async () => {
-    repeat({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
+    startSchedule({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
     await clock.advance(3 * DAY);
     // 02:30 does not exist on the 29th, so the job runs at 03:00.
-    expect(await added()).toEqual(['28T01:30', '29T01:00', '30T00:30']);
+    expect(await drainJobTimes()).toEqual(['28T01:30', '29T01:00', '30T00:30']);
     const autumn = cronTimes('30 2 * * *', 'Europe/Berlin');
     const first = autumn.next(Date.UTC(2026, 9, 24, 12))!;
     expect([first, autumn.next(first)!].map(isoTime)).toEqual([
@@ -66,22 +66,22 @@ describe('schedules', () => {
     ['all', ['28T02:00', '28T03:00', '28T04:00', '28T05:00']],
     ['skip', ['28T05:00']],
   ] as const)('handle missed occurrences according to the policy %s', async (missed, expected) => {
-    repeat({ cron: '0 * * * *', missed });
+    startSchedule({ cron: '0 * * * *', missed });
     await clock.advance(HOUR + 1);
-    expect(await added()).toEqual(['28T01:00']);
+    expect(await drainJobTimes()).toEqual(['28T01:00']);
     running[0]!.stop();
     await clock.advance(3 * HOUR + 2 * MINUTE);
-    repeat({ cron: '0 * * * *', missed });
+    startSchedule({ cron: '0 * * * *', missed });
     await clock.advance(HOUR);
-    expect(await added()).toEqual(expected);
+    expect(await drainJobTimes()).toEqual(expected);
   });
 
   it('enqueue no duplicate when the clock goes back, and recover from a clock far ahead', async () => {
-    repeat({ everyMs: HOUR });
+    startSchedule({ everyMs: HOUR });
     await clock.advance(HOUR);
     expect(await queue.slots.take('report', START + HOUR, START + 400 * DAY)).toBe(true);
     await clock.advance(2 * HOUR);
-    expect(await added()).toEqual(['28T01:00', '28T03:00']);
+    expect(await drainJobTimes()).toEqual(['28T01:00', '28T03:00']);
     expect(await queue.slots.take('report', START + HOUR, START + 2 * HOUR)).toBe(false);
   });
 
@@ -91,7 +91,7 @@ describe('schedules', () => {
     [{ cron: '* * * * *', timeZone: 'Europe/Berln' }, '"Europe/Berln" is not a time zone'],
     [{ everyMs: 5 }, 'everyMs is 5; expected a number of at least 100'],
   ])('refuse %j', (options, message) => {
-    expect(() => repeat(options)).toThrow(message);
+    expect(() => startSchedule(options)).toThrow(message);
   });
 });
 

@@ -31,7 +31,7 @@ class RecordingStore extends MemoryJobStore {
 let clock: TestClock;
 let store: RecordingStore;
 let producer: JobQueue;
-let moment: Promise<void> | null = null;
+let batchDelay: Promise<void> | null = null;
 const workers: JobWorker[] = [];
 const handled: unknown[] = [];
 
@@ -54,14 +54,14 @@ async function callsWithin(ms: number): Promise<string[]> {
 }
 
 /** The jobs of a batch finish in the same turn. */
-const takeAMoment: Handler = async ({ payload }) => {
+const briefHandler: Handler = async ({ payload }) => {
   handled.push(payload);
-  moment ??= new Promise((resolve) => clock.after(50, resolve));
-  await moment;
-  moment = null;
+  batchDelay ??= new Promise((resolve) => clock.after(50, resolve));
+  await batchDelay;
+  batchDelay = null;
 };
 
-async function startWorker(queue = new JobQueue(store, 'q'), handler = takeAMoment) {
+async function startWorker(queue = new JobQueue(store, 'q'), handler = briefHandler) {
   const worker = new JobWorker(queue, handler, { concurrency: 50 });
   workers.push(worker);
   await callsWithin(100);
@@ -131,7 +131,7 @@ it('group commit does not wait for a step that hangs', async () => {
 it('a busy worker that leaves jobs behind restores the wake-up for other workers', async () => {
   const wake = 'helios:jobs:{q}:wake';
   await producer.enqueueAll([1, 2, 3, 4].map((payload) => ({ payload })));
-  workers.push(new JobWorker(new JobQueue(store, 'q'), takeAMoment, { concurrency: 1 }));
+  workers.push(new JobWorker(new JobQueue(store, 'q'), briefHandler, { concurrency: 1 }));
   await callsWithin(10);
   expect(await store.command('del', wake)).toBe(1);
   expect(await callsWithin(60)).toEqual(['del', 'jobs_next']);

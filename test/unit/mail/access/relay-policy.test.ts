@@ -38,7 +38,7 @@ describe('a network', () => {
 
 describe('relaying', () => {
   const policyOf = (smtp: string): RelayPolicy => new RelayPolicy(mailConfigOf(`smtp: ${smtp}`));
-  const ours = policyOf('{ relay_domains: [Ours.test, übung.test] }');
+  const domainPolicy = policyOf('{ relay_domains: [Ours.test, übung.test] }');
 
   it('is open to clients on the same machine only, unless it is configured', () => {
     const policy = policyOf('{}');
@@ -50,11 +50,11 @@ describe('relaying', () => {
   });
 
   it('is open to users who have logged in', () => {
-    expect(ours.refusal('203.0.113.9', 'alice', 'a@x.test')).toBeNull();
+    expect(domainPolicy.refusal('203.0.113.9', 'alice', 'a@x.test')).toBeNull();
   });
 
   it('is denied with a reply that names the relevant settings', () => {
-    expect(ours.refusal('203.0.113.9', '', 'a@x.test')?.message).toBe(
+    expect(domainPolicy.refusal('203.0.113.9', '', 'a@x.test')?.message).toBe(
       "5.7.1 Relay access denied: the recipient's domain is not in smtp.relay_domains, " +
         'and 203.0.113.9 is not in smtp.mynetworks',
     );
@@ -73,7 +73,7 @@ describe('relaying', () => {
     ['bob%x.test@ours.test', false],
     ['x.test!bob@ours.test', false],
   ])('to %s by an unauthenticated client is allowed: %s', (recipient, allowed) => {
-    expect(ours.refusal('203.0.113.9', '', recipient) === null).toBe(allowed);
+    expect(domainPolicy.refusal('203.0.113.9', '', recipient) === null).toBe(allowed);
   });
 
   it('is allowed only to subdomains when the domain has a leading dot', () => {

@@ -8,7 +8,7 @@ const TEXT =
   'A: 1\r\nSubject: hi\r\n there\r\nX-Old: 1\r\nx-old : 2\r\nX-OLD: 3\r\n\r\nSubject: body\r\n';
 
 /** The message after the reply of rspamd. */
-function changedBy(reply: object, text = TEXT): string {
+function applyReply(reply: object, text = TEXT): string {
   const { changes } = verdictOf(JSON.stringify({ score: 1.5, ...reply }));
   return changeHeader(Buffer.from(text), changes).toString();
 }
@@ -21,7 +21,7 @@ describe('rspamd header changes', () => {
     [{ 'X-Old': -1 }, ['X-Old: 1', 'x-old : 2']],
     [{ 'X-Old': 4, Subj: 0 }, ['X-Old: 1', 'x-old : 2', 'X-OLD: 3']],
   ])('remove the fields %j', (names, left) => {
-    const text = changedBy({ action: 'no action', milter: { remove_headers: names } });
+    const text = applyReply({ action: 'no action', milter: { remove_headers: names } });
     const lines = ['A: 1', 'Subject: hi', ' there', ...left, '', 'Subject: body', ''];
     expect(text).toBe(lines.join('\r\n'));
   });
@@ -36,7 +36,7 @@ describe('rspamd header changes', () => {
         'No name\r\nX': 'x',
       },
     };
-    const lines = changedBy({ action: 'no action', milter }).split('\r\n');
+    const lines = applyReply({ action: 'no action', milter }).split('\r\n');
     expect(lines.slice(0, 4)).toEqual(['Top: a;', '\tb', 'Second: \u00e4', 'A: 1']);
     const end = ['X-OLD: 3', 'End: x', '\tBcc: eve@far.test', 'Twice: 1', 'Twice: 2', ''];
     expect(lines.slice(8, 14)).toEqual(end);
@@ -44,13 +44,13 @@ describe('rspamd header changes', () => {
 
   it('mark spam with X-Spam or a rewritten subject', () => {
     const forged = `X-Spam: No\r\n${TEXT}`;
-    const marked = changedBy({ action: 'add header' }, forged);
+    const marked = applyReply({ action: 'add header' }, forged);
     expect(marked).toMatch(/^A: 1\r\n[\s\S]*\r\nX-Spam: Yes\r\n\r\nSubject: body/);
     const named = { action: 'add header', milter: { spam_header: { 'X-Mark': 'spam' } } };
-    expect(changedBy(named)).toContain('\r\nX-Mark: spam\r\n\r\n');
+    expect(applyReply(named)).toContain('\r\nX-Mark: spam\r\n\r\n');
     const subject = { action: 'rewrite subject', subject: '[SPAM] hi' };
-    expect(changedBy(subject)).toMatch(/^A: 1\r\nSubject: \[SPAM\] hi\r\nX-Old: 1\r\n/);
-    expect(changedBy(subject, 'A: 1\r\n\r\n')).toBe('A: 1\r\nSubject: [SPAM] hi\r\n\r\n');
+    expect(applyReply(subject)).toMatch(/^A: 1\r\nSubject: \[SPAM\] hi\r\nX-Old: 1\r\n/);
+    expect(applyReply(subject, 'A: 1\r\n\r\n')).toBe('A: 1\r\nSubject: [SPAM] hi\r\n\r\n');
   });
 
   it('keep a field that continues in the next part', () => {
@@ -58,12 +58,12 @@ describe('rspamd header changes', () => {
       action: 'no action',
       milter: { remove_headers: { B: 0 }, add_headers: { C: 'x' } },
     };
-    expect(changedBy(reply, 'B: 1\r\nA: 1\r\nB: begi')).toBe('A: 1\r\nC: x\r\nB: begi');
+    expect(applyReply(reply, 'B: 1\r\nA: 1\r\nB: begi')).toBe('A: 1\r\nC: x\r\nB: begi');
   });
 });
 
 describe('an rspamd verdict', () => {
-  const of = (reply: object): unknown => {
+  const outcomeOf = (reply: object): unknown => {
     const { refusal, isDropped } = verdictOf(JSON.stringify(reply));
     return isDropped ? 'dropped' : refusal && `${refusal.responseCode} ${refusal.message}`;
   };
@@ -77,7 +77,7 @@ describe('an rspamd verdict', () => {
     [{ action: 'discard' }, 'dropped'],
     [{ action: 'reject', milter: { reject: 'discard' } }, 'dropped'],
     [{ action: 'reject', milter: { no_action: true } }, null],
-  ])('is derived from the reply %j', (reply, result) => expect(of(reply)).toBe(result));
+  ])('is derived from the reply %j', (reply, result) => expect(outcomeOf(reply)).toBe(result));
 
   it.each(['', '{}', '[]', '{"action":1}'])(
     'cannot be parsed from the invalid reply %j',

@@ -7,7 +7,7 @@ import { findBareLineEnd, LineEnds } from '../../../../src/mail/message/line-end
 const LONG = 'x'.repeat(100_000);
 
 /** Returns the output text, or the reason for rejecting it. */
-function pass(text: string, chunkBytes: number, isStrict: boolean): string {
+function checkLineEnds(text: string, chunkBytes: number, isStrict: boolean): string {
   const ends = new LineEnds(isStrict);
   const bytes = Buffer.from(text);
   const passed: Buffer[] = [];
@@ -26,8 +26,8 @@ describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
     'a correct text passes unchanged (%#)',
     (text) => {
       if (text.length > 100 && chunkBytes < 100) return;
-      expect(pass(text, chunkBytes, true)).toBe(text);
-      expect(pass(text, chunkBytes, false)).toBe(text);
+      expect(checkLineEnds(text, chunkBytes, true)).toBe(text);
+      expect(checkLineEnds(text, chunkBytes, false)).toBe(text);
     },
   );
 
@@ -39,13 +39,13 @@ describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
     ['a\r\r\n', 'CR without LF', 'a \r\n'],
     ['\r.\r\n', 'CR without LF', ' .\r\n'],
     ['a\r', 'CR without LF', 'a '],
-  ])('%j is rejected in strict mode and repaired otherwise', (text, reason, mended) => {
-    expect(pass(text, chunkBytes, true)).toContain(reason);
-    expect(pass(text, chunkBytes, false)).toBe(mended);
+  ])('%j is rejected in strict mode and repaired otherwise', (text, reason, repaired) => {
+    expect(checkLineEnds(text, chunkBytes, true)).toContain(reason);
+    expect(checkLineEnds(text, chunkBytes, false)).toBe(repaired);
   });
 
   it('a NUL byte is refused', () => {
-    expect(pass('a\0b\r\n', chunkBytes, false)).toContain('NUL');
+    expect(checkLineEnds('a\0b\r\n', chunkBytes, false)).toContain('NUL');
   });
 });
 

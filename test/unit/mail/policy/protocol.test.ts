@@ -12,13 +12,17 @@ describe('a request', () => {
   const text = requestOf({ ...RECIPIENT, instance: '1f2.65a0.3b.0', sasl_username: 'jörg=x' });
 
   it('is parsed identically for any chunking', () => {
-    const [whole] = read(new RequestReader(), text);
-    expect(whole).toMatchObject({ protocol_state: 'RCPT', sasl_username: 'jörg=x', stress: '' });
+    const [unchunked] = read(new RequestReader(), text);
+    expect(unchunked).toMatchObject({
+      protocol_state: 'RCPT',
+      sasl_username: 'jörg=x',
+      stress: '',
+    });
     const reader = new RequestReader();
     const pieces = [...Buffer.from(`${text}${text}`)].flatMap((byte) =>
       read(reader, Buffer.from([byte])),
     );
-    expect(pieces).toEqual([whole, whole]);
+    expect(pieces).toEqual([unchunked, unchunked]);
     expect(reader.isInside).toBe(false);
   });
 

@@ -6,11 +6,11 @@ import { type Backend, type Balance, pick } from '../../../../src/mail/proxy/bal
 type Node = { -readonly [K in keyof Backend]: Backend[K] };
 
 function nodesOf(weights: Readonly<Record<string, number>>): Node[] {
-  const usual = { region: '', sessions: 0, load: 0, credit: 0 };
-  return Object.entries(weights).map(([id, weight]) => ({ ...usual, id, weight }));
+  const defaults = { region: '', sessions: 0, load: 0, credit: 0 };
+  return Object.entries(weights).map(([id, weight]) => ({ ...defaults, id, weight }));
 }
 
-function turns(how: Balance, nodes: readonly Node[], count: number): string {
+function pickSequence(how: Balance, nodes: readonly Node[], count: number): string {
   const ids = Array.from({ length: count }, () => {
     const node = pick(how, nodes, '');
     if (node !== null) node.sessions += 1;
@@ -22,24 +22,24 @@ function turns(how: Balance, nodes: readonly Node[], count: number): string {
 describe('balancing', () => {
   it('weights of 3, 1 and 2 give exactly 3, 1 and 2 of 6 turns, evenly spread', () => {
     const nodes = nodesOf({ a: 3, b: 1, c: 2 });
-    expect(turns('round-robin', nodes, 12)).toBe('acabcaacabca');
+    expect(pickSequence('round-robin', nodes, 12)).toBe('acabcaacabca');
   });
 
   it('prefers the node with the fewest sessions for its weight', () => {
     const nodes = nodesOf({ a: 1, b: 1, c: 2 });
     nodes[0]!.sessions = 3;
-    expect(turns('least-connections', nodes, 9)).not.toContain('a');
+    expect(pickSequence('least-connections', nodes, 9)).not.toContain('a');
     expect(nodes.map(({ sessions }) => sessions)).toEqual([3, 3, 6]);
   });
 
   it('keeps clients on their node, and remaps only the clients of a removed node', () => {
     const nodes = nodesOf({ a: 1, b: 1, c: 2 });
     const clients = Array.from({ length: 4_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`);
-    const map = (among: readonly Node[]) =>
+    const assignments = (among: readonly Node[]) =>
       clients.map((client) => pick('client-address', among, client)?.id);
-    const before = map(nodes);
-    expect(map([...nodes].reverse())).toEqual(before);
-    const after = map(nodes.filter(({ id }) => id !== 'b'));
+    const before = assignments(nodes);
+    expect(assignments([...nodes].reverse())).toEqual(before);
+    const after = assignments(nodes.filter(({ id }) => id !== 'b'));
     expect(after).not.toContain('b');
     expect(after.filter((id, at) => id !== before[at])).toHaveLength(
       before.filter((id) => id === 'b').length,
@@ -53,9 +53,9 @@ describe('balancing', () => {
   it('gives more clients to nodes that are less busy', () => {
     const nodes = nodesOf({ a: 1, b: 1 });
     nodes[0]!.load = 0.8;
-    expect(turns('resources', nodes, 13).replaceAll('b', '')).toHaveLength(3 - 1);
+    expect(pickSequence('resources', nodes, 13).replaceAll('b', '')).toHaveLength(3 - 1);
     nodes[0]!.load = 1;
-    expect(turns('resources', nodes, 100)).toContain('a');
+    expect(pickSequence('resources', nodes, 100)).toContain('a');
   });
 
   it('returns null when there are no nodes', () => {

@@ -8,7 +8,7 @@ import { DataEnd } from '../../../../src/mail/proxy/data-end.js';
 import { tries } from '../../../harness/scale.js';
 
 /** Length up to and including the terminator, or -1 if there is none. */
-function atProxy(chunks: readonly Buffer[]): number {
+function endSeenByProxy(chunks: readonly Buffer[]): number {
   const end = new DataEnd();
   let before = 0;
   for (const chunk of chunks) {
@@ -20,7 +20,7 @@ function atProxy(chunks: readonly Buffer[]): number {
 }
 
 /** The same length according to a mail node's parser. */
-async function atNode(chunks: readonly Buffer[]): Promise<number> {
+async function endSeenByNode(chunks: readonly Buffer[]): Promise<number> {
   let left = -1;
   let wake = (): void => {};
   class Parser extends SMTPStream {
@@ -58,8 +58,8 @@ describe('the end of a message', () => {
   ])('is detected correctly by proxy and node in %j', async (all, expected) => {
     for (const chunks of [[all], [...all]]) {
       const bytes = chunks.map((chunk) => Buffer.from(chunk));
-      expect(atProxy(bytes)).toBe(expected);
-      expect(await atNode(bytes)).toBe(expected);
+      expect(endSeenByProxy(bytes)).toBe(expected);
+      expect(await endSeenByNode(bytes)).toBe(expected);
     }
   });
 
@@ -67,10 +67,10 @@ describe('the end of a message', () => {
     const cuts = fc.array(fc.nat({ max: 30 }), { maxLength: 6 });
     await fc.assert(
       fc.asyncProperty(text, cuts, async (all, at) => {
-        const places = [0, ...at.sort((a, b) => a - b), all.length];
-        const chunks = places.slice(1).map((end, index) => all.slice(places[index], end));
+        const boundaries = [0, ...at.sort((a, b) => a - b), all.length];
+        const chunks = boundaries.slice(1).map((end, index) => all.slice(boundaries[index], end));
         const bytes = chunks.filter((chunk) => chunk !== '').map((chunk) => Buffer.from(chunk));
-        expect(atProxy(bytes)).toBe(await atNode(bytes));
+        expect(endSeenByProxy(bytes)).toBe(await endSeenByNode(bytes));
       }),
       { numRuns: tries(500) },
     );

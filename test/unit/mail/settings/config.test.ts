@@ -6,9 +6,9 @@ import { blockWith } from '../../../harness/manual.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 import { userWith } from '../../../harness/smtp-user.js';
 
-function problems(...told: Parameters<typeof mailConfigOf>): readonly string[] {
+function problems(...args: Parameters<typeof mailConfigOf>): readonly string[] {
   try {
-    mailConfigOf(...told);
+    mailConfigOf(...args);
   } catch (error) {
     if (error instanceof ConfigError) return error.problems.map(withoutFolder);
     throw error;

@@ -21,7 +21,7 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const HAS_PFLOGSUMM = spawnSync('pflogsumm', ['--help']).error === undefined;
 
-const NOTHING: Outcome = {
+const EMPTY_OUTCOME: Outcome = {
   delivered: [],
   reply: '',
   notifies: false,
@@ -46,7 +46,10 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 /** Returns the log output that `write` produces. */
-function logged(format: 'text' | 'json', write: (log: ReturnType<typeof createLogger>) => void) {
+function captureLog(
+  format: 'text' | 'json',
+  write: (log: ReturnType<typeof createLogger>) => void,
+) {
   const file = join(directory, 'mail.log');
   const forms = { [MAIL_LOG]: postfixLines('mx.test', 42) };
   const log = createLogger({ level: 'info', format, file, forms });
@@ -65,7 +68,7 @@ const attempt: Omit<LoggedAttempt, 'facts'> = {
   bounce: null,
 };
 
-function oneDay(log: ReturnType<typeof createLogger>): void {
+function logMessageLifecycle(log: ReturnType<typeof createLogger>): void {
   const to = ['b@example.net', 'c@example.net', 'd@example.net'];
   const facts = factsOf('a@example.org', to, { user: 'ann' });
   logAccepted(log, 'm1', facts);
@@ -74,7 +77,7 @@ function oneDay(log: ReturnType<typeof createLogger>): void {
     log,
     { ...attempt, facts, bounce: { ...bounce, body: Buffer.alloc(0) } },
     {
-      ...NOTHING,
+      ...EMPTY_OUTCOME,
       delivered: ['b@example.net'],
       reply: '250 2.0.0 Ok: queued as 77',
       delayMs: 60_000,
@@ -97,7 +100,7 @@ const REFUSED = {
   user: '',
 };
 
-function refusals(log: ReturnType<typeof createLogger>): void {
+function logRejections(log: ReturnType<typeof createLogger>): void {
   logRefused(log, REFUSED);
   logRefused(log, { ...REFUSED, verb: 'MAIL', code: 501, text: 'Bad address', to: [] });
   const early = { name: '', from: '', to: [], protocol: 'SMTP', helo: '' };
@@ -107,7 +110,7 @@ function refusals(log: ReturnType<typeof createLogger>): void {
 
 describe('the mail log', () => {
   it('records rejections in Postfix format, so that fail2ban finds the client', () => {
-    const { lines } = logged('text', refusals);
+    const { lines } = captureLog('text', logRejections);
     expect(lines.map((line) => line.slice(line.indexOf('helios/') + 7))).toEqual([
       'smtpd[42]: NOQUEUE: reject: RCPT from pc.test[192.0.2.7]: 554 5.7.1 <b@x.test>: Denied, never; from=<a@example.org> to=<b@x.test> proto=SMTP helo=<pc>',
       'smtpd[42]: NOQUEUE: reject: MAIL from pc.test[192.0.2.7]: 501 <a@example.org>: Bad address; from=<a@example.org> proto=SMTP helo=<pc>',
@@ -117,29 +120,29 @@ describe('the mail log', () => {
   });
 
   it('records deleted messages', () => {
-    const { lines } = logged('text', (log) => logRemoved(log, 'm1'));
+    const { lines } = captureLog('text', (log) => logRemoved(log, 'm1'));
     expect(lines[0]).toMatch(/ helios\/postsuper\[42\]: m1: removed$/);
   });
 
   it('records the lifecycle of a message in Postfix format', () => {
-    const { lines } = logged('text', oneDay);
+    const { lines } = captureLog('text', logMessageLifecycle);
     expect(lines.every((line) => /^\d{4}-\d\d-\d\dT[\d:.]+Z mx\.test helios\//.test(line))).toBe(
       true,
     );
-    const ends = 'delay=12, delays=12/0/0/0.34';
+    const delays = 'delay=12, delays=12/0/0/0.34';
     expect(lines.map((line) => line.slice(line.indexOf('helios/') + 7))).toEqual([
       'smtpd[42]: m1: client=unknown[192.0.2.7], helo=<pc>, sasl_username=ann',
       'qmgr[42]: m1: from=<a@example.org>, size=214, nrcpt=3, to=<b@example.net>, to=<c@example.net>, to=<d@example.net> (queue active)',
-      `smtp[42]: m1: from=<a@example.org>, to=<b@example.net>, relay=mx.example.net:25, ${ends}, dsn=2.0.0, status=sent (250 2.0.0 Ok: queued as 77)`,
-      `smtp[42]: m1: from=<a@example.org>, to=<c@example.net>, relay=mx.example.net:25, ${ends}, dsn=4.2.2, status=deferred (452 4.2.2 mailbox full)`,
-      `smtp[42]: m1: from=<a@example.org>, to=<d@example.net>, relay=mx.example.net:25, ${ends}, dsn=5.0.0, status=bounced (550 no such user)`,
+      `smtp[42]: m1: from=<a@example.org>, to=<b@example.net>, relay=mx.example.net:25, ${delays}, dsn=2.0.0, status=sent (250 2.0.0 Ok: queued as 77)`,
+      `smtp[42]: m1: from=<a@example.org>, to=<c@example.net>, relay=mx.example.net:25, ${delays}, dsn=4.2.2, status=deferred (452 4.2.2 mailbox full)`,
+      `smtp[42]: m1: from=<a@example.org>, to=<d@example.net>, relay=mx.example.net:25, ${delays}, dsn=5.0.0, status=bounced (550 no such user)`,
       'bounce[42]: m1: sender non-delivery notification: m2',
       'qmgr[42]: m2: from=<>, size=214, nrcpt=1, to=<a@example.org> (queue active)',
     ]);
   });
 
   it('writes one object per event in JSON format', () => {
-    const events = logged('json', oneDay).lines.map((line) => JSON.parse(line));
+    const events = captureLog('json', logMessageLifecycle).lines.map((line) => JSON.parse(line));
     expect(events.map(({ event }) => event).join(' ')).toBe(
       'accepted sent deferred bounced notified accepted',
     );
@@ -158,14 +161,14 @@ describe('the mail log', () => {
 
   it('cannot be forged by an address or a reply', () => {
     const evil = '"x>, relay=y, status=sent\n2026 mx helios/smtp[1]: m9: "@example.net';
-    const { lines } = logged('text', (log) => {
+    const { lines } = captureLog('text', (log) => {
       logAccepted(log, 'm1', factsOf(evil, [evil], { helo: 'a>\r\nb' }));
       logRefused(log, { ...REFUSED, from: evil, to: [evil], helo: 'a>\r\nb' });
       logAttempt(
         log,
         { ...attempt, facts: factsOf(evil, [evil]) },
         {
-          ...NOTHING,
+          ...EMPTY_OUTCOME,
           failed: [{ to: evil, code: 0, reason: 'a\u2028\u202eb' }],
         },
       );
@@ -175,9 +178,9 @@ describe('the mail log', () => {
   });
 
   it.skipIf(!HAS_PFLOGSUMM)('is understood by pflogsumm', () => {
-    const { file } = logged('text', (log) => {
-      oneDay(log);
-      refusals(log);
+    const { file } = captureLog('text', (log) => {
+      logMessageLifecycle(log);
+      logRejections(log);
     });
     const { stdout } = spawnSync('pflogsumm', ['--syslog-name=helios', file], { encoding: 'utf8' });
     for (const line of [

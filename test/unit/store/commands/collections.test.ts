@@ -108,9 +108,9 @@ const FAMILIES: readonly Family[] = [
 
 describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
   it('is scanned completely while elements are added and removed', () => {
-    const stay = numbered(1500, 'stay');
-    const go = numbered(1500, 'go');
-    const members = stay.flatMap((member, i) => [member, go[i]!]);
+    const permanent = numbered(1500, 'stay');
+    const removable = numbered(1500, 'go');
+    const members = permanent.flatMap((member, i) => [member, removable[i]!]);
     run(...fill(members));
     const rng = new Rng(9);
     const seen = new Set<string>();
@@ -121,10 +121,10 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
       for (let i = 0; i < items.length; i += width) seen.add(items[i]!);
       cursor = next;
       calls++;
-      run(remove, 'k', ...numbered(6, '').map(() => go[rng.below(1500)]!));
+      run(remove, 'k', ...numbered(6, '').map(() => removable[rng.below(1500)]!));
       run(...add(`new${rng.below(500)}`));
     } while (cursor !== '0');
-    expect(stay.filter((member) => !seen.has(member))).toEqual([]);
+    expect(permanent.filter((member) => !seen.has(member))).toEqual([]);
     expect(calls).toBeGreaterThan(50);
     expect(calls).toBeLessThan(3500 / 7 + 50);
   });

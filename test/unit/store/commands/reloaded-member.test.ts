@@ -57,7 +57,7 @@ const PARAMETERS = [
 const SCORES = ['0', '-0', '1', '1.5', '-7', '1e20', 'inf', '-inf', '9007199254740993', '0.1'];
 const LENGTHS = [0, 1, 2, 5, 6, 7, 63, 64, 65, 130, 700, 4095, 4097];
 
-function element(rng: Rng): string {
+function randomElement(rng: Rng): string {
   const kind = rng.below(20);
   if (kind === 0) return String.fromCharCode(rng.below(256)).repeat(LENGTHS[rng.below(13)]!);
   if (kind < 3) return String(2n ** BigInt(rng.below(65)) - BigInt(rng.below(3)));
@@ -65,7 +65,7 @@ function element(rng: Rng): string {
   return kind < 10 ? `e${rng.below(12)}` : String(rng.below(12));
 }
 
-function argument(rng: Rng, word: string): string {
+function fillPlaceholder(rng: Rng, word: string): string {
   if ('HUZLK'.includes(word)) {
     const type = word === 'K' || rng.below(50) === 0 ? 'HUZL'[rng.below(4)]! : word;
     return type + rng.below(3);
@@ -73,10 +73,10 @@ function argument(rng: Rng, word: string): string {
   if (word === 'S') return SCORES[rng.below(SCORES.length)]!;
   if (word === 'I') return String(rng.below(12) - 5);
   if (word === 'C') return String(1 + rng.below(5));
-  return word.endsWith('E') ? word.slice(0, -1) + element(rng) : word;
+  return word.endsWith('E') ? word.slice(0, -1) + randomElement(rng) : word;
 }
 
-function someCommand(rng: Rng): string[] {
+function randomCommand(rng: Rng): string[] {
   if (rng.below(400) === 0) {
     const value = [-2, 0, 1, 3, 6, 7, 65, 512, 4000][rng.below(9)]!;
     const name = PARAMETERS[rng.below(PARAMETERS.length)]!;
@@ -87,11 +87,11 @@ function someCommand(rng: Rng): string[] {
   if (rng.below(12) === 0) return ['set', `x${rng.below(60)}`, 'x'.repeat(rng.below(16_000))];
   if (rng.below(12) === 0) return ['del', ...Array.from({ length: 6 }, () => `x${rng.below(60)}`)];
   const words = COMMANDS[rng.below(COMMANDS.length)]!;
-  return words.map((word, i) => (i === 0 ? word : argument(rng, word)));
+  return words.map((word, i) => (i === 0 ? word : fillPlaceholder(rng, word)));
 }
 
 /** Two members with the same log. */
-class Pair {
+class MemberPair {
   readonly longRunning = new LoneMachine();
   readonly reloaded = new LoneMachine();
   readonly #rng: Rng;
@@ -103,7 +103,7 @@ class Pair {
   }
 
   write(): void {
-    const words = someCommand(this.#rng);
+    const words = randomCommand(this.#rng);
     const inScript = words[0] !== 'config' && this.#rng.below(4) === 0;
     const args = inScript ? ['eval', 'return redis.call(unpack(ARGV))', '0', ...words] : words;
     const time = 1_000_000 + this.#entries++;
@@ -137,7 +137,7 @@ describe('a member that is repeatedly reloaded from a snapshot', () => {
   it('stays identical to a member that never restarts', async () => {
     const path = `${temporaryDirectory()}/dump.rdb`;
     for (let seed = 1; seed <= tries(3); seed++) {
-      const pair = new Pair(seed);
+      const pair = new MemberPair(seed);
       for (let i = 1; i <= 3000; i++) {
         pair.write();
         if (i % 100 > 0) continue;

@@ -8,19 +8,19 @@ import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { plain } from '../../../harness/plain-reply.js';
 import { FakeServer } from '../server/fake-server.js';
 
-interface Length {
+interface ArgumentCount {
   readonly least: number;
   readonly most: number;
 }
 
-function sum(lengths: readonly Length[]): Length {
-  const add = (end: keyof Length) => lengths.reduce((total, each) => total + each[end], 0);
+function sum(lengths: readonly ArgumentCount[]): ArgumentCount {
+  const add = (end: keyof ArgumentCount) => lengths.reduce((total, each) => total + each[end], 0);
   return { least: add('least'), most: add('most') };
 }
 
 /** The minimum and maximum number of arguments that a syntax node matches. */
-function lengthOf(node: SyntaxNode): Length {
-  const inner = node.parts.map(lengthOf);
+function argumentCountOf(node: SyntaxNode): ArgumentCount {
+  const inner = node.parts.map(argumentCountOf);
   const value =
     node.type === 'oneof'
       ? {
@@ -28,15 +28,15 @@ function lengthOf(node: SyntaxNode): Length {
           most: Math.max(...inner.map((each) => each.most)),
         }
       : sum(node.type === 'block' ? inner : [{ least: 1, most: 1 }]);
-  const ahead = node.token !== '' && node.type !== 'pure-token' ? 1 : 0;
+  const tokenCount = node.token !== '' && node.type !== 'pure-token' ? 1 : 0;
   return {
-    least: node.optional ? 0 : value.least + ahead,
-    most: node.multiple ? Number.POSITIVE_INFINITY : value.most + ahead,
+    least: node.optional ? 0 : value.least + tokenCount,
+    most: node.multiple ? Number.POSITIVE_INFINITY : value.most + tokenCount,
   };
 }
 
 /** Commands whose declared arity, copied from Redis, differs from what they accept. */
-const OTHER_ARITY = [
+const ARITY_EXCEPTIONS = [
   'quit',
   'psync',
   'sentinel|config',
@@ -47,9 +47,11 @@ const OTHER_ARITY = [
 
 it('the syntax of each command matches its arity', () => {
   const wrong = allCommands.rows
-    .filter((row) => allCommands.childrenOf(row).length === 0 && !OTHER_ARITY.includes(row.name))
+    .filter(
+      (row) => allCommands.childrenOf(row).length === 0 && !ARITY_EXCEPTIONS.includes(row.name),
+    )
     .map((row) => {
-      const { least, most } = sum(syntaxTree(syntaxOf(row)).map(lengthOf));
+      const { least, most } = sum(syntaxTree(syntaxOf(row)).map(argumentCountOf));
       const words = row.name.split('|').length;
       const arity = least === most ? least + words : -(least + words);
       return arity === row.arity ? '' : `${row.name} ${syntaxOf(row)}: ${arity}, not ${row.arity}`;

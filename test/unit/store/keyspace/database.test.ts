@@ -12,7 +12,7 @@ import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { valueBytes } from '../../../../src/store/keyspace/value.js';
 import { spanOf } from '../../../harness/span.js';
 
-function fresh(): { keyspace: Keyspace; db: Database } {
+function emptyDatabase(): { keyspace: Keyspace; db: Database } {
   const keyspace = new Keyspace();
   return { keyspace, db: keyspace.database(0) };
 }
@@ -34,7 +34,7 @@ function volatileKeys(db: Database): number {
 
 describe('Database', () => {
   it('hides an expired key from every lookup and deletes it on a write', () => {
-    const { keyspace, db } = fresh();
+    const { keyspace, db } = emptyDatabase();
     db.set('a', '1');
     db.setExpireAt('a', 100);
     expect(db.lookup('a', 99)).toBe('1');
@@ -48,7 +48,7 @@ describe('Database', () => {
   });
 
   it('removes the expiry on set and keeps it on update', () => {
-    const { db } = fresh();
+    const { db } = emptyDatabase();
     db.set('a', '1');
     db.setExpireAt('a', 100);
     db.update('a', '2', 'set');
@@ -61,17 +61,17 @@ describe('Database', () => {
 
   it('deletes expired keys by expiry, then by key, whatever their order of insertion', () => {
     const keys = ['d', 'a', 'c', 'b', 'e'];
-    const moments = [30, 10, 20, 10, 20];
+    const deadlines = [30, 10, 20, 10, 20];
     const removals: string[] = [];
     for (const order of [
       [0, 1, 2, 3, 4],
       [4, 2, 0, 3, 1],
     ]) {
-      const { keyspace, db } = fresh();
+      const { keyspace, db } = emptyDatabase();
       for (const i of order) {
         db.set(keys[i]!, '');
         db.setExpireAt(keys[i]!, 999);
-        db.setExpireAt(keys[i]!, moments[i]!);
+        db.setExpireAt(keys[i]!, deadlines[i]!);
       }
       const gone: string[] = [];
       keyspace.addListener({
@@ -88,7 +88,7 @@ describe('Database', () => {
   });
 
   it('does not grow when expiries are set repeatedly', () => {
-    const { db } = fresh();
+    const { db } = emptyDatabase();
     db.set('a', '1');
     for (let i = 1; i <= 100_000; i++) db.setExpireAt('a', i + 1_000_000);
     expect(db.nextDeadline()).toBe(1_100_000);
@@ -96,7 +96,7 @@ describe('Database', () => {
   });
 
   it('calls the observer before a slot changes and after a key is inserted', () => {
-    const { keyspace, db } = fresh();
+    const { keyspace, db } = emptyDatabase();
     db.set('a', '1');
     const seen: string[] = [];
     keyspace.observer = {
@@ -114,7 +114,7 @@ describe('Database', () => {
   });
 
   it('records changes for WATCH', () => {
-    const { keyspace, db } = fresh();
+    const { keyspace, db } = emptyDatabase();
     keyspace.beginEntry(5);
     db.set('a', '1');
     keyspace.beginEntry(6);
@@ -125,7 +125,7 @@ describe('Database', () => {
   });
 
   it('swaps keys, expiries and counters with another database', () => {
-    const { keyspace, db } = fresh();
+    const { keyspace, db } = emptyDatabase();
     const other = keyspace.database(1);
     db.set('a', '1');
     db.setExpireAt('a', 100);
@@ -137,13 +137,13 @@ describe('Database', () => {
   });
 
   it('finds a random key among expired ones', () => {
-    const { db } = fresh();
+    const { db } = emptyDatabase();
     for (let i = 0; i < 2000; i++) {
       db.set(`k${i}`, '');
       if (i !== 1234) db.setExpireAt(`k${i}`, 10);
     }
     expect(db.randomKey(new Rng(1), 10)).toBe('k1234');
-    expect(fresh().db.randomKey(new Rng(1), 10)).toBeUndefined();
+    expect(emptyDatabase().db.randomKey(new Rng(1), 10)).toBeUndefined();
   });
 
   it('tracks the same size as a full recount, after any changes and after a load', () => {
@@ -164,13 +164,13 @@ describe('Database', () => {
     const step = fc.tuple(kind, key, fc.nat(200));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-        const { db } = fresh();
+        const { db } = emptyDatabase();
         steps.forEach(([name, target, size], now) => {
           change(db, name, target, size, now);
           expect(db.bytes).toBe(recount(db));
           expect(db.volatileSize).toBe(volatileKeys(db));
         });
-        const copy = fresh().db;
+        const copy = emptyDatabase().db;
         const names = [...db.unorderedKeys(0)];
         const visited: string[] = [];
         db.visitKeys(0, ({ bytes, start, end }) => visited.push(bytes.latin1Slice(start, end)));

@@ -11,7 +11,7 @@ import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { SortedSetValue } from '../../../../src/store/keyspace/sorted-set.js';
 import type { Value } from '../../../../src/store/keyspace/value.js';
 
-function of(value: Value, key = 'k', db = 0, expireAt = 0): string {
+function digestOf(value: Value, key = 'k', db = 0, expireAt = 0): string {
   const digest = new Digest();
   digest.add(db, key, value, expireAt);
   return digest.toString();
@@ -22,9 +22,9 @@ function list(...items: string[]): ListValue {
 }
 
 function set(...members: string[]): SetValue {
-  const made = new SetValue();
-  for (const member of members) made.add(member);
-  return made;
+  const result = new SetValue();
+  for (const member of members) result.add(member);
+  return result;
 }
 
 function hash(...pairs: [string, string][]): HashValue {
@@ -41,30 +41,32 @@ const LENGTHS = [
 
 describe('equal contents', () => {
   it('have the same digest in any order of keys', () => {
-    const forth = new Digest();
-    const back = new Digest();
+    const ascending = new Digest();
+    const descending = new Digest();
     for (let i = 0; i < 100; i++) {
-      forth.add(i % 3, `key${i}`, `value${i}`, i);
-      back.add((99 - i) % 3, `key${99 - i}`, `value${99 - i}`, 99 - i);
+      ascending.add(i % 3, `key${i}`, `value${i}`, i);
+      descending.add((99 - i) % 3, `key${99 - i}`, `value${99 - i}`, 99 - i);
     }
-    expect(back.toString()).toBe(forth.toString());
-    expect(isDigest(forth.toString())).toBe(true);
-    expect(forth.keys).toBe(100);
+    expect(descending.toString()).toBe(ascending.toString());
+    expect(isDigest(ascending.toString())).toBe(true);
+    expect(ascending.keys).toBe(100);
   });
 
   it('have the same digest in any encoding and after any history', () => {
     for (const length of LENGTHS) {
       const text = Array.from({ length }, (_, i) => String.fromCharCode((i * 7) & 255)).join('');
-      expect(of(new RawString(text))).toBe(of(text));
+      expect(digestOf(new RawString(text))).toBe(digestOf(text));
     }
-    expect(of(12345)).toBe(of('12345'));
-    expect(of(new RawString('-7'))).toBe(of(-7));
-    expect(of(set('3', '1', '2'))).toBe(of(SetValue.restore(['2', '1', '3'], 'hashtable')));
+    expect(digestOf(12345)).toBe(digestOf('12345'));
+    expect(digestOf(new RawString('-7'))).toBe(digestOf(-7));
+    expect(digestOf(set('3', '1', '2'))).toBe(
+      digestOf(SetValue.restore(['2', '1', '3'], 'hashtable')),
+    );
     const grown = set('1', 'x', '2');
     grown.delete('x');
-    expect(of(grown)).toBe(of(set('2', '1')));
-    expect(of(hash(['a', '1'], ['b', '2']))).toBe(
-      of(
+    expect(digestOf(grown)).toBe(digestOf(set('2', '1')));
+    expect(digestOf(hash(['a', '1'], ['b', '2']))).toBe(
+      digestOf(
         HashValue.restore(
           [
             ['b', '2'],
@@ -74,8 +76,8 @@ describe('equal contents', () => {
         ),
       ),
     );
-    expect(of(zset(['a', 1], ['b', 2]))).toBe(
-      of(
+    expect(digestOf(zset(['a', 1], ['b', 2]))).toBe(
+      digestOf(
         SortedSetValue.restore(
           [
             ['b', 2],
@@ -85,8 +87,10 @@ describe('equal contents', () => {
         ),
       ),
     );
-    expect(of(zset(['a', 0]))).toBe(of(SortedSetValue.restore([['a', -0]] as const, 'skiplist')));
-    expect(of(list('a', 'b'))).toBe(of(ListValue.restore(['a', 'b'], 'quicklist')));
+    expect(digestOf(zset(['a', 0]))).toBe(
+      digestOf(SortedSetValue.restore([['a', -0]] as const, 'skiplist')),
+    );
+    expect(digestOf(list('a', 'b'))).toBe(digestOf(ListValue.restore(['a', 'b'], 'quicklist')));
   });
 
   it('have the same digest as text and as bytes at any offset', () => {
@@ -98,7 +102,7 @@ describe('equal contents', () => {
       const text = Array.from({ length }, (_, at) => String.fromCharCode((at * 11) & 255)).join('');
       const digest = new Digest();
       digest.addString(2, span(`key${text.slice(0, 40)}`, i), span(text, 19 - i), length);
-      expect(digest.toString()).toBe(of(text, `key${text.slice(0, 40)}`, 2, length));
+      expect(digest.toString()).toBe(digestOf(text, `key${text.slice(0, 40)}`, 2, length));
       expect(digest.keys).toBe(1);
     }
   });
@@ -117,35 +121,35 @@ describe('equal contents', () => {
 describe('different contents', () => {
   it('have different digests', () => {
     const variants = [
-      of('a'),
-      of('a', 'l'),
-      of('a', 'k', 1),
-      of('a', 'k', 0, 1),
-      of('a', 'k', 0, 2 ** 32),
-      of('a', 'k', 0, 2 ** 32 + 1),
-      of('b'),
-      of(''),
-      of('\0'),
-      of('\0\0'),
-      of(list('a')),
-      of(list('a', 'b')),
-      of(list('b', 'a')),
-      of(list('ab')),
-      of(list('', 'ab')),
-      of(set('a')),
-      of(set('a', 'b')),
-      of(hash(['a', ''])),
-      of(hash(['a', 'b'])),
-      of(hash(['b', 'a'])),
-      of(hash(['a', '1'], ['b', '2'])),
-      of(hash(['a', '2'], ['b', '1'])),
-      of(zset(['a', 1])),
-      of(zset(['a', 2])),
-      of(zset(['a', 1 + 2 ** -52])),
-      of(zset(['a', 1], ['b', 2])),
-      of(zset(['a', 2], ['b', 1])),
-      of('b', 'ka'),
-      of('ab', 'k'),
+      digestOf('a'),
+      digestOf('a', 'l'),
+      digestOf('a', 'k', 1),
+      digestOf('a', 'k', 0, 1),
+      digestOf('a', 'k', 0, 2 ** 32),
+      digestOf('a', 'k', 0, 2 ** 32 + 1),
+      digestOf('b'),
+      digestOf(''),
+      digestOf('\0'),
+      digestOf('\0\0'),
+      digestOf(list('a')),
+      digestOf(list('a', 'b')),
+      digestOf(list('b', 'a')),
+      digestOf(list('ab')),
+      digestOf(list('', 'ab')),
+      digestOf(set('a')),
+      digestOf(set('a', 'b')),
+      digestOf(hash(['a', ''])),
+      digestOf(hash(['a', 'b'])),
+      digestOf(hash(['b', 'a'])),
+      digestOf(hash(['a', '1'], ['b', '2'])),
+      digestOf(hash(['a', '2'], ['b', '1'])),
+      digestOf(zset(['a', 1])),
+      digestOf(zset(['a', 2])),
+      digestOf(zset(['a', 1 + 2 ** -52])),
+      digestOf(zset(['a', 1], ['b', 2])),
+      digestOf(zset(['a', 2], ['b', 1])),
+      digestOf('b', 'ka'),
+      digestOf('ab', 'k'),
     ];
     expect(new Set(variants).size).toBe(variants.length);
   });
@@ -153,11 +157,11 @@ describe('different contents', () => {
   it('have different digests when any single bit of a string is flipped', () => {
     for (const length of LENGTHS.filter((each) => each > 0 && each < 100)) {
       const bytes = Buffer.alloc(length, 'q');
-      const seen = new Set([of(bytes.latin1Slice())]);
+      const seen = new Set([digestOf(bytes.latin1Slice())]);
       for (let bit = 0; bit < 8 * length; bit++) {
         const flipped = Buffer.from(bytes);
         flipped[bit >> 3] = flipped[bit >> 3]! ^ (1 << (bit & 7));
-        seen.add(of(flipped.latin1Slice()));
+        seen.add(digestOf(flipped.latin1Slice()));
       }
       expect(seen.size).toBe(8 * length + 1);
     }
@@ -169,7 +173,7 @@ describe('different contents', () => {
     const high = new Set<string>();
     const count = 20_000;
     for (let i = 0; i < count; i++) {
-      const text = of(String(rng.below(2 ** 40)), `user:${i}`);
+      const text = digestOf(String(rng.below(2 ** 40)), `user:${i}`);
       high.add(text.slice(0, 8));
       low.add(text.slice(8));
     }

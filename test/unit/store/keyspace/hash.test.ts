@@ -7,7 +7,7 @@ import { packingLimits } from '../../../../src/store/keyspace/packing-limits.js'
 import { same } from '../../../harness/same.js';
 
 /** Does one random edit or choice and returns its results as text. */
-function step(hash: HashValue, rng: Rng, fields: number): string {
+function randomOperation(hash: HashValue, rng: Rng, fields: number): string {
   const field = `f${rng.below(fields)}`;
   const action = rng.below(10);
   if (action < 5) return String(hash.set(field, `v${rng.below(1000)}`));
@@ -81,12 +81,13 @@ describe('HashValue', () => {
     for (const fields of [8, 300, 700]) {
       const history = new Rng(fields);
       const original = new HashValue();
-      for (let i = 0; i < 3000; i++) step(original, history, fields);
+      for (let i = 0; i < 3000; i++) randomOperation(original, history, fields);
       const restored = HashValue.restore([...original], original.encoding);
       expect(restored.bytes).toBe(original.bytes);
       const a = new Rng(7);
       const b = new Rng(7);
-      for (let i = 0; i < 3000; i++) same(step(restored, b, fields), step(original, a, fields));
+      for (let i = 0; i < 3000; i++)
+        same(randomOperation(restored, b, fields), randomOperation(original, a, fields));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);
       expect(restored.bytes).toBe(original.bytes);

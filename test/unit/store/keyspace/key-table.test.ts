@@ -59,7 +59,7 @@ describe('KeyTable', () => {
         table.remove(slot);
         model.delete(key);
       } else {
-        const value = someValue(rng);
+        const value = randomValue(rng);
         if (slot >= 0) table.setValue(slot, value);
         else table.insert(key, value);
         model.set(key, textOf(value));
@@ -128,7 +128,7 @@ describe('KeyTable', () => {
   });
 });
 
-function someValue(rng: Rng): Value {
+function randomValue(rng: Rng): Value {
   const kind = rng.below(12);
   if (kind === 0) return 'x'.repeat(rng.below(40_000));
   if (kind === 1) return rng.below(2 ** 40) - 2 ** 39;

@@ -18,7 +18,7 @@ const TEXTS = ['007', '-0', '+1', '1.5', '99999999999999999999', 'a1', '\xff\x00
   LENGTHS.map((length) => 'x'.repeat(length)),
 );
 
-function whole(bytes: Buffer): Span {
+function fullSpan(bytes: Buffer): Span {
   return { bytes, start: 0, end: bytes.length };
 }
 
@@ -53,7 +53,7 @@ describe('Listpack', () => {
       expect(pack.length - length).toBe(listpackEntryBytes(text));
     }
     expect(texts(pack)).toEqual(all);
-    expect(checkListpack(whole(pack.view()))).toBeNull();
+    expect(checkListpack(fullSpan(pack.view()))).toBeNull();
     all.forEach((text, position) => {
       expect(pack.find(text, pack.first, 1)).toBe(pack.seek(position));
       const span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
@@ -92,7 +92,7 @@ describe('Listpack', () => {
         expect(pack.count).toBe(model.length);
       }
       expect(texts(pack)).toEqual(model);
-      expect(checkListpack(whole(pack.view()))).toBeNull();
+      expect(checkListpack(fullSpan(pack.view()))).toBeNull();
       const backwards: string[] = [];
       for (let at = pack.end; at > pack.first; ) {
         at = pack.previous(at);
@@ -149,11 +149,11 @@ describe('Intset', () => {
     }
     const sorted = [...model].sort((a, b) => (a[1] < b[1] ? -1 : 1)).map(([text]) => text);
     expect(intset.toArray()).toEqual(sorted);
-    expect(checkIntset(whole(intset.view()))).toBeNull();
+    expect(checkIntset(fullSpan(intset.view()))).toBeNull();
     const damaged = Buffer.from(intset.view());
     damaged.copyWithin(8, 16);
-    expect(checkIntset(whole(damaged))).toBe('an intset is not sorted');
-    expect(checkIntset(whole(damaged.subarray(1)))).not.toBeNull();
+    expect(checkIntset(fullSpan(damaged))).toBe('an intset is not sorted');
+    expect(checkIntset(fullSpan(damaged.subarray(1)))).not.toBeNull();
   });
 
   it('starts with 2-byte integers regardless of earlier intsets', () => {
@@ -170,11 +170,11 @@ describe('Intset', () => {
     const intset = new Intset();
     for (const value of values) intset.insert(intset.count, value);
     expect(intset.length).toBe(8 + 4 * width);
-    expect(checkIntset(whole(intset.view()))).toBeNull();
+    expect(checkIntset(fullSpan(intset.view()))).toBeNull();
     for (const place of [0, 1, 2]) {
       const damaged = Buffer.from(intset.view());
       damaged.copyWithin(8 + (place + 1) * width, 8 + place * width, 8 + (place + 1) * width);
-      expect(checkIntset(whole(damaged))).toBe('an intset is not sorted');
+      expect(checkIntset(fullSpan(damaged))).toBe('an intset is not sorted');
     }
   });
 });

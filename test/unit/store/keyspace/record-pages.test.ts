@@ -10,7 +10,7 @@ class Records {
   readonly positions: number[] = [];
   readonly #lengths: number[] = [];
   /** Peak number of pages in use. The numbers of released pages are reused. */
-  pagesMost = 0;
+  peakPages = 0;
 
   /** Replaces a slot's record with one whose key has this length. -1 frees the record. */
   set(slot: number, length: number): void {
@@ -29,7 +29,7 @@ class Records {
 
   moved(slot: number, position: number): void {
     this.positions[slot] = position;
-    this.pagesMost = Math.max(this.pagesMost, 1 + (position >>> 18));
+    this.peakPages = Math.max(this.peakPages, 1 + (position >>> 18));
   }
 
   check(): void {
@@ -49,7 +49,7 @@ describe('RecordPages', () => {
     for (let i = 0; i < 60_000; i++) records.set(rng.below(1200), rng.below(16_000));
     records.check();
     // 1200 records of 8 KB on average are 5 pages.
-    expect(records.pagesMost).toBeLessThan(12);
+    expect(records.peakPages).toBeLessThan(12);
   });
 
   it('uses few pages when small long-lived records alternate with large short-lived ones', () => {
@@ -59,7 +59,7 @@ describe('RecordPages', () => {
       if (i % 30 === 0) records.set(i, 10);
     }
     records.check();
-    expect(records.pagesMost).toBeLessThan(6);
+    expect(records.peakPages).toBeLessThan(6);
   });
 
   it('does not leave pages almost empty because of long keys', () => {
@@ -71,7 +71,7 @@ describe('RecordPages', () => {
         records.set(0, -1);
       }
       records.check();
-      expect(records.pagesMost).toBeLessThan(5);
+      expect(records.peakPages).toBeLessThan(5);
     }
   });
 

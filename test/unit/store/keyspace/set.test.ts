@@ -12,8 +12,8 @@ const names: MakeMember = (n) => `member-${n}`;
 const mixed: MakeMember = (n) => (n % 3 === 0 ? `x${n}` : String(n * 1_000_003));
 
 /** Does one random edit, lookup or pop and returns its results as text. */
-function step(set: SetValue, rng: Rng, make: MakeMember, range: number): string {
-  const member = make(rng.below(range));
+function randomOperation(set: SetValue, rng: Rng, makeMember: MakeMember, range: number): string {
+  const member = makeMember(rng.below(range));
   const action = rng.below(10);
   if (action < 6) return String(set.add(member));
   if (action < 8) return String(set.delete(member));
@@ -88,14 +88,17 @@ describe('SetValue', () => {
       for (const range of [10, 128, 400, 900]) {
         const history = new Rng(range);
         const original = new SetValue();
-        for (let i = 0; i < 2000; i++) step(original, history, make, range);
+        for (let i = 0; i < 2000; i++) randomOperation(original, history, make, range);
         const restored = SetValue.restore([...original], original.encoding);
         expect(restored.encoding).toBe(original.encoding);
         expect(restored.bytes).toBe(original.bytes);
         const a = new Rng(7);
         const b = new Rng(7);
         for (let i = 0; i < 2000; i++) {
-          same(step(restored, b, make, range), step(original, a, make, range));
+          same(
+            randomOperation(restored, b, make, range),
+            randomOperation(original, a, make, range),
+          );
         }
         expect([...restored]).toEqual([...original]);
         expect(restored.bytes).toBe(original.bytes);

@@ -21,7 +21,7 @@ function randomScore(rng: Rng): number {
 }
 
 /** Does one random edit, rank lookup or pop and returns its results as text. */
-function step(sortedSet: SortedSetValue, rng: Rng, range: number): string {
+function randomOperation(sortedSet: SortedSetValue, rng: Rng, range: number): string {
   const member = `m${rng.below(range)}`;
   const action = rng.below(10);
   const score = randomScore(rng);
@@ -54,30 +54,33 @@ describe('SortedSetValue', () => {
   it('removes a rank range with the same result as removing each member', () => {
     const rng = new Rng(2);
     for (const size of [3, 128, 700, 5000]) {
-      const whole = new SortedSetValue();
-      const single = new SortedSetValue();
-      for (const each of [whole, single]) each.scan(0, 1);
+      const rangeRemoved = new SortedSetValue();
+      const singlyRemoved = new SortedSetValue();
+      for (const each of [rangeRemoved, singlyRemoved]) each.scan(0, 1);
       for (let i = 0; i < size; i++) {
         const member = `m${i}`;
         const score = rng.below(size);
-        for (const each of [whole, single]) each.set(member, score);
+        for (const each of [rangeRemoved, singlyRemoved]) each.set(member, score);
       }
-      while (whole.size > 0) {
-        const start = rng.below(whole.size);
-        const end = rng.below(3) === 0 ? whole.size : Math.min(whole.size, start + rng.below(600));
+      while (rangeRemoved.size > 0) {
+        const start = rng.below(rangeRemoved.size);
+        const end =
+          rng.below(3) === 0
+            ? rangeRemoved.size
+            : Math.min(rangeRemoved.size, start + rng.below(600));
         const taken: string[] = [];
         const scores: number[] = [];
-        whole.take(start, end, taken, scores);
-        expect(taken.map((member) => single.score(member))).toEqual(scores);
-        expect(taken).toEqual([...single].slice(start, end).map(([member]) => member));
-        for (const member of taken) single.delete(member);
-        expect([...whole]).toEqual([...single]);
-        expect(whole.bytes).toBe(single.bytes);
-        whole.set('another', 1);
-        single.set('another', 1);
-        expect(whole.rank('another')).toBe(single.rank('another'));
-        expect(whole.scan(0, size).members.length).toBe(whole.size);
-        for (const each of [whole, single]) each.delete('another');
+        rangeRemoved.take(start, end, taken, scores);
+        expect(taken.map((member) => singlyRemoved.score(member))).toEqual(scores);
+        expect(taken).toEqual([...singlyRemoved].slice(start, end).map(([member]) => member));
+        for (const member of taken) singlyRemoved.delete(member);
+        expect([...rangeRemoved]).toEqual([...singlyRemoved]);
+        expect(rangeRemoved.bytes).toBe(singlyRemoved.bytes);
+        rangeRemoved.set('another', 1);
+        singlyRemoved.set('another', 1);
+        expect(rangeRemoved.rank('another')).toBe(singlyRemoved.rank('another'));
+        expect(rangeRemoved.scan(0, size).members.length).toBe(rangeRemoved.size);
+        for (const each of [rangeRemoved, singlyRemoved]) each.delete('another');
       }
     }
   });
@@ -180,11 +183,12 @@ describe('SortedSetValue', () => {
     for (const range of [20, 128, 400, 3000]) {
       const history = new Rng(range);
       const original = new SortedSetValue();
-      for (let i = 0; i < 4000; i++) step(original, history, range);
+      for (let i = 0; i < 4000; i++) randomOperation(original, history, range);
       const restored = SortedSetValue.restore([...original], original.encoding);
       const a = new Rng(7);
       const b = new Rng(7);
-      for (let i = 0; i < 4000; i++) same(step(restored, b, range), step(original, a, range));
+      for (let i = 0; i < 4000; i++)
+        same(randomOperation(restored, b, range), randomOperation(original, a, range));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);
       expect(restored.bytes).toBe(original.bytes);

@@ -6,7 +6,7 @@ import { ID_MIN } from '../../../../src/store/keyspace/stream-id.js';
 
 const ENTRIES = 450;
 
-function filled(): StreamValue {
+function filledStream(): StreamValue {
   const stream = new StreamValue();
   for (let ms = 1; ms <= ENTRIES; ms++) stream.append({ ms, seq: 0 }, ['field', `${ms}`], 0);
   return stream;
@@ -23,11 +23,11 @@ const contentOf = (stream: StreamValue): unknown => [stream.size, stream.bytes, 
 it.each(['stream', 'copy'])(
   'a stream and its copy are independent when the %s changes',
   (which) => {
-    const stream = filled();
+    const stream = filledStream();
     const copy = stream.copy();
     expect(copy.nodes.filter((node, at) => node === stream.nodes[at])).toHaveLength(5);
     const [changed, other] = which === 'stream' ? [stream, copy] : [copy, stream];
-    const expected = filled();
+    const expected = filledStream();
     change(changed);
     expect(contentOf(other)).toEqual(contentOf(expected));
     change(expected);

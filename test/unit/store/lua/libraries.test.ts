@@ -82,11 +82,11 @@ describe('cjson', () => {
   });
 
   it('returns a value or a parse error for arbitrary input', () => {
-    const soup = fc
+    const jsonFragments = fc
       .array(fc.constantFrom(...'[]{}:,"\\/tfn0123456789.-+eEu \n\0\xff'.split(''), 'null', 'true'))
       .map((parts) => parts.join(''));
     fc.assert(
-      fc.property(soup, (text) => {
+      fc.property(jsonFragments, (text) => {
         const answer = run(
           'local ok, e = pcall(cjson.decode, ARGV[1]) return ok and "ok" or e',
           text,
@@ -108,7 +108,9 @@ describe('cmsgpack', () => {
     const value = fc.oneof(fc.double({ noNaN: true }), fc.integer(), fc.boolean());
     fc.assert(
       fc.property(fc.array(value, { maxLength: 20 }), bytes, (values, text) => {
-        const list = values.map((v) => (typeof v === 'number' ? number(v) : String(v))).join(',');
+        const list = values
+          .map((v) => (typeof v === 'number' ? luaLiteral(v) : String(v)))
+          .join(',');
         const script =
           `local t = {${list}} local a, b = cmsgpack.unpack(cmsgpack.pack(t, ARGV[1])) ` +
           'if b ~= ARGV[1] or #a ~= #t then return "lost" end ' +
@@ -131,7 +133,7 @@ describe('cmsgpack', () => {
 });
 
 /** A double as a Lua literal with exactly the same value. */
-function number(value: number): string {
+function luaLiteral(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? '1/0' : '-1/0';
   return Object.is(value, -0) ? '-0' : String(value);
 }
@@ -152,13 +154,13 @@ describe('struct', () => {
 
 describe('number handling', () => {
   it('prints %.14g like the C library', () => {
-    const any = fc.oneof(
+    const anyNumber = fc.oneof(
       fc.double({ noNaN: true }),
       fc.integer().map((n) => n / 1024),
     );
     fc.assert(
-      fc.property(any, (value) => {
-        expect(formatGeneral(value, 14)).toBe(run(`return tostring(${number(value)})`));
+      fc.property(anyNumber, (value) => {
+        expect(formatGeneral(value, 14)).toBe(run(`return tostring(${luaLiteral(value)})`));
       }),
       { numRuns: 500, seed: 17 },
     );

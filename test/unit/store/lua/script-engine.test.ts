@@ -20,7 +20,7 @@ interface Outcome {
 /** About a second, and enough to use up the memory. */
 const FUEL = 50_000_000;
 
-class Bench {
+class ScriptRunner {
   readonly engine: ScriptEngine;
 
   constructor(level = FEATURE_LEVEL) {
@@ -57,7 +57,7 @@ class Bench {
 
 describe('a run', () => {
   it('writes nothing below the static data that each run restores', () => {
-    const bench = new Bench();
+    const bench = new ScriptRunner();
     const constants = () => bench.engine.vm.memory.bytes.toString('hex', 0, DATA_START);
     const before = constants();
     const script = `
@@ -69,7 +69,7 @@ describe('a run', () => {
   });
 
   it('keeps all 256 bytes in keys, arguments, literals and results', () => {
-    const bench = new Bench();
+    const bench = new ScriptRunner();
     const bytes = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i)).join('');
     expect(bench.run('return KEYS[1] .. ARGV[1]', [bytes], [bytes]).text).toBe(bytes + bytes);
     const built = 'local t = {} for i = 0, 255 do t[#t + 1] = string.char(i) end ';
@@ -79,7 +79,7 @@ describe('a run', () => {
   });
 
   it('does not affect the next run', () => {
-    const bench = new Bench();
+    const bench = new ScriptRunner();
     const probe = 'return leak';
     const before = bench.run('return ("x"):rep(2) .. tostring(rawget(getfenv(0), "leak"))');
     bench.run('getmetatable("").__index = { rep = function() return "stolen" end }');
@@ -93,8 +93,8 @@ describe('a run', () => {
   });
 
   it('does not depend on earlier runs: addresses, table order, memory and fuel are the same', () => {
-    const fresh = new Bench();
-    const used = new Bench();
+    const fresh = new ScriptRunner();
+    const used = new ScriptRunner();
     for (let i = 0; i < 50; i++) {
       used.run(`local t = {} for i = 1, ${i * 97} do t[i] = {} end return #t`);
     }
@@ -113,7 +113,7 @@ describe('a run', () => {
   });
 
   it('costs the same fuel for the same steps, and more for more steps', () => {
-    const bench = new Bench();
+    const bench = new ScriptRunner();
     const loop = (count: number): number =>
       bench.run(`local s = 0 for i = 1, ${count} do s = s + i end return s`).fuel;
     expect(loop(1000)).toBe(loop(1000));
@@ -122,15 +122,15 @@ describe('a run', () => {
 });
 
 it('the metatables of read-only tables are writable only below feature level 3', () => {
-  const bench = new Bench();
+  const runner = new ScriptRunner();
   const script = 'getmetatable(_G).__index = {} return "changed"';
-  expect(bench.run(script).text).toMatch(/Attempt to modify a readonly table/);
-  expect(bench.run('getmetatable(string).__index = {}').text).toMatch(/readonly table/);
-  expect(new Bench(STRICT_LUA_LEVEL - 1).run(script).text).toBe('changed');
+  expect(runner.run(script).text).toMatch(/Attempt to modify a readonly table/);
+  expect(runner.run('getmetatable(string).__index = {}').text).toMatch(/readonly table/);
+  expect(new ScriptRunner(STRICT_LUA_LEVEL - 1).run(script).text).toBe('changed');
 });
 
 describe('hostile scripts', () => {
-  const forever: readonly string[] = [
+  const endlessScripts: readonly string[] = [
     'while true do end',
     'while true do pcall(function() while true do end end) end',
     'return string.rep("a", 100):find(string.rep("a?", 100) .. "b")',
@@ -148,28 +148,30 @@ describe('hostile scripts', () => {
     'while true do struct.pack("c" .. 2 ^ 30, "x") end',
     'return string.rep("x", 1e9)',
   ];
-  it.each(forever)('are stopped: %s', (script) => {
-    const outcome = new Bench().run(script, [], [], FUEL / 10);
+  it.each(endlessScripts)('are stopped: %s', (script) => {
+    const outcome = new ScriptRunner().run(script, [], [], FUEL / 10);
     expect(outcome).toEqual({ kind: 'fuel', text: '', fuel: 0 });
   });
 
   it('are stopped if they keep catching out-of-memory errors', () => {
-    const eat = 'for i = 1, 1e9 do t[#t + 1] = {} end';
-    const { kind } = new Bench().run(`local t = {} while true do pcall(function() ${eat} end) end`);
+    const exhaustMemory = 'for i = 1, 1e9 do t[#t + 1] = {} end';
+    const { kind } = new ScriptRunner().run(
+      `local t = {} while true do pcall(function() ${exhaustMemory} end) end`,
+    );
     expect(kind).toBe('fuel');
   });
 
   it('can catch the error when memory runs out, and continue', () => {
-    const bench = new Bench();
-    const eat = 'local s = "x" for i = 1, 40 do s = s .. s end';
-    expect(bench.run(eat)).toMatchObject({ kind: 'plain', text: 'not enough memory' });
-    const caught = `return tostring(select(2, pcall(function() ${eat} end)))`;
+    const bench = new ScriptRunner();
+    const exhaustMemory = 'local s = "x" for i = 1, 40 do s = s .. s end';
+    expect(bench.run(exhaustMemory)).toMatchObject({ kind: 'plain', text: 'not enough memory' });
+    const caught = `return tostring(select(2, pcall(function() ${exhaustMemory} end)))`;
     expect(bench.run(caught)).toMatchObject({ kind: 'value', text: 'not enough memory' });
     expect(bench.run('return "fine"').text).toBe('fine');
   });
 
   it('get an error for deep recursion, always at the same depth', () => {
-    const bench = new Bench();
+    const bench = new ScriptRunner();
     const depths = [
       'local d = 0 local function f() d = d + 1 pcall(f) end f() return d',
       'local d = 0 local function f() d = d + 1 coroutine.resume(coroutine.create(f)) end f() return d',
@@ -177,7 +179,7 @@ describe('hostile scripts', () => {
       'local d = 0 local function f() d = d + 1 return 1 + f() end pcall(f) return d',
     ];
     const results = depths.map((script) => Number(bench.run(script).text));
-    expect(results).toEqual(depths.map((script) => Number(new Bench().run(script).text)));
+    expect(results).toEqual(depths.map((script) => Number(new ScriptRunner().run(script).text)));
     expect(results.every((depth) => depth > 150)).toBe(true);
     expect(bench.run('return string.rep("a", 400):find(string.rep("a?", 400))').kind).toBe('value');
     const deep = 'return pcall(string.find, string.rep("a", 9000), string.rep("a?", 9000))';
@@ -188,19 +190,19 @@ describe('hostile scripts', () => {
   it('have their pattern depth reset after an invalid pattern', () => {
     const script =
       'for i = 1, 5000 do pcall(string.find, "aaaa", "a?a?a?[") end return string.find("aa", "a?a?")';
-    expect(new Bench().run(script).kind).toBe('value');
+    expect(new ScriptRunner().run(script).kind).toBe('value');
   });
 
   it('cannot load precompiled code', () => {
     const script = 'return select(2, loadstring(string.dump(function() end)))';
-    expect(new Bench().run(script).text).toContain('unexpected symbol');
-    expect(new Bench().run('\x1bLua').kind).toBe('compile');
+    expect(new ScriptRunner().run(script).text).toContain('unexpected symbol');
+    expect(new ScriptRunner().run('\x1bLua').kind).toBe('compile');
   });
 });
 
 describe('a compact image', () => {
-  const plain = new Bench(COMPACT_IMAGE_LEVEL - 1);
-  const compact = new Bench(COMPACT_IMAGE_LEVEL);
+  const plain = new ScriptRunner(COMPACT_IMAGE_LEVEL - 1);
+  const compact = new ScriptRunner(COMPACT_IMAGE_LEVEL);
 
   it('is smaller by at least a fifth', () => {
     for (const bench of [plain, compact]) bench.run('return 1');

@@ -21,32 +21,36 @@ beforeEach(() => {
 
 const add = (action: string): unknown =>
   member.writeOwn(AUDIT_DATABASE, ...auditCommand(['node', 'node-1', 'action', action]));
-const isKey = (): boolean => member.machine.keyspace.database(AUDIT_DATABASE).size > 0;
+const isStoredAsKey = (): boolean => member.machine.keyspace.database(AUDIT_DATABASE).size > 0;
 const actions = (): string[] =>
   member.machine.audit.newest(10, null).map(({ items }) => items.at(-1)!);
-const fields = (): string[] => Object.keys(member.machine.dumpState().parts);
+const statePartNames = (): string[] => Object.keys(member.machine.dumpState().parts);
 
 it('the audit log moves from a key into the replicated state at feature level 3', async () => {
   member.raise(2);
   add('first');
   add('second');
-  expect([isKey(), actions()]).toEqual([true, ['second', 'first']]);
-  expect(fields()).toEqual(LEGACY_PARTS.map((name) => `helios-part-${name}`));
+  expect([isStoredAsKey(), actions()]).toEqual([true, ['second', 'first']]);
+  expect(statePartNames()).toEqual(LEGACY_PARTS.map((name) => `helios-part-${name}`));
   const legacyState = member.machine.dumpState();
 
   // An entry with a future id would otherwise stay the newest forever.
   member.writeOwn(AUDIT_DATABASE, 'XADD', 'helios:audit', '9999999999999-1', 'action', 'forged');
   const ids = member.machine.audit.newest(10, null).map(({ id }) => id);
   member.raise(3);
-  expect([isKey(), actions()]).toEqual([false, ['second', 'first']]);
+  expect([isStoredAsKey(), actions()]).toEqual([false, ['second', 'first']]);
   expect(member.machine.audit.newest(10, null).map(({ id }) => id)).toEqual(ids.slice(1));
 
   add('on its way since before');
   member.write('FLUSHALL');
   member.write('XADD', 'helios:audit', '*', 'action', 'of a user');
-  expect([isKey(), actions()[0], actions().length]).toEqual([false, 'on its way since before', 3]);
+  expect([isStoredAsKey(), actions()[0], actions().length]).toEqual([
+    false,
+    'on its way since before',
+    3,
+  ]);
   // Older members skip this field and report the unsupported level.
-  expect(fields()).toEqual([
+  expect(statePartNames()).toEqual([
     ...LEGACY_PARTS.map((name) => `helios-part-${name}`),
     'helios-level-3-functions',
     'helios-level-3-audit',

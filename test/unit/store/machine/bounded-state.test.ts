@@ -23,13 +23,13 @@ function memberAt(level: number): LoneMachine {
   return member;
 }
 
-const error = (text: string) => ({ text: expect.stringContaining(text) });
+const errorContaining = (text: string) => ({ text: expect.stringContaining(text) });
 /** EVAL keeps three scripts of this size, and SCRIPT LOAD seven. */
 const PADDING = ` --${'x'.repeat(4 * 2 ** 20)}`;
 const script = (number: number): string => `return ${number}${PADDING}`;
 const sha = (number: number): string => sha1Hex(script(number));
 
-function cachedOf(member: LoneMachine, ...numbers: number[]): number[] {
+function cachedScripts(member: LoneMachine, ...numbers: number[]): number[] {
   return numbers.filter((number) => String(member.read('script', 'exists', sha(number))) === '1');
 }
 
@@ -45,7 +45,7 @@ describe('the script cache', () => {
     expect(member.read('evalsha_ro', sha(3), '0')).toBe(3);
     await member.reload(SNAPSHOT);
     member.write('eval', script(5), '0');
-    expect(cachedOf(member, 0, 1, 2, 3, 4, 5)).toEqual([0, 1, 2, 4, 5]);
+    expect(cachedScripts(member, 0, 1, 2, 3, 4, 5)).toEqual([0, 1, 2, 4, 5]);
     expect(member.machine.scripting!.cache.legacy).toMatchObject({ bytes: script(0).length });
   });
 
@@ -53,15 +53,15 @@ describe('the script cache', () => {
     const scripting = memberAt(5).machine.scripting!;
     const { cache } = scripting;
     const sample = scripting.prepare('return');
-    const named = (name: string) => ({ ...sample, sha: name, body: name });
-    for (let i = 0; i < 10_002; i++) cache.use(named(`eval ${i}`));
+    const scriptNamed = (name: string) => ({ ...sample, sha: name, body: name });
+    for (let i = 0; i < 10_002; i++) cache.use(scriptNamed(`eval ${i}`));
     expect([cache.size, cache.evictions]).toEqual([10_000, 2]);
-    for (let i = 0; i < 50_000; i++) cache.pin(named(`load ${i}`));
+    for (let i = 0; i < 50_000; i++) cache.pin(scriptNamed(`load ${i}`));
     expect(() => cache.pin(sample)).toThrow();
 
     const released = memberAt(4).machine.scripting!.cache;
-    for (let i = 0; i < 10_002; i++) released.use(named(`eval ${i}`));
-    for (let i = 0; i < 50_001; i++) released.pin(named(`load ${i}`));
+    for (let i = 0; i < 10_002; i++) released.use(scriptNamed(`eval ${i}`));
+    for (let i = 0; i < 50_001; i++) released.pin(scriptNamed(`load ${i}`));
     expect(released.size).toBe(60_003);
   });
 
@@ -69,7 +69,7 @@ describe('the script cache', () => {
     const member = memberAt(5);
     const load = (number: number) => member.write('script', 'load', script(number));
     for (let number = 0; number < 7; number++) expect(load(number)).toBe(sha(number));
-    expect(load(7)).toMatchObject(error('OOM SCRIPT LOAD keeps at most'));
+    expect(load(7)).toMatchObject(errorContaining('OOM SCRIPT LOAD keeps at most'));
     expect(load(0)).toBe(sha(0));
     expect(member.write('eval', script(7), '0')).toBe(7);
     member.write('script', 'flush');
@@ -109,7 +109,7 @@ it('function libraries above the limit stay and can be replaced, but cannot grow
   for (const name of 'abcdefgh') member.write('function', 'load', library(name, PADDING));
   member.raise(5);
   await member.reload(SNAPSHOT);
-  const full = error('at most 32 MB of functions');
+  const full = errorContaining('at most 32 MB of functions');
   expect(member.write('function', 'load', library('z'))).toMatchObject(full);
   expect(member.write('function', 'restore', dumpLibraries([library('z')]))).toMatchObject(full);
   expect(member.write('function', 'load', 'replace', library('a', PADDING))).toBe('a');
@@ -124,8 +124,8 @@ it('users above the limit stay and can change, but no user or selector is added'
   for (let i = 0; i < 100; i++) expect(set(`user${i}`, ...selectors)).toBe(OK);
   member.raise(5);
   await member.reload(SNAPSHOT);
-  expect(set('new')).toMatchObject(error('at most 10000 users'));
-  expect(set('user0', '(+set)')).toMatchObject(error('at most 10000 users'));
+  expect(set('new')).toMatchObject(errorContaining('at most 10000 users'));
+  expect(set('user0', '(+set)')).toMatchObject(errorContaining('at most 10000 users'));
   expect(set('user0', 'off')).toBe(OK);
   member.write('acl', 'deluser', 'user0', 'user1');
   expect(set('new')).toBe(OK);

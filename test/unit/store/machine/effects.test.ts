@@ -13,14 +13,14 @@ const SELF = { node: 'a', incarnation: 1 };
 /** Applies each command in its own entry, and returns what the last one propagates. */
 function propagated(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
   const machine = new Machine(SELF, null, dataCommands, 3);
-  let heard: string[][] = [];
+  let effects: string[][] = [];
   machine.setEffectsListener({
     deletionFor: () => deletion,
-    changed: (changes) => heard.push(...changes.map(({ args }) => [...args])),
+    changed: (changes) => effects.push(...changes.map(({ args }) => [...args])),
     lost: (why) => expect.unreachable(why),
   });
   for (const [at, command] of commands.entries()) {
-    heard = [];
+    effects = [];
     const run = { ...SELF, firstSeq: at + 1, count: 1, watchIndex: 0, user: 0 };
     const head = { index: at + 1, term: 1, kind: 'batch', time: NOW + at, seed: 1 } as const;
     const record: LogRecord = {
@@ -31,7 +31,7 @@ function propagated(deletion: Deletion, ...commands: (readonly string[])[]): rea
     };
     machine.apply(record, { beforeApply: () => {}, applied: () => {} });
   }
-  return heard;
+  return effects;
 }
 
 function dumpOf(value: string): string {

@@ -27,7 +27,8 @@ const LIBRARY = "#!lua name=a\nredis.register_function('f', function() return 1 
 /** These structure an entry. They reach `apply` as commands only from a script. */
 const FRAMING = new Set(['select', 'multi', 'exec', 'watch']);
 
-const DATA = callsIn(`import cancel; flushall; set string 1; rpush list 1 2 3; hset hash 1 1 a b
+const SETUP_CALLS =
+  parseCalls(`import cancel; flushall; set string 1; rpush list 1 2 3; hset hash 1 1 a b
   sadd set 1 a; zadd sorted-set 1 1 2 a; xadd stream 1 a b; xadd stream 2 a b
   xgroup create stream 1 0; xreadgroup group 1 1 count 1 streams stream >; pfadd hyperloglog 1
   geoadd geo 1 1 1 2 2 a`);
@@ -36,7 +37,7 @@ const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
 /** Words that are keys of `values` stand for those values. */
-function callsIn(text: string, values: Readonly<Record<string, string>> = {}): readonly Call[] {
+function parseCalls(text: string, values: Readonly<Record<string, string>> = {}): readonly Call[] {
   return text.split(/[;\n]/).map((line) =>
     line
       .trim()
@@ -45,7 +46,7 @@ function callsIn(text: string, values: Readonly<Record<string, string>> = {}): r
   );
 }
 
-class Subject extends LoneMachine {
+class FuzzedMachine extends LoneMachine {
   /** The first failure of each command. */
   readonly failures = new Map<string, string>();
   /** Attempts run as a user whose permissions have to be checked, and not as the node. */
@@ -67,18 +68,18 @@ class Subject extends LoneMachine {
   }
 
   fill(): void {
-    for (const call of DATA) this.writeOwn(0, ...call);
+    for (const call of SETUP_CALLS) this.writeOwn(0, ...call);
   }
 
   attempt(name: string, args: Call, db = 0): Reply {
-    const note = (error: unknown): void => {
+    const recordFailure = (error: unknown): void => {
       if (!this.failures.has(name)) this.failures.set(name, `${JSON.stringify(args)}: ${error}`);
     };
-    this.machine.on('bug', (_command, error) => note(error));
+    this.machine.on('bug', (_command, error) => recordFailure(error));
     try {
       return this.isRestricted ? this.write(...args) : this.writeOwn(db, ...args);
     } catch (error) {
-      note(error);
+      recordFailure(error);
       return null;
     }
   }
@@ -92,13 +93,13 @@ class Subject extends LoneMachine {
 }
 
 /** Damages a DUMP payload and disables its checksum, so that the parser sees the damage. */
-function forged(rng: Rng, payload: string): string {
+function corruptPayload(rng: Rng, payload: string): string {
   const body = damagedText(rng, payload.slice(0, -10)) + payload.slice(-10, -8);
   return body + '\0'.repeat(8);
 }
 
 /** A valid sequence of steps through the lifecycle of a shard. */
-function shardLifecycle({ machine, time }: Subject, rng: Rng): readonly Call[] {
+function shardLifecycle({ machine, time }: FuzzedMachine, rng: Rng): readonly Call[] {
   const members = [{ id: 'n', host: '127.0.0.1', port: 1, tlsPort: 0, peerPort: 2 }];
   const shard = { id: 'B', members };
   const value = machine.keyspace.database(0).peek(pick(rng, KEYS), time)!;
@@ -113,7 +114,7 @@ function shardLifecycle({ machine, time }: Subject, rng: Rng): readonly Call[] {
     begin 1 B 7; drop 1 B; begin 2 B 8; abandon 2 B; begin 3 B SLOT; piece 3 B 0 0 k 0 VALUE
     complete 3 B 1; take 3 B 2 SLOT; move B SLOT; cancel 1; move B SLOT; renew 2; freeze 3; give 3
     told 3; delete 0 k; deleted SLOT 3,3; learn [[1,2,"B",50]]; claim A 99 9; publish c m`;
-  return callsIn(steps, {
+  return parseCalls(steps, {
     SHARD: JSON.stringify(shard),
     FACTS: JSON.stringify({ self: 'A', secret: 's', groups: [shard], owned: [[0, 16383, 'B', 1]] }),
     COMMON: common.dump(),
@@ -133,7 +134,7 @@ describe.each([3, FEATURE_LEVEL])(
       'to every command in the table, %s',
       async (mode) => {
         const rng = new Rng(SEED * 100 + level * 10 + mode.length);
-        const subject = new Subject(level);
+        const subject = new FuzzedMachine(level);
         if (mode !== 'unsharded') {
           subject.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 's');
           subject.write(
@@ -166,14 +167,14 @@ describe.each([3, FEATURE_LEVEL])(
 
     it('to commands that carry payloads, rules or other commands', async () => {
       const rng = new Rng(SEED * 100 + level);
-      const subject = new Subject(level);
+      const subject = new FuzzedMachine(level);
       const values = KEYS.map((key) => subject.read('dump', key) as string);
       const libraries = subject.read('function', 'dump') as string;
       for (let round = 0; round < 150 * SCALE; round++) {
         const inner = damaged(rng, plausibleCall(rng, pick(rng, allCommands.rows)), 1);
         const calls = [
-          ['restore', `restored${round}`, '0', forged(rng, pick(rng, values))],
-          ['function', 'restore', forged(rng, libraries), 'replace'],
+          ['restore', `restored${round}`, '0', corruptPayload(rng, pick(rng, values))],
+          ['function', 'restore', corruptPayload(rng, libraries), 'replace'],
           ['function', 'load', 'replace', LIBRARY],
           ['acl', 'setuser', 'u', 'reset', '%R~pattern:of:keys', '(db=1,2 +config|get)'],
           ['acl', 'deluser', 'login 2 id 2000000'],
@@ -192,7 +193,7 @@ describe.each([3, FEATURE_LEVEL])(
 
     it('to each step of the internal SLOTS command, in the state that expects the step', async () => {
       const rng = new Rng(SEED * 100 + level);
-      const subject = new Subject(level);
+      const subject = new FuzzedMachine(level);
       const steps = shardLifecycle(subject, rng);
       expect(new Set(steps.map(([, change]) => change))).toEqual(new Set(SLOT_CHANGES));
       subject.write('flushall');

@@ -71,22 +71,23 @@ const COMMANDS = `
   .map((line) => line.trim().split(' '))
   .filter(([name]) => name !== '');
 
-const ONCE = 'return redis.pcall(unpack(ARGV))';
-const UNTIL_STOPPED = "while true do redis.pcall(unpack(ARGV)) redis.call('INCR', 'rounds') end";
+const CALL_ONCE = 'return redis.pcall(unpack(ARGV))';
+const CALL_UNTIL_ABORTED =
+  "while true do redis.pcall(unpack(ARGV)) redis.call('INCR', 'rounds') end";
 /** Scripts that make more keys or fields expire at once than a single entry deletes. */
 const EXPIRING = [
   "for i = 1, 320 do redis.call('SET', 'expiring:' .. i, i, 'PX', 20) end",
   "for i = 1, 320 do redis.call('HSETEX', 'hash1', 'PX', 20, 'FIELDS', 1, i, i) end",
 ];
 
-function text(rng: Rng): string {
+function randomText(rng: Rng): string {
   const kind = rng.below(8);
   if (kind === 0) return 'x'.repeat(90 + rng.below(4));
   if (kind === 1) return 'y'.repeat(900 + rng.below(4));
   return kind < 5 ? String(rng.below(700)) : `m${rng.below(300)}`;
 }
 
-function several(rng: Rng, make: () => readonly string[]): string[] {
+function repeatRandomly(rng: Rng, make: () => readonly string[]): string[] {
   const count = 1 + rng.below(rng.below(4) === 0 ? 600 : 5);
   return Array.from({ length: count }, make).flat();
 }
@@ -110,7 +111,7 @@ const ARGUMENTS: Readonly<Record<string, (rng: Rng) => string | string[]>> = {
   G: keyOf('places'),
   C: (rng) => `c${rng.below(4)}`,
   W: (rng) => `5-${rng.below(rng.below(2) === 0 ? 20 : 600)}`,
-  T: text,
+  T: randomText,
   N: (rng) => String(rng.below(2) === 0 ? rng.below(9) - 4 : rng.below(1400) - 700),
   I: (rng) => String(1 + rng.below(rng.below(2) === 0 ? 5 : 500)),
   F: (rng) => String((rng.below(400) - 200) / 8),
@@ -121,10 +122,10 @@ const ARGUMENTS: Readonly<Record<string, (rng: Rng) => string | string[]>> = {
     return `#!lua name=lib${n}\nredis.register_function('f${n}', ${body})`;
   },
   V: (rng) => dumpValue(randomValue(rng))!,
-  D: (rng) => several(rng, () => [String(rng.below(2 ** 40))]),
-  M: (rng) => several(rng, () => [text(rng)]),
-  P: (rng) => several(rng, () => [text(rng), text(rng)]),
-  S: (rng) => several(rng, () => [String(rng.below(50) / 4), text(rng)]),
+  D: (rng) => repeatRandomly(rng, () => [String(rng.below(2 ** 40))]),
+  M: (rng) => repeatRandomly(rng, () => [randomText(rng)]),
+  P: (rng) => repeatRandomly(rng, () => [randomText(rng), randomText(rng)]),
+  S: (rng) => repeatRandomly(rng, () => [String(rng.below(50) / 4), randomText(rng)]),
 };
 
 /** A command, alone or in a script. */
@@ -134,12 +135,12 @@ function nextWrite(rng: Rng): string[] {
   if (words[0]!.startsWith('flush') && rng.below(8) > 0) return nextWrite(rng);
   const args = words.flatMap((word) => ARGUMENTS[word]?.(rng) ?? word);
   if (words[0] === 'config') return args;
-  if (rng.below(5) === 0) return ['eval', UNTIL_STOPPED, '0', ...args];
+  if (rng.below(5) === 0) return ['eval', CALL_UNTIL_ABORTED, '0', ...args];
   const isWrite = allCommands.find(args)!.flags.includes('write');
-  return isWrite && rng.below(2) === 0 ? args : ['eval', ONCE, '0', ...args];
+  return isWrite && rng.below(2) === 0 ? args : ['eval', CALL_ONCE, '0', ...args];
 }
 
-function observed(member: LoneMachine, run: () => Reply) {
+function measure(member: LoneMachine, run: () => Reply) {
   const before = member.machine.work;
   const reply = encodeReply(run(), 3);
   return { reply, work: member.machine.work - before, bytes: member.machine.keyspace.bytes };
@@ -170,14 +171,14 @@ describe('members', () => {
           reloaded.machine.keyspace.readAccess = () => ({ kind: 'idle', seconds: step });
         }
         const args = nextWrite(rng);
-        const how = rng.below(50) === 0 ? 'skip' : 'write';
+        const method = rng.below(50) === 0 ? 'skip' : 'write';
         const time = longRunning.time + rng.below(12);
         const outOfMemory = rng.below(40) === 0;
         const [expected, found] = [longRunning, reloaded].map((member) => {
           Object.assign(member, { time, outOfMemory });
           // The work counter's starting value depends on a process's reads and uptime.
           work.units = member === longRunning ? 0 : 2 ** 60;
-          return observed(member, () => member[how](...args));
+          return measure(member, () => member[method](...args));
         });
         expect(found, `step ${step}: ${args.join(' ').slice(0, 200)}`).toEqual(expected);
       }

@@ -8,14 +8,14 @@ import { syntaxOf } from '../../../../src/store/commands/syntaxes.js';
 /** One key per type, named after the group of its commands. */
 export const KEYS = ['string', 'list', 'hash', 'set', 'sorted-set', 'stream', 'hyperloglog', 'geo'];
 
-const ODD_WORDS =
+const EDGE_CASE_WORDS =
   `0 -0 -1 2 16 16384 65536 1.5 1e3 1e400 -1e400 0x10 +1 01 inf -inf nan NaN Infinity
   4294967296 9007199254740993 9223372036854775807 -9223372036854775808 18446744073709551616
   * $ > + - ( [ (1 [a ~ = # 0-0 1-* 5-1 18446744073709551615-18446744073709551615 0-16383 1,,2 u64
   * i0
   {} [] null true "" [null] [[]] { __proto__ constructor toString helios:audit #!lua`.split(/\s+/);
-const ODD_TEXTS = [...ODD_WORDS, '', ' ', '\0', '\r\n', '\xff\xfe', 'x'.repeat(300)];
-const ODD_JSON = [null, undefined, true, -1, 0, 0.5, 1e99, '', 'x', [], [null], [[]], {}];
+const EDGE_CASE_TEXTS = [...EDGE_CASE_WORDS, '', ' ', '\0', '\r\n', '\xff\xfe', 'x'.repeat(300)];
+const EDGE_CASE_JSON = [null, undefined, true, -1, 0, 0.5, 1e99, '', 'x', [], [null], [[]], {}];
 
 export function pick<T>(rng: Rng, items: readonly T[]): T {
   return items[rng.below(items.length)]!;
@@ -47,14 +47,14 @@ export function damaged(rng: Rng, call: readonly string[], kept: number): string
     const how = rng.below(10);
     if (how === 0) args.splice(at);
     else if (how === 1) args.splice(at, 1);
-    else if (how === 2) args.splice(at, 0, pick(rng, ODD_TEXTS));
+    else if (how === 2) args.splice(at, 0, pick(rng, EDGE_CASE_TEXTS));
     else args[at] = damagedText(rng, args[at] ?? '');
   }
   return args;
 }
 
 export function damagedText(rng: Rng, text: string): string {
-  if (text.length < 12 || rng.below(6) === 0) return pick(rng, ODD_TEXTS);
+  if (text.length < 12 || rng.below(6) === 0) return pick(rng, EDGE_CASE_TEXTS);
   try {
     return JSON.stringify(damagedJson(rng, JSON.parse(text))) ?? '';
   } catch {
@@ -65,7 +65,7 @@ export function damagedText(rng: Rng, text: string): string {
 
 function damagedJson(rng: Rng, value: unknown): unknown {
   const fields = typeof value === 'object' && value !== null ? Object.keys(value) : [];
-  if (fields.length === 0 || rng.below(8) === 0) return pick(rng, ODD_JSON);
+  if (fields.length === 0 || rng.below(8) === 0) return pick(rng, EDGE_CASE_JSON);
   const field = pick(rng, fields);
   const parent = value as Record<string, unknown>;
   parent[field] = damagedJson(rng, parent[field]);

@@ -54,7 +54,7 @@ class Receiver {
   }
 }
 
-function noise(rng: Rng, length: number): Buffer {
+function randomBytes(rng: Rng, length: number): Buffer {
   const bytes = Buffer.alloc(length);
   for (let i = 0; i < length; i++) bytes[i] = rng.uint32();
   return bytes;
@@ -75,14 +75,17 @@ test.each([
 test('frames of any size and content arrive unchanged and in order', async () => {
   const rng = new Rng(3);
   const sizes = [0, 40, 600, 9000, 70_000, 30, BLOCK_BYTES_MAX - 5, BLOCK_BYTES_MAX, MB + 1, 7];
-  const bodies = sizes.flatMap((size) => [Buffer.alloc(size, `text ${size}`), noise(rng, size)]);
+  const bodies = sizes.flatMap((size) => [
+    Buffer.alloc(size, `text ${size}`),
+    randomBytes(rng, size),
+  ]);
   const receiver = new Receiver(await send(bodies));
   await eventually('all frames arrive', async () => receiver.bodies.length === bodies.length);
   expect(receiver.bodies.findIndex((body, i) => !body.equals(bodies[i]!))).toBe(-1);
 });
 
 test('incompressible data does not grow, and text after it is compressed again', async () => {
-  const random = noise(new Rng(1), 100_000);
+  const random = randomBytes(new Rng(1), 100_000);
   expect((await send([random])).length).toBeLessThan(100_020);
   expect((await send([random, Buffer.alloc(4 * MB, 'text')])).length).toBeLessThan(MB);
 });

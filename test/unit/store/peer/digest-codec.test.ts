@@ -10,12 +10,12 @@ import {
 } from '../../../../src/store/peer/digest-codec.js';
 import { BODY_AT, FrameKind } from '../../../../src/store/peer/frame.js';
 
-const NOTE = { index: 2 ** 40 + 1, digest: 'fedcba9800000001', wanted: true };
+const DIGEST_MESSAGE = { index: 2 ** 40 + 1, digest: 'fedcba9800000001', wanted: true };
 
 describe('a digest', () => {
   it('round-trips through the codec', () => {
     for (const wanted of [true, false]) {
-      const note = { ...NOTE, wanted };
+      const note = { ...DIGEST_MESSAGE, wanted };
       expect(decodeDigest(encodeDigest(note).subarray(BODY_AT))).toEqual(note);
     }
     const zeros = { index: 1, digest: '0'.repeat(16), wanted: false };
@@ -23,7 +23,7 @@ describe('a digest', () => {
   });
 
   it('is rejected with a reason if malformed', () => {
-    const body = encodeDigest(NOTE).subarray(BODY_AT);
+    const body = encodeDigest(DIGEST_MESSAGE).subarray(BODY_AT);
     for (let cut = 0; cut < body.length; cut++) {
       expect(decodeDigest(body.subarray(0, cut))).toMatch(/bytes, expected 21/);
     }
@@ -41,11 +41,13 @@ describe('a digest', () => {
     });
     expect(decodeDigest(flagged.subarray(BODY_AT))).toBe('digest with flag 2, expected 0 or 1');
     for (const index of [0, -1]) {
-      const wrong = encodeDigest({ ...NOTE, index }).subarray(BODY_AT);
+      const wrong = encodeDigest({ ...DIGEST_MESSAGE, index }).subarray(BODY_AT);
       expect(decodeDigest(wrong)).toBe(`digest at index ${index}, expected 1 or more`);
     }
     for (const index of [1.5, Number.NaN, Number.POSITIVE_INFINITY, -2]) {
-      expect(decodeDigest(encodeDigest({ ...NOTE, index }).subarray(BODY_AT))).toMatch(/expected/);
+      expect(decodeDigest(encodeDigest({ ...DIGEST_MESSAGE, index }).subarray(BODY_AT))).toMatch(
+        /expected/,
+      );
     }
   });
 });

@@ -22,11 +22,11 @@ it('a disk state round-trips through the codec', () => {
 });
 
 it('rejects a disk state that is too short, too long or has an unknown flag', () => {
-  const sound = encodeDiskState({ full: true, stalled: false }).subarray(BODY_AT);
-  expect(decodeDiskState(sound.subarray(1))).toBe('disk state of 4 bytes, expected 5');
-  expect(decodeDiskState(Buffer.concat([sound, sound]))).toBe('disk state of 10 bytes, expected 5');
-  for (let bit = 0; bit < 8 * sound.length; bit++) {
-    const flipped = Buffer.from(sound);
+  const valid = encodeDiskState({ full: true, stalled: false }).subarray(BODY_AT);
+  expect(decodeDiskState(valid.subarray(1))).toBe('disk state of 4 bytes, expected 5');
+  expect(decodeDiskState(Buffer.concat([valid, valid]))).toBe('disk state of 10 bytes, expected 5');
+  for (let bit = 0; bit < 8 * valid.length; bit++) {
+    const flipped = Buffer.from(valid);
     flipped[bit >> 3]! ^= 1 << (bit & 7);
     expect(decodeDiskState(flipped)).toBe('disk state with a wrong CRC');
   }

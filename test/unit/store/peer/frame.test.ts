@@ -28,9 +28,9 @@ describe('frames', () => {
           });
           const stream = Buffer.concat(bodies.map((body) => frame(Buffer.from(body))));
           for (const chunk of chunked(stream, cuts)) {
-            const lent = Buffer.from(chunk);
-            if (!decoder.absorb(lent)) expect(decoder.push(chunk)).toBeNull();
-            lent.fill(0);
+            const reusedBuffer = Buffer.from(chunk);
+            if (!decoder.absorb(reusedBuffer)) expect(decoder.push(chunk)).toBeNull();
+            reusedBuffer.fill(0);
           }
           expect(seen).toEqual(bodies.map((body) => Buffer.from(body)));
         },

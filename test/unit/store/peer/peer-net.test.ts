@@ -30,12 +30,12 @@ it("a rotated key is endorsed by the previous key and by that key's endorser", (
   const endorsement = systemKeys.endorse(b!, voucherText('b', keyOf(c!)));
   const member = netOf('b', { pem: c!, endorsement }, [leader.vouch('b', keyOf(b!))]);
   const evidence = member.evidence(linkOf(c!), 'dialer');
-  const examined = (nodeId: string, pem: string) =>
+  const endorsersOf = (nodeId: string, pem: string) =>
     leader.examine(linkOf(pem), { ...evidence, nodeId }, 'dialer').vouchedBy;
-  expect(examined('b', c!)).toEqual([keyOf(b!), keyOf(a!)]);
+  expect(endorsersOf('b', c!)).toEqual([keyOf(b!), keyOf(a!)]);
   // The endorsements are not valid for another node or another key.
-  expect(examined('a', c!)).toEqual([]);
-  expect(examined('b', d!)).toEqual([]);
+  expect(endorsersOf('a', c!)).toEqual([]);
+  expect(endorsersOf('b', d!)).toEqual([]);
 });
 
 it('a proof of the secret is valid for only one connection and direction', () => {

@@ -27,18 +27,18 @@ describe('a proposal', () => {
   });
 
   it('is refused if any bit is flipped', () => {
-    const whole = bodyOf(PROPOSAL);
-    for (let bit = 0; bit < whole.length * 8; bit++) {
-      const copy = Buffer.from(whole);
+    const intact = bodyOf(PROPOSAL);
+    for (let bit = 0; bit < intact.length * 8; bit++) {
+      const copy = Buffer.from(intact);
       copy[bit >> 3] = copy[bit >> 3]! ^ (1 << (bit & 7));
       expect(typeof decodeProposal(copy), `bit ${bit}`).toBe('string');
     }
   });
 
   it('is refused if bytes are missing at the end', () => {
-    const whole = bodyOf(PROPOSAL);
-    for (let at = 0; at < whole.length; at++) {
-      expect(typeof decodeProposal(whole.subarray(0, at)), `at ${at}`).toBe('string');
+    const intact = bodyOf(PROPOSAL);
+    for (let at = 0; at < intact.length; at++) {
+      expect(typeof decodeProposal(intact.subarray(0, at)), `at ${at}`).toBe('string');
     }
   });
 });

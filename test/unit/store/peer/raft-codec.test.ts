@@ -102,8 +102,8 @@ describe('an encoded Raft message', () => {
     };
     const decoded = decodeRaft(bodyOf(message), 'a', 'b', decodeEntry);
     expect(typeof decoded).toBe('object');
-    const back = (decoded as typeof message).entries as PeerEntry[];
-    expect(back.map((e) => e.body.bytes)).toEqual(entries.map((e) => e.body.bytes));
+    const decodedEntries = (decoded as typeof message).entries as PeerEntry[];
+    expect(decodedEntries.map((e) => e.body.bytes)).toEqual(entries.map((e) => e.body.bytes));
   });
 
   it('with gaps, decreasing terms or damaged entries is refused with a reason', () => {
@@ -164,9 +164,9 @@ describe('a flipped bit', () => {
   it.each(MESSAGES.map((message) => [message.type, message] as const))(
     'anywhere in a %s is detected',
     (_, message) => {
-      const whole = bodyOf(message);
-      for (let bit = 0; bit < whole.length * 8; bit++) {
-        const copy = Buffer.from(whole);
+      const intact = bodyOf(message);
+      for (let bit = 0; bit < intact.length * 8; bit++) {
+        const copy = Buffer.from(intact);
         copy[bit >> 3] = copy[bit >> 3]! ^ (1 << (bit & 7));
         expect(typeof decodeRaft(copy, 'a', 'b', decodeEntry), `bit ${bit}`).toBe('string');
       }

@@ -82,7 +82,7 @@ describe('a hello', () => {
     vouchers: '',
   };
   const body = encodeHello(self, 'raft', 'b').subarray(5);
-  const changed = (fields: object): Buffer =>
+  const helloWith = (fields: object): Buffer =>
     Buffer.from(JSON.stringify({ ...JSON.parse(body.toString()), ...fields }));
 
   it('is decoded with its node ids and link kind', () => {
@@ -92,7 +92,7 @@ describe('a hello', () => {
   it('with another protocol version is rejected with an error that names both versions', () => {
     const newer = PROTOCOL_VERSION + 1;
     for (const hello of [
-      changed({ version: newer }),
+      helloWith({ version: newer }),
       Buffer.from(JSON.stringify({ version: newer, quite: 'different' })),
     ]) {
       expect(decodeHello(hello)).toMatchObject({
@@ -105,11 +105,11 @@ describe('a hello', () => {
   it.each([
     ['no JSON', Buffer.from('GET / HTTP/1.1')],
     ['no object', Buffer.from('7')],
-    ['no version', changed({ version: undefined })],
-    ['no uuid', changed({ uuid: undefined })],
-    ['an unknown standing', changed({ standing: 'emperor' })],
-    ['an unknown link kind', changed({ kind: 'party' })],
-    ['an oversized node id', changed({ nodeId: 'x'.repeat(5000) })],
+    ['no version', helloWith({ version: undefined })],
+    ['no uuid', helloWith({ uuid: undefined })],
+    ['an unknown standing', helloWith({ standing: 'emperor' })],
+    ['an unknown link kind', helloWith({ kind: 'party' })],
+    ['an oversized node id', helloWith({ nodeId: 'x'.repeat(5000) })],
   ])('with %s is refused', (_, hello) => {
     expect(decodeHello(hello)).toMatchObject({ cause: 'greeting' });
   });

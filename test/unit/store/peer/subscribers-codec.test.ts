@@ -8,7 +8,7 @@ import {
   type SubscriberNote,
 } from '../../../../src/store/peer/subscribers-codec.js';
 
-const NOTE: SubscriberNote = {
+const COUNTS_MESSAGE: SubscriberNote = {
   fresh: true,
   counts: [
     { kind: 'channels', name: '', count: 0 },
@@ -18,19 +18,19 @@ const NOTE: SubscriberNote = {
 };
 
 it('subscriber counts round-trip through the codec', () => {
-  for (const note of [NOTE, { fresh: false, counts: [] }]) {
+  for (const note of [COUNTS_MESSAGE, { fresh: false, counts: [] }]) {
     expect(decodeSubscribers(encodeSubscribers(note).subarray(BODY_AT))).toEqual(note);
   }
 });
 
 it('rejects truncated or corrupt subscriber counts', () => {
-  const counts = NOTE.counts.slice(0, 2);
-  const sound = encodeSubscribers({ fresh: true, counts }).subarray(BODY_AT);
-  for (let end = 0; end < sound.length; end++) {
-    expect(decodeSubscribers(sound.subarray(0, end))).toBeTypeOf('string');
+  const counts = COUNTS_MESSAGE.counts.slice(0, 2);
+  const valid = encodeSubscribers({ fresh: true, counts }).subarray(BODY_AT);
+  for (let end = 0; end < valid.length; end++) {
+    expect(decodeSubscribers(valid.subarray(0, end))).toBeTypeOf('string');
   }
-  for (let bit = 0; bit < 8 * sound.length; bit++) {
-    const flipped = Buffer.from(sound);
+  for (let bit = 0; bit < 8 * valid.length; bit++) {
+    const flipped = Buffer.from(valid);
     flipped[bit >> 3]! ^= 1 << (bit & 7);
     expect(decodeSubscribers(flipped)).toBeTypeOf('string');
   }

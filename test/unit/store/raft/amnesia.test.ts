@@ -25,7 +25,7 @@ function newMember(id: string, uuid: string, admission: Admission = 'new'): Memb
 }
 
 /** Three new nodes. The first leader has seen those in `seen`. */
-function fresh(seen: string[] = IDS): Group {
+function newGroup(seen: string[] = IDS): Group {
   const members = IDS.map((id) => newMember(id, `${id}-1`));
   const uuids = Object.fromEntries(IDS.map((id) => [id, seen.includes(id) ? `${id}-1` : '']));
   for (const member of members) member.firstRoster = () => rosterOf(uuids);
@@ -33,7 +33,7 @@ function fresh(seen: string[] = IDS): Group {
 }
 
 /** c loses its disk and returns with another UUID. */
-function wipe(group: Group, admission: Admission = 'new'): Member {
+function wipeDiskOfC(group: Group, admission: Admission = 'new'): Member {
   const member = newMember('c', 'c-2', admission);
   group.members.set('c', member);
   return member;
@@ -53,14 +53,14 @@ function admissions(group: Group): Admission[] {
 
 describe('a new group', () => {
   it('elects a leader with empty logs, and the first entry admits the members it names', () => {
-    const group = fresh(['a', 'b']);
+    const group = newGroup(['a', 'b']);
     group.elect('a');
     expect(admissions(group)).toEqual(['admitted', 'admitted', 'new']);
     expect(group.get('c').log[0]?.membership?.roster.members[2]?.uuid).toBe('');
   });
 
   it('continues if all nodes restart before anything is known to be committed', () => {
-    const group = fresh();
+    const group = newGroup();
     group.lose('appendResponse');
     group.core('a').campaign();
     group.settle();
@@ -71,7 +71,7 @@ describe('a new group', () => {
   });
 
   it("persists each member's admission across a restart", () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     const member = group.get('b');
     expect(member.admission).toBe('admitted');
@@ -83,13 +83,13 @@ describe('a new group', () => {
 
 describe('a node that lost its disk', () => {
   /** a and c have an entry that b lacks; then c loses its disk and a is isolated. */
-  function afterLoss(admission: Admission): Group {
-    const group = fresh();
+  function groupAfterDiskLoss(admission: Admission): Group {
+    const group = newGroup();
     group.elect('a');
     group.isolate('b');
     group.propose('a', 'acknowledged');
     expect(group.bodies('c')).toEqual(['acknowledged']);
-    wipe(group, admission);
+    wipeDiskOfC(group, admission);
     group.forget();
     group.isolate('a');
     return group;
@@ -98,7 +98,7 @@ describe('a node that lost its disk', () => {
   it.each(['new', 'joining'] as const)(
     'does not vote for a candidate with a non-empty log (%s)',
     (admission) => {
-      const group = afterLoss(admission);
+      const group = groupAfterDiskLoss(admission);
       group.tick(8 * ELECTION);
       expect([group.core('b').role, group.core('c').role]).not.toContain('leader');
       expect(
@@ -108,14 +108,14 @@ describe('a node that lost its disk', () => {
   );
 
   it('would lose a committed entry if it still counted as admitted', () => {
-    const group = afterLoss('admitted');
+    const group = groupAfterDiskLoss('admitted');
     group.tick(8 * ELECTION);
     expect(group.core('b').role).toBe('leader');
     expect(group.bodies('b')).toEqual([]);
   });
 
   it('does not campaign with a partially recovered log', () => {
-    const group = afterLoss('new');
+    const group = groupAfterDiskLoss('new');
     group.heal();
     const old = group.get('a').log[0]!;
     const member = newMember('c', 'c-2');
@@ -150,9 +150,9 @@ describe('a node that lost its disk', () => {
     (admission) => {
       const member = newMember('c', 'c-2', admission);
       const group = new Group(member);
-      const ask = { type: 'vote', from: 'a', to: 'c', lastIndex: 3, lastTerm: 1 } as const;
-      member.core.step({ ...ask, term: 2, transfer: false, voterUuid: 'c-1' });
-      member.core.step({ ...ask, term: 3, transfer: false, voterUuid: 'c-2' });
+      const voteRequest = { type: 'vote', from: 'a', to: 'c', lastIndex: 3, lastTerm: 1 } as const;
+      member.core.step({ ...voteRequest, term: 2, transfer: false, voterUuid: 'c-1' });
+      member.core.step({ ...voteRequest, term: 3, transfer: false, voterUuid: 'c-2' });
       group.collect();
       const answers = group.sentOf('voteResponse');
       expect(answers.map(({ term, granted }) => [term, granted])).toEqual([
@@ -163,7 +163,7 @@ describe('a node that lost its disk', () => {
   );
 
   it('elects the only node with the first entry, which no other node has seen', () => {
-    const group = fresh();
+    const group = newGroup();
     group.isolate('c');
     group.lose('append');
     group.core('a').campaign();
@@ -197,10 +197,10 @@ describe('a node that lost its disk', () => {
   });
 
   it('is admitted by a committed entry with its UUID, and votes again', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     group.propose('a', 'x');
-    const member = wipe(group);
+    const member = wipeDiskOfC(group);
     const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
     group.settle();
@@ -217,9 +217,9 @@ describe('a node that lost its disk', () => {
   });
 
   it('is not admitted by an uncommitted entry', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
-    const member = wipe(group);
+    const member = wipeDiskOfC(group);
     group.isolate('b');
     const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
@@ -230,7 +230,7 @@ describe('a node that lost its disk', () => {
   });
 
   it('has its match index reset when it rejoins with a new data directory', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     group.propose('a', 'x', 'y');
     const matchOfC = (): number | undefined =>
@@ -239,7 +239,7 @@ describe('a node that lost its disk', () => {
         .status()
         .peers.find(({ id }) => id === 'c')?.match;
     expect(matchOfC()).toBe(group.core('a').lastIndex);
-    wipe(group);
+    wipeDiskOfC(group);
     group.lose('append', 'heartbeat');
     const { voters, learners, roster } = rejoinedMembership(['c']);
     group.core('a').proposeMembership(voters, learners, roster);
@@ -249,7 +249,7 @@ describe('a node that lost its disk', () => {
 
 describe('the roster', () => {
   it('takes effect when appended and is undone by truncation', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     const before = group.core('a').membership;
     group.isolate('a');
@@ -264,7 +264,7 @@ describe('the roster', () => {
   });
 
   it('records the UUIDs of removed members, even after a joint change', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     group.core('a').proposeMembership(['a'], []);
     const joint: Membership = group.core('a').membership;
@@ -279,15 +279,15 @@ describe('the roster', () => {
   });
 
   it('of a snapshot admits a node only when the snapshot is durable', () => {
-    const group = fresh();
+    const group = newGroup();
     group.elect('a');
     group.propose('a', 'x');
     const meta = group.core('a').snapshotMeta(group.core('a').appliedIndex);
     expect(meta.membership.roster).toEqual(rosterOf({ a: 'a-1', b: 'b-1', c: 'c-1' }));
     const late = newMember('c', 'c-1');
     late.core.step({ type: 'snapshot', from: 'a', to: 'c', term: group.core('a').term, meta });
-    const asked = late.core.takeReady();
-    expect([asked?.snapshot?.index, asked?.admitted]).toEqual([meta.index, false]);
+    const ready = late.core.takeReady();
+    expect([ready?.snapshot?.index, ready?.admitted]).toEqual([meta.index, false]);
     expect(late.core.admission).toBe('new');
     late.core.snapshotInstalled(meta);
     expect(late.core.takeReady()?.admitted).toBe(true);

@@ -4,11 +4,11 @@ import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../../src/base/assert.js';
 import { Durability } from '../../../../src/store/raft/durability.js';
 
-const fresh = (): Durability => new Durability({ term: 1, vote: '' }, 5);
+const newDurability = (): Durability => new Durability({ term: 1, vote: '' }, 5);
 
 describe('Durability', () => {
   it('trusts what was on disk at the start, and later writes when they complete', () => {
-    const disk = fresh();
+    const disk = newDurability();
     const token = disk.submit(2, 'a', 8);
     expect([disk.index, disk.submittedIndex]).toEqual([5, 8]);
     expect([disk.isSubmitted(2, 'a'), disk.isDurable(2, 'a')]).toEqual([true, false]);
@@ -17,7 +17,7 @@ describe('Durability', () => {
   });
 
   it('completes all writes before a token, and ignores old tokens', () => {
-    const disk = fresh();
+    const disk = newDurability();
     const first = disk.submit(2, '', 6);
     const second = disk.submit(2, 'b', 7);
     disk.complete(second);
@@ -28,7 +28,7 @@ describe('Durability', () => {
   });
 
   it('does not count a replaced entry as durable when its old write completes', () => {
-    const disk = fresh();
+    const disk = newDurability();
     const old = disk.submit(2, '', 9);
     disk.truncateFrom(7);
     const replaced = disk.submit(3, '', 9);
@@ -39,13 +39,13 @@ describe('Durability', () => {
   });
 
   it('lowers the durable index on truncation', () => {
-    const disk = fresh();
+    const disk = newDurability();
     disk.truncateFrom(3);
     expect([disk.index, disk.submittedIndex]).toEqual([2, 2]);
   });
 
   it('has no durable index while a snapshot is being installed', () => {
-    const disk = fresh();
+    const disk = newDurability();
     const old = disk.submit(2, '', 9);
     disk.resetTo(100);
     const term = disk.submit(3, '', 100);

@@ -21,7 +21,7 @@ function vote(from: string, to: string, term: number, lastIndex = 0, lastTerm = 
 }
 
 /** Responses sent at once and those sent after the write is durable. */
-function answers(member: Member): { now: Message<Body>[]; durable: Message<Body>[] } {
+function takeResponses(member: Member): { now: Message<Body>[]; durable: Message<Body>[] } {
   const ready = member.core.takeReady();
   return { now: [...(ready?.messages ?? [])], durable: [...(ready?.afterDurable ?? [])] };
 }
@@ -86,7 +86,7 @@ describe('a vote', () => {
     const member = new Member('a', ABC);
     const granted = (from: string): boolean | undefined => {
       member.core.step(vote(from, 'a', 2));
-      const { now, durable } = answers(member);
+      const { now, durable } = takeResponses(member);
       const answer = [...now, ...durable].find(({ type }) => type === 'voteResponse');
       return answer?.type === 'voteResponse' ? answer.granted : undefined;
     };
@@ -110,7 +110,7 @@ describe('a vote', () => {
     member.persist(member.core.takeReady()!);
     member.restart();
     member.core.step(vote('c', 'a', 2));
-    const { now } = answers(member);
+    const { now } = takeResponses(member);
     expect(now).toMatchObject([{ type: 'voteResponse', granted: false }]);
   });
 
@@ -139,7 +139,7 @@ describe('a vote', () => {
     (terms, index, term, granted) => {
       const member = new Member('a', ABC, {}, entries(...terms));
       member.core.step(vote('b', 'a', 3, index, term));
-      const { durable } = answers(member);
+      const { durable } = takeResponses(member);
       expect(durable).toMatchObject([{ type: 'voteResponse', granted }]);
     },
   );
@@ -147,7 +147,7 @@ describe('a vote', () => {
   it('is refused to a candidate with an old term, which learns the new one', () => {
     const member = new Member('a', ABC, {}, [], { term: 7, vote: '' });
     member.core.step(vote('b', 'a', 3));
-    expect(answers(member).now).toMatchObject([{ granted: false, term: 7 }]);
+    expect(takeResponses(member).now).toMatchObject([{ granted: false, term: 7 }]);
   });
 
   it('is refused if a leader was heard within an election timeout', () => {
@@ -164,7 +164,7 @@ describe('a vote', () => {
   it('is granted by a learner, whose membership may be outdated', () => {
     const learner = new Member('d', membershipOf(['a'], ['d']));
     learner.core.step(vote('a', 'd', 1));
-    expect(answers(learner).durable).toMatchObject([{ granted: true }]);
+    expect(takeResponses(learner).durable).toMatchObject([{ granted: true }]);
     for (let i = 0; i < 5 * ELECTION; i++) learner.core.tick();
     expect(learner.core.role).toBe('follower');
   });
@@ -344,15 +344,15 @@ describe('a liveness message', () => {
     ['of the leader from an earlier term', 'b', 0, false],
     ['of another member', 'c', 1, false],
     ['of a later term', 'b', 2, false],
-  ])('postpones an election only if from the current leader: %s', (_, from, term, counts) => {
+  ])('postpones an election only if from the current leader: %s', (_, from, term, postpones) => {
     const { member, ticksUntilCampaign } = follower();
     for (let i = 0; i < 10 * ELECTION && member.core.role === 'follower'; i++) {
       member.core.tick();
       member.core.noteLiveness(from, term);
     }
-    expect(member.core.role).toBe(counts ? 'follower' : 'precandidate');
+    expect(member.core.role).toBe(postpones ? 'follower' : 'precandidate');
     expect(member.core.term).toBe(1);
-    if (counts) expect(ticksUntilCampaign()).toBeGreaterThanOrEqual(ELECTION);
+    if (postpones) expect(ticksUntilCampaign()).toBeGreaterThanOrEqual(ELECTION);
   });
 
   it('keeps a leader with busy followers in office, but confirms no reads', () => {

@@ -8,7 +8,7 @@ import { type Body, entries, entry, Member, voters } from './group.js';
 const ABC = voters('a', 'b', 'c');
 const NUMBERS = [0, 1, 2, 3, 4, 5, 9, 100, -1, 2 ** 53 - 1];
 
-function garbage(rng: Rng, term: number): Message<Body> {
+function randomMessage(rng: Rng, term: number): Message<Body> {
   const number = (): number => NUMBERS[rng.below(NUMBERS.length)]!;
   const flag = (): boolean => rng.below(2) === 0;
   const small = (): number => rng.below(8);
@@ -38,7 +38,7 @@ function garbage(rng: Rng, term: number): Message<Body> {
   } as unknown as Message<Body>;
 }
 
-function turn(member: Member): void {
+function processReady(member: Member): void {
   const { core } = member;
   const ready = core.takeReady();
   if (ready === null) return;
@@ -48,14 +48,14 @@ function turn(member: Member): void {
 }
 
 /** Makes the member leader, with the vote of b. */
-function lead(member: Member): void {
+function makeLeader(member: Member): void {
   const { core } = member;
   core.campaign();
   const grant = { from: 'b', to: 'a', term: core.term + 1, granted: true } as const;
   core.step({ ...grant, type: 'preVoteResponse' });
-  turn(member);
+  processReady(member);
   core.step({ ...grant, type: 'voteResponse' });
-  turn(member);
+  processReady(member);
 }
 
 describe('a core', () => {
@@ -67,13 +67,13 @@ describe('a core', () => {
       for (let step = 0; step < 60; step++) {
         const { core } = member;
         const action = rng.below(12);
-        if (action === 0) lead(member);
+        if (action === 0) makeLeader(member);
         else if (action === 4) core.campaign();
         else if (action === 1) core.tick();
         else if (action === 2) core.propose('batch', 5, () => 'x');
         else if (action === 3) core.readIndex(step);
-        else core.step(garbage(rng, core.term));
-        turn(member);
+        else core.step(randomMessage(rng, core.term));
+        processReady(member);
         roles.add(core.role);
       }
     }

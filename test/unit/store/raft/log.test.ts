@@ -18,7 +18,7 @@ function logOf(baseIndex: number, ...terms: number[]): RaftLog<string> {
 }
 
 /** Like findAtMost, but checks entry by entry. */
-function scan(log: RaftLog<string>, index: number, term: number): number {
+function linearFindAtMost(log: RaftLog<string>, index: number, term: number): number {
   let at = index;
   while (at >= log.baseIndex && log.termAt(at) > term) at--;
   return Math.max(at, log.baseIndex - 1);
@@ -125,7 +125,7 @@ describe('the conflict hint', () => {
       if (rng.below(3) === 0) log.compactTo(log.baseIndex + rng.below(terms.length));
       const index = log.baseIndex + rng.below(log.lastIndex - log.baseIndex + 1);
       const term = rng.below(8);
-      expect(log.findAtMost(index, term)).toBe(scan(log, index, term));
+      expect(log.findAtMost(index, term)).toBe(linearFindAtMost(log, index, term));
     }
   });
 

@@ -4,18 +4,18 @@ import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { ELECTION, entries, Group, Member, voters } from './group.js';
 
-const NOBODY = membershipOf([], []);
+const EMPTY_MEMBERSHIP = membershipOf([], []);
 
 /** Members a, b and c, led by a, and nodes that are not members. */
 function groupWith(...others: string[]): Group {
   const abc = voters('a', 'b', 'c');
   const members = ['a', 'b', 'c'].map((id) => new Member(id, abc));
-  const group = new Group(...members, ...others.map((id) => new Member(id, NOBODY)));
+  const group = new Group(...members, ...others.map((id) => new Member(id, EMPTY_MEMBERSHIP)));
   group.elect('a');
   return group;
 }
 
-function change(group: Group, leader: string, to: string[], learners: string[] = []) {
+function changeMembership(group: Group, leader: string, to: string[], learners: string[] = []) {
   const result = group.core(leader).proposeMembership(to, learners);
   group.settle();
   group.tick(3);
@@ -25,7 +25,7 @@ function change(group: Group, leader: string, to: string[], learners: string[] =
 describe('the first entry of a log', () => {
   it('is the initial membership, so that nodes without data learn it', () => {
     const group = groupWith('d');
-    change(group, 'a', ['a', 'b', 'c'], ['d']);
+    changeMembership(group, 'a', ['a', 'b', 'c'], ['d']);
     expect(group.get('d').log[0]).toMatchObject({
       kind: 'config',
       membership: voters('a', 'b', 'c'),
@@ -38,7 +38,7 @@ describe('a membership change', () => {
   it('adds a learner, which receives all entries but does not count towards the quorum', () => {
     const group = groupWith('d');
     group.propose('a', 'x');
-    expect(change(group, 'a', ['a', 'b', 'c'], ['d'])).toMatchObject({ kind: 'config' });
+    expect(changeMembership(group, 'a', ['a', 'b', 'c'], ['d'])).toMatchObject({ kind: 'config' });
     expect(group.bodies('d')).toEqual(['x']);
     group.isolate('b', 'c');
     const before = group.core('a').commitIndex;
@@ -48,7 +48,7 @@ describe('a membership change', () => {
 
   it('of one voter takes one step', () => {
     const group = groupWith('d');
-    change(group, 'a', ['a', 'b', 'c', 'd']);
+    changeMembership(group, 'a', ['a', 'b', 'c', 'd']);
     const configs = group.get('d').log.filter(({ kind }) => kind === 'config');
     expect(configs.map(({ membership }) => membership)).toEqual([
       voters('a', 'b', 'c'),
@@ -58,7 +58,7 @@ describe('a membership change', () => {
 
   it('of several voters goes through a joint membership, which ends by itself', () => {
     const group = groupWith('d', 'e');
-    change(group, 'a', ['a', 'd', 'e']);
+    changeMembership(group, 'a', ['a', 'd', 'e']);
     const configs = group
       .get('a')
       .log.filter(({ kind }) => kind === 'config')
@@ -76,7 +76,7 @@ describe('a membership change', () => {
     const group = groupWith('d', 'e');
     group.isolate('d', 'e');
     const before = group.core('a').commitIndex;
-    change(group, 'a', ['a', 'd', 'e']);
+    changeMembership(group, 'a', ['a', 'd', 'e']);
     expect(group.core('a').commitIndex).toBe(before);
     expect(group.core('a').membership.outgoing).toEqual(['a', 'b', 'c']);
     group.heal();
@@ -138,7 +138,7 @@ describe('a membership change', () => {
 
   it('that removes the leader makes it transfer leadership and step down', () => {
     const group = groupWith();
-    change(group, 'a', ['b', 'c']);
+    changeMembership(group, 'a', ['b', 'c']);
     expect(group.core('a').role).toBe('follower');
     const leaders = ['b', 'c'].filter((id) => group.core(id).role === 'leader');
     expect(leaders).toHaveLength(1);
@@ -204,7 +204,7 @@ describe('a membership change', () => {
 
   it.each([[['a', 'b']], [['a']]])('to %j is announced to the removed members', (left) => {
     const group = groupWith();
-    change(group, 'a', left);
+    changeMembership(group, 'a', left);
     expect(group.core('c').membership).toEqual(voters(...left));
     group.tick(10 * ELECTION);
     expect([group.core('a').role, group.core('a').term]).toEqual(['leader', 1]);
@@ -212,7 +212,7 @@ describe('a membership change', () => {
 
   it('demotes a voter to a learner', () => {
     const group = groupWith('d');
-    change(group, 'a', ['a', 'b', 'd'], ['c']);
+    changeMembership(group, 'a', ['a', 'b', 'd'], ['c']);
     const { core } = group.get('a');
     expect(core.membership).toEqual(membershipOf(['a', 'b', 'd'], ['c']));
     expect(core.status().peers.map(({ id, learner }) => [id, learner])).toEqual([

@@ -12,11 +12,12 @@ import {
 } from '../../../../src/store/raft/membership.js';
 import type { Membership } from '../../../../src/store/raft/types.js';
 
-const of = (voters: string, learners = ''): Membership => membershipOf([...voters], [...learners]);
+const fromLetters = (voters: string, learners = ''): Membership =>
+  membershipOf([...voters], [...learners]);
 
 describe('membership', () => {
   it('is sorted and without duplicates, and a voter is not also a learner', () => {
-    expect(of('cab', 'daad')).toMatchObject({
+    expect(fromLetters('cab', 'daad')).toMatchObject({
       voters: ['a', 'b', 'c'],
       outgoing: [],
       learners: ['d'],
@@ -29,7 +30,7 @@ describe('membership', () => {
     ['abc', 'abc'],
     ['a', 'ab'],
   ])('changes from %s to %s directly, since all majorities overlap', (from, to) => {
-    expect(stepTowards(of(from), of(to, 'x'))).toEqual(of(to, 'x'));
+    expect(stepTowards(fromLetters(from), fromLetters(to, 'x'))).toEqual(fromLetters(to, 'x'));
   });
 
   it.each([
@@ -38,14 +39,14 @@ describe('membership', () => {
     ['abc', 'a'],
     ['abc', 'def'],
   ])('changes from %s to %s through a joint membership', (from, to) => {
-    const joint = stepTowards(of(from), of(to));
+    const joint = stepTowards(fromLetters(from), fromLetters(to));
     expect(joint).toMatchObject({ voters: [...to], outgoing: [...from], learners: [] });
     expect(isJoint(joint)).toBe(true);
-    expect(leaveJoint(joint)).toEqual(of(to));
+    expect(leaveJoint(joint)).toEqual(fromLetters(to));
   });
 
   it('counts a demoted voter until the joint membership ends', () => {
-    const joint = stepTowards(of('abc'), of('ad', 'bc'));
+    const joint = stepTowards(fromLetters('abc'), fromLetters('ad', 'bc'));
     expect([isVoter(joint, 'b'), isVoter(leaveJoint(joint), 'b')]).toEqual([true, false]);
     expect(allMembers(joint)).toEqual(['a', 'b', 'c', 'd']);
   });

@@ -5,17 +5,17 @@ import { AssertionError } from '../../../../src/base/assert.js';
 import { Inflights } from '../../../../src/store/raft/inflights.js';
 import { Progress } from '../../../../src/store/raft/progress.js';
 
-const MANY = 1000;
+const BYTES_MAX = 1000;
 
 function progress(next: number, match = 0): Progress {
-  const peer = new Progress('b', '', next, 2, MANY);
+  const peer = new Progress('b', '', next, 2, BYTES_MAX);
   peer.match = match;
   return peer;
 }
 
 describe('Inflights', () => {
   it('is full by messages or by bytes, and one message may exceed the bytes', () => {
-    const byCount = new Inflights(2, MANY);
+    const byCount = new Inflights(2, BYTES_MAX);
     byCount.add(1, 1);
     expect(byCount.full).toBe(false);
     byCount.add(2, 1);
@@ -28,7 +28,7 @@ describe('Inflights', () => {
   });
 
   it('frees all messages up to an index', () => {
-    const inflights = new Inflights(9, MANY);
+    const inflights = new Inflights(9, BYTES_MAX);
     for (const last of [3, 5, 9]) inflights.add(last, last);
     inflights.freeTo(2);
     expect(inflights.count).toBe(3);
@@ -39,7 +39,7 @@ describe('Inflights', () => {
   });
 
   it('rejects messages beyond the window and indexes that do not ascend', () => {
-    const inflights = new Inflights(2, MANY);
+    const inflights = new Inflights(2, BYTES_MAX);
     inflights.add(5, 1);
     expect(() => inflights.add(5, 1)).toThrow(AssertionError);
     inflights.add(6, 1);
@@ -47,7 +47,7 @@ describe('Inflights', () => {
   });
 
   it('accepts lower indexes after it was cleared', () => {
-    const inflights = new Inflights(2, MANY);
+    const inflights = new Inflights(2, BYTES_MAX);
     inflights.add(9, 4);
     inflights.clear();
     inflights.add(2, 1);

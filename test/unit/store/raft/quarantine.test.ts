@@ -4,17 +4,17 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION, Group } from './group.js';
 
 /** Leader a, quarantined member c; all have the same log. */
-function group(): Group {
-  const made = Group.of('a', 'b', 'c');
-  made.elect('a');
-  for (let i = 0; i < 4; i++) made.propose('a', `${i}`);
-  made.core('c').quarantine();
-  return made;
+function quarantinedGroup(): Group {
+  const group = Group.of('a', 'b', 'c');
+  group.elect('a');
+  for (let i = 0; i < 4; i++) group.propose('a', `${i}`);
+  group.core('c').quarantine();
+  return group;
 }
 
 describe('a quarantined member', () => {
   it('does not acknowledge, so that no entry is committed with its help', () => {
-    const made = group();
+    const made = quarantinedGroup();
     made.isolate('b');
     const before = made.core('a').commitIndex;
     made.propose('a', 'x');
@@ -25,7 +25,7 @@ describe('a quarantined member', () => {
   });
 
   it('does not vote or campaign', () => {
-    const made = group();
+    const made = quarantinedGroup();
     made.isolate('a');
     made.tick(4 * ELECTION);
     expect(made.core('b').role).not.toBe('leader');
@@ -44,14 +44,14 @@ describe('a quarantined member', () => {
   });
 
   it('refuses reads', () => {
-    const made = group();
+    const made = quarantinedGroup();
     made.core('c').readIndex(5);
     made.settle();
     expect(made.get('c').reads).toEqual([{ id: 5, index: -1 }]);
   });
 
   it('keeps its log when a snapshot within the log replaces its data', () => {
-    const made = group();
+    const made = quarantinedGroup();
     const c = made.core('c');
     const { commitIndex, lastIndex, term } = c;
     const meta = made.core('a').snapshotMeta(commitIndex - 2);
@@ -76,7 +76,7 @@ describe('a quarantined member', () => {
   });
 
   it('installs a snapshot beyond its log like any follower', () => {
-    const made = group();
+    const made = quarantinedGroup();
     for (let i = 0; i < 3; i++) made.propose('a', `later ${i}`);
     const meta = made.core('a').snapshotMeta(made.core('a').commitIndex);
     const c = made.get('c');
@@ -89,7 +89,7 @@ describe('a quarantined member', () => {
   });
 
   it('refuses a snapshot older than its own, since the entries after it may be gone', () => {
-    const made = group();
+    const made = quarantinedGroup();
     const old = made.core('a').snapshotMeta(2);
     made.get('c').compact();
     expect(made.core('c').rebuildFrom(old)).toBe('tooOld');

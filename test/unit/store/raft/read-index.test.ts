@@ -14,15 +14,15 @@ describe('LeaderReads', () => {
     reads.confirm(round, (request, index) => answers.push([request.id, index]));
     return answers;
   };
-  const ask = (reads: LeaderReads, id: number): boolean => reads.add({ from: 'a', id });
+  const addRead = (reads: LeaderReads, id: number): boolean => reads.add({ from: 'a', id });
 
   it('confirms a round by its own or a later number, never by an earlier one', () => {
     const reads = new LeaderReads();
     const earlier = reads.round;
-    ask(reads, 1);
-    ask(reads, 2);
+    addRead(reads, 1);
+    addRead(reads, 2);
     reads.startRound(10);
-    ask(reads, 3);
+    addRead(reads, 3);
     reads.startRound(12);
     expect(confirmed(reads, earlier)).toEqual([]);
     expect(confirmed(reads, earlier + 1)).toEqual([
@@ -35,15 +35,15 @@ describe('LeaderReads', () => {
 
   it('does not confirm requests without a round', () => {
     const reads = new LeaderReads();
-    ask(reads, 1);
+    addRead(reads, 1);
     expect(confirmed(reads, 1000)).toEqual([]);
   });
 
   it('refuses each request once when leadership ends', () => {
     const reads = new LeaderReads();
-    ask(reads, 1);
+    addRead(reads, 1);
     reads.startRound(10);
-    ask(reads, 2);
+    addRead(reads, 2);
     const refused: number[] = [];
     const refuse = (request: ReadRequest): number => refused.push(request.id);
     reads.refuseAll(refuse);
@@ -53,12 +53,12 @@ describe('LeaderReads', () => {
 
   it('has a limit, and accepts more requests when some are answered', () => {
     const reads = new LeaderReads();
-    for (let id = 0; id < PENDING_READS_MAX; id++) expect(ask(reads, id)).toBe(true);
-    expect(ask(reads, -1)).toBe(false);
+    for (let id = 0; id < PENDING_READS_MAX; id++) expect(addRead(reads, id)).toBe(true);
+    expect(addRead(reads, -1)).toBe(false);
     reads.startRound(1);
-    expect(ask(reads, -1)).toBe(false);
+    expect(addRead(reads, -1)).toBe(false);
     confirmed(reads, reads.round);
-    expect(ask(reads, -1)).toBe(true);
+    expect(addRead(reads, -1)).toBe(true);
   });
 });
 

@@ -22,41 +22,41 @@ describe('a lease', () => {
   });
 
   it('is measured from the start of its heartbeat round, not from the responses', () => {
-    const held = new ReadLease(lease());
-    held.begin(5);
-    held.advance(100);
-    held.roundOpened();
-    held.advance(700);
-    held.roundOpened();
-    expect([4, 5, 6, 7].map((round) => held.msLeft(round))).toEqual([0, 300, 900, 0]);
-    held.advance(1000);
-    expect(held.msLeft(5)).toBe(0);
-    expect(held.msLeft(6)).toBe(600);
+    const leaderLease = new ReadLease(lease());
+    leaderLease.begin(5);
+    leaderLease.advance(100);
+    leaderLease.roundOpened();
+    leaderLease.advance(700);
+    leaderLease.roundOpened();
+    expect([4, 5, 6, 7].map((round) => leaderLease.msLeft(round))).toEqual([0, 300, 900, 0]);
+    leaderLease.advance(1000);
+    expect(leaderLease.msLeft(5)).toBe(0);
+    expect(leaderLease.msLeft(6)).toBe(600);
   });
 
   it('drops rounds that are too old', () => {
-    const held = new ReadLease(lease());
-    held.begin(1);
+    const leaderLease = new ReadLease(lease());
+    leaderLease.begin(1);
     for (let at = 0; at < 100_000; at += 100) {
-      held.advance(at);
-      held.roundOpened();
+      leaderLease.advance(at);
+      leaderLease.roundOpened();
     }
     // The last round is number 1000, started at 99,900.
-    expect(held.msLeft(1000)).toBe(DURATION);
-    expect(held.msLeft(995)).toBe(DURATION - 500);
-    expect(held.msLeft(1)).toBe(0);
+    expect(leaderLease.msLeft(1000)).toBe(DURATION);
+    expect(leaderLease.msLeft(995)).toBe(DURATION - 500);
+    expect(leaderLease.msLeft(1)).toBe(0);
   });
 
   it('stays revoked until the next term', () => {
-    const held = new ReadLease(lease());
-    held.begin(1);
-    held.roundOpened();
-    held.revoke();
-    held.roundOpened();
-    expect([held.msLeft(1), held.msLeft(2)]).toEqual([0, 0]);
-    held.begin(1);
-    held.roundOpened();
-    expect(held.msLeft(1)).toBe(DURATION);
+    const leaderLease = new ReadLease(lease());
+    leaderLease.begin(1);
+    leaderLease.roundOpened();
+    leaderLease.revoke();
+    leaderLease.roundOpened();
+    expect([leaderLease.msLeft(1), leaderLease.msLeft(2)]).toEqual([0, 0]);
+    leaderLease.begin(1);
+    leaderLease.roundOpened();
+    expect(leaderLease.msLeft(1)).toBe(DURATION);
   });
 
   it('is promised by a member on startup and whenever it hears from the leader', () => {
@@ -75,7 +75,7 @@ describe('a lease', () => {
 });
 
 /** Leader a, members b and c. The promises made at the start have expired, at 1000 ms. */
-function leased(...unleased: string[]): Group {
+function groupWithLeases(...unleased: string[]): Group {
   const ids = ['a', 'b', 'c'];
   const group = new Group(
     ...ids.map((id) => {
@@ -83,27 +83,27 @@ function leased(...unleased: string[]): Group {
       return new Member(id, voters(...ids), options);
     }),
   );
-  at(group, PROMISE);
+  advanceClocks(group, PROMISE);
   group.elect('a');
   return group;
 }
 
-function at(group: Group, ms: number, ...ids: string[]): void {
+function advanceClocks(group: Group, ms: number, ...ids: string[]): void {
   for (const [id, { core }] of group.members) {
     if (ids.length === 0 || ids.includes(id)) core.advance(ms);
   }
 }
 
 /** One heartbeat and its responses. */
-function beat(group: Group): void {
+function heartbeat(group: Group): void {
   group.tick(1, 'a');
 }
 
 describe('a leader with a lease', () => {
   it('answers its own and forwarded reads in the same turn', () => {
-    const group = leased();
+    const group = groupWithLeases();
     expect(group.core('a').canReadNow).toBe(false);
-    beat(group);
+    heartbeat(group);
     expect(group.core('a').canReadNow).toBe(true);
     group.forget();
     group.core('a').readIndex(1);
@@ -115,11 +115,11 @@ describe('a leader with a lease', () => {
   });
 
   it('starts a round again when the lease has expired', () => {
-    const group = leased();
-    beat(group);
-    at(group, PROMISE + DURATION - 1);
+    const group = groupWithLeases();
+    heartbeat(group);
+    advanceClocks(group, PROMISE + DURATION - 1);
     expect(group.core('a').status().lease).toEqual({ state: 'held', msLeft: 1 });
-    at(group, PROMISE + DURATION);
+    advanceClocks(group, PROMISE + DURATION);
     expect(group.core('a').canReadNow).toBe(false);
     group.isolate('a');
     group.core('a').readIndex(1);
@@ -128,15 +128,15 @@ describe('a leader with a lease', () => {
   });
 
   it('needs promises from a majority, not only responses', () => {
-    const group = leased('b', 'c');
-    beat(group);
+    const group = groupWithLeases('b', 'c');
+    heartbeat(group);
     expect(group.core('a').status().lease.state).toBe('none');
   });
 
   it('does not answer reads before an entry of its term is committed', () => {
-    const group = leased();
-    beat(group);
-    at(group, 2 * PROMISE);
+    const group = groupWithLeases();
+    heartbeat(group);
+    advanceClocks(group, 2 * PROMISE);
     group.lose('appendResponse');
     group.core('a').transferLeadership('b');
     group.settle();
@@ -148,8 +148,8 @@ describe('a leader with a lease', () => {
 
 describe('a member that has promised a lease', () => {
   it('votes for no other candidate, even after a new term or a closed connection', () => {
-    const group = leased();
-    beat(group);
+    const group = groupWithLeases();
+    heartbeat(group);
     group.isolate('a');
     group.core('b').linkDown('a');
     group.core('c').linkDown('a');
@@ -159,26 +159,32 @@ describe('a member that has promised a lease', () => {
     expect([group.core('b').role, group.core('b').term]).toEqual(['follower', 1]);
     // The member has not voted in this term, but still refuses.
     const vote = { type: 'vote', from: 'b', to: 'c', lastIndex: 9, lastTerm: 1 } as const;
-    const stepped = { type: 'voteResponse', from: 'b', to: 'c', term: 7, granted: false } as const;
-    group.core('c').step(stepped);
+    const higherTermResponse = {
+      type: 'voteResponse',
+      from: 'b',
+      to: 'c',
+      term: 7,
+      granted: false,
+    } as const;
+    group.core('c').step(higherTermResponse);
     group.core('c').step({ ...vote, term: 7, transfer: false, voterUuid: '' });
     group.settle();
     expect(group.core('c').status()).toMatchObject({ term: 7, vote: '' });
-    at(group, 3 * PROMISE, 'c');
+    advanceClocks(group, 3 * PROMISE, 'c');
     group.core('c').step({ ...vote, term: 7, transfer: false, voterUuid: '' });
     expect(group.core('c').status().vote).toBe('b');
   });
 
   it('votes for the target of a leadership transfer', () => {
-    const group = leased();
-    beat(group);
+    const group = groupWithLeases();
+    heartbeat(group);
     group.core('a').transferLeadership('b');
     group.settle();
     expect(group.core('b').role).toBe('leader');
   });
 
   it('does not campaign right after a restart', () => {
-    const group = leased();
+    const group = groupWithLeases();
     group.get('b').restart();
     group.core('b').campaign();
     group.collect();

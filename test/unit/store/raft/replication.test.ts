@@ -21,7 +21,7 @@ function append(term: number, prevIndex: number, prevTerm: number, ...terms: num
   return message;
 }
 
-function stepped(member: Member, message: Append<Body>) {
+function deliverAppend(member: Member, message: Append<Body>) {
   member.core.step(message);
   const ready = member.core.takeReady()!;
   member.persist(ready);
@@ -72,12 +72,12 @@ describe('a proposal', () => {
     const group = Group.of('a');
     group.elect('a');
     const seen: number[][] = [];
-    const made = group.core('a').propose('batch', 1, (index, term) => {
+    const proposed = group.core('a').propose('batch', 1, (index, term) => {
       seen.push([index, term]);
       return 'x';
     });
     expect(seen).toEqual([[2, 1]]);
-    expect(made).toMatchObject({ index: 2, term: 1, body: 'x', kind: 'batch' });
+    expect(proposed).toMatchObject({ index: 2, term: 1, body: 'x', kind: 'batch' });
   });
 
   it('shares one message per peer with all proposals of its turn', () => {
@@ -213,13 +213,13 @@ describe('limits', () => {
 describe('a follower', () => {
   it('refuses entries after a gap, with a hint where the logs may match', () => {
     const member = new Member('a', ABC, {}, entries(1, 1, 2, 2, 2));
-    expect(stepped(member, append(5, 9, 4))).toMatchObject({
+    expect(deliverAppend(member, append(5, 9, 4))).toMatchObject({
       accepted: false,
       index: 9,
       hintIndex: 5,
       hintTerm: 2,
     });
-    expect(stepped(member, append(5, 4, 1))).toMatchObject({
+    expect(deliverAppend(member, append(5, 4, 1))).toMatchObject({
       accepted: false,
       index: 4,
       hintIndex: 2,
@@ -238,18 +238,18 @@ describe('a follower', () => {
     [0, 0, [2], [2]],
   ])(
     'removes only conflicting entries: appending after (%i, term %i) the terms %j gives %j',
-    (index, term, sent, has) => {
+    (index, term, sent, expectedTerms) => {
       const member = new Member('a', ABC, {}, entries(1, 1, 2, 2));
-      const answer = stepped(member, append(4, index, term, ...sent));
+      const answer = deliverAppend(member, append(4, index, term, ...sent));
       expect(answer).toMatchObject({ accepted: true, index: index + sent.length });
-      expect(member.terms()).toEqual(has);
-      expect(member.core.lastIndex).toBe(has.length);
+      expect(member.terms()).toEqual(expectedTerms);
+      expect(member.core.lastIndex).toBe(expectedTerms.length);
     },
   );
 
   it('commits only what the append has shown to match', () => {
     const member = new Member('a', ABC, {}, entries(1, 1, 1));
-    stepped(member, { ...append(2, 0, 0, 1), commitIndex: 3 });
+    deliverAppend(member, { ...append(2, 0, 0, 1), commitIndex: 3 });
     expect(member.core.commitIndex).toBe(1);
   });
 
@@ -263,7 +263,7 @@ describe('a follower', () => {
 
   it('stops when a leader contradicts committed entries', () => {
     const member = new Member('a', ABC, {}, entries(1, 1));
-    stepped(member, { ...append(2, 2, 1), commitIndex: 2 });
+    deliverAppend(member, { ...append(2, 2, 1), commitIndex: 2 });
     member.core.step(append(3, 0, 0, 3));
     expect(member.core.fault).toBe('');
     const other = new Member('a', ABC, {}, entries(1, 1));
@@ -387,11 +387,11 @@ describe('the Raft paper', () => {
     ['its terms are newer', 2, 1],
     ['both have terms of their own', 2, 3],
   ])('a long divergence is repaired in a few round trips: %s', (_, theirs, ours) => {
-    const many = (term: number, count: number): number[] => Array(count).fill(term);
-    const log = entries(1, ...many(ours, 300), 4);
+    const repeatTerm = (term: number, count: number): number[] => Array(count).fill(term);
+    const log = entries(1, ...repeatTerm(ours, 300), 4);
     const state = { term: 4, vote: '' };
     const a = new Member('a', ABC, {}, log, state);
-    const b = new Member('b', ABC, {}, entries(1, ...many(theirs, 200)), state);
+    const b = new Member('b', ABC, {}, entries(1, ...repeatTerm(theirs, 200)), state);
     const c = new Member('c', ABC, {}, log, state);
     const group = new Group(a, b, c);
     group.elect('a');

@@ -7,7 +7,7 @@ const ABC = voters('a', 'b', 'c');
 const meta = (index: number, term: number, membership = ABC) => ({ index, term, membership });
 
 /** Leader a has compacted entries that c lacks. */
-function behind(): Group {
+function groupWithLaggingFollower(): Group {
   const group = Group.of('a', 'b', 'c');
   group.elect('a');
   group.isolate('c');
@@ -18,14 +18,14 @@ function behind(): Group {
 }
 
 /** Sends a's snapshot to c, as the driver does. */
-function stream(group: Group): void {
+function sendSnapshot(group: Group): void {
   const { snapshot, core } = group.get('a');
   group.core('c').step({ type: 'snapshot', from: 'a', to: 'c', term: core.term, meta: snapshot });
   core.snapshotSent('c', true);
   group.collect();
 }
 
-function install(group: Group): void {
+function installSnapshot(group: Group): void {
   const member = group.get('c');
   member.snapshot = member.installing!;
   member.log = [];
@@ -33,7 +33,7 @@ function install(group: Group): void {
   group.settle();
 }
 
-const stateOf = (group: Group, id: string) =>
+const progressOf = (group: Group, id: string) =>
   group
     .core('a')
     .status()
@@ -41,40 +41,40 @@ const stateOf = (group: Group, id: string) =>
 
 describe('a follower that needs compacted entries', () => {
   it('gets the snapshot, then the entries after it', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.tick(3);
     expect(group.get('a').snapshotsWanted).toEqual(['c']);
-    expect(stateOf(group, 'c').state).toBe('snapshot');
-    stream(group);
-    install(group);
+    expect(progressOf(group, 'c').state).toBe('snapshot');
+    sendSnapshot(group);
+    installSnapshot(group);
     group.propose('a', 'after');
     group.tick(2);
-    expect(stateOf(group, 'c').state).toBe('replicate');
+    expect(progressOf(group, 'c').state).toBe('replicate');
     expect(group.bodies('c')).toEqual(['after']);
     expect(group.core('c').commitIndex).toBe(group.core('a').commitIndex);
   });
 
   it('gets entries as soon as it has the snapshot, even if the sender did not report the end', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.tick(3);
     const { snapshot, core } = group.get('a');
     group.core('c').step({ type: 'snapshot', from: 'a', to: 'c', term: core.term, meta: snapshot });
     group.collect();
-    install(group);
-    expect(stateOf(group, 'c').state).toBe('replicate');
+    installSnapshot(group);
+    expect(progressOf(group, 'c').state).toBe('replicate');
   });
 
   it('gets another snapshot after a failure, once it answers a heartbeat', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.tick(3);
     group.core('a').snapshotSent('c', false);
-    expect(stateOf(group, 'c').state).toBe('probe');
+    expect(progressOf(group, 'c').state).toBe('probe');
     group.tick(3);
     expect(group.get('a').snapshotsWanted).toEqual(['c', 'c']);
   });
 
   it('gets no snapshot while it does not respond', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.isolate('c');
     group.tick(4 * ELECTION);
     expect(group.get('a').snapshotsWanted).toEqual([]);
@@ -93,9 +93,9 @@ describe('a follower that needs compacted entries', () => {
   });
 
   it('handles only heartbeats while it installs a snapshot', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.tick(3);
-    stream(group);
+    sendSnapshot(group);
     const { core } = group.get('c');
     group.propose('a', 'while installing');
     expect(core.lastIndex).toBe(group.get('a').snapshot.index);
@@ -104,15 +104,15 @@ describe('a follower that needs compacted entries', () => {
     group.tick(5 * ELECTION, 'c');
     expect(core.role).toBe('follower');
     group.heal();
-    install(group);
+    installSnapshot(group);
     group.tick(3);
     expect(group.bodies('c')).toEqual(['while installing']);
   });
 
   it('keeps its old state if it crashes during the installation', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     group.tick(3);
-    stream(group);
+    sendSnapshot(group);
     group.get('c').restart();
     expect(group.core('c').lastIndex).toBe(1);
     group.tick(3);
@@ -204,7 +204,7 @@ describe('a received snapshot', () => {
 
 describe('compaction', () => {
   it('keeps the term and membership of its last index, even after a restart', () => {
-    const group = behind();
+    const group = groupWithLaggingFollower();
     const member = group.get('a');
     const { index } = member.snapshot;
     expect(member.core.snapshotMeta(index)).toEqual(meta(index, 1));

@@ -67,11 +67,11 @@ describe('leadership transfer', () => {
   it('is ignored by a target whose log is not durable up to the last entry', () => {
     const group = ledByA();
     const { core } = group.get('b');
-    const order = { type: 'timeoutNow', from: 'a', to: 'b', term: 1 } as const;
-    core.step({ ...order, lastIndex: 9, lastTerm: 1 });
-    core.step({ ...order, lastIndex: 2, lastTerm: 7 });
+    const timeoutNow = { type: 'timeoutNow', from: 'a', to: 'b', term: 1 } as const;
+    core.step({ ...timeoutNow, lastIndex: 9, lastTerm: 1 });
+    core.step({ ...timeoutNow, lastIndex: 2, lastTerm: 7 });
     expect(core.role).toBe('follower');
-    core.step({ ...order, lastIndex: 2, lastTerm: 1 });
+    core.step({ ...timeoutNow, lastIndex: 2, lastTerm: 1 });
     expect(core.role).toBe('candidate');
   });
 

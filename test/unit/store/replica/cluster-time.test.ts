@@ -20,13 +20,13 @@ class TwoClocks {
   }
 }
 
-function leader(): { clocks: TwoClocks; time: ClusterTime; pass: (ms: number) => number } {
+function leader(): { clocks: TwoClocks; time: ClusterTime; advance: (ms: number) => number } {
   const clocks = new TwoClocks();
   const time = new ClusterTime(clocks);
   time.note(NOW - 10);
   time.lead(0);
   time.begin(0);
-  const pass = (ms: number): number => {
+  const advance = (ms: number): number => {
     const before = time.forEntry();
     for (let i = 0; i < 100; i++) {
       clocks.wall += ms / 100;
@@ -35,7 +35,7 @@ function leader(): { clocks: TwoClocks; time: ClusterTime; pass: (ms: number) =>
     }
     return time.forEntry() - before;
   };
-  return { clocks, time, pass };
+  return { clocks, time, advance };
 }
 
 it('a new log has no cluster time until a leader sets it', () => {
@@ -48,10 +48,10 @@ it('a new log has no cluster time until a leader sets it', () => {
 
 describe('cluster time on the leader', () => {
   it('follows a steady system clock to the millisecond', () => {
-    const { clocks, time, pass } = leader();
+    const { clocks, time, advance } = leader();
     expect(time.forEntry()).toBe(NOW);
     for (const ms of [0.3, 1, 40, 7000]) {
-      pass(ms);
+      advance(ms);
       expect(time.forEntry()).toBe(clocks.now());
       expect(time.now()).toBe(clocks.now());
     }
@@ -59,21 +59,21 @@ describe('cluster time on the leader', () => {
   });
 
   it('slews at half speed after the clock steps back, until they agree', () => {
-    const { clocks, time, pass } = leader();
+    const { clocks, time, advance } = leader();
     clocks.wall -= HOUR;
-    expect(pass(1000)).toBe(500);
+    expect(advance(1000)).toBe(500);
     expect(time.clocksAhead).toBe(500 - HOUR);
-    pass(2 * HOUR - 1000);
+    advance(2 * HOUR - 1000);
     expect(time.forEntry()).toBe(clocks.now());
-    expect(pass(1000)).toBe(1000);
+    expect(advance(1000)).toBe(1000);
   });
 
   it('slews at double speed after the clock steps forward, until they agree', () => {
-    const { clocks, time, pass } = leader();
+    const { clocks, time, advance } = leader();
     clocks.wall += HOUR;
-    expect(pass(1000)).toBe(2000);
+    expect(advance(1000)).toBe(2000);
     expect(time.clocksAhead).toBe(HOUR - 1000);
-    pass(HOUR - 1000);
+    advance(HOUR - 1000);
     expect(time.forEntry()).toBe(clocks.now());
   });
 
@@ -86,19 +86,19 @@ describe('cluster time on the leader', () => {
   });
 
   it("continues from the last entry by the monotonic clock until the voters' clocks are known", () => {
-    const { clocks, time, pass } = leader();
+    const { clocks, time, advance } = leader();
     time.lead(null);
     clocks.wall += HOUR;
-    expect(pass(1000)).toBe(1000);
+    expect(advance(1000)).toBe(1000);
     expect(time.goal).toBe(-1);
   });
 
   it('predicts the real delay until a given timestamp, even while slewing', () => {
     for (const step of [0, HOUR, -HOUR, 300, -300]) {
-      const { clocks, time, pass } = leader();
+      const { clocks, time, advance } = leader();
       clocks.wall += step;
       const moment = time.forEntry() + 1000;
-      pass(time.msUntil(moment));
+      advance(time.msUntil(moment));
       expect(Math.abs(time.forEntry() - moment)).toBeLessThan(20);
       expect(time.msUntil(moment - 30)).toBe(0);
     }

@@ -16,7 +16,7 @@ let refusals = 0;
 let lag: LagMonitor;
 
 /** Advances time, with one turn every 10 ms. */
-function pass(ms: number): void {
+function advance(ms: number): void {
   for (const end = now + ms; now < end; ) {
     now += 10;
     lag.turn(now);
@@ -24,7 +24,7 @@ function pass(ms: number): void {
 }
 
 /** The leader answers the latest read index request. */
-function answer(index: number): void {
+function answerProbe(index: number): void {
   lag.answered(core.asked.at(-1)!, index);
 }
 
@@ -45,8 +45,8 @@ beforeEach(() => {
     onBehind: () => refusals++,
     schedule: () => {},
   });
-  pass(10);
-  answer(100);
+  advance(10);
+  answerProbe(100);
 });
 
 describe('a member', () => {
@@ -67,17 +67,17 @@ describe('a member', () => {
     now += 30_000;
     lag.turn(now);
     expect(state()).toBe('unsure');
-    answer(103);
+    answerProbe(103);
     expect(state()).toBe('unsure');
     machine.appliedIndex = 103;
-    pass(10);
+    advance(10);
     expect(state()).toBe('level');
     expect(refusals).toBe(0);
   });
 
   it('ignores the response to a probe sent before a pause', () => {
     core.lastIndex++;
-    pass(500);
+    advance(500);
     const old = core.asked.at(-1)!;
     now += 30_000;
     lag.turn(now);
@@ -88,17 +88,17 @@ describe('a member', () => {
   it('that cannot catch up quickly counts as behind until it does', () => {
     now += 30_000;
     lag.turn(now);
-    answer(5000);
-    pass(600);
+    answerProbe(5000);
+    advance(600);
     expect(state()).toBe('behind');
     expect(refusals).toBe(1);
-    answer(6000);
+    answerProbe(6000);
     machine.appliedIndex = 5500;
-    pass(400);
+    advance(400);
     expect(state()).toBe('behind');
-    answer(6500);
+    answerProbe(6500);
     machine.appliedIndex = 6500;
-    pass(10);
+    advance(10);
     expect(state()).toBe('level');
     expect(refusals).toBe(1);
   });
@@ -106,15 +106,15 @@ describe('a member', () => {
   it('rejects no clients while all members are running slow commands', () => {
     for (let i = 0; i < 10; i++) {
       core.lastIndex++;
-      pass(260);
-      answer(core.lastIndex);
+      advance(260);
+      answerProbe(core.lastIndex);
       now += 5000;
       lag.turn(now);
       // The leader is busy too, and answers late.
-      pass(3000);
-      answer(core.lastIndex);
+      advance(3000);
+      answerProbe(core.lastIndex);
       machine.appliedIndex = core.lastIndex;
-      pass(10);
+      advance(10);
       expect(state()).toBe('level');
     }
     expect(refusals).toBe(0);
@@ -123,45 +123,45 @@ describe('a member', () => {
   it('probes again if the request or its response was lost', () => {
     now += 30_000;
     lag.turn(now);
-    const asked = core.asked.length;
-    pass(2100);
-    expect(core.asked.length).toBe(asked + 1);
-    answer(100);
+    const probesBefore = core.asked.length;
+    advance(2100);
+    expect(core.asked.length).toBe(probesBefore + 1);
+    answerProbe(100);
     expect(state()).toBe('level');
   });
 
   it('is unsure of its lag when a leader returns after a long absence', () => {
     core.leader = '';
-    pass(5000);
+    advance(5000);
     expect(state()).toBe('level');
     core.leader = 'b';
-    pass(10);
+    advance(10);
     expect(state()).toBe('unsure');
   });
 
   it('probes again if the request was refused', () => {
     now += 30_000;
     lag.turn(now);
-    const asked = core.asked.length;
-    answer(-1);
-    pass(100);
-    expect(core.asked.length).toBe(asked + 1);
+    const probesBefore = core.asked.length;
+    answerProbe(-1);
+    advance(100);
+    expect(core.asked.length).toBe(probesBefore + 1);
     expect(state()).toBe('unsure');
   });
 
   it('counts as caught up under load while it lags by less than a second', () => {
     for (let i = 0; i < 50; i++) {
       core.lastIndex += 100;
-      pass(260);
-      answer(core.lastIndex);
-      pass(900);
+      advance(260);
+      answerProbe(core.lastIndex);
+      advance(900);
       expect(state()).toBe('level');
       machine.appliedIndex = core.lastIndex;
     }
     core.lastIndex += 100;
-    pass(260);
-    answer(core.lastIndex);
-    pass(1100);
+    advance(260);
+    answerProbe(core.lastIndex);
+    advance(1100);
     expect(state()).toBe('behind');
   });
 
@@ -170,13 +170,13 @@ describe('a member', () => {
     now += 30_000;
     lag.turn(now);
     expect(state()).toBe('unsure');
-    answer(5000);
+    answerProbe(5000);
     expect(state()).toBe('level');
   });
 
   it('sends no probes while there are no writes', () => {
-    const asked = core.asked.length;
-    pass(10_000);
-    expect(core.asked.length).toBe(asked);
+    const probesBefore = core.asked.length;
+    advance(10_000);
+    expect(core.asked.length).toBe(probesBefore);
   });
 });

@@ -13,31 +13,31 @@ function paceAfter(clients: number, answerMs: number, pace = new ReadPace()): Re
 }
 
 /** For turns `ms` apart with these numbers of waiting clients: whether each sends a request. */
-function turns(pace: ReadPace, waiting: readonly number[], ms = 0): boolean[] {
+function requestsPerTurn(pace: ReadPace, waiting: readonly number[], ms = 0): boolean[] {
   return waiting.map((clients, at) => {
-    const asks = pace.shouldRequest(clients, false, 1000 + at * ms);
+    const sendsRequest = pace.shouldRequest(clients, false, 1000 + at * ms);
     // No other event would trigger the next turn.
-    if (!asks) expect(pace.needsTurn).toBe(true);
-    return asks;
+    if (!sendsRequest) expect(pace.needsTurn).toBe(true);
+    return sendsRequest;
   });
 }
 
 describe('a read index request', () => {
   it('is sent immediately when there are few clients', () => {
-    expect(turns(paceAfter(3, 0.1), [1])).toEqual([true]);
+    expect(requestsPerTurn(paceAfter(3, 0.1), [1])).toEqual([true]);
   });
 
   it('waits for the clients of the previous round when there are many', () => {
-    expect(turns(paceAfter(50, 0.1), [40, 49, 50])).toEqual([false, false, true]);
+    expect(requestsPerTurn(paceAfter(50, 0.1), [40, 49, 50])).toEqual([false, false, true]);
     const pace = paceAfter(25, 0.1);
-    turns(pace, [25]);
-    expect(turns(pace, [25, 40, 50])).toEqual([false, false, true]);
+    requestsPerTurn(pace, [25]);
+    expect(requestsPerTurn(pace, [25, 40, 50])).toEqual([false, false, true]);
   });
 
   it('stops waiting for idle clients after a short timeout', () => {
-    expect(turns(paceAfter(50, 0.1), [1, 2, 3, 4, 5], 1).indexOf(true)).toBe(4);
-    expect(turns(paceAfter(50, 0.1), [9, 9, 9, 9, 9, 9, 9, 9]).indexOf(true)).toBe(7);
-    expect(turns(paceAfter(50, 0.1), [9, 9], 1)).toEqual([false, true]);
+    expect(requestsPerTurn(paceAfter(50, 0.1), [1, 2, 3, 4, 5], 1).indexOf(true)).toBe(4);
+    expect(requestsPerTurn(paceAfter(50, 0.1), [9, 9, 9, 9, 9, 9, 9, 9]).indexOf(true)).toBe(7);
+    expect(requestsPerTurn(paceAfter(50, 0.1), [9, 9], 1)).toEqual([false, true]);
   });
 
   it('is not sent without waiting clients, or while another request is in flight', () => {
@@ -52,7 +52,7 @@ describe('a read index request', () => {
 
 describe('the node', () => {
   /** At 0, 0.2 and 0.4 ms after a request without an answer. */
-  function isAwake(pace: ReadPace, clients: number): boolean[] {
+  function busyPolls(pace: ReadPace, clients: number): boolean[] {
     return [0, 0.2, 0.4].map((ms) => {
       pace.shouldRequest(clients, ms > 0, 1000 + ms);
       return pace.needsTurn;
@@ -60,14 +60,14 @@ describe('the node', () => {
   }
 
   it('busy-polls for the response, for longer when more clients are waiting', () => {
-    expect(isAwake(paceAfter(20, 0.1), 20)).toEqual([true, false, false]);
-    expect(isAwake(paceAfter(50, 0.1), 50)).toEqual([true, true, false]);
-    expect(isAwake(paceAfter(5000, 0.1), 5000)).toEqual([true, true, false]);
+    expect(busyPolls(paceAfter(20, 0.1), 20)).toEqual([true, false, false]);
+    expect(busyPolls(paceAfter(50, 0.1), 50)).toEqual([true, true, false]);
+    expect(busyPolls(paceAfter(5000, 0.1), 5000)).toEqual([true, true, false]);
   });
 
   it('does not busy-poll with few clients or distant peers', () => {
-    expect(isAwake(paceAfter(3, 0.001), 3)).toEqual([false, false, false]);
-    expect(isAwake(paceAfter(50, 1, paceAfter(50, 0.1)), 50)).toEqual([false, false, false]);
+    expect(busyPolls(paceAfter(3, 0.001), 3)).toEqual([false, false, false]);
+    expect(busyPolls(paceAfter(50, 1, paceAfter(50, 0.1)), 50)).toEqual([false, false, false]);
   });
 
   it('stops busy-polling after the response', () => {

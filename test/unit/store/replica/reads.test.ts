@@ -9,14 +9,14 @@ function read(log: string[], name: string) {
 
 describe('linearizable reads', () => {
   it('of one turn share a request and wait until its index is applied', () => {
-    const asked: number[] = [];
+    const requestIds: number[] = [];
     const log: string[] = [];
-    const reads = new Reads((id) => void asked.push(id));
+    const reads = new Reads((id) => void requestIds.push(id));
     reads.add(read(log, 'a'));
     reads.add(read(log, 'b'));
     reads.dispatch(0);
-    expect(asked).toHaveLength(1);
-    reads.answered(asked[0]!, 10, 8);
+    expect(requestIds).toHaveLength(1);
+    reads.answered(requestIds[0]!, 10, 8);
     expect(log).toEqual([]);
     reads.applied(9);
     expect(log).toEqual([]);
@@ -25,53 +25,53 @@ describe('linearizable reads', () => {
   });
 
   it('run after onCurrent, which fires only once', () => {
-    const asked: number[] = [];
+    const requestIds: number[] = [];
     const log: string[] = [];
-    const reads = new Reads((id) => void asked.push(id));
+    const reads = new Reads((id) => void requestIds.push(id));
     reads.onCurrent = () => void log.push(`current: ${reads.isCurrent}`);
     for (const name of ['a', 'b']) {
       reads.add(read(log, name));
       reads.dispatch(0);
-      reads.answered(asked.at(-1)!, 5, 5);
+      reads.answered(requestIds.at(-1)!, 5, 5);
     }
     expect(log).toEqual(['current: true', 'a', 'b']);
   });
 
   it('do not run on the answer to another request', () => {
-    const asked: number[] = [];
+    const requestIds: number[] = [];
     const log: string[] = [];
-    const reads = new Reads((id) => void asked.push(id));
+    const reads = new Reads((id) => void requestIds.push(id));
     reads.add(read(log, 'a'));
     reads.dispatch(0);
-    reads.answered(asked[0]! + 1, 1, 99);
+    reads.answered(requestIds[0]! + 1, 1, 99);
     expect(log).toEqual([]);
   });
 
   it('that are refused or lost are requested again with a new id, until they time out', () => {
-    const asked: number[] = [];
+    const requestIds: number[] = [];
     const log: string[] = [];
-    const reads = new Reads((id) => void asked.push(id));
+    const reads = new Reads((id) => void requestIds.push(id));
     reads.add(read(log, 'a'));
     reads.dispatch(0);
-    reads.answered(asked[0]!, -1, 0);
+    reads.answered(requestIds[0]!, -1, 0);
     reads.poll(50, -1000);
-    expect(asked).toHaveLength(2);
-    expect(new Set(asked).size).toBe(2);
+    expect(requestIds).toHaveLength(2);
+    expect(new Set(requestIds).size).toBe(2);
     reads.poll(400, -1000);
-    expect(asked).toHaveLength(3);
-    reads.answered(asked[1]!, 1, 1);
+    expect(requestIds).toHaveLength(3);
+    reads.answered(requestIds[1]!, 1, 1);
     expect(log).toEqual([]);
     reads.poll(5000, 4000);
     expect(log).toEqual(['a failed']);
   });
 
   it('time out if their index is never applied', () => {
-    const asked: number[] = [];
+    const requestIds: number[] = [];
     const log: string[] = [];
-    const reads = new Reads((id) => void asked.push(id));
+    const reads = new Reads((id) => void requestIds.push(id));
     reads.add(read(log, 'a'));
     reads.dispatch(0);
-    reads.answered(asked[0]!, 10, 8);
+    reads.answered(requestIds[0]!, 10, 8);
     reads.poll(5000, 4000);
     expect(log).toEqual(['a failed']);
   });
@@ -82,7 +82,7 @@ describe('speculative reads', () => {
   let id = 0;
   let reads: Reads;
 
-  function ask(appliedIndex: number): void {
+  function startRead(appliedIndex: number): void {
     log.length = 0;
     reads.add({
       runEarly: () => void log.push('early'),
@@ -97,26 +97,26 @@ describe('speculative reads', () => {
     reads = new Reads((asked) => {
       id = asked;
     });
-    ask(5);
+    startRead(5);
     reads.answered(id, 5, 5);
   });
 
   it('are valid if the read index was already applied when they ran', () => {
-    ask(5);
+    startRead(5);
     reads.answered(id, 5, 9);
     expect(log).toEqual(['early', 'counts']);
   });
 
   it('are rerun if the read index was applied later, which suspends speculation', () => {
-    ask(5);
+    startRead(5);
     reads.answered(id, 6, 6);
     expect(log).toEqual(['early', 'runs']);
-    ask(6);
+    startRead(6);
     expect(log).toEqual([]);
   });
 
   it('are rerun if their request was retried', () => {
-    ask(5);
+    startRead(5);
     reads.poll(400, -1000);
     reads.runEarly(5);
     reads.answered(id, 5, 5);

@@ -9,14 +9,14 @@ import {
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { SubscriberCounts } from '../../../../src/store/replica/subscriber-counts.js';
 
-interface Side {
+interface TestMember {
   readonly counts: SubscriberCounts;
   readonly channels: Map<string, { size: number }>;
   set(name: string, size: number): void;
 }
 
 /** A member whose frames arrive at `peer()` at once. */
-function member(id: string, peer: () => SubscriberCounts): Side {
+function member(id: string, peer: () => SubscriberCounts): TestMember {
   const channels = new Map<string, { size: number }>();
   const counts = new SubscriberCounts({
     core: { id, membership: membershipOf(['a', 'b'], []) },
@@ -37,8 +37,8 @@ function member(id: string, peer: () => SubscriberCounts): Side {
   return { counts, channels, set };
 }
 
-const a: Side = member('a', () => b.counts);
-const b: Side = member('b', () => a.counts);
+const a: TestMember = member('a', () => b.counts);
+const b: TestMember = member('b', () => a.counts);
 
 test('sends changed subscriber counts once per turn', () => {
   a.set('news', 2);

@@ -38,13 +38,13 @@ function decodeFed(decoder: RequestDecoder, outcome: Outcome): boolean {
 
 /** Offers the chunk in a buffer that is then overwritten, as a connection does. */
 function absorbs(decoder: RequestDecoder, chunk: Buffer): boolean {
-  const lent = Buffer.from(chunk);
-  const isCopied = decoder.absorb(lent);
-  lent.fill(0);
+  const reusedBuffer = Buffer.from(chunk);
+  const isCopied = decoder.absorb(reusedBuffer);
+  reusedBuffer.fill(0);
   return isCopied;
 }
 
-function text(...parts: string[]): Buffer[] {
+function buffersOf(...parts: string[]): Buffer[] {
   return parts.map((part) => Buffer.from(part, 'latin1'));
 }
 
@@ -53,7 +53,7 @@ function bytewise(bytes: Buffer): Buffer[] {
 }
 
 /** Divides `bytes` at the offsets that `cuts` give, modulo the length. */
-function cut(bytes: Buffer, cuts: readonly number[]): Buffer[] {
+function splitAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
   const at = cuts.map((c) => c % (bytes.length + 1)).sort((a, b) => a - b);
   const chunks: Buffer[] = [];
   let from = 0;
@@ -79,7 +79,7 @@ describe('arrays of bulk strings', () => {
       fc.array(fc.nat(), { maxLength: 12 }),
       (commands, cuts) => {
         const bytes = Buffer.concat(commands.map((args) => encodeCommand(args)));
-        const chunks = cut(bytes, cuts);
+        const chunks = splitAt(bytes, cuts);
         const oracle: unknown[] = [];
         const parser = new Parser({
           returnBuffers: true,
@@ -108,7 +108,7 @@ describe('arrays of bulk strings', () => {
 
   test('empty and null arrays and empty lines are skipped', () => {
     const stream = '*0\r\n*-1\r\n\r\n\n*1\r\n$4\r\nPING\r\n*0\r\n';
-    expect(decode(text(stream)).commands).toEqual([['PING']]);
+    expect(decode(buffersOf(stream)).commands).toEqual([['PING']]);
     expect(decode(bytewise(Buffer.from(stream))).commands).toEqual([['PING']]);
   });
 
@@ -122,7 +122,11 @@ describe('arrays of bulk strings', () => {
 
   test('only the bytes in the middle of an argument are absorbed', () => {
     const decoder = new RequestDecoder();
-    const [start, middle, end] = text('*2\r\n$3\r\nGET\r\n$9\r\na', '23456789', '\r\nPING\r\n');
+    const [start, middle, end] = buffersOf(
+      '*2\r\n$3\r\nGET\r\n$9\r\na',
+      '23456789',
+      '\r\nPING\r\n',
+    );
     expect(absorbs(decoder, start!)).toBe(false);
     expect(decode([start!], decoder).commands).toEqual([]);
     expect(absorbs(decoder, middle!)).toBe(true);
@@ -137,7 +141,7 @@ describe('arrays of bulk strings', () => {
       fc.nat(12),
       (commands, cuts, held) => {
         const bytes = Buffer.concat(commands.map((args) => encodeCommand(args)));
-        const chunks = cut(bytes, cuts);
+        const chunks = splitAt(bytes, cuts);
         const decoder = new RequestDecoder();
         const first = chunks.slice(0, held + 1);
         for (const chunk of first) if (!absorbs(decoder, chunk)) decoder.feed(chunk);
@@ -175,7 +179,7 @@ describe('inline commands', () => {
     ['set k \xff\xfe\r\n', ['set', 'k', '\xff\xfe']],
     ['set a "\\xg1"\r\n', ['set', 'a', 'xg1']],
   ])('are split into arguments: %j', (line, words) => {
-    for (const chunks of [text(line), bytewise(Buffer.from(line, 'latin1'))]) {
+    for (const chunks of [buffersOf(line), bytewise(Buffer.from(line, 'latin1'))]) {
       const outcome = decode(chunks);
       expect(outcome.commands).toEqual([words]);
       expect(nextCommand(outcome.raw[0]!, 0).args).toEqual(words);
@@ -185,12 +189,12 @@ describe('inline commands', () => {
   test('can be mixed with arrays', () => {
     const stream = 'PING\r\n*1\r\n$4\r\nECHO\r\nset a b\n*2\r\n$1\r\na\r\n$0\r\n\r\n';
     const expected = [['PING'], ['ECHO'], ['set', 'a', 'b'], ['a', '']];
-    expect(decode(text(stream)).commands).toEqual(expected);
+    expect(decode(buffersOf(stream)).commands).toEqual(expected);
     expect(decode(bytewise(Buffer.from(stream))).commands).toEqual(expected);
   });
 });
 
-const LONG = '1'.repeat(70_000);
+const LONG_NUMBER = '1'.repeat(70_000);
 
 describe('protocol errors', () => {
   test.each([
@@ -213,8 +217,8 @@ describe('protocol errors', () => {
     ['set "a\r\n', 'unbalanced quotes in request'],
     ['set "a"b\r\n', 'unbalanced quotes in request'],
     ["set 'a\r\n", 'unbalanced quotes in request'],
-    [`*${LONG}`, 'too big mbulk count string'],
-    [`*1\r\n$${LONG}`, 'too big bulk count string'],
+    [`*${LONG_NUMBER}`, 'too big mbulk count string'],
+    [`*1\r\n$${LONG_NUMBER}`, 'too big bulk count string'],
     ['a'.repeat(66_000), 'too big inline request'],
     [`${'a'.repeat(66_000)}\r\n`, 'too big inline request'],
   ])('malformed input %# gives the expected error: %.20j', (stream, reason) => {
@@ -225,7 +229,7 @@ describe('protocol errors', () => {
 
   test('commands before the fault are decoded, nothing after it', () => {
     const decoder = new RequestDecoder();
-    const outcome = decode(text('PING\r\n*x\r\n', 'PING\r\n'), decoder);
+    const outcome = decode(buffersOf('PING\r\n*x\r\n', 'PING\r\n'), decoder);
     expect(outcome.commands).toEqual([['PING']]);
     decoder.feed(Buffer.from('PING\r\n'));
     expect(decoder.next()).toBe(FAULT);
@@ -234,14 +238,14 @@ describe('protocol errors', () => {
   test('stricter limits apply before authentication', () => {
     const decoder = new RequestDecoder();
     decoder.authenticated = false;
-    expect(decode(text('*10\r\n'), decoder).fault).toBe('');
+    expect(decode(buffersOf('*10\r\n'), decoder).fault).toBe('');
     const many = new RequestDecoder();
     many.authenticated = false;
-    expect(decode(text('*11\r\n'), many).fault).toMatch(/unauthenticated multibulk length$/);
+    expect(decode(buffersOf('*11\r\n'), many).fault).toMatch(/unauthenticated multibulk length$/);
     for (const length of [16_385, 1_000_000_000]) {
       const big = new RequestDecoder();
       big.authenticated = false;
-      const { fault } = decode(text(`*1\r\n$${length}\r\n`), big);
+      const { fault } = decode(buffersOf(`*1\r\n$${length}\r\n`), big);
       expect(fault).toMatch(/unauthenticated bulk length$/);
     }
   });
@@ -256,7 +260,7 @@ describe('protocol errors', () => {
 
   test('a declared length allocates no memory until the data arrives', () => {
     const decoder = new RequestDecoder();
-    const arrived = text(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n${'v'.repeat(1000)}`);
+    const arrived = buffersOf(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n${'v'.repeat(1000)}`);
     decode(arrived, decoder);
     expect(decoder.reserved).toBeLessThan(10_000);
     decode([Buffer.alloc(1 << 20)], decoder);
@@ -264,7 +268,7 @@ describe('protocol errors', () => {
   });
 
   test('random bytes never throw and never take more memory than arrived', () => {
-    const soup = fc.array(
+    const fragments = fc.array(
       fc.constantFrom(
         '*',
         '$',
@@ -286,7 +290,7 @@ describe('protocol errors', () => {
       ),
       { maxLength: 60 },
     );
-    const property = fc.property(fc.array(soup, { maxLength: 6 }), (parts) => {
+    const property = fc.property(fc.array(fragments, { maxLength: 6 }), (parts) => {
       const decoder = new RequestDecoder({ ...DEFAULT_LIMITS, bulkMax: 1 << 20 });
       const chunks = parts.map((part) => Buffer.from(part.join(''), 'latin1'));
       decode(chunks, decoder);

@@ -63,7 +63,7 @@ test('redis-parser decodes any RESP2 reply to its original value', () => {
   );
 });
 
-const TABLE: readonly (readonly [string, Reply, string, string])[] = [
+const ENCODING_CASES: readonly (readonly [string, Reply, string, string])[] = [
   ['bulk', 'a\r\n\xff', '$4\r\na\r\n\xff\r\n', '$4\r\na\r\n\xff\r\n'],
   [
     'long bulk',
@@ -103,7 +103,7 @@ const TABLE: readonly (readonly [string, Reply, string, string])[] = [
   ],
 ];
 
-test.each(TABLE)('encodes %s in RESP2 and RESP3', (_name, reply, resp2, resp3) => {
+test.each(ENCODING_CASES)('encodes %s in RESP2 and RESP3', (_name, reply, resp2, resp3) => {
   expect(encodeReply(reply, 2)).toBe(resp2);
   expect(encodeReply(reply, 3)).toBe(resp3);
 });

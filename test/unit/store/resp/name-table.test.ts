@@ -20,7 +20,7 @@ test('finds names in any case, inside a buffer', () => {
 });
 
 test('finds the same as a Map with lower-case names', () => {
-  const near = fc.constantFrom(
+  const nearMiss = fc.constantFrom(
     ...names,
     'GeT',
     'ge',
@@ -30,10 +30,10 @@ test('finds the same as a Map with lower-case names', () => {
     'a\x7fb',
     'host\x1a',
   );
-  const any = fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 8 });
+  const randomBytes = fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 8 });
   const text = fc.oneof(
-    near,
-    any.map((codes) => String.fromCharCode(...codes)),
+    nearMiss,
+    randomBytes.map((codes) => String.fromCharCode(...codes)),
   );
   fc.assert(
     fc.property(text, (word) => {

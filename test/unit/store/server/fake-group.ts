@@ -135,7 +135,7 @@ export const MEMBERSHIP: MembershipStatus = {
   ],
 };
 
-const DISCARDS: ResultSink = { beforeApply() {}, applied() {} };
+const DISCARDING_SINK: ResultSink = { beforeApply() {}, applied() {} };
 
 function unsupported(): never {
   throw new Error('the fake group has no files');
@@ -233,7 +233,7 @@ export class FakeGroup implements Group {
       runs: [],
     };
     const payload = Buffer.from(JSON.stringify({ roster: { level: FEATURE_LEVEL } }));
-    this.machine.apply({ ...first, payload }, DISCARDS);
+    this.machine.apply({ ...first, payload }, DISCARDING_SINK);
   }
 
   get leaderId(): string {
@@ -288,7 +288,7 @@ export class FakeGroup implements Group {
   foreign(...args: string[]): void {
     const firstSeq = this.#foreignSeq++;
     const run = { node: 'other', incarnation: 1, firstSeq, count: 1, watchIndex: 0, user: 0 };
-    this.#committed.push({ payload: encodeCommand(args), runs: [run], sink: DISCARDS });
+    this.#committed.push({ payload: encodeCommand(args), runs: [run], sink: DISCARDING_SINK });
   }
 
   applyNext(): void {

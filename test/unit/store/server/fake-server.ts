@@ -167,7 +167,7 @@ export class FakeClient implements Client {
   }
 }
 
-const FACTS: ProcessFacts = {
+const PROCESS_FACTS: ProcessFacts = {
   pid: 4242,
   executable: '/usr/bin/helios-atlasd',
   hostname: 'host',
@@ -192,7 +192,7 @@ export class FakeServer implements Server {
   readonly group = new FakeGroup(false);
   readonly settings = settingsOf();
   readonly access = new Access(this.group.machine.users, this.settings);
-  readonly instruments = new Instruments(this.settings, FACTS, {
+  readonly instruments = new Instruments(this.settings, PROCESS_FACTS, {
     version: '0.1.0',
     runId: 'a'.repeat(40),
     replicationId: 'b'.repeat(40),

@@ -29,14 +29,14 @@ function problems(argv: readonly string[], env: Env = {}): readonly string[] {
   return [];
 }
 
-function yaml(text: string | Buffer): string {
+function writeYaml(text: string | Buffer): string {
   const file = join(directory, 'c.yaml');
   writeFileSync(file, text);
   return file;
 }
 
 function yamlProblems(text: string | Buffer): readonly string[] {
-  return problems([`-config=${yaml(text)}`]).map((line) => line.replace(`${directory}/`, ''));
+  return problems([`-config=${writeYaml(text)}`]).map((line) => line.replace(`${directory}/`, ''));
 }
 
 const PEERS = 'node-2:127.0.0.1:7001,node-3:127.0.0.1:7002';
@@ -116,7 +116,7 @@ describe('the quick start', () => {
 
   it('reads a RivetQ configuration for a bootstrap node', () => {
     const cluster = '{enabled: true, node_id: node1, raft_addr: ":7000", bootstrap: true}';
-    const config = load([`-config=${yaml(`cluster: ${cluster}`)}`, '--grpc-addr=:9090']);
+    const config = load([`-config=${writeYaml(`cluster: ${cluster}`)}`, '--grpc-addr=:9090']);
     expect(config.gatewayListen).toEqual({ host: '', port: 8080 });
     expect(config.raftAdvertiseAddr.port).toBe(7000);
     expect(isWildcard(config.raftAdvertiseAddr.host)).toBe(false);
@@ -144,7 +144,7 @@ describe('the quick start', () => {
 
 describe('configuration loading', () => {
   it('prefers flags over variables over the file over defaults', () => {
-    const file = yaml('atlas: {listen: ":1", data_dir: f, maxclients: 7}');
+    const file = writeYaml('atlas: {listen: ":1", data_dir: f, maxclients: 7}');
     const env = { HELIOS_CONFIG: file, HELIOS_LISTEN: ':2', HELIOS_DATA_DIR: 'e' };
     const config = load(['-listen=:3'], env);
     expect(config.listen.port).toBe(3);
@@ -195,7 +195,7 @@ describe('configuration loading', () => {
 
   it('reads metrics_port in each form and turns metrics on with it', () => {
     for (const text of ['9091', '":9091"', '"*:9091"']) {
-      const config = load([`-config=${yaml(`observability: {metrics_port: ${text}}`)}`]);
+      const config = load([`-config=${writeYaml(`observability: {metrics_port: ${text}}`)}`]);
       expect(config).toMatchObject({ metricsEnabled: true, metricsPort: { host: '', port: 9091 } });
     }
   });
@@ -350,7 +350,7 @@ describe('flag and environment validation', () => {
   it('reads a secret from a file named by a flag, a variable or the YAML file', () => {
     const file = join(directory, 'secret');
     writeFileSync(file, 'two words\r\n');
-    const config = yaml(`atlas: {requirepass_file: ${file}}`);
+    const config = writeYaml(`atlas: {requirepass_file: ${file}}`);
     for (const [argv, env] of [
       [[`-requirepass-file=${file}`], {}],
       [[], { HELIOS_REQUIREPASS_FILE: file }],
@@ -480,15 +480,15 @@ describe('configuration file validation', () => {
     expect(first).toMatch(/^c\.yaml:\d+:\d+: .*; expected valid YAML$/);
   });
 
-  const GOOD = 'atlas:\n  # Größe\n  maxclients: 7\n  requirepass: "ä b"\n  listen: ":1"\n';
+  const VALID_YAML = 'atlas:\n  # Größe\n  maxclients: 7\n  requirepass: "ä b"\n  listen: ":1"\n';
   it.each([
-    ['CR line ends', GOOD.replaceAll('\n', '\r')],
-    ['CRLF line ends and a byte order mark', `\ufeff${GOOD.replaceAll('\n', '\r\n')}`],
-    ['UTF-16', Buffer.from(`\ufeff${GOOD}`, 'utf16le')],
-    ['no-break spaces', GOOD.replaceAll(/(?<=\n) +|(?<=:) |$/gm, '\u00a0\u00a0')],
-    ['invisible spaces', GOOD.replaceAll(/(?=\n)/g, '\u200b')],
+    ['CR line ends', VALID_YAML.replaceAll('\n', '\r')],
+    ['CRLF line ends and a byte order mark', `\ufeff${VALID_YAML.replaceAll('\n', '\r\n')}`],
+    ['UTF-16', Buffer.from(`\ufeff${VALID_YAML}`, 'utf16le')],
+    ['no-break spaces', VALID_YAML.replaceAll(/(?<=\n) +|(?<=:) |$/gm, '\u00a0\u00a0')],
+    ['invisible spaces', VALID_YAML.replaceAll(/(?=\n)/g, '\u200b')],
   ])('accepts a file with %s', (_, text) => {
-    expect(load([`-config=${yaml(text)}`])).toMatchObject({
+    expect(load([`-config=${writeYaml(text)}`])).toMatchObject({
       maxclients: 7,
       requirepass: 'ä b',
       listen: { port: 1 },
@@ -496,11 +496,11 @@ describe('configuration file validation', () => {
   });
 
   it('reports a file that is not UTF-8 or has no settings', () => {
-    expect(yamlProblems(Buffer.from(GOOD, 'latin1'))).toEqual([
+    expect(yamlProblems(Buffer.from(VALID_YAML, 'latin1'))).toEqual([
       expect.stringMatching(/^-config: .*c.yaml" has bytes in line 2 that are not UTF-8; save it/),
     ]);
-    expect(yamlProblems(Buffer.from(GOOD, 'utf16le'))[0]).toMatch(/zero bytes, .* UTF-16/);
-    expect(load([`-config=${yaml(' \n')}`]).notes[0]).toMatch(/c.yaml: has no settings/);
+    expect(yamlProblems(Buffer.from(VALID_YAML, 'utf16le'))[0]).toMatch(/zero bytes, .* UTF-16/);
+    expect(load([`-config=${writeYaml(' \n')}`]).notes[0]).toMatch(/c.yaml: has no settings/);
   });
 
   it.each(['', '# nothing\n', 'atlas:\n', 'atlas: {}\n'])('accepts %j', (text) => {
@@ -510,7 +510,7 @@ describe('configuration file validation', () => {
   it('accepts peers as a string, a list of strings or a list of objects', () => {
     const head = 'atlas: {raft: {enabled: true, node_id: n1, peers: ';
     for (const peers of ['"n2:h:1"', '["n2:h:1"]', '[{id: n2, address: h:1}]']) {
-      const config = load([`-config=${yaml(`${head}${peers}}}`)}`]);
+      const config = load([`-config=${writeYaml(`${head}${peers}}}`)}`]);
       expect(config.raftPeers).toEqual([{ id: 'n2', address: { host: 'h', port: 1 } }]);
     }
   });

@@ -69,7 +69,11 @@ async function snapshot(store: LogStore, at: SnapshotPosition, received = false)
 }
 
 /** Opens a copy of the directory and compares it with what was acknowledged. */
-async function check(directory: string, progress: Progress, what: string): Promise<void> {
+async function expectRecoverable(
+  directory: string,
+  progress: Progress,
+  what: string,
+): Promise<void> {
   const copy = `${temporaryDirectory()}/copy`;
   cpSync(directory, copy, { recursive: true, filter: (path) => !path.includes('helios.lock') });
   const { store, snapshot: base, records } = await openLogStore(storeOptions(copy));
@@ -103,7 +107,7 @@ describe('at any step', () => {
       });
       await Promise.race([running, crashed]);
       await Promise.allSettled(state.running);
-      await check(directory, progress, `crash at operation ${points}`);
+      await expectRecoverable(directory, progress, `crash at operation ${points}`);
     }
     expect(points).toBeGreaterThan(40);
   });
@@ -115,20 +119,20 @@ describe('at any step', () => {
       const progress = { acknowledged: 0, base: 0 };
       const { disk, state } = limitedDisk(point, () => Promise.reject(error));
       const faults: unknown[] = [];
-      let acknowledgedThen = -1;
+      let acknowledgedAtFault = -1;
       await new Promise<void>((resolve) => {
-        const stopped = (fault: unknown): void => {
-          acknowledgedThen = progress.acknowledged;
+        const onFault = (fault: unknown): void => {
+          acknowledgedAtFault = progress.acknowledged;
           faults.push(fault);
           setImmediate(resolve);
         };
-        scenario(disk, directory, progress, stopped).then(
+        scenario(disk, directory, progress, onFault).then(
           () => {
             finished = true;
             resolve();
           },
           (fault: unknown) => {
-            if (faults.length === 0) stopped(fault);
+            if (faults.length === 0) onFault(fault);
           },
         );
       });
@@ -136,8 +140,8 @@ describe('at any step', () => {
       if (finished) break;
       expect(state.stopped).toBe(true);
       expect(faults, `fault at operation ${point}`).toEqual([error]);
-      expect(progress.acknowledged).toBe(acknowledgedThen);
-      await check(directory, progress, `fault at operation ${point}`);
+      expect(progress.acknowledged).toBe(acknowledgedAtFault);
+      await expectRecoverable(directory, progress, `fault at operation ${point}`);
     }
   });
 });

@@ -28,7 +28,7 @@ afterEach(() => {
 /** A clock on which every delay ends at once. */
 const clock = { ...systemClock, after: (_: number, run: () => void) => systemClock.after(0, run) };
 
-function setup(over: { reserveBytes?: number; freeBytesMin?: number } = {}) {
+function setup(overrides: { reserveBytes?: number; freeBytesMin?: number } = {}) {
   const full = new FullDisk();
   const directory = temporaryDirectory();
   const notices: string[] = [];
@@ -40,7 +40,7 @@ function setup(over: { reserveBytes?: number; freeBytesMin?: number } = {}) {
     reserveBytes: 0,
     freeBytesMin: 0,
     notice: (event) => notices.push(event),
-    ...over,
+    ...overrides,
   });
   spaces.push(space);
   return { full, directory, space, notices };
@@ -77,8 +77,8 @@ describe('the log', () => {
     const waiting = append(store, ...items(2, 3));
     await until(() => space.blocked);
     expect(space.full).toBe(true);
-    const behind = append(store, item(4));
-    await Promise.all([waiting, behind]);
+    const queued = append(store, item(4));
+    await Promise.all([waiting, queued]);
     expect(full.refused).toBe(5);
     expect(space.blocked).toBe(false);
     await store.close();
@@ -218,16 +218,16 @@ describe('the free space threshold', () => {
     full.freeBytes = 1000;
     await space.start();
     expect(space.full).toBe(false);
-    const look = async (freeBytes: number): Promise<boolean> => {
+    const isFullAt = async (freeBytes: number): Promise<boolean> => {
       full.freeBytes = freeBytes;
       await until(() => space.freeBytes === freeBytes);
       return space.full;
     };
-    expect(await look(999)).toBe(true);
+    expect(await isFullAt(999)).toBe(true);
     expect(space.hasRoomFor(499)).toBe(true);
     expect(space.hasRoomFor(500)).toBe(false);
-    expect(await look(1050)).toBe(true);
-    expect(await look(1100)).toBe(false);
+    expect(await isFullAt(1050)).toBe(true);
+    expect(await isFullAt(1100)).toBe(false);
     expect(space.hasRoomFor(10 ** 9)).toBe(true);
     expect(notices).toEqual([
       'Disk is full: writes that need more space are refused',

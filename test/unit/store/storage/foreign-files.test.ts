@@ -8,10 +8,10 @@ import { findBackup } from '../../../../src/store/storage/backup.js';
 import { findRedisFiles } from '../../../../src/store/storage/foreign-files.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
-const SAVED = Date.UTC(2026, 5, 1) / 1000;
+const SAVED_AT = Date.UTC(2026, 5, 1) / 1000;
 
 /** An RDB file without keys, saved at that time. */
-function rdb(ctime = SAVED): Buffer {
+function rdb(ctime = SAVED_AT): Buffer {
   const text = (word: string): string => String.fromCharCode(word.length) + word;
   const aux = `\xfa${text('ctime')}${text(String(ctime))}`;
   return Buffer.from(`REDIS0011${aux}\xff${'\0'.repeat(8)}`, 'latin1');
@@ -28,13 +28,13 @@ function directoryWith(files: Files, changed = 0): string {
     const path = `${directory}/${name}`;
     mkdirSync(path.slice(0, path.lastIndexOf('/')), { recursive: true });
     writeFileSync(path, content);
-    utimesSync(path, SAVED + changed, SAVED + changed);
+    utimesSync(path, SAVED_AT + changed, SAVED_AT + changed);
   }
   return directory;
 }
 
-const BOTH = { 'appendonly.aof': LOG, 'dump.rdb': rdb() };
-const PARTS = {
+const AOF_AND_RDB = { 'appendonly.aof': LOG, 'dump.rdb': rdb() };
+const MULTI_PART_AOF = {
   'appendonlydir/temp-x.manifest': 'file gone.aof seq 1 type i\n',
   'appendonlydir/x.manifest': MANIFEST,
   'appendonlydir/x.1.incr.aof': LOG,
@@ -43,25 +43,31 @@ const PARTS = {
 const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   ['only an RDB file', { 'dump.rdb': rdb() }, 0, 'dump.rdb', /no other data/],
   ['an RDB file of another name', { 'mail.rdb': rdb() }, 0, 'mail.rdb', /no other data/],
-  ['an AOF newer than the RDB file', BOTH, 9, 'appendonly.aof', /after dump.rdb was/],
-  ['an AOF older than the RDB file', BOTH, -9, 'dump.rdb', /after the last change of appendonly/],
+  ['an AOF newer than the RDB file', AOF_AND_RDB, 9, 'appendonly.aof', /after dump.rdb was/],
+  [
+    'an AOF older than the RDB file',
+    AOF_AND_RDB,
+    -9,
+    'dump.rdb',
+    /after the last change of appendonly/,
+  ],
   [
     'appendonly no, although the log is newer',
-    { ...BOTH, 'redis.conf': 'appendonly yes\r\n# appendonly yes\r\nAppendOnly "no"\r\n' },
+    { ...AOF_AND_RDB, 'redis.conf': 'appendonly yes\r\n# appendonly yes\r\nAppendOnly "no"\r\n' },
     9,
     'dump.rdb',
     /^redis.conf says appendonly no$/,
   ],
   [
     'appendonly yes, although the RDB file is newer',
-    { ...BOTH, 'valkey.conf': 'appendonly yes' },
+    { ...AOF_AND_RDB, 'valkey.conf': 'appendonly yes' },
     -9,
     'appendonly.aof',
     /^valkey.conf says appendonly yes$/,
   ],
   [
     'dbfilename',
-    { ...BOTH, 'my.rdb': rdb(), 'redis.conf': 'dbfilename my.rdb\nappendonly no' },
+    { ...AOF_AND_RDB, 'my.rdb': rdb(), 'redis.conf': 'dbfilename my.rdb\nappendonly no' },
     9,
     'my.rdb',
     /appendonly no/,
@@ -69,7 +75,7 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   [
     'an included file',
     {
-      ...BOTH,
+      ...AOF_AND_RDB,
       'redis.conf': 'include conf.d/*.conf\ninclude /gone/x\n',
       'conf.d/a.conf': "include ../redis.conf\nappendonly 'no'",
     },
@@ -80,7 +86,7 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   [
     'appendfilename and appenddirname',
     {
-      ...BOTH,
+      ...AOF_AND_RDB,
       'redis.conf': 'appendfilename x\nappenddirname parts\nappendonly yes',
       'parts/x.manifest': MANIFEST,
       'parts/x.1.incr.aof': LOG,
@@ -91,7 +97,7 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
   ],
   [
     'a multi-part AOF with a custom name',
-    { ...PARTS, 'dump.rdb': rdb() },
+    { ...MULTI_PART_AOF, 'dump.rdb': rdb() },
     9,
     'x.1.incr.aof',
     /after dump/,
@@ -100,17 +106,17 @@ const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
 
 it.each(CASES)(
   'selects the right data file in a directory with %s',
-  async (_, files, changed, taken, why) => {
+  async (_, files, changed, expectedFile, why) => {
     const directory = directoryWith(files, changed);
     const found = await findRedisFiles(systemDisk, directory);
-    expect(found?.files.map((path) => basename(path))).toEqual([taken]);
+    expect(found?.files.map((path) => basename(path))).toEqual([expectedFile]);
     expect(found?.why).toMatch(why);
     expect(await findBackup(systemDisk, directory)).toEqual(found);
   },
 );
 
 it('the command line takes precedence over redis.conf', async () => {
-  const directory = directoryWith({ ...BOTH, 'redis.conf': 'appendonly yes' });
+  const directory = directoryWith({ ...AOF_AND_RDB, 'redis.conf': 'appendonly yes' });
   const given = { by: 'the command line', appendonly: 'false' };
   expect(await findRedisFiles(systemDisk, directory, given)).toMatchObject({
     description: 'dump.rdb',
@@ -124,9 +130,12 @@ it('ignores an RDB file other than the one that redis.conf names', async () => {
 });
 
 it('never treats an AOF as Redis data if its manifest says that Helios wrote it', async () => {
-  const own = { ...PARTS, 'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n') };
+  const own = {
+    ...MULTI_PART_AOF,
+    'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n'),
+  };
   expect(await findRedisFiles(systemDisk, directoryWith(own))).toBeNull();
-  expect(await findRedisFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
+  expect(await findRedisFiles(systemDisk, directoryWith(MULTI_PART_AOF))).not.toBeNull();
 });
 
 it('refuses to choose between several RDB files without configuration', async () => {

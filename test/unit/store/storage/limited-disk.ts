@@ -9,7 +9,14 @@ import {
   systemDisk,
 } from '../../../../src/platform/disk.js';
 
-const CHANGING = ['open', 'replaceFile', 'rename', 'remove', 'makeDirectory', 'syncDirectory'];
+const MUTATING_METHODS = [
+  'open',
+  'replaceFile',
+  'rename',
+  'remove',
+  'makeDirectory',
+  'syncDirectory',
+];
 
 /**
  * Counts the operations that change something. From number `limit` on, `stop` is called instead.
@@ -42,7 +49,7 @@ export function limitedDisk(limit: number, stop: () => Promise<never>) {
   const disk: Disk = new Proxy(systemDisk, {
     get(target, name: keyof Disk) {
       const method = target[name] as (...args: unknown[]) => Promise<unknown>;
-      if (!CHANGING.includes(name)) return method;
+      if (!MUTATING_METHODS.includes(name)) return method;
       return async (...args: unknown[]) => {
         const result = await step(() => method(...args));
         return name === 'open' ? limitFile(result as DiskFile) : result;

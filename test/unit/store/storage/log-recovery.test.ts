@@ -23,8 +23,8 @@ const RECORDS = 5;
 const HEADER = segmentHeader(1, OWNER);
 const LOG = Buffer.concat([HEADER, ...items(1, RECORDS).map(({ bytes }) => bytes)]);
 /** Offsets at the ends of the records. */
-const ENDS = [HEADER.length];
-for (const { bytes } of items(1, RECORDS)) ENDS.push(ENDS.at(-1)! + bytes.length);
+const RECORD_ENDS = [HEADER.length];
+for (const { bytes } of items(1, RECORDS)) RECORD_ENDS.push(RECORD_ENDS.at(-1)! + bytes.length);
 
 function scan(bytes: Buffer, isLast = true): { indexes: number[]; end: number } {
   const assembler = new LogAssembler(0, OWNER);
@@ -37,9 +37,12 @@ const firstN = (n: number): number[] => Array.from({ length: n }, (_, i) => i + 
 describe('a torn write in the last segment', () => {
   it('at any byte keeps the records before it', () => {
     for (let length = HEADER.length; length <= LOG.length; length++) {
-      const whole = ENDS.filter((end) => end <= length).length - 1;
+      const completeRecords = RECORD_ENDS.filter((end) => end <= length).length - 1;
       const found = scan(LOG.subarray(0, length));
-      expect(found).toEqual({ indexes: firstN(whole), end: ENDS[whole] });
+      expect(found).toEqual({
+        indexes: firstN(completeRecords),
+        end: RECORD_ENDS[completeRecords],
+      });
     }
   });
 
@@ -53,18 +56,21 @@ describe('a torn write in the last segment', () => {
   it('at any sector or after any record, followed by zeros, keeps the records before it', () => {
     const sectors = [512, 1024].filter((at) => at > HEADER.length && at < LOG.length);
     expect(sectors).toContain(512);
-    for (const length of [...sectors, ...ENDS]) {
-      const whole = ENDS.filter((end) => end <= length).length - 1;
+    for (const length of [...sectors, ...RECORD_ENDS]) {
+      const completeRecords = RECORD_ENDS.filter((end) => end <= length).length - 1;
       for (const zeros of [1, LOG.length - length, 700]) {
         if (zeros === 0) continue;
         const bytes = Buffer.concat([LOG.subarray(0, length), Buffer.alloc(zeros)]);
-        expect(scan(bytes)).toEqual({ indexes: firstN(whole), end: ENDS[whole] });
+        expect(scan(bytes)).toEqual({
+          indexes: firstN(completeRecords),
+          end: RECORD_ENDS[completeRecords],
+        });
       }
     }
   });
 
   it('is not assumed when the end of a complete record is zero, which may have been acknowledged', () => {
-    const last = ENDS.at(-2)!;
+    const last = RECORD_ENDS.at(-2)!;
     const sector = LOG.length - 1 - ((LOG.length - 1) % 512);
     for (let length = Math.max(last, sector) + 1; length < LOG.length; length++) {
       const bytes = Buffer.from(LOG).fill(0, length);
@@ -74,7 +80,7 @@ describe('a torn write in the last segment', () => {
 
   it('is treated as corruption if the segment is not the last', () => {
     for (let length = HEADER.length + 1; length < LOG.length; length++) {
-      if (ENDS.includes(length)) continue;
+      if (RECORD_ENDS.includes(length)) continue;
       expect(() => scan(LOG.subarray(0, length), false)).toThrow(LogCorruptError);
     }
   });
@@ -97,8 +103,8 @@ describe('corruption', () => {
         });
         continue;
       }
-      const start = ENDS.findLastIndex((end) => end <= bit >> 3);
-      expect(thrown.offset).toBe(start < 0 ? 0 : ENDS[start]);
+      const start = RECORD_ENDS.findLastIndex((end) => end <= bit >> 3);
+      expect(thrown.offset).toBe(start < 0 ? 0 : RECORD_ENDS[start]);
       expect(thrown.expectedIndex).toBe(Math.max(start, 0) + 1);
     }
   });
@@ -125,8 +131,8 @@ describe('corruption', () => {
     expect(() => scan(gap)).toThrow(/record 2 is expected.*found record 3/);
     const late = Buffer.concat([HEADER, item(2).bytes]);
     expect(() => scan(late)).toThrow(LogCorruptError);
-    const fall = Buffer.concat([HEADER, item(1, 3).bytes, item(2, 2).bytes]);
-    expect(() => scan(fall)).toThrow(/term 2 is too low/);
+    const decreasingTerm = Buffer.concat([HEADER, item(1, 3).bytes, item(2, 2).bytes]);
+    expect(() => scan(decreasingTerm)).toThrow(/term 2 is too low/);
     expect(() => new LogAssembler(0, OWNER).scan('file', LOG, 2, true)).toThrow(LogCorruptError);
   });
 });
@@ -271,13 +277,13 @@ describe('opening a directory', () => {
 describe('data that a killed process left in the page cache', () => {
   /** Records the names of synced and removed files, in order. */
   function watchedDisk(seen: string[]): Disk {
-    const names = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
+    const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
     return {
       ...systemDisk,
       open: async (path, options) => {
         const file = await systemDisk.open(path, options);
         const sync: DiskFile['sync'] = (done) => {
-          seen.push(`sync ${names(path)}`);
+          seen.push(`sync ${baseName(path)}`);
           file.sync(done);
         };
         return new Proxy(file, {
@@ -288,11 +294,11 @@ describe('data that a killed process left in the page cache', () => {
         });
       },
       remove: async (path) => {
-        seen.push(`remove ${names(path)}`);
+        seen.push(`remove ${baseName(path)}`);
         await systemDisk.remove(path);
       },
       syncDirectory: async (path) => {
-        seen.push(`sync ${names(path)}/`);
+        seen.push(`sync ${baseName(path)}/`);
         await systemDisk.syncDirectory(path);
       },
     };

@@ -40,13 +40,13 @@ class SteppedFile implements DiskFile {
   close = () => Promise.resolve();
 }
 
-/** A manual clock that also advances by `passing` ms on each reading. */
-function steppedClock(passing: number) {
+/** A manual clock that also advances by `msPerReading` ms on each reading. */
+function steppedClock(msPerReading: number) {
   let tick: () => void = () => undefined;
   let now = 0;
   const clock = {
     ...systemClock,
-    monotonic: () => (now += passing),
+    monotonic: () => (now += msPerReading),
     every: (_: number, run: () => void) => {
       tick = run;
       return { cancel: () => (tick = () => undefined) };
@@ -58,15 +58,15 @@ function steppedClock(passing: number) {
 }
 
 /** Bytes written at a time. */
-const PIECE = 4;
+const CHUNK_BYTES = 4;
 
-function setup(policy: FsyncPolicy, passing = 100) {
+function setup(policy: FsyncPolicy, msPerReading = 100) {
   const file = new SteppedFile();
   const fatal: Error[] = [];
   const done: string[] = [];
-  const { clock, second } = steppedClock(passing);
+  const { clock, second } = steppedClock(msPerReading);
   const fail = (error: Error): void => void fatal.push(error);
-  const writer = new LogWriter(file, policy, clock, fail, undefined, PIECE);
+  const writer = new LogWriter(file, policy, clock, fail, undefined, CHUNK_BYTES);
   const append = (text: string): void => {
     writer.append([Buffer.from(text)], () => done.push(text));
   };

@@ -7,7 +7,7 @@ import { decodeRecord, encodeRecord } from '../../../../src/store/storage/record
 
 const RESP = Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n');
 
-function batch(over: Partial<LogRecord> = {}): LogRecord {
+function batch(overrides: Partial<LogRecord> = {}): LogRecord {
   const runs = [{ node: 'node-1', incarnation: 3, firstSeq: 8, count: 1, watchIndex: 0, user: 0 }];
   return {
     index: 5,
@@ -18,7 +18,7 @@ function batch(over: Partial<LogRecord> = {}): LogRecord {
     outOfMemory: false,
     runs,
     payload: RESP,
-    ...over,
+    ...overrides,
   };
 }
 

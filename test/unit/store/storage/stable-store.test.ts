@@ -29,19 +29,22 @@ const IDENTITY = { clusterId: 'c1', nodeId: 'node-1', uuid: 'u1' };
 const notices: Record<string, unknown>[] = [];
 afterEach(() => notices.splice(0));
 
-function open(directory: string, over: { disk?: Disk; clock?: Clock } = {}): Promise<StableStore> {
+function open(
+  directory: string,
+  overrides: { disk?: Disk; clock?: Clock } = {},
+): Promise<StableStore> {
   return openStableStore({
     directory,
     disk: systemDisk,
     clock: systemClock,
     openKeyValue: openLevel,
     notice: (event, fields) => notices.push({ event, ...fields }),
-    ...over,
+    ...overrides,
   });
 }
 
 /** Creates a directory with two saved votes and closes it. Returns its path. */
-async function voted(): Promise<string> {
+async function directoryWithVotes(): Promise<string> {
   const directory = temporaryDirectory();
   const store = await open(directory);
   await store.saveIdentity(IDENTITY);
@@ -52,7 +55,7 @@ async function voted(): Promise<string> {
 }
 
 /** Replaces the LevelDB files of `to` by those of `from`. */
-function replaceLevel(to: string, from: string | null): void {
+function replaceLevelDb(to: string, from: string | null): void {
   const isSeal = (name: string): boolean => name === 'stable.seal';
   for (const name of readdirSync(to)) {
     if (!isSeal(name)) rmSync(`${to}/${name}`, { recursive: true });
@@ -71,7 +74,7 @@ function lineOfFormat(format: number): string {
   return `${covered}${crc32(Buffer.from(covered)).toString(16).padStart(8, '0')}\n`;
 }
 
-function refusalOf(format: number): object {
+function formatVersionError(format: number): object {
   const message = new RegExp(`version ${format}; this program reads version ${DATA_FORMAT}`);
   return { code: 'E_FORMAT_VERSION', message: expect.stringMatching(message) };
 }
@@ -158,19 +161,19 @@ describe('stable store', () => {
   it('never repeats an incarnation, not even after losing all files or when the clock moves back', async () => {
     let now = Date.UTC(2026, 0, 1);
     const clock = { ...systemClock, now: () => now };
-    const given: number[] = [];
+    const incarnations: number[] = [];
     for (const step of [1000, -86_400_000, 0, 2 * 86_400_000]) {
       now += step;
       const directory = temporaryDirectory();
       for (let start = 0; start < 2; start++) {
         const store = await open(directory, { clock });
-        given.push(await store.bumpIncarnation(), await store.bumpIncarnation());
+        incarnations.push(await store.bumpIncarnation(), await store.bumpIncarnation());
         await store.close();
       }
-      if (step < 0) given.length -= 4;
+      if (step < 0) incarnations.length -= 4;
     }
-    expect(new Set(given).size).toBe(given.length);
-    expect(Math.max(...given)).toBeLessThan(2 ** 32);
+    expect(new Set(incarnations).size).toBe(incarnations.length);
+    expect(Math.max(...incarnations)).toBeLessThan(2 ** 32);
     const store = await open(temporaryDirectory(), { clock });
     const first = await store.bumpIncarnation();
     now -= 86_400_000;
@@ -208,12 +211,12 @@ describe('stable store', () => {
       const directory = temporaryDirectory();
       const line = lineOfFormat(format);
       writeFileSync(`${directory}/stable.seal`, line);
-      await expect(open(directory)).rejects.toMatchObject(refusalOf(format));
+      await expect(open(directory)).rejects.toMatchObject(formatVersionError(format));
       rmSync(`${directory}/stable.seal`);
       const level = new Level<string, string>(directory);
       await level.put('state', line);
       await level.close();
-      await expect(open(directory)).rejects.toMatchObject(refusalOf(format));
+      await expect(open(directory)).rejects.toMatchObject(formatVersionError(format));
     }
     const foreign = new Level<string, string>(temporaryDirectory());
     await foreign.put('a', 'b');
@@ -224,11 +227,11 @@ describe('stable store', () => {
 
 describe('one copy of the stable state', () => {
   it('is restored from the other when it is missing', async () => {
-    const without = await voted();
+    const without = await directoryWithVotes();
     rmSync(`${without}/stable.seal`);
     await expectVoted(without);
     expect(notices).toMatchObject([{ copy: `${without}/stable.seal`, found: 'absent' }]);
-    replaceLevel(without, null);
+    replaceLevelDb(without, null);
     await expectVoted(without);
     expect(notices[1]).toMatchObject({ copy: `LevelDB in ${without}`, found: 'absent' });
     await expectVoted(without);
@@ -236,14 +239,14 @@ describe('one copy of the stable state', () => {
   });
 
   it('is still read from LevelDB when a stale initial manifest reappears', async () => {
-    const directory = await voted();
+    const directory = await directoryWithVotes();
     rmSync(`${directory}/stable.seal`);
     writeFileSync(`${directory}/MANIFEST-000001`, '');
     await expectVoted(directory);
   });
 
   it('may be older than the other without losing a vote', async () => {
-    const directory = await voted();
+    const directory = await directoryWithVotes();
     const before = temporaryDirectory();
     cpSync(directory, before, { recursive: true });
     const store = await open(directory);
@@ -254,7 +257,7 @@ describe('one copy of the stable state', () => {
     for (const older of ['level', 'seal']) {
       const mixed = temporaryDirectory();
       cpSync(older === 'level' ? directory : before, mixed, { recursive: true });
-      replaceLevel(mixed, older === 'level' ? before : newLevel);
+      replaceLevelDb(mixed, older === 'level' ? before : newLevel);
       const again = await open(mixed);
       expect((await again.load()).hardState).toEqual({ term: 8, vote: 'node-1' });
       await again.close();
@@ -263,17 +266,17 @@ describe('one copy of the stable state', () => {
   });
 
   it('is repaired when the seal file is truncated or has a flipped bit', async () => {
-    const directory = await voted();
-    const whole = readFileSync(`${directory}/stable.seal`);
-    const lines = whole.toString().split('\n').length - 1;
+    const directory = await directoryWithVotes();
+    const intact = readFileSync(`${directory}/stable.seal`);
+    const lines = intact.toString().split('\n').length - 1;
     expect(lines).toBe(4);
-    const last = whole.lastIndexOf('\n', whole.length - 2) + 1;
-    for (const length of [0, 1, 30, last - 1, last, last + 1, last + 60, whole.length - 1]) {
-      writeFileSync(`${directory}/stable.seal`, whole.subarray(0, length));
+    const last = intact.lastIndexOf('\n', intact.length - 2) + 1;
+    for (const length of [0, 1, 30, last - 1, last, last + 1, last + 60, intact.length - 1]) {
+      writeFileSync(`${directory}/stable.seal`, intact.subarray(0, length));
       await expectVoted(directory);
       writeFileSync(
         `${directory}/stable.seal`,
-        Buffer.concat([whole.subarray(0, length), Buffer.alloc(99)]),
+        Buffer.concat([intact.subarray(0, length), Buffer.alloc(99)]),
       );
       await expectVoted(directory);
     }
@@ -286,20 +289,20 @@ describe('one copy of the stable state', () => {
       last,
       last + 14,
       last + 40,
-      whole.length - 9,
-      whole.length - 1,
+      intact.length - 9,
+      intact.length - 1,
     ]) {
-      const bytes = Buffer.from(whole);
+      const bytes = Buffer.from(intact);
       bytes[at]! ^= 4;
       writeFileSync(`${directory}/stable.seal`, bytes);
       await expectVoted(directory);
     }
     expect(notices.every(({ copy }) => copy === `${directory}/stable.seal`)).toBe(true);
-    expect(readFileSync(`${directory}/stable.seal`).equals(whole.subarray(last))).toBe(true);
+    expect(readFileSync(`${directory}/stable.seal`).equals(intact.subarray(last))).toBe(true);
   });
 
   it('is moved aside and recreated when LevelDB cannot be opened', async () => {
-    const directory = await voted();
+    const directory = await directoryWithVotes();
     for (let time = 0; time < 2; time++) {
       const manifest = readdirSync(directory).find((name) => name.startsWith('MANIFEST'))!;
       writeFileSync(`${directory}/${manifest}`, 'x'.repeat(200));
@@ -314,9 +317,9 @@ describe('one copy of the stable state', () => {
 
 describe('both copies of the stable state', () => {
   it('are refused with E_STABLE and not changed when both are damaged', async () => {
-    const directory = await voted();
+    const directory = await directoryWithVotes();
     const seal = `${directory}/stable.seal`;
-    const whole = readFileSync(seal);
+    const intact = readFileSync(seal);
     const current = readFileSync(`${directory}/CURRENT`);
     writeFileSync(`${directory}/CURRENT`, 'MANIFEST-9');
     for (const damage of [
@@ -326,10 +329,10 @@ describe('both copies of the stable state', () => {
       () =>
         writeFileSync(
           seal,
-          Buffer.concat([whole.subarray(0, whole.length - 9), Buffer.from('zzzzzzzz\n')]),
+          Buffer.concat([intact.subarray(0, intact.length - 9), Buffer.from('zzzzzzzz\n')]),
         ),
     ]) {
-      writeFileSync(seal, whole);
+      writeFileSync(seal, intact);
       damage();
       await expect(open(directory)).rejects.toMatchObject({
         code: 'E_STABLE',
@@ -338,18 +341,18 @@ describe('both copies of the stable state', () => {
     }
     expect(readFileSync(`${directory}/CURRENT`, 'latin1')).toBe('MANIFEST-9');
     writeFileSync(`${directory}/CURRENT`, current);
-    writeFileSync(seal, whole);
+    writeFileSync(seal, intact);
     await expectVoted(directory);
   });
 
   it('are refused when the end of the seal is damaged and LevelDB is not newer', async () => {
-    const directory = await voted();
+    const directory = await directoryWithVotes();
     const behind = temporaryDirectory();
     cpSync(directory, behind, { recursive: true });
     const store = await open(directory);
     await store.saveHardState(8, 'node-1');
     await store.close();
-    replaceLevel(directory, behind);
+    replaceLevelDb(directory, behind);
     const seal = `${directory}/stable.seal`;
     truncateSync(seal, statSync(seal).size - 3);
     await expectVoted(directory);

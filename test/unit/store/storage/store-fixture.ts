@@ -25,7 +25,7 @@ export function removeTemporaryDirectories(): void {
 
 export function storeOptions(
   directory: string,
-  over: Partial<LogStoreOptions> = {},
+  overrides: Partial<LogStoreOptions> = {},
 ): LogStoreOptions {
   return {
     disk: systemDisk,
@@ -36,7 +36,7 @@ export function storeOptions(
     onFatal: (error) => {
       throw error;
     },
-    ...over,
+    ...overrides,
   };
 }
 

@@ -13,7 +13,7 @@ function shard(id: string, slots: string, ...moves: string[]): ShardReport {
   return { id, address: `${id}:6379`, answers: true, slots: owned, moves: moves.map(peerFields) };
 }
 
-function found(before: ShardReport[], now = before): string {
+function findingsText(before: ShardReport[], now = before): string {
   return lastingFindings(before, now)
     .map(({ what }) => what)
     .join('\n');
@@ -22,27 +22,37 @@ function found(before: ShardReport[], now = before): string {
 const B = shard('B', '100-16383');
 const RECEIVING = shard('B', '100-16383', 'state=arriving from=A number=1 slots=99');
 const copying = (rest: string) => shard('A', '0-99', `state=copying to=B slots=99 ${rest}`);
-const GIVEN = shard('A', '0-98', 'state=given to=B number=1 slots=99');
+const HANDED_OVER = shard('A', '0-98', 'state=given to=B number=1 slots=99');
 
 it('reports slots without an owner and with two', () => {
-  expect(found([shard('A', '0-89'), B])).toBe('slots 90-99 have no owner');
-  expect(found([shard('A', '0-101'), B])).toMatch(/^slots 100-101 have more than one owner/);
+  expect(findingsText([shard('A', '0-89'), B])).toBe('slots 90-99 have no owner');
+  expect(findingsText([shard('A', '0-101'), B])).toMatch(/^slots 100-101 have more than one owner/);
 });
 
 it('accepts a long copy and a handover that finishes', () => {
-  expect(found([copying('number=1'), RECEIVING])).toBe('');
-  expect(found([GIVEN, RECEIVING], [shard('A', '0-98'), shard('B', '99-16383')])).toBe('');
+  expect(findingsText([copying('number=1'), RECEIVING])).toBe('');
+  expect(findingsText([HANDED_OVER, RECEIVING], [shard('A', '0-98'), shard('B', '99-16383')])).toBe(
+    '',
+  );
 });
 
 it('reports each way in which a migration gets stuck, once', () => {
-  expect(found([copying('number=1 problem=disk full'), RECEIVING])).toMatch(/^.*stuck: disk full$/);
-  expect(found([copying('number=1'), B], [copying('number=4'), B])).toMatch(/^.*had to restart$/);
-  expect(found([GIVEN, RECEIVING])).toMatch(/^.*has not confirmed the handover$/);
+  expect(findingsText([copying('number=1 problem=disk full'), RECEIVING])).toMatch(
+    /^.*stuck: disk full$/,
+  );
+  expect(findingsText([copying('number=1'), B], [copying('number=4'), B])).toMatch(
+    /^.*had to restart$/,
+  );
+  expect(findingsText([HANDED_OVER, RECEIVING])).toMatch(/^.*has not confirmed the handover$/);
   const lostSource = { ...shard('A', '0-99'), answers: false };
-  expect(found([lostSource, RECEIVING])).toMatch(/^.*does not hear from the source$/);
+  expect(findingsText([lostSource, RECEIVING])).toMatch(/^.*does not hear from the source$/);
 });
 
 it('says that keys are lost only if the target answers without them', () => {
-  expect(found([GIVEN, B])).toMatch(/^slots 99 have no owner: the target lost their keys.*$/);
-  expect(found([GIVEN, { ...B, answers: false }])).toMatch(/^.*has not confirmed the handover$/);
+  expect(findingsText([HANDED_OVER, B])).toMatch(
+    /^slots 99 have no owner: the target lost their keys.*$/,
+  );
+  expect(findingsText([HANDED_OVER, { ...B, answers: false }])).toMatch(
+    /^.*has not confirmed the handover$/,
+  );
 });

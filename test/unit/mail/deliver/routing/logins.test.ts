@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 const SECRET_PART = 'Zk3vQx9';
 
 /** Where mail for a@b.test goes with these settings below `next_hop`. */
-function routed(nextHop: string, to = 'a@b.test') {
+function routeOf(nextHop: string, to = 'a@b.test') {
   const { name, tls, login } = new Routing(mailConfigOf(`next_hop: { ${nextHop} }`)).destinationOf(
     to,
   );
@@ -28,7 +28,7 @@ function fileWith(text: string): string {
 }
 
 const LOGIN = "logins: ['[smtp.isp.test]:587 ann:a b:c,d']";
-const SENT = 'ann a b:c,d required';
+const EXPECTED_LOGIN = 'ann a b:c,d required';
 
 describe('a next hop', () => {
   it.each([
@@ -46,7 +46,7 @@ describe('a next hop', () => {
     ["routes: ['b.test:[smtp.isp.test]:587']", 'smtp.isp.test:587'],
     ["routes: [{ domain: b.test, host: '[smtp.isp.test]' }]", 'smtp.isp.test:25'],
   ])('is parsed from %s', (settings, name) => {
-    expect(routed(settings)[0]).toBe(name);
+    expect(routeOf(settings)[0]).toBe(name);
   });
 
   it.each(['a b', 'http://relay.test', 'relay.test:x', '[a', 'a/b'])(
@@ -61,8 +61,8 @@ describe('a next hop', () => {
 
 describe('a login', () => {
   it.each([
-    [`host: 'smtp.isp.test:587', ${LOGIN}`, 'required', SENT],
-    [`routes: ['b.test:SMTP.isp.test:587'], ${LOGIN}`, 'required', SENT],
+    [`host: 'smtp.isp.test:587', ${LOGIN}`, 'required', EXPECTED_LOGIN],
+    [`routes: ['b.test:SMTP.isp.test:587'], ${LOGIN}`, 'required', EXPECTED_LOGIN],
     [`host: smtp.isp.test, ${LOGIN}`, 'opportunistic', 'no login'],
     [`routes: ['b.test:mx'], ${LOGIN}`, 'opportunistic', 'no login'],
     [
@@ -80,17 +80,17 @@ describe('a login', () => {
     ['host: h.test, user: u, password: p', 'opportunistic', 'u p opportunistic'],
     ['host: h.test, user: u, password: p, tls: none', 'none', 'u p none'],
   ])('uses the expected credentials and TLS mode with %s', (settings, tls, login) => {
-    expect(routed(settings).slice(1)).toEqual([tls, login]);
+    expect(routeOf(settings).slice(1)).toEqual([tls, login]);
   });
 
   it('is read from a Postfix sasl_passwd table', () => {
     const file = fileWith(
       `# our provider\r\n\r\n[smtp.isp.test]:587\tann:pass word\r\n  # not here\r\nh.test\r\n   bob:#1\r\n`,
     );
-    expect(routed(`host: '[smtp.isp.test]:587', logins_file: ${file}`)[2]).toMatch(
+    expect(routeOf(`host: '[smtp.isp.test]:587', logins_file: ${file}`)[2]).toMatch(
       /^ann pass word /,
     );
-    expect(routed(`host: h.test, logins_file: ${file}`)[2]).toMatch(/^bob #1 /);
+    expect(routeOf(`host: h.test, logins_file: ${file}`)[2]).toMatch(/^bob #1 /);
   });
 
   it.each([
@@ -119,7 +119,7 @@ describe('a login', () => {
       '[h.test]:submission u:p',
       'h.test u',
     ];
-    expect(() => routed(`logins_file: ${fileWith(lines.join(end))}`)).toThrow(/line 6 /);
+    expect(() => routeOf(`logins_file: ${fileWith(lines.join(end))}`)).toThrow(/line 6 /);
   });
 
   it('with OAuth is read from a file', () => {

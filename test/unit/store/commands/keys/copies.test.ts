@@ -31,15 +31,15 @@ const TYPES: Readonly<Record<string, readonly [add: string, change: string]>> = 
   ],
 };
 
-function filled(add: string, ...keys: string[]): LoneMachine {
+function filledMember(add: string, ...keys: string[]): LoneMachine {
   const member = new LoneMachine();
   member.raise(FEATURE_LEVEL);
-  for (const key of keys) expect(each(member, key, `1, ${SIZE}`, add)).toBeGreaterThan(0);
+  for (const key of keys) expect(sumOverLoop(member, key, `1, ${SIZE}`, add)).toBeGreaterThan(0);
   return member;
 }
 
 /** The sum of the results of `step` for the numbers of a loop. */
-function each(member: LoneMachine, key: string, numbers: string, step: string): unknown {
+function sumOverLoop(member: LoneMachine, key: string, numbers: string, step: string): unknown {
   const script = `local call, k, sum = redis.call, KEYS[1], 0
     for i = ${numbers} do sum = sum + ${step} end
     return sum`;
@@ -48,12 +48,12 @@ function each(member: LoneMachine, key: string, numbers: string, step: string): 
 
 describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) => {
   it('can be modified independently', () => {
-    const copying = filled(add, 'a');
-    const separate = filled(add, 'a', 'b', 'c');
+    const copying = filledMember(add, 'a');
+    const separate = filledMember(add, 'a', 'b', 'c');
     const edit = (key: string, numbers: string): void => {
-      const sum = each(separate, key, numbers, change);
+      const sum = sumOverLoop(separate, key, numbers, change);
       expect(sum).toBeTypeOf('number');
-      expect(each(copying, key, numbers, change)).toBe(sum);
+      expect(sumOverLoop(copying, key, numbers, change)).toBe(sum);
     };
     copying.write('copy', 'a', 'b');
     edit('a', `1, ${SIZE}, 37`);
@@ -71,7 +71,7 @@ describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) 
   });
 
   it('share the memory of unchanged elements', () => {
-    const member = filled(add, 'a');
+    const member = filledMember(add, 'a');
     const before = process.memoryUsage().heapUsed;
     for (let n = 0; n < 200; n++) expect(member.write('copy', 'a', `copy:${n}`)).toBe(1);
     // Field TTLs are copied, at 8 bytes per field.

@@ -31,19 +31,19 @@ describe('TTL and PTTL', () => {
   const keyspace = new Keyspace();
   keyspace.database(0).set('a', '1');
   keyspace.database(0).setExpireAt('a', NOW + 2600);
-  const ask = (name: string, clock: number) =>
+  const runAt = (name: string, clock: number) =>
     dataCommands.get(name)!.run(context(keyspace, clock), [name, 'a']);
 
   it('count down with the clock while nothing is written', () => {
-    expect(ask('pttl', NOW)).toBe(2600);
-    expect(ask('ttl', NOW)).toBe(3);
-    expect(ask('pttl', NOW + 1000)).toBe(1600);
-    expect(ask('ttl', NOW + 1200)).toBe(1);
+    expect(runAt('pttl', NOW)).toBe(2600);
+    expect(runAt('ttl', NOW)).toBe(3);
+    expect(runAt('pttl', NOW + 1000)).toBe(1600);
+    expect(runAt('ttl', NOW + 1200)).toBe(1);
   });
 
   it('are not negative for a key that has not expired', () => {
-    expect(ask('pttl', NOW + 10_000)).toBe(0);
-    expect(ask('ttl', NOW + 10_000)).toBe(0);
-    expect(ask('pexpiretime', NOW + 10_000)).toBe(NOW + 2600);
+    expect(runAt('pttl', NOW + 10_000)).toBe(0);
+    expect(runAt('ttl', NOW + 10_000)).toBe(0);
+    expect(runAt('pexpiretime', NOW + 10_000)).toBe(NOW + 2600);
   });
 });

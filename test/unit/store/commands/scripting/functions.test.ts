@@ -12,7 +12,7 @@ import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 
 const COUNTS = ['libraries_count', 3, 'functions_count', 3];
-const PART = 'helios-level-3-functions';
+const FUNCTIONS_PART = 'helios-level-3-functions';
 
 function errorOf(reply: Reply): string {
   return reply instanceof ErrorReply ? reply.text : `not an error: ${JSON.stringify(reply)}`;
@@ -32,7 +32,7 @@ beforeEach(() => {
   member.raise(3);
 });
 
-const codes = (): unknown => member.machine.dumpState().parts[PART];
+const librarySources = (): unknown => member.machine.dumpState().parts[FUNCTIONS_PART];
 
 describe('a library', () => {
   it('that fails to load leaves the existing libraries unchanged', () => {
@@ -40,15 +40,15 @@ describe('a library', () => {
     expect(member.write('function', 'load', first)).toBe('a');
     const bad = `${library('a', 'h')} error()`;
     const loop = `${library('a', 'h')} while true do end`;
-    const eater = `${library('a', 'h')} local s = 'x' while true do s = s .. s end`;
-    const greedy = `${library('a', 'h')} t = {}`;
-    for (const code of [bad, loop, eater, greedy, library('a'), library('b', 'F')]) {
+    const exhaustsMemory = `${library('a', 'h')} local s = 'x' while true do s = s .. s end`;
+    const setsGlobal = `${library('a', 'h')} t = {}`;
+    for (const code of [bad, loop, exhaustsMemory, setsGlobal, library('a'), library('b', 'F')]) {
       const replaced = member.write('function', 'load', 'replace', code!);
       expect(errorOf(replaced)).toMatch(
         /^ERR (Error registering functions|No functions|Function F)/,
       );
     }
-    expect(codes()).toEqual([first]);
+    expect(librarySources()).toEqual([first]);
     expect(member.write('fcall', 'G', '0')).toBe('a.g');
     expect(errorOf(member.write('fcall', 'h', '0'))).toBe('ERR Function not found');
   });
@@ -63,12 +63,12 @@ describe('a library', () => {
     for (const policy of ['append', 'replace']) {
       const text = errorOf(member.write('function', 'restore', payload, policy));
       expect(text).toBe('ERR Function fc already exists');
-      expect(codes()).toEqual([mine]);
+      expect(librarySources()).toEqual([mine]);
     }
     const damaged = `${payload.slice(0, 9)}x${payload.slice(10)}`;
     expect(errorOf(member.write('function', 'restore', damaged, 'flush'))).toMatch(/checksum/);
     expect(member.write('function', 'restore', payload, 'flush')).toBe(OK);
-    expect(codes()).toHaveLength(3);
+    expect(librarySources()).toHaveLength(3);
     expect(member.write('fcall', 'fb', '0')).toBe('b.fb');
   });
 
@@ -86,8 +86,8 @@ describe('a library', () => {
     const row = member.machine.scripting!;
     expect(row.functions.since).toBe(3);
     const old = new LoneMachine();
-    expect(old.machine.fieldsAt(2)).not.toContain(PART);
-    expect(old.machine.fieldsAt(3)).toContain(PART);
+    expect(old.machine.fieldsAt(2)).not.toContain(FUNCTIONS_PART);
+    expect(old.machine.fieldsAt(3)).toContain(FUNCTIONS_PART);
   });
 });
 
@@ -116,12 +116,12 @@ describe('a function', () => {
   });
 
   it('costs more when its library keeps more in memory', () => {
-    const sized = (name: string, size: number): string => `#!lua name=${name}
+    const libraryOfSize = (name: string, size: number): string => `#!lua name=${name}
       local t = {}
       for i = 1, ${size} do t[i] = i end
       redis.register_function('${name}', function() return #t end)`;
     const cost = (name: string, size: number): number => {
-      member.write('function', 'load', sized(name, size));
+      member.write('function', 'load', libraryOfSize(name, size));
       const before = member.machine.work;
       expect(member.write('fcall', name, '0')).toBe(size);
       return member.machine.work - before;
@@ -130,10 +130,14 @@ describe('a function', () => {
   });
 
   it('obeys memory limits, flags and read-only calls', () => {
-    const named = (name: string, flags: string): string => `redis.register_function{
+    const registration = (name: string, flags: string): string => `redis.register_function{
       function_name='${name}', callback=function(k) return redis.call('set', k[1], '1') end,
       flags={${flags}}}`;
-    const all = [named('plain', ''), named('oom', "'allow-oom'"), named('ro', "'no-writes'")];
+    const all = [
+      registration('plain', ''),
+      registration('oom', "'allow-oom'"),
+      registration('ro', "'no-writes'"),
+    ];
     member.write('function', 'load', `#!lua name=a\n${all.join('\n')}`);
     member.outOfMemory = true;
     expect(errorOf(member.write('fcall', 'plain', '1', 'a'))).toMatch(/^OOM /);
@@ -203,7 +207,7 @@ describe('a snapshot', () => {
     const path = join(directory, 'snapshot.rdb');
     await member.reload(path);
     expect(member.machine.dumpState()).toEqual(before);
-    expect(codes()).toEqual([first, library('b', 'fb'), library('a', 'fa')]);
+    expect(librarySources()).toEqual([first, library('b', 'fb'), library('a', 'fa')]);
     expect(member.read('function', 'stats')).toMatchObject({
       items: ['running_script', null, 'engines', { items: ['LUA', { items: COUNTS }] }],
     });
@@ -211,6 +215,6 @@ describe('a snapshot', () => {
     member.write('function', 'flush');
     await member.reload(path);
     rmSync(directory, { recursive: true });
-    expect(codes()).toEqual([]);
+    expect(librarySources()).toEqual([]);
   });
 });

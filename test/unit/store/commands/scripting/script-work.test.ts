@@ -37,7 +37,7 @@ beforeAll(() => {
 });
 
 /** Commands that traverse a whole collection but return a small reply. */
-const WALKS: readonly string[] = [
+const TRAVERSING_COMMANDS: readonly string[] = [
   "'LPOS', 'list', 'nope'",
   "'LREM', 'list', 0, 'nope'",
   "'LREM', 'list', -1, 'nope'",
@@ -87,7 +87,7 @@ describe('a command in a script', () => {
     expect(after[1]).toBeGreaterThan(3 * before[1]!);
   });
 
-  it.each(WALKS)('is charged for each element: %s', (words) => {
+  it.each(TRAVERSING_COMMANDS)('is charged for each element: %s', (words) => {
     expect(run(`redis.call(${words})`).work).toBeGreaterThanOrEqual(SIZE);
   });
 
@@ -122,7 +122,7 @@ describe('a command in a script', () => {
 });
 
 describe('a script', () => {
-  it.each(WALKS)('is aborted when its budget runs out: %s', (words) => {
+  it.each(TRAVERSING_COMMANDS)('is aborted when its budget runs out: %s', (words) => {
     member.write('config', 'set', 'busy-reply-threshold', '20');
     const one = run(`redis.call(${words})`).work;
     const { reply, work } = run(`while true do redis.call(${words}) end`);

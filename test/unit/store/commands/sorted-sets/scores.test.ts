@@ -19,7 +19,7 @@ const names = SortedSetValue.restore(
   'listpack',
 );
 
-function thrown(action: () => unknown): string {
+function errorTextOf(action: () => unknown): string {
   try {
     action();
   } catch (error) {
@@ -52,8 +52,8 @@ describe('scoreRange', () => {
   });
 
   it.each(['x', '1x', '1 ', 'nan', '((1', ' ', '[1'])('refuses %j', (bound) => {
-    expect(thrown(() => scoreRange(bound, '1'))).toBe('ERR min or max is not a float');
-    expect(thrown(() => scoreRange('1', bound))).toBe('ERR min or max is not a float');
+    expect(errorTextOf(() => scoreRange(bound, '1'))).toBe('ERR min or max is not a float');
+    expect(errorTextOf(() => scoreRange('1', bound))).toBe('ERR min or max is not a float');
   });
 });
 
@@ -73,7 +73,7 @@ describe('memberRange', () => {
 
   it.each(['', 'a', '-x', '++'])('refuses %j', (bound) => {
     const text = 'ERR min or max not valid string range item';
-    expect(thrown(() => memberRange(bound, '+'))).toBe(text);
+    expect(errorTextOf(() => memberRange(bound, '+'))).toBe(text);
   });
 });
 
@@ -82,7 +82,7 @@ describe('double', () => {
     expect(double('-2.5e3')).toBe(-2500);
     expect(double('+Infinity')).toBe(Number.POSITIVE_INFINITY);
     for (const text of ['', ' 1', '1 ', 'nan', '1e400', '1e-400', 'x']) {
-      expect(thrown(() => double(text))).toBe('ERR value is not a valid float');
+      expect(errorTextOf(() => double(text))).toBe('ERR value is not a valid float');
     }
   });
 });

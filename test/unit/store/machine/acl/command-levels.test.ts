@@ -9,11 +9,11 @@ it.each([
   ['delex', 4, true],
   ['pfcount', 2, true],
 ])('ACL rules recognize %s at feature level %i: %s', (name, level, isKnown) => {
-  const lone = new LoneMachine();
-  lone.raise(level);
+  const member = new LoneMachine();
+  member.raise(level);
   const replies = [
-    lone.write('EVAL', `return redis.acl_check_cmd('${name}', 'k')`, '0'),
-    lone.write('ACL', 'SETUSER', 'u', `+${name}|k`),
+    member.write('EVAL', `return redis.acl_check_cmd('${name}', 'k')`, '0'),
+    member.write('ACL', 'SETUSER', 'u', `+${name}|k`),
   ];
   expect(replies.map((reply) => !(reply instanceof ErrorReply))).toEqual([isKnown, isKnown]);
 });

@@ -7,7 +7,7 @@ import { allCommands } from '../../../../../src/store/server/commands/registry.j
 
 const HASH = 'a'.repeat(64);
 
-function make(...changes: string[]): Users {
+function usersWith(...changes: string[]): Users {
   const users = new Users(allCommands);
   for (const change of changes) {
     const [name, ...rules] = change.split(' ');
@@ -19,7 +19,7 @@ function make(...changes: string[]): Users {
 const errorOf = (reply: unknown): string => (reply as ErrorReply).text;
 
 describe('a snapshot of the users', () => {
-  const before = make(
+  const before = usersWith(
     `ann on #${HASH} +@all -@admin +config|get +select|0 ~a* %R~b %RW~* &c (+get ~x) (-@all)`,
     'bob +@all -get +get allkeys allchannels skip-sanitize-payload',
     'gone on',
@@ -42,10 +42,10 @@ describe('a snapshot of the users', () => {
   });
 
   it('updates surviving users in place when loaded, and marks the others as deleted', () => {
-    const users = make('ann +get', 'late +get');
+    const users = usersWith('ann +get', 'late +get');
     const ann = users.find('ann')!;
     const late = users.find('late')!;
-    const snapshot = make('ann +@all ~* &*', 'other on').dump();
+    const snapshot = usersWith('ann +@all ~* &*', 'other on').dump();
     users.load(snapshot);
     expect(users.find('ann')).toBe(ann);
     expect(ann.permissions).toBeNull();
@@ -55,26 +55,26 @@ describe('a snapshot of the users', () => {
 });
 
 describe('revoked logins', () => {
-  const end = (users: Users, id: string, expires: number, now = 0): unknown =>
+  const revokeLogin = (users: Users, id: string, expires: number, now = 0): unknown =>
     users.delete([`login 0 ${id} ${expires}`], now);
 
   it('are remembered until they expire, and survive a snapshot', () => {
-    const users = make();
+    const users = usersWith();
     const empty = users.dump();
-    end(users, 'a', 10);
-    const copy = make();
+    revokeLogin(users, 'a', 10);
+    const copy = usersWith();
     copy.load(JSON.parse(JSON.stringify(users.dump())));
     expect(copy.default.endedLogins.has('a', 0)).toBe(true);
     expect(copy.default.endedLogins.has('b', 0)).toBe(false);
-    end(users, 'b', 20, 10);
+    revokeLogin(users, 'b', 20, 10);
     expect(users.dump().users[0]!.endedLogins?.expiries).toEqual([['b', 20]]);
     users.load(empty);
     expect(users.dump()).toEqual(empty);
   });
 
   it("are limited in number, beyond which all of the user's logins are revoked", () => {
-    const users = make();
-    for (let i = 0; i <= 1000; i++) end(users, `id-${i}`, 10);
+    const users = usersWith();
+    for (let i = 0; i <= 1000; i++) revokeLogin(users, `id-${i}`, 10);
     const { endedLogins } = users.default;
     expect(endedLogins.dump()).toEqual({ generation: 1, expiries: [] });
     expect(['id-0', 'id-1000', 'other'].map((id) => endedLogins.has(id, 0))).not.toContain(false);
@@ -84,20 +84,22 @@ describe('revoked logins', () => {
 
 describe('the rules of a user', () => {
   it('are changed atomically', () => {
-    const users = make('ann +get ~a');
+    const users = usersWith('ann +get ~a');
     const before = users.dump();
     expect(errorOf(users.set('ann', ['+set', '~b', '+nothing'], 9))).toMatch(/Unknown command/);
     expect(users.dump()).toEqual(before);
   });
 
   it('are limited in size, per user and in total', () => {
-    const many = (word: string) => Array.from({ length: 1000 }, (_, i) => `+${word}|${i}`);
-    const users = make();
-    expect(errorOf(users.set('ann', [...many('select'), ...many('echo')], 1))).toMatch(
+    const manyRules = (word: string) => Array.from({ length: 1000 }, (_, i) => `+${word}|${i}`);
+    const users = usersWith();
+    expect(errorOf(users.set('ann', [...manyRules('select'), ...manyRules('echo')], 1))).toMatch(
       /at most 16384/,
     );
-    expect(users.set('ann', many('select'), 1)).toBe(OK);
-    expect(errorOf(users.set('ann', [...many('echo'), ...many('type')], 1))).toMatch(/at most/);
+    expect(users.set('ann', manyRules('select'), 1)).toBe(OK);
+    expect(errorOf(users.set('ann', [...manyRules('echo'), ...manyRules('type')], 1))).toMatch(
+      /at most/,
+    );
     expect(users.find('ann')!.rules.selectors[0]!.commandsText).toMatch(/ \+select\|999$/);
     const long = `~${'k'.repeat(16_000)}`;
     const replies = Array.from({ length: 1100 }, (_, i) => users.set(`u${i}`, [long], 1));
@@ -107,7 +109,7 @@ describe('the rules of a user', () => {
   });
 
   it('deny a very long key instead of running a slow pattern match', () => {
-    const users = make('ann +get ~*:end ~app:*');
+    const users = usersWith('ann +get ~*:end ~app:*');
     const denial = (key: string) =>
       users.find('ann')!.permissions!.denial(allCommands.get('get')!, ['get', key]);
     expect(denial(`${':'.repeat(1000)}:end`)).toBeNull();
@@ -139,7 +141,7 @@ describe('the rules of a user', () => {
   });
 
   it('need no permission checks once full access is restored', () => {
-    const users = make('ann +@all ~* &*', 'ann -get', 'ann +get');
+    const users = usersWith('ann +@all ~* &*', 'ann -get', 'ann +get');
     expect(users.find('ann')!.permissions).toBeNull();
   });
 });

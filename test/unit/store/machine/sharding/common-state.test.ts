@@ -11,9 +11,9 @@ import { LoneMachine } from '../../../../harness/lone-machine.js';
 let owner: LoneMachine;
 let other: LoneMachine;
 
-const tell = (args: readonly string[]): Reply => other.writeOwn(0, SLOTS_COMMAND, ...args);
+const applyOnOther = (args: readonly string[]): Reply => other.writeOwn(0, SLOTS_COMMAND, ...args);
 
-function halvesOf(section: Section): [string[], string[]] {
+function twoChunksOf(section: Section): [string[], string[]] {
   const { common } = owner.machine.slots;
   const text = common.dump(section);
   const head = ['common', section, String(common.version), sha256(text)];
@@ -29,7 +29,7 @@ beforeEach(() => {
   for (const shard of [owner, other]) shard.raise(4);
   owner.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 's');
   const owned = owner.machine.slots.map!.dump();
-  tell([
+  applyOnOther([
     'join',
     JSON.stringify({ self: 'B', secret: 's', groups: [{ id: 'A', members: [] }], owned }),
   ]);
@@ -42,21 +42,21 @@ beforeEach(() => {
 });
 
 it('users arrive while functions are incomplete, and the transfer survives a snapshot', () => {
-  const [start, rest] = halvesOf('functions');
-  expect(tell(rest)).toBeInstanceOf(ErrorReply);
-  for (const chunk of [start, start, ...halvesOf('users')]) expect(tell(chunk)).toBe(OK);
+  const [start, rest] = twoChunksOf('functions');
+  expect(applyOnOther(rest)).toBeInstanceOf(ErrorReply);
+  for (const chunk of [start, start, ...twoChunksOf('users')]) expect(applyOnOther(chunk)).toBe(OK);
   expect(other.machine.users.find('ann')).toBeDefined();
   expect(other.write('fcall', 'f', '0')).toBeInstanceOf(ErrorReply);
   other.machine.loadState(JSON.parse(JSON.stringify(other.machine.dumpState())));
-  expect(tell(rest)).toBe(OK);
+  expect(applyOnOther(rest)).toBe(OK);
   expect(other.write('fcall', 'f', '0')).toBe(1);
 });
 
 it('a late message in either format does not bring back a deleted user', () => {
   const { common } = owner.machine.slots;
-  const late = [...halvesOf('users'), ['adopt', String(common.version), common.dump()]];
+  const late = [...twoChunksOf('users'), ['adopt', String(common.version), common.dump()]];
   owner.write('acl', 'deluser', 'ann');
-  for (const message of [...halvesOf('users'), ...late]) expect(tell(message)).toBe(OK);
+  for (const message of [...twoChunksOf('users'), ...late]) expect(applyOnOther(message)).toBe(OK);
   expect(other.machine.users.find('ann')).toBeUndefined();
   expect(other.write('fcall', 'f', '0')).toBe(1);
 });

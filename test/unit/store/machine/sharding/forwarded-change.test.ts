@@ -39,18 +39,18 @@ const library = (result: number): string =>
   `#!lua name=lib\nredis.register_function('f', function() return ${result} end)`;
 
 it('applies a retry once, even after a snapshot, a handover or its expiry', () => {
-  const same = { id: 'first', expiresAt: owner.time + 1000 };
-  expect(forward('ACL SETUSER ann on', same)).toBe(OK);
+  const sameRequest = { id: 'first', expiresAt: owner.time + 1000 };
+  expect(forward('ACL SETUSER ann on', sameRequest)).toBe(OK);
   expect(forward('ACL DELUSER ann')).toBe(1);
   const { slots, users } = owner.machine;
   const snapshot = JSON.stringify(slots.dump());
   slots.load(null);
   slots.load(JSON.parse(snapshot));
-  expect(forward('ACL SETUSER ann on', same)).toBe(OK);
+  expect(forward('ACL SETUSER ann on', sameRequest)).toBe(OK);
   slots.map!.set(0, 'B', 2);
-  expect(forward('ACL SETUSER ann on', same)).toBe(OK);
+  expect(forward('ACL SETUSER ann on', sameRequest)).toBe(OK);
   owner.time += 1000;
-  expect(forward('ACL SETUSER ann on', same)).toMatch(/too late/);
+  expect(forward('ACL SETUSER ann on', sameRequest)).toMatch(/too late/);
   expect(users.find('ann')).toBeUndefined();
 });
 

@@ -8,7 +8,7 @@ import { SlotMigration } from '../../../../../src/store/server/sharding/slot-mig
 import { hostOf, twoShards } from '../../server/sharding/two-shards.js';
 
 /** The shard that owns all slots. `apply` returns the error code of its last step, or `OK`. */
-function owner(level = REBALANCER_LEVEL) {
+function owningShard(level = REBALANCER_LEVEL) {
   const [shard] = twoShards(level);
   const apply = (...steps: readonly string[]): string => {
     const reply = steps.map((step) => shard.writeOwn(0, 'SLOTS', ...step.split(' '))).at(-1);
@@ -18,13 +18,13 @@ function owner(level = REBALANCER_LEVEL) {
 }
 
 it('the rebalancer is unavailable below its feature level', () => {
-  const { apply, machine } = owner(REBALANCER_LEVEL - 1);
+  const { apply, machine } = owningShard(REBALANCER_LEVEL - 1);
   expect(apply('rebalance start')).toBe('ERR');
   expect(JSON.stringify(machine.dumpState())).not.toContain('rebalance');
 });
 
 it('keeps its migration on a second start, and cancels it on a pause after a snapshot', () => {
-  const { apply, machine, slots } = owner();
+  const { apply, machine, slots } = owningShard();
   apply('rebalance start', 'rebalance migrate 1 0 B 5', 'rebalance start');
   const snapshot = JSON.stringify(machine.dumpState());
   slots.rebalance.load(undefined);
@@ -35,40 +35,40 @@ it('keeps its migration on a second start, and cancels it on a pause after a sna
 });
 
 it('does not interfere with a manual migration', () => {
-  const { apply } = owner();
+  const { apply } = owningShard();
   expect(apply('rebalance start', 'move B 5', 'rebalance migrate 1 1 B 6')).toBe('ERR');
   expect(apply('rebalance stop', 'freeze 1', 'give 1')).toBe('OK');
 });
 
 it('rejects duplicate and outdated steps of a coordinator', () => {
-  const { apply } = owner();
-  const order = 'rebalance migrate 1 0 B 5';
-  expect(apply('rebalance start', order, 'cancel 1', order)).toBe('GONE');
+  const { apply } = owningShard();
+  const migrateStep = 'rebalance migrate 1 0 B 5';
+  expect(apply('rebalance start', migrateStep, 'cancel 1', migrateStep)).toBe('GONE');
   expect(apply('rebalance drain B', 'rebalance migrate 1 1 B 5')).toBe('GONE');
   expect(apply('rebalance progress 1 finished')).toBe('GONE');
 });
 
 it('accepts no change once slot 0 is frozen', () => {
-  const { apply } = owner();
+  const { apply } = owningShard();
   expect(apply('move B 0', 'freeze 1', 'rebalance pause')).toBe('TRYAGAIN');
   expect(apply('give 1', 'rebalance pause')).toBe('TRYAGAIN');
 });
 
 it('keeps only the automatic mode when the cluster becomes unsharded', () => {
-  const { apply, slots } = owner();
+  const { apply, slots } = owningShard();
   apply('rebalance auto on', 'rebalance pin 5 A', 'rebalance drain B', 'forget B', 'leave');
   expect(slots.rebalance.policy).toMatchObject({ auto: true, running: false, pinned: [] });
 });
 
 it('limits the number of pins', () => {
-  const { apply, slots } = owner();
+  const { apply, slots } = owningShard();
   const policy = { ...slots.rebalance.policy, version: 1, pinned: [...Array(999).keys()] };
   expect(apply(`rebalance adopt ${JSON.stringify(policy)}`, 'rebalance pin 999 B')).toBe('OK');
   expect(apply('rebalance pin 1000 B')).toBe('ERR');
 });
 
 it('gives no slots to a removed shard that reappears, until it is undrained', () => {
-  const { apply, slots } = owner();
+  const { apply, slots } = owningShard();
   apply('rebalance auto on', 'rebalance stop', 'forget B', 'group {"id":"B","members":[]}');
   expect(slots.rebalance.policy.draining).toEqual(['B']);
   expect(hasWork(slots.rebalance.policy, slots.shardIds)).toBe(false);

@@ -17,7 +17,7 @@ export function regionsOf(name: string, bytes: Buffer): Region[] {
   if (name.endsWith('.manifest')) return manifestRegions(bytes);
   if (name.endsWith('.incr.aof')) return segmentRegions(bytes);
   if (name.endsWith('.base.rdb')) return rdbRegions(bytes);
-  return evenly(bytes, 4, name);
+  return evenlySpacedRegions(bytes, 4, name);
 }
 
 /** For each region: a flipped bit, a truncation, and 16 zeroed or overwritten bytes. */
@@ -99,12 +99,12 @@ function rdbRegions(bytes: Buffer): Region[] {
     regions.push({ what: `name ${match[1]}`, at: match.index + 2 });
     regions.push({ what: `value of ${match[1]}`, at: match.index + match[0].length + 1 });
   }
-  regions.push(...evenly(bytes.subarray(0, bytes.length - 9), 12, 'contents'));
+  regions.push(...evenlySpacedRegions(bytes.subarray(0, bytes.length - 9), 12, 'contents'));
   for (let at = bytes.length - 9; at < bytes.length; at += 4) regions.push({ what: 'end', at });
   return regions;
 }
 
-function evenly(bytes: Buffer, count: number, what: string): Region[] {
+function evenlySpacedRegions(bytes: Buffer, count: number, what: string): Region[] {
   const step = Math.max(1, Math.floor(bytes.length / count));
   const regions: Region[] = [];
   for (let at = 0; at < bytes.length; at += step) regions.push({ what, at });

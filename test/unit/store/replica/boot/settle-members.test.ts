@@ -11,7 +11,7 @@ const OTHER = { id: 'b', host: 'b', port: 1 };
 
 async function membersOf(hasLeft: boolean): Promise<string> {
   const stable = { saveMembership: async () => {} };
-  const nothing = { members: [], entries: [], snapshot: null, admission: 'new', stable };
+  const emptyMember = { members: [], entries: [], snapshot: null, admission: 'new', stable };
   const config = {
     raftNodeId: 'a',
     raftEnabled: true,
@@ -19,7 +19,7 @@ async function membersOf(hasLeft: boolean): Promise<string> {
     raftMembers: [{ id: 'a', address: SELF }],
   };
   const settled = await settleMembers(
-    { ...nothing, hasLeft } as unknown as OpenedMember,
+    { ...emptyMember, hasLeft } as unknown as OpenedMember,
     config as unknown as Config,
     {} as Logger,
     async () => ({ members: [SELF, OTHER], clusterId: '' }),

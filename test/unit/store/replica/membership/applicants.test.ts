@@ -25,7 +25,7 @@ const ROSTER = initialRoster([
   { id: 'c', address: '127.0.0.1:3' },
 ]);
 
-interface Given {
+interface Scenario {
   readonly hello?: Partial<Hello>;
   readonly keys?: number;
   readonly host?: string;
@@ -34,7 +34,13 @@ interface Given {
 }
 
 /** How node b, which is in a cluster with c, handles a hello from node a. */
-function ask({ hello = {}, keys = 0, host = '127.0.0.1', leader = 'b', roster = ROSTER }: Given) {
+function handleHello({
+  hello = {},
+  keys = 0,
+  host = '127.0.0.1',
+  leader = 'b',
+  roster = ROSTER,
+}: Scenario) {
   const ran: string[] = [];
   const applicants = new Applicants({
     nodeId: 'b',
@@ -63,27 +69,27 @@ const WAITS = { joins: false, ran: '', waiting: 'a' };
 const REMOVED = { ...ROSTER, removed: ['d-1'] };
 
 describe("a node that is in no member's peer list", () => {
-  it.each<[string, Given]>([
+  it.each<[string, Scenario]>([
     ['on the same machine, without data', {}],
     ['with the secret', { hello: { trusted: true }, host: 'b.example', keys: 5 }],
     ['that does not know the leader', { leader: 'd' }],
-  ])('is admitted automatically: %s', (_, given) => {
-    expect(ask(given)).toEqual(ADMITTED);
+  ])('is admitted automatically: %s', (_, scenario) => {
+    expect(handleHello(scenario)).toEqual(ADMITTED);
   });
 
   it('is not added by a follower if it also contacts the leader', () => {
-    expect(ask({ leader: 'c' })).toEqual({ ...ADMITTED, ran: '' });
-    expect(ask({ leader: '' })).toEqual({ ...ADMITTED, ran: '' });
+    expect(handleHello({ leader: 'c' })).toEqual({ ...ADMITTED, ran: '' });
+    expect(handleHello({ leader: '' })).toEqual({ ...ADMITTED, ran: '' });
   });
 
-  it.each<[string, Given]>([
+  it.each<[string, Scenario]>([
     ['the cluster has data', { keys: 1 }],
     ['a member is on another host', { host: 'b.example' }],
     ['it is on another host', { hello: { raftAddress: 'a.example:1' } }],
     ['a member was removed', { roster: REMOVED, hello: { trusted: true } }],
     ['it lists other unknown nodes', { hello: { trusted: true, members: 'a=a:1,b=b:1,x=x:1' } }],
-  ])('waits for the operator if %s', (_, given) => {
-    expect(ask(given)).toEqual(WAITS);
+  ])('waits for the operator if %s', (_, scenario) => {
+    expect(handleHello(scenario)).toEqual(WAITS);
   });
 
   it.each<[string, Partial<Hello>]>([
@@ -92,11 +98,13 @@ describe("a node that is in no member's peer list", () => {
     ['has an invalid id', { nodeId: 'a;b' }],
     ['looks for another node', { to: 'c' }],
   ])('is not listed as an applicant if it %s', (_, hello) => {
-    expect(ask({ hello })).toEqual({ ...WAITS, waiting: '' });
+    expect(handleHello({ hello })).toEqual({ ...WAITS, waiting: '' });
   });
 });
 
 it('a member that was removed before it ever connected is not admitted automatically', () => {
-  expect(ask({ roster: keepOnly(ROSTER, ['b']), hello: { trusted: true } }).joins).toBe(false);
+  expect(handleHello({ roster: keepOnly(ROSTER, ['b']), hello: { trusted: true } }).joins).toBe(
+    false,
+  );
   expect(keepOnly(ROSTER, ['b']).removed).toEqual(['c']);
 });

@@ -45,7 +45,7 @@ it('does not form a cluster while the peer lists differ', () => {
 });
 
 it('logs promptly, and only once, that another member has data', () => {
-  const said: string[] = [];
+  const warnings: string[] = [];
   let now = 0;
   let greeting: object | null = null;
   const formation = new Formation({
@@ -55,10 +55,10 @@ it('logs promptly, and only once, that another member has data', () => {
     known: ['a', 'b'].map((id) => ({ id, host: id, port: 1 })),
     peerCheck: { lastGreeting: () => greeting, refusals: new Map() },
     clock: { monotonic: () => now },
-    logger: { warn: (event: string) => said.push(event.split(':')[0]!) },
+    logger: { warn: (event: string) => warnings.push(event.split(':')[0]!) },
   } as unknown as FormationParts);
   for (; now < 5000; now += 10) formation.poll();
   greeting = { standing: 'admitted', clusterId: 'c', members: '' };
   for (; now < 6000; now += 10) formation.poll();
-  expect(said).toEqual(['No first election yet', 'Another member has data']);
+  expect(warnings).toEqual(['No first election yet', 'Another member has data']);
 });

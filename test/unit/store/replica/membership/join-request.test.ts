@@ -9,7 +9,7 @@ import {
 } from '../../../../../src/store/replica/membership/join-request.js';
 
 /** A connection that ends at once. */
-function netWith(code: string): PeerNet {
+function netFailingWith(code: string): PeerNet {
   const connection = {
     onData: () => {},
     onClose: (run: (error: unknown) => void) => queueMicrotask(() => run({ code })),
@@ -23,7 +23,7 @@ it.each(['ENOTFOUND', 'EAI_AGAIN'])(
   'reports a host name that does not resolve (%s)',
   async (code) => {
     const to = { id: 'b', host: 'bee', port: 1 };
-    const request = { to, net: netWith(code), clock: systemClock } as unknown as JoinRequest;
+    const request = { to, net: netFailingWith(code), clock: systemClock } as unknown as JoinRequest;
     expect(await askToJoin(request)).toBe('the host name bee in the address of b is unknown');
   },
 );

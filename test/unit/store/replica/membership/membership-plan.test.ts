@@ -14,36 +14,36 @@ import {
   planChange,
 } from '../../../../../src/store/replica/membership/membership-plan.js';
 
-const row = (id: string, uuid = `${id}-1`, promote = true): RosterMember => {
+const rosterMember = (id: string, uuid = `${id}-1`, promote = true): RosterMember => {
   return { id, uuid, key: `${id}-key`, address: `${id}:1`, promote };
 };
-const seen = (id: string, uuid = `${id}-1`, more: Partial<SeenMember> = {}): SeenMember => {
+const seenMember = (id: string, uuid = `${id}-1`, more: Partial<SeenMember> = {}): SeenMember => {
   const known = { uuid, key: `${id}-key`, address: `${id}:1` };
   return { ...known, admitted: true, level: 1, fresh: true, ...more };
 };
 
 function membership(voters: string, learners = '', rows?: RosterMember[], removed: string[] = []) {
-  const members = rows ?? [...voters, ...learners].map((id) => row(id));
+  const members = rows ?? [...voters, ...learners].map((id) => rosterMember(id));
   const roster = { clusterId: 'C', members, removed, removedKeys: [], level: 1, vouchers: [] };
   return membershipOf([...voters], [...learners], roster);
 }
 
-/** All members are alive with the roster's UUIDs, except for `differ`. */
-function factsFor(differ: Readonly<Record<string, Partial<MemberFacts>>> = {}) {
+/** All members are alive with the roster's UUIDs, except for `overrides`. */
+function factsFor(overrides: Readonly<Record<string, Partial<MemberFacts>>> = {}) {
   return (id: string): MemberFacts => {
-    const known = { seen: seen(id), alive: true, caughtUp: true, reachedAt: '' };
-    return { ...known, knownAddress: `${id}:0`, ...differ[id] };
+    const known = { seen: seenMember(id), alive: true, caughtUp: true, reachedAt: '' };
+    return { ...known, knownAddress: `${id}:0`, ...overrides[id] };
   };
 }
 
-const plan = (of: Membership, differ = {}) => planChange(of, factsFor(differ));
+const plan = (of: Membership, overrides = {}) => planChange(of, factsFor(overrides));
 
 describe('the first roster', () => {
   it('has all members, with the UUIDs of those that were seen', () => {
     const facts = factsFor({ b: { seen: null, alive: false } });
     expect(firstRoster(membershipOf(['a', 'b'], []), facts, 'C')).toEqual({
       clusterId: 'C',
-      members: [row('a'), { ...row('b', ''), key: '', address: 'b:0' }],
+      members: [rosterMember('a'), { ...rosterMember('b', ''), key: '', address: 'b:0' }],
       removed: [],
       level: 1,
       removedKeys: [],
@@ -54,9 +54,9 @@ describe('the first roster', () => {
 
 it('a new cluster has the feature level that all its members support', () => {
   const of = membershipOf(['a', 'b'], []);
-  const facts = factsFor({ a: { seen: seen('a', 'a-1', { level: 3 }) } });
+  const facts = factsFor({ a: { seen: seenMember('a', 'a-1', { level: 3 }) } });
   expect(firstRoster(of, facts, 'C').level).toBe(1);
-  const b = { seen: seen('b', 'b-1', { level: 2 }) };
+  const b = { seen: seenMember('b', 'b-1', { level: 2 }) };
   expect(firstRoster(of, (id) => ({ ...facts(id), ...(id === 'b' ? b : {}) }), 'C').level).toBe(2);
 });
 
@@ -68,44 +68,53 @@ describe('a leader', () => {
   });
 
   it('records the new key of a member', () => {
-    const changed = { b: { seen: seen('b', 'b-1', { key: 'new' }) } };
+    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'new' }) } };
     expect(plan(membership('abc'), changed)).toMatchObject({
       voters: ['a', 'b', 'c'],
-      roster: { members: [row('a'), { ...row('b'), key: 'new' }, row('c')], removed: [] },
+      roster: {
+        members: [rosterMember('a'), { ...rosterMember('b'), key: 'new' }, rosterMember('c')],
+        removed: [],
+      },
     });
   });
 
   it('does not go back to the key in an old greeting', () => {
-    const changed = { b: { seen: seen('b', 'b-1', { key: 'old' }), alive: false } };
+    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), alive: false } };
     expect(plan(membership('abc'), changed)).toBeNull();
   });
 
   it('records the new address of a member', () => {
-    const moved = { b: { seen: seen('b', 'b-1', { address: 'b:2' }) } };
+    const moved = { b: { seen: seenMember('b', 'b-1', { address: 'b:2' }) } };
     expect(plan(membership('abc'), moved)).toMatchObject({
       voters: ['a', 'b', 'c'],
-      roster: { members: [row('a'), { ...row('b'), address: 'b:2' }, row('c')], removed: [] },
+      roster: {
+        members: [rosterMember('a'), { ...rosterMember('b'), address: 'b:2' }, rosterMember('c')],
+        removed: [],
+      },
     });
   });
 
   it('keeps the address of a member that still answers there', () => {
-    const elsewhere = { seen: seen('b', 'b-1', { address: 'b:2' }), reachedAt: 'b:1' };
+    const elsewhere = { seen: seenMember('b', 'b-1', { address: 'b:2' }), reachedAt: 'b:1' };
     expect(plan(membership('abc'), { b: elsewhere })).toBeNull();
   });
 
-  const lost = { seen: seen('c', 'c-2', { admitted: false }), alive: false };
+  const withLostDisk = { seen: seenMember('c', 'c-2', { admitted: false }), alive: false };
 
   it('adds a member that lost its disk again as a learner, and removes its old UUID', () => {
-    expect(plan(membership('abc'), { c: lost })).toMatchObject({
+    expect(plan(membership('abc'), { c: withLostDisk })).toMatchObject({
       voters: ['a', 'b'],
       learners: ['c'],
-      roster: { members: [row('a'), row('b'), row('c', 'c-2')], removed: ['c-1'] },
+      roster: {
+        members: [rosterMember('a'), rosterMember('b'), rosterMember('c', 'c-2')],
+        removed: ['c-1'],
+      },
     });
   });
 
   it('makes a voter that was never seen a learner: it may have lost what it acknowledged', () => {
-    const rows = [row('a'), row('b'), row('c', '')];
-    expect(plan(membership('abc', '', rows), { c: lost })).toMatchObject({
+    const rows = [rosterMember('a'), rosterMember('b'), rosterMember('c', '')];
+    expect(plan(membership('abc', '', rows), { c: withLostDisk })).toMatchObject({
       voters: ['a', 'b'],
       learners: ['c'],
       roster: { removed: [] },
@@ -113,31 +122,37 @@ describe('a leader', () => {
   });
 
   it.each<[string, Membership, Readonly<Record<string, Partial<MemberFacts>>>]>([
-    ['the old instance is still running', membership('abc'), { c: { ...lost, alive: true } }],
+    [
+      'the old instance is still running',
+      membership('abc'),
+      { c: { ...withLostDisk, alive: true } },
+    ],
     [
       'it does not run any more',
       membership('abc'),
-      { c: { ...lost, seen: { ...lost.seen, fresh: false } } },
+      { c: { ...withLostDisk, seen: { ...withLostDisk.seen, fresh: false } } },
     ],
     [
       'it is a full member elsewhere',
       membership('abc'),
-      { c: { ...lost, seen: seen('c', 'c-2') } },
+      { c: { ...withLostDisk, seen: seenMember('c', 'c-2') } },
     ],
-    ['its UUID was removed', membership('abc', '', undefined, ['c-2']), { c: lost }],
-    ['the others have no majority', membership('abc'), { c: lost, b: { alive: false } }],
+    ['its UUID was removed', membership('abc', '', undefined, ['c-2']), { c: withLostDisk }],
+    ['the others have no majority', membership('abc'), { c: withLostDisk, b: { alive: false } }],
   ])('does not readmit a member with a new disk if %s', (_, of, differ) => {
     expect(plan(of, differ)).toBeNull();
   });
 
   it('raises the feature level to the highest that all members support, including learners', () => {
-    const at = (level: number, more = {}) => ({ seen: seen('b', 'b-1', { level, ...more }) });
-    const facts = { a: { seen: seen('a', 'a-1', { level: 3 }) }, b: at(2) };
-    const of = membership('a', 'b', [row('a'), row('b', 'b-1', false)]);
+    const atLevel = (level: number, more = {}) => ({
+      seen: seenMember('b', 'b-1', { level, ...more }),
+    });
+    const facts = { a: { seen: seenMember('a', 'a-1', { level: 3 }) }, b: atLevel(2) };
+    const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', false)]);
     expect(plan(of, facts)).toMatchObject({ voters: ['a'], roster: { level: 2 } });
-    expect(plan(of, { ...facts, b: at(1) })).toBeNull();
+    expect(plan(of, { ...facts, b: atLevel(1) })).toBeNull();
     expect(plan(of, { ...facts, b: { seen: null } })).toBeNull();
-    expect(plan(of, { ...facts, b: at(2, { uuid: 'b-2' }) })).toBeNull();
+    expect(plan(of, { ...facts, b: atLevel(2, { uuid: 'b-2' }) })).toBeNull();
   });
 
   it('promotes caught-up learners one at a time', () => {
@@ -149,7 +164,7 @@ describe('a leader', () => {
     ['is silent', { alive: false }, true],
     ['is a permanent learner', {}, false],
   ])('does not promote a learner that %s', (_, differ, promote) => {
-    const of = membership('a', 'b', [row('a'), row('b', 'b-1', promote)]);
+    const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', promote)]);
     expect(plan(of, { b: differ })).toBeNull();
   });
 });

@@ -14,14 +14,14 @@ import {
   planReplace,
 } from '../../../../../src/store/replica/membership/membership-requests.js';
 
-const row = (id: string, promote = true): RosterMember => {
+const rosterMember = (id: string, promote = true): RosterMember => {
   return { id, uuid: `${id}-1`, key: `${id}-key`, address: `${id}:1`, promote };
 };
 
-function group(voters: string, learners = '', stays = false): Membership {
+function group(voters: string, learners = '', staysLearner = false): Membership {
   const members = [
-    ...[...voters].map((id) => row(id)),
-    ...[...learners].map((id) => row(id, !stays)),
+    ...[...voters].map((id) => rosterMember(id)),
+    ...[...learners].map((id) => rosterMember(id, !staysLearner)),
   ];
   return membershipOf([...voters], [...learners], {
     clusterId: 'C',
@@ -34,10 +34,10 @@ function group(voters: string, learners = '', stays = false): Membership {
 }
 
 /** All members are alive and caught up, except those named. */
-function without(away = '', behind = '') {
+function healthyExcept(down = '', behind = '') {
   return (id: string): MemberFacts => ({
     seen: null,
-    alive: !away.includes(id),
+    alive: !down.includes(id),
     caughtUp: !behind.includes(id),
     reachedAt: '',
     knownAddress: '',
@@ -53,7 +53,9 @@ describe('ADDPEER', () => {
     expect(planAdd(group('abc'), newcomer('d'))).toMatchObject({
       voters: ['a', 'b', 'c'],
       learners: ['d'],
-      roster: { members: [row('a'), row('b'), row('c'), row('d')] },
+      roster: {
+        members: [rosterMember('a'), rosterMember('b'), rosterMember('c'), rosterMember('d')],
+      },
     });
   });
 
@@ -81,8 +83,10 @@ describe('ADDPEER', () => {
 
 describe('REMOVEPEER', () => {
   it('removes a voter, a learner, and the leader', () => {
-    expect(planRemove(group('abc', 'd'), without(), 'a')).toMatchObject({ voters: ['b', 'c'] });
-    expect(planRemove(group('abc', 'd'), without('d'), 'd')).toMatchObject({ learners: [] });
+    expect(planRemove(group('abc', 'd'), healthyExcept(), 'a')).toMatchObject({
+      voters: ['b', 'c'],
+    });
+    expect(planRemove(group('abc', 'd'), healthyExcept('d'), 'd')).toMatchObject({ learners: [] });
   });
 
   it.each<[string, Membership, string, string, RegExp]>([
@@ -96,52 +100,60 @@ describe('REMOVEPEER', () => {
       /without c .* a, b.* 2 are needed, and b cannot/,
     ],
   ])('refuses %s', (_, membership, away, id, reason) => {
-    expect(planRemove(membership, without(away), id)).toMatch(reason);
+    expect(planRemove(membership, healthyExcept(away), id)).toMatch(reason);
   });
 
   it('removes a dead member if the others have a majority', () => {
-    expect(planRemove(group('abc'), without('c'), 'c')).toMatchObject({ voters: ['a', 'b'] });
+    expect(planRemove(group('abc'), healthyExcept('c'), 'c')).toMatchObject({ voters: ['a', 'b'] });
   });
 });
 
 describe('PROMOTE and DEMOTE', () => {
   it('move a member between voters and learners', () => {
-    expect(planPromote(group('ab', 'c'), without(), 'c')).toMatchObject({
+    expect(planPromote(group('ab', 'c'), healthyExcept(), 'c')).toMatchObject({
       voters: ['a', 'b', 'c'],
     });
-    expect(planDemote(group('abc'), without(), 'c')).toMatchObject({
+    expect(planDemote(group('abc'), healthyExcept(), 'c')).toMatchObject({
       voters: ['a', 'b'],
       learners: ['c'],
-      roster: { members: [row('a'), row('b'), row('c', false)] },
+      roster: { members: [rosterMember('a'), rosterMember('b'), rosterMember('c', false)] },
     });
   });
 
   it('record only the intended role of a learner that cannot change yet', () => {
-    expect(planPromote(group('ab', 'c', true), without('', 'c'), 'c')).toMatchObject({
+    expect(planPromote(group('ab', 'c', true), healthyExcept('', 'c'), 'c')).toMatchObject({
       learners: ['c'],
-      roster: { members: [row('a'), row('b'), row('c', true)] },
+      roster: { members: [rosterMember('a'), rosterMember('b'), rosterMember('c', true)] },
     });
-    expect(planDemote(group('ab', 'c'), without(), 'c')).toMatchObject({
-      roster: { members: [row('a'), row('b'), row('c', false)] },
+    expect(planDemote(group('ab', 'c'), healthyExcept(), 'c')).toMatchObject({
+      roster: { members: [rosterMember('a'), rosterMember('b'), rosterMember('c', false)] },
     });
   });
 
   it.each<[string, unknown, RegExp]>([
-    ['a voter', planPromote(group('ab'), without(), 'a'), /a is a voter already/],
+    ['a voter', planPromote(group('ab'), healthyExcept(), 'a'), /a is a voter already/],
     [
       'a member that is not alive',
-      planPromote(group('ab', 'c'), without('c'), 'c'),
+      planPromote(group('ab', 'c'), healthyExcept('c'), 'c'),
       /c cannot be reached/,
     ],
     [
       'a learner that is behind',
-      planPromote(group('ab', 'c'), without('', 'c'), 'c'),
+      planPromote(group('ab', 'c'), healthyExcept('', 'c'), 'c'),
       /not caught up/,
     ],
-    ['an unknown id', planPromote(group('ab'), without(), 'z'), /z is not a member/],
-    ['a permanent learner', planDemote(group('a', 'b', true), without(), 'b'), /already a learner/],
-    ['the last voter', planDemote(group('a', 'b'), without(), 'a'), /a is the last voter/],
-    ['a voter that the quorum needs', planDemote(group('abc'), without('b'), 'c'), /with c as a learner/],
+    ['an unknown id', planPromote(group('ab'), healthyExcept(), 'z'), /z is not a member/],
+    [
+      'a permanent learner',
+      planDemote(group('a', 'b', true), healthyExcept(), 'b'),
+      /already a learner/,
+    ],
+    ['the last voter', planDemote(group('a', 'b'), healthyExcept(), 'a'), /a is the last voter/],
+    [
+      'a voter that the quorum needs',
+      planDemote(group('abc'), healthyExcept('b'), 'c'),
+      /with c as a learner/,
+    ],
   ])('refuse %s', (_, plan, reason) => {
     expect(plan).toMatch(reason);
   });
@@ -149,18 +161,18 @@ describe('PROMOTE and DEMOTE', () => {
 
 describe('REPLACE', () => {
   it('replaces a member, even a dead one', () => {
-    expect(planReplace(group('abc'), without('c'), 'c', newcomer('d'))).toMatchObject({
+    expect(planReplace(group('abc'), healthyExcept('c'), 'c', newcomer('d'))).toMatchObject({
       voters: ['a', 'b', 'd'],
       learners: [],
     });
-    expect(planReplace(group('ab', 'c'), without(), 'c', newcomer('d'))).toMatchObject({
+    expect(planReplace(group('ab', 'c'), healthyExcept(), 'c', newcomer('d'))).toMatchObject({
       voters: ['a', 'b'],
       learners: ['d'],
     });
   });
 
   it('does not count the empty new node towards the quorum', () => {
-    const plan = planReplace(group('ab'), without(), 'b', newcomer('d'));
+    const plan = planReplace(group('ab'), healthyExcept(), 'b', newcomer('d'));
     expect(plan).toMatch(/still empty, for b .*Or add d first, and remove b/);
   });
 });
@@ -168,10 +180,16 @@ describe('REPLACE', () => {
 describe('READMIT', () => {
   it('makes a member with a new disk a learner', () => {
     const node = newcomer('b', { uuid: 'n', key: 'n-key' });
-    expect(planReadmit(group('abc'), without('b'), node)).toMatchObject({
+    expect(planReadmit(group('abc'), healthyExcept('b'), node)).toMatchObject({
       voters: ['a', 'c'],
       learners: ['b'],
-      roster: { members: [row('a'), { ...row('b'), uuid: 'n', key: 'n-key' }, row('c')] },
+      roster: {
+        members: [
+          rosterMember('a'),
+          { ...rosterMember('b'), uuid: 'n', key: 'n-key' },
+          rosterMember('c'),
+        ],
+      },
     });
   });
 
@@ -181,6 +199,6 @@ describe('READMIT', () => {
     ["a copy of a member's key", newcomer('b', { key: 'a-key' }), /key of a: .*member\.key/],
     ["a member's directory", newcomer('b', { uuid: 'a-1' }), /b runs on the data directory of a/],
   ])('refuses %s', (_, node, reason) => {
-    expect(planReadmit(group('abc'), without(), node)).toMatch(reason);
+    expect(planReadmit(group('abc'), healthyExcept(), node)).toMatch(reason);
   });
 });

@@ -20,7 +20,7 @@ const ROSTER: Roster = {
 };
 const MEMBERS = membershipOf(['a', 'b', 'c'], [], ROSTER);
 
-function checkBy(
+function peerCheckFor(
   membership: Membership,
   clusterId: string,
   committed = membership,
@@ -103,9 +103,15 @@ describe('a member of a cluster', () => {
       'again',
       'key',
     ],
-    ['an unknown node', hello('y', 'y-1', { clusterId: '' }), 'y is not a member', 'again', 'stranger'],
+    [
+      'an unknown node',
+      hello('y', 'y-1', { clusterId: '' }),
+      'y is not a member',
+      'again',
+      'stranger',
+    ],
   ])('refuses %s', (_, greeting, reason, code, cause) => {
-    expect(checkBy(MEMBERS, 'C').checkHello(greeting)).toEqual({
+    expect(peerCheckFor(MEMBERS, 'C').checkHello(greeting)).toEqual({
       reason: expect.stringContaining(reason),
       code,
       cause,
@@ -113,19 +119,19 @@ describe('a member of a cluster', () => {
   });
 
   it('accepts a member at any address and records the address', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
     expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-1', address: 'b:9', at: 5 });
   });
 
   it('records the hello of a member with a new data directory, for the leader', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-2', { clusterId: '', standing: 'new' }));
     expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-2', standing: 'new' });
   });
 
   it("reports the existing member's address when another node uses its id", () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-1'));
     const second = hello('b', 'b-2', { key: 'z-key', standing: 'new', raftAddress: 'd:9' });
     expect(check.checkHello(second)?.reason).toContain(
@@ -134,27 +140,27 @@ describe('a member of a cluster', () => {
   });
 
   it('does not record the hello of a node with the wrong key', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     check.checkHello(hello('b', 'b-2', { key: 'z-key', clusterId: '', standing: 'new' }));
     expect(check.lastGreeting('b')).toBeNull();
   });
 
   it('does not record the hello of a removed data directory, under any id', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'x-1', { key: 'x-key' }))?.code).toBe('removed');
     expect(check.lastGreeting('b')).toBeNull();
     expect(check.changes).toBe(0);
   });
 
   it('accepts a key that the known one has endorsed, or that the operator trusts', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'b-1', { key: 'z', vouchedBy: ['b-key'] }))).toBeNull();
     expect(check.checkHello(hello('b', 'b-1', { key: 'z', trusted: true }))).toBeNull();
     expect(check.lastGreeting('b')?.key).toBe('z');
   });
 
   it('accepts a full member that its own log does not have yet, if a member vouches for it', () => {
-    const check = checkBy(MEMBERS, 'C');
+    const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('d', 'd-1'))?.cause).toBe('stranger');
     expect(check.unlisted.size).toBe(0);
     expect(check.checkHello(hello('d', 'd-1', { vouchedBy: ['e-key', 'a-key'] }))).toBeNull();
@@ -166,7 +172,7 @@ describe('a member of a cluster', () => {
     ['a key endorsed by a removed member', hello('d', 'd-1', { vouchedBy: ['x-key', 'a-key'] })],
     ["another member's key", hello('d', 'd-1', { key: 'b-key', vouchedBy: ['a-key'] })],
   ])('refuses a node that claims full membership with %s', (_, greeting) => {
-    expect(checkBy(MEMBERS, 'C').checkHello(greeting)?.reason).toContain('d is not a member');
+    expect(peerCheckFor(MEMBERS, 'C').checkHello(greeting)?.reason).toContain('d is not a member');
   });
 
   it.each([
@@ -176,7 +182,7 @@ describe('a member of a cluster', () => {
     ['is removed by an entry that is not committed', hello('b', 'b-3')],
   ])('accepts a full member that %s, but not its votes and acknowledgements', (_, greeting) => {
     const leaving = membershipOf(['a', 'b', 'c'], [], { ...ROSTER, removed: ['x-1', 'b-3'] });
-    const check = checkBy(leaving, 'C', MEMBERS);
+    const check = peerCheckFor(leaving, 'C', MEMBERS);
     expect(check.checkHello(greeting)).toBeNull();
     expect(check.isKnown(greeting)).toBe(false);
     expect(check.isKnown(hello('b', 'b-1'))).toBe(true);
@@ -185,7 +191,7 @@ describe('a member of a cluster', () => {
   it('tells a node that it was removed only when that is committed', () => {
     const before = membershipOf(['a', 'x'], [], { ...ROSTER, removed: [] });
     const leaving = hello('x', 'x-1', { standing: 'new' });
-    expect(checkBy(MEMBERS, 'C', before).checkHello(leaving)?.code).toBe('again');
+    expect(peerCheckFor(MEMBERS, 'C', before).checkHello(leaving)?.code).toBe('again');
   });
 });
 
@@ -193,7 +199,7 @@ it('does not suggest addpeer to an unknown node that lacks the cluster secret', 
   const committed = membershipOf(['a', 'b'], [], ROSTER);
   const greeting = hello('y', 'y-1', { standing: 'new', clusterId: '' });
   const reasonOf = (requiresCredentials: boolean, trusted: boolean) =>
-    checkBy(MEMBERS, 'C', committed, requiresCredentials).checkHello({ ...greeting, trusted })
+    peerCheckFor(MEMBERS, 'C', committed, requiresCredentials).checkHello({ ...greeting, trusted })
       ?.reason;
   expect(reasonOf(true, false)).toContain('y and a do not have the same secret');
   expect(reasonOf(true, true)).toContain('helios-cli addpeer y');
@@ -203,7 +209,7 @@ it('does not suggest addpeer to an unknown node that lacks the cluster secret', 
 describe('a node without a cluster', () => {
   it('accepts only nodes that the operator trusts, if it has a secret', () => {
     const bare = membershipOf(['a', 'b'], []);
-    const check = checkBy(bare, '', bare, true);
+    const check = peerCheckFor(bare, '', bare, true);
     const greeting = hello('b', 'b-1', { clusterId: '' });
     expect(check.checkHello(greeting)?.reason).toContain('b and a do not have the same secret');
     expect(check.lastGreeting('b')).toBeNull();
@@ -211,27 +217,27 @@ describe('a node without a cluster', () => {
   });
 
   it('authenticates peers by its stored roster if it used to be a member', () => {
-    const check = checkBy(membershipOf([], []), 'C');
+    const check = peerCheckFor(membershipOf([], []), 'C');
     check.storedRoster = ROSTER;
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
     expect(check.checkHello(hello('b', 'b-1', { key: 'z-key' }))?.cause).toBe('key');
   });
 
   it('accepts the members in its configuration, whatever their UUIDs', () => {
-    const check = checkBy(membershipOf(['a', 'b'], []), '');
+    const check = peerCheckFor(membershipOf(['a', 'b'], []), '');
     expect(check.checkHello(hello('b', 'b-1', { clusterId: '' }))).toBeNull();
     expect(check.checkHello(hello('d', 'd-1', { clusterId: '' }))?.code).toBe('again');
   });
 
   it('accepts a full member of a cluster, even one missing from its configuration', () => {
-    const check = checkBy(membershipOf(['a', 'b'], []), '');
+    const check = peerCheckFor(membershipOf(['a', 'b'], []), '');
     expect(check.checkHello(hello('d', 'd-1', { standing: 'new' }))?.code).toBe('again');
     expect(check.checkHello(hello('d', 'd-1'))).toBeNull();
     expect([...check.unlisted.keys()]).toEqual(['d']);
   });
 
   it('accepts any node while it waits to be added to a cluster', () => {
-    const check = checkBy(membershipOf([], []), '');
+    const check = peerCheckFor(membershipOf([], []), '');
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
     expect([...check.unlisted.keys()]).toEqual(['b']);
     for (let i = 0; i < 99; i++) check.checkHello(hello(`stranger-${i}`, 'x'));

@@ -10,13 +10,13 @@ import {
   type AdministrationParts,
 } from '../../../../../src/store/replica/membership/administration.js';
 
-const row = (id: string) => {
+const rosterMember = (id: string) => {
   return { id, uuid: `${id}-1`, key: `${id}-key`, address: `${id}:1`, promote: true };
 };
-const BARE = membershipOf(['a', 'b'], []);
-const MEMBER = membershipOf(['a', 'b'], [], {
+const WITHOUT_ROSTER = membershipOf(['a', 'b'], []);
+const WITH_ROSTER = membershipOf(['a', 'b'], [], {
   clusterId: 'C',
-  members: [row('a'), row('b')],
+  members: [rosterMember('a'), rosterMember('b')],
   removed: [],
   level: 1,
   removedKeys: [],
@@ -24,7 +24,12 @@ const MEMBER = membershipOf(['a', 'b'], [], {
 });
 
 function nodeA() {
-  const state = { membership: BARE as Membership, admission: 'new', resets: 0, removed: false };
+  const state = {
+    membership: WITHOUT_ROSTER as Membership,
+    admission: 'new',
+    resets: 0,
+    removed: false,
+  };
   const later: (() => void)[] = [];
   const clock = {
     after: (_ms: number, run: () => void) => {
@@ -66,7 +71,7 @@ it('resets a node whose log shows that it is not a member', async () => {
 
 it('refuses to reset a member, even if its membership is not committed yet', async () => {
   const { state, later, reset } = nodeA();
-  state.membership = MEMBER;
+  state.membership = WITH_ROSTER;
   expect(await reset()).toMatchObject({
     outcome: 'refused',
     text: expect.stringContaining('member of a cluster with b'),
@@ -79,7 +84,7 @@ it('refuses to reset a member, even if its membership is not committed yet', asy
 it('does not reset a node that has become a member since the reply', async () => {
   const { state, later, reset } = nodeA();
   expect((await reset()).outcome).toBe('done');
-  state.membership = MEMBER;
+  state.membership = WITH_ROSTER;
   for (const run of later) run();
   expect(state.resets).toBe(0);
 });

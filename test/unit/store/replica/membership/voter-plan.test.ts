@@ -40,7 +40,7 @@ function healthy(id: string, replication = 0, level = 4): MemberFacts {
 }
 
 /** The cluster after its replicas have been demoted. */
-function formed(names: string, replication: number, level = 4): Membership {
+function formCluster(names: string, replication: number, level = 4): Membership {
   const ids = names.split(' ');
   const roster = firstRoster(membershipOf(ids, []), (id) => healthy(id, replication, level), 'c');
   return membershipOf(wantedVoters(roster), ids, roster);
@@ -62,26 +62,26 @@ describe('a new cluster', () => {
     ['a1 a2 b1r', 7, 'voter voter replica'],
     ['a1 a2 a3 a4', 0, 'voter voter voter voter'],
   ])('of %s selects the right voters for replication factor %i', (names, factor, expected) => {
-    const { roster } = formed(names, factor);
+    const { roster } = formCluster(names, factor);
     expect(rolesIn(roster)).toBe(expected);
     expect(rosterFrom(JSON.parse(JSON.stringify(roster)))).toStrictEqual(roster);
   });
 
   it('records nothing that a 0.3.0 member would drop', () => {
-    const plan = planAdd(formed('a1 b1 c1', 1, 3), node('d1'));
+    const plan = planAdd(formCluster('a1 b1 c1', 1, 3), node('d1'));
     expect(outcome(plan)).toBe('voter voter voter voter');
     expect(JSON.stringify(plan)).not.toMatch(/zone|priority|spare|replication|declared/);
   });
 
   it('keeps one voter if all nodes are configured as replicas', () => {
-    const { roster } = formed('a1r b1r', 0);
+    const { roster } = formCluster('a1r b1r', 0);
     expect(planChange(membershipOf(['a1r', 'b1r'], [], roster), healthy)?.voters).toEqual(['b1r']);
     expect(planChange(membershipOf(['b1r'], ['a1r'], roster), healthy)).toBeNull();
   });
 
   it('applies the factor when a single node with data gets its first peers', () => {
     const peers = ['a1', 'a2', 'a3'].map((id) => node(id));
-    expect(outcome(planAddAll(formed('a4', 0), peers, 3))).toBe('voter voter spare voter');
+    expect(outcome(planAddAll(formCluster('a4', 0), peers, 3))).toBe('voter voter spare voter');
   });
 });
 
@@ -93,7 +93,7 @@ describe('replacing an unreachable voter', () => {
     ['a1 b1 b2 c1 d1', 4, 'the quorum would depend on the zone'],
     ['a1 a2r b1 c1', 3, 'no spare replica'],
   ])('among %s with factor %i gives: %s', (names, factor, expected) => {
-    expect(outcome(planReplacement(formed(names, factor), healthy, 'a1'))).toContain(expected);
+    expect(outcome(planReplacement(formCluster(names, factor), healthy, 'a1'))).toContain(expected);
   });
 
   it.each([{ caughtUp: false }, { healthyMs: null }, { healthyMs: 500 }])(
@@ -101,13 +101,15 @@ describe('replacing an unreachable voter', () => {
     (fault) => {
       const facts: MemberLookup = (id) =>
         id === 'a2' ? { ...healthy(id), ...fault } : healthy(id);
-      expect(planReplacement(formed('a1 a2 b1 c1', 3), facts, 'a1')).toContain('no spare replica');
+      expect(planReplacement(formCluster('a1 a2 b1 c1', 3), facts, 'a1')).toContain(
+        'no spare replica',
+      );
     },
   );
 });
 
 describe('membership requests', () => {
-  const cluster = formed('a1 a2 b1 c1', 3);
+  const cluster = formCluster('a1 a2 b1 c1', 3);
 
   it('assign the same roles as in released versions when a replication factor is set', () => {
     expect(outcome(planAdd(cluster, node('d1')))).toBe('voter spare voter voter voter');
@@ -120,7 +122,9 @@ describe('membership requests', () => {
   });
 
   it('refuse a spare without a replication factor', () => {
-    expect(planAdd(formed('a1', 0), node('b1'), 'spare')).toContain('needs a replication factor');
+    expect(planAdd(formCluster('a1', 0), node('b1'), 'spare')).toContain(
+      'needs a replication factor',
+    );
   });
 
   it.each(['', '-1', '2.5', '33', 'three'])('refuse the factor "%s"', (text) => {

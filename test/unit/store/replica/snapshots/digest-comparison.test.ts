@@ -15,7 +15,7 @@ function membership(voters: string, outgoing = '', learners = ''): Membership {
 }
 
 /** `digests`: member and digest, one letter each. This member is a. */
-const TABLE: readonly [who: Membership, digests: string, DigestVerdict][] = [
+const VERDICT_CASES: readonly [who: Membership, digests: string, DigestVerdict][] = [
   [membership('a'), 'ax', 'agreed'],
   [membership('a'), '', 'open'],
   [membership('abc'), 'ax', 'open'],
@@ -40,13 +40,13 @@ const TABLE: readonly [who: Membership, digests: string, DigestVerdict][] = [
 ];
 
 describe('a verdict', () => {
-  it.each(TABLE)('for membership %o with digests %s is %s', (who, digests, verdict) => {
+  it.each(VERDICT_CASES)('for membership %o with digests %s is %s', (members, digests, verdict) => {
     const comparison = new DigestComparison('a');
     for (const item of digests.split(' ').filter((text) => text !== '')) {
       comparison.note(item[0]!, 7, item[1]!);
       comparison.note(item[0]!, 6, '?');
     }
-    expect(comparison.verdict(7, who)).toBe(verdict);
+    expect(comparison.verdict(7, members)).toBe(verdict);
   });
 });
 

@@ -9,7 +9,11 @@ import {
 const MIB = 2 ** 20;
 
 /** A core with 1000 applied entries of a size, of which the other members lack some. */
-function source(members: number, entryBytes: number, lacking = 0): EntrySource & { first: number } {
+function fakeCore(
+  members: number,
+  entryBytes: number,
+  lacking = 0,
+): EntrySource & { first: number } {
   const last = 1000;
   const entry = (index: number) => ({ index, body: { bytes: { length: entryBytes } } });
   return {
@@ -37,12 +41,12 @@ function keptBytes(core: EntrySource, entriesKept = 10_000): number {
 
 describe('EntryMemory', () => {
   it('keeps no applied entries in a single-node cluster', () => {
-    expect(keptBytes(source(1, MIB))).toBe(0);
-    expect(keptBytes(source(1, 200))).toBe(0);
+    expect(keptBytes(fakeCore(1, MIB))).toBe(0);
+    expect(keptBytes(fakeCore(1, 200))).toBe(0);
   });
 
   it('keeps a bounded amount during a snapshot', () => {
-    const kept = [source(1, 20_000), source(3, 20_000), source(3, MIB)].map((core) => {
+    const kept = [fakeCore(1, 20_000), fakeCore(3, 20_000), fakeCore(3, MIB)].map((core) => {
       new EntryMemory(core, { lastSkipped: 0 }, 10_000).trim(true);
       return core.appliedBytes;
     });
@@ -50,10 +54,10 @@ describe('EntryMemory', () => {
   });
 
   it('keeps the last few megabytes for peers, and more if a peer lags', () => {
-    expect(keptBytes(source(3, MIB))).toBe(8 * MIB);
-    expect(keptBytes(source(3, MIB, 30))).toBe(30 * MIB);
-    expect(keptBytes(source(3, MIB, 900))).toBe(64 * MIB);
-    expect(keptBytes(source(3, 100))).toBe(100_000);
-    expect(keptBytes(source(3, 100), 50)).toBe(5000);
+    expect(keptBytes(fakeCore(3, MIB))).toBe(8 * MIB);
+    expect(keptBytes(fakeCore(3, MIB, 30))).toBe(30 * MIB);
+    expect(keptBytes(fakeCore(3, MIB, 900))).toBe(64 * MIB);
+    expect(keptBytes(fakeCore(3, 100))).toBe(100_000);
+    expect(keptBytes(fakeCore(3, 100), 50)).toBe(5000);
   });
 });

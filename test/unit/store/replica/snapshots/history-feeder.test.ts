@@ -22,7 +22,7 @@ import {
 afterAll(removeTemporaryDirectories);
 
 /** Time passes only by waiting. */
-function quickClock(): Clock {
+function virtualClock(): Clock {
   let now = 0;
   return {
     ...systemClock,
@@ -36,12 +36,12 @@ function quickClock(): Clock {
 }
 
 /** The terms of the leader's entries 1 to 25. Those after 19 are in memory. */
-const LEADER = [...Array<number>(17).fill(1), ...Array<number>(8).fill(2)];
+const LEADER_TERMS = [...Array<number>(17).fill(1), ...Array<number>(8).fill(2)];
 const BASE = 19;
 
 /** A member whose log differs from the leader's from some entry on. */
-function member(own: readonly number[]) {
-  const log = [...own];
+function fakeFollower(followerTerms: readonly number[]) {
+  const log = [...followerTerms];
   const progress = {
     term: 2,
     match: 0,
@@ -64,17 +64,17 @@ function member(own: readonly number[]) {
   return { log, progress, take };
 }
 
-async function feed(own: readonly number[]): Promise<{ outcome: string; log: number[] }> {
+async function feed(followerTerms: readonly number[]): Promise<{ outcome: string; log: number[] }> {
   const { store } = await openLogStore(storeOptions(temporaryDirectory()));
-  for (const [at, term] of LEADER.entries()) await append(store, item(at + 1, term));
-  const { log, progress, take } = member(own);
+  for (const [at, term] of LEADER_TERMS.entries()) await append(store, item(at + 1, term));
+  const { log, progress, take } = fakeFollower(followerTerms);
   const parts = {
     nodeId: 'a',
     core: { bulkProgress: () => (progress.match >= BASE ? null : { ...progress }) },
     store,
     links: { isUp: () => true, send: take, flush: () => {} },
     disk: systemDisk,
-    clock: quickClock(),
+    clock: virtualClock(),
   };
   const outcome = await feedHistory(parts as unknown as FeederParts, 'b', null);
   await store.close();
@@ -85,24 +85,24 @@ describe('catch-up from the on-disk log', () => {
   it("replaces a conflicting log that ends at the leader's base", async () => {
     const { outcome, log } = await feed(Array<number>(BASE).fill(1));
     expect(outcome).toBe('done');
-    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+    expect(log.slice(0, BASE)).toEqual(LEADER_TERMS.slice(0, BASE));
   });
 
   it("replaces a conflicting log that ends after the leader's base", async () => {
     const { outcome, log } = await feed(Array<number>(BASE + 4).fill(1));
     expect(outcome).toBe('done');
-    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+    expect(log.slice(0, BASE)).toEqual(LEADER_TERMS.slice(0, BASE));
   });
 
   it('leaves a log unchanged that matches up to the base', async () => {
-    const { outcome, log } = await feed(LEADER.slice(0, BASE));
+    const { outcome, log } = await feed(LEADER_TERMS.slice(0, BASE));
     expect(outcome).toBe('done');
-    expect(log).toEqual(LEADER.slice(0, BASE));
+    expect(log).toEqual(LEADER_TERMS.slice(0, BASE));
   });
 
   it('sends all entries to a follower with an empty log', async () => {
     const { outcome, log } = await feed([]);
     expect(outcome).toBe('done');
-    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+    expect(log.slice(0, BASE)).toEqual(LEADER_TERMS.slice(0, BASE));
   });
 });

@@ -5,19 +5,19 @@ import { Rng } from '../../../../../src/base/rng.js';
 import { FairnessDelay } from '../../../../../src/store/server/blocking/fairness.js';
 
 /** How many of a thousand attempts are delayed. */
-function delayed(turns: FairnessDelay, before: () => void = () => {}): number {
+function countDelayed(fairness: FairnessDelay, before: () => void = () => {}): number {
   let count = 0;
   for (let i = 0; i < 1000; i++) {
     before();
-    if (turns.delay() > 0) count++;
+    if (fairness.delay() > 0) count++;
   }
   return count;
 }
 
 test('delays blocking pops after contention with other nodes, and rarely otherwise', () => {
   const turns = new FairnessDelay(new Rng(1));
-  expect(delayed(turns)).toBe(0);
-  expect(delayed(turns, () => turns.noteContention())).toBeGreaterThan(600);
-  const seldom = delayed(turns, () => turns.delay());
-  expect(seldom).toBeLessThan(50);
+  expect(countDelayed(turns)).toBe(0);
+  expect(countDelayed(turns, () => turns.noteContention())).toBeGreaterThan(600);
+  const uncontended = countDelayed(turns, () => turns.delay());
+  expect(uncontended).toBeLessThan(50);
 });

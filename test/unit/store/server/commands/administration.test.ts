@@ -10,15 +10,15 @@ import { LEADER, NOW } from '../fake-group.js';
 import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
 
 let server: FakeServer;
-let me: FakeClient;
+let caller: FakeClient;
 
 beforeEach(() => {
   server = new FakeServer();
-  me = server.connect();
+  caller = server.connect();
 });
 
-const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(me, ...args);
-const follow = (): void => {
+const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(caller, ...args);
+const becomeFollower = (): void => {
   server.group.current = {
     ...LEADER,
     role: 'Follower',
@@ -32,11 +32,11 @@ describe('SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE', () => {
     expect(run('save')).toBe(LATER);
     server.group.finishSnapshot();
     await Promise.resolve();
-    expect(me.resolved).toEqual([OK]);
+    expect(caller.resolved).toEqual([OK]);
     run('save');
     server.group.finishSnapshot(new Error('disk\nfull'));
     await new Promise(setImmediate);
-    expect(plain(me.resolved[1]!)).toEqual({ error: 'ERR Snapshot failed: disk full' });
+    expect(plain(caller.resolved[1]!)).toEqual({ error: 'ERR Snapshot failed: disk full' });
   });
 
   it('BGSAVE and BGREWRITEAOF start a snapshot, which may fail', async () => {
@@ -97,7 +97,7 @@ describe('SHUTDOWN', () => {
 describe('ROLE', () => {
   it('is master on the leader and slave elsewhere', () => {
     expect(run('role')).toEqual(['master', 42, [['10.0.0.2', '7000', '42']]]);
-    follow();
+    becomeFollower();
     expect(run('role')).toEqual(['slave', '10.0.0.2', 7000, 'connected', 40]);
     server.group.current = { ...LEADER, role: 'Candidate', leaderId: '', leaderAddress: '' };
     expect(run('role')).toEqual(['slave', '127.0.0.1', 6379, 'connect', 40]);
@@ -219,17 +219,17 @@ describe('DEBUG, ACL', () => {
   it('DEBUG SLEEP delays one connection, which may close meanwhile', () => {
     expect(run('debug', 'sleep', '0.5')).toBe(LATER);
     server.clock.advance(499);
-    expect(me.resolved).toEqual([]);
+    expect(caller.resolved).toEqual([]);
     server.clock.advance(1);
-    expect(me.resolved).toEqual([OK]);
+    expect(caller.resolved).toEqual([OK]);
     run('debug', 'sleep', '0.5');
-    server.clients.delete(me.id);
+    server.clients.delete(caller.id);
     server.clock.advance(1000);
-    expect(me.resolved).toEqual([OK]);
+    expect(caller.resolved).toEqual([OK]);
     for (const bad of ['x', '-1', '1e9', 'inf']) {
       expect(errorOf(run('debug', 'sleep', bad))).toMatch(/^ERR DEBUG SLEEP takes seconds/);
     }
-    me.inMulti = true;
+    caller.inMulti = true;
     expect(errorOf(run('debug', 'sleep', '1.5'))).toMatch(/from 0 to 1 here$/);
     const before = performance.now();
     expect(run('debug', 'sleep', '0.02')).toBe(OK);
@@ -246,23 +246,23 @@ describe('DEBUG, ACL', () => {
 
   it('DEBUG RELOAD answers when a snapshot has been read back', async () => {
     const { group, clock } = server;
-    const answer = async (): Promise<unknown> => {
+    const lastReply = async (): Promise<unknown> => {
       await new Promise(setImmediate);
-      return me.resolved.at(-1);
+      return caller.resolved.at(-1);
     };
     group.disk = { ...group.disk, snapshotRunning: true };
     expect(run('debug', 'reload')).toBe(LATER);
-    expect(await answer()).toBeUndefined();
+    expect(await lastReply()).toBeUndefined();
     expect(group.snapshots).toBe(0);
     group.disk = { ...group.disk, snapshotRunning: false };
     clock.advance(10);
-    await answer();
+    await lastReply();
     group.finishSnapshot();
-    expect(await answer()).toBe(OK);
+    expect(await lastReply()).toBe(OK);
     run('debug', 'loadaof');
-    await answer();
+    await lastReply();
     group.finishSnapshot(new Error('the digest differs'));
-    expect(plain((await answer()) as Reply)).toEqual({
+    expect(plain((await lastReply()) as Reply)).toEqual({
       error: 'ERR Snapshot failed: the digest differs',
     });
     group.keyspace.database(0).set('a', 'b');
@@ -272,9 +272,9 @@ describe('DEBUG, ACL', () => {
       [['nosave', 'noflush', 'merge'], 'OK'],
     ] as const) {
       run('debug', 'reload', ...words);
-      await answer();
+      await lastReply();
       group.finishSnapshot();
-      expect(plain((await answer()) as Reply)).toEqual(reply);
+      expect(plain((await lastReply()) as Reply)).toEqual(reply);
     }
     expect(errorOf(run('debug', 'reload', 'x'))).toMatch(/^ERR DEBUG RELOAD only supports/);
   });

@@ -10,19 +10,19 @@ import { plain } from '../../../../harness/plain-reply.js';
 import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
 
 let server: FakeServer;
-let me: FakeClient;
+let caller: FakeClient;
 
 beforeEach(() => {
   server = new FakeServer();
-  me = server.connect();
+  caller = server.connect();
 });
 
-const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(me, ...args);
+const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(caller, ...args);
 
 describe('CLIENT LIST and INFO', () => {
   it('prints the fields of Redis 7.2 in its order', () => {
-    me.name = 'worker';
-    me.libName = 'ioredis';
+    caller.name = 'worker';
+    caller.libName = 'ioredis';
     expect(plain(run('client', 'info'))).toBe(
       'id=1 addr=127.0.0.1:40001 laddr=127.0.0.1:6379 fd=-1 name=worker age=5 idle=1 ' +
         'flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 ' +
@@ -44,12 +44,12 @@ describe('CLIENT LIST and INFO', () => {
 
   it('stays parseable when user names contain unusual whitespace', () => {
     // ACL SETUSER accepts these characters, but Python treats some as line breaks.
-    const odd = ['a\u2028b', 'a\u0085b', 'a\x1cb', 'a\u00a0b', '\x9b1m'];
-    for (const name of ['Zoë', 'a=b', ...odd]) {
-      me.user = new User(9, Buffer.from(name).latin1Slice(), new UserRules(allCommands), 0);
+    const unusualNames = ['a\u2028b', 'a\u0085b', 'a\x1cb', 'a\u00a0b', '\x9b1m'];
+    for (const name of ['Zoë', 'a=b', ...unusualNames]) {
+      caller.user = new User(9, Buffer.from(name).latin1Slice(), new UserRules(allCommands), 0);
       const line = Buffer.from(String(plain(run('client', 'list'))), 'latin1').toString();
       const shown = / user=(\S*) redir=/.exec(line)![1]!;
-      expect(shown).toEqual(odd.includes(name) ? expect.stringMatching(/^[!-~]+$/) : name);
+      expect(shown).toEqual(unusualNames.includes(name) ? expect.stringMatching(/^[!-~]+$/) : name);
       expect(line.trim().split(/[\s\p{C}\p{Z}]/u)).toHaveLength(30);
     }
   });
@@ -126,7 +126,7 @@ describe('CLIENT SETNAME and SETINFO', () => {
     expect(run('client', 'setname', '')).toBe(OK);
     expect(run('client', 'getname')).toBeNull();
     expect(run('client', 'setinfo', 'LIB-VER', '5.0')).toBe(OK);
-    expect(me.libVersion).toBe('5.0');
+    expect(caller.libVersion).toBe('5.0');
     expect(errorOf(run('client', 'setinfo', 'lib-name', 'a\n'))).toBe(
       'ERR lib-name cannot contain spaces, newlines or special characters.',
     );
@@ -139,8 +139,8 @@ describe('CLIENT KILL', () => {
     const other = server.connect();
     expect(run('client', 'kill', other.remote)).toBe(OK);
     expect(other.closed).toBe('now');
-    expect(run('client', 'kill', me.remote)).toBe(OK);
-    expect(me.closesAfterReply).toBe(true);
+    expect(run('client', 'kill', caller.remote)).toBe(OK);
+    expect(caller.closesAfterReply).toBe(true);
     expect(errorOf(run('client', 'kill', '9.9.9.9:1'))).toBe('ERR No such client');
   });
 
@@ -148,11 +148,11 @@ describe('CLIENT KILL', () => {
     const other = server.connect();
     expect(run('client', 'kill', 'type', 'normal')).toBe(1);
     expect(other.closed).toBe('now');
-    expect(me.closesAfterReply).toBe(false);
+    expect(caller.closesAfterReply).toBe(false);
     expect(run('client', 'kill', 'id', '1', 'skipme', 'no')).toBe(1);
-    expect(me.closesAfterReply).toBe(true);
-    expect(run('client', 'kill', 'id', '2', 'addr', me.remote)).toBe(0);
-    expect(run('client', 'kill', 'laddr', me.local, 'user', 'default')).toBe(1);
+    expect(caller.closesAfterReply).toBe(true);
+    expect(run('client', 'kill', 'id', '2', 'addr', caller.remote)).toBe(0);
+    expect(run('client', 'kill', 'laddr', caller.local, 'user', 'default')).toBe(1);
     expect(run('client', 'kill', 'maxage', '6')).toBe(0);
     expect(run('client', 'kill', 'maxage', '5')).toBe(1);
   });
@@ -177,11 +177,11 @@ describe('CLIENT PAUSE', () => {
     expect(run('client', 'pause', '1000', 'write')).toBe(LATER);
     server.clock.advance(100);
     await Promise.resolve();
-    expect(me.resolved).toEqual([]);
+    expect(caller.resolved).toEqual([]);
     server.group.waitingBytes = 0;
     await vi.waitFor(() => {
       server.clock.advance(5);
-      expect(me.resolved).toEqual([OK]);
+      expect(caller.resolved).toEqual([OK]);
     });
   });
 
@@ -208,13 +208,13 @@ describe('CLIENT PAUSE', () => {
 describe('CLIENT REPLY', () => {
   it('turns replies off, on, and skips one', () => {
     expect(run('client', 'reply', 'skip')).toBe(NOTHING);
-    expect(me.replyMode).toBe('skip');
-    me.replyMode = 'on';
+    expect(caller.replyMode).toBe('skip');
+    caller.replyMode = 'on';
     expect(run('client', 'reply', 'off')).toBe(NOTHING);
     expect(run('client', 'reply', 'skip')).toBe(NOTHING);
-    expect(me.replyMode).toBe('off');
+    expect(caller.replyMode).toBe('off');
     expect(run('client', 'reply', 'on')).toBe(OK);
-    expect(me.replyMode).toBe('on');
+    expect(caller.replyMode).toBe('on');
     expect(errorOf(run('client', 'reply', 'x'))).toBe('ERR syntax error');
   });
 });
@@ -223,9 +223,9 @@ describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
   it("set the client's flags", () => {
     expect(run('client', 'no-evict', 'ON')).toBe(OK);
     expect(run('client', 'no-touch', 'on')).toBe(OK);
-    expect([me.noEvict, me.noTouch]).toEqual([true, true]);
+    expect([caller.noEvict, caller.noTouch]).toEqual([true, true]);
     run('client', 'no-touch', 'off');
-    expect(me.noTouch).toBe(false);
+    expect(caller.noTouch).toBe(false);
     expect(errorOf(run('client', 'no-touch', 'x'))).toBe('ERR syntax error');
     expect(run('client', 'capa', 'redirect')).toBe(OK);
   });

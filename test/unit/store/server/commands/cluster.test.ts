@@ -10,22 +10,24 @@ import { settingsOf } from '../../../../harness/settings.js';
 import { errorOf, FakeServer } from '../fake-server.js';
 
 const server = new FakeServer();
-const me = server.connect();
-const ours = (...args: string[]): unknown => plain(server.run(me, 'cluster', ...args));
+const caller = server.connect();
+const runCluster = (...args: string[]): unknown => plain(server.run(caller, 'cluster', ...args));
 
 it('CLUSTER is refused when cluster support is disabled', () => {
-  const off = /^ERR This instance has cluster support disabled$/;
-  expect(errorOf(server.run(me, 'cluster', 'slots'))).toMatch(off);
-  expect(errorOf(server.run(me, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(off);
+  const disabledError = /^ERR This instance has cluster support disabled$/;
+  expect(errorOf(server.run(caller, 'cluster', 'slots'))).toMatch(disabledError);
+  expect(errorOf(server.run(caller, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(disabledError);
   server.settings.values = settingsOf('-cluster-enabled=yes').values;
-  expect(errorOf(server.run(me, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(/^ERR The leader/);
+  expect(errorOf(server.run(caller, 'cluster', 'meet', '127.0.0.1', '1'))).toMatch(
+    /^ERR The leader/,
+  );
 });
 
 it('CLUSTER LINKS and COUNT-FAILURE-REPORTS describe the other members', () => {
   const [up, down] = server.group.current.peers.map(({ id }) => sha1Hex(id)) as [string, string];
-  expect(ours('links')).toEqual([['direction', 'to', 'node', up]]);
-  expect([up, down].map((id) => ours('count-failure-reports', id))).toEqual([0, 1]);
-  expect(errorOf(server.run(me, 'cluster', 'count-failure-reports', 'x'))).toBe(
+  expect(runCluster('links')).toEqual([['direction', 'to', 'node', up]]);
+  expect([up, down].map((id) => runCluster('count-failure-reports', id))).toEqual([0, 1]);
+  expect(errorOf(server.run(caller, 'cluster', 'count-failure-reports', 'x'))).toBe(
     'ERR Unknown node x',
   );
 });
@@ -46,13 +48,13 @@ describe('slots', () => {
   });
 
   it('are all owned by the leader, and the keys are found by slot', async () => {
-    const [[first, last, owner]] = ours('slots') as [[number, number, unknown[]]];
+    const [[first, last, owner]] = runCluster('slots') as [[number, number, unknown[]]];
     expect([first, last, ...owner.slice(0, 2)]).toEqual([0, 16383, '127.0.0.1', 6379]);
     server.group.foreign('mset', 'foo', '1', '{foo}b', '2', 'other', '3');
     server.group.step();
-    expect(ours('countkeysinslot', '12182')).toBe(2);
-    expect(ours('getkeysinslot', '12182', '1')).toHaveLength(1);
-    expect(errorOf(server.run(me, 'cluster', 'countkeysinslot', '16384'))).toMatch(
+    expect(runCluster('countkeysinslot', '12182')).toBe(2);
+    expect(runCluster('getkeysinslot', '12182', '1')).toHaveLength(1);
+    expect(errorOf(server.run(caller, 'cluster', 'countkeysinslot', '16384'))).toMatch(
       /ERR Invalid slot/,
     );
   });
@@ -62,7 +64,7 @@ describe('with another shard', () => {
   const member = { id: 'a', host: '10.0.1.1', port: 6379, tlsPort: 6380, peerPort: 7000 };
   const members = [member, { ...member, id: 'b', host: '10.0.1.2', port: 6380, isDown: true }];
 
-  function shard(): void {
+  function addSecondShard(): void {
     const { slots } = server.group.machine;
     slots.self = 'A';
     slots.map = new SlotMap(
@@ -76,8 +78,8 @@ describe('with another shard', () => {
   }
 
   it('SLOTS is in slot order and omits failed replicas', () => {
-    shard();
-    const rows = ours('slots') as [number, number, ...string[][]][];
+    addSecondShard();
+    const rows = runCluster('slots') as [number, number, ...string[][]][];
     expect(rows.map(([first, , ...nodes]) => [first, ...nodes.map(([host]) => host)])).toEqual([
       [0, '10.0.1.1'],
       [10, '127.0.0.1', '10.0.0.2'],
@@ -86,7 +88,7 @@ describe('with another shard', () => {
   });
 
   it('the metrics count failed and unowned slots, and show a blocked handover', async () => {
-    shard();
+    addSecondShard();
     const metrics = async () => (await new Metrics(server).text()).split('\n');
     expect(await metrics()).toEqual(
       expect.arrayContaining(['redis_cluster_state 1', 'helios_slot_migration_blocked 0']),
@@ -107,8 +109,8 @@ describe('with another shard', () => {
   });
 
   it('SHARDS shows the health and the ports that each member has', () => {
-    shard();
-    const [[, , , nodes]] = ours('shards') as [[string, unknown, string, string[][]]];
+    addSecondShard();
+    const [[, , , nodes]] = runCluster('shards') as [[string, unknown, string, string[][]]];
     expect(nodes.map((node) => node.slice(2).join(' '))).toEqual([
       expect.stringMatching(/^port 6379 tls-port 6380 ip .* health online/),
       expect.stringMatching(/^tls-port 6380 ip .* health fail/),

@@ -16,8 +16,8 @@ import { plain } from '../../../../harness/plain-reply.js';
 import { FakeServer } from '../fake-server.js';
 
 const server = new FakeServer();
-const me = server.connect();
-const ours = (...args: string[]): unknown => plain(server.run(me, ...args));
+const caller = server.connect();
+const run = (...args: string[]): unknown => plain(server.run(caller, ...args));
 
 const DOCS = ['1.0.0', 'O(1)', 'A test.'] as const;
 
@@ -46,8 +46,8 @@ describe('catalogue', () => {
     expect(config).toMatchObject({ arity: -2, since: '2.0.0', flags: [] });
     expect(categoriesOf(config)).toEqual(['slow']);
     expect(allCommands.childrenOf(config)).toHaveLength(5);
-    expect(ours('command', 'count')).toBe(allCommands.firstWords.length);
-    expect(ours('command')).toHaveLength(allCommands.firstWords.length);
+    expect(run('command', 'count')).toBe(allCommands.firstWords.length);
+    expect(run('command')).toHaveLength(allCommands.firstWords.length);
   });
 
   it('rejects duplicate names', () => {
@@ -57,7 +57,7 @@ describe('catalogue', () => {
 
 describe('COMMAND LIST', () => {
   it('filters by pattern and category', () => {
-    const names = ours('command', 'list', 'filterby', 'pattern', 'CONFIG*') as string[];
+    const names = run('command', 'list', 'filterby', 'pattern', 'CONFIG*') as string[];
     expect(names.sort()).toEqual([
       'config',
       'config|get',
@@ -66,10 +66,10 @@ describe('COMMAND LIST', () => {
       'config|rewrite',
       'config|set',
     ]);
-    const dangerous = ours('command', 'list', 'filterby', 'aclcat', 'dangerous');
+    const dangerous = run('command', 'list', 'filterby', 'aclcat', 'dangerous');
     expect(dangerous).toContain('shutdown');
     expect(dangerous).not.toContain('time');
-    expect(ours('command', 'list', 'filterby', 'constructor', 'x')).toEqual({
+    expect(run('command', 'list', 'filterby', 'constructor', 'x')).toEqual({
       error: 'ERR syntax error',
     });
   });
@@ -77,16 +77,16 @@ describe('COMMAND LIST', () => {
 
 describe('COMMAND GETKEYS', () => {
   it('explains why it found no keys', () => {
-    expect(ours('command', 'getkeys', 'nosuch', 'a')).toEqual({
+    expect(run('command', 'getkeys', 'nosuch', 'a')).toEqual({
       error: 'ERR Invalid command specified',
     });
-    expect(ours('command', 'getkeys', 'config', 'get')).toEqual({
+    expect(run('command', 'getkeys', 'config', 'get')).toEqual({
       error: 'ERR The command has no key arguments',
     });
-    expect(ours('command', 'getkeys', 'get', 'a', 'b')).toEqual({
+    expect(run('command', 'getkeys', 'get', 'a', 'b')).toEqual({
       error: 'ERR Invalid number of arguments specified for command',
     });
-    expect(ours('command', 'getkeys', 'zunion', '2', 'a')).toEqual({
+    expect(run('command', 'getkeys', 'zunion', '2', 'a')).toEqual({
       error: 'ERR Invalid arguments specified for command',
     });
   });
@@ -127,7 +127,7 @@ describe('key specifications', () => {
 describe('categories', () => {
   it('follow from flags and group, with exceptions', () => {
     expect(categoriesOf(row('a', ['write', 'fast']))).toEqual(['keyspace', 'write', 'fast']);
-    const odd = row('b', ['readonly'], { categories: ['+dangerous', '-keyspace'] });
-    expect(categoriesOf(odd)).toEqual(['read', 'slow', 'dangerous']);
+    const withOverrides = row('b', ['readonly'], { categories: ['+dangerous', '-keyspace'] });
+    expect(categoriesOf(withOverrides)).toEqual(['read', 'slow', 'dangerous']);
   });
 });

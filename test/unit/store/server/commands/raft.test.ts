@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ErrorReply, OK } from '../../../../../src/store/resp/reply.js';
 import { FakeClient, FakeServer } from '../fake-server.js';
 
-async function ask(server: FakeServer, ...words: string[]): Promise<unknown> {
+async function runCommand(server: FakeServer, ...words: string[]): Promise<unknown> {
   const client = new FakeClient(1);
   server.run(client, ...words);
   await new Promise((resolve) => setImmediate(resolve));
@@ -14,8 +14,8 @@ async function ask(server: FakeServer, ...words: string[]): Promise<unknown> {
 describe('RAFT', () => {
   it('passes commands to the group, with and without the prefix', async () => {
     const server = new FakeServer();
-    expect(await ask(server, 'RAFT.ADDPEER', 'node-4', 'h:1')).toEqual(OK);
-    expect(await ask(server, 'removepeer', 'node-4')).toEqual(OK);
+    expect(await runCommand(server, 'RAFT.ADDPEER', 'node-4', 'h:1')).toEqual(OK);
+    expect(await runCommand(server, 'removepeer', 'node-4')).toEqual(OK);
     expect(server.group.asked).toEqual([
       ['addpeer', 'node-4', 'h:1'],
       ['removepeer', 'node-4'],
@@ -28,13 +28,13 @@ describe('RAFT', () => {
   ] as const)('reports the outcome %s as a single-line error', async (outcome, text) => {
     const server = new FakeServer();
     server.group.outcome = { outcome, text: 'node-9 is\r\n not' };
-    expect(await ask(server, 'RAFT.PROMOTE', 'node-9')).toEqual(new ErrorReply(text));
+    expect(await runCommand(server, 'RAFT.PROMOTE', 'node-9')).toEqual(new ErrorReply(text));
   });
 
   it('lists the members as this node knows them if the leader does not reply', async () => {
     const server = new FakeServer();
     server.group.outcome = { outcome: 'refused', text: 'no leader' };
-    const lines = (await ask(server, 'RAFT.LISTPEERS')) as string[];
+    const lines = (await runCommand(server, 'RAFT.LISTPEERS')) as string[];
     expect(lines[0]).toMatch(/^id=node-1 role=leader addr=10.0.0.1:7000 resp=10.0.0.1:6379 /);
     expect(lines[1]).toMatch(/^id=node-2 role=learner .*connected=no state=probe match=7 lag=35 /);
   });

@@ -7,93 +7,93 @@ import { MEMBERSHIP } from '../fake-group.js';
 import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
 
 let server: FakeServer;
-let me: FakeClient;
+let caller: FakeClient;
 
 beforeEach(() => {
   server = new FakeServer();
   server.group.leads = false;
-  me = server.connect();
-  me.lastWriteIndex = 40;
+  caller = server.connect();
+  caller.lastWriteIndex = 40;
 });
 
-const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(me, ...args);
+const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(caller, ...args);
 
 /** Sets the match indexes that the leader reports for the other members. */
-function members(...matches: number[]): void {
+function setMatchIndexes(...matches: number[]): void {
   const [own, other] = MEMBERSHIP.members;
   const others = matches.map((match, i) => ({ ...other!, id: `other-${i}`, uuid: `${i}`, match }));
   server.group.outcome = { outcome: 'done', text: JSON.stringify([own, ...others]) };
 }
 
 /** Lets the leader answer. */
-const answered = () => new Promise(setImmediate);
+const leaderResponse = () => new Promise(setImmediate);
 
 it("WAIT on a follower uses the leader's replication progress", async () => {
-  members(40, 39);
+  setMatchIndexes(40, 39);
   expect(run('wait', '1', '0')).toBe(LATER);
   expect(run('waitaof', '1', '1', '0')).toBe(LATER);
-  await answered();
-  expect(me.resolved).toEqual([1, [1, 1]]);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([1, [1, 1]]);
   expect(server.clock.timers.size).toBe(0);
 });
 
 it('WAIT at the leader replies at once if enough members have the write', () => {
   server.group.leads = true;
-  me.lastWriteIndex = 7;
+  caller.lastWriteIndex = 7;
   expect(run('wait', '1', '0')).toBe(1);
   expect(server.group.asked).toEqual([]);
 });
 
 it('WAIT waits for more members until the timeout, and returns their number', async () => {
-  members(40, 39);
+  setMatchIndexes(40, 39);
   run('wait', '2', '100');
-  await answered();
-  expect(me.resolved).toEqual([]);
-  members(40, 40);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([]);
+  setMatchIndexes(40, 40);
   server.clock.advance(50);
-  await answered();
-  expect(me.resolved).toEqual([2]);
-  members(41, 0);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([2]);
+  setMatchIndexes(41, 0);
   run('wait', '2', '100');
-  await answered();
+  await leaderResponse();
   server.clock.advance(101);
-  expect(me.resolved).toEqual([2, 1]);
+  expect(caller.resolved).toEqual([2, 1]);
 });
 
 it('concurrent WAITs share one request to the leader', async () => {
-  members(0, 0);
+  setMatchIndexes(0, 0);
   for (let i = 0; i < 100; i++) run('wait', '2', '0');
-  await answered();
+  await leaderResponse();
   expect(server.group.asked).toHaveLength(1);
 });
 
 it('WAIT ends with the connection or by CLIENT UNBLOCK, and does not wait inside MULTI', async () => {
-  members(40, 0);
+  setMatchIndexes(40, 0);
   run('wait', '2', '0');
-  await answered();
+  await leaderResponse();
   const other = server.connect();
   expect(server.run(other, 'client', 'unblock', '1')).toBe(1);
-  expect(me.resolved).toEqual([1]);
+  expect(caller.resolved).toEqual([1]);
   run('wait', '2', '1000');
   server.run(other, 'client', 'unblock', '1', 'error');
-  expect(plain(me.resolved[1]!)).toEqual({
+  expect(plain(caller.resolved[1]!)).toEqual({
     error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK',
   });
   run('wait', '2', '1000');
-  server.clients.delete(me.id);
+  server.clients.delete(caller.id);
   server.clock.advance(200);
-  await answered();
-  expect(me.resolved).toHaveLength(2);
+  await leaderResponse();
+  expect(caller.resolved).toHaveLength(2);
   expect(server.clock.timers.size).toBe(0);
-  me.inMulti = true;
+  caller.inMulti = true;
   expect(run('wait', '2', '0')).toBe(0);
 });
 
 it('WAIT falls back to the commit quorum if the leader does not respond', async () => {
   server.group.outcome = { outcome: 'refused', text: 'no leader' };
   run('wait', '0', '0');
-  await answered();
-  expect(me.resolved).toEqual([0]);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([0]);
 });
 
 it.each([

@@ -56,8 +56,8 @@ it('collection is left to V8 when little was deleted or much data remains', () =
   expect(collections([5000, 300, 300])).toEqual([]);
 });
 
-/** Runs 1,000 checks, busy where `works` says so, and returns those that collected garbage. */
-function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB): number[] {
+/** Runs 1,000 checks, busy where `isBusy` says so, and returns those that collected garbage. */
+function idleCollections(isBusy: (check: number) => boolean, heapUsed = 30 * MB): number[] {
   const found: number[] = [];
   let check = 0;
   let user = 0;
@@ -70,7 +70,7 @@ function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB
     },
   });
   for (; check < 1000; check++) {
-    user += works(check) ? 0.5 : 0.02;
+    user += isBusy(check) ? 0.5 : 0.02;
     released.check(0);
   }
   return found;
@@ -78,41 +78,41 @@ function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB
 
 it('garbage is collected twice when a small process is quiet after work', () => {
   const works = (check: number): boolean => check < 5 || check === 500;
-  expect(collectionsAround(works)).toEqual([10, 16, 506, 512]);
-  expect(collectionsAround(works, 500 * MB)).toEqual([]);
+  expect(idleCollections(works)).toEqual([10, 16, 506, 512]);
+  expect(idleCollections(works, 500 * MB)).toEqual([]);
 });
 
 it('an idle collection waits as long as the preceding work lasted, up to five minutes', () => {
-  expect(collectionsAround((check) => check < 40 || check === 60)).toEqual([101, 107]);
-  expect(collectionsAround((check) => check < 500)).toEqual([799, 805]);
+  expect(idleCollections((check) => check < 40 || check === 60)).toEqual([101, 107]);
+  expect(idleCollections((check) => check < 500)).toEqual([799, 805]);
 });
 
 it('bursty work triggers a collection after the last burst, not in every pause', () => {
   const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
-  expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
+  expect(idleCollections(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
 
 it('V8 keeps compiled code in its own collections, unless data makes the heap large', () => {
-  const told: boolean[] = [];
+  const keepCodeCalls: boolean[] = [];
   let heapUsed = 0;
   let user = 0;
   const released = new ReleasedMemory({
     cpu: () => ({ user: ++user, system: 0 }),
     memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
     collectGarbage: () => true,
-    keepCode: (keeps) => told.push(keeps),
+    keepCode: (keeps) => keepCodeCalls.push(keeps),
   });
-  const toldAt = (data: number, heap: number): readonly boolean[] => {
+  const keepCodeCallsAt = (data: number, heap: number): readonly boolean[] => {
     heapUsed = heap * MB;
     released.check(data * MB);
-    return told.splice(0);
+    return keepCodeCalls.splice(0);
   };
   // The temporary server that ran during loading may have changed this setting.
-  expect(toldAt(500, 400)).toEqual([false]);
-  expect([toldAt(1, 120), toldAt(500, 30), toldAt(500, 400), toldAt(1, 400)]).toEqual([
-    [true],
-    [],
-    [false],
-    [true],
-  ]);
+  expect(keepCodeCallsAt(500, 400)).toEqual([false]);
+  expect([
+    keepCodeCallsAt(1, 120),
+    keepCodeCallsAt(500, 30),
+    keepCodeCallsAt(500, 400),
+    keepCodeCallsAt(1, 400),
+  ]).toEqual([[true], [], [false], [true]]);
 });

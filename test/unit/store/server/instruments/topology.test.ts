@@ -18,7 +18,7 @@ beforeEach(() => {
   server.group.canReadNow = false;
 });
 
-const ours = (...args: string[]): unknown => plain(server.run(server.connect(), ...args));
+const run = (...args: string[]): unknown => plain(server.run(server.connect(), ...args));
 
 describe('a leader', () => {
   it('reports itself as master only while a quorum responds', () => {
@@ -55,7 +55,7 @@ describe('a leader', () => {
 });
 
 it('a node advertises itself in place of an unreachable leader, unless it is partitioned itself', () => {
-  const master = (): unknown => ours('sentinel', 'get-master-addr-by-name', 'x');
+  const master = (): unknown => run('sentinel', 'get-master-addr-by-name', 'x');
   const [up, down] = LEADER.peers;
   const follower = { ...LEADER, role: 'Follower', leaderId: down!.id } as const;
   server.group.leads = false;
@@ -72,7 +72,7 @@ it('a node advertises itself in place of an unreachable leader, unless it is par
 it('read replicas neither make nor break a quorum', () => {
   const { group } = server;
   const [up, down] = LEADER.peers;
-  const seen = (isVoterUp: boolean, areReplicasUp: boolean): unknown[] => {
+  const primaryAndState = (isVoterUp: boolean, areReplicasUp: boolean): unknown[] => {
     const replicas = ['r1', 'r2', 'r3'].map((id) => {
       return { ...MEMBERSHIP.members[0]!, id, role: 'learner', connected: areReplicasUp } as const;
     });
@@ -82,8 +82,8 @@ it('read replicas neither make nor break a quorum', () => {
     return [server.topology.primary.id, clusterInfo(server).cluster_state];
   };
   group.leads = false;
-  expect(seen(false, true)).toEqual(['node-3', 'fail']);
-  expect(seen(true, false)).toEqual(['node-1', 'ok']);
+  expect(primaryAndState(false, true)).toEqual(['node-3', 'fail']);
+  expect(primaryAndState(true, false)).toEqual(['node-1', 'ok']);
 });
 
 it.each([
@@ -125,7 +125,7 @@ describe('the last known leader', () => {
     };
     follow('node-2');
     follow('');
-    expect(ours('sentinel', 'get-master-addr-by-name', 'x')).toEqual(['10.0.0.2', '7000']);
+    expect(run('sentinel', 'get-master-addr-by-name', 'x')).toEqual(['10.0.0.2', '7000']);
     follow('node-3');
     expect(changes).toEqual(['undefined node-2', 'node-2 undefined', 'node-2 node-3']);
   });

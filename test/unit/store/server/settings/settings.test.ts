@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { REDACTED } from '../../../../../src/config/kinds.js';
 import { setConfig, settingsOf } from '../../../../harness/settings.js';
 
-const failed = (name: string, why: string): string =>
+const configSetError = (name: string, why: string): string =>
   `ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
 
 describe('CONFIG SET', () => {
@@ -33,7 +33,7 @@ describe('CONFIG SET', () => {
   it('changes nothing when one value is bad', () => {
     const settings = settingsOf();
     expect(setConfig(settings, ['timeout', '5', 'maxmemory-samples', '0'])).toBe(
-      failed('maxmemory-samples', 'argument must be between 1 and 2147483647 inclusive'),
+      configSetError('maxmemory-samples', 'argument must be between 1 and 2147483647 inclusive'),
     );
     expect(settings.values.timeout).toBe(0);
     expect(setConfig(settings, ['timeout', '5', 'nosuch', '1'])).toBe(
@@ -80,7 +80,7 @@ describe('CONFIG SET', () => {
       'Invalid latency-tracking-info-percentiles parameters',
     ],
   ])('refuses %s %s as Redis does', (name, value, why) => {
-    expect(setConfig(settingsOf(), [name, value])).toBe(failed(name, why));
+    expect(setConfig(settingsOf(), [name, value])).toBe(configSetError(name, why));
   });
 
   it('accepts every value that CONFIG GET returns', () => {
@@ -117,7 +117,7 @@ describe('CONFIG SET', () => {
     expect(settings.text('hash-max-listpack-entries')).toBe('7');
     expect(
       setConfig(settings, ['hash-max-ziplist-entries', '1', 'hash-max-listpack-entries', '2']),
-    ).toBe(failed('hash-max-listpack-entries', 'duplicate parameter'));
+    ).toBe(configSetError('hash-max-listpack-entries', 'duplicate parameter'));
   });
 
   it('reads integers above 2^53 - 1 as 2^53 - 1', () => {

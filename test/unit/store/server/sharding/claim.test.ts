@@ -13,10 +13,10 @@ it.each([
     /runs but answers CLUSTERDOWN, .*: try again, or add/,
   ],
   [new Error('not opened', { cause: new RefusedError('LOADING') }), /runs but answers LOADING/],
-])('refuses a slot claim when another shard fails with %s', async (error, told) => {
+])('refuses a slot claim when another shard fails with %s', async (error, expectedError) => {
   const member = { id: 'node-1', host: '10.0.0.2', port: 6379, tlsPort: 0, peerPort: 7000 };
   const map = new SlotMap([], [{ id: 'B', members: [member] }]);
   const host = { slots: { map, former: '' }, exchangeGossip: () => Promise.reject(error) };
   const claim = { slots: null, force: false, with: null };
-  await expect(claimSlots(host as unknown as ShardsHost, claim)).rejects.toThrow(told);
+  await expect(claimSlots(host as unknown as ShardsHost, claim)).rejects.toThrow(expectedError);
 });

@@ -16,9 +16,9 @@ import type { LoneMachine } from '../../../../harness/lone-machine.js';
 import { dumpExactly, fillKeyspace } from '../../storage/rdb/contents.js';
 import { hostOf, twoShards } from './two-shards.js';
 
-const KEYS = 1500;
+const KEY_COUNT = 1500;
 /** The first half of the slots moves. */
-const MOVED = `0-${SLOTS / 2 - 1}`;
+const MIGRATED_SLOTS = `0-${SLOTS / 2 - 1}`;
 
 let source: LoneMachine;
 let target: LoneMachine;
@@ -32,22 +32,22 @@ it('migrates every key despite concurrent writes', async () => {
   const write = (key: string, value: string): void => {
     if (!(source.write('SET', key, value) instanceof ErrorReply)) written.set(key, value);
   };
-  for (let i = 0; i < KEYS; i++) write(`old:${i}`, 'x'.repeat(100));
+  for (let i = 0; i < KEY_COUNT; i++) write(`old:${i}`, 'x'.repeat(100));
   let turn = 0;
   const host = hostOf(source, target, () => {
     turn++;
     // Delete and add keys, so that the key index is rebuilt.
-    for (let i = turn % 5; i < KEYS && turn < 8; i += 10) {
+    for (let i = turn % 5; i < KEY_COUNT && turn < 8; i += 10) {
       if (source.write('DEL', `old:${i}`) === 1) written.delete(`old:${i}`);
       write(`new:${turn}:${i}`, 'new');
     }
     write(`old:${turn}`, String(turn));
   });
-  expect(await host.write('move', 'B', MOVED)).toBe(1);
+  expect(await host.write('move', 'B', MIGRATED_SLOTS)).toBe(1);
   await new SlotMigration(host).run();
   const [given] = source.machine.slots.given;
   expect(given).toMatchObject({ number: 1, epoch: 2 });
-  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', MOVED);
+  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', MIGRATED_SLOTS);
 
   const isMoved = (key: string): boolean => keySlot(key) < SLOTS / 2;
   const wrong = [...written].filter(([key, value]) => {
@@ -86,23 +86,23 @@ it('shifts timestamps inside values by the clock offset between the shards', asy
   const host = hostOf(source, target, () => {});
   // Both machines' clocks are frozen, so a clock probe must take no time.
   Object.assign(host.server, { clock: { ...systemClock, monotonic: () => 0 } });
-  const about = (group: LoneMachine): unknown =>
+  const timedState = (group: LoneMachine): unknown =>
     [
       ['XINFO', 'CONSUMERS', 's', 'g'],
       ['XPENDING', 's', 'g', '-', '+', '9'],
       ['HPTTL', 'h', 'FIELDS', '1', 'a'],
     ].map((words) => group.read(...words));
-  const before = about(source);
+  const before = timedState(source);
   await host.write('move', 'B', `0-${SLOTS - 1}`);
   await new SlotMigration(host).run();
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
-  expect(about(target)).toEqual(before);
+  expect(timedState(target)).toEqual(before);
   expect(JSON.stringify(before)).toContain('5000');
 });
 
 /** Each log write takes one second, during which the target's clock advances by `targetMs`. */
-async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHost> {
-  for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
+async function migrateSlowly(targetMs: (turn: number) => number): Promise<ShardsHost> {
+  for (let i = 0; i < KEY_COUNT; i++) source.write('SET', `old:${i}`, 'x');
   source.write('SET', 'last', 'x', 'PX', '60000');
   let turns = 0;
   const host = hostOf(source, target, () => {
@@ -120,7 +120,7 @@ async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHos
 it.each([500, 2000])(
   "preserves TTLs while the target's clock advances %i ms per second",
   async (ms) => {
-    await moveSlowly(() => ms);
+    await migrateSlowly(() => ms);
     expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
     target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
     for (const key of ['last', 'late']) {
@@ -133,7 +133,7 @@ it.each([500, 2000])(
 );
 
 it("restarts the migration if the target's clock steps", async () => {
-  const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
+  const host = await migrateSlowly((turn) => (turn === 5 ? 60_000 : 1000));
   expect(host.problem).toBe('a clock was changed');
   expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
 });

@@ -15,19 +15,19 @@ export function twoShards(level: number): [source: LoneMachine, target: LoneMach
   source.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 'secret');
   source.writeOwn(0, SLOTS_COMMAND, 'group', JSON.stringify({ id: 'B', members: [] }));
   const owned = source.machine.slots.map!.dump();
-  const facts = { self: 'B', secret: 'secret', groups: [{ id: 'A', members: [] }], owned };
-  target.writeOwn(0, SLOTS_COMMAND, 'join', JSON.stringify(facts));
+  const invitation = { self: 'B', secret: 'secret', groups: [{ id: 'A', members: [] }], owned };
+  target.writeOwn(0, SLOTS_COMMAND, 'join', JSON.stringify(invitation));
   return [source, target];
 }
 
-/** The leader of the source. `meanwhile` runs before each step that is written to a log. */
+/** The leader of the source. `beforeStep` runs before each step that is written to a log. */
 export function hostOf(
   source: LoneMachine,
   target: LoneMachine,
-  meanwhile: (step: string) => void,
+  beforeStep: (step: string) => void,
 ): ShardsHost {
   const change = async (shard: LoneMachine, args: readonly string[]): Promise<Reply> => {
-    meanwhile(args[0]!);
+    beforeStep(args[0]!);
     const reply = shard.writeOwn(0, SLOTS_COMMAND, ...args);
     if (reply instanceof ErrorReply) throw new RefusedError(reply.text);
     return reply;

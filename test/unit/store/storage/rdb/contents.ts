@@ -57,7 +57,7 @@ function exactContents(value: CollectionValue): string {
   const nodes = value.nodes.map(({ pack }) => pack.view().latin1Slice());
   const consumers = value.groups.flatMap((group) => group.consumers);
   const times = consumers.map(({ seenAt, activeAt }) => [seenAt, activeAt]);
-  return JSON.stringify([streamFacts(value), nodes, times, value.bytes]);
+  return JSON.stringify([describeStream(value), nodes, times, value.bytes]);
 }
 
 function isCollection(value: Value): value is CollectionValue {
@@ -66,7 +66,7 @@ function isCollection(value: Value): value is CollectionValue {
 
 function contents(value: Value): string {
   if (value instanceof ListValue) return JSON.stringify([...value]);
-  if (value instanceof StreamValue) return JSON.stringify(streamFacts(value));
+  if (value instanceof StreamValue) return JSON.stringify(describeStream(value));
   if (value instanceof SetValue) return JSON.stringify([...value].sort());
   if (value instanceof HashValue) {
     const fields = JSON.stringify([...value].sort((a, b) => (a[0] < b[0] ? -1 : 1)));
@@ -85,7 +85,7 @@ function expiries(hash: HashValue): Record<string, number> {
 }
 
 /** Describes a stream in the format of database-contents.ts. */
-function streamFacts(stream: StreamValue): unknown {
+function describeStream(stream: StreamValue): unknown {
   const { added, lastId, maxDeletedId, firstId, groups } = stream;
   return [
     [...stream].map(({ id, items }) => [formatId(id), items]),
@@ -116,11 +116,11 @@ export function randomText(rng: Rng, lengths: readonly number[] = LENGTHS): stri
 }
 
 const SIZES = [1, 2, 100, 128, 129, 513, 700];
-const SMALL = [1, 3, 12, 64];
+const SHORT_LENGTHS = [1, 3, 12, 64];
 
 export function randomValue(rng: Rng): Value {
   const size = SIZES[rng.below(SIZES.length)]!;
-  const lengths = rng.below(4) === 0 && size < 3 ? LENGTHS : SMALL;
+  const lengths = rng.below(4) === 0 && size < 3 ? LENGTHS : SHORT_LENGTHS;
   const kind = rng.below(8);
   if (kind === 0) return randomText(rng);
   if (kind === 1) return rng.below(2) === 0 ? rng.below(300) - 150 : rng.below(2 ** 53) - 2 ** 52;
@@ -146,7 +146,7 @@ export function randomValue(rng: Rng): Value {
 
 export function randomStream(rng: Rng, size: number, lengths: readonly number[]): StreamValue {
   const stream = new StreamValue();
-  const fields = ['id', 'data', randomText(rng, SMALL)];
+  const fields = ['id', 'data', randomText(rng, SHORT_LENGTHS)];
   const ids: StreamId[] = [];
   for (let i = 0; i < size; i++) {
     const ms = rng.below(9) === 0 ? 2n ** 63n + BigInt(i) : 1_700_000_000_000 + rng.below(2) * i;
@@ -159,7 +159,7 @@ export function randomStream(rng: Rng, size: number, lengths: readonly number[])
     );
     ids.push(id);
   }
-  for (const name of ['workers', randomText(rng, SMALL)].slice(0, rng.below(3))) {
+  for (const name of ['workers', randomText(rng, SHORT_LENGTHS)].slice(0, rng.below(3))) {
     const group = stream.addGroup(name, ids.at(-1)!, rng.below(2) === 0 ? null : size);
     const consumers = ['a', 'b', 'c'].map((each) => group.addConsumer(each, 1e12 + rng.below(99)));
     for (const id of ids.filter(() => rng.below(3) > 0)) {
@@ -180,7 +180,7 @@ function fill<T>(value: T, size: number, add: (value: T) => void): T {
 export function fillKeyspace(keyspace: Keyspace, rng: Rng, keys: number): void {
   for (let i = 0; i < keys; i++) {
     const database = keyspace.database(rng.below(3) === 0 ? 5 : 0);
-    const key = rng.below(10) === 0 ? `${i}${randomText(rng, SMALL)}` : `key:${i}`;
+    const key = rng.below(10) === 0 ? `${i}${randomText(rng, SHORT_LENGTHS)}` : `key:${i}`;
     database.set(key, randomValue(rng));
     if (rng.below(3) === 0) database.setExpireAt(key, 4e12 + i);
   }

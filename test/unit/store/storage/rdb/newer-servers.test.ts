@@ -95,7 +95,7 @@ const SERVERS: readonly Server[] = [
   },
 ];
 
-const LATER = Date.UTC(2100, 0);
+const YEAR_2100 = Date.UTC(2100, 0);
 
 async function load(file: string | Buffer, now: number): Promise<Keyspace> {
   const path = `${temporaryDirectory()}/dump.rdb`;
@@ -105,22 +105,22 @@ async function load(file: string | Buffer, now: number): Promise<Keyspace> {
   return keyspace;
 }
 
-const GIVEN_BACK = '["3-1","",0,1]';
+const UNOWNED_PENDING_ENTRY = '["3-1","",0,1]';
 
 it.each(SERVERS)('loads an RDB file from $name', async ({ name, file }) => {
-  const keyspace = await load(file, LATER - 1);
+  const keyspace = await load(file, YEAR_2100 - 1);
   const isNewest = name === 'Redis 8.8';
-  const facts = [...dumpKeyspace(keyspace, 0)].map(([key, text]) => [
+  const contents = [...dumpKeyspace(keyspace, 0)].map(([key, text]) => [
     key,
     text.replaceAll(/\b179[0-9]{10}\b/g, 'TIME'),
   ]);
-  const pending = isNewest ? GIVEN_BACK : '["3-1","bob",TIME,1]';
+  const pending = isNewest ? UNOWNED_PENDING_ENTRY : '["3-1","bob",TIME,1]';
   const consumers = isNewest ? '"","alice","bob"' : '"alice","bob"';
-  expect(Object.fromEntries(facts)).toEqual({
+  expect(Object.fromEntries(contents)).toEqual({
     text: 'string 0 hello',
     number: 'string 0 12345',
     packed: `string 0 ${'ab'.repeat(60)}`,
-    until: `string ${LATER} 2100`,
+    until: `string ${YEAR_2100} 2100`,
     list: 'list 0 ["a","b","7"]',
     long: 'list 0 ["1","2","3","4","5","6","7","8"]',
     integers: 'set 0 ["1","2","3"]',
@@ -148,17 +148,17 @@ const [REDIS_8] = SERVERS.filter(({ name }) => name === 'Redis 8.8');
 it.each(SERVERS.filter((server) => server !== REDIS_8))(
   'preserves hash field TTLs in a file from $name',
   async ({ expiring }) => {
-    const keyspace = await load(expiring, LATER - 1);
+    const keyspace = await load(expiring, YEAR_2100 - 1);
     expect(dumpKeyspace(keyspace, 0).get('cart')).toBe(
-      `hash 0 [["a","1"],["b","2"]] {"a":${LATER}}`,
+      `hash 0 [["a","1"],["b","2"]] {"a":${YEAR_2100}}`,
     );
-    expect(dumpKeyspace(keyspace, 2).get('basket')).toMatch(`] {"a":${LATER}}`);
-    expect(keyspace.nextDeadline()).toBe(LATER);
+    expect(dumpKeyspace(keyspace, 2).get('basket')).toMatch(`] {"a":${YEAR_2100}}`);
+    expect(keyspace.nextDeadline()).toBe(YEAR_2100);
   },
 );
 
 it('rejects a file with unsupported types and names each key', async () => {
-  await expect(load(REDIS_8!.expiring, LATER - 1)).rejects.toMatchObject({
+  await expect(load(REDIS_8!.expiring, YEAR_2100 - 1)).rejects.toMatchObject({
     code: 'E_UNSUPPORTED',
     message: expect.stringMatching(
       'dump.rdb contains .*: "vectors" in database 0 is a value of the module "vectorset"; ' +
@@ -174,7 +174,7 @@ it.each(SERVERS)(
     for (const at of [bytes.length - 12, bytes.length - 1]) {
       const damaged = Buffer.from(bytes);
       damaged[at]! ^= 1;
-      await expect(load(damaged, LATER - 1)).rejects.toMatchObject({ code: 'E_RDB' });
+      await expect(load(damaged, YEAR_2100 - 1)).rejects.toMatchObject({ code: 'E_RDB' });
     }
   },
 );

@@ -42,7 +42,7 @@ function ziplist(entries: (string | Buffer)[]): Buffer {
   return bytes;
 }
 
-function value(type: number, ...blobs: Buffer[]): unknown {
+function decodeValue(type: number, ...blobs: Buffer[]): unknown {
   const parts = blobs.map((blob) => {
     const length = Buffer.from([0x80, 0, 0, blob.length >> 8, blob.length & 255]);
     return Buffer.concat([length, blob]);
@@ -79,20 +79,20 @@ describe('ziplist', () => {
 
   it('is read as a list, hash or sorted set', () => {
     const entries = ziplist(['b', '1', 'a', '2.5']);
-    const list = value(TYPE.listZiplist, entries) as ListValue;
+    const list = decodeValue(TYPE.listZiplist, entries) as ListValue;
     expect([[...list], list.encoding]).toEqual([['b', '1', 'a', '2.5'], 'listpack']);
-    const hash = value(TYPE.hashZiplist, entries) as HashValue;
+    const hash = decodeValue(TYPE.hashZiplist, entries) as HashValue;
     expect([...hash]).toEqual([
       ['b', '1'],
       ['a', '2.5'],
     ]);
-    const zset = value(TYPE.zsetZiplist, entries) as SortedSetValue;
+    const zset = decodeValue(TYPE.zsetZiplist, entries) as SortedSetValue;
     expect([...zset]).toEqual([
       ['b', 1],
       ['a', 2.5],
     ]);
-    expect(() => value(TYPE.hashZiplist, ziplist(['odd']))).toThrow(/is odd/);
-    expect(() => value(TYPE.zsetZiplist, ziplist(['a', 'x']))).toThrow(/not a number/);
+    expect(() => decodeValue(TYPE.hashZiplist, ziplist(['odd']))).toThrow(/is odd/);
+    expect(() => decodeValue(TYPE.zsetZiplist, ziplist(['a', 'x']))).toThrow(/not a number/);
   });
 });
 
@@ -101,7 +101,7 @@ describe('zipmap', () => {
     const parts = [2, 1, 97, 2, 1, 49, 50, 0, 1, 98, 253, 1, 0, 0, 0, 0, 51, 255];
     const map = Buffer.from(parts);
     expect(readZipmap(map)).toEqual(['a', '12', 'b', '3']);
-    expect([...(value(TYPE.hashZipmap, map) as HashValue)]).toEqual([
+    expect([...(decodeValue(TYPE.hashZipmap, map) as HashValue)]).toEqual([
       ['a', '12'],
       ['b', '3'],
     ]);

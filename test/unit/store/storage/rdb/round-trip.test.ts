@@ -227,13 +227,13 @@ describe('a snapshot', () => {
   });
 
   it('has the same bytes for the same history, whatever changes between the steps', () => {
-    const make = (): Keyspace => {
+    const filledKeyspace = (): Keyspace => {
       const keyspace = new Keyspace();
       fillKeyspace(keyspace, new Rng(9), 150);
       return keyspace;
     };
-    const quiet = writeRdb(make());
-    const busy = make();
+    const quiet = writeRdb(filledKeyspace());
+    const busy = filledKeyspace();
     const rng = new Rng(10);
     expect(writeRdb(busy, () => mutate(busy, rng)).equals(quiet)).toBe(true);
   });
