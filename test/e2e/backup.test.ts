@@ -16,20 +16,20 @@ import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
 import { judge, Load, strictClient, type Tally } from '../integration/cluster/load.js';
 
-let old: Cluster;
+let original: Cluster;
 let restored: Daemon[] = [];
 afterEach(async () => {
   await Promise.all(restored.map((daemon) => daemon.kill()));
   restored = [];
-  await old?.stop();
+  await original?.stop();
 });
 
-function copyOf({ counts, pushed, set, ...rest }: Tally): Tally {
+function cloneTally({ counts, pushed, set, ...rest }: Tally): Tally {
   return { ...rest, counts: [...counts], pushed: new Set(pushed), set: new Map(set) };
 }
 
 /** Returns the code blocks of the manual page that contain these strings. */
-function linesWith(...texts: readonly string[]): string[][] {
+function blocksContaining(...texts: readonly string[]): string[][] {
   return texts.map((text) => blockWith('docs/operate/backup.md', text).trimEnd().split('\n'));
 }
 
@@ -48,7 +48,7 @@ async function withFreePorts(blocks: readonly string[][]): Promise<string[][]> {
   return blocks.map((block) => block.map((line) => line.replace(/\b(?:63|70)\d\d\b/g, replaced)));
 }
 
-/** Runs the lines of a block in `directory`. Those that end with & go on in the background. */
+/** Runs the lines of a block in `directory`. Lines that end with & start a background daemon. */
 async function runBlock(lines: readonly string[], directory: string): Promise<string> {
   let output = '';
   for (const line of lines) {
@@ -62,18 +62,21 @@ async function runBlock(lines: readonly string[], directory: string): Promise<st
       restored.at(-1)!.launch();
       continue;
     }
-    const ended = await run('sh', inDirectory(line), { msMax: 60_000 });
-    expect(ended.code, `${line}\n${ended.output}`).toBe(0);
-    output += ended.output;
+    const result = await run('sh', inDirectory(line), { msMax: 60_000 });
+    expect(result.code, `${line}\n${result.output}`).toBe(0);
+    output += result.output;
   }
   return output;
 }
 
 it('restores a copy taken while a follower writes its log and snapshot', async () => {
-  old = await Cluster.start(3, ['-snapshot-min-interval=100ms', '-snapshot-interval-cmds=100']);
-  const directory = old.directory;
+  original = await Cluster.start(3, [
+    '-snapshot-min-interval=100ms',
+    '-snapshot-interval-cmds=100',
+  ]);
+  const directory = original.directory;
   symlinkSync(join(REPOSITORY, 'bin'), join(directory, 'bin'));
-  const [follower] = old.others(await old.leader()) as [Daemon];
+  const [follower] = original.others(await original.leader()) as [Daemon];
   await run('mkdir', [join(directory, 'data')]);
   symlinkSync(follower.dataDir, join(directory, 'data/node2'));
   const client = strictClient(follower.port);
@@ -84,19 +87,21 @@ it('restores a copy taken while a follower writes its log and snapshot', async (
   const load = new Load([follower.port], 3);
   await eventually('200 writes', () => load.acknowledged > 200);
   await eventually('BGSAVE', async () => (await client.bgsave()).startsWith('Back'));
-  const lines = linesWith('cp -rl', '--node-id', 'atlasd', 'addpeer');
-  const [copy, restore, start, join_] = await withFreePorts(lines);
-  const before = copyOf(load.tally);
+  const lines = blocksContaining('cp -rl', '--node-id', 'atlasd', 'addpeer');
+  const [copy, restore, start, addPeers] = await withFreePorts(lines);
+  const before = cloneTally(load.tally);
   await runBlock(copy!, directory);
   const after = await load.stop();
   client.disconnect();
-  await old.killAll();
+  await original.killAll();
 
-  const ofCopy = restore!.map((line) => line.replace('--from backups', '--from backup'));
-  expect(await runBlock(ofCopy, directory)).toMatch(/^Restored \d+ keys at index \d+ from backup/);
+  const restoreFromCopy = restore!.map((line) => line.replace('--from backups', '--from backup'));
+  expect(await runBlock(restoreFromCopy, directory)).toMatch(
+    /^Restored \d+ keys at index \d+ from backup/,
+  );
   await runBlock(start!, directory);
   await Promise.all(restored.map((daemon) => daemon.prints('Ready to accept connections')));
-  await runBlock(join_!, directory);
+  await runBlock(addPeers!, directory);
   await voters(restored[0]!, 3);
   const digests = await digestsOfOneIndex(
     restored.map(({ port }) => ({ host: '127.0.0.1', port })),

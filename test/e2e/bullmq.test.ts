@@ -1,14 +1,13 @@
-// BullMQ on a cluster of three: delayed, prioritised, repeated and limited jobs, retries and flows,
-// with workers at every node, while the leader is killed and comes back. Every job is completed,
-// and none of them twice.
+// BullMQ on three nodes: delayed, prioritized, repeatable and rate-limited jobs, retries and flows.
+// Each node has a worker, and the leader is killed and restarted. Every job completes exactly once.
 
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../harness/cluster.js';
 import { eventually } from '../harness/waiting.js';
 
-const NAME = 'mail';
-const PLAIN = 300;
+const QUEUE_NAME = 'mail';
+const PLAIN_JOBS = 300;
 const FLOWS = 5;
 const CHILDREN = 3;
 const REPEATS = 5;
@@ -18,21 +17,23 @@ interface Closable {
 }
 
 let cluster: Cluster;
-const open: Closable[] = [];
+const resources: Closable[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3);
 });
 afterAll(async () => {
   // Without a forced close, BullMQ may wait forever for a worker whose node was killed.
-  await Promise.all(open.map((each) => each.close(true)));
+  await Promise.all(resources.map((each) => each.close(true)));
   await cluster?.stop();
 });
 
 /** Registers a resource for cleanup. Connection errors are expected because nodes are killed. */
-function tracked<T extends Closable & { on(name: 'error', run: () => void): T }>(opened: T): T {
+function closeAfterTests<T extends Closable & { on(name: 'error', run: () => void): T }>(
+  opened: T,
+): T {
   opened.on('error', () => {});
-  open.push(opened);
+  resources.push(opened);
   return opened;
 }
 
@@ -47,8 +48,8 @@ it('completes every job once, even if the leader is killed', async () => {
     counts.set(id, (counts.get(id) ?? 0) + 1);
   };
 
-  const queue = tracked(new Queue(NAME, { connection }));
-  const events = tracked(new QueueEvents(NAME, { connection }));
+  const queue = closeAfterTests(new Queue(QUEUE_NAME, { connection }));
+  const events = closeAfterTests(new QueueEvents(QUEUE_NAME, { connection }));
   await events.waitUntilReady();
   events.on('completed', ({ jobId }) => count(completed, jobId));
 
@@ -57,7 +58,7 @@ it('completes every job once, even if the leader is killed', async () => {
   for (const priority of priorities) await queue.add('urgent', { priority }, { priority });
   for (const { port: at } of cluster.daemons) {
     const worker = new Worker(
-      NAME,
+      QUEUE_NAME,
       async (job) => {
         count(runs, job.id!);
         order.push(job.name === 'urgent' ? `urgent ${job.data.priority}` : job.name);
@@ -68,33 +69,36 @@ it('completes every job once, even if the leader is killed', async () => {
         connection: { ...connection, port: at },
         concurrency: 4,
         limiter: { max: 100, duration: 100 },
-        // Jobs whose worker has lost its node are soon given to another one.
+        // Short locks, so that the jobs of a disconnected worker are reassigned quickly.
         lockDuration: 2000,
         stalledInterval: 1000,
         maxStalledCount: 5,
       },
     );
-    tracked(worker);
+    closeAfterTests(worker);
     if (order.length === 0) {
       await eventually('the first worker has begun', async () => order.length > 0);
     }
   }
 
   const plain = await queue.addBulk(
-    Array.from({ length: PLAIN }, (_, i) => ({ name: 'plain', data: { i } })),
+    Array.from({ length: PLAIN_JOBS }, (_, i) => ({ name: 'plain', data: { i } })),
   );
   const delayed = await queue.addBulk(
     Array.from({ length: 30 }, (_, i) => ({ name: 'late', data: {}, opts: { delay: 50 * i } })),
   );
   const backoff = { type: 'exponential', delay: 50 };
   const flaky = await queue.add('flaky', {}, { attempts: 5, backoff });
-  const flows = tracked(new FlowProducer({ connection }));
+  const flows = closeAfterTests(new FlowProducer({ connection }));
   const parents = await Promise.all(
     Array.from({ length: FLOWS }, () =>
       flows.add({
         name: 'parent',
-        queueName: NAME,
-        children: Array.from({ length: CHILDREN }, () => ({ name: 'child', queueName: NAME })),
+        queueName: QUEUE_NAME,
+        children: Array.from({ length: CHILDREN }, () => ({
+          name: 'child',
+          queueName: QUEUE_NAME,
+        })),
       }),
     ),
   );
@@ -111,7 +115,7 @@ it('completes every job once, even if the leader is killed', async () => {
     expect(failed).toBe(0);
     return done === expected;
   });
-  await eventually('all events have come', async () => completed.size === expected);
+  await eventually('all completion events have arrived', async () => completed.size === expected);
   expect([...completed.values()].every((times) => times === 1)).toBe(true);
   expect(order[0]).toBe('urgent 1');
   expect(runs.get(flaky.id!)).toBeGreaterThanOrEqual(3);

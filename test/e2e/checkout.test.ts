@@ -1,5 +1,4 @@
-// A checkout works whatever Git does to line endings, and an installation that cannot build says
-// what to run instead.
+// A checkout works with any Git line-ending setting, and missing build tools give a helpful error.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';

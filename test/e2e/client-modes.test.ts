@@ -1,6 +1,5 @@
-// ioredis as it is set up for one server, for Sentinel and for Cluster, on three nodes. While the
-// leader is killed, stopped or changed, no command fails after the retries that the client makes by
-// itself, and no acknowledged write is lost.
+// ioredis in standalone, Sentinel and Cluster mode against three nodes. During a failover, the
+// client's built-in retries hide all errors, and no acknowledged write is lost.
 
 import { join } from 'node:path';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
@@ -15,31 +14,31 @@ import { eventually } from '../harness/waiting.js';
 
 const WRITERS = 4;
 /** Number of writes per writer after the leader change. */
-const AFTER = 20;
+const WRITES_AFTER_FAILOVER = 20;
 
 let cluster: Cluster;
-const open: (Redis | RedisCluster)[] = [];
+const openClients: (Redis | RedisCluster)[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3, ['-cluster-enabled=yes']);
 });
 afterAll(async () => {
-  for (const client of open) client.disconnect();
+  for (const client of openClients) client.disconnect();
   await cluster?.stop();
 });
 
-function opened<T extends Redis | RedisCluster>(client: T): T {
+function closeAfterTests<T extends Redis | RedisCluster>(client: T): T {
   client.on('error', () => {});
-  open.push(client);
+  openClients.push(client);
   return client;
 }
 
-const places = (): { host: string; port: number }[] =>
+const nodeAddresses = (): { host: string; port: number }[] =>
   cluster.ports.map((port) => ({ host: '127.0.0.1', port }));
 
-function bySentinel(options: object = {}): Redis {
-  const sentinel = { sentinels: places(), name: 'any-name', failoverDetector: true };
-  return opened(new Redis({ ...sentinel, ...options }));
+function sentinelClient(options: object = {}): Redis {
+  const sentinel = { sentinels: nodeAddresses(), name: 'any-name', failoverDetector: true };
+  return closeAfterTests(new Redis({ ...sentinel, ...options }));
 }
 
 /** Increments counters throughout `change`, until every writer has made progress after it. */
@@ -50,7 +49,7 @@ async function writeDuring(
   let changed = false;
   const write = async (client: Redis | RedisCluster, key: string): Promise<void> => {
     let count = 0;
-    for (let after = 0; after < AFTER; after += changed ? 1 : 0) {
+    for (let after = 0; after < WRITES_AFTER_FAILOVER; after += changed ? 1 : 0) {
       const now = await client.incr(key);
       expect(now).toBeGreaterThan(count);
       count = now;
@@ -65,38 +64,41 @@ async function writeDuring(
   await Promise.all([...writers, changes]);
 }
 
-const CHANGES: Record<string, (leader: Daemon) => Promise<unknown>> = {
+const LEADER_CHANGES: Record<string, (leader: Daemon) => Promise<unknown>> = {
   killed: (leader) => leader.end('SIGKILL'),
   stopped: (leader) => leader.end('SIGTERM'),
   replaced: (leader) => ask(leader.port, 'RAFT.TRANSFER'),
 };
 
-it.each(Object.keys(CHANGES))('no command fails while the leader is %s', async (how) => {
-  // The failover detector of ioredis has no handler for errors of its connections, and prints them.
-  const printed = vi.spyOn(console, 'error').mockImplementation(() => {});
-  onTestFinished(() => printed.mockRestore());
+it.each(Object.keys(LEADER_CHANGES))('no command fails while the leader is %s', async (how) => {
+  // The ioredis failover detector does not handle connection errors, so ioredis prints them.
+  const consoleError = vi.spyOn(console, 'error').mockImplementation(() => {});
+  onTestFinished(() => consoleError.mockRestore());
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
   const clients = [
-    opened(new Redis(follower!.port)),
-    bySentinel({ protocol: 2 }),
-    bySentinel({ protocol: 3 }),
-    opened(new RedisCluster(places())),
+    closeAfterTests(new Redis(follower!.port)),
+    sentinelClient({ protocol: 2 }),
+    sentinelClient({ protocol: 3 }),
+    closeAfterTests(new RedisCluster(nodeAddresses())),
   ];
   await writeDuring(clients, async () => {
-    await CHANGES[how]!(leader);
-    await eventually('another leads', async () => (await cluster.leader()) !== leader || null);
+    await LEADER_CHANGES[how]!(leader);
+    await eventually(
+      'a new leader is elected',
+      async () => (await cluster.leader()) !== leader || null,
+    );
   });
   const { port } = await cluster.leader();
   const portOf = async (client: Redis): Promise<string> =>
     ((await client.config('GET', 'port')) as string[])[1]!;
-  await eventually('a client that speaks Sentinel has followed', async () =>
+  await eventually('the Sentinel client connects to the new leader', async () =>
     (await portOf(clients[1] as Redis)) === String(port) ? true : null,
   );
   for (const client of clients) client.disconnect();
   await leader.start();
   await cluster.leader();
-  for (const words of printed.mock.calls) {
+  for (const words of consoleError.mock.calls) {
     expect(words.join(' ')).toMatch(
       /^\[ioredis\] Unhandled error event: .* ECONN(?:REFUSED|RESET)/,
     );
@@ -111,10 +113,10 @@ it('a stopping leader accepts clients until its peers report a new leader', asyn
   await client.answer(/\+OK\r\n$/);
   const ended = leader.end('SIGTERM');
   await client.answer(/MOVING/);
-  const named = await Promise.all(
+  const reportedMasters = await Promise.all(
     cluster.others(leader).map(({ port }) => ask(port, 'SENTINEL GET-MASTER-ADDR-BY-NAME x')),
   );
-  expect(named.some((place) => place !== `127.0.0.1,${leader.port}`)).toBe(true);
+  expect(reportedMasters.some((address) => address !== `127.0.0.1,${leader.port}`)).toBe(true);
   client.destroy();
   await ended;
   await leader.start();
@@ -126,15 +128,17 @@ it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])('%s announces a new leader
   const clients = cluster.ports.map((port) => new RawClient(port).lines('HELLO 3', line));
   await Promise.all(clients.map((client) => client.answer(/subscribe[^:]*:1\r\n$/)));
   await ask(leader.port, 'RAFT.TRANSFER');
-  const told = new RegExp(`\\+switch-master\r\n\\$\\d+\r\nmymaster 127.0.0.1 ${leader.port} 127`);
+  const announcement = new RegExp(
+    `\\+switch-master\r\n\\$\\d+\r\nmymaster 127.0.0.1 ${leader.port} 127`,
+  );
   for (const client of clients) {
-    expect(await client.answer(told)).toMatch(told);
+    expect(await client.answer(announcement)).toMatch(announcement);
     client.destroy();
   }
   await cluster.leader();
 });
 
-it('a leader that was paused does not say that it is the master', async () => {
+it('a deposed leader does not report itself as master after a pause', async () => {
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
   const client = new RawClient(leader.port);
@@ -142,7 +146,7 @@ it('a leader that was paused does not say that it is the master', async () => {
   leader.pause();
   // The paused node receives this command before it learns of the new leader.
   client.lines('ROLE');
-  await eventually('another leads', async () => {
+  await eventually('a new leader is elected', async () => {
     const { raft_leader: id } = await raftInfo(follower!.port);
     return (id !== '' && id !== leader.id) || null;
   });
@@ -154,28 +158,31 @@ it('a leader that was paused does not say that it is the master', async () => {
 
 it('answers Sentinel clients at a second port', async () => {
   const [sentinelPort] = await freePorts(1);
-  const alone = await startAlone(join(cluster.directory, 'alone'), [
+  const standalone = await startAlone(join(cluster.directory, 'alone'), [
     `-sentinel-port=${sentinelPort}`,
   ]);
   const sentinels = [{ host: '127.0.0.1', port: sentinelPort! }];
-  const client = bySentinel({ sentinels });
+  const client = sentinelClient({ sentinels });
   expect(await client.set('a', '1')).toBe('OK');
-  expect(client.stream.remotePort).toBe(alone.port);
+  expect(client.stream.remotePort).toBe(standalone.port);
   client.disconnect();
-  await alone.kill();
+  await standalone.kill();
 });
 
 it('in Sentinel mode, a replica also accepts writes', async () => {
-  const replica = bySentinel({ role: 'slave' });
+  const replica = sentinelClient({ role: 'slave' });
   expect(await replica.role()).toContain('slave');
   expect(await replica.set('written at', 'a replica')).toBe('OK');
 });
 
 it('in Cluster mode, a command may use several slots, and replicas answer reads', async () => {
-  const client = opened(new RedisCluster(places(), { scaleReads: 'slave' }));
+  const client = closeAfterTests(new RedisCluster(nodeAddresses(), { scaleReads: 'slave' }));
   expect(await client.call('MSET', 'a', '1', 'b', '2')).toBe('OK');
   // As with Redis, a replica may be a moment behind.
-  await eventually('replicas have it', async () => (await client.get('b')) === '2' || null);
+  await eventually(
+    'the write reaches a replica',
+    async () => (await client.get('b')) === '2' || null,
+  );
 });
 
 it.skipIf(!hasPrograms('redis-cli'))('redis-cli --cluster check passes', async () => {

@@ -10,12 +10,12 @@ import { eventually } from '../harness/waiting.js';
 
 const HAS_CLI = hasPrograms('redis-cli', 'stdbuf');
 const HAS_BENCHMARK = hasPrograms('redis-benchmark');
-const PLACES = ['leader', 'follower'] as const;
+const ROLES = ['leader', 'follower'] as const;
 
 let cluster: Cluster;
 let leader: Daemon;
 let followers: Daemon[];
-const open: Redis[] = [];
+const openClients: Redis[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.start(3);
@@ -23,69 +23,69 @@ beforeAll(async () => {
   followers = cluster.daemons.filter((daemon) => daemon !== leader);
 });
 afterAll(async () => {
-  for (const client of open) client.disconnect();
+  for (const client of openClients) client.disconnect();
   await cluster?.stop();
 });
 
-function portOf(place: (typeof PLACES)[number]): number {
-  return (place === 'leader' ? leader : followers[0]!).port;
+function portOf(role: (typeof ROLES)[number]): number {
+  return (role === 'leader' ? leader : followers[0]!).port;
 }
 
 function connect(port: number, options: object = {}): Redis {
   const client = new Redis({ port, host: '127.0.0.1', ...options });
   client.on('error', () => {});
-  open.push(client);
+  openClients.push(client);
   return client;
 }
 
 describe.skipIf(!HAS_CLI)('redis-cli', () => {
-  const place = 'follower';
-  const at = (): string[] => ['-p', String(portOf(place))];
+  const role = 'follower';
+  const portArgs = (): string[] => ['-p', String(portOf(role))];
   beforeAll(async () => {
-    await cli(portOf(place), 'FLUSHALL');
+    await cli(portOf(role), 'FLUSHALL');
     const lines = Array.from({ length: 100 }, (_, i) => `SET scan:${i} ${'x'.repeat(i)}`);
     lines.push('RPUSH biglist a b c', 'HSET bighash f v', 'ZADD bigz 1 a', 'SADD bigset a b');
-    await run('redis-cli', at(), { input: `${lines.join('\n')}\n` });
+    await run('redis-cli', portArgs(), { input: `${lines.join('\n')}\n` });
   });
 
   it('--scan --pattern', async () => {
-    const found = await cli(portOf(place), '--scan', '--pattern', 'scan:1*');
+    const found = await cli(portOf(role), '--scan', '--pattern', 'scan:1*');
     expect(found.split('\n').sort()).toHaveLength(11);
   });
 
   it('--pipe with 10000 commands', async () => {
     const command = '*3\r\n$3\r\nSET\r\n$4\r\npipe\r\n$1\r\nv\r\n';
     const input = command.repeat(10_000);
-    const { code, output } = await run('redis-cli', [...at(), '--pipe'], { input });
+    const { code, output } = await run('redis-cli', [...portArgs(), '--pipe'], { input });
     expect(output).toMatch(/errors: 0, replies: 10000/);
     expect(code).toBe(0);
-    expect(await cli(portOf(place), 'GET', 'pipe')).toBe('v');
+    expect(await cli(portOf(role), 'GET', 'pipe')).toBe('v');
   });
 
   it('--bigkeys and --memkeys', async () => {
-    const big = await run('redis-cli', [...at(), '--bigkeys']);
+    const big = await run('redis-cli', [...portArgs(), '--bigkeys']);
     expect(big.output).toMatch(/Biggest string found .*scan:99.* has 99 bytes/);
     expect(big.output).toMatch(/Biggest\s+list found .*biglist.* has 3 items/);
     expect(big.code).toBe(0);
-    const memory = await run('redis-cli', [...at(), '--memkeys']);
+    const memory = await run('redis-cli', [...portArgs(), '--memkeys']);
     expect(memory.output).toMatch(/Biggest string found .* bytes/);
     expect(memory.code).toBe(0);
   });
 
   it('--latency for a second and --stat until Ctrl-C', async () => {
-    const latency = await run('redis-cli', [...at(), '--latency', '--raw']);
+    const latency = await run('redis-cli', [...portArgs(), '--latency', '--raw']);
     const [min, max, average, samples] = latency.output.trim().split(/\s+/).map(Number);
     expect(samples).toBeGreaterThan(10);
     expect(average).toBeGreaterThanOrEqual(min!);
     expect(max).toBeGreaterThanOrEqual(average!);
     const until = /^\d{3,}\s+[\d.]+[KMG]\s+\d+/m;
-    const stat = await run('stdbuf', ['-oL', 'redis-cli', ...at(), '--stat'], { until });
+    const stat = await run('stdbuf', ['-oL', 'redis-cli', ...portArgs(), '--stat'], { until });
     expect(stat.output).toMatch(/keys\s+mem\s+clients\s+blocked\s+requests/);
     expect(stat.output).toMatch(until);
   });
 
   it('-3 and -n', async () => {
-    const port = portOf(place);
+    const port = portOf(role);
     expect(await cli(port, '-3', 'HGETALL', 'bighash')).toBe('f v');
     expect(await cli(port, '-3', '--json', 'HGETALL', 'bighash')).toBe('{"f":"v"}');
     expect(await cli(port, '-n', '5', 'SET', 'only5', '1')).toBe('OK');
@@ -94,26 +94,26 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
   });
 
   it('--rdb fails clearly or writes a file, and the node keeps running', async () => {
-    const { code, output } = await run('redis-cli', [...at(), '--rdb', '-']);
+    const { code, output } = await run('redis-cli', [...portArgs(), '--rdb', '-']);
     if (code !== 0) expect(output).toMatch(/ERR|failed|error/i);
     else expect(output).toContain('REDIS');
-    expect(await cli(portOf(place), 'PING')).toBe('PONG');
+    expect(await cli(portOf(role), 'PING')).toBe('PONG');
   });
 
   it('interactively: hints come from COMMAND DOCS', async () => {
-    const docs = await cli(portOf(place), '-3', '--json', 'COMMAND', 'DOCS', 'set', 'zadd');
+    const docs = await cli(portOf(role), '-3', '--json', 'COMMAND', 'DOCS', 'set', 'zadd');
     const parsed = JSON.parse(docs) as Record<string, { summary: string }>;
     expect(Object.keys(parsed).sort()).toEqual(['set', 'zadd']);
     expect(parsed.set!.summary).not.toBe('');
     const input = 'help set\nSET a 1\nGET a\nMULTI\nINCR a\nEXEC\n';
-    const { output, code } = await run('redis-cli', [...at(), '-i', '0'], { input });
+    const { output, code } = await run('redis-cli', [...portArgs(), '-i', '0'], { input });
     expect(output).toMatch(/OK\n1\nOK\nQUEUED\n2/);
     expect(code).toBe(0);
   });
 
   it.skipIf(!hasPrograms('script', 'stty'))('in a terminal', async () => {
-    // Without a window size redis-cli asks the terminal, and nobody would answer.
-    const command = `stty cols 80 rows 24; redis-cli -p ${portOf(place)}`;
+    // Without a window size, redis-cli queries the terminal and waits forever for a reply.
+    const command = `stty cols 80 rows 24; redis-cli -p ${portOf(role)}`;
     const { code } = await run('script', ['-qec', command, '/dev/null'], {
       steps: [
         [/127\.0\.0\.1:\d+> /, 'help zadd\r'],
@@ -129,7 +129,7 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
 it.skipIf(!HAS_BENCHMARK).each([
   ['leader', 16, 640],
   ['follower', 1, 100],
-] as const)('redis-benchmark at the %s, pipeline %i', async (place, pipeline, requests) => {
+] as const)('redis-benchmark at the %s, pipeline %i', async (role, pipeline, requests) => {
   const tests = [
     'ping_inline',
     'ping_mbulk',
@@ -150,7 +150,7 @@ it.skipIf(!HAS_BENCHMARK).each([
   ];
   const { code, output } = await run('redis-benchmark', [
     '-p',
-    String(portOf(place)),
+    String(portOf(role)),
     '-t',
     tests.join(','),
     '-n',
@@ -169,9 +169,9 @@ it.skipIf(!HAS_BENCHMARK).each([
   expect(rows.length).toBeGreaterThanOrEqual(tests.length);
 });
 
-describe.each(PLACES)('ioredis at the %s', (place) => {
+describe.each(ROLES)('ioredis at the %s', (role) => {
   it.each([2, 3] as const)('RESP%i: types, binary, large values', async (protocol) => {
-    const client = connect(portOf(place), { protocol });
+    const client = connect(portOf(role), { protocol });
     await client.flushall();
     expect(await client.set('a', '1')).toBe('OK');
     expect(await client.incrby('a', 4)).toBe(5);
@@ -188,9 +188,9 @@ describe.each(PLACES)('ioredis at the %s', (place) => {
     ]);
     await client.sadd('s', 'x', 'y');
     expect((await client.smembers('s')).sort()).toEqual(['x', 'y']);
-    const every = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
-    await client.set(every, every);
-    expect(await client.getBuffer(every)).toEqual(every);
+    const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+    await client.set(allBytes, allBytes);
+    expect(await client.getBuffer(allBytes)).toEqual(allBytes);
     const large = Buffer.alloc(1 << 20, 'helios ');
     await client.set('large', large);
     expect((await client.getBuffer('large'))!.equals(large)).toBe(true);
@@ -199,7 +199,7 @@ describe.each(PLACES)('ioredis at the %s', (place) => {
   });
 
   it('explicit pipelines and auto-pipelining', async () => {
-    const client = connect(portOf(place), { enableAutoPipelining: true });
+    const client = connect(portOf(role), { enableAutoPipelining: true });
     await client.del('n', 'text');
     const results = await client.pipeline().incr('n').lpush('n', 'x').incr('n').get('n').exec();
     expect(results!.map(([error, value]) => error?.message.split(' ')[0] ?? value)).toEqual([
@@ -212,27 +212,27 @@ describe.each(PLACES)('ioredis at the %s', (place) => {
     expect(values).toEqual(Array.from({ length: 500 }, (_, i) => i + 3));
   });
 
-  it('transactions, and WATCH against another node', async () => {
-    const here = connect(portOf(place));
-    const there = connect(followers[1]!.port);
-    await here.set('balance', '10');
-    const results = await here.multi().incrby('balance', 5).get('balance').exec();
+  it('transactions, and WATCH with a conflicting write on another node', async () => {
+    const watcher = connect(portOf(role));
+    const otherClient = connect(followers[1]!.port);
+    await watcher.set('balance', '10');
+    const results = await watcher.multi().incrby('balance', 5).get('balance').exec();
     expect(results).toEqual([
       [null, 15],
       [null, '15'],
     ]);
-    await here.watch('balance');
-    await there.set('balance', '100');
-    expect(await here.multi().incr('balance').exec()).toBeNull();
-    expect(await there.get('balance')).toBe('100');
-    await here.watch('balance');
-    await there.set('unrelated', '1');
-    expect(await here.multi().incr('balance').exec()).toEqual([[null, 101]]);
-    await expect(here.multi().call('SET', 'a').exec()).rejects.toThrow(/EXECABORT|wrong number/);
+    await watcher.watch('balance');
+    await otherClient.set('balance', '100');
+    expect(await watcher.multi().incr('balance').exec()).toBeNull();
+    expect(await otherClient.get('balance')).toBe('100');
+    await watcher.watch('balance');
+    await otherClient.set('unrelated', '1');
+    expect(await watcher.multi().incr('balance').exec()).toEqual([[null, 101]]);
+    await expect(watcher.multi().call('SET', 'a').exec()).rejects.toThrow(/EXECABORT|wrong number/);
   });
 
-  it('scanStream and the other cursors', async () => {
-    const client = connect(portOf(place));
+  it('scanStream and sscanStream return every element', async () => {
+    const client = connect(portOf(role));
     await client.flushall();
     const pipeline = client.pipeline();
     for (let i = 0; i < 1000; i++)
@@ -250,8 +250,8 @@ describe.each(PLACES)('ioredis at the %s', (place) => {
     expect(members.size).toBe(1000);
   });
 
-  it('defineCommand runs its script on every node', async () => {
-    const client = connect(portOf(place));
+  it('defineCommand runs a script whose writes reach every node', async () => {
+    const client = connect(portOf(role));
     client.defineCommand('addCapped', {
       numberOfKeys: 1,
       lua:
@@ -293,7 +293,7 @@ describe('ioredis through a failover', () => {
     await expect(client.get('here')).rejects.toThrow(/Reached the max retries|closed/);
     await node!.start();
     expect(await client.get('here')).toBe('1');
-    await eventually('the client subscribes again by itself', async () => {
+    await eventually('the client resubscribes automatically', async () => {
       await connect(other!.port).publish('news', 'again');
       return messages.includes('again');
     });

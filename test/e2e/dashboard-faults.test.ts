@@ -1,13 +1,13 @@
-// Every panel and action of the dashboard under load: first while all is well, then while a mail
-// node dies, and then while the store node dies that the page talks to. It takes minutes, so only
-// `npm run tool -- dashboard` runs it.
+// Exercises every dashboard panel and action under load: on a healthy cluster, while a mail node
+// crashes, and while the page's store node crashes. It takes minutes, so only `npm run tool --
+// dashboard` runs it.
 
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_BROWSER, openBrowser, openPage, type Watched } from '../harness/browser.js';
+import { HAS_BROWSER, type MonitoredPage, openBrowser, openPage } from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
 import { http, httpPort } from '../harness/http-api.js';
@@ -17,7 +17,7 @@ import { eventually, sleep } from '../harness/waiting.js';
 import { sendOne } from './smtp/client.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './smtp/node.js';
 
-const isWanted = process.env.HELIOS_TEST_DASHBOARD === 'all' && HAS_BROWSER;
+const isEnabled = process.env.HELIOS_TEST_DASHBOARD === 'all' && HAS_BROWSER;
 
 interface Step {
   readonly name: string;
@@ -29,8 +29,8 @@ const button = (page: Page, name: string | RegExp): Locator =>
   page.getByRole('button', { name, exact: typeof name === 'string' }).first();
 
 /**
- * Confirms with the button `verb`. While a node dies it may say that the outcome is unknown, or
- * that there is no leader; then it is tried again, as an operator would.
+ * Fills in the dialog and clicks the button `verb`. Retries as an operator would, because during a
+ * failover the dialog may report an unknown outcome or no leader.
  */
 async function confirm(page: Page, verb: string, fields: Readonly<Record<string, string>> = {}) {
   const dialog = page.getByRole('dialog').last();
@@ -39,17 +39,18 @@ async function confirm(page: Page, verb: string, fields: Readonly<Record<string,
   await eventually(`"${title}" is done`, async () => {
     const open = page.getByRole('dialog', { name: title! });
     if ((await open.count()) === 0) return true;
-    const said = await open.locator('[role=alert]').textContent({ timeout: 1000 });
-    // The others have elected it meanwhile.
-    if (said?.includes('is the leader already')) await button(page, 'Cancel').click();
-    const go = open.getByRole('button', { name: verb, exact: true });
-    if (await go.isEnabled().catch(() => false)) await go.click().catch(() => {});
+    const notice = await open.locator('[role=alert]').textContent({ timeout: 1000 });
+    // The target node has won an election in the meantime.
+    if (notice?.includes('is the leader already')) await button(page, 'Cancel').click();
+    const confirmButton = open.getByRole('button', { name: verb, exact: true });
+    if (await confirmButton.isEnabled().catch(() => false))
+      await confirmButton.click().catch(() => {});
     await sleep(300);
     return (await open.count()) === 0;
   });
 }
 
-async function jobsIn(page: Page, tab: RegExp, verb: string, fields = {}): Promise<void> {
+async function applyToAllJobs(page: Page, tab: RegExp, verb: string, fields = {}): Promise<void> {
   await button(page, tab).click();
   await button(page, `${verb} all`).click();
   await confirm(page, verb, fields);
@@ -101,17 +102,17 @@ const STEPS: readonly Step[] = [
     name: 'opens a queue, and changes its jobs',
     run: async (page) => {
       await page.locator('#queues').getByRole('button', { name: 'work', exact: true }).click();
-      await jobsIn(page, /^Failed [1-9]/, 'Retry');
-      await jobsIn(page, /^Delayed [1-9]/, 'Run now');
-      await jobsIn(page, /^Waiting [1-9]/, 'Hold');
-      await jobsIn(page, /^On hold [1-9]/, 'Release');
-      await jobsIn(page, /^Waiting [1-9]/, 'Move', { Queue: 'elsewhere' });
+      await applyToAllJobs(page, /^Failed [1-9]/, 'Retry');
+      await applyToAllJobs(page, /^Delayed [1-9]/, 'Run now');
+      await applyToAllJobs(page, /^Waiting [1-9]/, 'Hold');
+      await applyToAllJobs(page, /^On hold [1-9]/, 'Release');
+      await applyToAllJobs(page, /^Waiting [1-9]/, 'Move', { Queue: 'elsewhere' });
       await button(page, /^Running [1-9]/).click();
       await eventually('a running job is shown', async () => {
         await page.locator('#jobs tbody button').first().click();
         const dialog = page.getByRole('dialog');
         const payload = dialog.getByText('"text": "<b>');
-        // It may have ended meanwhile.
+        // The job may have finished in the meantime.
         await payload.or(dialog.getByText('there is no such job')).waitFor();
         const isShown = await payload.isVisible();
         await button(page, 'Close').click();
@@ -133,9 +134,9 @@ const STEPS: readonly Step[] = [
       await confirm(page, 'Delete queue');
       await eventually('the test job is done', async () => {
         await button(page, 'Send a test job').click();
-        const said = page.getByText(/^The test job /);
-        await said.waitFor();
-        return (await said.textContent())!.includes('was stored');
+        const notice = page.getByText(/^The test job /);
+        await notice.waitFor();
+        return (await notice.textContent())!.includes('was stored');
       });
     },
   },
@@ -154,26 +155,26 @@ const STEPS: readonly Step[] = [
   {
     name: 'writes a snapshot and transfers leadership',
     run: async (page, dying = '') => {
-      const free = (name: string): Locator =>
+      const enabledButton = (name: string): Locator =>
         page
           .locator(`#nodes button:enabled:not([aria-description="${dying}"])`, { hasText: name })
           .first();
-      await free('Snapshot').click();
+      await enabledButton('Snapshot').click();
       await confirm(page, 'Write snapshot');
-      await free('Make leader').click();
+      await enabledButton('Make leader').click();
       await confirm(page, 'Make leader');
     },
   },
 ];
 
-describe.skipIf(!isWanted)('the dashboard under load', () => {
+describe.skipIf(!isEnabled)('the dashboard under load', () => {
   let cluster: Cluster;
   let browser: Browser;
-  let watched: Watched;
+  let dashboard: MonitoredPage;
   const mail: ChildProcess[] = [];
   let smtpPort = 0;
   let load: Promise<unknown>;
-  let ended = false;
+  let isStopped = false;
 
   beforeAll(async () => {
     browser = await openBrowser();
@@ -191,31 +192,34 @@ describe.skipIf(!isWanted)('the dashboard under load', () => {
       mail.push(spawnNode({ id, storeUrl, nextHopPort: 1 }, yaml));
     }
     smtpPort = (await registeredPorts('smtp-1', cluster.daemons[0]!)).smtp_port;
-    load = Promise.all([work(cluster.daemons, () => ended), send(smtpPort, () => ended)]);
-    watched = await openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[0]!)}/`);
-    watched.page.setDefaultTimeout(100_000);
+    load = Promise.all([
+      runJobLoad(cluster.daemons, () => isStopped),
+      runMailLoad(smtpPort, () => isStopped),
+    ]);
+    dashboard = await openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[0]!)}/`);
+    dashboard.page.setDefaultTimeout(100_000);
   }, 120_000);
   afterAll(async () => {
-    ended = true;
+    isStopped = true;
     await load;
     await browser?.close();
     await Promise.all(mail.map((child) => endProcess(child, 'SIGKILL')));
     await cluster?.stop();
   }, 120_000);
 
-  it.each(STEPS)('$name', ({ run }) => run(watched.page), 600_000);
+  it.each(STEPS)('$name', ({ run }) => run(dashboard.page), 600_000);
 
   it.each(STEPS)(
     '$name while a mail node dies',
     async ({ run }) => {
       mail[1]!.kill('SIGKILL');
-      await run(watched.page);
+      await run(dashboard.page);
     },
     600_000,
   );
 
   it('names the mail node that died, and removes it', async () => {
-    const { page } = watched;
+    const { page } = dashboard;
     await page.locator('#summary', { hasText: 'Mail node smtp-2 has failed.' }).waitFor();
     const row = page.locator('#mail').getByRole('row', { name: 'smtp-2' });
     await row.getByRole('button', { name: 'Remove' }).click();
@@ -226,7 +230,7 @@ describe.skipIf(!isWanted)('the dashboard under load', () => {
   it.each(STEPS)(
     '$name while its store node dies',
     async ({ run }) => {
-      const { page } = watched;
+      const { page } = dashboard;
       const answering = (await page.locator('#answered-by').textContent())!.split(' ').at(-1);
       const victim = cluster.daemons.find(({ id }) => id === answering)!;
       const death = sleep(500).then(() => victim.kill());
@@ -244,14 +248,14 @@ describe.skipIf(!isWanted)('the dashboard under load', () => {
   );
 
   it('logs no errors other than unanswered requests', () => {
-    const usual = /Failed to load resource|net::ERR|CORS|Content Security/;
-    expect(watched.errors.filter((text) => !usual.test(text))).toEqual([]);
+    const expectedErrors = /Failed to load resource|net::ERR|CORS|Content Security/;
+    expect(dashboard.errors.filter((text) => !expectedErrors.test(text))).toEqual([]);
   });
 });
 
-/** Keeps jobs in every state in the queue `work`, through any node that answers. */
-async function work(nodes: readonly Daemon[], hasEnded: () => boolean): Promise<void> {
-  for (let turn = 0; !hasEnded(); turn++) {
+/** Keeps jobs in every state in the queue `runJobLoad`, through any node that answers. */
+async function runJobLoad(nodes: readonly Daemon[], shouldStop: () => boolean): Promise<void> {
+  for (let turn = 0; !shouldStop(); turn++) {
     const node = nodes[turn % nodes.length]!;
     const post = async (path: string, body: object) =>
       (await http(node, 'POST', `/v1/queues/work/${path}`, body)).body as Record<string, unknown>;
@@ -263,15 +267,15 @@ async function work(nodes: readonly Daemon[], hasEnded: () => boolean): Promise<
       const lease = { job_id: first?.id, lease_id: first?.lease_id, reason: 'no such host' };
       if (first !== undefined) await http(node, 'POST', '/v1/nack', lease);
     } catch {
-      // It was killed.
+      // The node was killed.
     }
     await sleep(200);
   }
 }
 
 /** Sends mail that the next hop does not accept. */
-async function send(port: number, hasEnded: () => boolean): Promise<void> {
-  while (!hasEnded()) {
+async function runMailLoad(port: number, shouldStop: () => boolean): Promise<void> {
+  while (!shouldStop()) {
     await sendOne(port, { to: ['ann@example.net'] }).catch(() => '');
     await sleep(200);
   }

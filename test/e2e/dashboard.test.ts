@@ -1,5 +1,4 @@
-// The dashboard in a real browser, on three nodes that have work, while nodes are killed and
-// started.
+// Tests the dashboard in a real browser, on three nodes under load that are killed and restarted.
 
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,7 +6,7 @@ import { pipeline } from 'node:stream';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dashboardAddress } from '../../src/cli/dashboard-address.js';
-import { HAS_BROWSER, openBrowser, openPage, type Watched } from '../harness/browser.js';
+import { HAS_BROWSER, type MonitoredPage, openBrowser, openPage } from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
 import { http, httpPort } from '../harness/http-api.js';
@@ -15,7 +14,7 @@ import { freePorts } from '../harness/ports.js';
 import { ask, RespClient } from '../harness/resp-client.js';
 import { eventually, sleep } from '../harness/waiting.js';
 import { SmtpClient, sendOne } from './smtp/client.js';
-import { perClient, startNode, testYaml } from './smtp/node.js';
+import { perClientLimit, startNode, testYaml } from './smtp/node.js';
 
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 
@@ -25,7 +24,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   let spare: Daemon;
   let browser: Browser;
   let load: Promise<void>;
-  let ended = false;
+  let isStopped = false;
 
   beforeAll(async () => {
     browser = await openBrowser();
@@ -37,29 +36,29 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     spare = cluster.daemons.pop()!;
     await cluster.startAll();
     await cluster.ready();
-    load = work(cluster.ports, () => ended);
+    load = runWriteLoad(cluster.ports, () => isStopped);
   });
   afterAll(async () => {
-    ended = true;
+    isStopped = true;
     await load;
     await browser?.close();
     await spare?.kill();
     await cluster?.stop();
   });
 
-  const open = (node = 0, options = {}): Promise<Watched> =>
+  const openDashboard = (node = 0, options = {}): Promise<MonitoredPage> =>
     openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[node]!)}/`, options);
 
-  it('shows the nodes, and loads nothing from elsewhere', async () => {
-    const { page, errors, origins } = await open();
+  it('shows the nodes, and loads nothing from other origins', async () => {
+    const { page, errors, origins } = await openDashboard();
     const leader = await cluster.leader();
-    await says(page, `${leader.id} leads. All 3 nodes answer.`);
+    await waitForSummary(page, `${leader.id} leads. All 3 nodes answer.`);
     expect(await page.locator('#nodes thead th').allTextContents()).toEqual([
       'node-1',
       'node-2',
       'node-3',
     ]);
-    const writes = rowOf(page, 'Writes per second');
+    const writes = cellsOfRow(page, 'Writes per second');
     await eventually('the writes are counted', async () => {
       await ask(cluster.ports[0]!, 'SET key value');
       return Number((await writes.allTextContents())[0]) > 0;
@@ -69,38 +68,46 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.close();
   });
 
-  it('fits a phone', async () => {
-    const { page } = await open(1, PHONE);
-    await says(page, 'All 3 nodes answer');
-    expect(await widerThanWindow(page)).toBeLessThanOrEqual(0);
+  it('fits a phone screen without horizontal scrolling', async () => {
+    const { page } = await openDashboard(1, PHONE);
+    await waitForSummary(page, 'All 3 nodes answer');
+    expect(await horizontalOverflow(page)).toBeLessThanOrEqual(0);
     await page.close();
   });
 
   it('transfers leadership, writes snapshots, and removes and adds a node', async () => {
-    const { page, errors } = await open();
+    const { page, errors } = await openDashboard();
     const old = await cluster.leader();
     const next = cluster.others(old)[0]!;
     const at = cluster.daemons.indexOf(next);
-    await act(page, page.getByRole('button', { name: 'Make leader' }).nth(at), 'Make leader');
-    await says(page, `${next.id} leads`);
+    await clickAndConfirm(
+      page,
+      page.getByRole('button', { name: 'Make leader' }).nth(at),
+      'Make leader',
+    );
+    await waitForSummary(page, `${next.id} leads`);
 
-    await act(page, page.getByRole('button', { name: 'Snapshot' }).nth(at), 'Write snapshot');
-    await rowOf(page, 'Snapshot').nth(at).filter({ hasText: 'ago' }).waitFor();
+    await clickAndConfirm(
+      page,
+      page.getByRole('button', { name: 'Snapshot' }).nth(at),
+      'Write snapshot',
+    );
+    await cellsOfRow(page, 'Snapshot').nth(at).filter({ hasText: 'ago' }).waitFor();
 
     await spare.start();
-    await act(page, page.getByRole('button', { name: 'Add a node' }), 'Add node', {
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Add a node' }), 'Add node', {
       Name: spare.id,
       'Member address': `127.0.0.1:${spare.raftPort}`,
     });
-    await says(page, 'All 4 nodes answer');
+    await waitForSummary(page, 'All 4 nodes answer');
     const remove = page.getByRole('button', { name: 'Remove' });
     expect(await remove.nth(3).getAttribute('aria-description')).toBe(spare.id);
     // A second operator is about to do the same.
-    const other = await open(1);
-    await says(other.page, 'All 4 nodes answer');
+    const other = await openDashboard(1);
+    await waitForSummary(other.page, 'All 4 nodes answer');
     await other.page.getByRole('button', { name: 'Remove' }).nth(3).click();
-    await act(page, remove.nth(3), `Remove ${spare.id}`);
-    await says(page, 'All 3 nodes answer');
+    await clickAndConfirm(page, remove.nth(3), `Remove ${spare.id}`);
+    await waitForSummary(page, 'All 3 nodes answer');
     const dialog = other.page.getByRole('dialog');
     await dialog.getByRole('button', { name: `Remove ${spare.id}` }).click();
     await dialog.getByText(`${spare.id} is not a member`).waitFor();
@@ -112,7 +119,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   it('shows queues with failed jobs, retries them, and sends a test job', async () => {
     const [node] = cluster.daemons as [Daemon];
     await failJob(node, 'emails');
-    const { page, errors } = await open(1);
+    const { page, errors } = await openDashboard(1);
     const row = page.getByRole('row', { name: 'emails' });
     const failed = (count: number, queue = row): Promise<void> =>
       queue.getByRole('cell').nth(1).getByText(String(count), { exact: true }).waitFor();
@@ -125,11 +132,11 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     for (const queue of ['emails', 'invoices']) await failJob(node, queue);
     const invoices = page.getByRole('row', { name: 'invoices' });
     await Promise.all([failed(1), failed(1, invoices)]);
-    await act(page, page.getByRole('button', { name: 'Retry all failed' }), 'Retry');
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Retry all failed' }), 'Retry');
     await Promise.all([failed(0), failed(0, invoices)]);
-    await act(page, row.getByRole('button', { name: 'Pause' }), 'Pause');
+    await clickAndConfirm(page, row.getByRole('button', { name: 'Pause' }), 'Pause');
     await row.getByRole('cell', { name: ', paused' }).waitFor();
-    await act(page, row.getByRole('button', { name: 'Resume' }), 'Resume');
+    await clickAndConfirm(page, row.getByRole('button', { name: 'Resume' }), 'Resume');
     await row.getByRole('button', { name: 'Pause' }).waitFor();
     await page.getByRole('button', { name: 'Send a test job' }).click();
     await page.getByText('The test job was stored').waitFor();
@@ -144,12 +151,12 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await add({ html: '<img src=x onerror=alert(1)>' });
     await failJob(node, 'reports');
     await add({ big: 'x'.repeat(200_000) }, { delay_ms: 3_600_000 });
-    const { page, errors } = await open(1);
+    const { page, errors } = await openDashboard(1);
     await page.getByRole('button', { name: 'reports' }).click();
     const tab = (name: string): Promise<void> => page.getByRole('button', { name }).click();
     await tab('Failed 1');
     await page.getByRole('cell', { name: 'no such host' }).waitFor();
-    await act(page, page.getByRole('button', { name: 'Retry all' }), 'Retry');
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Retry all' }), 'Retry');
     await page.getByText('1 job run again.').waitFor();
     await tab('Waiting 2');
     await page.getByRole('button', { name: '<img src=x' }).click();
@@ -160,9 +167,11 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await details.getByText('there is no such job; it may be done').waitFor();
     await details.getByRole('button', { name: 'Close' }).click();
     await tab('Delayed 1');
-    await act(page, page.getByRole('button', { name: 'Move all' }), 'Move', { Queue: 'archive' });
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Move all' }), 'Move', {
+      Queue: 'archive',
+    });
     await page.getByText('1 job moved.').waitFor();
-    await act(page, page.getByRole('button', { name: 'Add a job' }), 'Add', {
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Add a job' }), 'Add', {
       'Payload (JSON)': '{"id": 12345678901234567890}',
     });
     await tab('Waiting 1');
@@ -171,22 +180,27 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByRole('button', { name: 'Add', exact: true }).click();
     await details.getByRole('button', { name: 'Close' }).click();
     await tab('Waiting 2');
-    await act(page, page.getByRole('button', { name: 'Delete queue' }), 'Delete queue');
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Delete queue' }), 'Delete queue');
     await page.getByText('reports was deleted.').waitFor();
     await http(node, 'DELETE', '/v1/queues/archive', {});
-    // The answer for a job that is gone.
+    // The request for the deleted job gets an expected 404.
     expect(errors.filter((text) => !text.includes('404'))).toEqual([]);
     await page.close();
   });
 
   it('shows the outcome to both operators who press the same button', async () => {
     const [node] = cluster.daemons as [Daemon];
-    await failedMailNode(node.port, 'smtp-8');
+    await registerFailedMailNode(node.port, 'smtp-8');
     await failJob(node, 'both');
-    const pages = (await Promise.all([open(0), open(1)])).map(({ page }) => page);
+    const pages = (await Promise.all([openDashboard(0), openDashboard(1)])).map(({ page }) => page);
     const [first, second] = pages as [Page, Page];
-    /** Both operators open the dialog, then the first confirms. Returns the second one's dialog. */
-    const press = async (button: (page: Page) => Locator, verb: string): Promise<Locator> => {
+    /**
+     * Both operators open the dialog, then confirm in turn. Returns the second operator's dialog.
+     */
+    const confirmOnBothPages = async (
+      button: (page: Page) => Locator,
+      verb: string,
+    ): Promise<Locator> => {
       for (const page of pages) await button(page).click();
       for (const page of pages) {
         await page.getByRole('dialog').getByRole('button', { name: verb }).click();
@@ -196,7 +210,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     };
     const failed = (page: Page): Locator =>
       page.locator('#mail').getByRole('row', { name: 'smtp-8' });
-    const removal = await press(
+    const removal = await confirmOnBothPages(
       (page) => failed(page).getByRole('button', { name: 'Remove' }),
       'Remove smtp-8',
     );
@@ -207,10 +221,10 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       await page.getByRole('button', { name: 'Failed 1' }).click();
       await page.getByLabel('Select all').last().check();
     }
-    await press((page) => page.getByRole('button', { name: 'Retry 1' }), 'Retry');
+    await confirmOnBothPages((page) => page.getByRole('button', { name: 'Retry 1' }), 'Retry');
     await first.getByText('1 job run again.').waitFor();
     await second.getByText('Another client changed them first.').waitFor();
-    const deletion = await press(
+    const deletion = await confirmOnBothPages(
       (page) => page.getByRole('button', { name: 'Delete queue' }),
       'Delete queue',
     );
@@ -223,10 +237,10 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const names = Array.from({ length: 30 }, (_, at) => `tenant-${at + 10}`);
     const add = (name: string) => http(node, 'POST', `/v1/queues/${name}/enqueue`, { payload: 1 });
     await Promise.all([...names.map(add), failJob(node, 'W'.repeat(100))]);
-    const { page, errors } = await open(1);
+    const { page, errors } = await openDashboard(1);
     await page.getByText(/^20 of \d+ queues/).waitFor();
     expect(await page.locator('#queues tbody tr').count()).toBe(20);
-    expect(await widerThanWindow(page)).toBeLessThanOrEqual(0);
+    expect(await horizontalOverflow(page)).toBeLessThanOrEqual(0);
     await page.getByLabel('Find a queue').fill('ANT-39');
     await page.getByText(/^1 of \d+ queues/).waitFor();
     expect(await page.locator('#queues tbody td').first().textContent()).toBe('tenant-39');
@@ -239,17 +253,17 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       id: 'smtp-1',
       storeUrl: `valkey://127.0.0.1:${cluster.ports[0]}`,
       nextHopPort: 1,
-      yaml: testYaml({ limits: perClient(1, 'of: connections, per: 1h') }),
+      yaml: testYaml({ limits: perClientLimit(1, 'of: connections, per: 1h') }),
     });
     for (const code of ['220', '421']) {
       expect(await SmtpClient.open(node.smtpPort).reply()).toMatch(RegExp(`^${code} `));
     }
-    const { page, errors } = await open(1);
+    const { page, errors } = await openDashboard(1);
     await page.getByRole('row', { name: 'ip Mail nodes 1' }).waitFor();
     const row = page.locator('#mail').getByRole('row', { name: 'smtp-1' });
-    await act(page, row.getByRole('button'), 'Take out of service');
+    await clickAndConfirm(page, row.getByRole('button'), 'Take out of service');
     await row.getByText('maintenance').waitFor();
-    await act(page, row.getByRole('button'), 'Put back into service');
+    await clickAndConfirm(page, row.getByRole('button'), 'Put back into service');
     await row.getByText('active').waitFor();
     expect(errors).toEqual([]);
     await Promise.all([page.close(), node.stop()]);
@@ -261,7 +275,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const node = await startNode(plan);
     const to = ['"<b>ann</b>"@example.net'];
     expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
-    const { page, errors } = await open(1);
+    const { page, errors } = await openDashboard(1);
     const message = page.getByRole('button', { name: '<b>ann</b>' });
     // The table of throttled destinations shows the same reason.
     await page.getByRole('row').filter({ has: message }).getByText('ECONNREFUSED').waitFor();
@@ -287,13 +301,13 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await details.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'On hold 1' }).click();
     await page.getByLabel('Select all').first().check();
-    await act(page, page.getByRole('button', { name: 'Delete 1' }), 'Delete');
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Delete 1' }), 'Delete');
     await page.getByText('The mail queue is empty.').waitFor();
     await node.stop();
-    await failedMailNode(port, 'smtp-9');
-    await says(page, 'Mail node smtp-9 has failed.');
+    await registerFailedMailNode(port, 'smtp-9');
+    await waitForSummary(page, 'Mail node smtp-9 has failed.');
     const failed = page.locator('#mail').getByRole('row', { name: 'smtp-9' });
-    await act(page, failed.getByRole('button', { name: 'Remove' }), 'Remove smtp-9');
+    await clickAndConfirm(page, failed.getByRole('button', { name: 'Remove' }), 'Remove smtp-9');
     await failed.waitFor({ state: 'detached' });
     expect(errors).toEqual([]);
     await page.close();
@@ -311,7 +325,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
     const { port } = proxy.address() as AddressInfo;
     const { page } = await openPage(browser, `http://127.0.0.1:${port}/helios/`);
-    await says(page, 'All 3 nodes answer');
+    await waitForSummary(page, 'All 3 nodes answer');
     await page.close();
     proxy.closeAllConnections();
     proxy.close();
@@ -319,20 +333,20 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
 
   it('shows the new leader after a kill, and fails over to another node', async () => {
     const leader = await cluster.leader();
-    const { page } = await open(cluster.daemons.indexOf(leader));
-    await says(page, 'All 3 nodes answer');
+    const { page } = await openDashboard(cluster.daemons.indexOf(leader));
+    await waitForSummary(page, 'All 3 nodes answer');
     await leader.kill();
     const next = await cluster.leader();
-    await says(page, `${next.id} leads. ${leader.id} does not answer.`);
+    await waitForSummary(page, `${next.id} leads. ${leader.id} does not answer.`);
     // The new leader has not heard from the dead node, and must not report it as empty.
-    const lag = rowOf(page, 'Lag').nth(cluster.daemons.indexOf(leader));
+    const lag = cellsOfRow(page, 'Lag').nth(cluster.daemons.indexOf(leader));
     expect(await lag.textContent()).toBe('–');
     await leader.start();
-    await says(page, 'All 3 nodes answer');
+    await waitForSummary(page, 'All 3 nodes answer');
     await leader.end('SIGTERM');
-    await says(page, `${leader.id} was stopped.`);
+    await waitForSummary(page, `${leader.id} was stopped.`);
     await leader.start();
-    await says(page, 'All 3 nodes answer');
+    await waitForSummary(page, 'All 3 nodes answer');
     await page.close();
   });
 
@@ -340,14 +354,14 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     // A node that was restarted refuses writes for a moment.
     await cluster.ready();
     expect(await ask(cluster.ports[1]!, 'ACL SETUSER default resetpass >secret')).toBe('OK');
-    const { page } = await open(1);
+    const { page } = await openDashboard(1);
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Password').fill('guess');
     await dialog.getByRole('button', { name: 'Log in' }).click();
     await dialog.getByText('wrong user name or password').waitFor();
     await dialog.getByLabel('Password').fill('secret');
     await dialog.getByRole('button', { name: 'Log in' }).click();
-    await says(page, 'All 3 nodes answer');
+    await waitForSummary(page, 'All 3 nodes answer');
     await page.getByRole('button', { name: 'Log out' }).click();
     await dialog.getByLabel('Password').waitFor();
     await page.close();
@@ -357,7 +371,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const plan = { host: '127.0.0.1', atlas: [{ httpPort: httpPort(cluster.daemons[0]!) }] };
     const address = await dashboardAddress({ ...plan, password: 'secret' });
     const first = await openPage(browser, address);
-    await says(first.page, 'All 3 nodes answer');
+    await waitForSummary(first.page, 'All 3 nodes answer');
     const second = await openPage(browser, address);
     await second.page.getByRole('dialog').waitFor();
     await Promise.all([first, second].map(({ page }) => page.close()));
@@ -365,7 +379,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
 });
 
 /** Creates the registry entry that a killed mail node leaves behind. */
-async function failedMailNode(port: number, id: string): Promise<void> {
+async function registerFailedMailNode(port: number, id: string): Promise<void> {
   const client = await RespClient.connect('127.0.0.1', port, 10_000);
   const record = `${Date.now() - 1000} active start-1 {}`;
   await client.call(['HSET', 'helios:mail:{cluster}:nodes', id, record]);
@@ -383,27 +397,27 @@ async function failJob(node: Daemon, queue: string): Promise<void> {
 }
 
 /** Writes to all nodes until stopped. Killed nodes do not reply. */
-async function work(ports: readonly number[], hasEnded: () => boolean): Promise<void> {
-  for (let turn = 0; !hasEnded(); turn++) {
+async function runWriteLoad(ports: readonly number[], shouldStop: () => boolean): Promise<void> {
+  for (let turn = 0; !shouldStop(); turn++) {
     await Promise.all(ports.map((port) => ask(port, `SET load:${turn % 100} x`).catch(() => '')));
     await sleep(50);
   }
 }
 
-function says(page: Page, text: string): Promise<void> {
+function waitForSummary(page: Page, text: string): Promise<void> {
   return page.locator('#summary', { hasText: text }).waitFor();
 }
 
-function widerThanWindow(page: Page): Promise<number> {
+function horizontalOverflow(page: Page): Promise<number> {
   return page.evaluate('document.documentElement.scrollWidth - innerWidth');
 }
 
-function rowOf(page: Page, name: string): Locator {
+function cellsOfRow(page: Page, name: string): Locator {
   return page.getByRole('row', { name }).getByRole('cell');
 }
 
 /** Clicks, fills in the fields of the dialog by label, and confirms with the button `verb`. */
-async function act(
+async function clickAndConfirm(
   page: Page,
   target: Locator,
   verb: string,

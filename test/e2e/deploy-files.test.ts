@@ -1,5 +1,5 @@
-// The deployment files and examples work: the programs that they are for accept them.
-// smtp/balancers.test.ts runs the balancers in front of SMTP nodes.
+// Validates the deployment files and runs the examples. smtp/balancers.test.ts runs the load
+// balancers in front of SMTP nodes.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -20,16 +20,16 @@ const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
 /** Null when the program can be run; otherwise the reason to skip. */
-function absent(program: string, ...argv: string[]): string | null {
+function skipReasonFor(program: string, ...argv: string[]): string | null {
   const { error, status } = spawnSync(program, argv, { stdio: 'ignore' });
   return error === undefined && status === 0
     ? null
     : `${program} ${argv.join(' ')} does not work here`;
 }
 
-const noHaproxy = absent('haproxy', '-v');
-const noNginx = absent('nginx', '-v');
-const noCompose = absent('docker', 'compose', 'version');
+const noHaproxy = skipReasonFor('haproxy', '-v');
+const noNginx = skipReasonFor('nginx', '-v');
+const noCompose = skipReasonFor('docker', 'compose', 'version');
 
 async function run(program: string, argv: readonly string[]): Promise<string> {
   const { stdout, stderr } = await promisify(execFile)(program, argv);
@@ -70,10 +70,10 @@ describe('examples', () => {
     }
   });
 
-  it('send-mail.mjs prints the answer of the node', async () => {
+  it('send-mail.mjs prints the SMTP reply', async () => {
     const port = await freePort();
     const received: string[] = [];
-    const node = await smtpNode('node', port, received);
+    const node = await startSmtpServer('node', port, received);
     try {
       const address = `127.0.0.1:${port}`;
       const output = await run(process.execPath, ['examples/send-mail.mjs', address]);
@@ -126,7 +126,7 @@ describe('docker-compose.yml', () => {
     const { values } = loaded.config;
     expect(values).toMatchObject({ smtpHost: '0.0.0.0', smtpPort: 2525, metricsPort: 8080 });
     const policy = new RelayPolicy(values);
-    // Gateways of Docker's networks, which clients on this machine come from.
+    // Connections from the Docker host arrive from these gateway addresses.
     expect(policy.refusal('172.18.0.1', '', 'bob@example.org')).toBeNull();
     expect(policy.refusal('192.168.65.1', '', 'bob@example.org')).toBeNull();
     expect(policy.refusal('203.0.113.9', '', 'bob@example.org')?.responseCode).toBe(554);
@@ -134,8 +134,8 @@ describe('docker-compose.yml', () => {
 
   it('publishes every port once', () => {
     const published = Object.values(services).flatMap((service) => service.ports ?? []);
-    const outside = published.map((port) => port.split(':').at(-2));
-    expect(new Set(outside).size).toBe(outside.length);
+    const hostPorts = published.map((port) => port.split(':').at(-2));
+    expect(new Set(hostPorts).size).toBe(hostPorts.length);
   });
 });
 
@@ -145,10 +145,10 @@ describe('examples/kubernetes', () => {
     const manifests = manifestsOf(file);
     const [container] = manifests.filter(isWorkload)[0]!.spec.template.spec.containers;
     const given = container.env.map((one) => [one.name, one.value ?? `${name}-0`] as const);
-    const fill = (text: string): string =>
+    const expandVariables = (text: string): string =>
       text.replace(/\$\((\w+)\)/g, (_, variable: string) => new Map(given).get(variable)!);
-    const env = Object.fromEntries(given.map(([key, text]) => [key, fill(text)]));
-    return { manifests, env, argv: container.args.map(fill) };
+    const env = Object.fromEntries(given.map(([key, text]) => [key, expandVariables(text)]));
+    return { manifests, env, argv: container.args.map(expandVariables) };
   }
 
   it('starts nodes that find each other by service DNS names', () => {
@@ -164,7 +164,7 @@ describe('examples/kubernetes', () => {
     expect(service?.metadata.name).toBe('helios-members');
   });
 
-  it('configures mail nodes that take mail for the domains in the file', () => {
+  it('configures mail nodes that accept mail only for the listed domains', () => {
     const { manifests, env } = containerOf('mail.yaml', 'helios-smtp');
     const config = manifests.find((one) => 'data' in one)!;
     const file = `${directory}/smtp.yaml`;
@@ -177,7 +177,7 @@ describe('examples/kubernetes', () => {
   });
 });
 
-function smtpNode(name: string, port: number, received: string[]): Promise<SMTPServer> {
+function startSmtpServer(name: string, port: number, received: string[]): Promise<SMTPServer> {
   const server = new SMTPServer({
     authOptional: true,
     // The node offers STARTTLS with a self-signed certificate.

@@ -21,61 +21,65 @@ const HEALTHY = /3 of 3 voters are up: 1 more can fail/;
 const AT_RISK = '2 of 3 voters are up: the next failure stops writes';
 
 let cluster: Cluster;
-const singles = new GroupNodes();
+const standaloneNodes = new GroupNodes();
 beforeAll(async () => {
   cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
 });
-afterAll(() => Promise.all([cluster?.stop(/disk|memory/i), singles.stop()]));
+afterAll(() => Promise.all([cluster?.stop(/disk|memory/i), standaloneNodes.stop()]));
 
 /** Starts a write that may hang or fail. */
 function tryWrite({ port }: Daemon): void {
   ask(port, 'INCR writes').catch(() => {});
 }
 
-function problem({ port }: Daemon, ...texts: string[]): Promise<void> {
+function expectProblem({ port }: Daemon, ...texts: string[]): Promise<void> {
   return doctorReports(port, 1, new RegExp(texts.join('.*')));
 }
 
-/** Each is followed by a restart of the stopped nodes. */
-const ON_THREE_NODES: Record<string, (leader: Daemon, follower: Daemon) => Promise<void>> = {
+/** Scenarios on the shared cluster. Stopped nodes are restarted after each scenario. */
+const CLUSTER_SCENARIOS: Record<string, (leader: Daemon, follower: Daemon) => Promise<void>> = {
   async 'a follower fails'(leader, follower) {
     await follower.kill();
-    await problem(leader, AT_RISK, `PROBLEM ${follower.id}: does not answer`);
+    await expectProblem(leader, AT_RISK, `PROBLEM ${follower.id}: does not answer`);
   },
   async 'the leader shuts down'(leader, follower) {
     await leader.end('SIGTERM');
-    await problem(follower, 'leads', AT_RISK, `WARNING ${leader.id}: was stopped`);
+    await expectProblem(follower, 'leads', AT_RISK, `WARNING ${leader.id}: was stopped`);
   },
   async "the leader's process is killed"(leader, follower) {
     await leader.kill();
-    await problem(follower, 'leads', AT_RISK, `PROBLEM ${leader.id}: does not answer`);
+    await expectProblem(follower, 'leads', AT_RISK, `PROBLEM ${leader.id}: does not answer`);
   },
   async "the leader's machine is lost"(leader, follower) {
     leader.pause();
-    await problem(follower, 'leads', AT_RISK, `PROBLEM ${leader.id}: `);
+    await expectProblem(follower, 'leads', AT_RISK, `PROBLEM ${leader.id}: `);
     leader.resume();
   },
   async "the leader's disk hangs"(leader, follower) {
     await playFault(leader, 'stall');
     tryWrite(follower);
-    await problem(follower, 'the next failure stops writes', `${leader.id}: its disk is stalled`);
+    await expectProblem(
+      follower,
+      'the next failure stops writes',
+      `${leader.id}: its disk is stalled`,
+    );
     await playFault(leader, 'flow');
   },
   async 'the leader is stuck in a long command'(leader, follower) {
     await playFault(leader, 'busy 600000');
-    await problem(follower, `PROBLEM ${leader.id}: is connected, but does not respond`);
+    await expectProblem(follower, `PROBLEM ${leader.id}: is connected, but does not respond`);
     await leader.kill();
   },
   async 'the quorum is lost'(_, follower) {
     await Promise.all(cluster.others(follower).map((node) => node.kill()));
-    await problem(follower, 'no leader', 'PROBLEM 1 of 3 voters are up: no quorum');
+    await expectProblem(follower, 'no leader', 'PROBLEM 1 of 3 voters are up: no quorum');
   },
   async 'a member lags'(leader, follower) {
     await playFault(follower, 'stall');
     const client = await RespClient.connect('127.0.0.1', leader.port, 60_000);
     for (let i = 0; i < 1010; i++) await client.call(['INCR', 'writes']);
     client.close();
-    await problem(
+    await expectProblem(
       leader,
       'the next failure stops writes',
       `${follower.id}: is \\S+ entries behind`,
@@ -85,21 +89,21 @@ const ON_THREE_NODES: Record<string, (leader: Daemon, follower: Daemon) => Promi
   async 'disks are full'(leader) {
     for (const node of cluster.daemons) await playFault(node, 'full');
     tryWrite(leader);
-    await problem(leader, 'writes are stalled', 'its disk is full');
+    await expectProblem(leader, 'writes are stalled', 'its disk is full');
     for (const node of cluster.daemons) await playFault(node, 'room');
   },
   async 'memory is full'(leader) {
     await ask(leader.port, 'SET key value');
     await ask(leader.port, 'CONFIG SET maxmemory 1');
-    await problem(leader, 'PROBLEM the data uses', 'writes are refused');
+    await expectProblem(leader, 'PROBLEM the data uses', 'writes are refused');
     await ask(leader.port, 'CONFIG SET maxmemory 0');
   },
 };
 
-/** A mail node with mail for a next hop that is down. */
+/** Starts a store and a mail node, and queues mail for a next hop that is down. */
 async function startMail(name: string) {
-  const store = await singles.start(name);
-  const file = join(singles.directory, `${name}.yaml`);
+  const store = await standaloneNodes.start(name);
+  const file = join(standaloneNodes.directory, `${name}.yaml`);
   writeFileSync(file, testYaml({}));
   const storeUrl = `redis://${addressOf(store)}`;
   const node = spawnNode({ id: 'mx', storeUrl, nextHopPort: await freePort() }, file);
@@ -109,7 +113,7 @@ async function startMail(name: string) {
   return { store, node };
 }
 
-const ON_OWN_NODES: Record<string, () => Promise<void>> = {
+const STANDALONE_SCENARIOS: Record<string, () => Promise<void>> = {
   // Between two members there is no quorum to rebuild from, so the divergence lasts.
   async "a member's data diverges"() {
     const group = await NodeGroup.start(2, [
@@ -128,27 +132,30 @@ const ON_OWN_NODES: Record<string, () => Promise<void>> = {
     await doctorReports(client.options.port!, 1, /PROBLEM the members hold different data/);
   },
   async 'one shard is down'() {
-    const [first, second] = await Promise.all([singles.start('first'), singles.start('second')]);
+    const [first, second] = await Promise.all([
+      standaloneNodes.start('first'),
+      standaloneNodes.start('second'),
+    ]);
     expect((await at(first, 'shards', 'add', addressOf(second))).code).toBe(0);
     await second.kill();
-    await problem(first, 'Shard \\w+ is unavailable');
+    await expectProblem(first, 'Shard \\w+ is unavailable');
   },
   async 'a mail node crashes'() {
     const { store, node } = await startMail('crash');
     await endProcess(node, 'SIGKILL');
-    await problem(store, 'PROBLEM SMTP node mx has failed');
+    await expectProblem(store, 'PROBLEM SMTP node mx has failed');
   },
   async 'the store is unavailable'() {
-    const store = await singles.start('unavailable');
+    const store = await standaloneNodes.start('unavailable');
     await store.kill();
-    await problem(store, 'cannot be reached');
+    await expectProblem(store, 'cannot be reached');
   },
   async 'a next hop is down'() {
     const { store } = await startMail('next-hop');
     await doctorReports(store.port, 0, /WARNING mail delivery is paused/);
   },
   async '`helios-policy` is down'() {
-    const store = await singles.start('policy');
+    const store = await standaloneNodes.start('policy');
     const flags = [
       `-valkey-url=redis://${addressOf(store)}`,
       `-policy-listen=127.0.0.1:${await freePort()}`,
@@ -157,7 +164,7 @@ const ON_OWN_NODES: Record<string, () => Promise<void>> = {
     const policy = spawn(join(REPOSITORY, 'bin/helios-policy'), flags, { stdio: 'ignore' });
     onTestFinished(() => endProcess(policy, 'SIGKILL'));
     const registered = () => ask(store.port, 'HLEN helios:mail:policy:{cluster}:nodes');
-    await eventually('it has registered', async () => (await registered()) === '1');
+    await eventually('the policy server has registered', async () => (await registered()) === '1');
     await endProcess(policy, 'SIGKILL');
     await doctorReports(store.port, 0, /WARNING helios-policy at \S+ has failed/);
   },
@@ -166,16 +173,16 @@ const ON_OWN_NODES: Record<string, () => Promise<void>> = {
 it('covers the failures in the manual, except job workers, which doctor does not check', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/operate/failures.md'), 'utf8');
   const listed = [...page.matchAll(/^\| (?!failure )(.*?) \|/gm)].map(([, name]) => name!);
-  const covered = Object.keys({ ...ON_THREE_NODES, ...ON_OWN_NODES });
+  const covered = Object.keys({ ...CLUSTER_SCENARIOS, ...STANDALONE_SCENARIOS });
   const others = listed.filter((name) => !covered.some((prefix) => name.startsWith(prefix)));
   expect(others).toEqual(['a job worker crashes']);
 });
 
-it.each(Object.entries(ON_THREE_NODES))('%s, and the cluster heals', async (_, scenario) => {
+it.each(Object.entries(CLUSTER_SCENARIOS))('%s, and the cluster heals', async (_, scenario) => {
   const leader = await cluster.leader();
   await scenario(leader, cluster.others(leader)[0]!);
   await cluster.startAll();
   await doctorReports(leader.port, 0, HEALTHY);
 });
 
-it.each(Object.entries(ON_OWN_NODES))('%s', (_, scenario) => scenario());
+it.each(Object.entries(STANDALONE_SCENARIOS))('%s', (_, scenario) => scenario());

@@ -26,11 +26,14 @@ async function launch(directory: string, ...args: string[]) {
     return closed;
   };
   onTestFinished(stop);
-  await eventually('it is up or has exited', () => status !== undefined || /is up/.test(output));
+  await eventually(
+    'the cluster is up or the launcher has exited',
+    () => status !== undefined || /is up/.test(output),
+  );
   return { output, status, stop, pid: child.pid };
 }
 
-it('refuses a running cluster and a different layout in one line, and keeps the data', async () => {
+it('refuses a data directory that is in use or has another layout, and keeps its data', async () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const expectRefusal = async (text: string, ...args: string[]): Promise<void> => {

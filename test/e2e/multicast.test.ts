@@ -33,7 +33,7 @@ const LIBRARY_PROGRAM = `
   for (const key of ['a', 'b']) console.log(await store.command('set', key, 1));
   store.close();`;
 
-/** Each check starts a process, so it pauses longer than `eventually`. */
+/** Polls less often than `eventually`, because each check starts a process. */
 async function poll(what: string, check: () => Promise<boolean>): Promise<void> {
   await eventually(what, async () => (await check()) || sleep(500).then(() => false));
 }
@@ -59,23 +59,23 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
   }
 
   function addNode(id: string, secret: string, ...flags: readonly string[]): Promise<Daemon> {
-    const own = [`-raft-node-id=${id}`, `-data-dir=${join(directory, id)}`];
-    return addDaemon(id, [ATLASD, ...MEMBER_FLAGS, ...own, ...flags], {
+    const nodeFlags = [`-raft-node-id=${id}`, `-data-dir=${join(directory, id)}`];
+    return addDaemon(id, [ATLASD, ...MEMBER_FLAGS, ...nodeFlags, ...flags], {
       HELIOS_DISCOVERY_SECRET: secret,
     });
   }
 
-  function runAt(daemon: Daemon, ...command: readonly string[]): Promise<Ended> {
+  function runOnHostOf(daemon: Daemon, ...command: readonly string[]): Promise<Ended> {
     const [program, ...args] = [...hosts.get(daemon)!.enter, ...command];
     return run(program!, args, { env: { ...CLIENT_ENV, REDISCLI_AUTH: 'pw' }, msMax: 60_000 });
   }
 
   const ask = async (node: Daemon, line: string): Promise<string> =>
-    (await runAt(node, 'redis-cli', ...line.split(' '))).output.trim();
+    (await runOnHostOf(node, 'redis-cli', ...line.split(' '))).output.trim();
   const cli = (...args: readonly string[]): Promise<Ended> =>
-    runAt(outsider, join(REPOSITORY, 'bin/helios-cli'), ...args);
+    runOnHostOf(outsider, join(REPOSITORY, 'bin/helios-cli'), ...args);
 
-  async function threeVoters(address: string): Promise<void> {
+  async function waitForThreeVoters(address: string): Promise<void> {
     for (const node of members) await node.prints('Ready to accept connections');
     const voter = new RegExp(`role=(?:leader|voter) addr=${address}:7000 .*connected=yes`, 'g');
     await poll('three voters', async () => {
@@ -83,7 +83,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     });
   }
 
-  async function mailNodeWorks(): Promise<void> {
+  async function waitForMailHeartbeat(): Promise<void> {
     const heartbeat = (): Promise<string> =>
       ask(members[1]!, '-c HGET helios:mail:{cluster}:nodes mx');
     const before = await heartbeat();
@@ -131,8 +131,8 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
 
   it('forms one system of three store nodes and an SMTP node', async () => {
     members[0]!.launch();
-    await threeVoters('10.77.0.[123]');
-    await mailNodeWorks();
+    await waitForThreeVoters('10.77.0.[123]');
+    await waitForMailHeartbeat();
     expect((await cli('smtp', 'test')).output).toContain('Passed: 1 node');
     expect(await ask(members[0]!, 'SET kept yes')).toBe('OK');
     expect(await ask(outsider, 'RAFT.LISTPEERS')).toMatch(/^id=outsider .*$/);
@@ -146,8 +146,8 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
       hosts.get(node)!.setAddress(`10.77.0.${21 + at}`);
       node.launch();
     }
-    await threeVoters('10.77.0.2[123]');
-    await mailNodeWorks();
+    await waitForThreeVoters('10.77.0.2[123]');
+    await waitForMailHeartbeat();
   });
 
   it('lets a wiped bootstrap node rejoin instead of starting a second cluster', async () => {
@@ -156,7 +156,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     rmSync(first.dataDir, { recursive: true });
     hosts.get(first)!.setAddress('10.77.0.24');
     first.launch();
-    await threeVoters('10.77.0.2[234]');
+    await waitForThreeVoters('10.77.0.2[234]');
     expect(first.output).not.toContain('bootstrapping');
     expect(await ask(first, 'GET kept')).toBe('yes');
   });
@@ -168,7 +168,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     expect(await cli('shards', 'add', '10.77.0.6:6379')).toMatchObject({ code: 0 });
     await ask(members[0]!, `GROUPS MOVE ${keySlot('a')} 10.77.0.6:6379`);
     await poll('the slot has moved', async () => (await ask(shard, 'EXISTS a')) === '0');
-    const { output } = await runAt(
+    const { output } = await runOnHostOf(
       mail,
       process.execPath,
       '--input-type=module',
@@ -177,7 +177,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     );
     expect(output).toBe('OK\nOK\n');
     expect(await ask(shard, 'KEYS [ab]')).toBe('a');
-    await mailNodeWorks();
+    await waitForMailHeartbeat();
     expect([...hosts.keys()].flatMap(({ errorLines }) => errorLines)).toEqual([]);
   });
 });

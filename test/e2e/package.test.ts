@@ -20,7 +20,7 @@ import { type Sink, startSink } from './smtp/next-hop.js';
 import { endProcess } from './smtp/node.js';
 import { removeStore, startStore, urlOf } from './smtp/store.js';
 
-interface Running {
+interface RunningExample {
   readonly child: ChildProcess;
   /** Resolves with the regex capture groups from the program's output. */
   prints(pattern: RegExp): Promise<readonly string[]>;
@@ -50,7 +50,7 @@ function environment(): NodeJS.ProcessEnv {
   return { ...process.env, VALKEY_URL: url, REDIS_URL: url.replace('valkey', 'redis') };
 }
 
-function run(name: (typeof EXAMPLES)[number], ...args: readonly string[]): Running {
+function startExample(name: (typeof EXAMPLES)[number], ...args: readonly string[]): RunningExample {
   const child = spawn(process.execPath, [join(directory, `${name}.mjs`), ...args], {
     env: environment(),
   });
@@ -64,13 +64,13 @@ function run(name: (typeof EXAMPLES)[number], ...args: readonly string[]): Runni
   return { child, prints };
 }
 
-async function end({ child }: Running): Promise<void> {
+async function stopExample({ child }: RunningExample): Promise<void> {
   await endProcess(child, 'SIGTERM');
   expect(child.exitCode).toBe(0);
 }
 
 it('supports an SMTP server with rate limits, relay rules, sessions and a queue', async () => {
-  const server = run('smtp-server', '0', String(sink.port));
+  const server = startExample('smtp-server', '0', String(sink.port));
   const [, port] = await server.prints(/Ready \[.*smtp (\d+)/);
   const client = SmtpClient.open(Number(port));
   expect(await client.reply()).toMatch(/^220 mx\.example\.org /);
@@ -88,41 +88,41 @@ it('supports an SMTP server with rate limits, relay rules, sessions and a queue'
   }
   expect(await client.say('MAIL FROM:<ann@client.test>')).toMatch(/^450 4\.7\.1 Limit for 127/);
   await client.say('QUIT');
-  await end(server);
+  await stopExample(server);
 });
 
 it('supports workers that share a leader, a lock and a configuration', async () => {
-  const first = run('workers', 'one');
+  const first = startExample('workers', 'one');
   await first.prints(/one leads in term 1/);
-  const second = run('workers', 'two');
+  const second = startExample('workers', 'two');
   await second.prints(/The configuration is \{ limit: 100, by: 'one' \}/);
   await second.prints(/two writes report 2/);
-  await end(first);
+  await stopExample(first);
   await second.prints(/two leads in term 2/);
-  await end(second);
+  await stopExample(second);
 });
 
 it('supports a campaign that sends each message once and reports progress', async () => {
   const before = sink.received.length;
-  const campaign = run('campaign', `127.0.0.1:${sink.port}`);
+  const campaign = startExample('campaign', `127.0.0.1:${sink.port}`);
   await campaign.prints(/3 of 3 sent/);
   const sent = sink.received.slice(before).flatMap(({ to }) => to);
   expect(sent.sort()).toEqual(['ann@example.org', 'bob@example.org', 'eve@example.net']);
-  await end(campaign);
+  await stopExample(campaign);
 });
 
-/** Returns the code snippets on the manual page that follow the given words. */
-function linesOnPage(before: string): string[] {
+/** Returns the snippets in the Zetian migration table whose cell starts with the text `before`. */
+function guideSnippets(before: string): string[] {
   const [, guide] = readPage('docs/migrate/other-systems.md').split('## From Zetian');
   const rows = guide!.matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);
   return [...rows].filter(([, words]) => words === before).map(([, , code]) => code!);
 }
 
-it('accepts the settings and flags documented on the libraries page', () => {
-  for (const code of linesOnPage('settings ')) {
+it('accepts the settings and flags in the Zetian migration guide', () => {
+  for (const code of guideSnippets('settings ')) {
     expect(() => mailConfigFrom(runInNewContext(`({ ${code} })`), 'machine'), code).not.toThrow();
   }
-  const commands = linesOnPage('').map((code) => code.split(' '));
+  const commands = guideSnippets('').map((code) => code.split(' '));
   for (const [program, ...flags] of commands) {
     if (program === 'bin/helios-proxy') expect(() => proxyConfigOf(...flags)).not.toThrow();
     if (program === 'bin/helios-atlasd') expect(() => configOf(...flags)).not.toThrow();
@@ -130,13 +130,13 @@ it('accepts the settings and flags documented on the libraries page', () => {
 });
 
 it('type-checks in strict mode, and the documented examples run', async () => {
-  const statements = linesOnPage('').filter((code) => code.endsWith(';'));
+  const statements = guideSnippets('').filter((code) => code.endsWith(';'));
   expect(statements.length).toBeGreaterThan(10);
   const program = `
     import { Cluster } from 'helios-atlas/cluster';
     import { SharedMail, type SharedMailSettings } from 'helios-atlas/smtp';
     import { SMTPServer } from 'smtp-server';
-    export const all: SharedMailSettings[] = [{ ${linesOnPage('settings ').join(' }, { ')} }];
+    export const all: SharedMailSettings[] = [{ ${guideSnippets('settings ').join(' }, { ')} }];
     const mail = new SharedMail({
       store: { url: process.env.VALKEY_URL }, smtp: { port: 0 }, queue: { concurrency: 0 },
     });
@@ -160,7 +160,7 @@ it('type-checks in strict mode, and the documented examples run', async () => {
   expect(stdout).toMatch(/The end\n$/);
 });
 
-it('has the version of the build', () => {
+it('reports the same version as the checkout', () => {
   const versionAt = (path: string): string =>
     execFileSync(join(path, 'bin/helios-cli'), ['--version'], { encoding: 'utf8' });
   const installed = join(directory, 'node_modules/helios-atlas');

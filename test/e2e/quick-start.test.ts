@@ -1,6 +1,5 @@
-// The commands of the quick start, for three nodes on one machine, as a user types them: the flags
-// and variables, redis-cli at each port, and the loss of the leader. Then the commands that a mail
-// server sends.
+// Runs the quick start for three local nodes as a user would type it, including a failover. Then
+// sends the commands that the Elemta mail server uses.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, freePlaces, peerList } from '../harness/cluster.js';

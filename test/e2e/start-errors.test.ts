@@ -1,5 +1,4 @@
-// A start that cannot succeed prints one line that says what is wrong and which setting to change,
-// and changes nothing.
+// A failed startup prints one line with the cause and the setting to change, and modifies nothing.
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -36,7 +35,7 @@ async function start(...flags: string[]): Promise<Daemon> {
 }
 
 /** Expects a start on `dataDir` to exit with `status` and no stack trace. Returns stderr. */
-async function failedStart(status: number, ...flags: string[]): Promise<string> {
+async function expectStartFailure(status: number, ...flags: string[]): Promise<string> {
   const base = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
   const { code, stderr, output }: Ended = await atlasd([...base, ...flags]);
   expect(code, output).toBe(status);
@@ -50,7 +49,7 @@ describe('invalid settings', () => {
     [['-config=/no/such/file.yaml'], /no\/such\/file.*ENOENT/],
     [['-maxmemory=lots', '-databases=0'], /-maxmemory[\s\S]*-databases/],
   ])('%j exit with status 2 and leave nothing on disk', async (flags, message) => {
-    expect(await failedStart(2, ...flags)).toMatch(message);
+    expect(await expectStartFailure(2, ...flags)).toMatch(message);
     expect(readdirSync(directory)).toEqual([]);
   });
 
@@ -81,7 +80,7 @@ it.each([
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
   const { port } = server.address() as AddressInfo;
   try {
-    expect(await failedStart(1, ...more, `${flag}=127.0.0.1:${port}`)).toMatch(
+    expect(await expectStartFailure(1, ...more, `${flag}=127.0.0.1:${port}`)).toMatch(
       new RegExp(`E_LISTEN: .*:${port} .${flag}.: another process`),
     );
   } finally {
@@ -94,10 +93,10 @@ it.each([
   ['-log-file=/proc/helios/log', /E_LOG_FILE: -log-file: mkdir of \/proc\/helios failed/],
   ['-log-file=/tmp', /E_LOG_FILE: -log-file: open of \/tmp failed: EISDIR\. It is a directory/],
 ])('an unwritable path fails startup immediately: %s', async (flag, message) => {
-  expect(await failedStart(1, flag)).toMatch(message);
+  expect(await expectStartFailure(1, flag)).toMatch(message);
 });
 
-it('helios-cluster names a data directory that cannot be made', async () => {
+it('helios-cluster reports a data directory that it cannot create', async () => {
   const launcher = join(REPOSITORY, 'bin/helios-cluster');
   const args = ['--data-dir=/proc/helios', '--ports-from=0'];
   const { code, output } = await run(launcher, args);
@@ -109,7 +108,7 @@ it('the fatal error goes to the log file and stderr, in the log format', async (
   const logFile = join(directory, 'logs/node.log');
   const path = join(directory, 'file');
   writeFileSync(path, '');
-  const stderr = await failedStart(
+  const stderr = await expectStartFailure(
     1,
     '-log-format=json',
     `-log-file=${logFile}`,
@@ -135,7 +134,7 @@ describe('a data directory', () => {
       [[`-data-dir=${other}`, `-raft-data-dir=${dataDir}/raft`], `${dataDir}/raft/raft.lock`],
     ] as const) {
       const message = `[FATAL] E_LOCKED: ${lock} is held by process ${pid}:`;
-      expect(await failedStart(1, '-disk-reserve=0', ...flags)).toContain(message);
+      expect(await expectStartFailure(1, '-disk-reserve=0', ...flags)).toContain(message);
       expect(await ask(port, 'SET a 1')).toBe('OK');
     }
     // Stale locks of a killed daemon are ignored.
@@ -151,7 +150,7 @@ describe('a data directory', () => {
     await cluster.killAll();
     cpSync(member.dataDir, dataDir, { recursive: true });
     await cluster.stop();
-    expect(await failedStart(1, '-raft=false')).toMatch(
+    expect(await expectStartFailure(1, '-raft=false')).toMatch(
       /E_MEMBERS: .*node-1, node-2, node-3.*-raft=true.*helios-cli restore --from/,
     );
   });
@@ -162,7 +161,7 @@ describe('a data directory', () => {
     await node.kill();
     const copy = join(directory, 'copy');
     cpSync(join(dataDir, 'appendonlydir'), join(copy, 'appendonlydir'), { recursive: true });
-    expect(await failedStart(1, `-data-dir=${copy}`)).toMatch(
+    expect(await expectStartFailure(1, `-data-dir=${copy}`)).toMatch(
       /E_FOREIGN_DATA: .*helios-cli restore --from \S*copy --data-dir NEW/,
     );
   });
@@ -171,7 +170,7 @@ describe('a data directory', () => {
     const node = await start('-raft-node-id=node-5');
     expect(await ask(node.port, 'SET mine 1')).toBe('OK');
     await node.end('SIGTERM');
-    const message = await failedStart(1, '-raft-node-id=node-7');
+    const message = await expectStartFailure(1, '-raft-node-id=node-7');
     expect(message).toMatch(/E_FOREIGN_DATA.*node-5.*node-7/);
   });
 
@@ -182,13 +181,13 @@ describe('a data directory', () => {
   ])('whose dump.rdb is %s does not start as an empty database', async (_, make) => {
     mkdirSync(dataDir);
     make(join(dataDir, 'dump.rdb'));
-    expect(await failedStart(1)).toMatch(/E_(?:RDB|DISK): .*dump\.rdb/);
+    expect(await expectStartFailure(1)).toMatch(/E_(?:RDB|DISK): .*dump\.rdb/);
   });
 
   it('that is a file, or is below a file, is reported by path', async () => {
     writeFileSync(dataDir, 'x');
-    expect(await failedStart(1)).toMatch(/E_[A-Z]+: .*data/);
-    expect(await failedStart(1, `-data-dir=${dataDir}/below`)).toMatch(/E_[A-Z]+: .*data/);
+    expect(await expectStartFailure(1)).toMatch(/E_[A-Z]+: .*data/);
+    expect(await expectStartFailure(1, `-data-dir=${dataDir}/below`)).toMatch(/E_[A-Z]+: .*data/);
   });
 
   it('of the last member keeps its membership if the peers list only removed members', async () => {

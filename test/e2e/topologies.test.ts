@@ -1,5 +1,5 @@
-// Cluster formation when the first node lists no peers, as in a Compose file. documents/ covers the
-// other topologies.
+// Cluster formation when the first node lists no peers, as in a Compose file. test/docs/guides
+// covers the other topologies.
 
 import { afterEach, expect, it } from 'vitest';
 import { Cluster, freePlaces } from '../harness/cluster.js';
@@ -27,8 +27,8 @@ async function expectOneCluster(): Promise<void> {
   for (const { output } of cluster.daemons) expect(traceIn(output)).toBeNull();
 }
 
-/** As in docker-compose.yml: host names, and no peers at node 1. */
-async function compose(): Promise<Cluster> {
+/** As in the cluster guide's Compose file: nodes use host names, and node 1 lists no peers. */
+async function prepareComposeCluster(): Promise<Cluster> {
   const directory = temporaryDirectory();
   const places = await freePlaces(directory, 3);
   const daemons = places.map((place, i) => {
@@ -41,7 +41,7 @@ async function compose(): Promise<Cluster> {
 }
 
 it('a node without peers joins the nodes that list it, even if it starts last', async () => {
-  cluster = await compose();
+  cluster = await prepareComposeCluster();
   const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
   await Promise.all(others.map((daemon) => daemon.start()));
   await Promise.all(others.map((daemon) => daemon.prints('No first election yet')));
@@ -54,10 +54,13 @@ it('a node without peers joins the nodes that list it, even if it starts last', 
 });
 
 it('a standalone node keeps its data and admits nodes that list it as a peer', async () => {
-  cluster = await compose();
+  cluster = await prepareComposeCluster();
   const [first, second] = cluster.daemons as [Daemon, Daemon];
   await first.start();
-  await eventually('it leads', async () => (await raftInfo(first.port)).raft_state === 'Leader');
+  await eventually(
+    'the first node is leader',
+    async () => (await raftInfo(first.port)).raft_state === 'Leader',
+  );
   expect(await ask(first.port, 'SET alone 1')).toBe('OK');
   expect((await raftInfo(first.port)).raft_peers).toBe('0');
   const others = cluster.others(first);

@@ -1,4 +1,4 @@
-// The version that programs show: that of package.json, with the commit that was built.
+// Programs report the version in package.json and the commit that they were built from.
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -23,8 +23,8 @@ function git(cwd: string, ...args: string[]): string {
   return execFileSync('git', [...user, ...args], { cwd, encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
-/** A package with this build step. */
-function packageAt(name: string): string {
+/** Creates a minimal package that contains scripts/write-commit.mjs. */
+function createPackage(name: string): string {
   const path = join(directory, name);
   mkdirSync(join(path, 'dist'), { recursive: true });
   cpSync(join(REPOSITORY, 'scripts/write-commit.mjs'), join(path, 'scripts/write-commit.mjs'));
@@ -41,7 +41,7 @@ function builtCommit(cwd: string, env: Record<string, string> = {}): string | nu
 }
 
 it('the version includes the commit of the checkout, and marks a dirty tree', () => {
-  const path = packageAt('checkout');
+  const path = createPackage('checkout');
   git(path, 'init', '-q');
   git(path, 'add', 'scripts/write-commit.mjs', 'package.json');
   git(path, 'commit', '-q', '-m', 'first');
@@ -58,11 +58,11 @@ it('the version includes the commit of the checkout, and marks a dirty tree', ()
   expect(builtCommit(clone)).toBe(git(path, 'rev-parse', '--short=7', 'HEAD'));
 
   // A package that was unpacked inside the checkout of another project.
-  expect(builtCommit(packageAt('checkout/vendor'))).toBeNull();
+  expect(builtCommit(createPackage('checkout/vendor'))).toBeNull();
 });
 
 it('takes the commit from the build argument without git, never from an older build', () => {
-  const path = packageAt('archive');
+  const path = createPackage('archive');
   expect(builtCommit(path, { HELIOS_COMMIT: COMMIT })).toBe(COMMIT.slice(0, 7));
   expect(builtCommit(path, { PATH: '' })).toBeNull();
 });

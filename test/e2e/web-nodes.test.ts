@@ -26,7 +26,7 @@ const USER = {
   password_confirmation: PASSWORD,
 };
 
-interface Answer {
+interface ApiResponse {
   readonly status: number;
   readonly headers: Headers;
   /** Each response contains a subset of these fields. */
@@ -45,7 +45,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   const web: ChildProcess[] = [];
   let nginx: ChildProcess;
   let ports: number[] = [];
-  let front = '';
+  let balancerUrl = '';
   let clients: Redis[] = [];
 
   function startWeb(at: number): void {
@@ -61,9 +61,9 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   async function call(
     path: string,
     options: { body?: object; token?: string } = {},
-  ): Promise<Answer> {
+  ): Promise<ApiResponse> {
     const { body, token = '' } = options;
-    const response = await fetch(path.startsWith('http') ? path : `${front}/api/${path}`, {
+    const response = await fetch(path.startsWith('http') ? path : `${balancerUrl}/api/${path}`, {
       method: body === undefined ? 'GET' : 'POST',
       headers: { authorization: `Bearer ${token}` },
       body: body === undefined ? null : JSON.stringify(body),
@@ -72,17 +72,17 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
       status: response.status,
       headers: response.headers,
       // nginx serves its own error page when no node answers in time.
-      content: (await response.json().catch(() => ({}))) as Answer['content'],
+      content: (await response.json().catch(() => ({}))) as ApiResponse['content'],
     };
   }
   const nodeName = async (): Promise<string> => (await call('health')).content.node;
   /** Retries until the request succeeds, because freshly started nodes may reject it. */
-  const forgetLimit = (): Promise<unknown> =>
+  const resetRateLimit = (): Promise<unknown> =>
     eventually('the limit is reset', async () => {
       const deletions = clients.map((client) => client.del('web:limit:127.0.0.1'));
       return (await Promise.allSettled(deletions)).some(({ status }) => status === 'fulfilled');
     });
-  /** A new session of the user of these tests. */
+  /** Logs the test user in and returns the access token. */
   const login = async (): Promise<string> =>
     (await call('auth/login', { body: USER })).content.data.access_token;
 
@@ -105,7 +105,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     const file = join(cluster.directory, 'nginx.conf');
     writeFileSync(file, text);
     nginx = spawn('nginx', ['-e', 'stderr', '-p', cluster.directory, '-c', file]);
-    front = `http://127.0.0.1:${balancer}`;
+    balancerUrl = `http://127.0.0.1:${balancer}`;
   });
 
   afterAll(async () => {
@@ -117,13 +117,13 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   it('all become healthy', async () => {
     for (const port of cluster.ports) expect(await cli(port, 'ping')).toBe('PONG');
     for (const port of ports) {
-      const ready = (): Promise<Answer> => call(`http://127.0.0.1:${port}/api/health/ready`);
+      const ready = (): Promise<ApiResponse> => call(`http://127.0.0.1:${port}/api/health/ready`);
       await eventually('the node is ready', async () => (await ready()).status === 200);
     }
     await eventually('nginx is ready', nodeName);
   });
 
-  it('health through the balancer comes from different nodes', async () => {
+  it('the load balancer spreads health requests over all nodes', async () => {
     const { content } = await call('health');
     expect(content).toMatchObject({ status: 'ok', version: '1.0.0' });
     expect(Date.parse(content.timestamp)).toBeGreaterThan(0);
@@ -140,18 +140,19 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it.runIf(WITH_SLOW)('the script of the example passes, and fails without a node', async () => {
-    const script = (): ReturnType<typeof run> => run(`${EXAMPLE}/test_multi_node.sh`, [front]);
+  it.runIf(WITH_SLOW)('test_multi_node.sh passes, unless a node is down', async () => {
+    const script = (): ReturnType<typeof run> =>
+      run(`${EXAMPLE}/test_multi_node.sh`, [balancerUrl]);
     const passed = await script();
     expect(passed.output).not.toContain('FAILED');
     expect(passed.code).toBe(0);
     await endProcess(web[2]!, 'SIGTERM');
-    await forgetLimit();
+    await resetRateLimit();
     const failed = await script();
     expect(failed.output).toMatch(/FAILED {2}30 requests reach all nodes: expected 3, found 2/);
     expect(failed.code).toBe(1);
     startWeb(2);
-    await forgetLimit();
+    await resetRateLimit();
   });
 
   it('the load balancer skips a stopped or killed node', async () => {
@@ -179,9 +180,9 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it('the token is a stateless JWT: its signature and expiry decide', async () => {
+  it('the token is a stateless JWT, validated by its signature and expiry', async () => {
     const secret = (await clients[0]!.get('web:jwt-secret'))!;
-    const tokenOf = (claims: object, key = secret, alg = 'HS256'): string => {
+    const signToken = (claims: object, key = secret, alg = 'HS256'): string => {
       const signed = [{ alg, typ: 'JWT' }, claims]
         .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
         .join('.');
@@ -191,11 +192,11 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
       (await call('auth/me', { token })).status;
     const issued = await login();
     const claims = JSON.parse(Buffer.from(issued.split('.')[1]!, 'base64url').toString());
-    expect(issued).toBe(tokenOf(claims));
-    expect(await statusOf(tokenOf({ ...claims, jti: 'unknown to the store' }))).toBe(200);
-    expect(await statusOf(tokenOf({ ...claims, exp: claims.iat - 1 }))).toBe(401);
-    expect(await statusOf(tokenOf(claims, 'another key'))).toBe(401);
-    expect(await statusOf(tokenOf(claims, secret, 'none'))).toBe(401);
+    expect(issued).toBe(signToken(claims));
+    expect(await statusOf(signToken({ ...claims, jti: 'unknown to the store' }))).toBe(200);
+    expect(await statusOf(signToken({ ...claims, exp: claims.iat - 1 }))).toBe(401);
+    expect(await statusOf(signToken(claims, 'another key'))).toBe(401);
+    expect(await statusOf(signToken(claims, secret, 'none'))).toBe(401);
     expect(await statusOf('nonsense')).toBe(401);
   });
 
@@ -221,23 +222,23 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   });
 
   it('all nodes share one rate limit', async () => {
-    await forgetLimit();
+    await resetRateLimit();
     const answers = await Promise.all(Array.from({ length: 130 }, () => call('report')));
     const refused = answers.filter(({ status }) => status === 429);
     expect(refused).toHaveLength(30);
-    const [{ headers, content }] = refused as [Answer];
+    const [{ headers, content }] = refused as [ApiResponse];
     expect(headers.get('x-ratelimit-limit')).toBe('100');
     expect(headers.get('x-ratelimit-remaining')).toBe('0');
     expect(Number(headers.get('x-ratelimit-reset'))).toBeGreaterThan(0);
     expect(content.error).toMatchObject({ type: 'rate_limit_exceeded', code: 429 });
-    await forgetLimit();
+    await resetRateLimit();
   });
 
-  it('jobs are done once each while the store restarts and a leader is killed', async () => {
+  it('each job completes once across a rolling restart of the store and a failover', async () => {
     const token = await login();
     const ids = new Set<string>();
     const order = async (count: number): Promise<void> => {
-      await forgetLimit();
+      await resetRateLimit();
       for (let i = 0; i < count; i++) {
         const answer = await call('payments', { token, body: { amount: 100 } });
         if (answer.status === 202) ids.add(answer.content.data.id);
@@ -256,7 +257,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await cluster.ready();
     expect(ids.size).toBeGreaterThan(20);
     const settled = await eventually('all payments are settled', async () => {
-      await forgetLimit();
+      await resetRateLimit();
       const { data } = (await call('payments', { token })).content;
       const payments = data as unknown as readonly { id: string; settled_by: string }[];
       return payments.length >= ids.size ? payments : null;

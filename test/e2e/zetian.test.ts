@@ -1,5 +1,5 @@
-// What Zetian wants of its store, on a cluster of three members, of which some are killed. The
-// commands are those of its packages and of StackExchange.Redis.
+// The store features that Zetian needs, on three members with failovers. The commands are those
+// that its packages and StackExchange.Redis send.
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -28,8 +28,8 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** What all members answer; they must agree. */
-async function everywhere<T>(ask: (client: Redis) => Promise<T>): Promise<T> {
+/** Returns the reply on which all members agree. */
+async function agreedReply<T>(ask: (client: Redis) => Promise<T>): Promise<T> {
   const [first, ...others] = await Promise.all(clients.map(ask));
   for (const other of others) expect(other).toEqual(first);
   return first!;
@@ -46,7 +46,7 @@ it('runs the example of the manual', async () => {
   expect(stdout).toContain('writes report 1');
 });
 
-it('all parts of a message are saved or none, at every member', async () => {
+it('a transaction saves a message atomically on every member', async () => {
   const [client] = clients;
   const fields = Object.fromEntries(Array.from({ length: 10 }, (_, at) => [`Field${at}`, at]));
   const save = client!.multi().hset('smtp:meta:m1', fields).expire('smtp:meta:m1', 3_600);
@@ -54,7 +54,7 @@ it('all parts of a message are saved or none, at every member', async () => {
   const broken = client!.multi().set('smtp:msg:m2', 'x').call('nonsense');
   await expect(broken.exec()).rejects.toThrow('EXECABORT');
   const parts = ['smtp:meta:m1', 'smtp:msg:m1', 'smtp:index', 'smtp:msg:m2'];
-  expect(await everywhere((one) => Promise.all(parts.map((key) => one.exists(key))))).toEqual([
+  expect(await agreedReply((one) => Promise.all(parts.map((key) => one.exists(key))))).toEqual([
     1, 1, 1, 0,
   ]);
 });
@@ -64,14 +64,14 @@ it('a stream has the same IDs on every member, even after trimming', async () =>
   const add = (at: number) => client!.xadd('smtp:stream', '*', 'MessageId', `m${at}`);
   await Promise.all(Array.from({ length: 1_500 }, (_, at) => add(at)));
   await client!.xtrim('smtp:stream', 'MAXLEN', '~', 1_000);
-  const read = await everywhere((one) => one.xread('STREAMS', 'smtp:stream', '0-0'));
+  const read = await agreedReply((one) => one.xread('STREAMS', 'smtp:stream', '0-0'));
   const entries = read![0]![1];
   expect(entries.length).toBeGreaterThanOrEqual(1_000);
   expect(entries.length).toBeLessThan(1_500);
   expect(entries.at(-1)![1]).toEqual(['MessageId', 'm1499']);
 });
 
-it('what is published at one member arrives at another', async () => {
+it('a message published on one member reaches a subscriber on another', async () => {
   const subscriber = clients[2]!.duplicate();
   const message = '{"Event":"MessageStored","MessageId":"m1"}';
   const arrived = new Promise((resolve) => subscriber.on('message', (_, text) => resolve(text)));
@@ -84,7 +84,7 @@ it('what is published at one member arrives at another', async () => {
 it('scores beyond 2^53 are rounded as in Redis, and found by range', async () => {
   const ticks = '638676096000000001';
   await clients[0]!.zadd('smtp:ticks', ticks, 'id');
-  expect(await everywhere((one) => one.zscore('smtp:ticks', 'id'))).toBe('638676096000000000');
+  expect(await agreedReply((one) => one.zscore('smtp:ticks', 'id'))).toBe('638676096000000000');
   expect(await clients[1]!.zremrangebyscore('smtp:ticks', 0, ticks)).toBe(1);
 });
 
@@ -112,10 +112,10 @@ it('a node with another secret does not join', async () => {
   const [free] = await freePlaces(join(cluster.directory, 'more'), 1);
   const place = { ...free!, id: 'node-4' };
   const flags = [...memberFlags(place), '-raft-bootstrap-grace=1s', '-cluster-secret=another one'];
-  const stranger = new Daemon(place, flags);
-  await stranger.start();
-  const answer = await addPeer(await cluster.leader(), stranger);
-  await stranger.kill();
+  const outsider = new Daemon(place, flags);
+  await outsider.start();
+  const answer = await addPeer(await cluster.leader(), outsider);
+  await outsider.kill();
   expect(answer).toContain('do not have the same secret');
 });
 

@@ -11,7 +11,7 @@ export function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: path.trim() });
 }
 
-export interface Watched {
+export interface MonitoredPage {
   readonly page: Page;
   /** Page errors and Content Security Policy violations. */
   readonly errors: readonly string[];
@@ -23,7 +23,7 @@ export async function openPage(
   browser: Browser,
   url: string,
   options: Parameters<Browser['newPage']>[0] = {},
-): Promise<Watched> {
+): Promise<MonitoredPage> {
   const page = await browser.newPage(options);
   page.setDefaultTimeout(30_000);
   const errors: string[] = [];

@@ -1,10 +1,10 @@
-// Makes X.509 certificates (RFC 5280) for tests, with nothing but Node.
+// Generates X.509 certificates (RFC 5280) for tests, using only node:crypto.
 
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Names of PEM files. */
+/** Paths of the PEM files. */
 export interface Certificate {
   readonly cert: string;
   readonly key: string;
@@ -31,7 +31,7 @@ const ALTERNATIVE_NAMES = der('oid', Buffer.from('551d11', 'hex'));
 const BASIC_CONSTRAINTS = der('oid', Buffer.from('551d13', 'hex'));
 const TRUE = der('boolean', Buffer.of(0xff));
 
-/** A certificate for 127.0.0.1 and for its name, signed by `authority` or by itself. */
+/** Creates a certificate for 127.0.0.1, localhost and `name`. Self-signed without `authority`. */
 export function certificate(
   directory: string,
   name: string,
@@ -45,22 +45,22 @@ export function certificate(
     der('version', der('integer', Buffer.of(2))),
     der('integer', Buffer.of(1), randomBytes(8)),
     ECDSA_SHA256,
-    nameOf(issuer?.subject.slice('CN='.length) ?? name),
-    der('sequence', timeOf(Date.now()), timeOf(Date.now() + days * 86_400_000)),
-    nameOf(name),
+    encodeName(issuer?.subject.slice('CN='.length) ?? name),
+    der('sequence', encodeTime(Date.now()), encodeTime(Date.now() + days * 86_400_000)),
+    encodeName(name),
     publicKey.export({ type: 'spki', format: 'der' }),
-    extensionsOf(name),
+    encodeExtensions(name),
   );
   const signature = sign('sha256', content, authority ? readFileSync(authority.key) : privateKey);
   const signed = der('sequence', content, ECDSA_SHA256, der('bits', Buffer.of(0), signature));
-  const made = { cert: join(directory, `${name}.pem`), key: join(directory, `${name}.key`) };
-  writeFileSync(made.cert, new X509Certificate(signed).toString());
-  writeFileSync(made.key, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
-  return made;
+  const paths = { cert: join(directory, `${name}.pem`), key: join(directory, `${name}.key`) };
+  writeFileSync(paths.cert, new X509Certificate(signed).toString());
+  writeFileSync(paths.key, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
+  return paths;
 }
 
 /** Every certificate is also a CA, so a test can sign others with it. */
-function extensionsOf(name: string): Buffer {
+function encodeExtensions(name: string): Buffer {
   const names = der(
     'sequence',
     der('ipAddress', Buffer.of(127, 0, 0, 1)),
@@ -77,12 +77,12 @@ function extensionsOf(name: string): Buffer {
   return der('extensions', der('sequence', isAuthority, hasNames));
 }
 
-function nameOf(name: string): Buffer {
+function encodeName(name: string): Buffer {
   return der('sequence', der('set', der('sequence', COMMON_NAME, der('text', Buffer.from(name)))));
 }
 
 /** YYMMDDhhmmssZ. */
-function timeOf(ms: number): Buffer {
+function encodeTime(ms: number): Buffer {
   return der('time', Buffer.from(`${new Date(ms).toISOString().replace(/\D/g, '').slice(2, 14)}Z`));
 }
 

@@ -1,5 +1,4 @@
-// Several daemons with free ports and data in one temporary directory: start, wait for a leader or
-// for a number of voters, compare data, stop.
+// A test cluster of daemons on free ports, with their data in one temporary directory.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +10,7 @@ import { temporaryDirectory } from './temporary-directory.js';
 import { eventually } from './waiting.js';
 
 /** How long a node without peers waits to be contacted before it serves alone. */
-const GRACE_MS = 500;
+const BOOTSTRAP_GRACE_MS = 500;
 /**
  * Tests use a longer election timeout, because a loaded machine can stall a node for half a second.
  * Benchmarks keep the default.
@@ -60,14 +59,17 @@ export class Cluster {
     options: DaemonOptions = {},
   ): Promise<Cluster> {
     const directory = temporaryDirectory();
-    const first = [`-raft-bootstrap-grace=${GRACE_MS}ms`];
+    const defaultFlags = [`-raft-bootstrap-grace=${BOOTSTRAP_GRACE_MS}ms`];
     const places = await freePlaces(directory, peers.length);
     const daemons = places.map((place, i) => {
-      const named = peerList(peers[i]!.map((number) => places[number - 1]!));
+      const peerAddresses = peerList(peers[i]!.map((number) => places[number - 1]!));
       const common = { ...ELECTION_TIMEOUT_ENV, HELIOS_CLUSTER_SECRET: SECRET };
-      const env = { ...common, HELIOS_RAFT_PEERS: named, ...options.env };
-      const own = typeof flags === 'function' ? flags(i) : flags;
-      return new Daemon(place, [...memberFlags(place), ...first, ...own], { ...options, env });
+      const env = { ...common, HELIOS_RAFT_PEERS: peerAddresses, ...options.env };
+      const nodeFlags = typeof flags === 'function' ? flags(i) : flags;
+      return new Daemon(place, [...memberFlags(place), ...defaultFlags, ...nodeFlags], {
+        ...options,
+        env,
+      });
     });
     return new Cluster(directory, daemons);
   }
@@ -112,7 +114,7 @@ export class Cluster {
 
   /** Waits until all running daemons agree on a leader, and returns it. */
   leader(): Promise<Daemon> {
-    return eventually('all name one leader', async () => {
+    return eventually('all nodes agree on a leader', async () => {
       const running = this.daemons.filter((daemon) => daemon.running);
       const infos = await Promise.all(running.map(({ port }) => raftInfo(port)));
       const leader = running.find((_, i) => infos[i]!.raft_state === 'Leader');

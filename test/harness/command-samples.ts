@@ -11,7 +11,7 @@ export interface Sample {
 }
 
 /** Commands whose keys follow options. Each such command needs an explicit sample here. */
-const WITH_OPTIONS: Readonly<Record<string, string>> = {
+const EXPLICIT_SAMPLES: Readonly<Record<string, string>> = {
   migrate: 'migrate host 1 - 0 1',
   sort: 'sort - limit 0 1 store -',
   sort_ro: 'sort_ro -',
@@ -22,7 +22,7 @@ const WITH_OPTIONS: Readonly<Record<string, string>> = {
 };
 
 function argsOf({ name, arity, keys }: Command): string[] {
-  const special = WITH_OPTIONS[name];
+  const special = EXPLICIT_SAMPLES[name];
   if (special !== undefined) return special.split(' ');
   const words = name.split('|');
   const args = [...words, ...Array(Math.abs(arity) - words.length).fill('1')];

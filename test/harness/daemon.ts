@@ -13,7 +13,7 @@ import { eventually } from './waiting.js';
 const OTHER_BUILD = process.env.HELIOS_TEST_BUILD;
 export const ATLASD = join(OTHER_BUILD ?? REPOSITORY, 'bin/helios-atlasd');
 /** Versions before 0.3.0 listen only once they are ready. */
-const PRINTS_WHEN_OPEN = OTHER_BUILD === undefined ? 'Listening' : 'Ready to accept connections';
+const LISTENING_MESSAGE = OTHER_BUILD === undefined ? 'Listening' : 'Ready to accept connections';
 /** A NODE_OPTIONS value that makes a child process exit with its parent. */
 export const END_WITH_PARENT = `--import=${join(REPOSITORY, 'test/harness/end-with-parent.mjs')}`;
 const START_MS_MAX = 30_000;
@@ -131,7 +131,7 @@ export class Daemon implements Place {
    */
   async start(): Promise<void> {
     this.launch();
-    await this.prints(this.#options.printsWhenOpen ?? PRINTS_WHEN_OPEN);
+    await this.prints(this.#options.printsWhenOpen ?? LISTENING_MESSAGE);
   }
 
   /** Stops the process and starts it on the same data with other options, such as a version. */
@@ -154,7 +154,7 @@ export class Daemon implements Place {
   end(signal: 'SIGTERM' | 'SIGKILL'): Promise<number | null> {
     const child = this.#child;
     if (child === null) return Promise.resolve(null);
-    const ended = this.#ended(child);
+    const ended = this.#waitForExit(child);
     if (signal === 'SIGTERM') this.resume();
     child.kill(signal);
     return ended;
@@ -162,7 +162,7 @@ export class Daemon implements Place {
 
   /** Stops the daemon with SHUTDOWN SAVE. Returns the exit code. */
   async endWithSnapshot(): Promise<number | null> {
-    const ended = this.#ended(this.#child!);
+    const ended = this.#waitForExit(this.#child!);
     // The connection is closed without an answer.
     await ask(this.port, 'SHUTDOWN SAVE').catch(() => {});
     return ended;
@@ -181,7 +181,7 @@ export class Daemon implements Place {
     this.paused = false;
   }
 
-  #ended(child: ChildProcess): Promise<number | null> {
+  #waitForExit(child: ChildProcess): Promise<number | null> {
     this.#endRequested = true;
     return new Promise((resolve) => child.once('exit', resolve));
   }
@@ -199,8 +199,8 @@ export async function startAlone(
 ): Promise<Daemon> {
   const [port, raftPort] = (await freePorts(2)) as [number, number];
   const place = { id: 'node-1', port, raftPort, dataDir };
-  const own = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${port}`];
-  const daemon = new Daemon(place, [...own, ...flags], options);
+  const defaultFlags = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${port}`];
+  const daemon = new Daemon(place, [...defaultFlags, ...flags], options);
   await daemon.start();
   await daemon.prints('Entering leader state');
   return daemon;

@@ -1,5 +1,5 @@
-// Ends a daemon when its test has ended, for whatever reason. daemon.ts loads this module into
-// every daemon through NODE_OPTIONS. The daemon's standard input is a pipe from the test's process.
+// Kills a daemon when the test process exits, which closes the daemon's stdin pipe. daemon.ts loads
+// this module into every daemon through NODE_OPTIONS.
 
 import { isMainThread } from 'node:worker_threads';
 

@@ -2,12 +2,12 @@
 // set. Everything else is the real program. It reads commands from the unix socket
 // `DATADIR.control` (faults.ts sends them) and answers each with "done":
 //   stall, flow             hold back every sync; release them
-//   slow MS                 every sync takes so much longer
-//   full, room              writes find no space; they find space again
+//   slow MS                 every sync takes MS milliseconds longer
+//   full, room              writes fail with ENOSPC; writes succeed again
 //   fail-sync, fail-write   the next sync or write fails with an I/O error
-//   fail-snapshot           the next sync of a snapshot does
+//   fail-snapshot           the next sync of a snapshot fails with an I/O error
 //   clock MS                the wall clock is MS milliseconds ahead
-//   busy MS                 the main thread does nothing else for so long
+//   busy MS                 the main thread blocks for MS milliseconds
 // `APPEND` to a key that begins with "assertion" fails an assertion, on every member alike.
 // HELIOS_FAULT_PROGRAM is the directory of another build to run.
 
@@ -21,20 +21,20 @@ const { configure, main, systemPlatform, DiskError, AssertionError, allCommands 
 const { disk, clock } = systemPlatform;
 
 /** Syncs held back; null when syncs run normally. */
-let held = null;
+let stalledSyncs = null;
 let slowMs = 0;
 let full = false;
 /** The operation that will fail next. */
-let failing = '';
+let failingOperation = '';
 let clockOffset = 0;
 
 const COMMANDS = {
   stall: () => {
-    held ??= [];
+    stalledSyncs ??= [];
   },
   flow: () => {
-    const waiting = held ?? [];
-    held = null;
+    const waiting = stalledSyncs ?? [];
+    stalledSyncs = null;
     for (const sync of waiting) sync();
   },
   slow: (ms) => {
@@ -47,13 +47,13 @@ const COMMANDS = {
     full = false;
   },
   'fail-sync': () => {
-    failing = 'fdatasync';
+    failingOperation = 'fdatasync';
   },
   'fail-write': () => {
-    failing = 'write';
+    failingOperation = 'write';
   },
   'fail-snapshot': () => {
-    failing = 'fdatasync of a snapshot';
+    failingOperation = 'fdatasync of a snapshot';
   },
   clock: (ms) => {
     clockOffset = Number(ms);
@@ -71,15 +71,15 @@ function fault(operation, path, code) {
 /** The error that this operation fails with, or null. */
 function nextFault(operation, path) {
   const isOfSnapshot = operation === 'fdatasync' && path.includes('temp-snapshot');
-  if (failing === (isOfSnapshot ? `${operation} of a snapshot` : operation)) {
-    failing = '';
+  if (failingOperation === (isOfSnapshot ? `${operation} of a snapshot` : operation)) {
+    failingOperation = '';
     return fault(operation, path, 'EIO');
   }
   return operation === 'write' && full ? fault(operation, path, 'ENOSPC') : null;
 }
 
-/** Replaces two methods of the file and keeps the others. */
-function faulty(file, path) {
+/** Wraps the file's append and sync methods with fault injection. */
+function withFaults(file, path) {
   const append = file.append.bind(file);
   const sync = file.sync.bind(file);
   file.append = (buffers, done) => {
@@ -92,7 +92,7 @@ function faulty(file, path) {
   file.sync = (done) => {
     const error = nextFault('fdatasync', path);
     if (error !== null) setImmediate(() => done(error));
-    else if (held !== null) held.push(() => sync(done));
+    else if (stalledSyncs !== null) stalledSyncs.push(() => sync(done));
     else if (slowMs > 0) setTimeout(() => sync(done), slowMs);
     else sync(done);
   };
@@ -101,7 +101,7 @@ function faulty(file, path) {
 
 const faultyDisk = {
   ...disk,
-  open: async (path, options) => faulty(await disk.open(path, options), path),
+  open: async (path, options) => withFaults(await disk.open(path, options), path),
   replaceFile: async (path, bytes) => {
     if (full) throw fault('replace', path, 'ENOSPC');
     await disk.replaceFile(path, bytes);

@@ -1,4 +1,4 @@
-// The guard against a stale build notices every kind of change, and knows which tests need a build.
+// Tests the detection of a stale build, and of the test files that need a build.
 
 import { mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

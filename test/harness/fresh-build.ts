@@ -15,8 +15,8 @@ import type { TestProject } from 'vitest/node';
 import { REPOSITORY } from './repository.js';
 
 /** A successful `npm run build` leaves this file, with the time at which the build began. */
-const BUILT = 'dist/.built';
-const PROGRAMS_BUILT = 'dist/programs/.built';
+const BUILD_STAMP = 'dist/.built';
+const PROGRAMS_STAMP = 'dist/programs/.built';
 const BUILD_INPUTS = [
   'src',
   'bin',
@@ -62,22 +62,22 @@ export function usesBuild(files: readonly string[], use = USES_BUILD): boolean {
   return false;
 }
 
-function refresh(files: readonly string[]): void {
+function rebuildIfStale(files: readonly string[]): void {
   const options = { cwd: REPOSITORY, stdio: 'inherit' } as const;
   if (!usesBuild(files)) return;
-  if (isStale(REPOSITORY, BUILT, BUILD_INPUTS)) {
+  if (isStale(REPOSITORY, BUILD_STAMP, BUILD_INPUTS)) {
     console.log('dist/ is out of date; building');
     execFileSync('npm', ['run', '--silent', 'build'], options);
   }
-  if (usesBuild(files, USES_PROGRAMS) && isStale(REPOSITORY, PROGRAMS_BUILT, ['src', 'test'])) {
-    const begun = join(REPOSITORY, 'dist/.building');
-    writeFileSync(begun, '');
+  if (usesBuild(files, USES_PROGRAMS) && isStale(REPOSITORY, PROGRAMS_STAMP, ['src', 'test'])) {
+    const pendingStamp = join(REPOSITORY, 'dist/.building');
+    writeFileSync(pendingStamp, '');
     execFileSync('node_modules/.bin/tsc', ['-p', 'test/tsconfig.programs.json'], options);
-    renameSync(begun, join(REPOSITORY, PROGRAMS_BUILT));
+    renameSync(pendingStamp, join(REPOSITORY, PROGRAMS_STAMP));
   }
 }
 
 export function setup(project: TestProject): void {
-  refresh(project.vitest.state.getPaths());
-  project.onTestsRerun((files) => refresh(files.map(({ moduleId }) => moduleId)));
+  rebuildIfStale(project.vitest.state.getPaths());
+  project.onTestsRerun((files) => rebuildIfStale(files.map(({ moduleId }) => moduleId)));
 }

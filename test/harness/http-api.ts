@@ -38,13 +38,13 @@ export interface ClusterEvent {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** Collects a node's events until the node exits or `leave` is aborted. */
+/** Collects a node's events until the node exits or `signal` is aborted. */
 export async function followEvents(
   daemon: Daemon,
-  leave: AbortSignal,
+  signal: AbortSignal,
 ): Promise<readonly ClusterEvent[]> {
   const url = `http://127.0.0.1:${httpPort(daemon)}/v1/events`;
-  const { body } = await fetch(url, { signal: leave });
+  const { body } = await fetch(url, { signal });
   const events: ClusterEvent[] = [];
   const read = async (): Promise<void> => {
     let text = '';

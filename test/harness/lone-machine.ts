@@ -36,12 +36,12 @@ export class LoneMachine {
 
   /** Several writes in one entry; returns their replies. */
   pipeline(commands: readonly (readonly string[])[]): Reply[] {
-    return this.#enter('apply', Buffer.concat(commands.map(encodeCommand)), commands.length);
+    return this.#applyEntry('apply', Buffer.concat(commands.map(encodeCommand)), commands.length);
   }
 
   transaction(commands: readonly (readonly string[])[]): Reply {
     const payload = Buffer.concat([['MULTI'], ...commands, ['EXEC']].map(encodeCommand));
-    return this.#enter('apply', payload, 1)[0] ?? null;
+    return this.#applyEntry('apply', payload, 1)[0] ?? null;
   }
 
   /** Applies a write that the node issues internally. */
@@ -108,10 +108,10 @@ export class LoneMachine {
     const select = (to: number): Buffer => encodeCommand(['SELECT', String(to)]);
     const command = encodeCommand(args);
     const payload = db === 0 ? command : Buffer.concat([select(db), command, select(0)]);
-    return this.#enter(how, payload, 1, user)[0] ?? null;
+    return this.#applyEntry(how, payload, 1, user)[0] ?? null;
   }
 
-  #enter(how: 'apply' | 'skip', payload: Buffer, count: number, user = 0): Reply[] {
+  #applyEntry(how: 'apply' | 'skip', payload: Buffer, count: number, user = 0): Reply[] {
     const replies: Reply[] = [];
     const runs = [{ ...SELF, firstSeq: this.#seq + 1, count, watchIndex: 0, user }];
     this.#seq += count;

@@ -179,9 +179,16 @@ export class ObjectStore {
       ) ?? [];
     const query = url.search.slice(1).split('&').filter(Boolean).sort();
     const lines = names.split(';').map((name) => `${name}:${String(headers[name])}\n`);
-    const hashed = String(headers['x-amz-content-sha256']);
-    const asked = [method, url.pathname, query.join('&'), lines.join(''), names, hashed].join('\n');
-    const digest = createHash('sha256').update(asked).digest('hex');
+    const payloadHash = String(headers['x-amz-content-sha256']);
+    const canonicalRequest = [
+      method,
+      url.pathname,
+      query.join('&'),
+      lines.join(''),
+      names,
+      payloadHash,
+    ].join('\n');
+    const digest = createHash('sha256').update(canonicalRequest).digest('hex');
     const text = ['AWS4-HMAC-SHA256', headers['x-amz-date'], scope, digest].join('\n');
     const key = scope
       .split('/')

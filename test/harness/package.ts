@@ -25,12 +25,12 @@ export function installPackage(directory: string): string {
   return installed;
 }
 
-/** The programs in `examples/` that the page about the libraries shows. */
+/** The library examples in `examples/` that the manual refers to. */
 export const EXAMPLES = ['campaign', 'workers', 'smtp-server'] as const;
 
 /**
- * Compiles the examples, and `more` files in the directory of the package, into `out`, as strict
- * TypeScript. Rejects if there is an error. `compiler`: the file of tsc.
+ * Compiles the examples and the files in `more` into `out` as strict TypeScript. Rejects on any
+ * error. `compiler` is the path of tsc.
  */
 export async function compileExamples(
   compiler: string,
@@ -43,9 +43,17 @@ export async function compileExamples(
     cpSync(join(REPOSITORY, `examples/${name}.mjs`), join(directory, file));
     return file;
   });
-  const usual = ['--strict', '--skipLibCheck', '--target', 'es2022', '--types', 'node'];
-  const how = [...usual, '--module', module, '--moduleResolution', resolution, '--outDir', 'out'];
-  const args = [compiler, ...how, ...files, ...more];
+  const strictFlags = ['--strict', '--skipLibCheck', '--target', 'es2022', '--types', 'node'];
+  const flags = [
+    ...strictFlags,
+    '--module',
+    module,
+    '--moduleResolution',
+    resolution,
+    '--outDir',
+    'out',
+  ];
+  const args = [compiler, ...flags, ...files, ...more];
   await promisify(execFile)(process.execPath, args, { cwd: directory }).catch((error) => {
     throw new Error(`${module}, ${resolution}: ${error.stdout}`);
   });

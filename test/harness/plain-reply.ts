@@ -1,4 +1,4 @@
-// Converts our replies to the form in which ioredis returns those of a server.
+// Converts internal reply objects to the plain values that ioredis returns.
 
 import type { Redis } from 'ioredis';
 import RedisParser from 'redis-parser';

@@ -7,14 +7,14 @@ const FIRST_PORT = 10_000;
 /** Each test worker has its own port range, so that a restarted server finds its port free. */
 const WORKER_RANGES = 8;
 const PORTS_PER_WORKER = 2750;
-const part = Number(process.env.VITEST_POOL_ID ?? process.pid) % WORKER_RANGES;
+const rangeIndex = Number(process.env.VITEST_POOL_ID ?? process.pid) % WORKER_RANGES;
 let next = process.pid * 101;
 
 /** Returns `count` distinct unused ports. */
 export async function freePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
-    const port = FIRST_PORT + part * PORTS_PER_WORKER + (next++ % PORTS_PER_WORKER);
+    const port = FIRST_PORT + rangeIndex * PORTS_PER_WORKER + (next++ % PORTS_PER_WORKER);
     if (await isFree(port, host)) ports.push(port);
   }
   return ports;

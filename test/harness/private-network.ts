@@ -5,11 +5,12 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 
-const TRIAL = 'ip link add br0 type bridge && ip link add v0 type veth peer name v1 && nsenter -V';
+const CAPABILITY_PROBE =
+  'ip link add br0 type bridge && ip link add v0 type veth peer name v1 && nsenter -V';
 
 /** Needs root, iproute2 and util-linux. */
 export function hasPrivateNetworks(): boolean {
-  return spawnSync('unshare', ['--net', 'sh', '-c', TRIAL]).status === 0;
+  return spawnSync('unshare', ['--net', 'sh', '-c', CAPABILITY_PROBE]).status === 0;
 }
 
 export class NetworkHost {

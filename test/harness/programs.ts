@@ -26,7 +26,7 @@ export interface RunOptions {
 }
 
 /** Longer than any program here takes on a busy machine. */
-const MS_MAX = 60_000;
+const DEFAULT_TIMEOUT_MS = 60_000;
 
 export function run(
   program: string,
@@ -56,7 +56,7 @@ export function run(
       output += chunk.toString('latin1');
       stderr += chunk.toString('latin1');
     });
-    const limit = options.msMax ?? MS_MAX;
+    const limit = options.msMax ?? DEFAULT_TIMEOUT_MS;
     const interrupt = setTimeout(() => child.kill('SIGINT'), limit);
     const kill = setTimeout(() => child.kill('SIGKILL'), limit + 2000);
     child.on('error', reject);
@@ -70,7 +70,7 @@ export function run(
   });
 }
 
-/** Runs a program of the tests, such as `chaos/main`, that `npm run tool -- compile` has compiled. */
+/** Runs a test program, such as `tools/chaos/main`, built by `npm run tool -- compile`. */
 export function runCompiled(name: string, args: readonly string[], msMax: number): Promise<Ended> {
   const file = join(REPOSITORY, `dist/programs/test/${name}.js`);
   if (!existsSync(file)) throw new Error(`${file} is missing: npm run tool -- compile makes it`);
@@ -110,7 +110,7 @@ export function hasPrograms(...names: string[]): boolean {
   return missing.length === 0;
 }
 
-/** A stack trace or the word bug in `output`, which no input may cause; null if there is none. */
+/** Returns the first stack frame or word "bug" in `output`, or null. No input may cause either. */
 export function traceIn(output: string): string | null {
   return /^\s+at .*:\d+:\d+\)?$|\bbug\b/im.exec(output)?.[0] ?? null;
 }

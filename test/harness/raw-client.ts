@@ -5,13 +5,13 @@ import { connect, type Socket } from 'node:net';
 /** Default timeout. A busy machine may need seconds. */
 const WAIT_MS_MAX = 30_000;
 
-/** Resolves with `done`, or when time is up. */
-async function within(ms: number, done: Promise<unknown>): Promise<void> {
+/** Resolves when `done` does, or after `ms`. */
+async function waitAtMost(ms: number, done: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => {
+  const timeout = new Promise<void>((resolve) => {
     timer = setTimeout(resolve, ms);
   });
-  await Promise.race([done, late]);
+  await Promise.race([done, timeout]);
   clearTimeout(timer);
 }
 
@@ -51,16 +51,14 @@ export class RawClient {
     return this;
   }
 
-  /**
-   * Sends, and resolves when the kernel has taken the bytes, the connection ended, or time is up.
-   */
+  /** Sends bytes and waits until the kernel accepts them, the connection closes, or a timeout. */
   async deliver(bytes: string | Buffer): Promise<void> {
     if (this.#ended) return;
-    const taken = new Promise<void>((resolve) => {
+    const written = new Promise<void>((resolve) => {
       const data = typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes;
       this.socket.write(data, () => resolve());
     });
-    await within(WAIT_MS_MAX, Promise.race([taken, this.closed()]));
+    await waitAtMost(WAIT_MS_MAX, Promise.race([written, this.closed()]));
   }
 
   /** Returns the unread bytes once they match `pattern`. Throws on a timeout or a disconnect. */
@@ -75,13 +73,13 @@ export class RawClient {
   /** Whether the unread bytes match `pattern` before a timeout or a disconnect. */
   async receives(pattern: RegExp, ms = WAIT_MS_MAX): Promise<boolean> {
     const seen = this.#until(() => pattern.test(this.#received) || this.#ended);
-    await within(ms, seen);
+    await waitAtMost(ms, seen);
     return pattern.test(this.#received);
   }
 
-  /** Whether the server closes the connection within the time. */
+  /** Whether the server closes the connection within `ms`. */
   async closes(ms = WAIT_MS_MAX): Promise<boolean> {
-    await within(ms, this.closed());
+    await waitAtMost(ms, this.closed());
     return this.#ended;
   }
 
@@ -90,7 +88,7 @@ export class RawClient {
     return this.send(lines.map((line) => `${line}\r\n`).join(''));
   }
 
-  /** Waits until as many characters as `expected` have arrived, removes and compares them. */
+  /** Reads `expected.length` characters, and throws if they differ from `expected`. */
   async expect(expected: string): Promise<void> {
     await this.#until(() => this.#received.length >= expected.length || this.#ended);
     const got = this.#received.slice(0, expected.length);

@@ -21,22 +21,22 @@ export class RedisCluster extends Daemon {
     this.members = members;
   }
 
-  /** With data in new directories below `directory`. */
+  /** Starts a cluster with its data in subdirectories of `directory`. */
   static async create(directory: string, ...options: string[]): Promise<RedisCluster> {
     const members = await Promise.all(
       Array.from({ length: SIZE }, async (_, at) => {
-        const own = join(directory, String(at));
-        mkdirSync(own);
+        const dataDir = join(directory, String(at));
+        mkdirSync(dataDir);
         // The default bus port (client port + 10,000) could fall in the ephemeral port range.
         const bus = ['--cluster-port', String(await freePort())];
-        return RedisServer.start(own, '--cluster-enabled', 'yes', ...bus, ...options);
+        return RedisServer.start(dataDir, '--cluster-enabled', 'yes', ...bus, ...options);
       }),
     );
     const hosts = members.map(({ port }) => `127.0.0.1:${port}`);
     const replicas = ['--cluster-replicas', '1', '--cluster-yes'];
     execFileSync('redis-cli', ['--cluster', 'create', ...hosts, ...replicas], { stdio: 'pipe' });
     const cluster = new RedisCluster(members);
-    await cluster.#isWhole();
+    await cluster.#waitUntilUp();
     return cluster;
   }
 
@@ -48,19 +48,20 @@ export class RedisCluster extends Daemon {
   inspect(): Redis {
     const client = new Cluster(this.members.map(({ port }) => ({ host: '127.0.0.1', port })));
     const ready = new Promise((resolve) => client.once('ready', resolve));
-    const each = async <T>(ask: (master: Redis) => Promise<T>): Promise<T[]> => {
+    const onEachMaster = async <T>(ask: (master: Redis) => Promise<T>): Promise<T[]> => {
       await ready;
       return Promise.all(client.nodes('master').map(ask));
     };
     return Object.assign(client, {
-      keys: async (pattern: string) => (await each((master) => master.keys(pattern))).flat(),
-      flushall: () => each((master) => master.flushall()),
+      keys: async (pattern: string) =>
+        (await onEachMaster((master) => master.keys(pattern))).flat(),
+      flushall: () => onEachMaster((master) => master.flushall()),
     }) as unknown as Redis;
   }
 
   override async start(): Promise<void> {
     await Promise.all(this.members.map((member) => member.start()));
-    await this.#isWhole();
+    await this.#waitUntilUp();
   }
 
   override async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<null> {
@@ -76,7 +77,7 @@ export class RedisCluster extends Daemon {
     for (const member of this.members) member.resume();
   }
 
-  async #isWhole(): Promise<void> {
+  async #waitUntilUp(): Promise<void> {
     for (const { port } of this.members) {
       await eventually('the cluster is up', async () =>
         (await ask(port, 'CLUSTER INFO')).includes('cluster_state:ok'),

@@ -11,7 +11,7 @@ export const BINARY = process.env.HELIOS_REDIS_SERVER ?? 'redis-server';
 
 const [, product, version = null] = describeServer();
 
-/** Such as `7.2`. Null if there is no redis-server; then comparisons are skipped. */
+/** The server's version, such as `7.2`. Null without a redis-server, which skips comparisons. */
 export const REDIS_VERSION: string | null = version;
 
 export const HAS_REDIS = REDIS_VERSION !== null;
@@ -24,8 +24,10 @@ export const HAS_REDIS_7_2 = isRedisAtLeast('7.2');
 export const IS_REDIS_7 = HAS_REDIS && !isRedisAtLeast('8.0');
 
 /** Compares `major.minor` as numbers, so that 10.0 is later than 9.1. False without a server. */
-export function isRedisAtLeast(least: string): boolean {
-  return REDIS_VERSION !== null && REDIS_VERSION.localeCompare(least, 'en', { numeric: true }) >= 0;
+export function isRedisAtLeast(minimum: string): boolean {
+  return (
+    REDIS_VERSION !== null && REDIS_VERSION.localeCompare(minimum, 'en', { numeric: true }) >= 0
+  );
 }
 
 function describeServer(): readonly string[] {
@@ -63,8 +65,8 @@ export class RedisServer extends Daemon {
     const place = { id: 'redis-server', port, raftPort: 0, dataDir: directory };
     const logFile = join(directory, 'redis-server.log');
     const printsWhenOpen = 'Ready to accept connections';
-    const how = { command: [BINARY], logFile, printsWhenOpen };
-    const server = new RedisServer(place, flags, how);
+    const daemonOptions = { command: [BINARY], logFile, printsWhenOpen };
+    const server = new RedisServer(place, flags, daemonOptions);
     await server.start();
     return server;
   }

@@ -19,14 +19,14 @@ export const FORMER_IDS = {
 } as const;
 
 /** When the fixture was captured. */
-const READ_AT = 1_798_074_465_000;
+const CAPTURED_AT = 1_798_074_465_000;
 
 /** Writes the queue as if it had been captured at `time`. All messages are due a minute later. */
 export async function writeFormerMail(
   redis: { call(name: string, ...args: string[]): Promise<unknown> },
   time: number,
 ): Promise<void> {
-  const shift = time - READ_AT;
+  const shift = time - CAPTURED_AT;
   const text = readFileSync(join(REPOSITORY, 'test/releases/fixtures/0.1.0-mail.jsonl'), 'utf8');
   const shifted = text.replace(
     /\b17980744\d{5}\b|\b17980745\d{5}\b/g,

@@ -23,7 +23,7 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'helios-releases');
 /** Written last, so that an interrupted build is repeated. */
-const COMPLETE = 'dist/complete';
+const COMPLETION_MARKER = 'dist/complete';
 
 /** The checkout of a release, with its `bin/` and `dist/`. */
 export function releaseDirectory(release: Release): string {
@@ -31,7 +31,7 @@ export function releaseDirectory(release: Release): string {
 }
 
 export function hasRelease(release: Release): boolean {
-  return existsSync(join(releaseDirectory(release), COMPLETE));
+  return existsSync(join(releaseDirectory(release), COMPLETION_MARKER));
 }
 
 export function supportsShards(release: Release): boolean {
@@ -63,7 +63,7 @@ export function builtRelease(release: Release): string {
     execFileSync('npm', args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'inherit'] });
   npm('ci', '--include=dev', '--ignore-scripts', '--no-progress', '--loglevel=error');
   npm('run', '--silent', 'build');
-  writeFileSync(join(directory, COMPLETE), '');
+  writeFileSync(join(directory, COMPLETION_MARKER), '');
   return directory;
 }
 

@@ -1,4 +1,4 @@
-// The root directory of the repository, also for programs that run from dist/.
+// Finds the repository root, even for programs that run from dist/.
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';

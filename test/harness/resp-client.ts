@@ -1,5 +1,5 @@
-// A Redis client on one socket. Replies come in order, nothing is sent twice, and commands are
-// pipelined if the caller does not await them. Also single commands, each on its own connection.
+// A minimal Redis client that never reconnects or retries. Commands are pipelined if the caller
+// does not await them. `ask` sends a single command on a new connection.
 
 import { createConnection, type Socket } from 'node:net';
 import RedisParser from 'redis-parser';

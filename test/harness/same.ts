@@ -1,4 +1,4 @@
-// A comparison for loops that make thousands of them, where `expect` would take most of the time.
+// A fast equality assertion for hot loops, where `expect` would dominate the run time.
 
 import { expect } from 'vitest';
 

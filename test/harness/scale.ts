@@ -1,6 +1,6 @@
 // Scales the number of iterations in randomized tests.
 
-/** Set by `.ci/run`. For single slow tests; test/tiers.ts selects whole files. */
+/** Enables individual slow tests. Set by `.ci/run`; test/tiers.ts selects whole files. */
 export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 
 /** 1 in `npm test`, more in `npm run tool -- long`. */

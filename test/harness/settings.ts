@@ -21,7 +21,7 @@ export function configOf(...argv: readonly string[]): Config {
   return command.config;
 }
 
-export interface Configured {
+export interface ConfigureResult {
   /** The exit status; null if the node would run. */
   readonly code: number | null;
   readonly out: string;
@@ -32,7 +32,7 @@ export interface Configured {
 export function configured(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
-): Configured {
+): ConfigureResult {
   let out = '';
   let err = '';
   const { exitCode } = configure(

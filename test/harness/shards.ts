@@ -11,7 +11,7 @@ export class GroupNodes {
   readonly directory = temporaryDirectory();
   readonly #started: Daemon[] = [];
 
-  /** A node with the data directory `name`, which is new or was restored. */
+  /** Starts a node in the subdirectory `name`, which may hold restored data. */
   async start(
     name: string,
     options?: DaemonOptions,

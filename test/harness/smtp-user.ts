@@ -1,4 +1,4 @@
-// Users of SMTP nodes.
+// Builds SMTP AUTH credentials for tests.
 
 import { scryptSync } from 'node:crypto';
 

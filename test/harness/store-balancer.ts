@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { REPOSITORY } from './repository.js';
 
-/** `nodes` are the ports of three nodes, in their order. */
+/** `front` is the balancer's port, and `nodes` are the client ports of the three nodes. */
 export function balancerConfig(front: number, nodes: readonly number[]): string {
   const text = readFileSync(join(REPOSITORY, 'examples/haproxy-store.cfg'), 'utf8');
   return nodes.reduce(

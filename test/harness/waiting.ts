@@ -1,11 +1,11 @@
-// Waits in tests, for a time or until a condition holds.
+// Sleeping and polling for tests.
 
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-const WAIT_MS = 60_000;
-/** The first pause of `eventually`, and the longest. */
+const TIMEOUT_MS = 60_000;
+/** The initial and maximum polling intervals of `eventually`. */
 const PAUSE_MS = 5;
 const PAUSE_MS_MAX = 50;
 
@@ -17,9 +17,9 @@ const PAUSE_MS_MAX = 50;
 export async function eventually<T>(
   what: string,
   check: () => T | Promise<T>,
-  ms = WAIT_MS,
+  ms = TIMEOUT_MS,
 ): Promise<Exclude<T, null | false>> {
-  const begun = performance.now();
+  const startedAt = performance.now();
   for (;;) {
     let cause: unknown;
     try {
@@ -28,17 +28,17 @@ export async function eventually<T>(
     } catch (error) {
       cause = error;
     }
-    const waited = performance.now() - begun;
+    const waited = performance.now() - startedAt;
     if (waited > ms) throw new Error(`timeout after ${ms} ms: ${what}`, { cause });
     await sleep(Math.min(PAUSE_MS + waited / 10, PAUSE_MS_MAX));
   }
 }
 
-/** Waits for something that happens in this process. It fails after a minute. */
+/** Polls a cheap, synchronous condition every 2 ms. Fails after a minute. */
 export async function until(condition: () => boolean): Promise<void> {
-  const begun = performance.now();
+  const startedAt = performance.now();
   while (!condition()) {
-    if (performance.now() - begun > WAIT_MS) throw new Error(`timeout: ${condition}`);
+    if (performance.now() - startedAt > TIMEOUT_MS) throw new Error(`timeout: ${condition}`);
     await sleep(2);
   }
 }

@@ -3,18 +3,18 @@
 
 import type { Line } from './line.js';
 
-const STARTED = 'docs/start/installation.md';
-const EXEC = 'docker exec elemta-valkey valkey-cli';
+const INSTALLATION_PAGE = 'docs/start/installation.md';
+const VALKEY_CLI = 'docker exec elemta-valkey valkey-cli';
 
 /** Shell setup that runs container commands locally and provides `valkey-cli`. */
-export const CONTAINERS = [
+export const CONTAINER_SHIMS = [
   `docker() { [ "$1" = exec ] && shift 2 && "$@"; }`,
   'valkey-cli() { redis-cli "$@"; }',
   'command -v nc >/dev/null || nc() { : <>/dev/tcp/$2/$3; }',
 ];
 
 /** The load balancer for the mail nodes. Settings that the guide omits keep their defaults. */
-const HAPROXY = `frontend smtp_front
+const HAPROXY_CONFIG = `frontend smtp_front
     bind *:25
     mode tcp
     default_backend smtp_servers
@@ -26,7 +26,7 @@ backend smtp_servers
     server node2 localhost:2527 check
 `;
 
-const NGINX = `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
+const NGINX_CONFIG = `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 events {}
 stream {
     upstream smtp_cluster {
@@ -43,18 +43,18 @@ stream {
 }
 `;
 
-export const MAIL_FILES = { 'haproxy.cfg': HAPROXY, 'nginx.conf': NGINX };
+export const ELEMTA_FILES = { 'haproxy.cfg': HAPROXY_CONFIG, 'nginx.conf': NGINX_CONFIG };
 
-const SEND =
+const SEND_MAIL =
   "printf 'Subject: x\\r\\n\\r\\nhello\\r\\n' | curl -sv smtp://localhost --mail-from a@example.org --mail-rcpt b@example.org -T - 2>&1";
 
-export const MAIL: readonly Line[] = [
+export const ELEMTA_CHECKS: readonly Line[] = [
   {
     fact: 'make docker-setup: nodes at 2525 to 2527, with metrics at 8080 to 8082',
     command: 'bin/helios-cluster',
     log: 'cluster.log',
     prints: /:2525 .*:8080\/.*:2526 .*:8081\/.*:2527 .*:8082\//s,
-    change: STARTED,
+    change: INSTALLATION_PAGE,
   },
   {
     fact: 'a node accepts NODE_ID, VALKEY_URL and VALKEY_KEY_PREFIX',
@@ -96,19 +96,19 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     prints: /2525: ✅.*2526: ✅.*2527: ✅/s,
   },
   { command: 'haproxy -f haproxy.cfg -D -p haproxy.pid' },
-  { fact: 'mail through HAProxy', command: SEND, prints: /< 250 .*< 250 .*< 250 /s },
+  { fact: 'mail through HAProxy', command: SEND_MAIL, prints: /< 250 .*< 250 .*< 250 /s },
   {
     fact: 'HAProxy is stopped',
     command: 'kill $(cat haproxy.pid); nc -z localhost 25 || echo closed',
     prints: /^closed$/m,
   },
   { command: 'nginx -p . -e stderr -c nginx.conf -g "pid nginx.pid;"' },
-  { fact: 'mail through nginx', command: SEND, prints: /< 250 .*< 250 .*< 250 /s },
+  { fact: 'mail through nginx', command: SEND_MAIL, prints: /< 250 .*< 250 .*< 250 /s },
   {
-    command: `${EXEC} --scan --pattern "elemta:ratelimit:*"`,
+    command: `${VALKEY_CLI} --scan --pattern "elemta:ratelimit:*"`,
     prints: /^elemta:ratelimit:ip:/m,
   },
-  { command: `${EXEC} KEYS "elemta:ratelimit:*"`, prints: /^elemta:ratelimit:ip:/m },
+  { command: `${VALKEY_CLI} KEYS "elemta:ratelimit:*"`, prints: /^elemta:ratelimit:ip:/m },
   ...[8080, 8081, 8082].map((port) => ({
     command: `curl -s http://localhost:${port}/metrics`,
     prints: /^smtp_connections_total\{node_id=/m,
@@ -118,11 +118,17 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     command: 'curl -s http://localhost:8080/metrics',
     prints: /^rate_limit_hits_total.*^valkey_commands_total\{.*node_id="/ms,
   },
-  { command: `${EXEC} PING`, prints: /^PONG$/m },
-  { command: `${EXEC} INFO memory | grep used_memory_human`, prints: /^used_memory_human:\d/m },
-  { command: `${EXEC} INFO clients | grep connected_clients`, prints: /^connected_clients:[1-9]/m },
-  { command: `${EXEC} --latency`, prints: /^\d+ \d+ \d+\.\d+ \d+$/m },
-  { command: `${EXEC} SLOWLOG GET 10` },
+  { command: `${VALKEY_CLI} PING`, prints: /^PONG$/m },
+  {
+    command: `${VALKEY_CLI} INFO memory | grep used_memory_human`,
+    prints: /^used_memory_human:\d/m,
+  },
+  {
+    command: `${VALKEY_CLI} INFO clients | grep connected_clients`,
+    prints: /^connected_clients:[1-9]/m,
+  },
+  { command: `${VALKEY_CLI} --latency`, prints: /^\d+ \d+ \d+\.\d+ \d+$/m },
+  { command: `${VALKEY_CLI} SLOWLOG GET 10` },
   {
     fact: 'the sliding window of the limiter',
     tests: ['e2e/smtp/elemta.test.ts'],

@@ -1,17 +1,17 @@
-// Helios Multi-Node Cluster Configuration: three nodes, each with a file.
+// Helios Multi-Node Cluster Configuration: three nodes, each with its own configuration file.
 
 import type { Line } from './line.js';
 
-const node = (number: number, prints: RegExp): Line => ({
+const startNode = (number: number, prints: RegExp): Line => ({
   command: `./bin/helios-atlasd -config=cluster-node${number}.yaml`,
   log: `node${number}.log`,
   prints,
 });
 
-export const CLUSTER: readonly Line[] = [
-  node(1, /Starting/),
-  node(2, /Starting/),
-  node(3, /Ready to accept connections/),
+export const CLUSTER_CHECKS: readonly Line[] = [
+  startNode(1, /Starting/),
+  startNode(2, /Starting/),
+  startNode(3, /Ready to accept connections/),
   { command: 'redis-cli -p 6379 INFO', prints: /^raft_enabled:true\r$/m },
   { command: 'redis-cli -p 6379 INFO', prints: /^raft_state:(?:Leader|Follower)\r$/m },
   { command: 'redis-cli -p 6379 INFO', prints: /^raft_leader:node-[123]\r$/m },
@@ -107,8 +107,8 @@ export const CLUSTER: readonly Line[] = [
   { fact: 'Redis AUTH', tests: ['integration/cluster/passwords.test.ts'] },
 ];
 
-/** The three command lines, with the variable as the document sets it in each terminal. */
-export const FLAGS: readonly Line[] = [
+/** Starts the same cluster with flags and HELIOS_RAFT_PEERS instead of configuration files. */
+export const FLAG_CHECKS: readonly Line[] = [
   {
     fact: 'peers can be added to nodes that started without any',
     tests: ['integration/cluster/formation.test.ts'],

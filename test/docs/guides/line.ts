@@ -1,4 +1,4 @@
-// One line of a public document: a command or a claim, and the evidence for it.
+// One item of another system's guide: a command or a claim, and the evidence that Helios meets it.
 
 import type { Result } from '../../tools/ci/results.js';
 

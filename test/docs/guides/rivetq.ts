@@ -2,13 +2,11 @@
 
 import type { Line } from './line.js';
 
-const PROGRAM = 'docs/migrate/other-systems.md';
-const ALONE = 'docs/migrate/other-systems.md';
-const REBALANCING = 'docs/migrate/other-systems.md';
-const ZONES = 'integration/cluster/zones.test.ts';
+const MIGRATION_PAGE = 'docs/migrate/other-systems.md';
+const ZONES_TEST = 'integration/cluster/zones.test.ts';
 
 /** The configuration files shown in the guide. */
-export const JOINING_FILES = {
+export const RIVETQ_FILES = {
   'config.yaml': `cluster:
   enabled: true
   node_id: "node1"
@@ -17,10 +15,12 @@ export const JOINING_FILES = {
   seed_nodes: []
   replication: 3
 `,
-  ...Object.fromEntries([2, 3].map((number) => [`config.node${number}.yaml`, joining(number)])),
+  ...Object.fromEntries(
+    [2, 3].map((number) => [`config.node${number}.yaml`, joiningNodeConfig(number)]),
+  ),
 };
 
-function joining(number: number): string {
+function joiningNodeConfig(number: number): string {
   return `server:
   http_addr: ":808${number - 1}"
   grpc_addr: ":909${number - 1}"
@@ -42,25 +42,25 @@ const get = (path: string, prints: RegExp): Line => ({
   prints,
 });
 
-export const QUEUES: readonly Line[] = [
+export const RIVETQ_CHECKS: readonly Line[] = [
   {
     command: './rivetqd --config=config.yaml',
     log: 'node1.log',
     prints: /Ready to accept connections/,
-    change: PROGRAM,
+    change: MIGRATION_PAGE,
   },
   {
     command: './rivetqd --config=config.node2.yaml',
     log: 'node2.log',
     prints: /Ready to accept connections/,
-    change: PROGRAM,
+    change: MIGRATION_PAGE,
   },
   {
     command: `./rivetqd --data-dir=./data3 --http-addr=:8082 --grpc-addr=:9092 \\
   --config=config.node3.yaml`,
     log: 'node3.log',
     prints: /Ready to accept connections/,
-    change: PROGRAM,
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'grpc_addr and --grpc-addr open their ports',
@@ -77,7 +77,7 @@ export const QUEUES: readonly Line[] = [
   --data-dir=./data4 --http-addr=:8083`,
     log: 'node4.log',
     prints: /Generated a new member key/,
-    change: PROGRAM,
+    change: MIGRATION_PAGE,
   },
   {
     command: `curl -X POST http://localhost:8080/v1/cluster/join \\
@@ -118,18 +118,18 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'queues are distributed over the nodes',
-    change: 'docs/migrate/other-systems.md',
+    change: MIGRATION_PAGE,
     tests: ['integration/shards/shards-cli.test.ts'],
   },
   {
     fact: 'queues rebalance automatically when nodes are added or removed',
     tests: ['integration/shards/rebalance.test.ts'],
-    change: REBALANCING,
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'the rebalance endpoint shows the distribution',
     tests: ['integration/shards/rebalance.test.ts'],
-    change: REBALANCING,
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'a queue migration API',
@@ -145,20 +145,20 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'replication: 3, 5 or 1',
-    tests: [ZONES],
-    change: 'docs/migrate/other-systems.md',
+    tests: [ZONES_TEST],
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'a dynamic replication factor',
-    tests: [ZONES],
+    tests: [ZONES_TEST],
   },
   {
     fact: 'a follower fails: another node takes its place',
-    tests: [ZONES],
+    tests: [ZONES_TEST],
   },
   {
     fact: 'read replicas (non-voting members)',
-    tests: [ZONES],
+    tests: [ZONES_TEST],
   },
   {
     fact: 'automatic node discovery (mDNS)',
@@ -167,7 +167,7 @@ export const QUEUES: readonly Line[] = [
   {
     command: 'curl -s http://localhost:8080/cluster',
     prints: /<html/,
-    change: 'docs/migrate/other-systems.md',
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'alive, suspect and dead nodes',
@@ -189,7 +189,7 @@ export const QUEUES: readonly Line[] = [
   {
     fact: 'rm -rf data/raft, and a new cluster with one node',
     tests: ['integration/cluster/formation.test.ts'],
-    change: 'docs/migrate/other-systems.md',
+    change: MIGRATION_PAGE,
   },
   {
     fact: 'the setting that disables fsync is accepted',
@@ -222,11 +222,11 @@ const leave = (id: string): Line => ({
   fact: `${id} leaves`,
   command: `curl -s -X POST http://localhost:8080/v1/cluster/leave -d '{"node_id": "${id}"}'`,
   prints: /"left"/,
-  change: ALONE,
+  change: MIGRATION_PAGE,
 });
 
 /** Shrinks the cluster to a single node, then forms a cluster again. */
-export const MIGRATION: readonly Line[] = [
+export const RIVETQ_MIGRATION_CHECKS: readonly Line[] = [
   leave('node3'),
   leave('node2'),
   ...[false, true].map(
@@ -237,7 +237,7 @@ export const MIGRATION: readonly Line[] = [
 until grep -E 'Ready|FATAL' node1.log; do sleep 0.1; done
 curl -s http://localhost:8080/v1/queues/emails/stats`,
       prints: /"ready":2/,
-      change: ALONE,
+      change: MIGRATION_PAGE,
     }),
   ),
 ];

@@ -1,14 +1,14 @@
-// The public documents that describe what Helios delivers, grouped by the cluster they run on.
+// The guides that Helios is checked against, grouped by the cluster that they run on.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { REPOSITORY } from '../../harness/repository.js';
-import { MAIL, MAIL_FILES } from './elemta.js';
-import { CLUSTER, FLAGS } from './helios.js';
+import { ELEMTA_CHECKS, ELEMTA_FILES } from './elemta.js';
+import { CLUSTER_CHECKS, FLAG_CHECKS } from './helios.js';
 import type { Line } from './line.js';
-import { JOINING_FILES, MIGRATION, QUEUES } from './rivetq.js';
-import { WEB } from './web-guide.js';
-import { ZETIAN } from './zetian.js';
+import { RIVETQ_CHECKS, RIVETQ_FILES, RIVETQ_MIGRATION_CHECKS } from './rivetq.js';
+import { WEB_CHECKS } from './web-guide.js';
+import { ZETIAN_CHECKS } from './zetian.js';
 
 /** The guide's configuration files equal ours, except for the client port. */
 const CLUSTER_FILES = Object.fromEntries(
@@ -19,26 +19,29 @@ const CLUSTER_FILES = Object.fromEntries(
   }),
 );
 
-/** Documents that can share a cluster, and the files that they show. */
-interface Scene {
+/** Guides that share a sandbox, and the configuration files that they need. */
+interface GuideGroup {
   readonly files: Readonly<Record<string, string>>;
   readonly documents: Readonly<Record<string, readonly Line[]>>;
 }
 
-export const SCENES: readonly Scene[] = [
+export const GUIDE_GROUPS: readonly GuideGroup[] = [
   {
-    files: MAIL_FILES,
+    files: ELEMTA_FILES,
     documents: {
-      'Multinode Deployment Guide (Elemta)': MAIL,
-      'Multi-Node Setup Guide': WEB,
-      'Clustering (Zetian)': ZETIAN,
+      'Multinode Deployment Guide (Elemta)': ELEMTA_CHECKS,
+      'Multi-Node Setup Guide': WEB_CHECKS,
+      'Clustering (Zetian)': ZETIAN_CHECKS,
     },
   },
   {
     files: CLUSTER_FILES,
-    documents: { 'Helios Multi-Node Cluster Configuration': [...CLUSTER, ...FLAGS] },
+    documents: { 'Helios Multi-Node Cluster Configuration': [...CLUSTER_CHECKS, ...FLAG_CHECKS] },
   },
-  { files: JOINING_FILES, documents: { 'RivetQ Clustering Guide': [...QUEUES, ...MIGRATION] } },
+  {
+    files: RIVETQ_FILES,
+    documents: { 'RivetQ Clustering Guide': [...RIVETQ_CHECKS, ...RIVETQ_MIGRATION_CHECKS] },
+  },
 ];
 
-export const DOCUMENTS = SCENES.flatMap(({ documents }) => Object.entries(documents));
+export const DOCUMENTS = GUIDE_GROUPS.flatMap(({ documents }) => Object.entries(documents));

@@ -2,11 +2,10 @@
 
 import type { Line } from './line.js';
 
-const EXAMPLE = 'examples/web-nodes/README.md';
-const TEST = 'examples/web-nodes/README.md';
-const HEALTH = 'http://localhost:4000/api/health';
+const EXAMPLE_PAGE = 'examples/web-nodes/README.md';
+const HEALTH_URL = 'http://localhost:4000/api/health';
 
-export const WEB: readonly Line[] = [
+export const WEB_CHECKS: readonly Line[] = [
   {
     fact: 'docker compose -f docker-compose.multi-node.yml up -d, ps, stop web1 and start web1',
     notChecked: 'needs a container engine; test/tools/containers/web-example.sh runs the commands',
@@ -15,16 +14,16 @@ export const WEB: readonly Line[] = [
     command: 'examples/web-nodes/start.sh',
     log: 'web.log',
     prints: /served by three nodes/,
-    change: EXAMPLE,
+    change: EXAMPLE_PAGE,
   },
   {
-    command: `curl ${HEALTH}`,
+    command: `curl ${HEALTH_URL}`,
     prints: /"status":"ok","timestamp":".*","version":".*","uptime":\d/,
   },
   {
     command: `for i in {1..10}; do
   echo "Request $i:"
-  curl -s ${HEALTH} | jq .uptime
+  curl -s ${HEALTH_URL} | jq .uptime
   sleep 0.5
 done`,
     prints: /Request 10:\n\d/,
@@ -52,7 +51,7 @@ done`,
   {
     command: './scripts/test_multi_node.sh',
     prints: /^ok .*several nodes settle payments/m,
-    change: TEST,
+    change: EXAMPLE_PAGE,
   },
   {
     fact: 'stateless JWT authentication',

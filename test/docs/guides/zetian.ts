@@ -1,19 +1,18 @@
-// Clustering of Zetian, a library for .NET. Its calls have counterparts in libraries, in options of
-// helios-proxy, and in the HTTP API.
+// The clustering guide of Zetian, a .NET library. Maps each of its features to a Helios library,
+// helios-proxy option or HTTP route.
 
 import type { Line } from './line.js';
 
-const LIBRARY = 'docs/jobs/coordination.md';
-const CLUSTER = 'integration/client/coordination/cluster.test.ts';
-const PROXY = 'docs/mail/proxy.md';
-const REGION = 'docs/mail/proxy.md';
-const MAINTENANCE = 'docs/mail/mail-nodes.md';
-const ZONES = 'integration/cluster/zones.test.ts';
-const BACKGROUND = 'integration/client/coordination/background-writes.test.ts';
-const AUDIT = 'integration/cluster/audit.test.ts';
-const SHARED = 'e2e/zetian.test.ts';
+const COORDINATION_PAGE = 'docs/jobs/coordination.md';
+const CLUSTER_TEST = 'integration/client/coordination/cluster.test.ts';
+const PROXY_PAGE = 'docs/mail/proxy.md';
+const MAIL_NODES_PAGE = 'docs/mail/mail-nodes.md';
+const ZONES_TEST = 'integration/cluster/zones.test.ts';
+const BACKGROUND_WRITES_TEST = 'integration/client/coordination/background-writes.test.ts';
+const AUDIT_TEST = 'integration/cluster/audit.test.ts';
+const ZETIAN_TEST = 'e2e/zetian.test.ts';
 
-export const ZETIAN: readonly Line[] = [
+export const ZETIAN_CHECKS: readonly Line[] = [
   { fact: 'dotnet add package, SmtpServerBuilder', leftOut: '.NET' },
   {
     fact: 'DiscoveryMethod.Multicast',
@@ -31,18 +30,18 @@ export const ZETIAN: readonly Line[] = [
   },
   {
     fact: 'EnableClusteringAsync with NodeId, IsLeader, LeaderChanged, MinNodes, Nodes, NodeCount',
-    tests: [CLUSTER],
-    change: LIBRARY,
+    tests: [CLUSTER_TEST],
+    change: COORDINATION_PAGE,
   },
   {
     fact: 'DistributeConfigurationAsync',
-    tests: [CLUSTER],
+    tests: [CLUSTER_TEST],
     change: 'docs/jobs/coordination.md',
   },
   {
     fact: 'RoundRobin, LeastConnections, WeightedRoundRobin',
     tests: ['unit/mail/proxy/balance.test.ts'],
-    change: PROXY,
+    change: PROXY_PAGE,
   },
   {
     fact: 'IpHash, ConfigureAffinity with SourceIp and SessionTimeout',
@@ -56,17 +55,17 @@ export const ZETIAN: readonly Line[] = [
   },
   {
     fact: 'ReplicateStateAsync with Ttl, ConsistencyLevel One, Quorum and All',
-    tests: [SHARED, CLUSTER],
+    tests: [ZETIAN_TEST, CLUSTER_TEST],
     change: 'docs/migrate/other-systems.md',
   },
   {
     fact: 'ReplicationFactor',
-    tests: [ZONES],
+    tests: [ZONES_TEST],
     change: 'docs/migrate/other-systems.md',
   },
   {
     fact: 'SyncMode.Asynchronous',
-    tests: [BACKGROUND],
+    tests: [BACKGROUND_WRITES_TEST],
     change: 'docs/jobs/coordination.md',
   },
   { fact: 'ReplicationPriority', declined: 'all writes replicate in the order of one log' },
@@ -105,13 +104,13 @@ export const ZETIAN: readonly Line[] = [
     fact: 'EnterMaintenanceModeAsync',
     command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/enter',
     prints: /:"maintenance"/,
-    change: MAINTENANCE,
+    change: MAIL_NODES_PAGE,
   },
   {
     fact: 'ExitMaintenanceModeAsync',
     command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/exit',
     prints: /:"active"/,
-    change: MAINTENANCE,
+    change: MAIL_NODES_PAGE,
   },
   {
     fact: 'ConfigureRegions with PreferLocalRegion and CrossRegionTimeout',
@@ -120,20 +119,20 @@ export const ZETIAN: readonly Line[] = [
       'integration/mail/proxy/connector.test.ts',
       'integration/cluster/zone-preference.test.ts',
     ],
-    change: REGION,
+    change: PROXY_PAGE,
   },
   {
     fact: 'multi-region deployment with region-aware failover',
-    tests: ['docs/manual/regions.test.ts', ZONES],
+    tests: ['docs/manual/regions.test.ts', ZONES_TEST],
   },
   {
     fact: 'sessions move to another node when theirs fails',
     tests: ['e2e/smtp/proxy.test.ts'],
-    change: PROXY,
+    change: PROXY_PAGE,
   },
   {
     fact: 'EnableEncryption, a shared secret or certificates between nodes',
-    tests: [SHARED, 'integration/cluster/member-trust.test.ts'],
+    tests: [ZETIAN_TEST, 'integration/cluster/member-trust.test.ts'],
     change: 'docs/deploy/security.md',
   },
   {
@@ -150,7 +149,7 @@ export const ZETIAN: readonly Line[] = [
   },
   {
     fact: 'an audit of all cluster operations',
-    tests: [AUDIT],
+    tests: [AUDIT_TEST],
     change: 'docs/use/http-api.md',
   },
   {

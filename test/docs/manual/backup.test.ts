@@ -11,19 +11,19 @@ import { hasPrograms } from '../../harness/programs.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { Box, FAULT, sandboxUnavailableReason } from './box.js';
+import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
-const WEED = process.env.HELIOS_TEST_WEED;
-const BACKUP_TARGET = WEED === undefined ? 'backups' : 's3://bucket/some/backups';
-const reason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
+const SEAWEEDFS = process.env.HELIOS_TEST_WEED;
+const BACKUP_TARGET = SEAWEEDFS === undefined ? 'backups' : 's3://bucket/some/backups';
+const skipReason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 /** The copy commands are covered by test/e2e/backup.test.ts, under write load. */
 const COPY_COMMAND = /^cp /;
 
 let directory: string;
-let box: Box;
+let sandbox: Sandbox;
 
 /** Finds the page's command with this prefix. */
-function command(start: string): string {
+function findCommand(start: string): string {
   const found = commandsOf('docs/operate/backup.md').find((each) =>
     each.startsWith(`bin/${start}`),
   );
@@ -31,9 +31,9 @@ function command(start: string): string {
 }
 
 async function run(line: string): Promise<string> {
-  const { status, output } = await box.run(line);
+  const { status, output } = await sandbox.run(line);
   expect(status, `${line}\n${output}`).toBe(0);
-  expect(output, line).not.toMatch(FAULT);
+  expect(output, line).not.toMatch(ERROR_REPLY);
   return output;
 }
 
@@ -41,10 +41,10 @@ async function startNode(line: string): Promise<void> {
   // Keep the node's log out of the output of later commands.
   await run(line.replace(/&$/, '>>nodes.log 2>&1 &'));
   const [, port] = /-listen=:(\d+)/.exec(line)!;
-  await box.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
+  await sandbox.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
 }
 
-async function startStore(): Promise<void> {
+async function startObjectStore(): Promise<void> {
   const data = join(directory, 'store');
   mkdirSync(data);
   const credentials = [{ accessKey: 'key', secretKey: 'secret' }];
@@ -52,7 +52,7 @@ async function startStore(): Promise<void> {
   writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities }));
   const ports = '-ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false';
   await run(
-    `${WEED} server ${ports} -dir=${data} -filer -s3 -s3.config=${directory}/s3.json >weed.log 2>&1 &`,
+    `${SEAWEEDFS} server ${ports} -dir=${data} -filer -s3 -s3.config=${directory}/s3.json >weed.log 2>&1 &`,
   );
   const program = join(directory, 'make-bucket.cjs');
   const client = "{ accessKeyId: 'key', secretAccessKey: 'secret', service: 's3', retries: 0 }";
@@ -62,56 +62,58 @@ async function startStore(): Promise<void> {
     new AwsClient(${client}).fetch('http://127.0.0.1:8333/bucket', { method: 'PUT' })
       .then((reply) => console.log(reply.status), () => console.log('not yet'));`,
   );
-  await box.until(`node ${program}`, /^200$/m);
+  await sandbox.until(`node ${program}`, /^200$/m);
 }
 
-describe.skipIf(reason !== null || !WITH_SLOW)('the backup guide', () => {
+describe.skipIf(skipReason !== null || !WITH_SLOW)('the backup guide', () => {
   beforeEach(() => {
     directory = temporaryDirectory();
     const env =
-      WEED === undefined
+      SEAWEEDFS === undefined
         ? {}
         : {
             AWS_ACCESS_KEY_ID: 'key',
             AWS_SECRET_ACCESS_KEY: 'secret',
             AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
           };
-    box = new Box(installPackage(directory), env);
+    sandbox = new Sandbox(installPackage(directory), env);
   });
   afterEach(async () => {
-    await box.close();
+    await sandbox.close();
     rmSync(directory, { recursive: true });
   });
 
   it('restores accidentally deleted keys', async () => {
     const starts = commandsOf('docs/operate/backup.md').filter((each) => each.endsWith(' &'));
-    if (WEED !== undefined) await startStore();
+    if (SEAWEEDFS !== undefined) await startObjectStore();
     await startNode(starts[0]!.replace('restored1', 'node1'));
-    await run(command('helios-cli backup --to'));
+    await run(findCommand('helios-cli backup --to'));
     await run('redis-cli SET mykey hello && redis-cli SADD friends ann bob');
     const setAt = Date.now();
     await eventually('a second has passed', () => Date.now() > setAt + 1100);
     await run('redis-cli DEL mykey friends');
-    await run(command('helios-cli backup --to'));
-    expect((await run(command('helios-cli backup list'))).trim().split('\n')).toHaveLength(3);
-    expect(await run(command('helios-cli backup verify'))).toMatch(/^(?:.* is intact: .*\n){2}$/);
+    await run(findCommand('helios-cli backup --to'));
+    expect((await run(findCommand('helios-cli backup list'))).trim().split('\n')).toHaveLength(3);
+    expect(await run(findCommand('helios-cli backup verify'))).toMatch(
+      /^(?:.* is intact: .*\n){2}$/,
+    );
 
-    const log = await run(command('helios-cli log'));
+    const log = await run(findCommand('helios-cli log'));
     const [, set, deleted] = /^(\S+)Z .*: SET mykey hello\n(\S+)Z .*: DEL mykey friends\n$/i.exec(
       log,
     )!;
     const before = new Date(Date.parse(`${deleted}Z`) - 1000).toISOString();
     expect(before > set!).toBe(true);
     await run('redis-cli SHUTDOWN NOSAVE; wait $!');
-    const earlier = command('helios-cli restore --from backups --data-dir data/earlier');
+    const earlier = findCommand('helios-cli restore --from backups --data-dir data/earlier');
     expect(await run(earlier)).toMatch(/^Restored 0 keys /);
-    const restore = command('helios-cli restore --from backups --data-dir data/restored1');
+    const restore = findCommand('helios-cli restore --from backups --data-dir data/restored1');
     expect(await run(`${restore} --at ${before}`)).toMatch(/^Restored 2 keys /);
 
     for (const start of starts) await startNode(start);
     const peers = commandsOf('docs/operate/backup.md').filter((each) => each.includes(' addpeer '));
     for (const add of peers) await run(add);
-    await box.until('redis-cli -p 6381 GET mykey', /^hello$/m);
+    await sandbox.until('redis-cli -p 6381 GET mykey', /^hello$/m);
     expect((await run('redis-cli -p 6380 SMEMBERS friends')).split('\n').sort()).toEqual([
       '',
       'ann',

@@ -6,7 +6,7 @@ import type { Command, CommandGroup } from '../../../src/store/commands/spec.js'
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import { readCompared } from '../../compat/compared.js';
 
-const GROUPS: Readonly<Record<CommandGroup, string>> = {
+const GROUP_TITLES: Readonly<Record<CommandGroup, string>> = {
   generic: 'Keys',
   string: 'Strings',
   bitmap: 'Bitmaps',
@@ -33,7 +33,7 @@ const INTERNAL =
  * Missing commands of Redis 8.8. They are not in `absentCommands`, because that list decides which
  * ACL rules are valid and so cannot change without a feature level.
  */
-const REDIS_8: Readonly<Record<string, readonly string[]>> = {
+const MISSING_REDIS_8_COMMANDS: Readonly<Record<string, readonly string[]>> = {
   arrays: [
     'arcount',
     'ardel',
@@ -76,7 +76,7 @@ const REDIS_8: Readonly<Record<string, readonly string[]>> = {
 
 const compared = readCompared();
 
-function shownName(name: string): string {
+function displayName(name: string): string {
   return `\`${name.toUpperCase().replace('|', ' ')}\``;
 }
 
@@ -84,7 +84,7 @@ function rowOf(command: Command): string {
   const { name, summary, since, differs } = command;
   const mark = compared.has(name) ? 'yes' : '';
   const text = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
-  return `| ${shownName(name)} | ${since} | ${mark} | ${text.replaceAll('|', '\\|')} |`;
+  return `| ${displayName(name)} | ${since} | ${mark} | ${text.replaceAll('|', '\\|')} |`;
 }
 
 function commandTable(isIncluded: (command: Command) => boolean): string {
@@ -95,14 +95,16 @@ function commandTable(isIncluded: (command: Command) => boolean): string {
   return ['| command | since | compared | description |', '|---|---|---|---|', ...rows].join('\n');
 }
 
-function page(): string {
-  const sections = Object.entries(GROUPS).map(([id, title]) => {
+function renderPage(): string {
+  const sections = Object.entries(GROUP_TITLES).map(([id, title]) => {
     const table = commandTable(({ group, name }) => group === id && !INTERNAL.test(name));
     return `## ${title}\n\n${table}`;
   });
-  const absent = [...absentCommands].map(([name, reason]) => `| ${shownName(name)} | ${reason} |`);
-  const newer = Object.entries(REDIS_8).map(
-    ([area, names]) => `| ${area} | ${names.map(shownName).join(', ')} |`,
+  const absent = [...absentCommands].map(
+    ([name, reason]) => `| ${displayName(name)} | ${reason} |`,
+  );
+  const newer = Object.entries(MISSING_REDIS_8_COMMANDS).map(
+    ([area, names]) => `| ${area} | ${names.map(displayName).join(', ')} |`,
   );
   return `# Commands
 
@@ -149,10 +151,10 @@ ${commandTable(({ name }) => INTERNAL.test(name))}
 }
 
 it('the command reference matches the command table', async () => {
-  await expect(page()).toMatchFileSnapshot('../../../docs/reference/commands.md');
+  await expect(renderPage()).toMatchFileSnapshot('../../../docs/reference/commands.md');
 });
 
 it('no command that is listed as unavailable exists', () => {
-  const names = [...absentCommands.keys(), ...Object.values(REDIS_8).flat()];
+  const names = [...absentCommands.keys(), ...Object.values(MISSING_REDIS_8_COMMANDS).flat()];
   expect(names.filter((name) => allCommands.get(name))).toEqual([]);
 });

@@ -9,10 +9,10 @@ import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, FAULT, sandboxUnavailableReason } from './box.js';
+import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
 /** Pages that use the cluster from the README's `npm start`. */
-const WITH_CLUSTER = [
+const SHARED_CLUSTER_PAGES = [
   'README',
   'docs/reference/configuration',
   'docs/operate/monitoring',
@@ -25,7 +25,7 @@ const WITH_CLUSTER = [
   'docs/mail/delivery',
 ].map((name) => `${name}.md`);
 /** Sequences of pages. The commands of the first page start the nodes. */
-const ALONE = [
+const OWN_CLUSTER_PAGES = [
   ['docs/operate/sharding.md'],
   ['docs/operate/rebalancing.md'],
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
@@ -33,7 +33,7 @@ const ALONE = [
   ['docs/deploy/tls.md'],
 ];
 const GRPC_PAGE = 'docs/jobs/grpc.md';
-const OTHER_TESTS: Readonly<Record<string, string>> = {
+const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
     'test/docs/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
   'docs/deploy/regions.md': 'test/docs/manual/regions.test.ts',
@@ -73,9 +73,11 @@ const TRIGGERS: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'r
 /** Long-running commands that stay up because later commands need them. */
 const KEEP_RUNNING = /^npm start|^bin.helios-atlasd /;
 
-const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes('=node-3 '))!;
+const START_NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) =>
+  each.includes('=node-3 '),
+)!;
 
-const ALL_READY =
+const WAIT_FOR_ALL_NODES =
   'for port in 6379 6380 6381; do until redis-cli -p $port RAFT.READY | grep -q OK; do sleep 0.1; done; done';
 
 /** Setup steps that create the situation in which a command is used. */
@@ -89,13 +91,13 @@ const SETUP_STEPS: Readonly<Record<string, readonly string[]>> = {
     ]),
   ],
   // An earlier command killed the leader. Wait for it to restart.
-  'bin/helios-cli status': [ALL_READY],
-  'bin/helios-cli doctor': [ALL_READY],
+  'bin/helios-cli status': [WAIT_FOR_ALL_NODES],
+  'bin/helios-cli doctor': [WAIT_FOR_ALL_NODES],
   // Wait for delivery. A person typing the commands would not need to.
   'ls data/mailbox': ['until ls data/mailbox | grep -q eml; do sleep 0.1; done'],
   'bin/helios-cli -p 6379 readmit node-3': [
     'redis-cli -p 6381 SHUTDOWN NOSAVE; wait %3; rm -r data/node3',
-    NODE_3,
+    START_NODE_3,
     'until (: </dev/tcp/127.0.0.1/7002) 2>/dev/null; do sleep 0.1; done',
   ],
   'bin/helios-cli -p 6379 recover node-1': [
@@ -109,34 +111,34 @@ const SETUP_STEPS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-const OUTPUT: Readonly<Record<string, RegExp>> = {
+const EXPECTED_OUTPUT: Readonly<Record<string, RegExp>> = {
   'redis-cli -p 6380 GET mykey': /^hello cluster$/m,
   'ls data/mailbox': /\.eml$/m,
 };
 
 /** The postconf commands are skipped if Postfix is not installed. */
 const HAS_POSTFIX = hasPrograms('postconf');
-const reason = hasPrograms('redis-cli', 'curl', 'openssl')
+const skipReason = hasPrograms('redis-cli', 'curl', 'openssl')
   ? sandboxUnavailableReason()
   : 'a program is missing';
 let directory: string;
 let installed: string;
-let box: Box;
+let sandbox: Sandbox;
 
 /** Runs a command, and fails if it does. */
 async function run(command: string): Promise<void> {
-  for (const before of SETUP_STEPS[command] ?? []) await box.run(before);
-  const { status, output } = await box.run(command);
+  for (const before of SETUP_STEPS[command] ?? []) await sandbox.run(before);
+  const { status, output } = await sandbox.run(command);
   expect(status, `${command}\n${output}`).toBe(0);
-  expect(output, command).not.toMatch(FAULT);
-  expect(output, command).toMatch(OUTPUT[command] ?? /^/);
+  expect(output, command).not.toMatch(ERROR_REPLY);
+  expect(output, command).toMatch(EXPECTED_OUTPUT[command] ?? /^/);
 }
 
-/** Waits for the nodes that the commands before have started in the background. */
-async function ready(commands: readonly string[]): Promise<void> {
+/** Waits until the nodes that these commands started in the background are ready. */
+async function waitForNodes(commands: readonly string[]): Promise<void> {
   for (const command of commands) {
     const [, port] = / -listen=:(\d+) .*&$/.exec(command) ?? [];
-    if (port !== undefined) await box.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
+    if (port !== undefined) await sandbox.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
   }
 }
 
@@ -152,17 +154,17 @@ async function runPages(pages: readonly string[]): Promise<string> {
   const starting: string[] = [];
   for (const command of commands) {
     if (command.endsWith('&')) starting.push(command);
-    else await ready(starting.splice(0));
+    else await waitForNodes(starting.splice(0));
     const [, pattern] =
       Object.entries(LONG_RUNNING).find(([start]) => `${command} `.startsWith(start)) ?? [];
     if (pattern === undefined) await run(command);
-    else printed += await box.start(command, pattern, TRIGGERS[command]);
-    if (pattern !== undefined && !KEEP_RUNNING.test(command)) await box.end();
+    else printed += await sandbox.start(command, pattern, TRIGGERS[command]);
+    if (pattern !== undefined && !KEEP_RUNNING.test(command)) await sandbox.end();
   }
   return printed;
 }
 
-describe.skipIf(reason !== null)('the commands of the manual', () => {
+describe.skipIf(skipReason !== null)('the commands of the manual', () => {
   beforeAll(() => {
     directory = temporaryDirectory();
     installed = installPackage(directory);
@@ -173,17 +175,17 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
     writeFileSync(join(directory, '.curlrc'), 'no-progress-meter\n');
     // Make postconf edit this file instead of the system's main.cf.
     writeFileSync(join(directory, 'main.cf'), '');
-    const places = { CURL_HOME: directory, MAIL_CONFIG: directory };
-    box = new Box(installed, { npm_config_ignore_scripts: 'true', ...places });
+    const configEnv = { CURL_HOME: directory, MAIL_CONFIG: directory };
+    sandbox = new Sandbox(installed, { npm_config_ignore_scripts: 'true', ...configEnv });
   });
   afterEach(async () => {
-    await box.close();
+    await sandbox.close();
     rmSync(join(installed, 'data'), { recursive: true });
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
   it('work after npm start, including the commands that it suggests', async () => {
-    for (const page of WITH_CLUSTER) {
+    for (const page of SHARED_CLUSTER_PAGES) {
       const printed = await runPages([page]);
       if (page !== 'README.md') continue;
       const commands = [...printed.matchAll(/^ {2}((?:redis-cli|node|printf|ls|kill) .*)$/gm)];
@@ -192,7 +194,7 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
     }
   });
 
-  it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (...pages) => {
+  it.runIf(WITH_SLOW).each(OWN_CLUSTER_PAGES)('work on %s', async (...pages) => {
     await runPages(pages);
   });
 
@@ -202,7 +204,12 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
 });
 
 it('every command in the manual is either run or explicitly excluded', () => {
-  const known = [...WITH_CLUSTER, ...ALONE.flat(), GRPC_PAGE, ...Object.keys(OTHER_TESTS)];
+  const known = [
+    ...SHARED_CLUSTER_PAGES,
+    ...OWN_CLUSTER_PAGES.flat(),
+    GRPC_PAGE,
+    ...Object.keys(PAGES_TESTED_ELSEWHERE),
+  ];
   expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
   expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(EXCLUDED_COMMANDS)));
 });

@@ -9,34 +9,34 @@ import { commandsOf } from '../../harness/manual.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, sandboxUnavailableReason } from './box.js';
+import { Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
-const MS_MAX = 600_000;
-const reason =
+const TIMEOUT_MS = 600_000;
+const skipReason =
   process.env.HELIOS_TEST_MANUAL === 'all' ? sandboxUnavailableReason() : 'takes minutes';
 const [ci, start] = commandsOf('README.md');
 const [pack, install, cluster] = commandsOf('docs/start/installation.md');
 
 let home: string;
 
-/** Runs a command in a directory of `home`, which is the home directory of the user. */
+/** Runs a command in a subdirectory of the temporary home directory. */
 async function runIn(name: string, command: string): Promise<void> {
   const line = `export HOME=${home} && cd ${join(home, name)} && ${command}`;
-  const { code, output } = await run('bash', ['-c', line], { msMax: MS_MAX });
+  const { code, output } = await run('bash', ['-c', line], { msMax: TIMEOUT_MS });
   expect(code, `${command}\n${output}`).toBe(0);
 }
 
 /** Checks that the command starts a cluster. */
-async function startsCluster(name: string, command: string): Promise<void> {
-  const box = new Box(join(home, name));
+async function expectClusterStarts(name: string, command: string): Promise<void> {
+  const sandbox = new Sandbox(join(home, name));
   try {
-    await box.start(command, /^Dashboard: http/m);
+    await sandbox.start(command, /^Dashboard: http/m);
   } finally {
-    await box.close();
+    await sandbox.close();
   }
 }
 
-describe.skipIf(reason !== null)(
+describe.skipIf(skipReason !== null)(
   'Helios installs',
   () => {
     beforeAll(() => {
@@ -50,29 +50,29 @@ describe.skipIf(reason !== null)(
 
     it('from a clone', async () => {
       await runIn('clone', ci!);
-      await startsCluster('clone', start!);
+      await expectClusterStarts('clone', start!);
     });
 
     it('from a package built in the clone', async () => {
       await runIn('clone', pack!);
       await runIn('project', install!);
-      await startsCluster('project', cluster!);
+      await expectClusterStarts('project', cluster!);
     });
 
-    it('globally from the package, as the failed attempt with a git URL advises', async () => {
+    it('globally from the package, as the error for a git URL advises', async () => {
       const global = `npm install -g --prefix ${join(home, 'global')}`;
       const fromGit = `${global}-git git+file://${join(home, 'clone')}`;
-      // Without the build tools of this repository, which `npm run` puts on the PATH.
+      // Remove this repository's build tools, which `npm run` puts on the PATH.
       const PATH = process.env.PATH!.replace(/[^:]*node_modules\/\.bin:/g, '');
-      const { output } = await run('sh', ['-c', fromGit], { msMax: MS_MAX, env: { PATH } });
+      const { output } = await run('sh', ['-c', fromGit], { msMax: TIMEOUT_MS, env: { PATH } });
       expect(output).toMatch(/error helios: cannot build .* npm install -g/);
       await runIn('other', `${global} ~/helios-atlas-*.tgz && ~/global/bin/helios-cli --version`);
     });
 
     it('from a repository', async () => {
       await runIn('other', `npm install git+file://${join(home, 'clone')}`);
-      await startsCluster('other', cluster!);
+      await expectClusterStarts('other', cluster!);
     });
   },
-  MS_MAX,
+  TIMEOUT_MS,
 );

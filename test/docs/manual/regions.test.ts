@@ -7,7 +7,7 @@ import { commandsOf } from '../../harness/manual.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, sandboxUnavailableReason } from './box.js';
+import { Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
 type Condition = readonly [command: string, output: RegExp];
 
@@ -53,20 +53,20 @@ it.skipIf(!canRun)(
   async () => {
     const directory = temporaryDirectory();
     symlinkSync(join(REPOSITORY, 'bin'), join(directory, 'bin'));
-    const box = new Box(directory);
+    const sandbox = new Sandbox(directory);
     onTestFinished(async () => {
-      await box.close();
+      await sandbox.close();
       rmSync(directory, { recursive: true, maxRetries: 5 });
     });
     const unused = new Map(Object.entries(STEPS));
     for (const command of commandsOf('docs/deploy/regions.md')) {
       const [part = '', step] = [...unused].find(([text]) => command.includes(text)) ?? [];
       unused.delete(part);
-      for (const condition of step?.before ?? []) await box.until(...condition);
-      const { status, output } = await box.run(command);
+      for (const condition of step?.before ?? []) await sandbox.until(...condition);
+      const { status, output } = await sandbox.run(command);
       expect(status, `${command}\n${output}`).toBe(0);
       if (step?.prints) expect(output, command).toMatch(step.prints);
-      for (const condition of step?.after ?? []) await box.until(...condition);
+      for (const condition of step?.after ?? []) await sandbox.until(...condition);
     }
     expect([...unused.keys()]).toEqual([]);
   },

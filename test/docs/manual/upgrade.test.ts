@@ -12,9 +12,9 @@ import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { Box, sandboxUnavailableReason } from './box.js';
+import { Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
-const reason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
+const skipReason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -28,7 +28,7 @@ function commandsFor(node: number): string[] {
   );
 }
 
-describe.skipIf(reason !== null || !WITH_SLOW)('the upgrade guide', () => {
+describe.skipIf(skipReason !== null || !WITH_SLOW)('the upgrade guide', () => {
   it.each(RELEASES)('upgrades %s to the current version', async (release) => {
     const home = join(directory, release);
     mkdirSync(home);
@@ -39,23 +39,23 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the upgrade guide', () => {
     for (const node of [1, 2, 3]) {
       renameSync(join(installed, `three/node-${node}`), join(installed, `data/node${node}`));
     }
-    const box = new Box(installed, {});
+    const sandbox = new Sandbox(installed, {});
     try {
       const peers = [1, 2, 3].map((node) => `node-${node}:127.0.0.1:${6999 + node}`);
-      await box.run(`export HELIOS_RAFT_PEERS=${peers.join(',')}`);
+      await sandbox.run(`export HELIOS_RAFT_PEERS=${peers.join(',')}`);
       // The nodes are already down, so skip the page's first command, which stops a node.
-      for (const node of [1, 2, 3]) await box.run(commandsFor(node)[1]!);
+      for (const node of [1, 2, 3]) await sandbox.run(commandsFor(node)[1]!);
       const [, , wait] = commandsFor(1);
-      expect(await box.run(wait!)).toMatchObject({ status: 0 });
+      expect(await sandbox.run(wait!)).toMatchObject({ status: 0 });
       for (const node of [1, 2, 3]) {
         for (const command of commandsFor(node)) {
-          expect(await box.run(command), command).toMatchObject({ status: 0 });
+          expect(await sandbox.run(command), command).toMatchObject({ status: 0 });
         }
-        const { output } = await box.run(`redis-cli -p ${6378 + node} GET greeting`);
+        const { output } = await sandbox.run(`redis-cli -p ${6378 + node} GET greeting`);
         expect(output.trim()).toBe('Grüße');
       }
     } finally {
-      await box.close();
+      await sandbox.close();
     }
   });
 });

@@ -64,7 +64,7 @@ describe('a node with MX and submission ports', () => {
     return Number(lines.find(({ event }) => event === 'Ready')?.[purpose]);
   };
 
-  const arrived = async (text: string): Promise<Received> => {
+  const waitForMessage = async (text: string): Promise<Received> => {
     const find = (): Received | undefined => sink.received.find((one) => one.text.includes(text));
     await sink.until(() => find() !== undefined);
     return find()!;
@@ -99,7 +99,7 @@ describe('a node with MX and submission ports', () => {
     client.write('UPS on battery\nLoad: 41 %\n\nSite: Hall 3\r\n');
     expect(await client.say('.')).toMatch(/^250 /);
     client.end();
-    const { from, to, text } = await arrived('Hall 3');
+    const { from, to, text } = await waitForMessage('Hall 3');
     expect([from, to]).toEqual(['root@ours.test', ['admin@ours.test']]);
     const [header = '', ...paragraphs] = text.split('\r\n\r\n');
     expect(header).toMatch(/^Received: from hp\?laserjet\?400 \(localhost \[127\.0\.0\.1\]\)\r\n/);
@@ -112,12 +112,12 @@ describe('a node with MX and submission ports', () => {
     const device = await greet();
     expect(await device.message({ body: `${body}device\r\n` })).toMatch(/^250 /);
     device.end();
-    expect((await arrived('\r\ndevice')).text).not.toContain('Bcc');
-    const stranger = await greet('EHLO client.test', '192.0.2.9');
+    expect((await waitForMessage('\r\ndevice')).text).not.toContain('Bcc');
+    const untrusted = await greet('EHLO client.test', '192.0.2.9');
     const message = { to: ['ann@ours.test'], body: `${body}stranger\r\n` };
-    expect(await stranger.message(message)).toMatch(/^250 /);
-    stranger.end();
-    const { text } = await arrived('\r\nstranger');
+    expect(await untrusted.message(message)).toMatch(/^250 /);
+    untrusted.end();
+    const { text } = await waitForMessage('\r\nstranger');
     expect(text).toContain('(unknown [192.0.2.9])');
     expect(text).toMatch(
       /\r\nX-Helios-Queue-Id: \w+\r\nBcc: secret@ours\.test\r\nSubject: bcc\r\n\r\n/,
@@ -129,12 +129,12 @@ describe('a node with MX and submission ports', () => {
     const body = `Subject: long\r\n\r\n${'x'.repeat(200_000)}\r\n`;
     expect(await client.message({ body })).toMatch(/^250 /);
     client.end();
-    const { text } = await arrived('Subject: long');
+    const { text } = await waitForMessage('Subject: long');
     expect(Math.max(...text.split('\r\n').map((line) => line.length))).toBe(998);
     expect(text.replaceAll('\r\n ', '')).toContain('x'.repeat(200_000));
   });
 
-  it('writes each refusal into the mail log', async () => {
+  it('logs each rejection in the mail log', async () => {
     const client = await greet('EHLO pc', '192.0.2.9');
     await client.say('MAIL FROM:<a b@x.test>');
     await client.say('MAIL FROM:<a@x.test> SIZE=99999999999');
@@ -191,37 +191,41 @@ describe('a node with MX and submission ports', () => {
         const user = { user: 'ann', pass: 'secret' };
         connection.login(user, (error) => (error ? reject(error) : resolve()));
       });
-      const owned = '5\\.7\\.1 Sender address rejected: ';
-      expect(await send(connection, 'boss@ours.test', 'x')).toMatch(new RegExp(`^553 ${owned}`));
+      const senderRejected = '5\\.7\\.1 Sender address rejected: ';
+      expect(await send(connection, 'boss@ours.test', 'x')).toMatch(
+        new RegExp(`^553 ${senderRejected}`),
+      );
       const forged = 'From: Boss <boss@ours.test>\r\n\r\nx';
-      expect(await send(connection, 'ann@ours.test', forged)).toMatch(new RegExp(`^550 ${owned}`));
-      const own = `From: Ann <ann@ours.test>\r\n\r\nfrom ${purpose} at ${at}.`;
-      expect(await send(connection, 'ann@ours.test', own)).toMatch(/^250 /);
+      expect(await send(connection, 'ann@ours.test', forged)).toMatch(
+        new RegExp(`^550 ${senderRejected}`),
+      );
+      const genuine = `From: Ann <ann@ours.test>\r\n\r\nfrom ${purpose} at ${at}.`;
+      expect(await send(connection, 'ann@ours.test', genuine)).toMatch(/^250 /);
       connection.quit();
-      const { text } = await arrived(`from ${purpose} at ${at}.`);
+      const { text } = await waitForMessage(`from ${purpose} at ${at}.`);
       expect(text).toContain('with ESMTPSA id');
       expect(text).toMatch(/\r\nDate: .*\r\nMessage-ID: /);
     });
   });
 
   it('an implicit TLS port works behind a load balancer', async () => {
-    const behind = await startProxyAt('submissions:0', '--smtp-proxy-from=127.0.0.1');
-    await untilNodes(behind, 1);
-    const socket = connectSocket(behind.smtpPort, '127.0.0.1');
+    const balancedProxy = await startProxyAt('submissions:0', '--smtp-proxy-from=127.0.0.1');
+    await untilNodes(balancedProxy, 1);
+    const socket = connectSocket(balancedProxy.smtpPort, '127.0.0.1');
     socket.write('PROXY TCP4 192.0.2.7 10.0.0.1 4711 465\r\n');
     const secure = connectTls({ socket, ca, servername: 'localhost' });
     const [greeting] = await once(secure, 'data');
     expect(String(greeting)).toMatch(/^220 mx\.test /);
     secure.destroy();
-    await behind.stop();
+    await balancedProxy.stop();
   });
 
   it('requires STARTTLS before AUTH, and AUTH before MAIL', async () => {
     const client = SmtpClient.open(portFor('submission'));
     await client.reply();
-    const offered = await client.say('EHLO client.test');
-    expect(offered).toContain('STARTTLS');
-    expect(offered).not.toContain('AUTH');
+    const capabilities = await client.say('EHLO client.test');
+    expect(capabilities).toContain('STARTTLS');
+    expect(capabilities).not.toContain('AUTH');
     expect(await client.say('MAIL FROM:<ann@ours.test>')).toMatch(/^530 5\.7\.0 /);
     client.end();
   });

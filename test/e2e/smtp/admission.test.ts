@@ -101,7 +101,7 @@ it('counts a repeated wrong password as one guess on all nodes', async () => {
   expect(await logIn(await greet(one), 'bob', 'right')).toBe(421);
 });
 
-it('resolves a login name, even after helios-proxy has moved the session', async () => {
+it('ignores the case of a login name, even after helios-proxy has moved the session', async () => {
   await start(AUTH);
   const proxy = await startProxy(store);
   onTestFinished(() => proxy.stop());
@@ -173,7 +173,7 @@ it('probes with the configured sender, and again after the cache is cleared', as
   expect(senders).toEqual(['double-bounce@mx.test', 'probe@ours.test', '']);
 });
 
-it.skipIf(!IS_HELIOS)('reports a trusted address that speaks for many machines', async () => {
+it.skipIf(!IS_HELIOS)('warns if a trusted address uses many HELO names', async () => {
   const port = await start('');
   const node = nodes[0]!;
   const sendAs = (...names: string[]) =>

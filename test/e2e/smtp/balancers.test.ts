@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
-import { endProcess, perClient, startNode, testYaml } from './node.js';
+import { endProcess, perClientLimit, startNode, testYaml } from './node.js';
 import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 
 const LIMIT_KEY = `${RATE_PREFIX}ip:127.0.0.1`;
@@ -25,7 +25,7 @@ describe('a balancer in front of three SMTP nodes', () => {
   let sink: Sink;
   let nodes: SmtpNode[] = [];
   let balancer: ChildProcess | null = null;
-  let front = 0;
+  let balancerPort = 0;
 
   beforeAll(async () => {
     store = await startStore();
@@ -40,12 +40,12 @@ describe('a balancer in front of three SMTP nodes', () => {
     sink = await startSink();
     const yaml = testYaml({
       smtp: '{ host: 127.0.0.1, drain_timeout: 1s, hostname: mx.test, proxy_from: [127.0.0.2] }',
-      limits: perClient(100),
+      limits: perClientLimit(100),
     });
     for (const id of ['node0', 'node1', 'node2']) {
       nodes.push(await startNode({ id, storeUrl: urlOf(store), nextHopPort: sink.port, yaml }));
     }
-    front = await freePort();
+    balancerPort = await freePort();
   });
 
   afterEach(async () => {
@@ -57,10 +57,10 @@ describe('a balancer in front of three SMTP nodes', () => {
   });
 
   /** A copy of the example with the ports of this test. */
-  const configure = (example: string): string => {
+  const writeConfig = (example: string): string => {
     let text = readFileSync(`examples/${example}`, 'utf8')
-      .replace('bind :1025', `bind 127.0.0.1:${front}`)
-      .replace('listen 1025', `listen 127.0.0.1:${front}`)
+      .replace('bind :1025', `bind 127.0.0.1:${balancerPort}`)
+      .replace('listen 1025', `listen 127.0.0.1:${balancerPort}`)
       .replace('inter 2s', FAST_CHECKS);
     nodes.forEach((node, at) => {
       text = text.replace(`127.0.0.1:${2525 + at}`, `127.0.0.1:${node.smtpPort}`);
@@ -70,17 +70,17 @@ describe('a balancer in front of three SMTP nodes', () => {
     writeFileSync(file, text);
     return file;
   };
-  const send = (): Promise<string> => sendOne(front);
+  const send = (): Promise<string> => sendOne(balancerPort);
   /** Sends until the balancer accepts connections. */
-  const isUp = (): Promise<unknown> =>
+  const waitForBalancer = (): Promise<unknown> =>
     eventually('the balancer is up', async () => (await send()).startsWith('250 '));
   const nodesUsed = (): Set<string | undefined> =>
     new Set(sink.received.map(({ text }) => /Helios, node (\w+)/.exec(text)?.[1]));
 
   it('HAProxy spreads mail, skips a stopped node, and its checks use up no limit', async (context) => {
     if (spawnSync('haproxy', ['-v']).status !== 0) context.skip('no haproxy');
-    balancer = spawn('haproxy', ['-db', '-f', configure('haproxy.cfg')], { stdio: 'ignore' });
-    await isUp();
+    balancer = spawn('haproxy', ['-db', '-f', writeConfig('haproxy.cfg')], { stdio: 'ignore' });
+    await waitForBalancer();
     await sleep(MANY_CHECKS_MS);
     for (let sent = 0; sent < 9; sent += 1) expect(await send()).toMatch(/^250 /);
     const redis = inspect(store);
@@ -97,12 +97,12 @@ describe('a balancer in front of three SMTP nodes', () => {
   });
 
   it("nginx spreads mail and passes on the clients' addresses", async (context) => {
-    const file = configure('nginx-stream.conf');
+    const file = writeConfig('nginx-stream.conf');
     const global = `pid ${directory}/nginx.pid; error_log stderr; daemon off; master_process off;`;
     const check = spawnSync('nginx', ['-t', '-g', global, '-c', file], { encoding: 'utf8' });
     if (check.status !== 0) context.skip('no nginx with the stream module');
     balancer = spawn('nginx', ['-g', global, '-c', file], { stdio: 'ignore' });
-    await isUp();
+    await waitForBalancer();
     for (let sent = 0; sent < 9; sent += 1) expect(await send()).toMatch(/^250 /);
     await sink.until(() => sink.received.length === 10);
     expect(nodesUsed()).toEqual(new Set(['node0', 'node1', 'node2']));

@@ -69,8 +69,8 @@ describe('a message that cannot be delivered', () => {
     return node;
   };
   const bounces = (): Received[] => sink.received.filter((one) => one.from === '');
-  const about = (id: string): LogLine[] => lines.filter((line) => line.id === id);
-  const idle = (node: SmtpNode): Promise<unknown> =>
+  const logLinesFor = (id: string): LogLine[] => lines.filter((line) => line.id === id);
+  const waitForEmptyQueue = (node: SmtpNode): Promise<unknown> =>
     eventually('the queue is empty', async () => {
       const queue = await httpJson(node.httpPort, '/queue');
       return queue.pending === 0 && queue.leased === 0;
@@ -83,13 +83,16 @@ describe('a message that cannot be delivered', () => {
       await sendOne(node.smtpPort, { to, body: 'Subject: Plans\r\n\r\nhi\r\n' }),
     );
     await sink.until(() => bounces().length === 2);
-    await idle(node);
+    await waitForEmptyQueue(node);
     const [first, second] = bounces();
     expect([first?.to, second?.to]).toEqual([[SENDER], [SENDER]]);
-    const reported = (text = ''): string[] =>
+    const reportedRecipients = (text = ''): string[] =>
       text.match(/(?<=^Final-Recipient: rfc822; ).*$/gm) ?? [];
-    expect(reported(first?.text.replaceAll('\r', ''))).toEqual(['bad1@x.test', 'bad2@x.test']);
-    expect(reported(second?.text.replaceAll('\r', ''))).toEqual(['full@x.test']);
+    expect(reportedRecipients(first?.text.replaceAll('\r', ''))).toEqual([
+      'bad1@x.test',
+      'bad2@x.test',
+    ]);
+    expect(reportedRecipients(second?.text.replaceAll('\r', ''))).toEqual(['full@x.test']);
     expect(first?.text).toContain(
       '\r\nStatus: 5.1.1\r\nRemote-MTA: dns; 127.0.0.1\r\nDiagnostic-Code: smtp; 550 5.1.1 no such',
     );
@@ -98,7 +101,7 @@ describe('a message that cannot be delivered', () => {
     expect(sink.received.filter((one) => one.from !== '').map((one) => one.to)).toEqual([
       ['good@x.test'],
     ]);
-    expect(about(id).map(({ event, to: whom, reply }) => [event, whom, reply])).toEqual([
+    expect(logLinesFor(id).map(({ event, to: whom, reply }) => [event, whom, reply])).toEqual([
       ['accepted', to, undefined],
       ['sent', 'good@x.test', '250 kept'],
       ['deferred', 'full@x.test', '452 4.2.2 mailbox full'],
@@ -109,9 +112,9 @@ describe('a message that cannot be delivered', () => {
       ['notified', undefined, undefined],
     ]);
     const relay = `127.0.0.1:${sink.port}`;
-    expect(about(id).at(-2)).toMatchObject({ from: SENDER, relay, attempt: 2, dsn: '4.2.2' });
-    expect(about(id).at(-1)).toMatchObject({ bounce: second?.queueId });
-    expect(about(second?.queueId ?? '')).toMatchObject([
+    expect(logLinesFor(id).at(-2)).toMatchObject({ from: SENDER, relay, attempt: 2, dsn: '4.2.2' });
+    expect(logLinesFor(id).at(-1)).toMatchObject({ bounce: second?.queueId });
+    expect(logLinesFor(second?.queueId ?? '')).toMatchObject([
       { event: 'accepted', from: '', to: [SENDER] },
       { event: 'sent', from: '', to: SENDER },
     ]);
@@ -121,8 +124,8 @@ describe('a message that cannot be delivered', () => {
     const port = await freePort();
     const node = await start('{ max_age: 300ms }', port);
     const id = queueIdOf(await sendOne(node.smtpPort));
-    const bounced = await eventually('it has bounced', () => {
-      return about(id).find((line) => line.event === 'bounced') ?? null;
+    const bounced = await eventually('the message has bounced', () => {
+      return logLinesFor(id).find((line) => line.event === 'bounced') ?? null;
     });
     expect(bounced).toMatchObject({
       to: 'one@example.net',
@@ -141,15 +144,18 @@ describe('a message that cannot be delivered', () => {
     const url = `http://127.0.0.1:${node.httpPort}/queue/retry?all=true`;
     const headers = { authorization: 'Bearer pw' };
     for (let attempt = 1; attempt <= 6; attempt += 1) {
-      await eventually('it is deferred', () => about(id).length === 1 + attempt);
-      await eventually('it is tried again', async () => {
+      await eventually('the message is deferred', () => logLinesFor(id).length === 1 + attempt);
+      await eventually('the retry request is accepted', async () => {
         const response = await fetch(url, { method: 'POST', headers });
         return ((await response.json()) as { changed: number }).changed === 1;
       });
     }
-    await eventually('it was tried again', () => about(id).length === 8);
-    expect(about(id).map(({ event }) => event)).toEqual(['accepted', ...Array(7).fill('deferred')]);
-    expect(about(id).at(-1)?.retryInMs).toBeGreaterThan(3_000_000);
+    await eventually('the last retry is logged', () => logLinesFor(id).length === 8);
+    expect(logLinesFor(id).map(({ event }) => event)).toEqual([
+      'accepted',
+      ...Array(7).fill('deferred'),
+    ]);
+    expect(logLinesFor(id).at(-1)?.retryInMs).toBeGreaterThan(3_000_000);
   });
 
   it('causes no double bounce: a failed bounce is kept and logged', async () => {
@@ -158,10 +164,10 @@ describe('a message that cannot be delivered', () => {
     const failed = await eventually('the bounce has failed', () => {
       return lines.find((line) => line.event === 'bounced' && line.from === '') ?? null;
     });
-    await idle(node);
+    await waitForEmptyQueue(node);
     expect(failed).toMatchObject({ to: 'bad@y.test', reply: '550 5.1.1 no such user' });
-    expect(about(id).at(-1)).toMatchObject({ event: 'notified', bounce: failed.id });
-    expect(about(String(failed.id)).at(-1)).toBe(failed);
+    expect(logLinesFor(id).at(-1)).toMatchObject({ event: 'notified', bounce: failed.id });
+    expect(logLinesFor(String(failed.id)).at(-1)).toBe(failed);
     await sleep(200);
     // The bounce is refused on the reused connection, and again on a fresh one.
     expect(refused).toEqual(['bad@x.test', 'bad@y.test', 'bad@y.test']);
@@ -198,7 +204,7 @@ describe('a message that cannot be delivered', () => {
           if (reply.startsWith('250 ')) accepted.add(queueIdOf(reply));
         };
         const load = Promise.all(Array.from({ length: 20 }, send));
-        await eventually('some are accepted', () => accepted.size > round * 20 + 5);
+        await eventually('some messages are accepted', () => accepted.size > round * 20 + 5);
         await endProcess(child, 'SIGKILL');
         await load;
       }
@@ -206,14 +212,14 @@ describe('a message that cannot be delivered', () => {
       if (child !== null) await endProcess(child, 'SIGKILL');
       rmSync(directory, { recursive: true });
     }
-    await idle(await start('{ lease: 500ms }'));
-    const returned = bounces().map(
+    await waitForEmptyQueue(await start('{ lease: 500ms }'));
+    const bouncedIds = bounces().map(
       ({ text }) => /^X-Helios-Queue-Id: (.*)\r\nArr/m.exec(text)?.[1],
     );
-    const missing = [...accepted].filter((id) => !returned.includes(id));
+    const missing = [...accepted].filter((id) => !bouncedIds.includes(id));
     expect(missing).toEqual([]);
     // A bounce is created once for each message. Only its own delivery may be repeated.
-    const ids = new Map(bounces().map((one, at) => [one.queueId, returned[at]]));
+    const ids = new Map(bounces().map((one, at) => [one.queueId, bouncedIds[at]]));
     expect(new Set(ids.values()).size).toBe(ids.size);
   });
 });

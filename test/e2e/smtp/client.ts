@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 
-export interface MessagePlan {
+export interface MessageOptions {
   readonly from?: string;
   readonly to?: readonly string[];
   readonly body?: string;
@@ -52,7 +52,7 @@ export class SmtpClient {
   }
 
   /** Runs one mail transaction. Returns the first rejection, or else the final reply. */
-  async message(options: MessagePlan = {}): Promise<string> {
+  async message(options: MessageOptions = {}): Promise<string> {
     for (const line of [
       `MAIL FROM:<${options.from ?? 'sender@example.org'}>`,
       ...(options.to ?? ['one@example.net']).map((to) => `RCPT TO:<${to}>`),
@@ -83,12 +83,10 @@ export class SmtpClient {
   }
 }
 
-/**
- * Connects, greets, sends one message, hangs up. The last reply seen; '' when the connection broke.
- */
+/** Sends one message on a new connection. Returns the last reply, or '' after a disconnect. */
 export async function sendOne(
   port: number,
-  options: MessagePlan & { readonly host?: string } = {},
+  options: MessageOptions & { readonly host?: string } = {},
 ): Promise<string> {
   const client = SmtpClient.open(port, options.host);
   try {

@@ -38,8 +38,8 @@ let intake: SmtpNode;
 let deferralsLeft: number;
 let deferredTexts: string[];
 
-/** The route makes a message to both domains two jobs. */
-function planOf(id: string, queue: string) {
+/** The extra route splits a message to both domains into two jobs. */
+function nodeOptions(id: string, queue: string) {
   const routes = `["other.test:localhost:${sink.port}"]`;
   const yaml = testYaml({ queue, next_hop: `{ tls: none, routes: ${routes} }` });
   return { id, storeUrl: urlOf(store), nextHopPort: sink.port, yaml };
@@ -67,7 +67,7 @@ beforeEach(async () => {
       refuse(451, '4.2.0 Try again later');
     },
   });
-  intake = await startNode(planOf('intake', '{ concurrency: 0 }'));
+  intake = await startNode(nodeOptions('intake', '{ concurrency: 0 }'));
 });
 
 afterEach(async () => {
@@ -76,7 +76,7 @@ afterEach(async () => {
 });
 
 const bodyParts = (): Promise<string[]> => redis.keys(`${NAMESPACE}{bodies}:job:*`);
-const bodiesAreDeleted = (): Promise<unknown> =>
+const waitForBodyDeletion = (): Promise<unknown> =>
   eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
 const control = (): QueueControl => new QueueControl(intake.service.store, NAMESPACE, systemClock);
 
@@ -85,7 +85,7 @@ async function submit(...to: string[]): Promise<string> {
 }
 
 function spawnWorker(storeUrl: string, queue: string, checkout?: string) {
-  const plan = { ...planOf('spawned', queue), storeUrl };
+  const plan = { ...nodeOptions('spawned', queue), storeUrl };
   const file = join(dirname(store.dataDir), 'mail.yaml');
   writeFileSync(file, plan.yaml);
   const child = spawnNode(plan, file, checkout);
@@ -93,7 +93,7 @@ function spawnWorker(storeUrl: string, queue: string, checkout?: string) {
   return child;
 }
 
-/** Defers every ready job, and returns their bodies as they were read before. */
+/** Defers every ready job. Returns the bodies as read before the deferral. */
 async function deferAll(): Promise<string[]> {
   const { queue } = intake.service;
   const bodies: string[] = [];
@@ -106,7 +106,9 @@ async function deferAll(): Promise<string[]> {
 }
 
 /** Forwards to the store until a request contains `marker`, and drops that and all later ones. */
-async function storeCutAt(marker: string): Promise<{ url: string; isCut: () => boolean }> {
+async function startProxyThatCutsAt(
+  marker: string,
+): Promise<{ url: string; isCut: () => boolean }> {
   let isCut = false;
   const server = createServer((client) => {
     const upstream = connect(store.port, '127.0.0.1');
@@ -134,7 +136,7 @@ test.skipIf(IS_CLUSTER).each([
   ['after it has updated the job', '"attempt":2', 1],
 ])('a node that is killed %s loses nothing', async (_, marker, parts) => {
   await submit('bob@example.net');
-  const { url, isCut } = await storeCutAt(marker);
+  const { url, isCut } = await startProxyThatCutsAt(marker);
   const victim = spawnWorker(url, '{ lease: 5m, retry_schedule: "1ms,..." }');
   await eventually('the node reaches the step', isCut);
   await endProcess(victim, 'SIGKILL');
@@ -144,11 +146,11 @@ test.skipIf(IS_CLUSTER).each([
   const leases = `${NAMESPACE}{q}:leased`;
   for (const lease of await redis.zrange(leases, '0', '-1')) await redis.zadd(leases, 0, lease);
   deferralsLeft = 1;
-  const successor = await startNode(planOf('successor', '{ retry_schedule: "1ms,..." }'));
+  const successor = await startNode(nodeOptions('successor', '{ retry_schedule: "1ms,..." }'));
   onTestFinished(() => successor.stop());
   await sink.until(() => sink.received.length > 0);
   expect(sink.received[0]!.text).toBe(deferredTexts[0]);
-  await bodiesAreDeleted();
+  await waitForBodyDeletion();
 });
 
 test.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node delivers identical bytes', async () => {
@@ -159,7 +161,7 @@ test.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node delivers identical bytes', async
   spawnWorker(urlOf(store), '{ retry_schedule: "1ms,..." }', releaseDirectory('0.4.0'));
   await sink.until(() => sink.received.length === 2);
   expect(sink.received.map(({ text }) => text)).toEqual(originals);
-  await bodiesAreDeleted();
+  await waitForBodyDeletion();
 });
 
 test('later deferrals do not write the body again', async () => {

@@ -1,4 +1,4 @@
-// Mail of our own clients has a DKIM signature, which is checked here as RFC 6376 says.
+// DKIM signing of mail from trusted clients. The tests verify signatures according to RFC 6376.
 
 import { spawnSync } from 'node:child_process';
 import { createHash, createPublicKey, generateKeyPairSync, verify } from 'node:crypto';
@@ -57,8 +57,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** What is wrong with the signature of a message; `valid` if nothing is. */
-function check(text: string): string {
+/** Verifies the RSA signature. Returns `valid`, `none`, or the part that does not match. */
+function verifySignature(text: string): string {
   const end = text.indexOf('\r\n\r\n');
   const fields = text.slice(0, end).split(/\r\n(?![ \t])/);
   const [signature = ''] = fields;
@@ -105,8 +105,8 @@ lookup = lambda name, timeout: ('v=DKIM1; ' + records[name[:2]]).encode()
 message = sys.stdin.buffer.read()
 print(all(dkim.DKIM(message).verify(idx=at, dnsfunc=lookup) for at in (0, 1)))`;
 
-/** What Debian's python3-dkim says about the RSA and the Ed25519 signature. */
-function checkWithDkimpy(text: string): string {
+/** Verifies the RSA and Ed25519 signatures with Debian's python3-dkim. */
+function verifyWithDkimpy(text: string): string {
   const key = createPublicKey(privateKey).export({ type: 'spki', format: 'der' });
   const edKey = ed25519.publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);
   const args = ['-c', DKIMPY, key.toString('base64'), edKey.toString('base64')];
@@ -132,9 +132,9 @@ it.each([
   expect(await sendOne(node.smtpPort, { body: message })).toMatch(/^250 /);
   await sink.until(() => sink.received.length > count);
   const { text } = sink.received[count]!;
-  expect(check(text)).toBe(expected);
+  expect(verifySignature(text)).toBe(expected);
   expect(text).not.toMatch(/.{999}/);
-  if (HAS_DKIMPY && expected === 'valid') expect(checkWithDkimpy(text)).toBe(expected);
+  if (HAS_DKIMPY && expected === 'valid') expect(verifyWithDkimpy(text)).toBe(expected);
 });
 
 it.each([
@@ -154,8 +154,8 @@ it.each([
   const { text } = sink.received[count]!;
   expect(text).toMatch(expected);
   expect(text.split('\r\n\r\n')[0]).toMatch(/a=rsa-sha256.*a=ed25519-sha256/s);
-  expect(check(text)).toBe('valid');
-  if (HAS_DKIMPY) expect(checkWithDkimpy(text)).toBe('valid');
+  expect(verifySignature(text)).toBe('valid');
+  if (HAS_DKIMPY) expect(verifyWithDkimpy(text)).toBe('valid');
 });
 
 it('signs the message as modified by the content filter', async () => {
@@ -165,10 +165,10 @@ it('signs the message as modified by the content filter', async () => {
   await sink.until(() => sink.received.length > count);
   const { text } = sink.received[count]!;
   expect(text).toContain('\r\nSubject: Spam\r\n');
-  expect(check(text)).toBe('valid');
+  expect(verifySignature(text)).toBe('valid');
 });
 
-it('refuses a key that receivers do not know', () => {
+it('rejects an ECDSA key, which DKIM does not support', () => {
   const file = join(directory, 'ec.pem');
   const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(file, pair.privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -188,7 +188,7 @@ it('signs the rewritten From, and bounces to the original sender', async () => {
   const sentTo = (address: string) => sink.received.find(({ to }) => to.includes(address));
   await sink.until(() => sentTo('root@host.local') !== undefined);
   const { from, text } = sentTo('cron@c.test')!;
-  expect([from, check(text)]).toEqual(['ops@a.test', 'valid']);
+  expect([from, verifySignature(text)]).toEqual(['ops@a.test', 'valid']);
   expect(text).toContain('\r\nFrom: ops@a.test (Cron Daemon)\r\n');
   expect(sentTo('root@host.local')?.from).toBe('');
 });

@@ -1,4 +1,4 @@
-// Debian's Dovecot 2.3 as an LMTP server, with the users ann, bob, and full, who is over quota.
+// Debian's Dovecot 2.3 as an LMTP server. Its users are `ann`, `bob` and `full` (over quota).
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -57,7 +57,7 @@ service lmtp {
 
 export class Dovecot {
   readonly port: number;
-  /** Not under the tests' own directory, which Dovecot's users may not enter. */
+  /** Outside the usual test directory, which Dovecot's unprivileged users cannot access. */
   readonly #directory = mkdtempSync('/tmp/helios-dovecot-');
   readonly #child: ChildProcess;
 

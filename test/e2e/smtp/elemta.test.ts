@@ -1,4 +1,4 @@
-// What Elemta expects of its Valkey. documents/elemta.ts and limit-steps.test.ts cover the rest.
+// The Valkey commands and options that Elemta uses. See also test/docs/guides/elemta.ts.
 
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 /** Returns the reply on which all members agree. */
-async function same<T>(ask: (member: Redis) => Promise<T>): Promise<T> {
+async function agreedReply<T>(ask: (member: Redis) => Promise<T>): Promise<T> {
   const [first, ...others] = await Promise.all(members.map(ask));
   for (const other of others) expect(other).toEqual(first);
   return first!;
@@ -54,14 +54,14 @@ it('all members list the same counters, including the one for ::1', async () => 
     for (const reply of await Promise.all(clients)) expect(reply).toMatch(/^250 /);
     const pattern = 'elemta:ratelimit:*';
     const keys = ['elemta:ratelimit:ip:127.0.0.1', 'elemta:ratelimit:ip:::1'];
-    expect(await same(async (member) => (await member.keys(pattern)).sort())).toEqual(keys);
-    const scanned = await same(async (member) => {
+    expect(await agreedReply(async (member) => (await member.keys(pattern)).sort())).toEqual(keys);
+    const scanned = await agreedReply(async (member) => {
       const found: string[] = [];
       for await (const some of member.scanStream({ match: pattern })) found.push(...some);
       return found.sort();
     });
     expect(scanned).toEqual(keys);
-    expect(await same((member) => member.zcard(keys[1]!))).toBe(3);
+    expect(await agreedReply((member) => member.zcard(keys[1]!))).toBe(3);
   } finally {
     await Promise.all(nodes.map((node) => node.stop()));
   }
@@ -82,41 +82,49 @@ it('rate limiter commands get the same replies as from Valkey', async () => {
   expect(await hit(members[1]!, now, '002')).toEqual([0, 1, 1, 1]);
   expect(await hit(members[2]!, now + 61, '001')).toEqual([2, 0, 1, 1]);
   const left = [`req_${now + 61}_001`, String(now + 61)];
-  expect(await same((member) => member.call('ZRANGE', key, 0, -1, 'WITHSCORES'))).toEqual([left]);
-  expect(await same((member) => member.zcard(key))).toBe(1);
+  expect(await agreedReply((member) => member.call('ZRANGE', key, 0, -1, 'WITHSCORES'))).toEqual([
+    left,
+  ]);
+  expect(await agreedReply((member) => member.zcard(key))).toBe(1);
 });
 
 it('one node leads until its lease expires, then another takes over', async () => {
-  const lead = (at: number): Promise<unknown> =>
+  const acquireLease = (at: number): Promise<unknown> =>
     members[at]!.set('elemta:cluster:leader', `node${at}`, 'EX', 30, 'NX');
-  const answers = await Promise.all([0, 1, 2].map(lead));
+  const answers = await Promise.all([0, 1, 2].map(acquireLease));
   expect(answers.filter((answer) => answer === 'OK')).toHaveLength(1);
   expect(answers.filter((answer) => answer === null)).toHaveLength(2);
   const leader = answers.indexOf('OK');
-  expect(await same((member) => member.get('elemta:cluster:leader'))).toBe(`node${leader}`);
+  expect(await agreedReply((member) => member.get('elemta:cluster:leader'))).toBe(`node${leader}`);
   for (const member of members) {
     expect(await member.ttl('elemta:cluster:leader')).toBeGreaterThan(0);
   }
   const next = (leader + 1) % 3;
   await members[next]!.pexpire('elemta:cluster:leader', 100);
-  await eventually('the other one leads', async () => (await lead(next)) === 'OK');
-  expect(await lead(leader)).toBe(null);
+  await eventually(
+    'the next node acquires the lease',
+    async () => (await acquireLease(next)) === 'OK',
+  );
+  expect(await acquireLease(leader)).toBe(null);
 });
 
-it('a silent node expires on all members at the same time', async () => {
+it('a node registration expires on all members at the same time', async () => {
   const key = 'elemta:cluster:nodes:n1';
-  const facts = JSON.stringify({ id: 'n1', role: 'worker' });
-  await members[0]!.set(key, facts, 'EX', 30);
-  expect(await same((member) => member.keys('elemta:cluster:nodes:*'))).toEqual([key]);
-  expect(await same((member) => member.get(key))).toBe(facts);
+  const registration = JSON.stringify({ id: 'n1', role: 'worker' });
+  await members[0]!.set(key, registration, 'EX', 30);
+  expect(await agreedReply((member) => member.keys('elemta:cluster:nodes:*'))).toEqual([key]);
+  expect(await agreedReply((member) => member.get(key))).toBe(registration);
   await members[0]!.pexpire(key, 100);
-  await eventually('a member has lost it', async () => (await members[1]!.get(key)) === null);
-  // Asked after the first one has answered.
-  expect(await same((member) => member.get(key))).toBe(null);
-  expect(await same((member) => member.keys('elemta:cluster:nodes:*'))).toEqual([]);
+  await eventually(
+    'the key has expired on one member',
+    async () => (await members[1]!.get(key)) === null,
+  );
+  // Once one member has reported the expiry, no member may return the key.
+  expect(await agreedReply((member) => member.get(key))).toBe(null);
+  expect(await agreedReply((member) => member.keys('elemta:cluster:nodes:*'))).toEqual([]);
 });
 
-it('messages move through its queue', async () => {
+it('supports the commands of the Elemta queue', async () => {
   const [first, second] = members as [Redis, Redis];
   expect(await first.zadd('q:queue:pending', 1, 'a')).toBe(1);
   expect(await second.zpopmin('q:queue:pending', 1)).toEqual(['a', '1']);
@@ -124,23 +132,23 @@ it('messages move through its queue', async () => {
   const due = ['-inf', '1700000000.000000'] as const;
   expect(await first.zrangebyscore('q:queue:processing', ...due)).toEqual(['a']);
   expect(await first.zrem('q:queue:processing', 'a')).toBe(1);
-  expect(await same((member) => member.zcard('q:queue:processing'))).toBe(0);
+  expect(await agreedReply((member) => member.zcard('q:queue:processing'))).toBe(0);
 });
 
-it('its counters and last errors are kept', async () => {
+it('stores the delivery counters and recent errors of Elemta', async () => {
   const [first] = members as [Redis];
   await Promise.all(members.map((member) => member.incr('elemta:metrics:delivered')));
   expect(await first.expire('elemta:metrics:delivered', 86_400)).toBe(1);
-  expect(await same((member) => member.get('elemta:metrics:delivered'))).toBe('3');
+  expect(await agreedReply((member) => member.get('elemta:metrics:delivered'))).toBe('3');
   const errors = Array.from({ length: 120 }, (_, i) => `error ${i}`);
   await first.lpush('elemta:metrics:recent_errors', ...errors);
   await first.ltrim('elemta:metrics:recent_errors', 0, 99);
-  expect(await same((member) => member.llen('elemta:metrics:recent_errors'))).toBe(100);
-  const newest = await same((member) => member.lrange('elemta:metrics:recent_errors', 0, 9));
+  expect(await agreedReply((member) => member.llen('elemta:metrics:recent_errors'))).toBe(100);
+  const newest = await agreedReply((member) => member.lrange('elemta:metrics:recent_errors', 0, 9));
   expect(newest).toEqual(errors.slice(-10).reverse());
 });
 
-it('memory usage of 1,000 tracked addresses', async () => {
+it('1,000 tracked addresses use less than 150 KB', async () => {
   const keys = Array.from({ length: 1000 }, (_, i) => `track:ip:10.0.${i >> 8}.${i & 255}`);
   await Promise.all(keys.map((key) => members[0]!.zadd(key, 1_800_000_000, 'req_1800000000_001')));
   const sizes = await Promise.all(keys.map((key) => members[0]!.memory('USAGE', key)));
@@ -149,7 +157,7 @@ it('memory usage of 1,000 tracked addresses', async () => {
   expect(total).toBeLessThan(150_000);
 });
 
-it('its test with go-redis gets the same answers', async () => {
+it('gives the replies that the go-redis test of Elemta expects', async () => {
   const [first, second, third] = members as [Redis, Redis, Redis];
   expect(await first.set('test:key', 'value', 'EX', 60)).toBe('OK');
   expect(await second.get('test:key')).toBe('value');
@@ -164,7 +172,7 @@ it('its test with go-redis gets the same answers', async () => {
 
 it('token bucket values are stored exactly as written', async () => {
   expect(await members[0]!.setex('elemta:ratelimit:k:tokens', 60, '19.000000')).toBe('OK');
-  expect(await same((member) => member.get('elemta:ratelimit:k:tokens'))).toBe('19.000000');
+  expect(await agreedReply((member) => member.get('elemta:ratelimit:k:tokens'))).toBe('19.000000');
   const ttl = await members[2]!.ttl('elemta:ratelimit:k:tokens');
   expect(ttl).toBeGreaterThan(0);
   expect(ttl).toBeLessThanOrEqual(60);
@@ -217,8 +225,8 @@ it("a member accepts Elemta's Valkey options and URL, and exports its metrics", 
   try {
     for (const scheme of ['valkey', 'redis']) {
       const url = `${scheme}://:pw@127.0.0.1:${daemon.port}`;
-      const said = await run('bin/helios-cli', ['--url', url, 'set', 'key', 'value']);
-      expect(said).toMatchObject({ code: 0, output: expect.stringContaining('OK') });
+      const result = await run('bin/helios-cli', ['--url', url, 'set', 'key', 'value']);
+      expect(result).toMatchObject({ code: 0, output: expect.stringContaining('OK') });
     }
     const client = new Redis(daemon.port, '127.0.0.1', { password: 'pw' });
     const policy = await client.config('GET', 'maxmemory-policy');

@@ -15,7 +15,7 @@ import { removeStore, startStore, urlOf } from './store.js';
 let store: Daemon;
 let sink: Sink;
 let rspamd: Server;
-let asked: { readonly headers: IncomingHttpHeaders; readonly text: string }[] = [];
+let filterRequests: { readonly headers: IncomingHttpHeaders; readonly text: string }[] = [];
 let nodes: SmtpNode[] = [];
 
 const MILTER = {
@@ -23,7 +23,7 @@ const MILTER = {
   remove_headers: { 'X-Old': 0 },
 };
 /** Filter verdicts, keyed by the first word of the subject. */
-const REPLIES: Readonly<Record<string, object | string>> = {
+const VERDICTS: Readonly<Record<string, object | string>> = {
   reject: { action: 'reject', score: 20 },
   soft: { action: 'soft reject', messages: { smtp_message: 'Greylisted' } },
   marked: { action: 'add header', score: 7, milter: MILTER },
@@ -40,8 +40,8 @@ beforeAll(async () => {
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const text = Buffer.concat(chunks).toString('latin1');
-      asked.push({ headers: request.headers, text });
-      const reply = REPLIES[/^Subject: (\w+)/m.exec(text)?.[1] ?? ''] ?? { action: 'no action' };
+      filterRequests.push({ headers: request.headers, text });
+      const reply = VERDICTS[/^Subject: (\w+)/m.exec(text)?.[1] ?? ''] ?? { action: 'no action' };
       response.end(typeof reply === 'string' ? reply : JSON.stringify(reply));
     });
   });
@@ -54,7 +54,7 @@ afterAll(async () => {
 afterEach(async () => {
   await Promise.all(nodes.map((node) => node.stop()));
   nodes = [];
-  asked = [];
+  filterRequests = [];
 });
 
 async function start(filter: string, log: LogLine[] = []): Promise<number> {
@@ -93,16 +93,16 @@ it('rejects, tags or discards mail according to the filter verdict', async () =>
   expect(marked).toMatch(/\r\nSubject: marked\r\n[\s\S]*X-Spam: Yes\r\n\r\nhello\r\n$/);
   expect(marked).not.toMatch(/X-Old|X-Spam: No/);
   expect(large).toMatch(/\r\nSubject: \[SPAM\] large\r\n/);
-  const whole = asked.at(-1)!;
+  const lastRequest = filterRequests.at(-1)!;
   expect(large.slice(large.indexOf('\r\n\r\n'))).toBe(
-    whole.text.slice(whole.text.indexOf('\r\n\r\n')),
+    lastRequest.text.slice(lastRequest.text.indexOf('\r\n\r\n')),
   );
-  expect(whole.headers).toMatchObject({
+  expect(lastRequest.headers).toMatchObject({
     from: '<sender@example.org>',
     rcpt: '<one@example.net>',
     ip: '127.0.0.1',
     helo: 'client.test',
-    'content-length': String(whole.text.length),
+    'content-length': String(lastRequest.text.length),
   });
 });
 
@@ -118,8 +118,8 @@ it('holds quarantined mail until an operator releases it', async () => {
 it('defers mail while the filter is down, unless set to fail open', async () => {
   const strict = await start('');
   expect(await send(strict, 'broken')).toMatch(/^451 4\.7\.1 The content filter/);
-  const away = `url: "http://127.0.0.1:${await freePort()}"`;
-  const yaml = (more: string): string => testYaml({ filter: `{ ${away} ${more} }` });
+  const unreachableUrl = `url: "http://127.0.0.1:${await freePort()}"`;
+  const yaml = (more: string): string => testYaml({ filter: `{ ${unreachableUrl} ${more} }` });
   const plan = { id: 'node-2', storeUrl: urlOf(store), nextHopPort: sink.port };
   for (const [more, reply] of [
     ['', /^451 4\.7\.1 /],

@@ -37,20 +37,24 @@ async function startWith(queue: string): Promise<SmtpNode> {
   return node;
 }
 
-async function accept(node: SmtpNode, bytes: number, to = 'one@example.net'): Promise<string> {
+async function expectAccepted(
+  node: SmtpNode,
+  bytes: number,
+  to = 'one@example.net',
+): Promise<string> {
   const reply = await sendOne(node.smtpPort, { body: largeMessage(bytes), to: [to] });
   expect(reply).toMatch(/^250 /);
   return queueIdOf(reply);
 }
 
 /** The first call may join a measurement that began before the test's last change. */
-async function measure({ service }: SmtpNode): Promise<void> {
+async function measureQueueSize({ service }: SmtpNode): Promise<void> {
   await service.capacity.measure();
   await service.capacity.measure();
 }
 
 async function doctor(node: SmtpNode): Promise<string> {
-  await measure(node);
+  await measureQueueSize(node);
   await node.cluster.announce('active');
   const session = { store: async () => node.service.store } as unknown as CliSession;
   const findings = await queueSizeFindings(session, NAMESPACE);
@@ -100,9 +104,9 @@ for (const [name, start, isInstalled] of [
     test('gets 452 at queue.max_size on every node, until the queue has drained', async () => {
       const node = await startWith('{ concurrency: 0, max_size: 1mb }');
       expect(await doctor(node)).toBe('');
-      await accept(node, 0.85 * MB);
+      await expectAccepted(node, 0.85 * MB);
       expect(await doctor(node)).toMatch(/^warning: .*nearly full \(87\d KB of 1.0 MB/);
-      await accept(node, 0.2 * MB);
+      await expectAccepted(node, 0.2 * MB);
       expect(await sendOne(node.smtpPort)).toMatch(NO_STORAGE);
       expect(await doctor(node)).toMatch(/^problem: new mail gets 452/);
       expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
@@ -121,16 +125,16 @@ for (const [name, start, isInstalled] of [
       await startWith('{}');
       await eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
       expect(await doctor(node)).toBe('');
-      await accept(node, 100);
+      await expectAccepted(node, 100);
     });
 
-    test('may take half of the memory limit by default, and all of it with 0', async () => {
+    test('may use half of maxmemory by default, and has no limit with max_size 0', async () => {
       await redis.config('SET', 'maxmemory', '20mb');
       expect((await startWith('{}')).service.capacity.use.maxBytes).toBe(10 * MB);
       expect((await startWith('{ max_size: 0 }')).service.capacity.use.maxBytes).toBe(0);
     });
 
-    test('is measured by a sample when the queue is long', async () => {
+    test('has its size estimated by sampling when the queue is long', async () => {
       const { service } = await startWith('{ concurrency: 0 }');
       const jobs = Array.from({ length: 1_500 }, (_, at) => ({ payload: 'x'.repeat(1_000 + at) }));
       await service.queue.jobs.enqueueAll(jobs);
@@ -141,9 +145,9 @@ for (const [name, start, isInstalled] of [
 
     test('is delivered, bounced and deleted while the store is out of memory', async () => {
       const node = await startWith('{ concurrency: 0 }');
-      const deleted = await accept(node, 200_000);
-      const held = await accept(node, 200_000);
-      await accept(node, 100, 'unknown@example.net');
+      const deleted = await expectAccepted(node, 200_000);
+      const held = await expectAccepted(node, 200_000);
+      await expectAccepted(node, 100, 'unknown@example.net');
       const notified = await beginData(node, ' NOTIFY=SUCCESS');
       expect(await notified.say('Subject: tell me\r\n\r\nhello\r\n.')).toMatch(/^250 /);
       notified.end();
@@ -171,8 +175,8 @@ for (const [name, start, isInstalled] of [
       expect(sink.received.filter(({ from }) => from === '')).toHaveLength(2);
       await eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
       await redis.config('SET', 'maxmemory', '0');
-      await measure(node);
-      await accept(node, 100);
+      await measureQueueSize(node);
+      await expectAccepted(node, 100);
     });
   });
 }

@@ -17,7 +17,7 @@ import { type Sink, startSink } from './next-hop.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './node.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
-const GROWTH_MAX = 150 * 2 ** 20;
+const MEMORY_GROWTH_MAX = 150 * 2 ** 20;
 
 const VERBS = ['EHLO', 'HELO', 'MAIL FROM:', 'RCPT TO:', 'DATA', 'RSET', 'NOOP', 'VRFY', 'HELP'];
 const MORE_VERBS = [
@@ -30,7 +30,7 @@ const MORE_VERBS = [
   '.',
   '',
 ];
-const WORDS = [
+const ARGUMENTS = [
   '<>',
   '<a@b>',
   '<a@b',
@@ -54,7 +54,7 @@ const WORDS = [
 describe('the ports of a mail node', () => {
   const directory = temporaryDirectory();
   const random = new RandomSource('fuzz-smtp');
-  const open = new Set<Socket>();
+  const openSockets = new Set<Socket>();
   let store: Daemon;
   let sink: Sink;
   let node: ChildProcess;
@@ -75,7 +75,7 @@ describe('the ports of a mail node', () => {
     }
     ports = await registeredPorts('fuzzed', store);
     expect(await sendOne(ports.smtp_port)).toMatch(/^250 /);
-    residentMax = residentBytes(node.pid ?? 0) + GROWTH_MAX;
+    residentMax = residentBytes(node.pid ?? 0) + MEMORY_GROWTH_MAX;
   });
 
   afterAll(async () => {
@@ -88,23 +88,23 @@ describe('the ports of a mail node', () => {
   afterEach(async () => {
     expect(await sendOne(ports.smtp_port)).toMatch(/^250 /);
     expect(residentBytes(node.pid ?? 0)).toBeLessThan(residentMax);
-    for (const socket of open) socket.destroy();
-    open.clear();
+    for (const socket of openSockets) socket.destroy();
+    openSockets.clear();
     expect(node.exitCode).toBeNull();
     expect(traceIn(output)).toBeNull();
   });
 
   const dial = async (port: number): Promise<Socket> => {
     const socket = connect(port, '127.0.0.1');
-    open.add(socket);
+    openSockets.add(socket);
     socket.on('error', () => undefined);
-    socket.on('close', () => open.delete(socket));
+    socket.on('close', () => openSockets.delete(socket));
     socket.resume();
     await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve));
     return socket;
   };
-  const command = (): string => {
-    const words = Array.from({ length: random.below(4) }, () => random.pick(WORDS));
+  const randomCommand = (): string => {
+    const words = Array.from({ length: random.below(4) }, () => random.pick(ARGUMENTS));
     return `${random.pick([...VERBS, ...VERBS, ...MORE_VERBS])}${words.join(' ')}\r\n`;
   };
 
@@ -120,7 +120,7 @@ describe('the ports of a mail node', () => {
       const sockets = await Promise.all(Array.from({ length: 20 }, () => dial(ports.smtp_port)));
       await sleep(random.below(2) * 150);
       for (const socket of sockets) {
-        const lines = Array.from({ length: 1 + random.below(30) }, command);
+        const lines = Array.from({ length: 1 + random.below(30) }, randomCommand);
         socket.write(random.damage(Buffer.from(lines.join(''), 'latin1')).bytes);
       }
       await sleep(20);

@@ -7,7 +7,7 @@ import { freePorts } from '../../harness/ports.js';
 import { userWith } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';
-import { perClient, startNode, testYaml } from './node.js';
+import { perClientLimit, startNode, testYaml } from './node.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
 const DELAY_MS = 100;
@@ -25,7 +25,7 @@ beforeAll(async () => {
     ports: [`relay:${relay}`, `submission:${submission}`],
     auth: { users: [userWith('ann', 'secret')], allow_without_tls: true },
   }).replace('"ports":', 'ports: ');
-  const yaml = testYaml({ smtp, limits: perClient(1, 'of: connections, per: 1h') });
+  const yaml = testYaml({ smtp, limits: perClientLimit(1, 'of: connections, per: 1h') });
   node = await startNode({ id: 'smtp-1', storeUrl: urlOf(store), nextHopPort: 9, yaml });
 });
 
@@ -36,7 +36,7 @@ afterAll(async () => {
   await removeStore(store);
 });
 
-/** Collects the callbacks of smtp-server's delay, which then ends only when the test says so. */
+/** Intercepts smtp-server's early-talker timers, so that the test decides when they fire. */
 function holdDelays(): (() => void)[] {
   const held: (() => void)[] = [];
   const realSetTimeout = setTimeout;
@@ -62,7 +62,7 @@ test.each([
   client.end();
 });
 
-test('another client is rejected if it talks during the delay', async () => {
+test('an untrusted client is rejected if it talks during the delay', async () => {
   holdDelays();
   const early = SmtpClient.open(ports.relay, '127.0.0.1', '127.0.2.2');
   const later = SmtpClient.open(ports.relay, '127.0.0.1', '127.0.1.2');
@@ -71,7 +71,7 @@ test('another client is rejected if it talks during the delay', async () => {
   expect(await early.say('EHLO early.test')).toMatch(/^421 .*You talk too soon/);
 });
 
-test('a connection that closes before its greeting leaves no charge and no session', async () => {
+test('a connection that closes before its greeting uses no quota and leaves no session', async () => {
   const { limits, sessions } = node.service;
   await eventually('earlier sessions are closed', () => sessions.size === 0);
   const take = limits.take.bind(limits);

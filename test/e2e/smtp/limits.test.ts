@@ -7,14 +7,14 @@ import { userWith } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
-import { perClient, startNode, testYaml } from './node.js';
+import { perClientLimit, startNode, testYaml } from './node.js';
 import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 
 const CLIENTS = 200;
 const LIMIT = 100;
 
 /** A node that trusts no client and has the local domain ours.test. */
-const STRANGERS =
+const NO_TRUSTED_CLIENTS =
   'host: 127.0.0.1, drain_timeout: 1s, mynetworks: [192.0.2.0/24], relay_domains: [ours.test]';
 
 describe('limits of SMTP nodes', () => {
@@ -53,8 +53,8 @@ describe('limits of SMTP nodes', () => {
     await sink.close();
   });
 
-  it(`let exactly ${LIMIT} of ${CLIENTS} parallel clients through, whichever node they ask`, async () => {
-    const limits = perClient(LIMIT, 'of: connections, per: 1h');
+  it(`accept exactly ${LIMIT} of ${CLIENTS} concurrent clients across all nodes`, async () => {
+    const limits = perClientLimit(LIMIT, 'of: connections, per: 1h');
     await Promise.all([start({ limits }), start({ limits }), start({ limits })]);
     const clients = Array.from({ length: CLIENTS }, (_, at) => sendOne(portOf(at)));
     const replies = await Promise.all(clients);
@@ -82,7 +82,7 @@ describe('limits of SMTP nodes', () => {
 
   it('count an IPv6 client under its own address', async () => {
     const smtp = '{ host: "::", hostname: mx.test, drain_timeout: 1s }';
-    await start({ smtp, limits: perClient(1, 'of: connections, per: 1h') });
+    await start({ smtp, limits: perClientLimit(1, 'of: connections, per: 1h') });
     expect(await sendOne(portOf(0), { host: '::1' })).toMatch(/^250 /);
     expect(await sendOne(portOf(0), { host: '::1' })).toMatch(/^421 4\.7\.0 Limit for ::1 /);
     expect(await sendOne(portOf(0), { host: '127.0.0.1' })).toMatch(/^250 /);
@@ -131,13 +131,13 @@ describe('limits of SMTP nodes', () => {
       /^421 4\.7\.0 .* \(1 open connections\), try again later/,
     );
     client.end();
-    await eventually('there is a place', async () => (await sendOne(portOf(0))).startsWith('250'));
+    await eventually('the slot is free', async () => (await sendOne(portOf(0))).startsWith('250'));
   });
 
   it('block password guessing without counting successful logins', async () => {
     await start({
-      smtp: `{ ${STRANGERS}, auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes } }`,
-      limits: perClient(2, 'of: failed-logins, per: 1h, lockout: 2h'),
+      smtp: `{ ${NO_TRUSTED_CLIENTS}, auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes } }`,
+      limits: perClientLimit(2, 'of: failed-logins, per: 1h, lockout: 2h'),
     });
     const login = async (password: string): Promise<string> => {
       const client = await greet();
@@ -146,8 +146,8 @@ describe('limits of SMTP nodes', () => {
       client.end();
       return reply.slice(0, 3);
     };
-    const right = Array<string>(6).fill('pw');
-    expect(new Set(await Promise.all(right.map(login)))).toEqual(new Set(['235']));
+    const validPasswords = Array<string>(6).fill('pw');
+    expect(new Set(await Promise.all(validPasswords.map(login)))).toEqual(new Set(['235']));
     expect(await login('guess')).toBe('535');
     const guesses = await Promise.all(['1', '2', '3'].map(login));
     expect(guesses.sort()).toEqual(['421', '421', '535']);
@@ -155,7 +155,7 @@ describe('limits of SMTP nodes', () => {
   });
 
   it('exempt clients in smtp.allow, and reject clients in smtp.deny', async () => {
-    const limits = perClient(1, 'of: connections, per: 1h');
+    const limits = perClientLimit(1, 'of: connections, per: 1h');
     const smtp = 'host: 127.0.0.1, drain_timeout: 1s';
     await start({ limits, smtp: `{ ${smtp}, allow: [127.0.0.0/8], deny: [127.0.0.1, bad.test] }` });
     for (let turn = 0; turn < 3; turn += 1) expect(await sendOne(portOf(0))).toMatch(/^250 /);
@@ -167,25 +167,25 @@ describe('limits of SMTP nodes', () => {
     expect(await sendOne(closed.smtpPort)).toMatch(/^554 5\.7\.1 127\.0\.0\.1 may not send mail/);
   });
 
-  it('are preceded by the greylist, which all nodes share', async () => {
-    const smtp = `{ ${STRANGERS}, greylist: 1s }`;
+  it('include a greylist that all nodes share', async () => {
+    const smtp = `{ ${NO_TRUSTED_CLIENTS}, greylist: 1s }`;
     await start({ smtp });
     await start({ smtp });
     const first = { to: ['ann@ours.test'] };
     expect(await sendOne(portOf(0), first)).toMatch(
       /^450 4\.7\.1 127\.0\.0\.1 is not known yet, try/,
     );
-    await eventually('it is known', async () =>
+    await eventually('the greylist delay is over', async () =>
       (await sendOne(portOf(1), first)).startsWith('250'),
     );
     expect(await sendOne(portOf(0), { to: ['bob@ours.test'] })).toMatch(/^250 /);
   });
 
   it('fall back to per-node counters while the store is unavailable', async () => {
-    const limits = perClient(3, 'of: connections, per: 1h');
+    const limits = perClientLimit(3, 'of: connections, per: 1h');
     const node = await start({ limits, store: '{ command_timeout: 500ms }' });
     await store.kill();
-    await eventually('the node has noticed', () => !node.storeUp);
+    await eventually('the node detects the outage', () => !node.storeUp);
     const replies: string[] = [];
     for (let at = 0; at < 5; at += 1) replies.push((await sendOne(portOf(0))).slice(0, 9));
     expect(replies).toEqual(['451 4.3.0', '451 4.3.0', '451 4.3.0', '421 4.7.0', '421 4.7.0']);
@@ -193,7 +193,7 @@ describe('limits of SMTP nodes', () => {
     expect(text).toMatch(/rate_limit_local_fallback_total\{node_id="node-1"\} 5/);
     expect(text).toMatch(/valkey_up\{node_id="node-1"\} 0/);
     await store.start();
-    await eventually('the store decides again', async () =>
+    await eventually('the shared counters apply again', async () =>
       (await sendOne(portOf(0))).startsWith('250 '),
     );
   });

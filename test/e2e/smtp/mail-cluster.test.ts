@@ -1,5 +1,5 @@
-// The whole product: three helios-atlasd, three SMTP nodes as processes of their own, real SMTP
-// clients, a real next hop; nodes of both kinds killed with SIGKILL while mail flows.
+// The whole product: three store nodes, three SMTP node processes, real clients and a next hop.
+// Nodes of both kinds are killed with SIGKILL under load.
 
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { ask } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { queueIdOf, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
-import { endProcess, httpJson, perClient, spawnNode, testYaml } from './node.js';
+import { endProcess, httpJson, perClientLimit, spawnNode, testYaml } from './node.js';
 
 interface MailNode {
   readonly child: ChildProcess;
@@ -26,16 +26,16 @@ describe('mail over three stores and three SMTP nodes', () => {
   let nodes: MailNode[];
   let directory: string;
 
-  /** Each SMTP node has its own store first and the others behind it, as npm start sets it up. */
+  /** Each SMTP node lists a different store node first, as with `npm start`. */
   const startNodes = async (yaml: string): Promise<void> => {
     const yamlFile = join(directory, 'node.yaml');
     writeFileSync(yamlFile, yaml);
-    const own = await freePorts(6);
+    const mailPorts = await freePorts(6);
     nodes = [0, 1, 2].map((at) => {
       const ports = [0, 1, 2].map((step) => cluster.ports[(at + step) % 3]);
       const storeUrl = `valkey://${ports.map((port) => `127.0.0.1:${port}`).join(',')}`;
-      const smtp = own[at * 2]!;
-      const http = own[at * 2 + 1]!;
+      const smtp = mailPorts[at * 2]!;
+      const http = mailPorts[at * 2 + 1]!;
       const flags = [`--smtp-port=${smtp}`, `--metrics-port=${http}`];
       const plan = { id: `smtp-${at + 1}`, storeUrl, nextHopPort: sink.port, flags };
       return { child: spawnNode(plan, yamlFile), smtp, http };
@@ -61,8 +61,8 @@ describe('mail over three stores and three SMTP nodes', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('lets exactly 100 of 200 parallel clients through, whichever node they ask', async () => {
-    await startNodes(testYaml({ limits: perClient(100) }));
+  it('accepts exactly 100 of 200 concurrent clients across all nodes', async () => {
+    await startNodes(testYaml({ limits: perClientLimit(100) }));
     const clients = Array.from({ length: 200 }, (_, at) => sendOne(nodes[at % 3]!.smtp));
     const replies = await Promise.all(clients);
     expect(replies.filter((reply) => reply.startsWith('250 '))).toHaveLength(100);
@@ -73,7 +73,7 @@ describe('mail over three stores and three SMTP nodes', () => {
     await sink.until(() => sink.counts().size === 100);
   });
 
-  it('delivers every message that got 250 although an SMTP node and a store node are killed', async () => {
+  it('delivers every accepted message even if an SMTP node and a store node are killed', async () => {
     const queue = '{ concurrency: 4, lease: 5s }';
     await startNodes(testYaml({ queue }));
     const accepted = new Set<string>();
@@ -102,9 +102,9 @@ describe('mail over three stores and three SMTP nodes', () => {
       >;
       return pending === 0 && leased === 0;
     });
-    // A message may come twice only from the worker that was killed between the next hop's 250 and
-    // its own ack.
-    const twice = [...sink.counts()].filter(([, count]) => count > 1);
-    expect(twice.length).toBeLessThanOrEqual(4);
+    // Duplicates can only come from the worker that was killed between the next hop's 250 and its
+    // acknowledgement of the job.
+    const duplicates = [...sink.counts()].filter(([, count]) => count > 1);
+    expect(duplicates.length).toBeLessThanOrEqual(4);
   });
 });

@@ -23,7 +23,7 @@ function post(port: number, path: string, headers = {}): Promise<Response> {
 describe('maintenance', () => {
   let store: Daemon;
   let sink: Sink;
-  let holds = false;
+  let holdNextDelivery = false;
   let release = (): void => {};
   const nodes: SmtpNode[] = [];
 
@@ -39,8 +39,8 @@ describe('maintenance', () => {
     // The first delivery takes longer than the drain timeout.
     sink = await startSink({
       rcpt: () => {
-        if (!holds) return;
-        holds = false;
+        if (!holdNextDelivery) return;
+        holdNextDelivery = false;
         return held;
       },
     });
@@ -57,14 +57,14 @@ describe('maintenance', () => {
     nodes.push(node);
     return node;
   };
-  const stateOf = async ({ httpPort }: SmtpNode): Promise<number> =>
+  const readinessStatus = async ({ httpPort }: SmtpNode): Promise<number> =>
     (await fetch(`http://127.0.0.1:${httpPort}/health/readyz`)).status;
 
   it('a node finishes its transactions, releases its leases, and later resumes', async () => {
     const first = await start('a');
-    holds = true;
+    holdNextDelivery = true;
     const id = queueIdOf(await sendOne(first.smtpPort));
-    await eventually('it is being delivered', () => !holds);
+    await eventually('the delivery has started', () => !holdNextDelivery);
     const second = await start('b');
     const idle = SmtpClient.open(first.smtpPort);
     const busy = SmtpClient.open(first.smtpPort);
@@ -73,7 +73,7 @@ describe('maintenance', () => {
     await busy.say('MAIL FROM:<a@b.test>');
     const entering = post(first.httpPort, '/maintenance/enter');
     expect(await idle.reply()).toMatch(/^421 4\.3\.2 /);
-    expect(await stateOf(first)).toBe(503);
+    expect(await readinessStatus(first)).toBe(503);
     expect(await busy.say('RCPT TO:<c@d.test>')).toMatch(/^250 /);
     expect(await busy.say('DATA')).toMatch(/^354 /);
     expect(await busy.say('Subject: x\r\n\r\nx\r\n.')).toMatch(/^250 /);
@@ -84,7 +84,7 @@ describe('maintenance', () => {
     await eventually('the other node leads', async () => (await status()).leader === 'b');
     expect(await status()).toMatchObject({ status: 'degraded', healthy_nodes: 1 });
     expect((await post(first.httpPort, '/maintenance/exit')).status).toBe(200);
-    expect(await stateOf(first)).toBe(200);
+    expect(await readinessStatus(first)).toBe(200);
     expect(await sendOne(first.smtpPort)).toMatch(/^250 /);
   });
 
@@ -92,10 +92,10 @@ describe('maintenance', () => {
     const node = await start('a');
     const cli = (...args: string[]) => at(store, 'smtp', ...args);
     expect(await cli('leave', 'a')).toMatchObject({ code: 0, out: 'a is out of service.' });
-    expect(await stateOf(node)).toBe(503);
+    expect(await readinessStatus(node)).toBe(503);
     expect((await cli('list')).out).toMatch(/^a +maintenance +0 /m);
     expect(await cli('return', 'a')).toMatchObject({ code: 0, out: 'a is in service.' });
-    expect(await stateOf(node)).toBe(200);
+    expect(await readinessStatus(node)).toBe(200);
     expect(await cli('leave', 'b')).toMatchObject({ code: 1 });
   });
 
@@ -109,11 +109,11 @@ describe('maintenance', () => {
     expect((await post(guarded.httpPort, path, { authorization })).status).toBe(200);
   });
 
-  const outside = Object.values(networkInterfaces())
+  const externalIp = Object.values(networkInterfaces())
     .flatMap((each) => each ?? [])
     .find((each) => !each.internal && each.family === 'IPv4')?.address;
 
-  it.skipIf(outside === undefined)(
+  it.skipIf(externalIp === undefined)(
     'hides mail addresses from remote clients without the token',
     async () => {
       const { httpPort } = await start('a', { metrics: '{ host: 0.0.0.0 }' });
@@ -121,9 +121,9 @@ describe('maintenance', () => {
         (await fetch(`http://${host}:${httpPort}${path}`)).status;
       for (const path of ['/sessions', '/queue']) {
         expect(await statusAt('127.0.0.1', path)).toBe(200);
-        expect(await statusAt(outside ?? '', path)).toBe(401);
+        expect(await statusAt(externalIp ?? '', path)).toBe(401);
       }
-      expect(await statusAt(outside ?? '', '/metrics')).toBe(200);
+      expect(await statusAt(externalIp ?? '', '/metrics')).toBe(200);
     },
   );
 
@@ -156,7 +156,7 @@ it('a rolling restart is invisible to clients, and loses or duplicates no messag
 
   let isOver = false;
   const accepted: string[] = [];
-  const talk = async (pauseMs: number): Promise<void> => {
+  const runClient = async (pauseMs: number): Promise<void> => {
     while (!isOver) {
       const client = SmtpClient.open(proxy.smtpPort);
       expect(await client.reply()).toMatch(/^220 /);
@@ -175,7 +175,7 @@ it('a rolling restart is invisible to clients, and loses or duplicates no messag
       expect(await client.say('QUIT')).toMatch(/^221 /);
     }
   };
-  const load = Promise.all(Array.from({ length: 8 }, (_, at) => talk(20 * (at + 1))));
+  const load = Promise.all(Array.from({ length: 8 }, (_, at) => runClient(20 * (at + 1))));
   const restartAll = async (): Promise<void> => {
     for (const id of ids) {
       const { http_port: port } = await registeredPorts(id, store);
@@ -183,11 +183,11 @@ it('a rolling restart is invisible to clients, and loses or duplicates no messag
       await endProcess(children.get(id)!, 'SIGTERM');
       expect(children.get(id)!.exitCode).toBe(0);
       launch(id);
-      const again = await eventually('it is back', async () => {
+      const restarted = await eventually('the node has restarted', async () => {
         const now = await registeredPorts(id, store);
         return now.http_port === port ? null : now;
       });
-      await post(again.http_port, '/maintenance/exit');
+      await post(restarted.http_port, '/maintenance/exit');
       await untilNodes(proxy, ids.length);
     }
     isOver = true;

@@ -1,4 +1,4 @@
-// Mail goes to the servers that DNS names for each recipient's domain.
+// Direct delivery by MX lookup.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -15,17 +15,17 @@ let store: Daemon;
 let dns: DnsServer;
 let node: SmtpNode;
 let port: number;
-let one: Sink;
-let two: Sink;
+let firstMx: Sink;
+let secondMx: Sink;
 const lines: LogLine[] = [];
 /** The second server awaits this before it accepts a message. */
-let free: Promise<void> = Promise.resolve();
+let acceptGate: Promise<void> = Promise.resolve();
 
 beforeAll(async () => {
   store = await startStore();
   port = await freePort();
-  one = await startSink({ at: { host: '127.0.0.2', port } });
-  two = await startSink({ at: { host: '127.0.0.3', port }, data: () => free });
+  firstMx = await startSink({ at: { host: '127.0.0.2', port } });
+  secondMx = await startSink({ at: { host: '127.0.0.3', port }, data: () => acceptGate });
   dns = await DnsServer.start({
     'one.test': { addresses: ['127.0.0.2'] },
     'two.test': { addresses: ['127.0.0.3'] },
@@ -58,7 +58,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await node.stop();
   dns.close();
-  await Promise.all([one.close(), two.close(), removeStore(store)]);
+  await Promise.all([firstMx.close(), secondMx.close(), removeStore(store)]);
 });
 
 it('a node warns if receivers will reject its hostname', () => {
@@ -71,12 +71,12 @@ it('a node warns if receivers will reject its hostname', () => {
 it("delivers to the MX hosts of each recipient's domain", async () => {
   const to = ['x@a.test', 'y@b.test', 'z@nomail.test', 'z@nosuch.test'];
   expect(await sendOne(node.smtpPort, { from: 'me@a.test', to })).toMatch(/^250 /);
-  await two.until(() => two.received.length === 1);
-  await one.until(() => one.received.length === 3);
-  expect(two.received[0]?.to).toEqual(['y@b.test']);
-  const mail = one.received.filter(({ from }) => from === 'me@a.test');
+  await secondMx.until(() => secondMx.received.length === 1);
+  await firstMx.until(() => firstMx.received.length === 3);
+  expect(secondMx.received[0]?.to).toEqual(['y@b.test']);
+  const mail = firstMx.received.filter(({ from }) => from === 'me@a.test');
   expect(mail).toMatchObject([{ to: ['x@a.test'] }]);
-  const bounces = one.received.filter(({ from }) => from === '').map(({ text }) => text);
+  const bounces = firstMx.received.filter(({ from }) => from === '').map(({ text }) => text);
   expect(bounces.join('')).toMatch(/nomail\.test accepts no mail \(null MX\)/);
   expect(bounces.join('')).toMatch(/domain nosuch\.test does not exist/);
 });
@@ -87,32 +87,32 @@ it('mail does not loop among nodes that share a queue while an MX host is down',
     smtp: `{ host: 127.0.0.5, hostname: peer.test, ports: ["relay:${port}"] }`,
   });
   const peer = await startNode({ id: 'peer', storeUrl: urlOf(store), nextHopPort: null, yaml });
-  const logged = (what: string, is: (line: LogLine) => boolean): Promise<LogLine> =>
-    eventually(what, () => lines.find(is) ?? null);
-  await logged(
-    'it knows the other',
+  const waitForLog = (what: string, matches: (line: LogLine) => boolean): Promise<LogLine> =>
+    eventually(what, () => lines.find(matches) ?? null);
+  await waitForLog(
+    'the node sees its peer',
     ({ event, node: id }) => event === 'Node has joined' && id === 'peer',
   );
   expect(await sendOne(node.smtpPort, { to: ['x@c.test'] })).toMatch(/^250 /);
   const isAttempt = ({ to, relay }: LogLine): boolean => to === 'x@c.test' && relay !== undefined;
-  const { event, reply } = await logged('an attempt', isAttempt);
+  const { event, reply } = await waitForLog('an attempt', isAttempt);
   await peer.stop();
   expect([event, reply]).toEqual(['deferred', expect.stringContaining('127.0.0.4')]);
 });
 
 it('a slow server does not delay other destinations', async () => {
   let release = (): void => undefined;
-  free = new Promise((resolve) => {
+  acceptGate = new Promise((resolve) => {
     release = resolve;
   });
-  const before = [one.received.length, two.received.length] as const;
+  const before = [firstMx.received.length, secondMx.received.length] as const;
   const slow = Array.from({ length: 6 }, () => sendOne(node.smtpPort, { to: ['s@b.test'] }));
   expect((await Promise.all(slow)).join('')).toMatch(/^(?:250 .*\r\n){6}$/);
   const to = ['s@b.test', 'x@a.test'];
   expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
-  await one.until(() => one.received.length === before[0] + 1);
-  expect(two.received).toHaveLength(before[1]);
+  await firstMx.until(() => firstMx.received.length === before[0] + 1);
+  expect(secondMx.received).toHaveLength(before[1]);
   release();
-  await two.until(() => two.received.length === before[1] + 7);
-  expect(one.received).toHaveLength(before[0] + 1);
+  await secondMx.until(() => secondMx.received.length === before[1] + 7);
+  expect(firstMx.received).toHaveLength(before[0] + 1);
 });

@@ -1,4 +1,4 @@
-// A next hop that keeps the messages it gets, or refuses them.
+// An SMTP server that acts as the next hop. It records messages, or rejects them by a test's rules.
 
 import { SMTPServer } from 'smtp-server';
 import { SmtpReply } from '../../../src/mail/smtp-reply.js';
@@ -15,8 +15,8 @@ export interface Sink {
   readonly received: Received[];
   /** Number of deliveries per queue ID. */
   counts(): Map<string, number>;
-  /** Resolves when `enough` returns true. It is checked after each message. */
-  until(enough: () => boolean): Promise<void>;
+  /** Resolves when `condition` returns true. It is checked after each message. */
+  until(condition: () => boolean): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -67,7 +67,7 @@ export async function startSink(rules: SinkRules = {}): Promise<Sink> {
         }
         received.push(message);
         done(null, 'kept');
-        for (const look of watchers) look();
+        for (const check of watchers) check();
       });
     },
   });
@@ -84,15 +84,15 @@ export async function startSink(rules: SinkRules = {}): Promise<Sink> {
       for (const { queueId } of received) counts.set(queueId, (counts.get(queueId) ?? 0) + 1);
       return counts;
     },
-    until(enough) {
+    until(condition) {
       return new Promise((resolve) => {
-        const look = (): void => {
-          if (!enough()) return;
-          watchers.delete(look);
+        const check = (): void => {
+          if (!condition()) return;
+          watchers.delete(check);
           resolve();
         };
-        watchers.add(look);
-        look();
+        watchers.add(check);
+        check();
       });
     },
     close: () =>

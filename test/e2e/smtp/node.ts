@@ -1,4 +1,4 @@
-// SMTP nodes for tests, in this process or as processes of their own.
+// Starts SMTP nodes for tests, in this process or as child processes.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -12,22 +12,22 @@ import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { IS_CLUSTER, inspect } from './store.js';
 
-/** A node for tests; `yaml` is the rest of its configuration. */
-export interface NodePlan {
+/** Options of a test node. `yaml` holds any further configuration. */
+export interface TestNodeOptions {
   readonly id: string;
   readonly storeUrl: string;
   /** Port of a local next hop, or null to use the configured routing. */
   readonly nextHopPort: number | null;
   readonly yaml?: string;
-  /** For `startNode`. Default: none. */
+  /** Only for `startNode`. Defaults to a silent logger. */
   readonly log?: Logger;
   /** For `startNode`. */
   readonly clock?: Clock;
-  /** More flags for `spawnNode`; they come last and so win. */
+  /** Additional flags for `spawnNode`, which override the defaults. */
   readonly flags?: readonly string[];
 }
 
-/** A store on a busy machine may take seconds for a command. */
+/** The command timeout is long because a store on a busy machine may take seconds to reply. */
 const TEST_YAML = `
 store: { command_timeout: 10s }
 queue: { concurrency: 4, lease: 10s }
@@ -39,19 +39,19 @@ log: { level: silent }
 `;
 
 /** Builds a `limits` setting with a single per-client limit, like the default. */
-export function perClient(max: number, more = 'of: connections, per: 1m'): string {
+export function perClientLimit(max: number, more = 'of: connections, per: 1m'): string {
   return `[{ name: ip, by: client, max: ${max}, ${more} }]`;
 }
 
-function flagsOf(plan: NodePlan): string[] {
-  const { nextHopPort: port } = plan;
+function flagsOf(options: TestNodeOptions): string[] {
+  const { nextHopPort: port } = options;
   return [
     // An address without a DNS server, so that reverse lookups never reach the system resolver.
     ...(port === null ? [] : ['--next-hop-dns=127.0.0.1:9']),
     ...(port === null ? [] : ['--next-hop-host=127.0.0.1', `--next-hop-port=${port}`]),
-    `--node-id=${plan.id}`,
-    `--valkey-url=${plan.storeUrl}`,
-    ...(plan.yaml?.includes('ports:') ? [] : ['--smtp-port=0']),
+    `--node-id=${options.id}`,
+    `--valkey-url=${options.storeUrl}`,
+    ...(options.yaml?.includes('ports:') ? [] : ['--smtp-port=0']),
     '--metrics-port=0',
     ...(IS_CLUSTER ? ['--store-cluster=true'] : []),
   ];
@@ -63,14 +63,17 @@ export interface NodeTls {
 }
 
 /** A node in this process. */
-export async function startNode(plan: NodePlan, tls: NodeTls | null = null): Promise<SmtpNode> {
-  const config = mailConfigOf(plan.yaml ?? TEST_YAML, flagsOf(plan));
+export async function startNode(
+  options: TestNodeOptions,
+  tls: NodeTls | null = null,
+): Promise<SmtpNode> {
+  const config = mailConfigOf(options.yaml ?? TEST_YAML, flagsOf(options));
   const node = new SmtpNode({
     config,
     ...readFiles(config),
     tls,
-    clock: plan.clock ?? systemClock,
-    log: plan.log ?? silentLogger,
+    clock: options.clock ?? systemClock,
+    log: options.log ?? silentLogger,
     random: Math.random,
   });
   await node.start();
@@ -79,7 +82,7 @@ export async function startNode(plan: NodePlan, tls: NodeTls | null = null): Pro
 
 export type LogLine = LogFields & { readonly event: string };
 
-/** A logger that adds its lines to `lines`, except those for debugging. */
+/** A logger that appends everything above debug level to `lines`. */
 export function recordingLogger(lines: LogLine[]): Logger {
   const write = (event: string, fields: LogFields = {}): void => {
     lines.push({ event, ...fields });
@@ -97,9 +100,13 @@ export function testYaml(sections: Readonly<Record<string, string>>): string {
   return [...lines, ...given].join('\n');
 }
 
-/** A node as its own process; the file of `yaml` must exist. */
-export function spawnNode(plan: NodePlan, yamlFile: string, checkout = REPOSITORY): ChildProcess {
-  const flags = [...flagsOf(plan), ...(plan.flags ?? []), '--config', yamlFile];
+/** Starts a node as a child process, configured by the existing `yamlFile`. */
+export function spawnNode(
+  options: TestNodeOptions,
+  yamlFile: string,
+  checkout = REPOSITORY,
+): ChildProcess {
+  const flags = [...flagsOf(options), ...(options.flags ?? []), '--config', yamlFile];
   return spawn(join(checkout, 'bin/helios-smtp'), flags, {
     env: { ...process.env, NODE_ID: '', VALKEY_URL: '', NODE_OPTIONS: END_WITH_PARENT },
   });

@@ -1,4 +1,4 @@
-// Mail nodes, providers and their log for one test of outbound delivery.
+// Test fixture for outbound delivery: mail nodes, their log, mock providers and a DNS server.
 
 import { expect } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -6,7 +6,7 @@ import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { eventually } from '../../harness/waiting.js';
-import { type MessagePlan, SmtpClient } from './client.js';
+import { type MessageOptions, SmtpClient } from './client.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
 import { Provider } from './provider.js';
 
@@ -36,7 +36,7 @@ export class OutboundRig {
     return provider;
   }
 
-  /** `nextHop` and `queue` are the contents of those sections. */
+  /** Starts `count` nodes. `nextHop` and `queue` are the contents of those YAML sections. */
   async start(nextHop: string, queue = '', count = 1): Promise<void> {
     const yaml = testYaml({
       next_hop: `{ dns: ["${this.dns.address}"], drain_timeout: 0, ${nextHop} }`,
@@ -54,7 +54,7 @@ export class OutboundRig {
   }
 
   /** Submits the messages, spread over all nodes. */
-  async send(count: number, plan: MessagePlan = {}): Promise<void> {
+  async send(count: number, plan: MessageOptions = {}): Promise<void> {
     const submit = async ({ smtpPort }: SmtpNode, first: number): Promise<void> => {
       const client = SmtpClient.open(smtpPort);
       await client.reply();

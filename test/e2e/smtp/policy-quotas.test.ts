@@ -38,9 +38,13 @@ const storeFlags = (): string[] => [
 ];
 
 async function start(...flags: string[]): Promise<PolicyClient> {
-  const own = [`-node-id=mx${servers.length}`, '-policy-listen=127.0.0.1:0', '-metrics-port=0'];
+  const serverFlags = [
+    `-node-id=mx${servers.length}`,
+    '-policy-listen=127.0.0.1:0',
+    '-metrics-port=0',
+  ];
   const server = new PolicyServer({
-    config: policyConfigOf(...storeFlags(), ...own, ...flags),
+    config: policyConfigOf(...storeFlags(), ...serverFlags, ...flags),
     storeTls: { ca: undefined, cert: undefined, key: undefined, verify: true },
     clock: systemClock,
     log: recordingLogger(log),
@@ -50,7 +54,7 @@ async function start(...flags: string[]): Promise<PolicyClient> {
   return new PolicyClient(server.port);
 }
 
-function message(more: Attributes = {}): Attributes {
+function newMessage(more: Attributes = {}): Attributes {
   sequence += 1;
   return {
     instance: `1f2.65a0.1.${sequence}`,
@@ -60,96 +64,105 @@ function message(more: Attributes = {}): Attributes {
   };
 }
 
-/** Resolves with the number of recipients that pass. */
-async function offer(client: PolicyClient, mail: Attributes, count: number): Promise<number> {
-  const asked = Array.from({ length: count }, (_, n) =>
+/** Sends `count` RCPT requests. Resolves with the number that were allowed. */
+async function sendRecipients(
+  client: PolicyClient,
+  mail: Attributes,
+  count: number,
+): Promise<number> {
+  const replies = Array.from({ length: count }, (_, n) =>
     client.ask({ ...mail, recipient: `r${n}@far.test` }),
   );
-  return (await Promise.all(asked)).filter((action) => action === 'DUNNO').length;
+  return (await Promise.all(replies)).filter((action) => action === 'DUNNO').length;
 }
 
-function finish(client: PolicyClient, mail: Attributes, accepted: number, size = 100) {
+function endMessage(client: PolicyClient, mail: Attributes, accepted: number, size = 100) {
   return client.ask({ ...mail, protocol_state: 'END-OF-MESSAGE', recipient_count: accepted, size });
 }
 
-/** Uses up what is left of a quota, up to 9. */
-function remaining(more: Attributes = {}, port = servers.at(-1)!.port): Promise<number> {
-  return offer(new PolicyClient(port), message({ policy_context: '', ...more }), 9);
+/** Consumes the remaining quota, up to 9 units, and returns how much was left. */
+function drainQuota(more: Attributes = {}, port = servers.at(-1)!.port): Promise<number> {
+  return sendRecipients(new PolicyClient(port), newMessage({ policy_context: '', ...more }), 9);
 }
 
 describe('a refund', () => {
   it.each(ALGORITHMS)('returns only abandoned recipients to a %s', async (algorithm) => {
     const client = await start(`${QUOTA} algorithm=${algorithm}`);
-    const sent = message();
-    await offer(client, sent, 1);
-    expect(await finish(client, sent, 1)).toBe('DUNNO');
-    for (let round = 0; round < 3; round += 1) expect(await offer(client, message(), 4)).toBe(2);
+    const sent = newMessage();
+    await sendRecipients(client, sent, 1);
+    expect(await endMessage(client, sent, 1)).toBe('DUNNO');
+    for (let round = 0; round < 3; round += 1)
+      expect(await sendRecipients(client, newMessage(), 4)).toBe(2);
   });
 
-  it('needs to know that Postfix reports the end of data', async () => {
+  it('is given only once Postfix is known to report END-OF-MESSAGE', async () => {
     const client = await start(QUOTA);
-    const plain = (user: string) => message({ policy_context: '', sasl_username: user });
-    expect(await offer(client, plain('ann'), 4)).toBe(3);
-    expect(await offer(client, plain('ann'), 4)).toBe(0);
+    const plain = (user: string) => newMessage({ policy_context: '', sasl_username: user });
+    expect(await sendRecipients(client, plain('ann'), 4)).toBe(3);
+    expect(await sendRecipients(client, plain('ann'), 4)).toBe(0);
     const sent = plain('bob');
-    await offer(client, sent, 1);
-    await finish(client, sent, 1);
-    expect(await offer(client, plain('bob'), 4)).toBe(2);
-    expect(await offer(client, plain('bob'), 4)).toBe(2);
+    await sendRecipients(client, sent, 1);
+    await endMessage(client, sent, 1);
+    expect(await sendRecipients(client, plain('bob'), 4)).toBe(2);
+    expect(await sendRecipients(client, plain('bob'), 4)).toBe(2);
   });
 
-  it('is not given for silence, or for a message of another smtpd process', async () => {
+  it('is not given after a mere disconnect, or for a message of another smtpd process', async () => {
     const client = await start(QUOTA);
-    await offer(client, message(), 1);
-    await offer(client, message({ instance: '999.65a0.1.0' }), 1);
+    await sendRecipients(client, newMessage(), 1);
+    await sendRecipients(client, newMessage({ instance: '999.65a0.1.0' }), 1);
     client.end();
     await client.raw('');
-    expect(await remaining()).toBe(1);
+    expect(await drainQuota()).toBe(1);
   });
 
-  it('follows a refusal and a closed connection, and then the message cannot be sent', async () => {
+  it('is given after a rejection and a disconnect, and cancels the reservation', async () => {
     const client = await start(QUOTA);
     const other = await start(QUOTA);
-    const abandoned = message();
-    await offer(client, abandoned, 4);
+    const abandoned = newMessage();
+    await sendRecipients(client, abandoned, 4);
     client.end();
-    await eventually('it is refunded', async () => (await offer(other, message(), 3)) === 3);
-    expect(await finish(other, abandoned, 3)).toMatch(/^450 4\.7\.1 The reservation/);
+    await eventually(
+      'the quota is refunded',
+      async () => (await sendRecipients(other, newMessage(), 3)) === 3,
+    );
+    expect(await endMessage(other, abandoned, 3)).toMatch(/^450 4\.7\.1 The reservation/);
   });
 
   it('is given once if two servers have seen the message', async () => {
     const flag = `${QUOTA} algorithm=fixed-window, name=w of=recipients by=user max=99 per=1h`;
     const both = [await start(flag), await start(flag)];
-    await offer(both[0]!, message({ policy_context: '' }), 2);
-    const abandoned = message();
-    for (const client of both) expect(await offer(client, abandoned, 1)).toBe(1);
-    for (const client of both) await offer(client, message({ sasl_username: 'bob' }), 1);
-    expect(await remaining()).toBe(1);
+    await sendRecipients(both[0]!, newMessage({ policy_context: '' }), 2);
+    const abandoned = newMessage();
+    for (const client of both) expect(await sendRecipients(client, abandoned, 1)).toBe(1);
+    for (const client of both)
+      await sendRecipients(client, newMessage({ sasl_username: 'bob' }), 1);
+    expect(await drainQuota()).toBe(1);
   });
 
   it('is not given if another server has seen the end of data', async () => {
     const client = await start(QUOTA);
-    const sent = message();
-    await offer(client, sent, 2);
-    expect(await finish(await start(QUOTA), sent, 2)).toBe('DUNNO');
-    expect(await offer(client, message(), 3)).toBe(1);
+    const sent = newMessage();
+    await sendRecipients(client, sent, 2);
+    expect(await endMessage(await start(QUOTA), sent, 2)).toBe('DUNNO');
+    expect(await sendRecipients(client, newMessage(), 3)).toBe(1);
   });
 
   it('never lifts a lockout', async () => {
     const client = await start(`${QUOTA} lockout=1h`);
-    expect(await offer(client, message(), 4)).toBe(3);
-    expect(await offer(client, message(), 1)).toBe(0);
+    expect(await sendRecipients(client, newMessage(), 4)).toBe(3);
+    expect(await sendRecipients(client, newMessage(), 1)).toBe(0);
   });
 
   it('covers an oversized message and recipients that Postfix has rejected', async () => {
     const client = await start(`${QUOTA}, name=size of=bytes by=user max=1kb per=1h`);
-    const large = message();
-    await offer(client, large, 3);
-    expect(await finish(client, large, 3, 5_000)).toMatch(/^552 /);
-    const partial = message();
-    expect(await offer(client, partial, 3)).toBe(3);
-    expect(await finish(client, partial, 1)).toBe('DUNNO');
-    expect(await remaining()).toBe(2);
+    const large = newMessage();
+    await sendRecipients(client, large, 3);
+    expect(await endMessage(client, large, 3, 5_000)).toMatch(/^552 /);
+    const partial = newMessage();
+    expect(await sendRecipients(client, partial, 3)).toBe(3);
+    expect(await endMessage(client, partial, 1)).toBe('DUNNO');
+    expect(await drainQuota()).toBe(2);
   });
 });
 
@@ -180,7 +193,7 @@ describe('an override', () => {
       await smtp(`set-limit quota ${wide} 1 --per 1h`);
       await smtp(`set-limit quota ${narrow} unlimited`);
       await start(flag);
-      const left = callers.split(' ').map((caller) => remaining({ [attribute]: caller }));
+      const left = callers.split(' ').map((caller) => drainQuota({ [attribute]: caller }));
       expect(await Promise.all(left)).toEqual([1, 9, 3]);
       for (const target of [wide, narrow]) await smtp(`unset-limit quota ${target}`);
       expect((await smtp('overrides')).out).toBe('There are no overrides.');
@@ -192,19 +205,19 @@ describe('an override', () => {
     ['token-bucket', 5],
   ])('of a used-up %s applies at run time', async (algorithm, expected) => {
     await start(`${QUOTA} algorithm=${algorithm}`);
-    expect(await remaining()).toBe(3);
+    expect(await drainQuota()).toBe(3);
     await smtp('set-limit quota ann 5');
     expect((await smtp('overrides')).out).toMatch(/^quota +ann +5/m);
     await untilLoaded(1);
-    expect(await remaining()).toBe(expected);
+    expect(await drainQuota()).toBe(expected);
     await smtp('set-limit quota bob 1');
     await untilLoaded(2);
     await smtp('unset-limit quota bob');
     await untilLoaded(1);
-    expect(await remaining({ sasl_username: 'bob' })).toBe(3);
+    expect(await drainQuota({ sasl_username: 'bob' })).toBe(3);
   });
 
-  it('is refused if it does not fit its limit', async () => {
+  it('is rejected if it is invalid for its limit', async () => {
     await start(QUOTA.replace('by=user', 'by=client'));
     expect((await smtp('set-limit qouta ::1 5')).error).toContain('expected quota');
     expect((await smtp('set-limit quota ann 5')).error).toContain('counts by client');
@@ -253,7 +266,7 @@ describe('the greylist', () => {
       onTestFinished(() => released.end());
       const before = new PolicyClient(released.port);
       const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };
-      expect(await offer(before, message(used), 6)).toBe(6);
+      expect(await sendRecipients(before, newMessage(used), 6)).toBe(6);
       const tagged = { sender: 'List+17@far.test' };
       expect(await passes(before, '10.0.1.1')).toBe(false);
       expect(await passes(before, '10.0.2.1', tagged)).toBe(false);
@@ -265,7 +278,7 @@ describe('the greylist', () => {
       expect(await passes(after, '10.99.0.2', { sender: 'new@far.test' })).toBe(true);
       const fresh = { sasl_username: 'bob', client_address: '192.0.2.9', sender: 'a@fresh.test' };
       for (const [name, value] of Object.entries(used)) {
-        expect(await remaining({ ...fresh, [name]: value })).toBe(2);
+        expect(await drainQuota({ ...fresh, [name]: value })).toBe(2);
       }
     },
   );

@@ -21,13 +21,13 @@ export type Script = (
 ) => string | undefined | Promise<string | undefined>;
 
 export const HANG_UP = '<hang up>';
-export const SILENCE = new Promise<undefined>(() => {});
+export const NEVER_REPLY = new Promise<undefined>(() => {});
 
-const HELLO = '250-hop.test\r\n250-AUTH PLAIN XOAUTH2\r\n250 PIPELINING';
-const USUAL: Readonly<Record<string, string>> = {
+const EHLO_REPLY = '250-hop.test\r\n250-AUTH PLAIN XOAUTH2\r\n250 PIPELINING';
+const DEFAULT_REPLIES: Readonly<Record<string, string>> = {
   CONNECT: '220 hop.test',
-  EHLO: HELLO,
-  LHLO: HELLO,
+  EHLO: EHLO_REPLY,
+  LHLO: EHLO_REPLY,
   AUTH: '235 2.7.0 welcome',
   DATA: '354 go on',
   QUIT: `221 bye${HANG_UP}`,
@@ -84,7 +84,7 @@ export class Provider {
     this.peak = Math.max(this.peak, this.#sockets.add(socket).size);
     for (const event of ['error', 'end']) socket.on(event, () => this.#sockets.delete(socket));
     const answer = async (verb: string, line = ''): Promise<boolean> => {
-      const reply = (await this.script(verb, session, line)) ?? USUAL[verb] ?? '250 ok';
+      const reply = (await this.script(verb, session, line)) ?? DEFAULT_REPLIES[verb] ?? '250 ok';
       if (reply !== HANG_UP) socket.write(`${reply.replace(HANG_UP, '')}\r\n`);
       if (reply.endsWith(HANG_UP) || reply.startsWith('421')) this.#sockets.delete(socket.end());
       return /^[23]/.test(reply);

@@ -1,5 +1,5 @@
-// A node is killed while clients are at every point of their sessions: with HELIOS_TEST_SCALE=10
-// there are 500. Not part of `npm test`, where proxy.test.ts kills the nodes of one session.
+// Kills a node while clients are at every stage of an SMTP session (500 sessions with
+// HELIOS_TEST_SCALE=10). `npm test` skips this; proxy.test.ts covers a single session.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,12 +22,17 @@ const STEPS: readonly [say: string, expected: RegExp][] = [
   ['DATA', /^354 /],
 ];
 
-/** Sends a message and resolves with its queue id. Before step `rest` it waits for `killed`. */
-async function talk(port: number, rest: number, atRest: () => void, killed: Promise<void>) {
+/** Sends a message and resolves with its queue ID. Waits for `killed` before step `pauseAt`. */
+async function runSession(
+  port: number,
+  pauseAt: number,
+  onPaused: () => void,
+  killed: Promise<void>,
+) {
   const client = SmtpClient.open(port);
   const pause = async (step: number): Promise<void> => {
-    if (step !== rest) return;
-    atRest();
+    if (step !== pauseAt) return;
+    onPaused();
     await killed;
   };
   expect(await client.reply()).toMatch(/^220 /);
@@ -38,8 +43,8 @@ async function talk(port: number, rest: number, atRest: () => void, killed: Prom
   client.write(BODY.slice(0, 10_000));
   await pause(STEPS.length);
   client.write(BODY.slice(10_000));
-  // The last ones do not wait: the node is killed before, while or after it answers them.
-  if (rest > STEPS.length) atRest();
+  // These sessions do not pause, so the kill races with the node's final reply.
+  if (pauseAt > STEPS.length) onPaused();
   const reply = await client.say('.');
   expect(reply).toMatch(/^250 /);
   expect(await client.say('QUIT')).toMatch(/^221 /);
@@ -59,24 +64,24 @@ it.skipIf(SCALE === 1)(TITLE, async () => {
   const proxy = await startProxy(store, ['--nodes-balance=round-robin']);
   await untilNodes(proxy, 3);
 
-  let kill = (): void => {};
+  let signalKilled = (): void => {};
   const killed = new Promise<void>((resolve) => {
-    kill = resolve;
+    signalKilled = resolve;
   });
-  let resting = 0;
+  let pausedCount = 0;
   let sessions: Promise<string>[] = [];
-  await new Promise<void>((allRest) => {
-    const atRest = (): void => {
-      resting += 1;
-      if (resting === SESSIONS) allRest();
+  await new Promise<void>((onAllPaused) => {
+    const onPaused = (): void => {
+      pausedCount += 1;
+      if (pausedCount === SESSIONS) onAllPaused();
     };
     sessions = Array.from({ length: SESSIONS }, (_, at) =>
-      talk(proxy.smtpPort, at % (STEPS.length + 2), atRest, killed),
+      runSession(proxy.smtpPort, at % (STEPS.length + 2), onPaused, killed),
     );
   });
   expect((await nodesOf(proxy)).find(({ id }) => id === 'b')?.sessions).toBeGreaterThan(5);
   await endProcess(nodes[1]!, 'SIGKILL');
-  kill();
+  signalKilled();
   const ids = await Promise.all(sessions);
   const redis = inspect(store);
   expect((await redis.hkeys('helios:mail:{q}:state')).sort()).toEqual(ids.sort());

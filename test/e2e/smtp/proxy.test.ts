@@ -92,9 +92,9 @@ describe('helios-proxy', () => {
     const smtp = '{ host: 127.0.0.1, mynetworks: [192.0.2.0/24], relay_domains: [example.net] }';
     await start('a', testYaml({ smtp }));
     proxy = await startProxy(store);
-    const hidden = 'MAIL FROM:<x@y.test>\r\nRCPT TO:<x@y.test>\r\nDATA\r\nhidden\r\n';
+    const smuggled = 'MAIL FROM:<x@y.test>\r\nRCPT TO:<x@y.test>\r\nDATA\r\nhidden\r\n';
     for (const end of ['\n.\n', '\n.\r\n', '\r\n.\n', '\r.\r\n', '\r\n\0.\r\n']) {
-      const reply = await sendOne(proxy.smtpPort, { body: `x${end}${hidden}` });
+      const reply = await sendOne(proxy.smtpPort, { body: `x${end}${smuggled}` });
       expect(reply).toMatch(/^550 5\.(5\.2|6\.0) The message has (LF|CR|a NUL)/);
     }
     expect(await sendOne(proxy.smtpPort)).toMatch(/^250 /);
@@ -120,12 +120,12 @@ describe('helios-proxy', () => {
       client.write(piece);
       await sleep(pauseMs);
     }
-    await eventually('the client is told', () => last !== null);
+    await eventually('the client gets a reply', () => last !== null);
     expect(last).toMatch(expected);
     expect(await sendOne(proxy.smtpPort)).toMatch(/^250 /);
   });
 
-  it('counts a session that has moved, and each of its messages, once', async () => {
+  it('does not count a session or its messages again after a failover', async () => {
     const limits = `[{ name: ip, of: messages, by: client, max: 2, per: 1m },
       { name: open, of: open-connections, by: client, max: 1 }]`;
     const yaml = testYaml({ limits });
@@ -149,18 +149,18 @@ describe('helios-proxy', () => {
     await start('a');
     proxy = await startProxy(store);
     const [{ port }] = (await nodesOf(proxy)) as [ListedNode];
-    const strangers = Array.from({ length: 300 }, () => connect(port, '127.0.0.1'));
+    const idleSockets = Array.from({ length: 300 }, () => connect(port, '127.0.0.1'));
     let closed = 0;
-    for (const socket of strangers) {
+    for (const socket of idleSockets) {
       socket.on('error', () => undefined);
       socket.on('close', () => {
         closed += 1;
       });
       socket.resume();
     }
-    await eventually('there is room again', () => closed >= 100);
+    await eventually('the node closes excess connections', () => closed >= 100);
     expect(await sendOne(proxy.smtpPort)).toMatch(/^250 /);
-    for (const socket of strangers) socket.destroy();
+    for (const socket of idleSockets) socket.destroy();
   });
 
   it('has exclusive use of the proxy port, which requires the shared key', async () => {
@@ -224,14 +224,17 @@ describe('helios-proxy', () => {
       clients.push(client);
       expect(await client.reply()).toMatch(/^220 /);
       expect(await busy()).toMatchObject([{ sessions: count }]);
-      await eventually('it is known', () => redis.exists(key));
+      await eventually('the affinity is stored', () => redis.exists(key));
     }
     expect(await redis.pttl(key)).toBeGreaterThan(25 * 60_000);
     const [{ id }] = (await busy()) as [ListedNode];
     await running.get(id)!.stop();
     expect(await clients[0]!.say('EHLO client.test')).toMatch(/^250 /m);
     expect((await busy()).map((node) => node.id)).toEqual([id === 'a' ? 'b' : 'a']);
-    await eventually('its new node is known', async () => (await redis.get(key)) !== id);
+    await eventually(
+      'the affinity points to the new node',
+      async () => (await redis.get(key)) !== id,
+    );
     redis.disconnect();
     for (const client of clients) client.end();
   });
@@ -256,19 +259,23 @@ describe('helios-proxy', () => {
     expect(await client.say('DATA')).toMatch(/^354 /);
     const lines = Array.from({ length: 20_000 }, (_, at) => `..line ${at}\r\n`);
     client.write(`Subject: second\r\n\r\n${lines.slice(0, 10_000).join('')}`);
-    await eventually('the file is in use', () => openFiles().some((name) => SPOOLED.test(name)));
+    await eventually('the spool file is open', () =>
+      openFiles().some((name) => SPOOL_FILE.test(name)),
+    );
     await killNode();
     client.write(lines.slice(10_000).join(''));
     expect(await client.say('.')).toMatch(/^250 /);
     client.end();
-    const arrived = (subject: string) =>
+    const findBySubject = (subject: string) =>
       sink.received.find(({ text }) => text.includes(`Subject: ${subject}`));
-    await sink.until(() => arrived('first') !== undefined && arrived('second') !== undefined);
-    const second = arrived('second');
+    await sink.until(
+      () => findBySubject('first') !== undefined && findBySubject('second') !== undefined,
+    );
+    const second = findBySubject('second');
     expect(second?.to).toEqual(['one@c.test', 'two@c.test']);
     const [, body] = second!.text.split('\r\n\r\n');
     expect(body).toBe(lines.join('').replaceAll('..line', '.line'));
-    expect(openFiles().filter((name) => SPOOLED.test(name))).toEqual([]);
+    expect(openFiles().filter((name) => SPOOL_FILE.test(name))).toEqual([]);
   });
 
   it('queues a message once if a node dies between storing it and replying', async () => {
@@ -288,7 +295,7 @@ describe('helios-proxy', () => {
     const busy = (await nodesOf(proxy)).find(({ sessions }) => sessions > 0);
     store.pause();
     const reply = client.say('.');
-    await eventually('the message is on its way', () =>
+    await eventually('the message reaches the socket of the store', () =>
       portsOf(store).some((port) => unreadBytes(port) > 35_000),
     );
     await endProcess(children['ab'.indexOf(busy!.id)]!, 'SIGKILL');
@@ -302,7 +309,7 @@ describe('helios-proxy', () => {
   });
 });
 
-/** Files that this process has open; a deleted one has ` (deleted)` behind its name. */
+/** Paths of this process's open files. Deleted files have the suffix ` (deleted)`. */
 function openFiles(): string[] {
   return readdirSync('/proc/self/fd').flatMap((fd) => {
     try {
@@ -313,9 +320,9 @@ function openFiles(): string[] {
   });
 }
 
-const SPOOLED = /helios-proxy-\S+ \(deleted\)$/;
+const SPOOL_FILE = /helios-proxy-\S+ \(deleted\)$/;
 
-/** Bytes that were sent to a port of this machine, and that nobody has read yet. */
+/** Total bytes in the kernel's receive queues for a local TCP port. */
 function unreadBytes(port: number): number {
   const local = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
   return readFileSync('/proc/net/tcp', 'latin1')

@@ -16,11 +16,11 @@ export async function startProxy(
   tls: SecureContext | null = null,
   log = silentLogger,
 ): Promise<SmtpProxy> {
-  const usual = [`--valkey-url=${urlOf(store)}`, '--metrics-port=0'];
-  if (!flags.some((flag) => flag.startsWith('--smtp-ports='))) usual.push('--smtp-port=0');
-  if (IS_CLUSTER) usual.push('--store-cluster=true');
+  const defaults = [`--valkey-url=${urlOf(store)}`, '--metrics-port=0'];
+  if (!flags.some((flag) => flag.startsWith('--smtp-ports='))) defaults.push('--smtp-port=0');
+  if (IS_CLUSTER) defaults.push('--store-cluster=true');
   const proxy = new SmtpProxy({
-    config: proxyConfigOf(...usual, '--nodes-check-interval=100ms', ...flags),
+    config: proxyConfigOf(...defaults, '--nodes-check-interval=100ms', ...flags),
     tls,
     chooser: null,
     storeTls: { ca: undefined, cert: undefined, key: undefined, verify: true },

@@ -40,7 +40,7 @@ describe('mail queue', () => {
     nodes.push(node);
     return node;
   };
-  const leftovers = async (): Promise<string[]> => {
+  const remainingJobKeys = async (): Promise<string[]> => {
     const redis = inspect(store);
     const keys = await redis.keys('helios:mail:*');
     redis.disconnect();
@@ -65,7 +65,7 @@ describe('mail queue', () => {
           `Message-ID: <${id}@mx\\.test>\r\n\r\nhello\r\n$`,
       ),
     );
-    await eventually('nothing is left', async () => (await leftovers()).length === 0);
+    await eventually('no job keys remain', async () => (await remainingJobKeys()).length === 0);
   });
 
   it('preserves a null sender and an internationalized address', async () => {
@@ -93,9 +93,9 @@ describe('mail queue', () => {
     expect(await sendOne(node.smtpPort, { body })).toMatch(/^250 /);
     await sink.until(() => sink?.received.length === 1);
     const text = sink.received[0]?.text ?? '';
-    // The client sent a stuffed dot, so one of the two is the message's own.
+    // Dot-unstuffing removes the first of the two leading dots.
     expect(text.slice(text.indexOf('Message-ID:'))).toBe(body.replaceAll('\r\n..', '\r\n.'));
-    await eventually('all parts are gone', async () => (await leftovers()).length === 0);
+    await eventually('all parts are gone', async () => (await remainingJobKeys()).length === 0);
   });
 
   it('keeps every message that got 250 when the store is killed and restarted', async () => {
@@ -128,8 +128,8 @@ describe('mail queue', () => {
     const lost = (): string[] => [...accepted].filter((id) => !sink?.counts().has(id));
     await eventually('all accepted mail has arrived', () => lost().length === 0);
     // No worker died, so nothing that was acknowledged at the next hop is sent again.
-    const twice = [...sink.counts()].filter(([, count]) => count > 1);
-    expect(twice).toEqual([]);
+    const duplicates = [...sink.counts()].filter(([, count]) => count > 1);
+    expect(duplicates).toEqual([]);
   });
 
   it('takes over from a worker killed in the middle of deliveries', async () => {
@@ -141,7 +141,7 @@ describe('mail queue', () => {
     let held = 0;
     const never = new Promise<void>(() => undefined);
     sink = await startSink({
-      // The first four stay in delivery until their worker is dead.
+      // The first four deliveries hang until their worker is killed.
       data: () => (victim !== null && held++ < 4 ? never : undefined),
     });
     const plan = { id: 'victim', storeUrl: urlOf(store), nextHopPort: sink.port };
@@ -210,7 +210,7 @@ describe('mail queue', () => {
     await sink.until(() => sink?.received.length === 3);
     const delivered = sink.received.filter((one) => one.from !== '');
     expect(delivered.map((one) => one.to)).toEqual([['good@example.net']]);
-    await eventually('only the failed ones are left', async () => {
+    await eventually('only the failed messages remain', async () => {
       const { pending, leased, failed: count } = await httpJson(node.httpPort, '/queue');
       return pending === 0 && leased === 0 && count === 2;
     });
@@ -230,7 +230,10 @@ describe('mail queue', () => {
     await sleep(2_500);
     release();
     await sink.until(() => sink?.received.length === 1);
-    await eventually('it is acknowledged', async () => (await leftovers()).length === 0);
+    await eventually(
+      'the job is acknowledged',
+      async () => (await remainingJobKeys()).length === 0,
+    );
     expect(sink.received.length).toBe(1);
   });
 
@@ -247,7 +250,7 @@ describe('mail queue', () => {
       },
     });
     const smtp = '{ host: 127.0.0.1, drain_timeout: 0 }';
-    const stopped = async (wait: string): Promise<void> => {
+    const stopDuringDelivery = async (wait: string): Promise<void> => {
       const next = `{ tls: none, drain_timeout: ${wait} }`;
       const node = await start(
         `waits-${wait}`,
@@ -256,7 +259,7 @@ describe('mail queue', () => {
       );
       const before = held;
       await sendOne(node.smtpPort);
-      await eventually('the server has it', () => held > before);
+      await eventually('the next hop has received the message', () => held > before);
       return node.stop();
     };
     const sections = { queue: '{ concurrency: 0 }', metrics: '{ host: 127.0.0.1, token: secret }' };
@@ -270,16 +273,16 @@ describe('mail queue', () => {
       return messages.filter(({ at }) => at > Date.now() + 500_000).length;
     };
     // This node stops waiting and lets the message's lease expire.
-    await stopped('0');
+    await stopDuringDelivery('0');
     expect(await longLeases()).toBe(1);
-    const patient = stopped('10s');
-    await eventually('nobody else may send the second', async () => (await longLeases()) === 2);
+    const gracefulStop = stopDuringDelivery('10s');
+    await eventually('the second lease is extended', async () => (await longLeases()) === 2);
     release();
-    await patient;
+    await gracefulStop;
     expect(await longLeases()).toBe(1);
     const third = await start('third', sink.port);
     await sendOne(third.smtpPort);
-    await eventually('a message of later is there', () => sink?.received.length === 3);
+    await eventually('the third message arrives', () => sink?.received.length === 3);
     expect(Math.max(...sink.counts().values())).toBe(1);
   });
 

@@ -71,22 +71,25 @@ describe.skipIf(postfixUnavailableReason() !== null)('Postfix with helios-policy
   }
 
   it('refunds an attempt with too many recipients, and counts what is sent', async () => {
-    const ann = (...counts: number[]) =>
+    const sendAsAnn = (...counts: number[]) =>
       session('ADDR=192.0.2.1 LOGIN=ann', 'ann@a.test', ...counts.map(recipients));
-    expect(await ann(11, 11, 10, 1)).toBe('450 450 250 450');
+    expect(await sendAsAnn(11, 11, 10, 1)).toBe('450 450 250 450');
     await at(store, 'smtp', 'set-limit', 'day', 'ann', '11');
-    await eventually('the override applies', async () => (await ann(1)) === '250');
-    expect(await ann(1)).toBe('450');
+    await eventually('the override applies', async () => (await sendAsAnn(1)) === '250');
+    expect(await sendAsAnn(1)).toBe('450');
   });
 
   it('refunds when the smtpd process exits without another message', async () => {
-    const bob = (count: number) =>
+    const sendAsBob = (count: number) =>
       session('ADDR=192.0.2.1 LOGIN=bob', 'bob@b.test', recipients(count));
-    expect(await bob(11)).toBe('450');
+    expect(await sendAsBob(11)).toBe('450');
     const redis = inspect(store);
-    await eventually('it is refunded', async () => !(await redis.exists(`${RATE_PREFIX}day:bob`)));
+    await eventually(
+      'the quota is refunded',
+      async () => !(await redis.exists(`${RATE_PREFIX}day:bob`)),
+    );
     redis.disconnect();
-    expect(await bob(10)).toBe('250');
+    expect(await sendAsBob(10)).toBe('250');
   });
 
   it('does not count a refused relay attempt', async () => {
@@ -98,7 +101,7 @@ describe.skipIf(postfixUnavailableReason() !== null)('Postfix with helios-policy
     redis.disconnect();
   });
 
-  it('lets the retry of a pool, exempt clients and mail to postmaster through', async () => {
+  it('lets server pool retries, exempt clients and postmaster mail pass the greylist', async () => {
     let network = 0;
     const from = (name: string, to: string) => {
       network += 1;

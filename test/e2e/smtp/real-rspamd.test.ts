@@ -87,7 +87,7 @@ describe
       const reply = await send(rule);
       expect(reply).toMatch(/^250 /);
       const { text } = await eventually(
-        'it arrives',
+        'the message arrives',
         () => sink.received.find(({ queueId }) => queueId === queueIdOf(reply)) ?? null,
       );
       expect((text.match(/^X-(?:Old|New|Spam): \w+/gm) ?? []).join()).toBe(expected);

@@ -1,4 +1,4 @@
-// Mail for recipients who do not exist is refused before it is accepted.
+// Recipient verification: unknown recipients are rejected at RCPT TO.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,14 +15,14 @@ import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js'
 const directory = temporaryDirectory();
 let store: Daemon;
 let mailboxes: Sink;
-let asked: string[] = [];
+let probed: string[] = [];
 let nodes: SmtpNode[] = [];
 
 beforeAll(async () => {
   store = await startStore();
   mailboxes = await startSink({
     rcpt(address) {
-      asked.push(address);
+      probed.push(address);
       if (address.startsWith('busy')) refuse(450, '4.2.1 busy');
       if (address.startsWith('full')) refuse(552, '5.2.2 mailbox full');
       if (!address.startsWith('ann')) refuse(550, '5.1.1 no such user here');
@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 beforeEach(async () => {
-  asked = [];
+  probed = [];
   await emptyStore(store);
 });
 afterEach(async () => {
@@ -43,9 +43,13 @@ afterEach(async () => {
   nodes = [];
 });
 
-/** Starts a node for ours.test and other.test that trusts no client. Returns its port. */
-async function start(recipients: string, nextHopPort = mailboxes.port, own = ''): Promise<number> {
-  const smtp = `{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [${own}],
+/** Starts a node for ours.test and other.test that trusts only `mynetworks`. Returns its port. */
+async function start(
+  recipients: string,
+  nextHopPort = mailboxes.port,
+  mynetworks = '',
+): Promise<number> {
+  const smtp = `{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [${mynetworks}],
     relay_domains: [ours.test, other.test] }`;
   const node = await startNode({
     id: `node-${nodes.length}`,
@@ -62,26 +66,26 @@ async function start(recipients: string, nextHopPort = mailboxes.port, own = '')
   return node.smtpPort;
 }
 
-const to = (port: number, address: string): Promise<string> => sendOne(port, { to: [address] });
+const sendTo = (port: number, address: string): Promise<string> => sendOne(port, { to: [address] });
 
 it('shares one verification probe among all nodes', async () => {
   const one = await start('{}');
-  expect(await to(one, 'ann@ours.test')).toMatch(/^250 /);
-  expect(await to(one, 'eve@ours.test')).toMatch(
+  expect(await sendTo(one, 'ann@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(one, 'eve@ours.test')).toMatch(
     /^550 5\.1\.1 <eve@ours\.test>: Recipient address rejected: .*no such user here/,
   );
   const other = await start('{}');
-  expect(await to(other, 'ann@ours.test')).toMatch(/^250 /);
-  expect(await to(other, 'Eve@ours.test')).toMatch(/^550 5\.1\.1 /);
-  expect(asked).toEqual(['ann@ours.test', 'eve@ours.test']);
+  expect(await sendTo(other, 'ann@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(other, 'Eve@ours.test')).toMatch(/^550 5\.1\.1 /);
+  expect(probed).toEqual(['ann@ours.test', 'eve@ours.test']);
   expect(mailboxes.received).toEqual([]);
 });
 
 it('does not report a full mailbox as an unknown recipient', async () => {
-  expect(await to(await start('{}'), 'full@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(await start('{}'), 'full@ours.test')).toMatch(/^250 /);
   const strict = await start('{ ask_next_hop: always }');
-  expect(await to(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
-  expect(asked).toEqual(['full@ours.test', 'full@ours.test']);
+  expect(await sendTo(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
+  expect(probed).toEqual(['full@ours.test', 'full@ours.test']);
 });
 
 it('ignores a refused probe cached by 0.3.0', async () => {
@@ -89,29 +93,31 @@ it('ignores a refused probe cached by 0.3.0', async () => {
   const cached = `${Date.now()} 554 5.7.1 <>: Sender address rejected`;
   await redis.set('helios:mail:recipient:ann@ours.test', cached);
   redis.disconnect();
-  expect(await to(await start('{}'), 'ann@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(await start('{}'), 'ann@ours.test')).toMatch(/^250 /);
 });
 
 it('accepts mail if the next hop does not answer, unless verification is required', async () => {
   const port = await start('{}');
-  expect(await to(port, 'busy@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(port, 'busy@ours.test')).toMatch(/^250 /);
   const strict = await start('{ ask_next_hop: always }');
-  expect(await to(strict, 'busy@ours.test')).toMatch(/^450 4\.1\.1 .*busy/);
-  const away = await freePort();
-  expect(await to(await start('{}', away), 'eve@ours.test')).toMatch(/^250 /);
-  const without = await start('{ ask_next_hop: always }', away);
-  expect(await to(without, 'eve@ours.test')).toMatch(/^450 4\.1\.1 .*ECONNREFUSED/);
+  expect(await sendTo(strict, 'busy@ours.test')).toMatch(/^450 4\.1\.1 .*busy/);
+  const closedPort = await freePort();
+  expect(await sendTo(await start('{}', closedPort), 'eve@ours.test')).toMatch(/^250 /);
+  const strictWithoutNextHop = await start('{ ask_next_hop: always }', closedPort);
+  expect(await sendTo(strictWithoutNextHop, 'eve@ours.test')).toMatch(
+    /^450 4\.1\.1 .*ECONNREFUSED/,
+  );
   // Another node has already probed this recipient.
-  expect(await to(strict, 'ann@ours.test')).toMatch(/^250 /);
-  expect(await to(without, 'ann@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(strict, 'ann@ours.test')).toMatch(/^250 /);
+  expect(await sendTo(strictWithoutNextHop, 'ann@ours.test')).toMatch(/^250 /);
 });
 
 it('skips verification for trusted clients, who get a bounce instead', async () => {
   const port = await start('{}', mailboxes.port, '127.0.0.1');
-  expect(await to(port, 'eve@ours.test')).toMatch(/^250 /);
-  const never = await start('{ ask_next_hop: never }');
-  expect(await to(never, 'eve@ours.test')).toMatch(/^250 /);
-  expect(asked).toEqual([]);
+  expect(await sendTo(port, 'eve@ours.test')).toMatch(/^250 /);
+  const unverified = await start('{ ask_next_hop: never }');
+  expect(await sendTo(unverified, 'eve@ours.test')).toMatch(/^250 /);
+  expect(probed).toEqual([]);
 });
 
 it('recipient lists are authoritative for their domains, for every sender', async () => {
@@ -120,10 +126,10 @@ it('recipient lists are authoritative for their domains, for every sender', asyn
   const lists = `{ list: [eve@ours.test], file: "hash:${file}" }`;
   const port = await start(lists, mailboxes.port, '127.0.0.1');
   const unknown = /^550 5\.1\.1 <ann@ours\.test>: .* User unknown in relay recipient table/;
-  expect(await to(port, 'ann@ours.test')).toMatch(unknown);
+  expect(await sendTo(port, 'ann@ours.test')).toMatch(unknown);
   for (const name of ['bob@ours.test', 'eve@ours.test', 'postmaster@ours.test', 'x@far.test']) {
-    expect(await to(port, name)).toMatch(/^250 /);
+    expect(await sendTo(port, name)).toMatch(/^250 /);
   }
-  expect(asked).toEqual([]);
-  expect(await to(await start(lists), 'eve@other.test')).toMatch(/^550 .*no such user here/);
+  expect(probed).toEqual([]);
+  expect(await sendTo(await start(lists), 'eve@other.test')).toMatch(/^550 .*no such user here/);
 });

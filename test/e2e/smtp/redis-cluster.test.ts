@@ -1,4 +1,4 @@
-// The same node against a Redis Cluster: every script stays within one slot.
+// An SMTP node with Redis Cluster as its store. Every script must stay within one slot.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
@@ -6,7 +6,7 @@ import { HAS_REDIS } from '../../harness/redis-server.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
-import { httpJson, perClient, startNode, testYaml } from './node.js';
+import { httpJson, perClientLimit, startNode, testYaml } from './node.js';
 import { removeStore, startCluster, urlOf } from './store.js';
 
 describe.skipIf(!HAS_REDIS)('Redis Cluster', () => {
@@ -23,8 +23,8 @@ describe.skipIf(!HAS_REDIS)('Redis Cluster', () => {
     await removeStore(store);
   });
 
-  it('limits, queues, delivers and lists over three masters', async () => {
-    const yaml = testYaml({ limits: perClient(6) });
+  it('supports rate limits, queueing, delivery and the node list with three masters', async () => {
+    const yaml = testYaml({ limits: perClientLimit(6) });
     const plan = { id: 'node-1', storeUrl: urlOf(store), nextHopPort: sink.port, yaml };
     const node = await startNode(plan);
     try {

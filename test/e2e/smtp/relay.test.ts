@@ -1,4 +1,4 @@
-// Who may relay, as clients of a running node see it, directly and behind a proxy.
+// Relay access control, for direct clients and for clients behind a proxy.
 
 import { execFileSync } from 'node:child_process';
 import { networkInterfaces } from 'node:os';
@@ -58,19 +58,19 @@ describe('relaying', () => {
     }
   };
 
-  const outside = Object.values(networkInterfaces())
+  const externalIp = Object.values(networkInterfaces())
     .flatMap((each) => each ?? [])
     .find((each) => !each.internal && each.family === 'IPv4')?.address;
 
-  it.skipIf(outside === undefined)('is not offered to other machines by default', async () => {
+  it.skipIf(externalIp === undefined)('is not offered to other machines by default', async () => {
     const port = await start('{ drain_timeout: 1s }');
-    expect(await sendOne(port, { host: outside ?? '' })).toBe('');
+    expect(await sendOne(port, { host: externalIp ?? '' })).toBe('');
     expect(await sendOne(port)).toMatch(/^250 /);
   });
 
-  it.skipIf(outside === undefined)('is refused to a client that is not listed', async () => {
+  it.skipIf(externalIp === undefined)('is refused to a client that is not listed', async () => {
     const port = await start('{ host: 0.0.0.0, drain_timeout: 1s, relay_domains: [ours.test] }');
-    const host = outside ?? '';
+    const host = externalIp ?? '';
     expect(await sendOne(port, { host })).toMatch(
       /^554 5\.7\.1 Relay access denied: .* is not in smtp\.relay_domains, and \S+ is not in smtp\.myn/,
     );
@@ -91,8 +91,8 @@ describe('relaying', () => {
     expect(await throughProxy(port, own)).toMatch(/^250 /);
     const other = 'PROXY TCP4 203.0.113.9 127.0.0.1 40000 25';
     expect(await throughProxy(port, other)).toMatch(/^554 5\.7\.1 .* 203\.0\.113\.9 is not in /);
-    const six = 'PROXY TCP6 2001:db8::1 ::1 40000 25';
-    expect(await throughProxy(port, six)).toMatch(/^554 5\.7\.1 .* 2001:db8::1 is not in /);
+    const ipv6 = 'PROXY TCP6 2001:db8::1 ::1 40000 25';
+    expect(await throughProxy(port, ipv6)).toMatch(/^554 5\.7\.1 .* 2001:db8::1 is not in /);
     expect(await throughProxy(port, 'PROXY UNKNOWN')).toMatch(/^554 5\.7\.1 /);
   });
 
@@ -110,11 +110,11 @@ describe('relaying', () => {
       '554 5.7.1 Service unavailable; Client host [203.0.113.9] blocked using bl.test; see http://bl.test/\r\n',
     );
     expect(await from('203.0.113.7')).toMatch(/^250 /);
-    const asked = (): string[] => dns.asked.filter((name) => name.includes('.bl.test'));
-    const before = asked();
+    const dnsblQueries = (): string[] => dns.asked.filter((name) => name.includes('.bl.test'));
+    const before = dnsblQueries();
     for (const exempt of ['203.0.113.8', '203.0.112.9'])
       expect(await from(exempt)).toMatch(/^250 /);
-    expect(asked()).toEqual(before);
+    expect(dnsblQueries()).toEqual(before);
     dns.close();
   });
 

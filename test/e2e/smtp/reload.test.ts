@@ -18,7 +18,9 @@ import { removeStore, startStore, urlOf } from './store.js';
 
 const directory = temporaryDirectory();
 const file = join(directory, 'node.yaml');
-const [cert, key, people] = ['cert.pem', 'key.pem', 'people'].map((name) => join(directory, name));
+const [cert, key, recipientsFile] = ['cert.pem', 'key.pem', 'people'].map((name) =>
+  join(directory, name),
+);
 let store: Daemon;
 let sink: Sink;
 let other: Sink;
@@ -26,13 +28,13 @@ let node: ChildProcess;
 let port = 0;
 let output = '';
 
-/** `smtp` and `rest` are parts of the configuration. */
-function write(smtp: string, rest = '', drain = '1s'): void {
+/** `smtp` holds settings for the smtp section, and `rest` holds other YAML sections. */
+function writeConfig(smtp: string, rest = '', drain = '1s'): void {
   const tls = `tls: { cert: ${cert}, key: ${key} }`;
   const fixed = `host: 127.0.0.1, drain_timeout: ${drain}, hostname: mx.test, mynetworks: [], ${tls}`;
   writeFileSync(
     file,
-    `smtp: { ${fixed}, ${smtp} }\nrecipients: { file: ${people} }\nstore: { command_timeout: 30s }\n${rest}\n`,
+    `smtp: { ${fixed}, ${smtp} }\nrecipients: { file: ${recipientsFile} }\nstore: { command_timeout: 30s }\n${rest}\n`,
   );
 }
 
@@ -42,7 +44,7 @@ function useCertificate(name: string): void {
   copyFileSync(made.key, key!);
 }
 
-/** Sends the signal and waits for a line of the log that came after it. */
+/** Sends SIGHUP, waits until the node logs `text`, and returns the new log output. */
 async function reload(text: string): Promise<string> {
   const from = output.length;
   node.kill('SIGHUP');
@@ -50,7 +52,7 @@ async function reload(text: string): Promise<string> {
   return output.slice(from);
 }
 
-async function nameInTls(): Promise<string> {
+async function certificateName(): Promise<string> {
   const socket = connectTcp(port, '127.0.0.1');
   for (const line of ['EHLO pc.test', 'STARTTLS', '']) {
     await new Promise((resolve) => socket.once('data', resolve));
@@ -67,14 +69,14 @@ beforeAll(async () => {
   store = await startStore();
   [sink, other] = await Promise.all([startSink(), startSink()]);
   useCertificate('first.test');
-  writeFileSync(people!, 'ann@ours.test\n');
-  write('relay_domains: [ours.test]', 'log: { level: info }');
+  writeFileSync(recipientsFile!, 'ann@ours.test\n');
+  writeConfig('relay_domains: [ours.test]', 'log: { level: info }');
   node = spawnNode({ id: 'node-1', storeUrl: urlOf(store), nextHopPort: null }, file);
   node.stdout?.on('data', (chunk) => {
     output += chunk;
   });
   port = (await registeredPorts('node-1', store)).smtp_port;
-  await eventually('it is ready', () => output.includes('Ready'));
+  await eventually('the node is ready', () => output.includes('Ready'));
 });
 afterAll(async () => {
   await endProcess(node, 'SIGTERM');
@@ -90,16 +92,16 @@ it('open sessions continue under the new rules', async () => {
   await client.say('MAIL FROM:<a@far.test>');
   expect(await client.say('RCPT TO:<bob@ours.test>')).toMatch(/^550 /);
   expect(await client.say('RCPT TO:<bob@new.test>')).toMatch(/^554 /);
-  expect(await nameInTls()).toBe('first.test');
+  expect(await certificateName()).toBe('first.test');
 
   useCertificate('second.test');
-  writeFileSync(people!, 'bob@ours.test\n');
+  writeFileSync(recipientsFile!, 'bob@ours.test\n');
   const route = (to: Sink): string => `next_hop: { host: 127.0.0.1, port: ${to.port}, tls: none }`;
   const users = `auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes }`;
-  write(`relay_domains: [ours.test, new.test], port: 1, ${users}`, route(sink), '2s');
+  writeConfig(`relay_domains: [ours.test, new.test], port: 1, ${users}`, route(sink), '2s');
   const log = await reload('Reload skipped a changed setting');
   expect(log).toMatch(/Configuration reloaded \[changed .*smtp\.relay_domains smtp\.auth\.users/);
-  // The flag of the process is for another port.
+  // The --smtp-port flag overrides the file, so the port has not changed.
   expect(log).not.toContain('smtp.port');
   expect(log).toContain('smtp.drain_timeout');
 
@@ -111,22 +113,22 @@ it('open sessions continue under the new rules', async () => {
   await client.say('EHLO pc.test');
   expect(await client.say(`AUTH PLAIN ${btoa('\0ann\0pw')}`)).toMatch(/^235 /);
   client.end();
-  expect(await nameInTls()).toBe('second.test');
+  expect(await certificateName()).toBe('second.test');
   await sink.until(() => sink.received.flatMap(({ to }) => to).length === 2);
 
-  write('relay_domains: [ours.test, new.test]', route(other));
+  writeConfig('relay_domains: [ours.test, new.test]', route(other));
   await reload('Configuration reloaded');
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   await other.until(() => other.received.length === 1);
 });
 
 it('a broken file changes nothing, and the log says what is wrong', async () => {
-  write('relay_domains: [third.test]', 'next_hop: { tls: perhaps }');
+  writeConfig('relay_domains: [third.test]', 'next_hop: { tls: perhaps }');
   expect(await reload('reload failed')).toMatch(/next_hop\.tls: .*perhaps/);
-  write('relay_domains: [third.test]');
+  writeConfig('relay_domains: [third.test]');
   writeFileSync(cert!, 'no certificate');
   expect(await reload('reload failed')).toMatch(/smtp\.tls: /);
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   expect(await sendOne(port, { to: ['bob@third.test'] })).toMatch(/^554 /);
-  expect(await nameInTls()).toBe('second.test');
+  expect(await certificateName()).toBe('second.test');
 });

@@ -32,7 +32,8 @@ beforeEach(async () => {
 });
 afterEach(() => rig.close());
 
-const decoded = (line = ''): string => Buffer.from(line.split(' ')[2] ?? '', 'base64').toString();
+const decodeAuth = (line = ''): string =>
+  Buffer.from(line.split(' ')[2] ?? '', 'base64').toString();
 const recipientsOf = (event: string): unknown[] => rig.events(event).map(({ to }) => to);
 
 it('bounces recipients that are refused with a hang-up, without pausing their domain', async () => {
@@ -68,7 +69,7 @@ it('delivers in plaintext at the second attempt with tls_fallback, and logs that
 
 describe('a reused connection', () => {
   /** Delivers one message, and runs `script` for the rest of that session. */
-  async function reusing(script: Script, more = ''): Promise<Provider> {
+  async function openReusableConnection(script: Script, more = ''): Promise<Provider> {
     const hop = await rig.provider((verb, session, line) =>
       session.messages > 0 ? script(verb, session, line) : undefined,
     );
@@ -78,26 +79,30 @@ describe('a reused connection', () => {
     rig.lines.length = 0;
     return hop;
   }
-  const TWO = { from: '', to: ['a@x.test', 'b@x.test'] };
+  const TWO_RECIPIENTS = { from: '', to: ['a@x.test', 'b@x.test'] };
 
   it.each(['MAIL', 'RCPT', 'DATA'])('is replaced if it refuses %s', async (refused) => {
-    const hop = await reusing((verb) => (verb === refused ? '554 5.7.0 enough' : undefined));
-    await rig.send(1, TWO);
+    const hop = await openReusableConnection((verb) =>
+      verb === refused ? '554 5.7.0 enough' : undefined,
+    );
+    await rig.send(1, TWO_RECIPIENTS);
     await rig.logged('sent', 2);
     expect([hop.sessions.length, hop.commands('MAIL').length, hop.peak]).toEqual([2, 3, 1]);
   });
 
   it('passes only the refused recipients to the fresh connection', async () => {
-    const hop = await reusing((_verb, _, line) => (/<b@/.test(line) ? '550 no' : undefined));
-    await rig.send(1, TWO);
+    const hop = await openReusableConnection((_verb, _, line) =>
+      /<b@/.test(line) ? '550 no' : undefined,
+    );
+    await rig.send(1, TWO_RECIPIENTS);
     await rig.logged('sent', 2);
     expect(hop.received.slice(1).map(({ to }) => to)).toEqual([['a@x.test'], ['b@x.test']]);
   });
 
   it('causes no bounce if no fresh connection can confirm its refusal', async () => {
-    const hop = await reusing(() => undefined);
+    const hop = await openReusableConnection(() => undefined);
     hop.script = (verb, _, line) => (verb === 'CONNECT' || /<b@/.test(line) ? '554 no' : undefined);
-    await rig.send(1, TWO);
+    await rig.send(1, TWO_RECIPIENTS);
     await rig.logged('sent');
     expect(recipientsOf('deferred')).toEqual(['b@x.test']);
   });
@@ -107,11 +112,11 @@ describe('a reused connection', () => {
     ['refuses', '554 5.7.1 spam', 'bounced'],
   ])('that %s the final dot ends the attempt', async (_, reply, event) => {
     const fallback = await rig.provider();
-    const hop = await reusing(
+    const hop = await openReusableConnection(
       (verb) => (verb === '.' ? reply : undefined),
       `fallback: "${fallback.address}"`,
     );
-    await rig.send(1, TWO);
+    await rig.send(1, TWO_RECIPIENTS);
     await rig.logged(event, 2);
     expect([hop.sessions.length, fallback.sessions.length]).toEqual([1, 0]);
   });
@@ -129,7 +134,7 @@ describe('routes', () => {
       await rig.logged('sent', at + 1);
     }
     expect(
-      hop.sessions.map(({ client, commands }) => [client, commands[0], decoded(commands[1])]),
+      hop.sessions.map(({ client, commands }) => [client, commands[0], decodeAuth(commands[1])]),
     ).toEqual([
       ['127.0.0.1', 'EHLO out.test', '\0all\0pw0'],
       ['127.0.0.1', 'EHLO out.test', '\0ann\0pw1'],
@@ -139,7 +144,7 @@ describe('routes', () => {
 
   it('pause only the login that was refused, on all nodes', async () => {
     const hop = await rig.provider((_verb, _, line) =>
-      /wrong/.test(decoded(line)) ? '535 no' : undefined,
+      /wrong/.test(decodeAuth(line)) ? '535 no' : undefined,
     );
     await rig.start(
       `host: "${hop.address}", logins: ["127.0.0.1 all:pw", "@a.test ann:wrong"]`,
@@ -174,7 +179,7 @@ describe('routes', () => {
     expect(rig.events('deferred')).toEqual([]);
   });
 
-  it('pass only deferred recipients to the fallback, and name who refused', async () => {
+  it('pass only deferred recipients to the fallback, and name the rejecting host in the bounce', async () => {
     const refusing: Script = (_verb, _, line) => /<(\d{3})@/.exec(line)?.[1]?.concat(' no');
     const hop = await rig.provider(refusing);
     const fallback = await rig.provider();
@@ -204,13 +209,18 @@ describe('routes', () => {
 
 describe('OAuth', () => {
   const SECRET = 'Zk3v~Qx9+secret';
-  type Answer = (count: number) => readonly [status: number, body: unknown] | null;
+  type TokenResponder = (count: number) => readonly [status: number, body: unknown] | null;
 
-  /** Starts another node with the settings of the last withEndpoint(). */
+  /** Starts another node with the settings of the last startWithTokenEndpoint() call. */
   let startNode: () => Promise<void>;
 
   /** Starts a token endpoint and a node that logs in for each message. Returns the requests. */
-  async function withEndpoint(hop: Provider, fields: string, answer: Answer, queue = '') {
+  async function startWithTokenEndpoint(
+    hop: Provider,
+    fields: string,
+    answer: TokenResponder,
+    queue = '',
+  ) {
     const forms: Record<string, string>[] = [];
     const server = createServer(async (request, response) => {
       const isForm = request.headers['content-type'] === 'application/x-www-form-urlencoded';
@@ -236,10 +246,11 @@ describe('OAuth', () => {
 
   it('logs in with client credentials, and caches the token', async () => {
     const hop = await rig.provider();
-    const forms = await withEndpoint(hop, `client_secret: "${SECRET}", scope: "mail send"`, () => [
-      200,
-      { access_token: 'T', expires_in: '3599' },
-    ]);
+    const forms = await startWithTokenEndpoint(
+      hop,
+      `client_secret: "${SECRET}", scope: "mail send"`,
+      () => [200, { access_token: 'T', expires_in: '3599' }],
+    );
     await rig.send(3);
     await rig.logged('sent', 3);
     expect(forms).toEqual([
@@ -250,16 +261,17 @@ describe('OAuth', () => {
         scope: 'mail send',
       },
     ]);
-    expect(hop.commands('AUTH XOAUTH2').map(decoded)).toEqual(
+    expect(hop.commands('AUTH XOAUTH2').map(decodeAuth)).toEqual(
       Array(3).fill('user=ann@a.test\x01auth=Bearer T\x01\x01'),
     );
   });
 
   it('renews an expired token with the rotated refresh token', async () => {
-    const forms = await withEndpoint(await rig.provider(), 'refresh_token: R0', (count) => [
-      200,
-      { access_token: 'T', expires_in: 0.001, refresh_token: `R${count}` },
-    ]);
+    const forms = await startWithTokenEndpoint(
+      await rig.provider(),
+      'refresh_token: R0',
+      (count) => [200, { access_token: 'T', expires_in: 0.001, refresh_token: `R${count}` }],
+    );
     for (const count of [1, 2]) {
       await rig.send(1);
       await rig.logged('sent', count);
@@ -271,10 +283,13 @@ describe('OAuth', () => {
   });
 
   it('shares the rotated refresh token, and falls back if it is refused or unreadable', async () => {
-    const forms = await withEndpoint(await rig.provider(), 'refresh_token: token-0', (count) =>
-      count === 3
-        ? [400, { error: 'invalid_grant' }]
-        : [200, { access_token: 'T', refresh_token: `token-${count}` }],
+    const forms = await startWithTokenEndpoint(
+      await rig.provider(),
+      'refresh_token: token-0',
+      (count) =>
+        count === 3
+          ? [400, { error: 'invalid_grant' }]
+          : [200, { access_token: 'T', refresh_token: `token-${count}` }],
     );
     for (const count of [1, 2, 3]) {
       await rig.send(1);
@@ -300,9 +315,9 @@ describe('OAuth', () => {
   it('replaces a token that the server refuses, and does not log its echo', async () => {
     const hop = await rig.provider((verb, { commands }, line) => {
       if (verb === '') return `535 5.7.8 bad ${commands[1]?.slice(0, 200)}`;
-      return decoded(line).includes('Bearer 1') ? '334 e30=' : undefined;
+      return decodeAuth(line).includes('Bearer 1') ? '334 e30=' : undefined;
     });
-    await withEndpoint(
+    await startWithTokenEndpoint(
       hop,
       'client_secret: s',
       (count) => [200, { access_token: count + SECRET.repeat(99) }],
@@ -313,7 +328,7 @@ describe('OAuth', () => {
     expect(rig.events('deferred')[0]?.reply).toMatch(/bad AUTH XOAUTH2 \(redacted\)$/);
   });
 
-  it.each<[string, ReturnType<Answer>, RegExp]>([
+  it.each<[string, ReturnType<TokenResponder>, RegExp]>([
     ['is down', null, /socket hang up/],
     ['returns garbage', [200, `<html>${SECRET}`], /answered 200 without an access token/],
     ['returns no token', [200, { access_token: 'a\r\nb' }], /without an access token/],
@@ -323,7 +338,7 @@ describe('OAuth', () => {
       /400 invalid_grant \(redacted\) expired/,
     ],
   ])('defers mail if the endpoint %s', async (_, answer, reason) => {
-    const forms = await withEndpoint(
+    const forms = await startWithTokenEndpoint(
       await rig.provider(),
       `refresh_token: "${SECRET}"`,
       () => answer,

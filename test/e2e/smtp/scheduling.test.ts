@@ -20,7 +20,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { endProcess, spawnNode, testYaml } from './node.js';
 import { OutboundRig } from './outbound-rig.js';
-import { type Provider, SILENCE } from './provider.js';
+import { NEVER_REPLY, type Provider } from './provider.js';
 import { emptyStore, IS_CLUSTER, inspect, removeStore, startStore, urlOf } from './store.js';
 
 let store: Daemon;
@@ -36,25 +36,25 @@ beforeEach(async () => {
 });
 afterEach(() => rig.close());
 
-const slowly = async (verb: string, ms = 50): Promise<undefined> => {
+const delayFinalReply = async (verb: string, ms = 50): Promise<undefined> => {
   if (verb === '.') await sleep(ms);
 };
 
 /** Gives each domain the MX host `mx`, and returns one recipient per domain. */
-function hosted(mx: string, address: string, ...domains: string[]): string[] {
+function addDomainsWithMx(mx: string, address: string, ...domains: string[]): string[] {
   rig.dns.zones[mx] = { addresses: [address] };
   for (const domain of domains) rig.dns.zones[domain] = { mx: [[10, mx]] };
   return domains.map((domain) => `ann@${domain}`);
 }
 
 /** Queues mail at a node that does not deliver. */
-async function backlog(nextHop: string, count: number, to = ['ann@x.test']): Promise<void> {
+async function queueBacklog(nextHop: string, count: number, to = ['ann@x.test']): Promise<void> {
   await rig.start(nextHop, 'concurrency: 0');
   await rig.send(count, { to });
 }
 
 describe.each([1, 3])('with %i nodes', (nodes) => {
-  it('a provider that takes ten messages per connection gets all mail at once', async () => {
+  it('a limit of ten messages per connection at the provider causes no deferral', async () => {
     const hop = await rig.provider((verb, { messages }) =>
       verb === 'DATA' && messages >= 10 ? '452 4.4.5 no more in this session' : undefined,
     );
@@ -65,13 +65,13 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
     expect(rig.events('deferred')).toEqual([]);
   });
 
-  it('a provider that allows five connections costs no message an attempt', async () => {
+  it('a limit of five connections at the provider uses up no delivery attempts', async () => {
     const hop: Provider = await rig.provider((verb) =>
       verb === 'CONNECT' && hop.open > 5
         ? '421 4.7.0 too many connections'
-        : slowly(verb, rig.events('Delivery throttled').length > 0 ? 30 : 400),
+        : delayFinalReply(verb, rig.events('Delivery throttled').length > 0 ? 30 : 400),
     );
-    await backlog(`host: "${hop.address}"`, 60);
+    await queueBacklog(`host: "${hop.address}"`, 60);
     await rig.start(`host: "${hop.address}"`, '', nodes);
     const sent = await rig.logged('sent', 60);
     expect(sent.filter(({ attempt }) => attempt !== 1)).toEqual([]);
@@ -82,12 +82,14 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
 
   it('five silent domains do not hold up other mail', async () => {
     const good = await rig.provider();
-    const silent = await rig.provider(() => SILENCE, '127.0.0.2', good.port);
-    const to = [1, 2, 3, 4, 5].flatMap((n) => hosted(`mx.s${n}.test`, '127.0.0.2', `s${n}.test`));
+    const silent = await rig.provider(() => NEVER_REPLY, '127.0.0.2', good.port);
+    const to = [1, 2, 3, 4, 5].flatMap((n) =>
+      addDomainsWithMx(`mx.s${n}.test`, '127.0.0.2', `s${n}.test`),
+    );
     await rig.start(`port: ${good.port}`, '', nodes);
     await rig.send(20, { to });
     await eventually('each domain has five connections', () => silent.open >= 25);
-    await rig.send(1, { to: hosted('mx.good.test', '127.0.0.1', 'good.test') });
+    await rig.send(1, { to: addDomainsWithMx('mx.good.test', '127.0.0.1', 'good.test') });
     await rig.logged('sent');
     expect(silent.peak).toBe(25);
   });
@@ -95,8 +97,10 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
 
 describe('limits', () => {
   it('cover all domains of a provider, and idle connections of other nodes', async () => {
-    const hop = await rig.provider((verb) => slowly(verb, 10));
-    const to = ['a', 'b', 'c'].flatMap((n) => hosted(`${n}.big.test`, '127.0.0.1', `${n}.test`));
+    const hop = await rig.provider((verb) => delayFinalReply(verb, 10));
+    const to = ['a', 'b', 'c'].flatMap((n) =>
+      addDomainsWithMx(`${n}.big.test`, '127.0.0.1', `${n}.test`),
+    );
     const rule = '{ mx: "*.big.test", concurrency: 2, messages_per_connection: 2 }';
     await rig.start(`port: ${hop.port}, limits: [${rule}]`, '', 3);
     await rig.send(6, { to });
@@ -130,21 +134,25 @@ describe('limits', () => {
       const cluster = await Cluster.start(3);
       onTestFinished(() => cluster.stop(/./));
       rig.storeUrl = `valkey://${cluster.ports.map((port) => `127.0.0.1:${port}`).join(',')}`;
-      const narrow = await rig.provider((verb) => slowly(verb, 200));
-      const paced = await rig.provider();
-      const nextHop = `routes: ["n.test:${narrow.address}", "p.test:${paced.address}"],
+      const concurrencyLimited = await rig.provider((verb) => delayFinalReply(verb, 200));
+      const rateLimited = await rig.provider();
+      const nextHop = `routes: ["n.test:${concurrencyLimited.address}", "p.test:${rateLimited.address}"],
       limits: [{ domain: n.test, concurrency: 3 }, { domain: p.test, concurrency: 3, rate: 240 }]`;
-      await backlog(nextHop, 30, ['ann@n.test', 'ann@p.test']);
+      await queueBacklog(nextHop, 30, ['ann@n.test', 'ann@p.test']);
       const leader = await cluster.leader();
       await rig.start(nextHop, '', 3);
       await rig.logged('sent', 10);
       await leader.kill();
-      expect(paced.received.length).toBeLessThan(30);
+      expect(rateLimited.received.length).toBeLessThan(30);
       await rig.logged('sent', 60);
-      expect([narrow.peak, narrow.received.length, paced.received.length]).toEqual([3, 30, 30]);
-      // No interval has more arrivals than starts, plus the deliveries already under way.
-      const excess = paced.received.flatMap((first, at) =>
-        paced.received.slice(at).map((last, between) => between - (last.at - first.at) / 250),
+      expect([
+        concurrencyLimited.peak,
+        concurrencyLimited.received.length,
+        rateLimited.received.length,
+      ]).toEqual([3, 30, 30]);
+      // In any interval, arrivals may exceed the rate only by the deliveries already in flight.
+      const excess = rateLimited.received.flatMap((first, at) =>
+        rateLimited.received.slice(at).map((last, between) => between - (last.at - first.at) / 250),
       );
       expect(Math.max(...excess)).toBeLessThanOrEqual(3);
     },
@@ -152,13 +160,13 @@ describe('limits', () => {
   );
 
   it('free the slots of a node that was killed', async () => {
-    const hop = await rig.provider(() => SILENCE);
+    const hop = await rig.provider(() => NEVER_REPLY);
     const queue = 'destination_concurrency: 1, lease: 1s';
     const directory = temporaryDirectory();
     const file = join(directory, 'node.yaml');
     writeFileSync(file, testYaml({ queue: `{ ${queue} }` }));
     const child = spawnNode({ id: 'victim', storeUrl: rig.storeUrl, nextHopPort: hop.port }, file);
-    await backlog(`host: "${hop.address}"`, 2);
+    await queueBacklog(`host: "${hop.address}"`, 2);
     await eventually('the only slot is in use', () => hop.open === 1);
     await endProcess(child, 'SIGKILL');
     rmSync(directory, { recursive: true });
@@ -170,7 +178,7 @@ describe('limits', () => {
   it.skipIf(IS_CLUSTER)('and bounces work when the store is out of memory', async () => {
     const hop = await rig.provider((_verb, _, line) => (/<bad/.test(line) ? '550 no' : undefined));
     const nextHop = `host: "${hop.address}", limits: [{ mx: 127.0.0.1, concurrency: 2, rate: 6000 }]`;
-    await backlog(nextHop, 5, ['ann@x.test', 'bad@x.test']);
+    await queueBacklog(nextHop, 5, ['ann@x.test', 'bad@x.test']);
     const redis = inspect(store);
     onTestFinished(async () => {
       await redis.config('SET', 'maxmemory', '0');
@@ -232,39 +240,39 @@ describe('a destination that keeps failing', () => {
     );
     await rig.send(1);
     await rig.logged('Delivery paused');
-    let greet = (_?: undefined): void => {};
-    const greeting = new Promise<undefined>((resolve) => (greet = resolve));
+    let releaseAuth = (_?: undefined): void => {};
+    const authGate = new Promise<undefined>((resolve) => (releaseAuth = resolve));
     let probes = 0;
     hop.script = (verb) => {
       if (verb === 'AUTH') probes += 1;
-      return verb === 'AUTH' ? greeting : undefined;
+      return verb === 'AUTH' ? authGate : undefined;
     };
     await eventually('a probe has begun', () => probes > 0);
     await rig.send(9);
     expect(probes).toBe(1);
-    greet();
+    releaseAuth();
     await rig.logged('sent', 10);
     expect(rig.events('Delivery resumed')).toHaveLength(1);
   });
 
   it('still gives each message its delay warning and its last attempt', async () => {
     const hop = await rig.provider((verb) => (verb === 'AUTH' ? '535 5.7.8 no' : undefined));
-    const home = await rig.provider();
-    const nextHop = `host: "${hop.address}", user: u, password: pw, routes: ["example.org:${home.address}"]`;
+    const senderMx = await rig.provider();
+    const nextHop = `host: "${hop.address}", user: u, password: pw, routes: ["example.org:${senderMx.address}"]`;
     await rig.start(nextHop, 'max_age: 3s, delay_warning: 1ms, destination_concurrency: 1');
     await rig.send(2);
     await rig.logged('deferred', 2);
     hop.script = () => undefined;
     await rig.logged('sent', 4);
     expect(hop.received).toHaveLength(2);
-    expect(home.received[1]?.text).toMatch(/Action: delayed.*delivery paused/s);
+    expect(senderMx.received[1]?.text).toMatch(/Action: delayed.*delivery paused/s);
   });
 
-  it('is only the domain that its provider refuses', async () => {
+  it('is paused without affecting other domains of its provider', async () => {
     const hop = await rig.provider((_verb, _, line) =>
       line.includes('@a.test') ? '451 4.7.28 <ann@a.test> is rate limited' : undefined,
     );
-    const [a = '', b = ''] = hosted('mx.big.test', '127.0.0.1', 'a.test', 'b.test');
+    const [a = '', b = ''] = addDomainsWithMx('mx.big.test', '127.0.0.1', 'a.test', 'b.test');
     await rig.start(`port: ${hop.port}`);
     await rig.send(5, { to: [a] });
     expect(await rig.logged('Delivery paused')).toMatchObject([

@@ -1,5 +1,4 @@
-// One SMTP conversation at a time: hostile input, limits, TLS, logins, shared sessions, starting
-// and stopping.
+// SMTP sessions: invalid input, limits, TLS, logins, the shared session list, startup and shutdown.
 
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -38,8 +37,8 @@ import {
   urlOf,
 } from './store.js';
 
-/** Lines of clients, and the reply to each. */
-const WRONG: readonly [what: string, line: string, expected: RegExp][] = [
+/** Invalid client input, and the expected reply. */
+const INVALID_COMMANDS: readonly [what: string, line: string, expected: RegExp][] = [
   ['an unknown command', 'FOO', /^500 /],
   ['bytes that are not a command', '\x00\xff\xfe\x80', /^500 /],
   ['a line of 100 kB', 'A'.repeat(100_000), /^421 /],
@@ -107,7 +106,7 @@ describe('SMTP node', () => {
 
   it('replies to invalid commands with errors and keeps serving', async () => {
     const node = await start();
-    for (const [what, line, expected] of WRONG) {
+    for (const [what, line, expected] of INVALID_COMMANDS) {
       const client = await greet(node.smtpPort);
       expect(await client.say(line), what).toMatch(expected);
       client.end();
@@ -130,7 +129,7 @@ describe('SMTP node', () => {
     expect(await client.message()).toMatch(/^250 /);
     client.end();
     const redis = inspect(store);
-    await eventually('no part of the refused one is left', async () => {
+    await eventually('the parts of the rejected message are deleted', async () => {
       return (await redis.keys('helios:mail:*:job:*')).length === 0;
     });
     redis.disconnect();
@@ -140,8 +139,8 @@ describe('SMTP node', () => {
     ['may pause for minutes', 100, /^250 /],
     ['may not trickle bytes when connection slots are scarce', 1, /^421 4\.4\.2 /],
   ])('a client %s', async (_what, max_clients, expected) => {
-    let later = 0;
-    const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + later };
+    let clockOffsetMs = 0;
+    const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + clockOffsetMs };
     const plan = { id: 'node-1', storeUrl: urlOf(store), nextHopPort: sink.port };
     const smtp = `{ host: 127.0.0.1, hostname: mx.test, max_clients: ${max_clients} }`;
     const node = await startNode({ ...plan, clock, yaml: testYaml({ smtp }) });
@@ -153,7 +152,7 @@ describe('SMTP node', () => {
       const { sessions } = await httpJson(node.httpPort, '/sessions');
       return (sessions as { state: string }[])[0]?.state === 'data';
     });
-    later = 600_000;
+    clockOffsetMs = 600_000;
     client.write('more bytes\r\n');
     expect(await client.say('.')).toMatch(expected);
     client.end();
@@ -193,9 +192,9 @@ describe('SMTP node', () => {
     const node = await startWith('', 'node-1');
     const plain = SmtpClient.open(node.smtpPort);
     await plain.reply();
-    const offered = await plain.say('EHLO client.test');
-    expect(offered).toContain('STARTTLS');
-    expect(offered).not.toContain('AUTH');
+    const capabilities = await plain.say('EHLO client.test');
+    expect(capabilities).toContain('STARTTLS');
+    expect(capabilities).not.toContain('AUTH');
     expect(await plain.say('AUTH PLAIN AGFsaWNlAHNlOmNyZXQ=')).toMatch(/^500 /);
     await plain.say('MAIL FROM:<a@b>');
     expect(await plain.say('RCPT TO:<x@elsewhere.test>')).toMatch(/^554 5\.7\.1 /);
@@ -235,7 +234,7 @@ describe('SMTP node', () => {
       return (await httpJson(second.httpPort, '/sessions')).sessions as Record<string, string>[];
     };
     await eventually(
-      'it is listed',
+      'the session is listed',
       async () => (await list())[0]?.mail_from === 'who@example.org',
     );
     expect((await list())[0]).toMatchObject({
@@ -246,7 +245,7 @@ describe('SMTP node', () => {
       mail_from: 'who@example.org',
     });
     client.end();
-    await eventually('it is gone', async () => (await list()).length === 0);
+    await eventually('the session is removed', async () => (await list()).length === 0);
     const { nodes: listed } = await httpJson(second.httpPort, '/nodes');
     expect((listed as { node_id: string }[]).map((one) => one.node_id)).toEqual([
       'node-1',
@@ -258,14 +257,14 @@ describe('SMTP node', () => {
     const child = launch('doomed', testYaml({}));
     const { smtp_port } = await registeredPorts('doomed', store);
     const client = await greet(smtp_port);
-    const witness = await start();
+    const observer = await start();
     const stateOf = async (): Promise<unknown> => {
-      const { sessions } = await httpJson(witness.httpPort, '/sessions');
+      const { sessions } = await httpJson(observer.httpPort, '/sessions');
       return (sessions as { node_state: string }[])[0]?.node_state;
     };
-    await eventually('it is listed', async () => (await stateOf()) === 'active');
+    await eventually('the session is listed', async () => (await stateOf()) === 'active');
     await endProcess(child, 'SIGKILL');
-    await eventually('it is listed as lost', async () => (await stateOf()) === 'failed');
+    await eventually('the node is listed as failed', async () => (await stateOf()) === 'failed');
     client.end();
   });
 
@@ -273,12 +272,12 @@ describe('SMTP node', () => {
     const child = launch('doomed', testYaml({ sessions: '{ ttl: 700ms }' }));
     const { smtp_port } = await registeredPorts('doomed', store);
     const client = await greet(smtp_port);
-    const witness = await start();
+    const observer = await start();
     const count = async (): Promise<number> =>
-      ((await httpJson(witness.httpPort, '/sessions')).sessions as unknown[]).length;
-    await eventually('it is listed', async () => (await count()) === 1);
+      ((await httpJson(observer.httpPort, '/sessions')).sessions as unknown[]).length;
+    await eventually('the session is listed', async () => (await count()) === 1);
     await endProcess(child, 'SIGKILL');
-    await eventually('it is gone', async () => (await count()) === 0);
+    await eventually('the session is removed', async () => (await count()) === 0);
     client.end();
   });
 
@@ -343,22 +342,22 @@ describe('SMTP node', () => {
   it('uses the next host of the URL when one does not answer', async () => {
     const other = await startStore();
     const host = `127.0.0.1:${store.port}`;
-    const dead = await freePort();
-    const url = `valkey://127.0.0.1:${dead},${`127.0.0.1:${other.port}`},${host}`;
+    const closedPort = await freePort();
+    const url = `valkey://127.0.0.1:${closedPort},${`127.0.0.1:${other.port}`},${host}`;
     const yaml = { store: '{ command_timeout: 300ms }', queue: '{ commit_timeout: 5s }' };
     const node = await start(yaml, { url });
     // On a busy machine a store command may time out.
-    const accepts = (which: string): Promise<true> =>
+    const waitUntilAccepted = (which: string): Promise<true> =>
       eventually(which, async () => (await sendOne(node.smtpPort)).startsWith('250 '));
-    await accepts('the second host is in use');
+    await waitUntilAccepted('the second host is in use');
     await eventually('delivered', async () => {
       const queue = await httpJson(node.httpPort, '/queue');
       return queue.pending === 0 && queue.leased === 0;
     });
     other.pause();
-    await accepts('the third host is in use');
+    await waitUntilAccepted('the third host is in use');
     await removeStore(other);
-    await accepts('it stays in use');
+    await waitUntilAccepted('the third host stays in use');
   });
 
   it.skipIf(!HAS_REDIS || IS_CLUSTER)(
@@ -369,7 +368,7 @@ describe('SMTP node', () => {
       const lines: LogLine[] = [];
       const plan = { id: 'node-1', storeUrl: urlOf(redis), nextHopPort: sink.port };
       const node = await startNode({ ...plan, log: recordingLogger(lines) });
-      const warnings = await eventually('it has warned', () => {
+      const warnings = await eventually('both warnings are logged', () => {
         const found = lines.filter(({ event }) => event === 'The store may lose queued mail');
         return found.length === 2 ? found : null;
       });
@@ -383,12 +382,12 @@ describe('SMTP node', () => {
   );
 
   it('is alive but not ready while the store is down', async () => {
-    const own = await startStore();
-    const node = await start({ store: '{ command_timeout: 200ms }' }, { url: urlOf(own) });
+    const ownStore = await startStore();
+    const node = await start({ store: '{ command_timeout: 200ms }' }, { url: urlOf(ownStore) });
     const status = async (path: string): Promise<number> =>
       (await fetch(`http://127.0.0.1:${node.httpPort}${path}`)).status;
     await eventually('ready', async () => (await status('/readyz')) === 200);
-    await removeStore(own);
+    await removeStore(ownStore);
     await eventually('not ready', async () => (await status('/readyz')) === 503);
     expect([await status('/healthz'), await status('/metrics')]).toEqual([200, 200]);
     expect([await status('/queue'), await status('/nothing')]).toEqual([503, 404]);

@@ -13,7 +13,7 @@ import { httpJson, startNode, testYaml } from './node.js';
 import { startProxy, untilNodes } from './proxy.js';
 import { emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
 
-interface Own {
+interface EmbeddedServer {
   readonly mail: SharedMail;
   readonly server: SMTPServer;
 }
@@ -37,13 +37,13 @@ afterAll(async () => {
   await removeStore(store);
 });
 
-function portOf({ server }: Own): number {
+function portOf({ server }: EmbeddedServer): number {
   const address = server.server.address();
   return typeof address === 'object' && address !== null ? address.port : 0;
 }
 
-/** A server with a rule of its own: there is no recipient `nobody`. */
-async function startOwn(id: string, more = {}): Promise<Own> {
+/** Starts an embedded server with a custom rule that rejects the recipient `nobody`. */
+async function startEmbedded(id: string, more = {}): Promise<EmbeddedServer> {
   const mail = new SharedMail({
     node_id: id,
     store: { url: urlOf(store), cluster: IS_CLUSTER, command_timeout: '10s' },
@@ -66,7 +66,7 @@ async function startOwn(id: string, more = {}): Promise<Own> {
 }
 
 it('embedded servers get clients from helios-proxy, and hand them over for maintenance', async () => {
-  const first = await startOwn('own-1', { proxy: { region: 'eu', weight: 3 } });
+  const first = await startEmbedded('own-1', { proxy: { region: 'eu', weight: 3 } });
   const port = portOf(first);
   await untilNodes(proxy, 1);
   const client = SmtpClient.open(proxy.smtpPort);
@@ -76,11 +76,11 @@ it('embedded servers get clients from helios-proxy, and hand them over for maint
   expect(await client.say('RCPT TO:<nobody@example.net>')).toMatch(/^550 5\.1\.1 /);
   expect(await client.say('RCPT TO:<one@example.net>')).toMatch(/^250 /);
 
-  const second = await startOwn('own-2');
+  const second = await startEmbedded('own-2');
   await untilNodes(proxy, 2);
   expect(await at(store, 'smtp', 'leave', 'own-1')).toMatchObject({ code: 0 });
   expect([first.mail.state, portOf(first)]).toEqual(['maintenance', 0]);
-  await eventually('the other one leads', () => second.mail.cluster.isLeader);
+  await eventually('the second server becomes leader', () => second.mail.cluster.isLeader);
   const { out } = await at(store, 'smtp', 'list');
   expect(out).toMatch(/^own-1 +maintenance +0 +0 +eu +127\.0\.0\.1:/m);
   expect(out).toMatch(/^own-2 +active, leads +\d /m);
@@ -105,7 +105,7 @@ it('embedded servers get clients from helios-proxy, and hand them over for maint
 
 it('embedded servers share limits with helios-smtp, and have health checks and metrics', async () => {
   const limit = { name: 'mails', of: 'messages', by: 'client', max: 1, per: '1h' };
-  const own = await startOwn('own-3', { metrics: { port: 0 }, limits: [limit] });
+  const embedded = await startEmbedded('own-3', { metrics: { port: 0 }, limits: [limit] });
   const yaml = testYaml({ limits: `[${JSON.stringify(limit)}]` });
   const node = await startNode({ id: 'a', storeUrl: urlOf(store), nextHopPort: sink.port, yaml });
   running.push(node);
@@ -115,7 +115,7 @@ it('embedded servers share limits with helios-smtp, and have health checks and m
   expect(await httpJson(port, '/readyz')).toEqual({ status: 'ready' });
   expect(await httpJson(port, '/cluster/status')).toMatchObject({ total_nodes: 2 });
   expect(await sendOne(node.smtpPort)).toMatch(/^250 /);
-  expect(await sendOne(portOf(own))).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
+  expect(await sendOne(portOf(embedded))).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
 });
 
 it('embedded servers keep their existing listening port', async () => {

@@ -12,7 +12,7 @@ import { freePort } from '../../harness/ports.js';
 import { userWith } from '../../harness/smtp-user.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { sendOne } from './client.js';
-import { type NodeTls, perClient, startNode, testYaml } from './node.js';
+import { type NodeTls, perClientLimit, startNode, testYaml } from './node.js';
 import { startProxy, untilNodes } from './proxy.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => removeStore(store));
 beforeEach(() => emptyStore(store));
 
-async function node(
+async function startTestNode(
   id: string,
   sections: Record<string, string> = {},
   tls: NodeTls | null = null,
@@ -37,7 +37,10 @@ async function node(
 }
 
 /** A round-robin TCP balancer. Resolves with its address. */
-async function balancer(nodes: readonly SmtpNode[], hasProxyProtocol: boolean): Promise<string> {
+async function startBalancer(
+  nodes: readonly SmtpNode[],
+  hasProxyProtocol: boolean,
+): Promise<string> {
   let turn = 0;
   const server = createServer((client) => {
     const upstream = connect(nodes[turn++ % nodes.length]!.smtpPort, host);
@@ -54,8 +57,11 @@ const smtpTest = (...args: string[]) => at(store, 'smtp', 'test', ...args);
 it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
   'shows one rate limit and one queue, and leaves a real %s limit untouched',
   async (algorithm) => {
-    const limits = perClient(2, `of: connections, per: 720h, lockout: 1h, algorithm: ${algorithm}`);
-    const [first] = await Promise.all(['a', 'b', 'c'].map((id) => node(id, { limits })));
+    const limits = perClientLimit(
+      2,
+      `of: connections, per: 720h, lockout: 1h, algorithm: ${algorithm}`,
+    );
+    const [first] = await Promise.all(['a', 'b', 'c'].map((id) => startTestNode(id, { limits })));
     expect(await sendOne(first!.smtpPort)).toMatch(/^250 /);
     for (let run = 0; run < 2; run++) {
       const { code, out } = await smtpTest();
@@ -68,10 +74,12 @@ it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
 );
 
 it('reports separate counters, different limits, another queue and unusable addresses', async () => {
-  await node('a');
-  await node('b', { store: '{ command_timeout: 10s, rate_limit_prefix: "other:" }' });
-  await node('c', { limits: perClient(5) });
-  const foreign = await node('d', { store: '{ command_timeout: 10s, namespace: "other:" }' });
+  await startTestNode('a');
+  await startTestNode('b', { store: '{ command_timeout: 10s, rate_limit_prefix: "other:" }' });
+  await startTestNode('c', { limits: perClientLimit(5) });
+  const foreign = await startTestNode('d', {
+    store: '{ command_timeout: 10s, namespace: "other:" }',
+  });
   const { code, out } = await smtpTest(
     `${host}:${foreign.smtpPort}`,
     `${host}:${await freePort()}`,
@@ -84,8 +92,8 @@ it('reports separate counters, different limits, another queue and unusable addr
 });
 
 it('reports a balancer that hides its clients, and accepts helios-proxy', async () => {
-  const nodes = [await node('a'), await node('b')];
-  const hidden = await smtpTest(await balancer(nodes, false));
+  const nodes = [await startTestNode('a'), await startTestNode('b')];
+  const hidden = await smtpTest(await startBalancer(nodes, false));
   expect(hidden.out).toMatch(/nodes see the load balancer .* and may relay/);
   expect(hidden.code).toBe(1);
   const proxy = await startProxy(store);
@@ -96,8 +104,8 @@ it('reports a balancer that hides its clients, and accepts helios-proxy', async 
 
 it('passes with the PROXY protocol, even from the address of the balancer', async () => {
   const smtp = `{ proxy_from: [${host}] }`;
-  const nodes = [await node('a', { smtp }), await node('b', { smtp })];
-  const { out } = await smtpTest(await balancer(nodes, true), '--json');
+  const nodes = [await startTestNode('a', { smtp }), await startTestNode('b', { smtp })];
+  const { out } = await smtpTest(await startBalancer(nodes, true), '--json');
   const visits = ['a', 'b', 'a', 'b'].map((id) => ({ node: id }));
   expect(JSON.parse(out)).toMatchObject({ visits, problems: [] });
 });
@@ -105,8 +113,12 @@ it('passes with the PROXY protocol, even from the address of the balancer', asyn
 it('tests a node that requires TLS and a login, and skips one in maintenance', async () => {
   const { cert, key } = certificate(dirname(store.dataDir), 'mx');
   const smtp = `{ ports: ["submissions:0"], tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${userWith('ann', 'secret')}"] } }`;
-  await node('a', { smtp }, { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') });
-  await (await node('b')).want('maintenance');
+  await startTestNode(
+    'a',
+    { smtp },
+    { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') },
+  );
+  await (await startTestNode('b')).want('maintenance');
   expect((await smtpTest()).out).toContain('Not tested: b (maintenance).\nPassed: 1 node');
 });
 

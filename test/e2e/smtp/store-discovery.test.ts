@@ -23,7 +23,7 @@ it('finds the store by its SRV records, even after it moves', async () => {
   dns.zones[name] = { srv: [srv(second.port)] };
   await first.kill();
   await eventually('the store is lost', () => !node.storeUp);
-  await eventually('the other one is found', () => node.storeUp);
+  await eventually('the second store is found', () => node.storeUp);
   expect(await sendOne(node.smtpPort)).toMatch(/^250 /);
   await node.stop();
   dns.close();

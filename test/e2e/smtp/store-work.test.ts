@@ -1,5 +1,5 @@
-// What a relayed message costs the store: scripts, reads, log entries and bytes. The next hop has
-// no 8BITMIME, for which the body must not be read a second time.
+// Measures the store load per relayed message: scripts, reads, log entries and bytes. The next hop
+// lacks 8BITMIME, which must not cause a second read of the body.
 
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Store, StoreClient } from '../../../src/client/connection/store.js';
@@ -32,8 +32,8 @@ afterAll(async () => {
 });
 
 /**
- * Relays a message. Counts the calls that name it and the bytes of their arguments, which leaves
- * out periodic work. Leases name no job; unit/client/jobs/store-work.test.ts counts them.
+ * Relays a message, and counts the store calls that contain its ID and their argument bytes. This
+ * excludes periodic work and lease calls; the job library's store-work.test.ts counts leases.
  */
 async function relay(body: string): Promise<{ calls: Record<string, number>; bytes: number }> {
   const scripts = vi.spyOn(store, 'script');
@@ -99,7 +99,7 @@ it('each part of a 1 MB message is written once and read once, outside of script
   expect(provider.received.at(-1)!.text.match(/^\d+-+/gm)).toEqual(lines);
 });
 
-it('further mail to a domain needs no step of the scheduler once its window is full', async () => {
+it('delivery skips delivery_acquire once the concurrency window has reached its maximum', async () => {
   await eventually('a message goes without delivery_acquire', async () => {
     const { calls } = await relay(largeMessage(1_000));
     return Object.keys(calls).join() === 'jobs_enqueue,jobs_ack,mget';
@@ -114,7 +114,7 @@ it.skipIf(process.env.HELIOS_TEST_STORE)('the writes of one turn share a log ent
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
     return client.incr('counter');
   };
-  // The node's heartbeat may add an entry to an attempt.
+  // Retry, because the node's heartbeat may add a log entry.
   await eventually('ten writes make one entry', async () => {
     const before = await commitIndex();
     await Promise.all(Array.from({ length: 10 }, () => store.run('incr', write)));

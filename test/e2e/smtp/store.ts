@@ -1,6 +1,5 @@
-// The store of the SMTP nodes under test: Helios, or with HELIOS_TEST_STORE=redis a redis-server,
-// or with HELIOS_TEST_STORE=redis-cluster a Redis Cluster, since SMTP nodes use nothing that only
-// Helios has.
+// The store for the SMTP tests. SMTP nodes need only standard Redis commands, so HELIOS_TEST_STORE
+// can select `redis` or `redis-cluster` instead of Helios.
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -10,24 +9,24 @@ import { RedisCluster } from '../../harness/redis-cluster.js';
 import { RedisServer } from '../../harness/redis-server.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
-const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always'];
-const KIND = process.env.HELIOS_TEST_STORE ?? '';
+const DURABLE_FLAGS = ['--appendonly', 'yes', '--appendfsync', 'always'];
+const STORE_KIND = process.env.HELIOS_TEST_STORE ?? '';
 /** Whether nodes need the setting store.cluster. */
-export const IS_CLUSTER = KIND === 'redis-cluster';
+export const IS_CLUSTER = STORE_KIND === 'redis-cluster';
 /** Key prefix of the rate limit counters. */
 export const RATE_PREFIX = IS_CLUSTER ? 'elemta:ratelimit:{l}:' : 'elemta:ratelimit:';
 
 export function startStore(): Promise<Daemon> {
-  if (KIND === 'redis') return startRedis();
+  if (STORE_KIND === 'redis') return startRedis();
   if (IS_CLUSTER) return startCluster();
   return startAlone(join(temporaryDirectory(), 'data'));
 }
 
 export function startCluster(): Promise<Daemon> {
-  return RedisCluster.create(temporaryDirectory(), ...DURABLE);
+  return RedisCluster.create(temporaryDirectory(), ...DURABLE_FLAGS);
 }
 
-export function startRedis(options = DURABLE): Promise<Daemon> {
+export function startRedis(options = DURABLE_FLAGS): Promise<Daemon> {
   const dataDir = join(temporaryDirectory(), 'data');
   mkdirSync(dataDir);
   return RedisServer.start(dataDir, ...options);

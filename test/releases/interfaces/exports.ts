@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type ApiEntry, offer } from './offer.js';
+import { type ApiEntry, apiEntry } from './api-entry.js';
 
 interface Declaration {
   readonly text: string;
@@ -17,24 +17,24 @@ export function exportEntries(entry: string, file: string): ApiEntry[] {
     return namesIn(list);
   });
   return names.flatMap((name) => {
-    const found = find(name, file);
+    const found = findDeclaration(name, file);
     if (found === null) throw new Error(`${file} does not declare ${name}`);
-    const [head, ...members] = partsOf(found);
-    const own = offer(`${entry} ${name}`, { is: head! });
-    return [own, ...members.map((text) => memberOffer(`${entry} ${name}`, text))];
+    const [head, ...members] = splitDeclaration(found);
+    const own = apiEntry(`${entry} ${name}`, { is: head! });
+    return [own, ...members.map((text) => memberEntry(`${entry} ${name}`, text))];
   });
 }
 
-function memberOffer(owner: string, text: string): ApiEntry {
+function memberEntry(owner: string, text: string): ApiEntry {
   const [, name = '', rest = ''] = /^((?:readonly |get |static )*[\w$]+\??|[([])(.*)$/.exec(text)!;
   const plain = name.replace(/^(?:readonly |get )+/, '');
-  return offer(`${owner}.${plain.replace('?', '')}`, {
+  return apiEntry(`${owner}.${plain.replace('?', '')}`, {
     is: `${plain.endsWith('?') ? '?' : ''}${rest.replace(/;$/, '')}`,
   });
 }
 
 /** Splits a declaration into its header and its members, including inherited ones. */
-function partsOf({ text, file }: Declaration): string[] {
+function splitDeclaration({ text, file }: Declaration): string[] {
   const [first = '', ...lines] = text.trimEnd().split('\n');
   const kind = first.replace(/^(?:export |declare )+/, '');
   if (!/^(?:class|interface|abstract) /.test(kind)) {
@@ -50,10 +50,10 @@ function partsOf({ text, file }: Declaration): string[] {
     .split(/^ {4}(?=[^\s}])/m)
     .map((each) => each.replace(/\s+/g, ' ').replace(/ }$/, '').trim())
     .filter((each) => each !== '' && each !== '}' && !/^(?:#private|private|protected)/.test(each));
-  const inherited = [...(/ extends (.*) \{$/.exec(first)?.[1] ?? '').matchAll(ABOVE)].flatMap(
+  const inherited = [...(/ extends (.*) \{$/.exec(first)?.[1] ?? '').matchAll(BASE_TYPE)].flatMap(
     ([, required, name]) => {
-      const found = find(name!, file);
-      const parts = found === null ? [] : partsOf(found).slice(1);
+      const found = findDeclaration(name!, file);
+      const parts = found === null ? [] : splitDeclaration(found).slice(1);
       return required === undefined ? parts : parts.map((each) => each.replace('?:', ':'));
     },
   );
@@ -62,14 +62,14 @@ function partsOf({ text, file }: Declaration): string[] {
   return [/interface|class/.exec(kind)![0], ...all];
 }
 
-const ABOVE = /(Required<)?(\w+)/g;
+const BASE_TYPE = /(Required<)?(\w+)/g;
 
 function nameOf(member: string): string {
   return /^(?:readonly |get )*([\w$]+|[([])/.exec(member)?.[1] ?? member;
 }
 
 /** Follows imports and exports to the declaration of `name`. Returns null for built-ins. */
-function find(name: string, file: string): Declaration | null {
+function findDeclaration(name: string, file: string): Declaration | null {
   const own = new RegExp(
     `^(?:export |declare |abstract )*(?:class|interface|type|const|function) ${name}\\b`,
   );
@@ -78,7 +78,7 @@ function find(name: string, file: string): Declaration | null {
     const [, list = '', from = ''] =
       /^(?:import|export) (?:type )?\{([^}]*)\} from '(.*)'/.exec(text) ?? [];
     if (from.startsWith('.') && namesIn(list).includes(name)) {
-      return find(name, join(dirname(file), from.replace(/\.js$/, '.d.ts')));
+      return findDeclaration(name, join(dirname(file), from.replace(/\.js$/, '.d.ts')));
     }
   }
   return null;

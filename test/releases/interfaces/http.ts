@@ -1,12 +1,12 @@
 // Lists the request and response fields of each HTTP route, by sending a sequence of requests.
 
+import { type ApiEntry, apiEntry } from './api-entry.js';
 import { fieldsOf } from './json.js';
-import { type ApiEntry, offer } from './offer.js';
 
-/** `METHOD /path/{name}`, and the fields of the request, those in the path included. */
+/** A route as `METHOD /path/{name}`, and the request fields, including path parameters. */
 export type Request = readonly [route: string, fields?: Readonly<Record<string, unknown>>];
 
-export interface Port {
+export interface HttpTarget {
   /** The program's name in the interface list. */
   readonly program: string;
   readonly port: number;
@@ -16,23 +16,23 @@ export interface Port {
 
 /** Rejected requests produce no entry. `last` is the previous response. */
 export async function routeEntries(
-  at: Port,
+  target: HttpTarget,
   requests: readonly (Request | ((last: unknown) => Request))[],
 ): Promise<ApiEntry[]> {
-  const offers: ApiEntry[] = [];
+  const entries: ApiEntry[] = [];
   let last: unknown = null;
   for (const each of requests) {
     const [route, fields = {}] = typeof each === 'function' ? each(last) : each;
-    const answer = await send(at, route, fields);
+    const answer = await send(target, route, fields);
     if (answer === null) continue;
     last = answer;
     const takes = Object.keys(fields);
-    offers.push(offer(`${at.program} ${route}`, { takes, answers: fieldsOf(answer) }));
+    entries.push(apiEntry(`${target.program} ${route}`, { takes, answers: fieldsOf(answer) }));
   }
-  return offers;
+  return entries;
 }
 
-async function send({ port, token }: Port, route: string, fields: object): Promise<unknown> {
+async function send({ port, token }: HttpTarget, route: string, fields: object): Promise<unknown> {
   const [method = '', template = ''] = route.split(' ');
   const rest = new Map<string, unknown>(Object.entries(fields));
   const path = template.replace(/\{(\w+)\}/g, (_, name: string) => {
@@ -41,7 +41,7 @@ async function send({ port, token }: Port, route: string, fields: object): Promi
     return encodeURIComponent(value);
   });
   const isInQuery = method === 'GET' || rest.size === 0;
-  const query = isInQuery && rest.size > 0 ? `?${new URLSearchParams(texts(rest))}` : '';
+  const query = isInQuery && rest.size > 0 ? `?${new URLSearchParams(stringifyValues(rest))}` : '';
   const response = await fetch(`http://127.0.0.1:${port}${path}${query}`, {
     method,
     headers: token === '' ? {} : { authorization: `Bearer ${token}` },
@@ -55,7 +55,7 @@ async function send({ port, token }: Port, route: string, fields: object): Promi
   return /json/.test(response.headers.get('content-type') ?? '') ? JSON.parse(text) : text;
 }
 
-function texts(fields: ReadonlyMap<string, unknown>): Record<string, string> {
+function stringifyValues(fields: ReadonlyMap<string, unknown>): Record<string, string> {
   return Object.fromEntries([...fields].map(([name, value]) => [name, String(value)]));
 }
 
@@ -81,7 +81,7 @@ export function openApiEntries(program: string, { paths }: OpenApi): ApiEntry[] 
       const body = requestBody?.content['application/json']?.schema;
       const inBody = Object.entries(body?.properties ?? {});
       const needed = parameters.filter(({ required }) => required);
-      return offer(`${program} ${method.toUpperCase()} ${path}`, {
+      return apiEntry(`${program} ${method.toUpperCase()} ${path}`, {
         takes: [
           ...parameters.map(({ name, schema }) => `${name}:${schema.type ?? 'any'}`),
           ...inBody.map(([name, { type }]) => `${name}:${type ?? 'any'}`),
@@ -92,14 +92,14 @@ export function openApiEntries(program: string, { paths }: OpenApi): ApiEntry[] 
   );
 }
 
-/** Metrics in the text format of Prometheus, except those of the runtime: name, type and labels. */
+/** Lists the name, type and labels of each Prometheus metric, except the `nodejs_` metrics. */
 export function metricEntries(program: string, text: string): ApiEntry[] {
   return [...text.matchAll(/^# TYPE (?!nodejs_)(\w+) (\w+)$/gm)].map(([, name = '', type = '']) => {
     const samples = [...text.matchAll(new RegExp(`^${name}(?:_\\w+)?(?:\\{(.*)\\})? `, 'gm'))];
     const labels = samples.flatMap(([, list = '']) =>
       [...list.matchAll(/(\w+)="/g)].map(([, label = '']) => label),
     );
-    return offer(`${program} metric ${name}`, {
+    return apiEntry(`${program} metric ${name}`, {
       type,
       labels: samples.length > 0 ? labels : ['?'],
     });

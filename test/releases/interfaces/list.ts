@@ -7,24 +7,24 @@ import type { Program, Rows } from '../../../src/config/setting.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { followEvents } from '../../harness/http-api.js';
 import { eventually } from '../../harness/waiting.js';
+import { type ApiEntry, apiEntry, formatEntry } from './api-entry.js';
 import { type Cli, cliEntries } from './cli.js';
+import { type Deployment, startDeployment, TOKEN } from './deployment.js';
 import { exportEntries } from './exports.js';
 import {
+  type HttpTarget,
   metricEntries,
   type OpenApi,
   openApiEntries,
-  type Port,
   type Request,
   routeEntries,
 } from './http.js';
 import { fieldsOf } from './json.js';
-import { type ApiEntry, offer, textOf } from './offer.js';
 import { redisEntries } from './redis.js';
-import { openScene, type Scene, TOKEN } from './scene.js';
 import { settingEntries } from './settings.js';
 
 /** Each program, the export with its settings, and its file in each layout, newest first. */
-const TABLES = [
+const SETTINGS_TABLES = [
   ['atlasd', 'ATLASD', 'store/settings/atlas-settings.js', 'config/atlas-settings.js'],
   ['smtp', 'MAIL', 'mail/settings/settings.js', 'mail/settings.js', 'smtp/settings.js'],
   ['proxy', 'PROXY', 'mail/proxy/settings.js', 'proxy/settings.js'],
@@ -43,14 +43,14 @@ function librariesOf(root: string): (readonly [name: string, file: string])[] {
 }
 
 /** The sorted interface list of the built checkout at `root`. */
-export async function linesOf(root: string): Promise<string[]> {
-  const offers = [...(await tableOffers(root)), ...(await sceneOffers(root))];
-  return offers.map(textOf).sort();
+export async function listInterfaces(root: string): Promise<string[]> {
+  const entries = [...(await staticEntries(root)), ...(await runtimeEntries(root))];
+  return entries.map(formatEntry).sort();
 }
 
-async function tableOffers(root: string): Promise<ApiEntry[]> {
+async function staticEntries(root: string): Promise<ApiEntry[]> {
   const has = (file: string): boolean => existsSync(join(root, 'dist', file));
-  const settings = TABLES.map(async ([program, name, ...files]) => {
+  const settings = SETTINGS_TABLES.map(async ([program, name, ...files]) => {
     const file = files.find(has);
     if (file === undefined) return [];
     const tables = (await load(root, file)) as Readonly<Record<string, Program<Rows>>>;
@@ -64,23 +64,27 @@ async function load(root: string, file: string): Promise<unknown> {
   return await import(pathToFileURL(join(root, 'dist', file)).href);
 }
 
-async function sceneOffers(root: string): Promise<ApiEntry[]> {
-  const scene = await openScene(root);
+async function runtimeEntries(root: string): Promise<ApiEntry[]> {
+  const deployment = await startDeployment(root);
   try {
-    const { client, gatewayPort, metricsPort, node, proxy } = scene;
-    const at = (program: string, port: number, token = ''): Port => ({ program, port, token });
-    const gateway = gatewayPort === 0 ? [] : await gatewayOffers(scene);
-    const cli = await cliEntries(await cliOf(root, scene), jsonVerbs(scene));
+    const { client, gatewayPort, metricsPort, node, proxy } = deployment;
+    const target = (program: string, port: number, token = ''): HttpTarget => ({
+      program,
+      port,
+      token,
+    });
+    const gateway = gatewayPort === 0 ? [] : await gatewayEntries(deployment);
+    const cli = await cliEntries(await cliOf(root, deployment), jsonSubcommands(deployment));
     return [
       ...gateway,
       ...cli,
       ...(await redisEntries(client)),
-      ...(await portEntries(at('atlasd-metrics', metricsPort), METRICS_ROUTES)),
-      ...(proxy === null ? [] : await portEntries(at('proxy', proxy.httpPort), METRICS_ROUTES)),
-      ...(await portEntries(at('smtp', node.httpPort, TOKEN), mailRoutes(scene))),
+      ...(await portEntries(target('atlasd-metrics', metricsPort), METRICS_ROUTES)),
+      ...(proxy === null ? [] : await portEntries(target('proxy', proxy.httpPort), METRICS_ROUTES)),
+      ...(await portEntries(target('smtp', node.httpPort, TOKEN), mailRoutes(deployment))),
     ];
   } finally {
-    await scene.close();
+    await deployment.close();
   }
 }
 
@@ -88,14 +92,14 @@ const METRICS_ROUTES: readonly Request[] = ['healthz', 'livez', 'readyz', 'nodes
   `GET /${name}`,
 ]);
 
-/** The routes of a port that also has metrics. */
-async function portEntries(at: Port, requests: readonly Request[]): Promise<ApiEntry[]> {
-  const routes = await routeEntries(at, requests);
-  const answer = await fetch(`http://127.0.0.1:${at.port}/metrics`);
-  return [...routes, ...metricEntries(at.program, await answer.text())];
+/** Lists the routes and metrics of one HTTP listener. */
+async function portEntries(target: HttpTarget, requests: readonly Request[]): Promise<ApiEntry[]> {
+  const routes = await routeEntries(target, requests);
+  const answer = await fetch(`http://127.0.0.1:${target.port}/metrics`);
+  return [...routes, ...metricEntries(target.program, await answer.text())];
 }
 
-function mailRoutes({ messages: [id, other] }: Scene): Request[] {
+function mailRoutes({ messages: [id, other] }: Deployment): Request[] {
   const filter = { state: 'deferred', from: 'sender@example.org', to: 'example.net', older: '0s' };
   return [
     ...['healthz', 'health/livez', 'readyz', 'health', 'health/readyz'].map(
@@ -119,8 +123,8 @@ function mailRoutes({ messages: [id, other] }: Scene): Request[] {
   ];
 }
 
-async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<ApiEntry[]> {
-  const at = { program: 'gateway', port, token: '' };
+async function gatewayEntries({ cluster, gatewayPort: port }: Deployment): Promise<ApiEntry[]> {
+  const target = { program: 'gateway', port, token: '' };
   const id = cluster.daemons[1]!.id;
   const address = `127.0.0.1:${cluster.daemons[1]!.raftPort}`;
   const ann = { username: 'ann', password: 'secret of ann' };
@@ -130,7 +134,7 @@ async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Api
     const { job_id, id: own, lease_id } = jobOf(last);
     return { job_id: job_id ?? own, lease_id };
   };
-  const answers = await routeEntries(at, [
+  const answers = await routeEntries(target, [
     ['POST /api/v1/auth/register', { ...ann, role: 'admin' }],
     ['POST /api/v1/auth/login', ann],
     ['GET /api/v1/auth/challenge'],
@@ -203,14 +207,14 @@ async function gatewayOffers({ cluster, gatewayPort: port }: Scene): Promise<Api
 /** Relies on past events being replayed to a new listener. They include no leader change. */
 async function eventEntries(daemon: Daemon): Promise<ApiEntry[]> {
   const kinds = ['action', 'member', 'snapshot'];
-  const leave = new AbortController();
-  const events = await followEvents(daemon, leave.signal);
+  const controller = new AbortController();
+  const events = await followEvents(daemon, controller.signal);
   const dataOf = (kind: string): unknown[] =>
     events.filter(({ name }) => name === kind).map(({ data }) => data);
   await eventually('all events', () => kinds.every((kind) => dataOf(kind).length > 0));
-  leave.abort();
+  controller.abort();
   return kinds.map((kind) =>
-    offer(`gateway event ${kind}`, { answers: dataOf(kind).flatMap((data) => fieldsOf(data)) }),
+    apiEntry(`gateway event ${kind}`, { answers: dataOf(kind).flatMap((data) => fieldsOf(data)) }),
   );
 }
 
@@ -218,7 +222,7 @@ interface CliModule {
   readonly runCli?: (args: readonly string[], terminal: object) => Promise<number>;
 }
 
-async function cliOf(root: string, { cluster }: Scene): Promise<Cli> {
+async function cliOf(root: string, { cluster }: Deployment): Promise<Cli> {
   const { runCli } = (await load(root, 'cli/admin/program.js')) as CliModule;
   return async (args) => {
     const lines: string[] = [];
@@ -235,7 +239,7 @@ async function cliOf(root: string, { cluster }: Scene): Promise<Cli> {
   };
 }
 
-function jsonVerbs({ messages: [id] }: Scene): string[][] {
+function jsonSubcommands({ messages: [id] }: Deployment): string[][] {
   return [
     ['status'],
     ['doctor'],

@@ -1,4 +1,4 @@
-// helios-smtp and helios-proxy as processes, of any build.
+// Runs helios-smtp or helios-proxy from any build as a child process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { endProcess } from '../../e2e/smtp/node.js';

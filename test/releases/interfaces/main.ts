@@ -3,8 +3,8 @@
 //     npm run -s tool -- interfaces DIRECTORY
 
 import { resolve } from 'node:path';
-import { linesOf } from './list.js';
+import { listInterfaces } from './list.js';
 
-const lines = await linesOf(resolve(process.argv[2] ?? '.'));
+const lines = await listInterfaces(resolve(process.argv[2] ?? '.'));
 process.stdout.write(`${lines.join('\n')}\n`);
 process.exit(0);

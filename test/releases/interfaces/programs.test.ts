@@ -10,8 +10,8 @@ import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { deliver, guard, lead } from '../fixtures/0.2.0/libraries.js';
+import { daemonOptionsFor } from './deployment.js';
 import { type MailProgram, startMail } from './mail-program.js';
-import { daemonOf } from './scene.js';
 
 const BUILD = process.env.HELIOS_BUILD ?? REPOSITORY;
 
@@ -20,13 +20,13 @@ interface Installation {
   readonly node: MailProgram;
 }
 
-/** A node and an SMTP node with the configurations of a release; only ports and paths are added. */
+/** Starts a store and an SMTP node with a release's configuration files, on free ports. */
 async function install(release: string): Promise<Installation> {
   const file = (name: string): string => join(REPOSITORY, 'test/releases/fixtures', release, name);
   const store = await startAlone(
     join(temporaryDirectory(), 'data'),
     [`-config=${file('atlasd.yaml')}`, `-raft-addr=127.0.0.1:${await freePort()}`],
-    daemonOf(BUILD),
+    daemonOptionsFor(BUILD),
   );
   const env = { VALKEY_URL: `valkey://127.0.0.1:${store.port}`, NEXT_HOP_HOST: '127.0.0.1' };
   const flags = [`--config=${file('smtp.yaml')}`, `--next-hop-port=${await freePort()}`];
@@ -38,47 +38,50 @@ async function remove({ store, node }: Installation): Promise<void> {
   await store.kill();
 }
 
-async function linesOf(program: string, ...args: readonly (string | number)[]): Promise<string[]> {
+async function runFixture(
+  program: string,
+  ...args: readonly (string | number)[]
+): Promise<string[]> {
   const path = join(REPOSITORY, 'test/releases/fixtures', program);
   const { output } = await run(process.execPath, [path, ...args.map(String)]);
   return output.trimEnd().split('\n');
 }
 
 describe('0.1.0', () => {
-  let here: Installation;
+  let installation: Installation;
   beforeAll(async () => {
-    here = await install('0.1.0');
+    installation = await install('0.1.0');
   });
-  afterAll(() => remove(here));
+  afterAll(() => remove(installation));
 
   it('a program that uses keys, mail and node status still works', async () => {
-    const { store, node } = here;
+    const { store, node } = installation;
     const cli = join(BUILD, 'bin/helios-cli');
-    expect(await linesOf('0.1.0/visit.mjs', store.port, node.smtpPort, node.httpPort, cli)).toEqual(
-      [
-        'visits 42, for a while, sum 50',
-        'evicts allkeys-lru',
-        'node-1 is Leader in term 1',
-        'bob@example.org accepted',
-        'bob@example.com refused with 5xx',
-        'ann@example.org refused with 4xx',
-        'mx-1 seen now, draining false, owner mx-1',
-        '1 in the queue',
-      ],
-    );
+    expect(
+      await runFixture('0.1.0/visit.mjs', store.port, node.smtpPort, node.httpPort, cli),
+    ).toEqual([
+      'visits 42, for a while, sum 50',
+      'evicts allkeys-lru',
+      'node-1 is Leader in term 1',
+      'bob@example.org accepted',
+      'bob@example.com refused with 5xx',
+      'ann@example.org refused with 4xx',
+      'mx-1 seen now, draining false, owner mx-1',
+      '1 in the queue',
+    ]);
   });
 });
 
 describe('0.2.0', () => {
-  let here: Installation;
+  let installation: Installation;
   beforeAll(async () => {
-    here = await install('0.2.0');
+    installation = await install('0.2.0');
   });
-  afterAll(() => remove(here));
+  afterAll(() => remove(installation));
 
   it('a program that uses the HTTP API still works', async () => {
-    const { store, node } = here;
-    expect(await linesOf('0.2.0/requests.mjs', httpPort(store), node.httpPort)).toEqual([
+    const { store, node } = installation;
+    expect(await runFixture('0.2.0/requests.mjs', httpPort(store), node.httpPort)).toEqual([
       'color green, for a while',
       'leased true, to ann, card',
       'dead: no stamp; 0 ready, 0 leased, 1 dead',
@@ -89,7 +92,7 @@ describe('0.2.0', () => {
   });
 
   it('programs that use the libraries still work', async () => {
-    const { port } = here.store;
+    const { port } = installation.store;
     const orders = [
       { item: 'apples', count: 2 },
       { item: 'pears', count: 0 },

@@ -2,24 +2,24 @@
 
 import type { Kind } from '../../../src/config/kinds.js';
 import type { Program, Rows, Setting } from '../../../src/config/setting.js';
-import { type ApiEntry, offer } from './offer.js';
+import { type ApiEntry, apiEntry } from './api-entry.js';
 
 /** `program` is the name of the program in the list. */
 export function settingEntries(program: string, table: Program<Rows>): ApiEntry[] {
   const { byOption, byVariable, byPath } = table;
   const rows = new Set([...byPath.values(), ...byOption.values()]);
-  const file = offer(`${program} setting -config`, { variable: table.fileVariable });
-  const settings = [...rows].filter(isOffered).map((row) => {
+  const file = apiEntry(`${program} setting -config`, { variable: table.fileVariable });
+  const settings = [...rows].filter(isSupported).map((row) => {
     const namesIn = (map: ReadonlyMap<string, Setting>): string[] =>
       [...map].filter(([, each]) => each === row).map(([name]) => name);
     const flags = namesIn(byOption).map((name) => `-${name}`);
     const paths = namesIn(byPath);
     const name = paths.includes(row.path) ? row.path : (paths[0] ?? flags[0]!);
-    return offer(`${program} setting ${name}`, {
+    return apiEntry(`${program} setting ${name}`, {
       file: paths.filter((path) => path !== name),
       flag: flags,
       variable: namesIn(byVariable),
-      takes: READ_APART[flags[0] ?? ''] ?? valuesOf(row),
+      takes: FLAG_VALUES[flags[0] ?? ''] ?? valuesOf(row),
       default: defaultOf(row),
     });
   });
@@ -27,12 +27,12 @@ export function settingEntries(program: string, table: Program<Rows>): ApiEntry[
 }
 
 /** False for settings that are recognized only to be rejected with an explanation. */
-function isOffered({ fixed, fallback }: Setting): boolean {
+function isSupported({ fixed, fallback }: Setting): boolean {
   return fixed === undefined || fallback !== '';
 }
 
-/** CONFIG SET refuses most values that these flags take. */
-const READ_APART: Readonly<Record<string, readonly string[]>> = {
+/** Listed explicitly, because these flags accept more values than CONFIG SET does. */
+const FLAG_VALUES: Readonly<Record<string, readonly string[]>> = {
   '-port': ['0..65535'],
   '-bind': ['address'],
   '-appendonly': ['no', 'yes'],

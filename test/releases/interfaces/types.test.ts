@@ -13,7 +13,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 type Edit = readonly [from: string | RegExp, to: string];
 
 /** Private members and unique symbols would make two copies of one declaration incompatible. */
-const STRUCTURAL: readonly Edit[] = [
+const STRUCTURAL_EDITS: readonly Edit[] = [
   [/^ *(?:#private;|(?:private|protected) (?!constructor).*;)$/gm, ''],
   [/const (\w+): unique symbol/g, "const $1: '$1'"],
 ];
@@ -31,10 +31,7 @@ const CHANGED_IN_0_3_0: readonly Edit[] = [
   ['type Consistency =', "$& 'two' | 'three' |"],
 ];
 
-/**
- * The compiler checks the parameters of methods in both directions, and those of functions
- * strictly.
- */
+/** Rewrites methods as function types, because TypeScript checks method parameters bivariantly. */
 const PRELUDE = [
   'type Call<F> = F extends (...args: infer A) => infer R ? (...args: A) => R : F;',
   'type Strict<T> = { [K in keyof T]: Call<T[K]> };',
@@ -48,7 +45,7 @@ function copyDeclarations(checkout: string, target: string, edits: readonly Edit
   let all = '';
   for (const name of names.filter((each) => each.endsWith('.d.ts'))) {
     let text = readFileSync(join(checkout, 'dist', name), 'utf8');
-    for (const [from, to] of [...STRUCTURAL, ...edits]) text = text.replace(from, to);
+    for (const [from, to] of [...STRUCTURAL_EDITS, ...edits]) text = text.replace(from, to);
     mkdirSync(dirname(join(target, 'dist', name)), { recursive: true });
     writeFileSync(join(target, 'dist', name), text);
     all += text;
@@ -60,8 +57,8 @@ function entryOf(checkout: string, library: string): string {
   return JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).exports[`.${library}`];
 }
 
-/** Lines of code that each compile only if one use of one export still does. */
-function checksOf(release: Release, declarations: string): string[] {
+/** Generates one line of code per use of an export. It compiles only if that use still works. */
+function compatibilityChecks(release: Release, declarations: string): string[] {
   const checkout = releaseDirectory(release);
   const list = readFileSync(join(REPOSITORY, `test/releases/fixtures/${release}.txt`), 'utf8');
   const exported = [...list.matchAll(/^helios-atlas(\S+) (\w+) {2}is (\w+)/gm)];
@@ -86,13 +83,13 @@ function checksOf(release: Release, declarations: string): string[] {
   });
 }
 
-async function errorsOf(release: Release, edits: readonly Edit[]): Promise<string> {
+async function compilerErrors(release: Release, edits: readonly Edit[]): Promise<string> {
   const directory = temporaryDirectory();
   try {
     const old = copyDeclarations(releaseDirectory(release), join(directory, 'old'), edits);
     copyDeclarations(REPOSITORY, join(directory, 'new'), []);
     symlinkSync(join(REPOSITORY, 'node_modules'), join(directory, 'node_modules'));
-    const lines = [...PRELUDE, ...checksOf(release, old)];
+    const lines = [...PRELUDE, ...compatibilityChecks(release, old)];
     const compilerOptions = {
       strict: true,
       noEmit: true,
@@ -117,17 +114,17 @@ async function errorsOf(release: Release, edits: readonly Edit[]): Promise<strin
 
 for (const release of RELEASES.slice(RELEASES.indexOf('0.3.0'))) {
   it.skipIf(!hasRelease(release))(`the types of ${release} are compatible`, async () => {
-    expect(await errorsOf(release, [])).toBe('');
+    expect(await compilerErrors(release, [])).toBe('');
   });
 }
 
 describe.skipIf(!hasRelease('0.2.0'))('the types of 0.2.0', () => {
   it('are compatible, except where they conflict with 0.3.0', async () => {
-    expect(await errorsOf('0.2.0', CHANGED_IN_0_3_0)).toBe('');
+    expect(await compilerErrors('0.2.0', CHANGED_IN_0_3_0)).toBe('');
   });
 
   it('fail the comparison on a new required field and a wider union', async () => {
-    const errors = await errorsOf('0.2.0', []);
+    const errors = await compilerErrors('0.2.0', []);
     expect(errors).toContain('payloadText, keepsResult, children');
     expect(errors).toContain(`'"three"' is not assignable`);
   });

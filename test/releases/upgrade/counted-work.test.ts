@@ -8,14 +8,14 @@ import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { hasRelease } from '../../harness/releases.js';
 import {
-  comparer,
+  CALL_AND_FLUSH_WORK,
+  createComparer,
+  FLUSH_WORK,
   releasedMember,
   releasedModule,
-  SETTLE,
-  SETTLED_CALL,
 } from './released-member.js';
 
-/** The last of `levels` is the release's own. */
+/** The last of `levels` is the highest feature level that the release supports. */
 const RELEASES = [
   { release: '0.3.0', levels: [2, 3] },
   { release: '0.4.0', levels: [4] },
@@ -23,10 +23,10 @@ const RELEASES = [
 const CALLS_PER_COMMAND = 8;
 
 /** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
-const NEWER_WORD = /^(?:KEEPREF|DELREF|ACKED|IFNE|IFDEQ|IFDNE)$/;
+const LEVEL_4_OPTION = /^(?:KEEPREF|DELREF|ACKED|IFNE|IFDEQ|IFDNE)$/;
 
 /** By command group, a call that adds element `i` to the key. */
-const GROW: Record<string, string> = {
+const ADD_ELEMENT: Record<string, string> = {
   string: "'APPEND', key, 'some text'",
   bitmap: "'SETBIT', key, 100 * i, 1",
   generic: "'RPUSH', key, i",
@@ -82,7 +82,7 @@ describe.each(RELEASES)(
   ({ release, levels }) => {
     const it = test.skipIf(!hasRelease(release));
     const releasedLevel = levels.at(-1)!;
-    const bothVersions = (level: number) => comparer(release, level);
+    const bothVersions = (level: number) => createComparer(release, level);
 
     it('for every data command that a script can call, on small and large values', () => {
       const run = bothVersions(releasedLevel);
@@ -96,15 +96,15 @@ describe.each(RELEASES)(
           run('FLUSHDB');
           const fixture = fixtureFor(command, 't');
           for (const args of fixture) run(...args);
-          const grow = GROW[command.group];
+          const grow = ADD_ELEMENT[command.group];
           if (round % 4 === 0 && grow !== undefined) {
             const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
             run('EVAL', script, '1', fixture[0]![1]!);
           }
           const call = randomCall(command, 't', rng);
-          if (releasedLevel >= 4 || !call.some((word) => NEWER_WORD.test(word)))
-            run('EVAL', SETTLED_CALL, '0', ...call);
-          if (releasedLevel >= 4) run('EVAL', SETTLED_CALL, '0', 'INFO');
+          if (releasedLevel >= 4 || !call.some((word) => LEVEL_4_OPTION.test(word)))
+            run('EVAL', CALL_AND_FLUSH_WORK, '0', ...call);
+          if (releasedLevel >= 4) run('EVAL', CALL_AND_FLUSH_WORK, '0', 'INFO');
         }
       }
     });
@@ -112,7 +112,7 @@ describe.each(RELEASES)(
     it.each(levels)('for the interpreter and its libraries at level %i', (level) => {
       const run = bothVersions(level);
       for (const program of PROGRAMS) {
-        const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
+        const script = `local result = (function() ${program} end)(); ${FLUSH_WORK}; return result`;
         const first = run('EVAL', script, '0');
         expect(first.work).toBeGreaterThan(0);
         expect(run('EVAL', script, '0')).toEqual(first);
@@ -138,7 +138,7 @@ describe.each(RELEASES)(
           const script = `
           for i = 1, ${count} do local result = ${call}; local garbage = {} end
           local largeFrame = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
-          ${SETTLE}; return tostring({}) .. collectgarbage('count')`;
+          ${FLUSH_WORK}; return tostring({}) .. collectgarbage('count')`;
           expect(run('EVAL', script, '0').reply).toMatch(/^table/);
         }
       }
@@ -152,9 +152,9 @@ describe.each(RELEASES)(
       for (let round = 0; round < 100; round++) {
         const rank = String(rng.below(7) - 3);
         const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(2 * length)];
-        run('EVAL', SETTLED_CALL, '0', 'LPOS', 'list', number(320), ...options);
-        run('EVAL', SETTLED_CALL, '0', 'LINSERT', 'list', 'AFTER', number(320), '');
-        run('EVAL', SETTLED_CALL, '0', 'LREM', 'list', rank, number(320));
+        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LPOS', 'list', number(320), ...options);
+        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LINSERT', 'list', 'AFTER', number(320), '');
+        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LREM', 'list', rank, number(320));
       }
     });
 
@@ -170,7 +170,7 @@ describe.each(RELEASES)(
     it('for valid and invalid JSON', () => {
       const run = bothVersions(releasedLevel);
       const rng = new Rng(2);
-      const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
+      const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${FLUSH_WORK}
       return {cjson.encode(value), ok and value}`;
       const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
       for (let round = 0; round < 300; round++) {

@@ -14,48 +14,48 @@ interface Library {
 
 const PAUSE_MS = 20;
 
-export class Jobs {
+export class JobLoad {
   done = 0;
-  readonly #open = new Set<number>();
+  readonly #pending = new Set<number>();
   readonly #queue: JobQueue;
   readonly #worker: JobWorker;
   readonly #clients: readonly Redis[];
-  #isOver = false;
+  #isStopped = false;
   readonly #adding: Promise<void>;
 
   private constructor(library: Library, ports: readonly number[]) {
-    this.#clients = ports.slice(0, 2).map((_, at) => clientOf(ports, at));
-    const [adds, works] = this.#clients.map((client) => {
+    this.#clients = ports.slice(0, 2).map((_, at) => failoverClient(ports, at));
+    const [producerQueue, workerQueue] = this.#clients.map((client) => {
       return new library.JobQueue(new library.RedisJobStore(client), 'upgrade');
     }) as [JobQueue, JobQueue];
-    this.#queue = adds;
-    this.#worker = new library.JobWorker(works, async ({ payload }) => {
-      this.#open.delete((payload as { n: number }).n);
+    this.#queue = producerQueue;
+    this.#worker = new library.JobWorker(workerQueue, async ({ payload }) => {
+      this.#pending.delete((payload as { n: number }).n);
       this.done++;
     });
     this.#adding = this.#add();
   }
 
-  static async begin(checkout: string, ports: readonly number[]): Promise<Jobs> {
+  static async begin(checkout: string, ports: readonly number[]): Promise<JobLoad> {
     const file = pathToFileURL(jobsLibraryOf(checkout)).href;
-    return new Jobs((await import(file)) as Library, ports);
+    return new JobLoad((await import(file)) as Library, ports);
   }
 
   get missing(): number {
-    return this.#open.size;
+    return this.#pending.size;
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#adding;
-    await eventually('all jobs are done', () => this.#open.size === 0, 60_000);
+    await eventually('all jobs are done', () => this.#pending.size === 0, 60_000);
     await this.#worker.stop();
     for (const client of this.#clients) client.disconnect();
   }
 
   async #add(): Promise<void> {
-    for (let n = 0; !this.#isOver; n++) {
-      this.#open.add(n);
+    for (let n = 0; !this.#isStopped; n++) {
+      this.#pending.add(n);
       // The idempotency key makes it safe to retry after a lost reply.
       const job = { payload: { n }, idempotencyKey: `job-${n}` };
       await eventually('the job is added', () => this.#queue.enqueue(job).then(() => true), 60_000);
@@ -65,7 +65,7 @@ export class Jobs {
 }
 
 /** A client that fails over to the next node. */
-function clientOf(ports: readonly number[], first: number): Redis {
+function failoverClient(ports: readonly number[], first: number): Redis {
   let at = first;
   const client = new Redis({ port: ports[at]!, maxRetriesPerRequest: null });
   client.on('close', () => {

@@ -7,11 +7,11 @@ import { sleep } from '../../harness/waiting.js';
 const TIMEOUT_MS = 10_000;
 const PAUSE_MS = 5;
 
-export class Load {
+export class WriteLoad {
   readonly #ports: readonly number[];
   readonly #acknowledged: number[][];
   readonly #running: Promise<void>[];
-  #isOver = false;
+  #isStopped = false;
 
   /** Starts one writer per port. */
   constructor(ports: readonly number[]) {
@@ -25,7 +25,7 @@ export class Load {
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await Promise.all(this.#running);
   }
 
@@ -47,7 +47,7 @@ export class Load {
   /** Writes to the writer's own node, or to another node while it is unavailable. */
   async #write(writer: number): Promise<void> {
     let client: RespClient | null = null;
-    for (let value = 0, tries = 0; !this.#isOver; value++) {
+    for (let value = 0, tries = 0; !this.#isStopped; value++) {
       try {
         const port = this.#ports[(writer + tries) % this.#ports.length]!;
         client ??= await RespClient.connect('127.0.0.1', port, TIMEOUT_MS);

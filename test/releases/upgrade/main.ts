@@ -1,5 +1,5 @@
 // `npm run tool -- upgrade`: builds the released versions from the history of the repository and
-// upgrades clusters of them to this one, with data, users, jobs and mail. --from COMMIT selects one
+// upgrades clusters of them to this one, with data, users, jobs and mail. --from VERSION picks one
 // release, --only-shards the sharded scenario, and --make-data writes the fixtures instead.
 
 import type { ChildProcess } from 'node:child_process';
@@ -19,18 +19,18 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { Jobs } from './jobs.js';
-import { Load } from './load.js';
+import { JobLoad } from './jobs.js';
+import { WriteLoad } from './load.js';
 import { makeData } from './make-data.js';
-import { memberOf, startMailNode } from './released-nodes.js';
+import { createMember, startMailNode } from './released-nodes.js';
 import { upgradeShards } from './sharded.js';
-import { hasScript, storeData, storedData } from './stored-data.js';
+import { hasScript, readSampleData, writeSampleData } from './stored-data.js';
 
-const WORK_MS = 2000;
-const READY_MS = 60_000;
+const LOAD_PER_STEP_MS = 2000;
+const READY_TIMEOUT_MS = 60_000;
 
-/** A cluster with two mail nodes, all of which can change their version. */
-class Service {
+/** Three store nodes and two mail nodes, each of which can restart with another version. */
+class UpgradeDeployment {
   readonly directory = temporaryDirectory();
   readonly #places: readonly Place[];
   readonly members: Daemon[] = [];
@@ -45,13 +45,13 @@ class Service {
     this.smtpPorts = smtpPorts;
   }
 
-  static async start(release: Release): Promise<Service> {
+  static async start(release: Release): Promise<UpgradeDeployment> {
     const directory = temporaryDirectory();
     const places = await freePlaces(directory, 3);
-    const service = new Service(places, await startSink(), await freePorts(2));
-    await Promise.all([0, 1, 2].map((at) => service.run(at, builtRelease(release))));
-    for (const at of [0, 1]) service.runMail(at, builtRelease(release));
-    return service;
+    const deployment = new UpgradeDeployment(places, await startSink(), await freePorts(2));
+    await Promise.all([0, 1, 2].map((at) => deployment.run(at, builtRelease(release))));
+    for (const at of [0, 1]) deployment.runMail(at, builtRelease(release));
+    return deployment;
   }
 
   get ports(): number[] {
@@ -61,11 +61,11 @@ class Service {
   /** Starts or restarts a member with the given checkout. */
   async run(at: number, checkout: string): Promise<void> {
     await this.members[at]?.end('SIGTERM');
-    const member = memberOf(checkout, this.#places[at]!, this.#places);
+    const member = createMember(checkout, this.#places[at]!, this.#places);
     this.members[at] = member;
     await member.start();
     const isReady = async () => (await ask(member.port, 'GET nothing')) === '';
-    await eventually(`${member.id} is ready`, isReady, READY_MS);
+    await eventually(`${member.id} is ready`, isReady, READY_TIMEOUT_MS);
   }
 
   runMail(at: number, checkout: string): void {
@@ -91,9 +91,9 @@ class Service {
 
   async allMailArrived(): Promise<void> {
     const arrived = () => new Set(this.sink.received.flatMap(({ to }) => to)).size === this.#sent;
-    await eventually(`all ${this.#sent} messages arrive`, arrived, READY_MS);
-    const twice = [...this.sink.counts().values()].filter((count) => count > 1);
-    expect(twice.length, 0, 'messages that arrived twice');
+    await eventually(`all ${this.#sent} messages arrive`, arrived, READY_TIMEOUT_MS);
+    const duplicates = [...this.sink.counts().values()].filter((count) => count > 1);
+    assertEqual(duplicates.length, 0, 'messages that arrived twice');
   }
 
   async stop(expected = /(?!)/): Promise<void> {
@@ -102,42 +102,42 @@ class Service {
     await this.sink.close();
     const errors = unexpectedErrors(this.members, expected);
     rmSync(join(this.#places[0]!.dataDir, '..'), { recursive: true });
-    expect(errors.join('\n'), '', 'errors in the logs');
+    assertEqual(errors.join('\n'), '', 'errors in the logs');
   }
 }
 
-function expect(found: unknown, right: unknown, what: string): void {
-  if (JSON.stringify(found) === JSON.stringify(right)) return;
-  throw new Error(`${what}: ${JSON.stringify(found)} instead of ${JSON.stringify(right)}`);
+function assertEqual(found: unknown, wanted: unknown, what: string): void {
+  if (JSON.stringify(found) === JSON.stringify(wanted)) return;
+  throw new Error(`${what}: ${JSON.stringify(found)} instead of ${JSON.stringify(wanted)}`);
 }
 
-/** 0.1.0 and this version cannot be in one cluster: all members stop for a moment. */
-async function upgradeAtOnce(release: Release): Promise<void> {
-  const service = await Service.start(release);
-  const redis = new Redis({ port: service.ports[0]!, protocol: 2 });
-  await storeData(redis, true);
-  const held = await storedData(redis);
+/** Upgrades with a full restart, because 0.1.0 cannot share a cluster with this version. */
+async function upgradeWithFullRestart(release: Release): Promise<void> {
+  const deployment = await UpgradeDeployment.start(release);
+  const redis = new Redis({ port: deployment.ports[0]!, protocol: 2 });
+  await writeSampleData(redis, true);
+  const expectedData = await readSampleData(redis);
   redis.disconnect();
-  for (let n = 0; n < 10; n++) await service.mail();
-  for (const at of [0, 1]) await service.replaceMail(at, REPOSITORY);
-  await Promise.all(service.members.map((member) => member.end('SIGTERM')));
-  await Promise.all([0, 1, 2].map((at) => service.run(at, REPOSITORY)));
-  await checkData(service, held);
-  for (let n = 0; n < 10; n++) await service.mail();
-  await service.allMailArrived();
-  await service.stop();
+  for (let n = 0; n < 10; n++) await deployment.mail();
+  for (const at of [0, 1]) await deployment.replaceMail(at, REPOSITORY);
+  await Promise.all(deployment.members.map((member) => member.end('SIGTERM')));
+  await Promise.all([0, 1, 2].map((at) => deployment.run(at, REPOSITORY)));
+  await checkData(deployment, expectedData);
+  for (let n = 0; n < 10; n++) await deployment.mail();
+  await deployment.allMailArrived();
+  await deployment.stop();
 }
 
 /** Performs a rolling upgrade under load, and rolls one member back along the way. */
-async function upgradeOneByOne(release: Release): Promise<void> {
+async function rollingUpgrade(release: Release): Promise<void> {
   const old = builtRelease(release);
-  const service = await Service.start(release);
-  const redis = new Redis({ port: service.ports[0]!, protocol: 2 });
-  await storeData(redis, false);
-  const held = await storedData(redis);
+  const deployment = await UpgradeDeployment.start(release);
+  const redis = new Redis({ port: deployment.ports[0]!, protocol: 2 });
+  await writeSampleData(redis, false);
+  const expectedData = await readSampleData(redis);
   redis.disconnect();
-  const load = new Load(service.ports);
-  const jobs = await Jobs.begin(old, service.ports);
+  const load = new WriteLoad(deployment.ports);
+  const jobs = await JobLoad.begin(old, deployment.ports);
   let passwords = 0;
   const steps: [member: number, checkout: string][] = [
     [0, REPOSITORY],
@@ -147,61 +147,74 @@ async function upgradeOneByOne(release: Release): Promise<void> {
     [2, REPOSITORY],
   ];
   for (const [at, checkout] of steps) {
-    await service.run(at, checkout);
-    console.log(`  ${service.members[at]!.id} runs ${checkout === old ? release : 'this version'}`);
+    await deployment.run(at, checkout);
+    console.log(
+      `  ${deployment.members[at]!.id} runs ${checkout === old ? release : 'this version'}`,
+    );
     const password = `password-${++passwords}`;
-    const port = service.ports[passwords % 3]!;
-    expect(await ask(port, `ACL SETUSER ann on resetpass >${password} ~* +@all`), 'OK', 'SETUSER');
-    for (const each of service.ports) await checkLogins(each, password, passwords);
-    for (let n = 0; n < 5; n++) await service.mail();
-    await sleep(WORK_MS);
+    const port = deployment.ports[passwords % 3]!;
+    assertEqual(
+      await ask(port, `ACL SETUSER ann on resetpass >${password} ~* +@all`),
+      'OK',
+      'SETUSER',
+    );
+    for (const each of deployment.ports) await checkLogins(each, password, passwords);
+    for (let n = 0; n < 5; n++) await deployment.mail();
+    await sleep(LOAD_PER_STEP_MS);
   }
-  for (const at of [0, 1]) await service.replaceMail(at, REPOSITORY);
-  for (let n = 0; n < 5; n++) await service.mail();
+  for (const at of [0, 1]) await deployment.replaceMail(at, REPOSITORY);
+  for (let n = 0; n < 5; n++) await deployment.mail();
   await Promise.all([load.end(), jobs.end()]);
-  await checkData(service, held);
-  expect(await load.faults(service.ports[1]!), [], 'writes');
-  expect(jobs.missing, 0, 'jobs that were not done');
-  await service.allMailArrived();
+  await checkData(deployment, expectedData);
+  assertEqual(await load.faults(deployment.ports[1]!), [], 'writes');
+  assertEqual(jobs.missing, 0, 'jobs that were not done');
+  await deployment.allMailArrived();
   console.log(
-    `  ${load.acknowledged} writes, ${jobs.done} jobs, ${service.sink.received.length} mails`,
+    `  ${load.acknowledged} writes, ${jobs.done} jobs, ${deployment.sink.received.length} mails`,
   );
-  await refusesOldVersion(service, old);
-  await service.stop(/E_FEATURE_LEVEL/);
+  await checkRollbackIsRefused(deployment, old);
+  await deployment.stop(/E_FEATURE_LEVEL/);
 }
 
 async function checkLogins(port: number, password: string, count: number): Promise<void> {
   const before = `password-${count - 1}`;
-  await eventually('the new password counts', async () => {
+  await eventually('the new password works', async () => {
     return (await ask(port, `AUTH ann ${password}`)) === 'OK';
   });
   for (const wrong of [`ann ${before}`, 'gone secret']) {
     const answer = await ask(port, `AUTH ${wrong}`);
-    expect(answer.startsWith('WRONGPASS'), true, `AUTH ${wrong} at ${port}: ${answer}`);
+    assertEqual(answer.startsWith('WRONGPASS'), true, `AUTH ${wrong} at ${port}: ${answer}`);
   }
 }
 
-async function checkData(service: Service, held: readonly string[]): Promise<void> {
-  for (const port of service.ports) {
+async function checkData(
+  deployment: UpgradeDeployment,
+  expectedData: readonly string[],
+): Promise<void> {
+  for (const port of deployment.ports) {
     const redis = new Redis({ port, protocol: 2 });
-    const found = (await storedData(redis)).filter((line) => !line.includes('"written:'));
-    expect(found, held, `data at ${port}`);
-    expect(await hasScript(redis), true, `script at ${port}`);
+    const found = (await readSampleData(redis)).filter((line) => !line.includes('"written:'));
+    assertEqual(found, expectedData, `data at ${port}`);
+    assertEqual(await hasScript(redis), true, `script at ${port}`);
     redis.disconnect();
   }
-  const members = service.ports.map((port) => ({ host: '127.0.0.1', port }));
-  expect(new Set(await digestsOfOneIndex(members)).size, 1, 'different data');
+  const members = deployment.ports.map((port) => ({ host: '127.0.0.1', port }));
+  assertEqual(new Set(await digestsOfOneIndex(members)).size, 1, 'different data');
 }
 
 /** Checks that the old version refuses the data, unchanged, once the feature level has risen. */
-async function refusesOldVersion(service: Service, old: string): Promise<void> {
-  const member = service.members[0]!;
+async function checkRollbackIsRefused(deployment: UpgradeDeployment, old: string): Promise<void> {
+  const member = deployment.members[0]!;
   await member.end('SIGTERM');
-  const before = memberOf(old, member, service.members);
+  const before = createMember(old, member, deployment.members);
   before.launch();
-  await eventually('the old version ends', () => !before.running, READY_MS);
-  expect(/feature level/.test(before.output), true, `why the old version ended: ${before.output}`);
-  await service.run(0, REPOSITORY);
+  await eventually('the old version exits', () => !before.running, READY_TIMEOUT_MS);
+  assertEqual(
+    /feature level/.test(before.output),
+    true,
+    `why the old version ended: ${before.output}`,
+  );
+  await deployment.run(0, REPOSITORY);
 }
 
 const { values } = parseArgs({
@@ -221,7 +234,7 @@ for (const release of releases) {
   }
   if (!values['only-shards']) {
     console.log(`Upgrade from ${release}`);
-    await (release === '0.1.0' ? upgradeAtOnce(release) : upgradeOneByOne(release));
+    await (release === '0.1.0' ? upgradeWithFullRestart(release) : rollingUpgrade(release));
   }
   if (supportsShards(release)) {
     console.log(`Upgrade of two shards from ${release}`);

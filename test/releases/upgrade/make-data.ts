@@ -1,6 +1,6 @@
-// `npm run tool -- upgrade --make-data`: writes the data directories of released versions that the
-// tests open, test/releases/fixtures/VERSION-one.tgz (a node that was stopped, with mail in its
-// queue) and VERSION-three.tgz (members that were killed), and what they hold.
+// `npm run tool -- upgrade --make-data` writes a release's data to test/releases/fixtures:
+// VERSION-one.tgz (a stopped node with queued mail), VERSION-three.tgz (three killed members), and
+// VERSION.json (their expected contents).
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,27 +17,26 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { makeMoreData } from './make-more-data.js';
-import { memberOf, startMailNode } from './released-nodes.js';
-import { storeData, storedData } from './stored-data.js';
+import { createMember, startMailNode } from './released-nodes.js';
+import { readSampleData, writeSampleData } from './stored-data.js';
 
 const MESSAGES = 3;
-/** A closed port. */
 const CLOSED_PORT = 1;
 
 export async function makeData(release: Release): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'helios-make-data-'));
   try {
     const target = join(REPOSITORY, 'test/releases/fixtures', release);
-    const held = {
-      one: await makeOne(release, directory),
-      three: await makeThree(release, directory),
+    const contents = {
+      one: await makeSingleNodeData(release, directory),
+      three: await makeClusterData(release, directory),
     };
-    writeFileSync(`${target}.json`, `${JSON.stringify(held, null, 1)}\n`);
-    const left = ['--exclude=helios.reserve', '--exclude=*.lock', '--owner=0', '--group=0'];
+    writeFileSync(`${target}.json`, `${JSON.stringify(contents, null, 1)}\n`);
+    const tarFlags = ['--exclude=helios.reserve', '--exclude=*.lock', '--owner=0', '--group=0'];
     if (supportsShards(release)) await makeMoreData(release, join(directory, 'more'));
     for (const name of supportsShards(release) ? ['one', 'three', 'more'] : ['one', 'three']) {
       const files = ['-C', directory, '-cf', '-', name];
-      const tar = execFileSync('tar', [...left, ...files], { maxBuffer: 2 ** 28 });
+      const tar = execFileSync('tar', [...tarFlags, ...files], { maxBuffer: 2 ** 28 });
       writeFileSync(`${target}-${name}.tgz`, execFileSync('gzip', ['-9n'], { input: tar }));
     }
   } finally {
@@ -45,17 +44,17 @@ export async function makeData(release: Release): Promise<void> {
   }
 }
 
-async function fill(port: number, release: Release): Promise<string[]> {
+async function populate(port: number, release: Release): Promise<string[]> {
   await eventually('writes are accepted', async () => (await ask(port, 'SET ready 1')) === 'OK');
   await ask(port, 'DEL ready');
   const redis = new Redis({ port, protocol: 2 });
-  await storeData(redis, release === '0.1.0');
-  const lines = await storedData(redis);
+  await writeSampleData(redis, release === '0.1.0');
+  const lines = await readSampleData(redis);
   redis.disconnect();
   return lines;
 }
 
-async function makeOne(release: Release, directory: string): Promise<string[]> {
+async function makeSingleNodeData(release: Release, directory: string): Promise<string[]> {
   const checkout = builtRelease(release);
   const [port, raftPort, smtpPort] = (await freePorts(3)) as [number, number, number];
   const place = { id: 'node-1', port, raftPort, dataDir: join(directory, 'one') };
@@ -63,7 +62,7 @@ async function makeOne(release: Release, directory: string): Promise<string[]> {
   const command = [join(checkout, 'bin/helios-atlasd')];
   const daemon = new Daemon(place, [...flags, '-metrics-enabled=false'], { command });
   await daemon.start();
-  const lines = await fill(port, release);
+  const lines = await populate(port, release);
   const stores = `127.0.0.1:${port}`;
   const mail = startMailNode(checkout, { id: 'mx-1', stores, smtpPort, nextHopPort: CLOSED_PORT });
   await sendMail(smtpPort, MESSAGES);
@@ -88,12 +87,12 @@ async function sendMail(port: number, count: number): Promise<void> {
   client.end();
 }
 
-async function makeThree(release: Release, directory: string): Promise<string[]> {
+async function makeClusterData(release: Release, directory: string): Promise<string[]> {
   const checkout = builtRelease(release);
   const places = await freePlaces(join(directory, 'three'), 3);
-  const members = places.map((place) => memberOf(checkout, place, places));
+  const members = places.map((place) => createMember(checkout, place, places));
   await Promise.all(members.map((member) => member.start()));
-  const lines = await fill(places[1]!.port, release);
+  const lines = await populate(places[1]!.port, release);
   await Promise.all(members.map((member) => member.kill()));
   for (const { logFile } of members) rmSync(logFile);
   return lines;

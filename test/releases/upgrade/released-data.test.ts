@@ -16,8 +16,8 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { memberOf } from './released-nodes.js';
-import { hasScript, storedData } from './stored-data.js';
+import { createMember } from './released-nodes.js';
+import { hasScript, readSampleData } from './stored-data.js';
 
 interface ExpectedContents {
   readonly one: string[];
@@ -39,18 +39,18 @@ function unpack(release: string, name: 'one' | 'three'): string {
 async function contentsAt(port: number): Promise<string[]> {
   const redis = new Redis({ port, protocol: 2 });
   expect(await hasScript(redis)).toBe(true);
-  const lines = await storedData(redis);
+  const lines = await readSampleData(redis);
   redis.disconnect();
   return lines;
 }
 
 describe.each(RELEASES)('data of version %s', (release) => {
   const file = join(REPOSITORY, `test/releases/fixtures/${release}.json`);
-  const held = JSON.parse(readFileSync(file, 'utf8')) as ExpectedContents;
+  const expected = JSON.parse(readFileSync(file, 'utf8')) as ExpectedContents;
 
   it('loads on a single node, and its mail is delivered once', async () => {
     const node = await startAlone(unpack(release, 'one'));
-    expect(await contentsAt(node.port)).toEqual(held.one);
+    expect(await contentsAt(node.port)).toEqual(expected.one);
     const sink = await startSink();
     const storeUrl = `valkey://127.0.0.1:${node.port}`;
     const mail = await startNode({ id: 'mx-2', storeUrl, nextHopPort: sink.port });
@@ -69,12 +69,12 @@ describe.each(RELEASES)('data of version %s', (release) => {
     const places = await freePlaces(data, 3);
     // In 0.1.0, operators set the memory limit on each node.
     const limit = '-maxmemory=500mb';
-    const members = places.map((place) => memberOf(REPOSITORY, place, places, limit));
+    const members = places.map((place) => createMember(REPOSITORY, place, places, limit));
     const cluster = new Cluster(data, members);
     await cluster.startAll();
     await cluster.ready();
     for (const port of cluster.ports) {
-      expect(await contentsAt(port)).toEqual(held.three);
+      expect(await contentsAt(port)).toEqual(expected.three);
       await eventually('the memory limit applies', async () => {
         return (await ask(port, 'CONFIG GET maxmemory')) === 'maxmemory,524288000';
       });
@@ -89,7 +89,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
     const { code, output } = await run(join(REPOSITORY, 'bin/helios-cli'), restore);
     expect([code, output]).toEqual([0, expect.stringContaining('keys')]);
     const node = await startAlone(target);
-    expect(await contentsAt(node.port)).toEqual(held.one);
+    expect(await contentsAt(node.port)).toEqual(expected.one);
     await node.kill();
   });
 });
@@ -97,7 +97,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
 it('loads the latest users from 0.2.0 data, even without a leader', async () => {
   const data = unpack('0.2.0', 'three');
   const places = await freePlaces(data, 3);
-  const member = memberOf(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
+  const member = createMember(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
   member.launch();
   await member.prints('Listening');
   expect(await ask(member.port, 'AUTH reader changed')).toBe('OK');
@@ -114,7 +114,7 @@ describe('an interrupted upgrade from 0.1.0', () => {
     const log = 'appendonlydir/appendonly.aof.1.incr.aof';
     const before = readFileSync(join(dataDir, log));
     const places = await freePlaces(directory, 2);
-    const node = memberOf(REPOSITORY, { ...places[1]!, dataDir }, places);
+    const node = createMember(REPOSITORY, { ...places[1]!, dataDir }, places);
     node.launch();
     await node.prints('Node renamed');
     await node.prints('refuses clients until all its peers can join it');
@@ -125,7 +125,7 @@ describe('an interrupted upgrade from 0.1.0', () => {
   it('keeps the old files until the member has received the cluster state', async () => {
     const data = unpack('0.1.0', 'three');
     const places = await freePlaces(data, 3);
-    const [first] = places.map((place) => memberOf(REPOSITORY, place, places)) as [Daemon];
+    const [first] = places.map((place) => createMember(REPOSITORY, place, places)) as [Daemon];
     const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));
     first.launch();
     await first.prints('Migrated data from an older version');

@@ -28,11 +28,11 @@ export function releasedMember(release: ScriptingRelease): LoneMachine {
 }
 
 /** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
-export const SETTLE = `redis.sha1hex('${'x'.repeat(2048)}')`;
-export const SETTLED_CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
+export const FLUSH_WORK = `redis.sha1hex('${'x'.repeat(2048)}')`;
+export const CALL_AND_FLUSH_WORK = `local reply = redis.pcall(unpack(ARGV)); ${FLUSH_WORK}; return reply`;
 
 /** Returns a function that runs a command on both versions, compares them and returns the reply. */
-export function comparer(release: ScriptingRelease, level: number) {
+export function createComparer(release: ScriptingRelease, level: number) {
   const members = [releasedMember(release), new LoneMachine()];
   for (const member of members) member.raise(level);
   return (...args: string[]) => {
@@ -40,7 +40,7 @@ export function comparer(release: ScriptingRelease, level: number) {
       const before = member.machine.work;
       return { reply: member.write(...args), work: member.machine.work - before };
     });
-    expect(actual, args.join(' ').replace(SETTLE, '')).toEqual(expected);
+    expect(actual, args.join(' ').replace(FLUSH_WORK, '')).toEqual(expected);
     return actual!;
   };
 }

@@ -1,4 +1,4 @@
-// Members and mail nodes of a released version, or of this one, on the same data and addresses.
+// Creates store members and mail nodes from the checkout of any version.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { peerList } from '../../harness/cluster.js';
 import { Daemon, END_WITH_PARENT, memberFlags, type Place } from '../../harness/daemon.js';
 
 /** A cluster member that runs the version in `checkout`. */
-export function memberOf(
+export function createMember(
   checkout: string,
   place: Place,
   places: readonly Place[],
@@ -20,7 +20,7 @@ export function memberOf(
   return new Daemon(place, all, { command, env, printsWhenOpen });
 }
 
-export interface MailPlan {
+export interface MailNodeOptions {
   readonly id: string;
   /** The store's addresses, as comma-separated `host:port` pairs. */
   readonly stores: string;
@@ -30,7 +30,7 @@ export interface MailPlan {
 }
 
 /** Starts a mail node with settings that all versions support. Does not wait for it to listen. */
-export function startMailNode(checkout: string, plan: MailPlan): ChildProcess {
+export function startMailNode(checkout: string, plan: MailNodeOptions): ChildProcess {
   const flags = [
     `--node-id=${plan.id}`,
     '--smtp-host=127.0.0.1',

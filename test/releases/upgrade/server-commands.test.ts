@@ -7,7 +7,7 @@ import { currentTexts } from '../../../src/store/server/commands/command-reply.j
 import { allCommands, serverRows } from '../../../src/store/server/commands/registry.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { hasRelease } from '../../harness/releases.js';
-import { comparer, releasedModule, SETTLED_CALL } from './released-member.js';
+import { CALL_AND_FLUSH_WORK, createComparer, releasedModule } from './released-member.js';
 
 const HEADER = `\
 // The texts of 0.4.0 that have since been reworded. Scripts still get them from COMMAND DOCS below
@@ -34,8 +34,8 @@ describe.skipIf(!hasRelease('0.4.0'))('at level 4', () => {
   });
 
   it('scripts get the replies of 0.4.0 from COMMAND, INFO and every other server command', () => {
-    const run = comparer('0.4.0', 4);
-    const call = (...args: string[]) => run('EVAL', SETTLED_CALL, '0', ...args);
+    const run = createComparer('0.4.0', 4);
+    const call = (...args: string[]) => run('EVAL', CALL_AND_FLUSH_WORK, '0', ...args);
     run('SET', 'key', 'value', 'EX', '100');
     for (const { name } of allCommands.firstWords) {
       call('COMMAND', 'INFO', name);

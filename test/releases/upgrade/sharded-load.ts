@@ -26,31 +26,31 @@ const DRAIN_MS = 120_000;
 /** Appends to a list whose slot is in the range. */
 export function writeLoad(ports: readonly number[], first: number, last: number): Workload {
   const writer = new Writer(keyIn(first, last), ports);
-  let isOver = false;
-  const running = writer.run(() => isOver, PAUSE_MS);
+  let isStopped = false;
+  const running = writer.run(() => isStopped, PAUSE_MS);
   return {
     name: `writes to slots ${first}-${last}`,
     count: () => writer.acknowledged.size,
     async finish() {
-      isOver = true;
+      isStopped = true;
       await running;
       assert.equal(await writer.check(), null);
     },
   };
 }
 
-/** Calls `step` with rising numbers. Returns the function that stops it. */
+/** Calls `step` with 0, 1, 2 and so on. Returns a function that stops the loop. */
 function repeat(step: (n: number) => Promise<unknown>): () => Promise<void> {
-  let isOver = false;
+  let isStopped = false;
   const running = (async () => {
-    for (let n = 0; !isOver; n++) {
+    for (let n = 0; !isStopped; n++) {
       // A step that fails was not acknowledged, so nothing is expected of it.
       await step(n).catch(() => {});
       await sleep(PAUSE_MS);
     }
   })();
   return () => {
-    isOver = true;
+    isStopped = true;
     return running;
   };
 }

@@ -18,7 +18,7 @@ import { startMailNode } from './released-nodes.js';
 import { jobLoad, mailLoad, type Workload, writeLoad } from './sharded-load.js';
 
 /** Operations of each workload that must succeed after every step. */
-const PROGRESS = 3;
+const OPERATIONS_PER_STEP = 3;
 /** On a busy machine the store may take seconds for a command. */
 const MAIL_CONFIG = `
 store: { command_timeout: 10s }
@@ -27,16 +27,21 @@ limits: []
 log: { level: error }
 `;
 
-async function progress(loads: readonly Workload[]): Promise<void> {
+async function waitForProgress(loads: readonly Workload[]): Promise<void> {
   const waits = loads.map((load) => {
-    const goal = load.count() + PROGRESS;
+    const goal = load.count() + OPERATIONS_PER_STEP;
     return eventually(`${load.name} continue`, () => load.count() >= goal);
   });
   await Promise.all(waits);
 }
 
 /** Runs `helios-cli groups ...` of a checkout, with a shard's address as the last argument. */
-async function groups(checkout: string, at: Cluster, line: string, shard?: Cluster): Promise<void> {
+async function runGroupsCommand(
+  checkout: string,
+  at: Cluster,
+  line: string,
+  shard?: Cluster,
+): Promise<void> {
   const address = shard === undefined ? [] : [`127.0.0.1:${shard.ports[0]}`];
   const args = ['-p', String(at.ports[0]), 'groups', ...line.split(' '), ...address];
   const { code, output } = await run(join(checkout, 'bin/helios-cli'), args);
@@ -62,15 +67,15 @@ async function upgradeMembers(
   const replace = async (shard: Cluster, member: Daemon, version: Release | 'current') => {
     await member.restartAs(versionOptions(version));
     await shard.ready();
-    await progress(loads);
+    await waitForProgress(loads);
     await changePassword(ports, `password-${++step}`);
     console.log(`  ${member.id} of shard ${shard === first ? 1 : 2} runs ${version}`);
   };
   await replace(second, second.daemons[0]!, 'current');
   await replace(second, second.daemons[0]!, release);
   for (const member of first.daemons) await replace(first, member, 'current');
-  await groups(REPOSITORY, first, 'move 4096-8191', second);
-  await groups(builtRelease(release), first, 'move 8192-12287', first);
+  await runGroupsCommand(REPOSITORY, first, 'move 4096-8191', second);
+  await runGroupsCommand(builtRelease(release), first, 'move 8192-12287', first);
   for (const member of second.daemons) await replace(second, member, 'current');
 }
 
@@ -81,8 +86,8 @@ export async function upgradeShards(release: Release): Promise<void> {
   const shards = await Promise.all([start(), start()]);
   const [first, second] = shards;
   await Promise.all(shards.map((shard) => shard.ready()));
-  await groups(old, first, 'add', second);
-  await groups(old, first, 'even');
+  await runGroupsCommand(old, first, 'add', second);
+  await runGroupsCommand(old, first, 'even');
 
   const ports = [...first.ports, ...second.ports];
   const sink = await startSink();
@@ -106,12 +111,12 @@ export async function upgradeShards(release: Release): Promise<void> {
     await jobLoad(ports, 'invoices', { producer: REPOSITORY, worker: old }),
     mailLoad(smtpPorts, sink),
   ];
-  await progress(loads);
+  await waitForProgress(loads);
   await upgradeMembers(release, shards, loads);
   for (const [at, node] of mailNodes.entries()) {
     await endProcess(node, 'SIGTERM');
     mailNodes[at] = startMail(REPOSITORY, at);
-    await progress(loads);
+    await waitForProgress(loads);
   }
 
   await Promise.all(loads.map((load) => load.finish()));

@@ -13,16 +13,16 @@ import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { Writer } from '../../tools/chaos/groups/writer.js';
 
-const withRelease = it.skipIf(!hasRelease('0.3.0'));
+const itWithRelease = it.skipIf(!hasRelease('0.3.0'));
 const RELEASED = versionOptions('0.3.0');
 const CURRENT = versionOptions('current');
 
-function movesMatch({ port }: Daemon, pattern: RegExp): Promise<unknown> {
+function waitForMigrations({ port }: Daemon, pattern: RegExp): Promise<unknown> {
   return eventually(`${pattern}`, async () => pattern.test(await ask(port, 'GROUPS MOVES')));
 }
 
 /** The first member runs this version. Frequent checkpoints compare the whole replicated state. */
-async function mixedShard(): Promise<Cluster> {
+async function startMixedShard(): Promise<Cluster> {
   const flags = ['-snapshot-interval-cmds=20', '-snapshot-min-interval=100ms'];
   const shard = await Cluster.start(3, flags, RELEASED);
   onTestFinished(() => shard.stop());
@@ -41,24 +41,24 @@ async function makeLeader(shard: Cluster, member: number): Promise<Daemon> {
   return wanted;
 }
 
-withRelease('members of 0.3.0 and of this version keep equal digests', async () => {
-  const shards = await Promise.all([mixedShard(), mixedShard()]);
+itWithRelease('members of 0.3.0 and of this version keep equal digests', async () => {
+  const shards = await Promise.all([startMixedShard(), startMixedShard()]);
   await call(shards[0].daemons[0]!, ['GROUPS', 'ADD', addressOf(shards[1].daemons[0]!)]);
   const ports = shards.flatMap((shard) => shard.ports);
   const writers = ['a', 'b'].map((key) => new Writer(key, ports));
-  let isOver = false;
-  const writing = Promise.all(writers.map((writer) => writer.run(() => isOver)));
+  let isStopped = false;
+  const writing = Promise.all(writers.map((writer) => writer.run(() => isStopped)));
   try {
     // Each version leads the source and the target, in all four combinations.
     for (const [round, [sender, receiver]] of ['00', '01', '11', '10'].entries()) {
       const source = await makeLeader(shards[round % 2]!, Number(sender));
       const target = await makeLeader(shards[1 - (round % 2)]!, Number(receiver));
       await call(source, ['GROUPS', 'MOVE', '1-16000', addressOf(target)]);
-      for (const side of [source, target]) await movesMatch(side, /^$/);
+      for (const side of [source, target]) await waitForMigrations(side, /^$/);
       expect(await ask(target.port, 'GROUPS LIST')).toMatch(/self=yes count=16\d{3} /);
     }
   } finally {
-    isOver = true;
+    isStopped = true;
     await writing;
   }
   expect(await Promise.all(writers.map((writer) => writer.check()))).toEqual([null, null]);
@@ -87,7 +87,7 @@ async function proxyWithoutDecisions(target: () => Daemon): Promise<number> {
   return (proxy.address() as AddressInfo).port;
 }
 
-withRelease(
+itWithRelease(
   'doctor finds a slot that 0.3.0 left without an owner, and its advice works',
   async () => {
     const nodes = new GroupNodes();
@@ -102,11 +102,11 @@ withRelease(
     const id = await ask(source.port, `GROUPS ADD ${addressOf(target)}`);
     const slot = keySlot('key');
     await ask(source.port, `GROUPS MOVE ${slot} ${id}`);
-    await movesMatch(source, /state=given/);
+    await waitForMigrations(source, /state=given/);
     await ask(source.port, `GROUPS MOVE 7 ${id}`);
-    await movesMatch(source, /state=given.*state=given/);
+    await waitForMigrations(source, /state=given.*state=given/);
     for (const node of [source, target]) await node.restartAs(CURRENT);
-    await movesMatch(target, /^state=arriving[^,]*$/);
+    await waitForMigrations(target, /^state=arriving[^,]*$/);
 
     const [doctor, status] = await Promise.all([at(source, 'doctor'), at(source, 'status')]);
     expect(doctor.code).toBe(1);

@@ -73,7 +73,11 @@ async function cliOf(checkout: string): Promise<Cli> {
 }
 
 /** Tries everything as every user. Maps each attempt to `ok` or to its error. */
-async function outcomes(node: Daemon, run: Cli, message: string): Promise<Map<string, string>> {
+async function tryAllOperations(
+  node: Daemon,
+  run: Cli,
+  message: string,
+): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const username of [...ROLES, ...Object.keys(RULES)]) {
     const login = ['--port', String(node.port), '--user', username, '-a', PASSWORD];
@@ -98,7 +102,7 @@ async function outcomes(node: Daemon, run: Cli, message: string): Promise<Map<st
 }
 
 /** Creates the users, a key, a job and a queued message. Returns the id of the message. */
-async function fill(node: Daemon, checkout: string): Promise<string> {
+async function populate(node: Daemon, checkout: string): Promise<string> {
   for (const role of ROLES) {
     await http(node, 'POST', '/api/v1/auth/register', { username: role, password: PASSWORD, role });
   }
@@ -120,7 +124,7 @@ async function fill(node: Daemon, checkout: string): Promise<string> {
 }
 
 describe.each(['0.2.0', '0.3.0'] as const)('users created by %s', (release) => {
-  it.skipIf(!hasRelease(release))('can do what they could do before', async () => {
+  it.skipIf(!hasRelease(release))('keep their permissions after an upgrade', async () => {
     const directory = temporaryDirectory();
     const checkout = releaseDirectory(release);
     const node = await startAlone(
@@ -132,8 +136,8 @@ describe.each(['0.2.0', '0.3.0'] as const)('users created by %s', (release) => {
       await node.kill();
       rmSync(directory, { recursive: true });
     });
-    const message = await fill(node, checkout);
-    const before = await outcomes(node, await cliOf(checkout), message);
+    const message = await populate(node, checkout);
+    const before = await tryAllOperations(node, await cliOf(checkout), message);
     expect(before.get('readonly: queue list')).toBe('ok');
 
     await node.restartAs(versionOptions('current'));
@@ -141,7 +145,7 @@ describe.each(['0.2.0', '0.3.0'] as const)('users created by %s', (release) => {
     await eventually('the mail node is back', async () => {
       return (await cli(['--port', String(node.port), 'smtp', 'return', 'mx'])).code === 0;
     });
-    const after = await outcomes(node, cli, message);
+    const after = await tryAllOperations(node, cli, message);
     const lost = [...after].filter(([name, now]) => before.get(name) === 'ok' && now !== 'ok');
     expect(lost).toEqual([]);
     expect(after.get('readonly: set a b')).toContain('NOPERM');

@@ -6,28 +6,28 @@ import { once } from 'node:events';
 import { eventually } from '../../harness/waiting.js';
 
 const NAMESPACES = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const USER = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
-const UNSHARE = [...USER, ...NAMESPACES];
-const LOOPBACK = 'ip link set lo up';
-const MS_MAX = 60_000;
+const USER_NAMESPACE = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
+const UNSHARE = [...USER_NAMESPACE, ...NAMESPACES];
+const ENABLE_LOOPBACK = 'ip link set lo up';
+const TIMEOUT_MS = 60_000;
 
 /** Matches error replies printed by redis-cli and curl, which still exit with status 0. */
-export const FAULT =
+export const ERROR_REPLY =
   /^(?:\(error\) )?(?:ERR|NOAUTH|WRONG\w+|CLUSTERDOWN|MISCONF|UNKNOWN) |"error":/m;
 
 /** The reason why this machine cannot create a sandbox, or null if it can. */
 export function sandboxUnavailableReason(): string | null {
-  const { status, stderr, error } = spawnSync('unshare', [...UNSHARE, 'sh', '-c', LOOPBACK]);
+  const { status, stderr, error } = spawnSync('unshare', [...UNSHARE, 'sh', '-c', ENABLE_LOOPBACK]);
   if (status === 0) return null;
   return `needs root or user namespaces, and ip: ${error?.message ?? stderr.toString().trim()}`;
 }
 
-export interface Ended {
+export interface CommandResult {
   readonly status: number;
   readonly output: string;
 }
 
-export class Box {
+export class Sandbox {
   readonly #shell: ChildProcess;
   #output = '';
 
@@ -37,18 +37,18 @@ export class Box {
     this.#shell.stdout!.on('data', (text) => {
       this.#output += String(text);
     });
-    this.#shell.stdin!.write(`${LOOPBACK}\n`);
+    this.#shell.stdin!.write(`${ENABLE_LOOPBACK}\n`);
   }
 
   /** Runs a command as if it were typed into the shell. */
-  async run(command: string): Promise<Ended> {
+  async run(command: string): Promise<CommandResult> {
     this.#output = '';
-    const word = `'${command.replaceAll("'", "'\\''")}'`;
-    this.#shell.stdin!.write(`eval ${word} 2>&1 </dev/null; printf '\\036%d\\036' $?\n`);
+    const quoted = `'${command.replaceAll("'", "'\\''")}'`;
+    this.#shell.stdin!.write(`eval ${quoted} 2>&1 </dev/null; printf '\\036%d\\036' $?\n`);
     const [, output = '', status] = await eventually(
       command,
       () => /^(.*)\x1e(\d+)\x1e/s.exec(this.#output),
-      MS_MAX,
+      TIMEOUT_MS,
     ).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.#output}`);
     });
@@ -56,12 +56,12 @@ export class Box {
   }
 
   /**
-   * Starts a long-running command and returns its output once it matches `pattern`. Runs `cause`
+   * Starts a long-running command and returns its output once it matches `pattern`. Runs `trigger`
    * repeatedly while waiting.
    */
-  async start(command: string, pattern: RegExp, cause = 'true'): Promise<string> {
+  async start(command: string, pattern: RegExp, trigger = 'true'): Promise<string> {
     await this.run(`${command} >printed 2>&1 &`);
-    return this.until(`${cause} >/dev/null; cat printed`, pattern);
+    return this.until(`${trigger} >/dev/null; cat printed`, pattern);
   }
 
   /** Stops the most recently started command. */
@@ -78,7 +78,7 @@ export class Box {
         last = (await this.run(command)).output;
         return pattern.test(last) ? last : null;
       },
-      MS_MAX,
+      TIMEOUT_MS,
     );
     return found.catch((error: Error) => {
       throw new Error(`${error.message}\n${last}`);

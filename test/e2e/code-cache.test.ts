@@ -17,7 +17,7 @@ syncBuiltinESMExports();
 const { program } = await import('./bin/built.mjs');
 console.log(typeof program('atlasd').main);`;
 
-it('the stored code is used', async () => {
+it('V8 accepts the code cache', async () => {
   const heap = ['max-old', 'initial-old', 'max-semi'].map((space) => `--${space}-space-size=90`);
   const flags = ['--expose-gc', ...heap, '--input-type=module'];
   const { output } = await run(process.execPath, [...flags, '-e', PROGRAM]);

@@ -1,7 +1,7 @@
 // Tests the comparison of a release's interface list with the current one.
 
 import { expect, it } from 'vitest';
-import { breakingChanges, parseEntries } from './offer.js';
+import { breakingChanges, parseEntries } from './api-entry.js';
 
 it.each([
   ['an entry is removed', 'a b  takes 1..9', 'a c  takes 1..9', ['a b']],
@@ -24,6 +24,6 @@ it.each([
     'a b  takes x|y  needs x|y',
     ['a b  needs: y'],
   ],
-])('reports only breaking changes when %s', (_, before, after, losses) => {
-  expect(breakingChanges(parseEntries(before), parseEntries(after))).toEqual(losses);
+])('reports only breaking changes when %s', (_, before, after, changes) => {
+  expect(breakingChanges(parseEntries(before), parseEntries(after))).toEqual(changes);
 });

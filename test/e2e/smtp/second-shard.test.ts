@@ -23,7 +23,7 @@ const PREFIX = 'elemta:ratelimit:';
 
 const directory = temporaryDirectory();
 const stores: Store[] = [];
-const all: RateLimits[] = [];
+const limiters: RateLimits[] = [];
 let first: Daemon;
 let second: Daemon;
 
@@ -33,7 +33,7 @@ beforeAll(async () => {
   for (let node = 0; node < 2; node++) await openLimits();
 });
 afterAll(async () => {
-  for (const limits of all) limits.stop();
+  for (const limits of limiters) limits.stop();
   for (const store of stores) store.close();
   await Promise.all([first?.kill(), second?.kill()]);
   rmSync(directory, { recursive: true });
@@ -55,19 +55,19 @@ async function openLimits(): Promise<void> {
     ...common,
     limits: mailConfigOf(LIMITS).limits,
     store,
-    owner: `node-${all.length}`,
+    owner: `node-${limiters.length}`,
     prefix: () => limitPrefix(PREFIX, store),
     ratePrefix: PREFIX,
     nodeCount: () => 2,
     onReached: () => undefined,
     onLocalFallback: () => undefined,
   });
-  all.push(limits);
+  limiters.push(limits);
 }
 
 async function connect(node: number): Promise<boolean> {
   const of = ['connections', 'open-connections'] as const;
-  return (await all[node]!.take(of, { client: '192.0.2.1' })).refusal === null;
+  return (await limiters[node]!.take(of, { client: '192.0.2.1' })).refusal === null;
 }
 
 it('adding a shard preserves the counters on all mail nodes', async () => {

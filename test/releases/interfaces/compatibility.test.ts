@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
-import { linesOf } from './list.js';
-import { type ApiEntry, breakingChanges, parseEntries } from './offer.js';
+import { type ApiEntry, breakingChanges, parseEntries } from './api-entry.js';
+import { listInterfaces } from './list.js';
 
 const DIRECTORY = join(REPOSITORY, 'test/releases/fixtures');
 
@@ -16,20 +16,20 @@ function read(name: string): string {
 
 /** Maps each accepted breaking change to its reason. */
 const exceptions = new Map(
-  [...read('exceptions').matchAll(/^([^#\s].*)\n {2}(\S.*)$/gm)].map(([, loss, why]) => [
-    loss,
+  [...read('exceptions').matchAll(/^([^#\s].*)\n {2}(\S.*)$/gm)].map(([, change, why]) => [
+    change,
     why,
   ]),
 );
-let present: readonly ApiEntry[];
+let current: readonly ApiEntry[];
 
 beforeAll(async () => {
-  present = parseEntries((await linesOf(REPOSITORY)).join('\n'));
+  current = parseEntries((await listInterfaces(REPOSITORY)).join('\n'));
 });
 
 it.each(RELEASES)('keeps every interface of %s', (version) => {
-  const losses = breakingChanges(parseEntries(read(version)), present);
-  expect(losses.filter((loss) => !exceptions.has(loss))).toEqual([]);
+  const changes = breakingChanges(parseEntries(read(version)), current);
+  expect(changes.filter((change) => !exceptions.has(change))).toEqual([]);
 });
 
 it('the package version differs from every released version', () => {
@@ -38,16 +38,16 @@ it('the package version differs from every released version', () => {
 });
 
 it('exceptions.txt has no unused entries', () => {
-  const losses = RELEASES.flatMap((version) =>
-    breakingChanges(parseEntries(read(version)), present),
+  const changes = RELEASES.flatMap((version) =>
+    breakingChanges(parseEntries(read(version)), current),
   );
-  expect([...exceptions.keys()].filter((loss) => !losses.includes(loss!))).toEqual([]);
+  expect([...exceptions.keys()].filter((change) => !changes.includes(change!))).toEqual([]);
 });
 
 it('exceptions.txt gives only accepted kinds of reason', () => {
-  const latest = breakingChanges(parseEntries(read(RELEASES.at(-1)!)), present);
-  for (const [loss, why] of exceptions) {
-    expect(why, loss).toMatch(/^(?:Wrong result|Unsafe default|Superseded): /);
-    if (why!.startsWith('Superseded')) expect(latest).not.toContain(loss);
+  const latest = breakingChanges(parseEntries(read(RELEASES.at(-1)!)), current);
+  for (const [change, why] of exceptions) {
+    expect(why, change).toMatch(/^(?:Wrong result|Unsafe default|Superseded): /);
+    if (why!.startsWith('Superseded')) expect(latest).not.toContain(change);
   }
 });

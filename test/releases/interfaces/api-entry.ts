@@ -11,8 +11,11 @@ export interface ApiEntry {
   readonly facts: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Facts without values are left out. */
-export function offer(name: string, facts: Readonly<Record<string, Iterable<string>>>): ApiEntry {
+/** Builds an entry, omitting attributes that have no values. */
+export function apiEntry(
+  name: string,
+  facts: Readonly<Record<string, Iterable<string>>>,
+): ApiEntry {
   const sorted = Object.entries(facts).map(([word, values]) => {
     const all = typeof values === 'string' ? [values] : [...new Set(values)].sort();
     return [word, all.filter((value) => value !== '')] as const;
@@ -20,7 +23,7 @@ export function offer(name: string, facts: Readonly<Record<string, Iterable<stri
   return { name, facts: new Map(sorted.filter(([, values]) => values.length > 0)) };
 }
 
-export function textOf({ name, facts }: ApiEntry): string {
+export function formatEntry({ name, facts }: ApiEntry): string {
   return [name, ...[...facts].map(([word, values]) => `${word} ${values.join('|')}`)].join('  ');
 }
 
@@ -30,7 +33,7 @@ export function parseEntries(text: string): ApiEntry[] {
   return lines.map((line) => {
     const [name = '', ...columns] = line.split(/ {2,}/);
     const facts = columns.map((column): [string, string[]] => {
-      const [word = '', values = ''] = split(column);
+      const [word = '', values = ''] = splitAttribute(column);
       // Do not split at ` | `, which is part of a union type.
       return [word, values.split(/(?<! )\|(?! )/)];
     });
@@ -38,7 +41,7 @@ export function parseEntries(text: string): ApiEntry[] {
   });
 }
 
-function split(column: string): string[] {
+function splitAttribute(column: string): string[] {
   const at = column.indexOf(' ');
   return at < 0 ? [column] : [column.slice(0, at), column.slice(at + 1)];
 }
@@ -46,15 +49,15 @@ function split(column: string): string[] {
 /** The breaking changes since `released`, each as `name` or `name  fact: values`. */
 export function breakingChanges(
   released: readonly ApiEntry[],
-  present: readonly ApiEntry[],
+  current: readonly ApiEntry[],
 ): string[] {
-  const byName = new Map(present.map((each) => [each.name, each]));
+  const byName = new Map(current.map((each) => [each.name, each]));
   return released.flatMap(({ name, facts }) => {
-    const now = byName.get(name) ?? present.find((other) => hasAlias(other, name));
+    const now = byName.get(name) ?? current.find((other) => hasAlias(other, name));
     if (now === undefined) return [name];
     // `is` is the text of a declaration. types.test.ts has the compiler compare those.
-    const kept = [...facts].filter(([word]) => word !== 'needs' && word !== 'is');
-    const wrong = kept.map(([word, values]) => {
+    const compared = [...facts].filter(([word]) => word !== 'needs' && word !== 'is');
+    const differences = compared.map(([word, values]) => {
       const others = now.facts.get(word) ?? [];
       return [
         word,
@@ -63,8 +66,8 @@ export function breakingChanges(
     });
     // Required fields that used to be optional or did not exist.
     const needs = now.facts.get('needs')?.filter((field) => !facts.get('needs')?.includes(field));
-    if (needs !== undefined) wrong.push(['needs', needs]);
-    return wrong
+    if (needs !== undefined) differences.push(['needs', needs]);
+    return differences
       .filter(([, values]) => values.length > 0)
       .map(([word, values]) => `${name}  ${word}: ${values.join('|')}`);
   });
@@ -83,21 +86,19 @@ const WILDCARDS = ['any', 'text', 'password', '?'];
 /** A range covers the numbers within it. A field that was empty may now have any type. */
 function covers(now: string, before: string): boolean {
   if (now === before || before === '?' || WILDCARDS.includes(now)) return true;
-  if (isPartOf(now, before) || isPartOf(before, now)) return true;
-  const [least, most, from, to] = numbersIn([now, before]);
+  if (refinesEmptyField(now, before) || refinesEmptyField(before, now)) return true;
+  const [least, most, from, to] = parseBounds([now, before]);
   return least !== undefined && least <= from! && most! >= to!;
 }
 
 /** True if `field` refines an empty field, as `a.b:string` refines `a:null`. */
-function isPartOf(field: string, empty: string): boolean {
+function refinesEmptyField(field: string, empty: string): boolean {
   const [, path = ''] = /^(.+):null$/.exec(empty) ?? [];
   return path !== '' && field.startsWith(path) && /^[.:[]/.test(field.slice(path.length));
 }
 
-/**
- * The bounds of ranges such as `10ms..1h` and `0..`, and of single numbers; none for other words.
- */
-function numbersIn(ranges: readonly string[]): number[] {
+/** Parses the bounds of ranges (`10ms..1h`, `0..`) or single numbers. Returns [] for other text. */
+function parseBounds(ranges: readonly string[]): number[] {
   const bounds = ranges.flatMap((range) => {
     const [least = '', most = least] = range.split('..');
     return [least, most];

@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => removeStore(store));
 
-/** What helios-cli says about the mail. Only Helios has a doctor. */
+/** Returns the queue listing and doctor's mail findings. doctor needs a Helios store. */
 async function report(): Promise<{ list: string; mail: Finding[] }> {
   const { out: list } = await at(store, 'queue');
   const { out } = await at(store, '--json', 'doctor');
@@ -48,9 +48,11 @@ it('0.1.0 mail is visible before migration, and delivered once when nodes start 
   expect(sink.counts()).toEqual(new Map(Object.values(delivered).map((id) => [id, 1])));
   const part = sink.received.find(({ queueId }) => queueId === delivered.part);
   expect(part).toMatchObject({ from: 'ann@example.org', to: ['later1@example.net'] });
-  const took = lines.filter(({ event }) => event.startsWith('Migrated the mail'));
-  expect(took).toMatchObject([{ waiting: 5, failed: 1 }]);
-  const left = (await redis.keys('helios:mail:{q}:*')).filter((key) => /msg:|body:/.test(key));
-  expect(left).toEqual([]);
+  const migrationLogs = lines.filter(({ event }) => event.startsWith('Migrated the mail'));
+  expect(migrationLogs).toMatchObject([{ waiting: 5, failed: 1 }]);
+  const legacyKeys = (await redis.keys('helios:mail:{q}:*')).filter((key) =>
+    /msg:|body:/.test(key),
+  );
+  expect(legacyKeys).toEqual([]);
   redis.disconnect();
 });

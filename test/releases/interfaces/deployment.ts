@@ -15,7 +15,7 @@ import { type MailProgram, startMail } from './mail-program.js';
 /** Authorizes requests to the SMTP node's listing routes. */
 export const TOKEN = 'token-of-the-list';
 
-export interface Scene {
+export interface Deployment {
   readonly cluster: Cluster;
   readonly client: Redis;
   /** 0 if there is no HTTP API. */
@@ -30,13 +30,13 @@ export interface Scene {
 }
 
 /** Options to run helios-atlasd from a built checkout of any version. */
-export function daemonOf(root: string): DaemonOptions {
+export function daemonOptionsFor(root: string): DaemonOptions {
   const command = [join(root, 'bin/helios-atlasd')];
   return { command, printsWhenOpen: 'Ready to accept connections' };
 }
 
 /** Starts the deployment from the built checkout at `root`. */
-export async function openScene(root: string): Promise<Scene> {
+export async function startDeployment(root: string): Promise<Deployment> {
   const metricsPort = await freePort();
   const flags = (node: number): string[] => [
     '-snapshot-interval-time=1h',
@@ -45,7 +45,7 @@ export async function openScene(root: string): Promise<Scene> {
   ];
   // Clear the test overrides, because defaults are part of the interface.
   const env = { HELIOS_RAFT_HEARTBEAT_TIMEOUT: '', HELIOS_RAFT_ELECTION_TIMEOUT: '' };
-  const cluster = await Cluster.prepare([[1], []], flags, { ...daemonOf(root), env });
+  const cluster = await Cluster.prepare([[1], []], flags, { ...daemonOptionsFor(root), env });
   const [first, second] = cluster.daemons as [Cluster['daemons'][0], Cluster['daemons'][0]];
   const store = `--valkey-url=valkey://127.0.0.1:${first.port}`;
   const nextHop = ['--next-hop-host=127.0.0.1', `--next-hop-port=${await freePort()}`];
