@@ -41,8 +41,9 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
-/** How long the store deduplicates a connection's refund. It only has to outlast the retries. */
+/** How long the store deduplicates a refund. It only has to outlast the retries. */
 const REFUND_TTL_MS = 120_000;
+const REFUND_WAIT_MS = 1_000;
 
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
@@ -51,12 +52,15 @@ export class ClientAdmission {
   readonly #proxies: ReadonlySet<string>;
   /** The limit charges of open connections, by session id. */
   readonly #connections: Map<string, Promise<Taken | Receipt>>;
+  /** The charge for MAIL by session, until the queue has room for one of its recipients. */
+  readonly #messages: WeakMap<object, Receipt | 'refunded'>;
   /** Each client's latest pending login. */
   readonly #logins = new Map<string, Promise<SmtpReply | null>>();
 
   /** On reload, `before` is the previous instance, whose open connections are inherited. */
   constructor(options: AdmissionOptions, before?: ClientAdmission) {
     this.#connections = before === undefined ? new Map() : before.#connections;
+    this.#messages = before === undefined ? new WeakMap() : before.#messages;
     this.#options = options;
     this.#allow = new AccessList(options.allow);
     this.#deny = new AccessList(options.deny);
@@ -80,20 +84,20 @@ export class ClientAdmission {
     this.#connections.set(id, taken);
     const receipt = await taken;
     // A connection that closes before its greeting is a health check, and does not count.
-    if (!this.#connections.has(id)) await this.#refund(id, receipt, 0);
+    if (!this.#connections.has(id)) await this.#refund(`connection:${id}`, receipt, 0);
     return this.#refusalOf(receipt);
   }
 
   /** Removes an open connection from the rate limits that have counted it. */
   async refundConnection(id: string, withinMs: number): Promise<void> {
     const taken = await this.#connections.get(id);
-    if (taken !== undefined && 'charges' in taken) await this.#refund(id, taken, withinMs);
+    if (taken !== undefined && 'charges' in taken) await this.#refund(`connection:${id}`, taken, withinMs);
   }
 
   async #refund(id: string, { charges }: Receipt, withinMs: number): Promise<void> {
     if (charges.length === 0) return;
     await this.#options.limits.settle(
-      `connection:${id}`,
+      id,
       'abandoned',
       charges,
       withinMs,
@@ -154,15 +158,17 @@ export class ClientAdmission {
     return new SmtpReply(535, '5.7.8 User name or password is wrong');
   }
 
-  async sender(visitor: ClientIdentity, sender: string): Promise<SmtpReply | null> {
+  async sender(visitor: ClientIdentity, sender: string, session: object): Promise<SmtpReply | null> {
     const senderDomain = domainOf(sender);
     if (this.#deny.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
       return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
     }
-    return this.#refusalOf(await this.#take(['messages'], { ...visitor, senderDomain }));
+    const receipt = await this.#take(['messages'], { ...visitor, senderDomain });
+    this.#messages.set(session, receipt);
+    return this.#refusalOf(receipt);
   }
 
-  async recipient(visitor: ClientIdentity, from: string, to: string): Promise<SmtpReply | null> {
+  async recipient(visitor: ClientIdentity, from: string, to: string, session: object, refuseIfFull: () => Promise<SmtpReply | null>): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied = relay.refusal(client, user, to);
@@ -175,9 +181,27 @@ export class ClientAdmission {
       ? null
       : ((await dnsLists.refusal(client)) ?? (await this.#checkGreylist(client, from, to)));
     if (early !== null) return early;
+    const full = await refuseIfFull();
+    if (full !== null) {
+      await this.#refundMessage(session);
+      return full;
+    }
+    if (this.#messages.get(session) === 'refunded') {
+      const overLimit = await this.#refusalOf(await this.#take(['messages'], { ...visitor, senderDomain }));
+      if (overLimit !== null) return overLimit;
+    }
+    this.#messages.delete(session);
     const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
     const refusal = await this.#refusalOf(await this.#take(['recipients'], caller));
     return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
+  }
+
+  /** Retries for a backlogged destination must not use up the sender's quota for other mail. */
+  async #refundMessage(session: object): Promise<void> {
+    const receipt = this.#messages.get(session);
+    if (typeof receipt !== 'object' || receipt.charges.length === 0) return;
+    this.#messages.set(session, 'refunded');
+    await this.#refund(`message:${receipt.charges[0]!.member}`, receipt, REFUND_WAIT_MS);
   }
 
   async data(visitor: ClientIdentity, from: string, bytes: number): Promise<SmtpReply | null> {

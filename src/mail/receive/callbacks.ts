@@ -255,7 +255,7 @@ export class SmtpCallbacks {
     return (
       this.#options.senders.refuseSender(userOf(session), address.address) ??
       this.#options.capacity.refuse(address.address) ??
-      admission.sender(identityOf(session), address.address)
+      admission.sender(identityOf(session), address.address, session)
     );
   }
 
@@ -289,11 +289,13 @@ export class SmtpCallbacks {
     const isRepeated = this.proxied.isRepeated(session.id);
     const refusal = isRepeated
       ? null
-      : ((await admission.recipient(
+      : await admission.recipient(
           identityOf(session),
           senderOf(session),
           isPostmaster ? address.address : full,
-        )) ?? (await this.#options.capacity.refuseRecipient(senderOf(session), full)));
+          session,
+          () => this.#options.capacity.refuseRecipient(senderOf(session), full),
+        );
     if (refusal === null) address.address = full;
     return refusal;
   }
