@@ -4,6 +4,7 @@ import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/access/relay-policy.js';
+import { BROKEN_RESOLVER } from '../../mail/deliver/dns/resolver-health.js';
 import { LegacyQueue } from '../../mail/queue/legacy/legacy-queue.js';
 import type { DestinationStatus } from '../../mail/queue/mail-entry.js';
 import type { Finding } from './findings.js';
@@ -74,11 +75,15 @@ function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
   if (!Array.isArray(problems)) return [];
   return problems.map((problem) => {
     const what = `SMTP node ${id}: ${String(problem)}`;
-    const advice = String(problem).startsWith(OPEN_RELAY)
-      ? OPEN_RELAY_ADVICE
-      : 'Fix the configured file, then send SIGHUP to the node.';
-    return { level: 'warning', member: '', what, advice };
+    return { level: 'warning', member: '', what, advice: adviceFor(String(problem)) };
   });
+}
+
+function adviceFor(problem: string): string {
+  if (problem.startsWith(OPEN_RELAY)) return OPEN_RELAY_ADVICE;
+  if (problem.startsWith(BROKEN_RESOLVER))
+    return "Check next_hop.dns, or this node's system resolver.";
+  return 'Fix the configured file, then send SIGHUP to the node.';
 }
 
 /** `isServed`: another node delivers mail. */

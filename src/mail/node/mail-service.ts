@@ -16,6 +16,7 @@ import { Dane } from '../deliver/dns/dane.js';
 import { MtaSts } from '../deliver/dns/mta-sts.js';
 import { MxLookup } from '../deliver/dns/mx-lookup.js';
 import { PublishedTls } from '../deliver/dns/published-tls.js';
+import { ResolverHealth } from '../deliver/dns/resolver-health.js';
 import { SecureDns } from '../deliver/dns/secure-dns.js';
 import { SMTP_PORT } from '../deliver/routing/next-hop-name.js';
 import { OAuthTokens } from '../deliver/routing/oauth.js';
@@ -96,6 +97,7 @@ export class MailService {
   readonly #destinationOf = (recipient: string, sender = ''): string =>
     this.#routing.groupOf(recipient, sender);
   readonly #tokens: OAuthTokens;
+  readonly #resolverHealth = new ResolverHealth();
   /** Finds destinations at RCPT while the queue is full. */
   #mxLookup: MxLookup | null = null;
   #removals: Timer | null = null;
@@ -171,6 +173,7 @@ export class MailService {
     this.store.useTls(files.storeTls);
     this.#routing = new Routing(config);
     this.#mxLookup = null;
+    this.#resolverHealth.reset();
     this.limits.use(config.limits);
     this.#initLimitMetrics();
     this.relay = new RelayPolicy(config);
@@ -188,7 +191,12 @@ export class MailService {
     const { tls, clock } = this.#parts;
     const certificate = certificateProblem(tls?.cert, clock.now());
     const proxies = this.#hiddenProxies.problems((client) => this.relay.isOwn(client, ''));
-    return [certificate, this.#recipients.problem, ...proxies].filter((each) => each !== '');
+    return [
+      certificate,
+      this.#recipients.problem,
+      ...proxies,
+      ...this.#resolverHealth.problems,
+    ].filter((each) => each !== '');
   }
 
   #warnOfProblems(): void {
@@ -294,6 +302,7 @@ export class MailService {
       random,
       ownNames: () => [config.hostname, ...this.#surroundings.hostnames()],
       ownPort: this.#surroundings.smtpPort,
+      health: this.#resolverHealth,
     });
   }
 

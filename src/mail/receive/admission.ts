@@ -91,18 +91,13 @@ export class ClientAdmission {
   /** Removes an open connection from the rate limits that have counted it. */
   async refundConnection(id: string, withinMs: number): Promise<void> {
     const taken = await this.#connections.get(id);
-    if (taken !== undefined && 'charges' in taken) await this.#refund(`connection:${id}`, taken, withinMs);
+    if (taken !== undefined && 'charges' in taken)
+      await this.#refund(`connection:${id}`, taken, withinMs);
   }
 
   async #refund(id: string, { charges }: Receipt, withinMs: number): Promise<void> {
     if (charges.length === 0) return;
-    await this.#options.limits.settle(
-      id,
-      'abandoned',
-      charges,
-      withinMs,
-      REFUND_TTL_MS,
-    );
+    await this.#options.limits.settle(id, 'abandoned', charges, withinMs, REFUND_TTL_MS);
   }
 
   disconnect(id: string): void {
@@ -158,7 +153,11 @@ export class ClientAdmission {
     return new SmtpReply(535, '5.7.8 User name or password is wrong');
   }
 
-  async sender(visitor: ClientIdentity, sender: string, session: object): Promise<SmtpReply | null> {
+  async sender(
+    visitor: ClientIdentity,
+    sender: string,
+    session: object,
+  ): Promise<SmtpReply | null> {
     const senderDomain = domainOf(sender);
     if (this.#deny.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
       return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
@@ -168,7 +167,13 @@ export class ClientAdmission {
     return this.#refusalOf(receipt);
   }
 
-  async recipient(visitor: ClientIdentity, from: string, to: string, session: object, refuseIfFull: () => Promise<SmtpReply | null>): Promise<SmtpReply | null> {
+  async recipient(
+    visitor: ClientIdentity,
+    from: string,
+    to: string,
+    session: object,
+    refuseIfFull: () => Promise<SmtpReply | null>,
+  ): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied = relay.refusal(client, user, to);
@@ -187,7 +192,9 @@ export class ClientAdmission {
       return full;
     }
     if (this.#messages.get(session) === 'refunded') {
-      const overLimit = await this.#refusalOf(await this.#take(['messages'], { ...visitor, senderDomain }));
+      const overLimit = await this.#refusalOf(
+        await this.#take(['messages'], { ...visitor, senderDomain }),
+      );
       if (overLimit !== null) return overLimit;
     }
     this.#messages.delete(session);

@@ -22,8 +22,8 @@ import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { largeMessage, sendOne } from './client.js';
-import { endProcess, httpJson, registeredPorts, spawnNode, testYaml } from './node.js';
+import { largeMessage, SmtpClient, sendOne } from './client.js';
+import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
 import { OutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
@@ -93,6 +93,30 @@ describe('a faulty node', () => {
     await rig.send(1);
     expect(await rig.logged('deferred')).toMatchObject([{ attempt: 1 }]);
     expect(rig.events('Delivery left to other nodes')).toHaveLength(1);
+  });
+
+  it('reports a broken resolver, but not one broken domain', async () => {
+    for (const name of 'abc') rig.dns.zones[`${name}.test`] = { fails: true };
+    await rig.start('');
+    const { service } = rig.nodes[0]!;
+    await rig.send(3, { to: ['ann@a.test'] });
+    await rig.logged('deferred', 3);
+    expect(service.problems).toEqual([]);
+    await rig.send(1, { to: ['ann@b.test', 'ann@c.test'] });
+    await rig.logged('deferred', 5);
+    expect(service.problems).toEqual([expect.stringMatching(/^MX lookups fail/)]);
+    await rig.send(1, { to: ['ann@missing.test'] });
+    await eventually('an answer clears the problem', () => service.problems.length === 0);
+  });
+
+  it('uses its fallback once a node with another smarthost has failed too', async () => {
+    const fallback = await rig.provider();
+    for (const region of ['east', 'west']) {
+      const hop = await rig.provider(() => `421 4.3.2 ${region} is down`);
+      await rig.start(`${via(hop)}, fallback: "${fallback.address}"`);
+    }
+    await rig.send(16);
+    await eventually('the fallback has all mail', () => fallback.received.length === 16, 30_000);
   });
 
   it('shares the pause of a login with nodes that have the same password', async () => {
@@ -186,6 +210,16 @@ describe('senders take turns', () => {
   });
 });
 
+it('delivers mail that has no job group, because its domain is too long for one', async () => {
+  const hop = await rig.provider();
+  const domain = `${`${'a'.repeat(50)}.`.repeat(4)}test`;
+  rig.dns.zones[domain] = { mx: [[10, 'a.mx.test']] };
+  rig.dns.zones['a.mx.test'] = { addresses: ['127.0.0.1'] };
+  await rig.start(`port: ${hop.port}`);
+  await rig.send(1, { to: [`ann@${domain}`] });
+  await eventually('the message arrives', () => hop.received.length === 1);
+});
+
 it('a full queue keeps a reserve for destinations that hold little of it', async () => {
   const hop = await rig.provider(() => '421 4.3.2 down');
   for (const [domain, mx] of Object.entries({ dead: 'a', sibling: 'a', other: 'b' })) {
@@ -213,6 +247,34 @@ it('a full queue keeps a reserve for destinations that hold little of it', async
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'ready' });
   expect([await send('other', 100_000), await send('other')]).toEqual(['250', '452']);
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
+});
+
+it('mail that a full queue refuses uses no quota, but mail in the reserve does', async () => {
+  const dead = await rig.provider();
+  const other = await rig.provider();
+  const limits = ['messages', 'recipients'].map(
+    (of, at) => `{ name: ${of}, of: ${of}, by: cluster, max: ${2 + at}, per: 1h }`,
+  );
+  const yaml = testYaml({
+    next_hop: `{ ${via(dead)}, routes: [{ domain: other.test, ${via(other)} }] }`,
+    queue: '{ max_size: 1mb, concurrency: 0, commit_timeout: 30s }',
+    limits: `[${limits}]`,
+  });
+  rig.nodes.push(await startNode({ id: 'a', storeUrl: rig.storeUrl, nextHopPort: null, yaml }));
+  const { smtpPort, service } = rig.nodes[0]!;
+  await rig.send(1, { body: largeMessage(1_060_000) });
+  await service.capacity.measure();
+  await service.capacity.measure();
+  for (let retry = 0; retry < 3; retry += 1) expect(await sendOne(smtpPort)).toMatch(/^452 /);
+  const client = SmtpClient.open(smtpPort);
+  onTestFinished(() => client.end());
+  await client.reply();
+  await client.say('EHLO client.test');
+  await client.say('MAIL FROM:<ann@example.org>');
+  expect(await client.say('RCPT TO:<a@example.net>')).toMatch(/^452 /);
+  expect(await client.say('RCPT TO:<b@other.test>')).toMatch(/^250 /);
+  expect(await client.say('RCPT TO:<c@example.net>')).toMatch(/^452 /);
+  expect(await sendOne(smtpPort, { to: ['d@other.test'] })).toMatch(/^450 /);
 });
 
 it.each([

@@ -3,7 +3,7 @@
 --- just finished a job, in which case `tokens` has already been read.
 --- `bytesLeft` optionally limits the total size of the jobs, but the first job always fits.
 --- `avoided` is given for a queue with lanes (lanes.lua): the groups to leave to other workers,
---- separated by spaces.
+--- separated by spaces. Jobs without a group are never avoided.
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
@@ -106,7 +106,7 @@ while given < want and visits > 0 and not isFull do
   if count < 1 then
     call('ZREM', TURNS, group)
     hold(group, later)
-  elseif avoided and (' ' .. avoided .. ' '):find(' ' .. group .. ' ', 1, true) then
+  elseif avoided and group ~= '' and (' ' .. avoided .. ' '):find(' ' .. group .. ' ', 1, true) then
     skipped, visits = skipped + 1, visits + 1
   else
     local from, to = '[' .. group .. ' ', '(' .. group .. '!'

@@ -13,6 +13,7 @@ import { canonicalIp } from '../../address/ip-address.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
+import type { ResolverHealth } from './resolver-health.js';
 
 export interface MxHost {
   /** The host name to verify the certificate against. */
@@ -31,6 +32,7 @@ export interface MxLookupOptions {
   /** Host names of all nodes that share this queue. */
   readonly ownNames: () => readonly string[];
   readonly ownPort: () => number;
+  readonly health?: ResolverHealth;
 }
 
 interface Exchanger {
@@ -156,12 +158,15 @@ export class MxLookup {
   async #lookUp(domain: string): Promise<readonly Exchanger[]> {
     try {
       const found = await this.#resolver.resolveMx(domain);
+      this.#options.health?.reset();
       const usable = found.filter(({ exchange }) => exchange !== '');
       if (usable.length > 0) return usable;
       // An alias (CNAME) of a name without mail exchangers.
       if (found.length === 0) return [{ exchange: domain, priority: 0 }];
     } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (ABSENT.includes(code)) this.#options.health?.reset();
+      else this.#options.health?.noteFailure(domain, code);
       if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
       if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 domain ${domain} does not exist`);
       throw new SendError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);

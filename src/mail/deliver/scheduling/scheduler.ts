@@ -26,6 +26,7 @@ import type { DestinationLimits, LimitTable } from '../routing/destination-limit
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
 import { oneLine } from '../smtp/sending.js';
+import { handoverReason, isHandedOver } from './handover.js';
 import { PauseScopes, type ScopedRoute } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
 import {
@@ -62,6 +63,7 @@ export interface DeliveryRequest {
 }
 
 interface Plan {
+  readonly job: Job | null;
   readonly limits: DestinationLimits;
   readonly route: ScopedRoute;
   /** False if the message has to be settled by this node. */
@@ -101,7 +103,6 @@ const POSTPONE_MS_MIN = 1_000;
 const PEERS_CACHE_MS = 500;
 /** After a failure, other nodes get this long to take the message before this node tries again. */
 const HANDOVER_MS = 1_000;
-const HANDED_OVER = 'handed over: ';
 const CONNECTION_LIMIT =
   /too many (?:\w+ ){0,2}(?:connections|sessions)|concurren|connection limit/i;
 const PERMANENT_REPLY = /(?:^|: )5\d\d[ -]/;
@@ -177,9 +178,9 @@ export class Scheduler {
 
   /** After a temporary DNS failure, another node's resolver gets one try. Null if there is none. */
   async handOver({ job }: DeliveryRequest, { message }: SendError): Promise<Wait | null> {
-    if (job === null || job.reason.startsWith(HANDED_OVER)) return null;
+    if (job === null || isHandedOver(job)) return null;
     if ((await this.#readPeers()).length === 0) return null;
-    const reason = oneLine(HANDED_OVER + message);
+    const reason = oneLine(message);
     return { is: 'wait', group: job.group, pauseMs: 0, reason, handover: 'failed' };
   }
 
@@ -192,11 +193,11 @@ export class Scheduler {
    * Returns the job to the queue without using up an attempt. A paused job is parked for at most
    * `delayMs`. False if its lease is lost.
    */
-  async requeue({ id, token, payload }: Job, wait: Wait, delayMs: number): Promise<boolean> {
-    const { store, avoided, log } = this.#options;
+  async requeue(job: Job, wait: Wait, delayMs: number): Promise<boolean> {
+    const { store, avoided, log, nodeId } = this.#options;
+    const { id, token, payload } = job;
     const { group, handover, parking } = wait;
-    const hasFailed = handover === 'failed';
-    if (hasFailed) {
+    if (handover === 'failed') {
       avoided.add(group, HANDOVER_MS);
       log.info('Delivery left to other nodes', { id, reason: wait.reason });
     } else if (handover !== undefined) {
@@ -204,12 +205,13 @@ export class Scheduler {
       avoided.extend(group, handover.pauseMs);
     }
     const ms = this.postponementMs(wait);
+    const pauseReason = wait.pauseMs > 0 ? wait.reason : '';
     const isRequeued = await store.requeue({
       lease: { id, token },
       group,
       lane: senderLane((payload as Content).facts),
       delayMs,
-      reason: hasFailed || wait.pauseMs > 0 ? wait.reason : '',
+      reason: handover === undefined ? pauseReason : handoverReason(job, nodeId, wait.reason),
       parking: parking === undefined ? undefined : { name: parking, ms },
     });
     if (parking !== undefined) this.#unparker.runWithin(ms);
@@ -244,26 +246,29 @@ export class Scheduler {
     groupHints.note(table.groupOf(to), GROUP_PREFIX + limits.name);
     const route = await this.#scopes.routeOf(to, names, sender, recipients);
     // A message must expire even if no other node ever takes it.
-    const mayHandOver = job !== null && !(isLastAttempt && job.reason.startsWith(HANDED_OVER));
-    return { limits, route, mayHandOver };
+    const mayHandOver = job !== null && !(isLastAttempt && isHandedOver(job));
+    return { job, limits, route, mayHandOver };
   }
 
-  async #pausedWait({ limits, mayHandOver }: Plan, reply: PausedReply): Promise<Wait> {
+  async #pausedWait({ job, limits, mayHandOver }: Plan, reply: PausedReply): Promise<Wait> {
     const { ms, parking, pausedNodes } = reply;
     const wait = { ...turnWait(limits.name), reason: PAUSED_REASON + reply.reason };
     const peers = mayHandOver && pausedNodes !== undefined ? await this.#readPeers() : [];
     const peerPauses = peers.flatMap((peer) => pausedNodes?.[peer] ?? []);
-    if (peerPauses.length < peers.length) return { ...wait, handover: { pauseMs: ms } };
+    const mayDeliver = (peer: string): boolean =>
+      pausedNodes?.[peer] === undefined && !isHandedOver(job, peer);
+    if (peers.some(mayDeliver)) return { ...wait, handover: { pauseMs: ms } };
     return { ...wait, pauseMs: Math.max(1, Math.min(ms, ...peerPauses)), parking };
   }
 
   async #finishFailed(permit: Permit): Promise<Wait | null> {
-    const { slot, limits, mayHandOver } = permit;
+    const { job, slot, limits, mayHandOver } = permit;
     const hadSession = slot.channel.connection !== null;
     const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
-    const reply = await this.#report(permit, hadSession, peers);
+    const untried = peers.filter((peer) => !isHandedOver(job, peer));
+    const reply = await this.#report(permit, hadSession, untried);
     if (reply?.hasHealthyPeer && mayHandOver) {
-      const reason = oneLine(HANDED_OVER + slot.channel.feedback.reason);
+      const reason = oneLine(slot.channel.feedback.reason);
       return { ...turnWait(limits.name), reason, handover: 'failed' };
     }
     return reply?.isOverLimit ? turnWait(limits.name) : null;

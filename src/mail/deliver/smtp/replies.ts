@@ -59,7 +59,8 @@ export class ReplyBuffer {
     for (const piece of pieces) {
       const line = piece.endsWith('\r') ? piece.slice(0, -1) : piece;
       // A refusal replaces an unfinished reply: postscreen may end its 220 greeting with a 521.
-      if (/^[45]\d\d(?:[ -]|$)/.test(line) && line.slice(0, 3) !== this.#lines.slice(0, 3)) this.#lines = '';
+      if (/^[45]\d\d(?:[ -]|$)/.test(line) && line.slice(0, 3) !== this.#lines.slice(0, 3))
+        this.#lines = '';
       if (/^\d{3}-/.test(line)) this.#lines += `${line}\n`;
       else if (line.trim() !== '') this.#finishReply(line);
     }
