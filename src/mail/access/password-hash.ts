@@ -12,29 +12,29 @@ interface ScryptCost {
   readonly p: number;
 }
 
-interface Salted {
+interface SaltedHash {
   readonly salt: Buffer;
   readonly hash: Buffer;
 }
 
 export type PasswordHash =
-  | (Salted & ScryptCost & { readonly scheme: 'scrypt' })
-  | (Salted & { readonly scheme: 'digest'; readonly algorithm: string })
+  | (SaltedHash & ScryptCost & { readonly scheme: 'scrypt' })
+  | (SaltedHash & { readonly scheme: 'digest'; readonly algorithm: string })
   | { readonly scheme: CryptScheme; readonly hash: string };
 
-/** What OWASP recommends for 16 MB of memory. */
-const COST = { ln: 14, r: 8, p: 5 };
-const MEMORY_MAX = 256 * 1024 * 1024;
+/** OWASP's recommended scrypt parameters for 16 MB of memory. */
+const SCRYPT_COST = { ln: 14, r: 8, p: 5 };
+const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
 /** The cost of SHA-crypt grows with the length of the password. */
-const CRYPT_PASSWORD_MAX = 256;
+const CRYPT_PASSWORD_BYTES_MAX = 256;
 
-const SCRYPT =
+const SCRYPT_FORMAT =
   /^\$scrypt\$ln=(\d{1,2}),r=(\d{1,2}),p=(\d{1,2})\$([A-Za-z0-9+/]{6,86})\$([A-Za-z0-9+/]{22,86})$/;
-const ARGON2 =
+const ARGON2_FORMAT =
   /^\$argon2(?:id|i)\$v=19\$m=(\d+),t=[1-9]\d?,p=([1-9]\d?)(?:\$[A-Za-z0-9+/]{11,}){2}$/;
-/** These bound the work: a bcrypt cost of 16, and fewer than a million rounds of SHA-crypt. */
+/** The patterns cap the work: bcrypt at cost 16, SHA-crypt below a million rounds. */
 const CRYPT_FORMS: readonly (readonly [CryptScheme, RegExp])[] = [
   ['bcrypt', /^\$2[aby]\$(?:0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}$/],
   ['sha-crypt', /^\$6\$(?:rounds=[1-9]\d{3,5}\$)?[!-#%-~]{1,16}\$[./A-Za-z0-9]{86}$/],
@@ -42,7 +42,7 @@ const CRYPT_FORMS: readonly (readonly [CryptScheme, RegExp])[] = [
   ['md5-crypt', /^\$(?:1|apr1)\$[!-#%-~]{1,8}\$[./A-Za-z0-9]{22}$/],
 ];
 const CRYPT_PREFIX = /^\{(?:(?:(?:BLF|SHA512|SHA256|MD5)-)?CRYPT|MD5|ARGON2(?:ID?)?)\}/i;
-const DIGEST = /^\{(S?)SHA(1|256|512)?(?:\.(HEX|B64|BASE64))?\}([A-Z0-9+/]+={0,2})$/i;
+const DIGEST_FORMAT = /^\{(S?)SHA(1|256|512)?(?:\.(HEX|B64|BASE64))?\}([A-Z0-9+/]+={0,2})$/i;
 
 /** Null if the text is not a supported hash, or if verifying it would cost too much. */
 export function parseHash(text: string): PasswordHash | null {
@@ -50,10 +50,10 @@ export function parseHash(text: string): PasswordHash | null {
 }
 
 function parseScrypt(text: string): PasswordHash | null {
-  const [, ln, r, p, salt = '', hash = ''] = SCRYPT.exec(text) ?? [];
+  const [, ln, r, p, salt = '', hash = ''] = SCRYPT_FORMAT.exec(text) ?? [];
   const cost = { ln: Number(ln), r: Number(r), p: Number(p) };
   const memory = 128 * cost.r * (2 ** cost.ln + cost.p);
-  if (!(cost.ln >= 1 && cost.r >= 1 && cost.p >= 1) || memory > MEMORY_MAX) return null;
+  if (!(cost.ln >= 1 && cost.r >= 1 && cost.p >= 1) || memory > MEMORY_BYTES_MAX) return null;
   return {
     scheme: 'scrypt',
     ...cost,
@@ -64,7 +64,7 @@ function parseScrypt(text: string): PasswordHash | null {
 
 /** `{SHA256}` is a plain digest. In `{SSHA256}` the salt follows the digest. */
 function parseDigest(text: string): PasswordHash | null {
-  const [, salted, bits = '1', encoding = '', data] = DIGEST.exec(text) ?? [];
+  const [, salted, bits = '1', encoding = '', data] = DIGEST_FORMAT.exec(text) ?? [];
   if (data === undefined) return null;
   const size = bits === '1' ? 20 : Number(bits) / 8;
   const isHex = /hex/i.test(encoding) || (salted === '' && data.length === 2 * size);
@@ -79,39 +79,40 @@ function parseDigest(text: string): PasswordHash | null {
 }
 
 function parseCrypt(hash: string): PasswordHash | null {
-  const [, kibibytes = 0, lanes = 1] = ARGON2.exec(hash)?.map(Number) ?? [];
-  if (kibibytes >= 8 * lanes && kibibytes * 1024 <= MEMORY_MAX) return { scheme: 'argon2', hash };
+  const [, kibibytes = 0, lanes = 1] = ARGON2_FORMAT.exec(hash)?.map(Number) ?? [];
+  if (kibibytes >= 8 * lanes && kibibytes * 1024 <= MEMORY_BYTES_MAX)
+    return { scheme: 'argon2', hash };
   const [scheme] = CRYPT_FORMS.find(([, form]) => form.test(hash)) ?? [];
   return scheme === undefined ? null : { scheme, hash };
 }
 
 export async function hashPassword(password: string): Promise<string> {
   const salt = systemEntropy.bytes(SALT_BYTES);
-  const hash = await derive(password, COST, salt, HASH_BYTES);
+  const hash = await scryptKey(password, SCRYPT_COST, salt, HASH_BYTES);
   const text = (bytes: Buffer): string => bytes.toString('base64').replace(/=+$/, '');
-  return `$scrypt$ln=${COST.ln},r=${COST.r},p=${COST.p}$${text(salt)}$${text(hash)}`;
+  return `$scrypt$ln=${SCRYPT_COST.ln},r=${SCRYPT_COST.r},p=${SCRYPT_COST.p}$${text(salt)}$${text(hash)}`;
 }
 
 export async function matches(password: string, expected: PasswordHash): Promise<boolean> {
   if (expected.scheme === 'scrypt') {
     const { salt, hash } = expected;
-    return timingSafeEqual(await derive(password, expected, salt, hash.length), hash);
+    return timingSafeEqual(await scryptKey(password, expected, salt, hash.length), hash);
   }
   if (expected.scheme === 'digest') {
     const { algorithm, salt, hash } = expected;
     return timingSafeEqual(createHash(algorithm).update(password).update(salt).digest(), hash);
   }
-  if (password === '' || Buffer.byteLength(password) > CRYPT_PASSWORD_MAX) return false;
+  if (password === '' || Buffer.byteLength(password) > CRYPT_PASSWORD_BYTES_MAX) return false;
   return verifyCrypt({ ...expected, password });
 }
 
-function derive(
+function scryptKey(
   password: string,
   { ln, r, p }: ScryptCost,
   salt: Buffer,
   length: number,
 ): Promise<Buffer> {
-  const options = { N: 2 ** ln, r, p, maxmem: MEMORY_MAX * 2 };
+  const options = { N: 2 ** ln, r, p, maxmem: MEMORY_BYTES_MAX * 2 };
   return new Promise((resolve, reject) => {
     scrypt(password, salt, length, options, (error, key) => {
       if (error === null) resolve(key);

@@ -10,7 +10,7 @@ export interface RelaySettings {
   readonly mynetworks: readonly Network[];
   /** Lower-case ASCII. An entry includes subdomains; with a leading dot, only subdomains. */
   readonly relayDomains: readonly string[];
-  /** Addresses of proxies. */
+  /** Addresses of load balancers that use the PROXY protocol. */
   readonly proxyFrom: readonly string[];
 }
 
@@ -21,15 +21,15 @@ export const OPEN_RELAY_ADVICE =
   'or remove the address from smtp.mynetworks.';
 
 /** `bob%other.test@ours.test` and `other.test!bob@ours.test` ask the next hop to relay. */
-const ROUTED = /[%!]/;
+const ROUTING_CHARACTERS = /[%!]/;
 
 export class RelayPolicy {
   readonly #settings: RelaySettings;
-  readonly #proxies: ReadonlySet<string>;
+  readonly #proxyAddresses: ReadonlySet<string>;
 
   constructor(settings: RelaySettings) {
     this.#settings = settings;
-    this.#proxies = new Set(settings.proxyFrom.map(canonicalIp));
+    this.#proxyAddresses = new Set(settings.proxyFrom.map(canonicalIp));
   }
 
   /** Null if the client may send to this recipient. `user` is empty without login. */
@@ -39,12 +39,12 @@ export class RelayPolicy {
     // RFC 5321 section 4.5.1: only the postmaster has an address without a domain.
     if (at === -1) return null;
     const isOurs = this.isOurs(recipient);
-    if (isOurs && !ROUTED.test(recipient.slice(0, at))) return null;
+    if (isOurs && !ROUTING_CHARACTERS.test(recipient.slice(0, at))) return null;
     const why = isOurs
       ? 'an address with % or ! is relayed'
       : "the recipient's domain is not in smtp.relay_domains";
     const text = `5.7.1 Relay access denied: ${why}, and ${canonicalIp(client)} is not in smtp.mynetworks`;
-    // RFC 5321 section 3.6.2 suggests 550. Filters of mail logs look for the 554 of Postfix.
+    // RFC 5321 section 3.6.2 suggests 550, but log analyzers expect Postfix's 554.
     return new SmtpReply(554, text);
   }
 
@@ -62,7 +62,7 @@ export class RelayPolicy {
    */
   isOwn(client: string, user: string): boolean {
     if (user !== '') return true;
-    if (this.#proxies.has(canonicalIp(client))) return false;
+    if (this.#proxyAddresses.has(canonicalIp(client))) return false;
     return isInNetworks(this.#settings.mynetworks, client);
   }
 }

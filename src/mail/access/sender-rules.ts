@@ -25,7 +25,7 @@ export const senderKind: Kind<SenderRule> = kind(
     const isDomain = path === null && parseDomainEntry(sender.slice(1)) !== null;
     const isAddress = path?.address.includes('@') === true && path.rest === '';
     return isDomain || isAddress
-      ? { user, sender: comparable(sender) }
+      ? { user, sender: normalizeAddress(sender) }
       : new InvalidValue(`${shown(text)} is not valid`);
   },
   { itemKeys: ['user', 'sender'] },
@@ -40,7 +40,7 @@ export class SenderRules {
     if (rules.length === 0) return;
     const implicit = users
       .filter(({ name }) => name.lastIndexOf('@') > 0)
-      .map(({ name }) => ({ user: name, sender: comparable(name) }));
+      .map(({ name }) => ({ user: name, sender: normalizeAddress(name) }));
     for (const { user, sender } of [...rules, ...implicit]) {
       this.#owners.set(sender, (this.#owners.get(sender) ?? new Set<string>()).add(user));
     }
@@ -69,13 +69,13 @@ export class SenderRules {
   #isAllowed(user: string, sender: string): boolean {
     if (!this.#isRestricted(user)) return true;
     if (!sender.includes('@')) return false;
-    const address = comparable(sender);
+    const address = normalizeAddress(sender);
     const domain = address.slice(address.lastIndexOf('@'));
     if (this.#owners.get(domain)?.has(user)) return true;
-    // The longest assigned form decides: ann+shop@ is ann's unless another user has it.
+    // The most specific rule wins: ann owns ann+shop@ unless it is assigned to another user.
     for (const local of tagPrefixes(address.slice(0, -domain.length))) {
       // A program with its own onAuth callback has users that are not configured.
-      if (user.includes('@') && comparable(user) === local + domain) return true;
+      if (user.includes('@') && normalizeAddress(user) === local + domain) return true;
       const owners = this.#owners.get(local + domain);
       if (owners !== undefined) return owners.has(user);
     }
@@ -83,7 +83,7 @@ export class SenderRules {
   }
 }
 
-/** Postfix, too, ignores the case of addresses. */
-function comparable(address: string): string {
+/** Addresses are compared case-insensitively, as in Postfix. */
+function normalizeAddress(address: string): string {
   return `${address.slice(0, address.lastIndexOf('@')).toLowerCase()}@${domainOf(address)}`;
 }

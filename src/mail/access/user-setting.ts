@@ -8,9 +8,10 @@ import type { AuthUser } from './auth.js';
 import { parseHash } from './password-hash.js';
 
 /** Ignoring one of these extra fields of Dovecot would admit a user whom Dovecot refuses. */
-const RESTRICTION = /(?<!\S)(?:nologin|noauthenticate|fail|allow_nets|allow_real_nets)(?![^\s=])/;
-/** `passwd -l` puts `!` before the hash. `*`, `x` and an empty field stand for no usable password. */
-const LOCKED = /^(?:\{[\w.-]+\})?(?:[!*]|x?$)/;
+const LOGIN_RESTRICTION =
+  /(?<!\S)(?:nologin|noauthenticate|fail|allow_nets|allow_real_nets)(?![^\s=])/;
+/** `passwd -l` puts `!` before the hash. `*`, `x` and an empty field mean no usable password. */
+const LOCKED_PASSWORD = /^(?:\{[\w.-]+\})?(?:[!*]|x?$)/;
 /** A whole line, or the text after the hash. In later fields, `#` is data, as in "Room #5". */
 const COMMENT = /#(?<=^\s*#|^[^:]*:[^:]*\s#)/;
 const WARNINGS_SHOWN = 20;
@@ -34,9 +35,9 @@ function parseUser(line: string): AuthUser | InvalidValue {
   const [name = '', hash, ...fields] = line.split(':');
   const invalid = 'is not a user name with a supported hash';
   if (name === '' || hash === undefined) return new InvalidValue(invalid);
-  if (LOCKED.test(hash.trim()))
+  if (LOCKED_PASSWORD.test(hash.trim()))
     return { name, password: null, problem: 'its password is locked or missing' };
-  const [restriction] = RESTRICTION.exec(fields.join(' ')) ?? [];
+  const [restriction] = LOGIN_RESTRICTION.exec(fields.join(' ')) ?? [];
   if (restriction !== undefined)
     return { name, password: null, problem: `it has the field ${restriction}` };
   const password = parseHash(hash.trim());

@@ -6,7 +6,6 @@ import { InvalidValue, shown } from '../../config/problem.js';
 import { canonicalIp } from './ip-address.js';
 
 export interface Network {
-  /** The original notation. */
   readonly text: string;
   readonly family: number;
   readonly hostBits: bigint;
@@ -37,8 +36,8 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | InvalidVa
     return new InvalidValue(`${shown(text)} has a prefix of over ${bits + mappedBits} bits`);
   }
   const hostBits = BigInt(bits - prefixLength);
-  const prefix = numberOf(address) >> hostBits;
-  if (!allowsHostBits && prefix << hostBits !== numberOf(address)) {
+  const prefix = ipToBigInt(address) >> hostBits;
+  if (!allowsHostBits && prefix << hostBits !== ipToBigInt(address)) {
     return new InvalidValue(`${shown(text)} has host bits set`);
   }
   return { text, family, hostBits, prefix };
@@ -49,12 +48,12 @@ export function isInNetworks(networks: readonly Network[], ip: string): boolean 
   const address = canonicalIp(ip);
   const family = isIP(address);
   if (family === 0) return false;
-  const number = numberOf(address);
+  const number = ipToBigInt(address);
   return networks.some((one) => one.family === family && number >> one.hostBits === one.prefix);
 }
 
 /** `ip` is canonical, so an IPv6 address has groups of hexadecimal digits only. */
-function numberOf(ip: string): bigint {
+function ipToBigInt(ip: string): bigint {
   if (!ip.includes(':'))
     return BigInt(ip.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0));
   const [left = [], right = []] = ip.split('::').map((half) => half.split(':').filter(Boolean));
@@ -68,10 +67,10 @@ function numberOf(ip: string): bigint {
 /** The octets (IPv4) or nibbles (IPv6) in reverse order, as in reverse DNS names. */
 export function reversedName(ip: string): string {
   if (!ip.includes(':')) return ip.split('.').reverse().join('.');
-  return [...numberOf(ip).toString(16).padStart(32, '0')].reverse().join('.');
+  return [...ipToBigInt(ip).toString(16).padStart(32, '0')].reverse().join('.');
 }
 
-/** Global unicast. Each subscriber owns a whole prefix here, which counts as one client. */
+/** Global unicast IPv6. A subscriber owns a whole prefix, so the prefix counts as one client. */
 const GLOBAL_IPV6 = parseNetwork('2000::/3') as Network;
 
 /**
@@ -89,7 +88,9 @@ export function networkName(ip: string, length: number): string {
   const address = canonicalIp(ip);
   const bits = address.includes(':') ? 128 : 32;
   const hostBits = BigInt(Math.max(0, bits - length));
-  const digits = ((numberOf(address) >> hostBits) << hostBits).toString(16).padStart(bits / 4, '0');
+  const digits = ((ipToBigInt(address) >> hostBits) << hostBits)
+    .toString(16)
+    .padStart(bits / 4, '0');
   if (bits === 32) return `${Buffer.from(digits, 'hex').join('.')}/${length}`;
   return `${canonicalIp((digits.match(/.{4}/g) ?? []).join(':'))}/${length}`;
 }

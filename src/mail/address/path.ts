@@ -21,12 +21,12 @@ const SOURCE_ROUTE = /^@[^\s,:@]+(?:,@[^\s,:@]+)*:/;
 const LOCAL_PART = /^(?:"(?:[^"\\]|\\.)*"|[^\s<>@]+)$/;
 const DOMAIN = /^[\w\u0080-\uffff-]+(?:\.[\w\u0080-\uffff-]+)*$/;
 /** Control and zero-width characters, which could break a log line or disguise an address. */
-const UNSAFE = /[\p{Cc}\u200b\u2060\ufeff]/u;
+const UNSAFE_CHARACTERS = /[\p{Cc}\u200b\u2060\ufeff]/u;
 
 /** Parses the text after `FROM:` or `TO:`. Null if the address is invalid. */
 export function readPath(text: string): Path | null {
   const [found, inBrackets, word = ''] = PATH.exec(text) ?? [];
-  if (found === undefined || UNSAFE.test(found)) return null;
+  if (found === undefined || UNSAFE_CHARACTERS.test(found)) return null;
   const given = (inBrackets ?? word).replace(/^<+/, '').trim().replace(SOURCE_ROUTE, '');
   const rest = text.slice(found.length).trim();
   if (given === '') return { address: '', rest };

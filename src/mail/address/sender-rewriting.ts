@@ -11,21 +11,21 @@ import { tagPrefixes } from './tags.js';
 export type RewriteRule = readonly [pattern: string, replacement: string];
 
 /** Excludes the characters of regexp tables, and those that would need quoting in a header. */
-const ENTRY = /^([\w.+=$%&'#~-]*)(?:@([^.].*))?$/;
+const RULE_ADDRESS = /^([\w.+=$%&'#~-]*)(?:@([^.].*))?$/;
 
 export const rewriteRuleKind: Kind<RewriteRule> = kind(
   'sender:replacement',
   'a sender and its replacement, each as user@domain, user or @domain',
   (text) => {
-    const [pattern, replacement, ...rest] = text.split(/[\s:]+/).map(parseEntry);
+    const [pattern, replacement, ...rest] = text.split(/[\s:]+/).map(parseRuleAddress);
     if (pattern && replacement && rest.length === 0) return [pattern.toLowerCase(), replacement];
     return new InvalidValue(`${shown(text)} is not a rewrite rule`);
   },
   { itemKeys: ['sender', 'replacement'] },
 );
 
-function parseEntry(text: string): string | null {
-  const [, local = null, name] = ENTRY.exec(text) ?? [];
+function parseRuleAddress(text: string): string | null {
+  const [, local = null, name] = RULE_ADDRESS.exec(text) ?? [];
   if (name === undefined) return local;
   const domain = parseDomainEntry(name);
   return domain === null ? null : `${local}@${domain}`;
@@ -78,7 +78,7 @@ export class SenderRewriter {
     return replacement.includes('@') ? replacement : `${replacement}@${this.#hostname}`;
   }
 
-  /** The replacement for an address in From. Cron omits the domain there, but not in the envelope. */
+  /** Rewrites an address in From. If it has no domain, as with cron, the envelope's is assumed. */
   author(address: string, envelopeSender: string): string | null {
     if (!this.#rewritesHeader || envelopeSender === '') return null;
     const qualified = address.includes('@') ? address : `${address}@${domainOf(envelopeSender)}`;

@@ -11,9 +11,9 @@ const BATV_FORMS = [
 ];
 const SRS = /^srs(?:0|1[=+-][^=]+=[^=]+=)[=+-][^=]+=[^=]+=([^=]+=.+)$/;
 /** A counter, a timestamp or a random message id. */
-const SERIAL = /^(?:\d+|[0-9a-f]{4,}|(?=.*\d).{12,})$/;
+const VARIABLE_TOKEN = /^(?:\d+|[0-9a-f]{4,}|(?=.*\d).{12,})$/;
 
-/** `ann` for `prvs=0123abcdef=ann`. */
+/** Strips a BATV signature: `prvs=0123abcdef=ann` becomes `ann`. */
 export function withoutBatv(local: string): string {
   for (const form of BATV_FORMS) {
     const [, mailbox] = form.exec(local) ?? [];
@@ -45,6 +45,6 @@ export function stableSender(sender: string): string {
   const unsigned = withoutBatv(sender.slice(0, at));
   const local = (SRS.exec(unsigned)?.[1] ?? unsigned)
     .replace(/(?<=.)\+.*/, '')
-    .replace(/[0-9a-z]+/g, (word) => (SERIAL.test(word) ? '#' : word));
+    .replace(/[0-9a-z]+/g, (word) => (VARIABLE_TOKEN.test(word) ? '#' : word));
   return local + sender.slice(at);
 }

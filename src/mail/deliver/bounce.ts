@@ -16,7 +16,6 @@ export interface Notice extends RecipientRefusal {
 }
 
 export interface BounceInput {
-  /** Queue id of the bounce. */
   readonly id: string;
   readonly now: number;
   readonly hostname: string;
@@ -24,15 +23,14 @@ export interface BounceInput {
   readonly original: QueuedMessage;
   /** The original message, or its first part; empty if it is missing. */
   readonly firstPart: Buffer;
-  /** True if `firstPart` is the entire message. */
   readonly isWhole: boolean;
   /** The deadline for retrying delayed recipients. */
   readonly retryUntil: number;
-  /** Never empty. */
+  /** The recipients to report on; at least one. */
   readonly notices: readonly Notice[];
 }
 
-const TEXTS = {
+const NOTICE_TEXTS = {
   failed: {
     subject: 'Undelivered mail returned to sender',
     text: (host: string) => `could not be delivered to the recipients below.
@@ -50,7 +48,6 @@ recipients below. The next server does not confirm deliveries.`,
   },
 } as const;
 
-/** Text that needs no encoding. */
 const PLAIN_LINES = /^(?:[\t -~]{0,998}\r\n)*$/;
 const ACTIONS = ['failed', 'delayed', 'relayed'] as const;
 
@@ -62,7 +59,7 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
   report.setHeader({
     From: { name: 'Mail Delivery System', address: `MAILER-DAEMON@${hostname}` },
     To: { address: to },
-    Subject: TEXTS[main].subject,
+    Subject: NOTICE_TEXTS[main].subject,
     Date: new Date(now),
     'Message-ID': `<${id}@${hostname}>`,
     'Auto-Submitted': 'auto-replied',
@@ -103,7 +100,7 @@ function explanation({ hostname, notices }: BounceInput): string {
     const recipients = about
       .map((one) => `<${one.to}>\n${replyAttribution(one)}    ${one.reason}\n\n`)
       .join('');
-    return [`Your message ${TEXTS[action].text(hostname)}\n\n${recipients}`];
+    return [`Your message ${NOTICE_TEXTS[action].text(hostname)}\n\n${recipients}`];
   });
   return `${sections.join('')}A report for mail programs and the header of your message are attached.\n`;
 }
@@ -123,24 +120,24 @@ function statusReport({ hostname, original, notices, retryUntil }: BounceInput):
       `Final-Recipient: ${typedAddress(notice.to)}`,
       `Action: ${notice.action}`,
       `Status: ${enhancedCode(notice.code, notice.reason)}`,
-      ...remoteMta(notice),
-      `Diagnostic-Code: ${isReply(notice) ? 'smtp' : 'x-helios'}; ${notice.reason}`,
+      ...remoteMtaField(notice),
+      `Diagnostic-Code: ${isServerReply(notice) ? 'smtp' : 'x-helios'}; ${notice.reason}`,
       ...(notice.action === 'delayed' ? [`Will-Retry-Until: ${formatDate(retryUntil)}`] : []),
     ];
   });
-  const groups = [message, ...recipients].map((lines) => `${lines.map(printable).join('\n')}\n`);
+  const groups = [message, ...recipients].map((lines) => `${lines.map(toAscii).join('\n')}\n`);
   return groups.join('\n');
 }
 
-function isReply({ reason }: Notice): boolean {
+function isServerReply({ reason }: Notice): boolean {
   return /^[245]\d{2}[ -]/.test(reason);
 }
 
 function replyAttribution(notice: Notice): string {
-  return notice.server && isReply(notice) ? `    ${notice.server} replied:\n` : '';
+  return notice.server && isServerReply(notice) ? `    ${notice.server} replied:\n` : '';
 }
 
-function remoteMta({ server = '' }: Notice): string[] {
+function remoteMtaField({ server = '' }: Notice): string[] {
   if (server === '' || isSocketPath(server)) return [];
   const name = server.replace(/:\d+$/, '').replace(/(?<=.)\[.*/, '');
   return [`Remote-MTA: dns; ${name}`];
@@ -156,6 +153,6 @@ function typedAddress(address: string): string {
 }
 
 /** Fields of a report are single lines of ASCII. */
-function printable(line: string): string {
+function toAscii(line: string): string {
   return line.replace(/[^ -~]/g, '?');
 }

@@ -53,7 +53,7 @@ export interface DeliveryOptions extends RetrySettings {
   readonly hostname: string;
 }
 
-interface Attempted {
+interface FinishedAttempt {
   readonly result: SentTo;
   /** The beginning of the message. */
   readonly head: Buffer;
@@ -67,8 +67,7 @@ export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #scheduler: Scheduler;
   readonly #dispatcher: Dispatcher;
-  /** Jobs whose data has been sent but not yet acknowledged by the server, by id. */
-  readonly #unanswered = new Map<string, Job>();
+  readonly #awaitingFinalReply = new Map<string, Job>();
   #isStopping = false;
   #aborted = false;
 
@@ -84,16 +83,16 @@ export class Delivery {
    */
   async holdLeases(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all([...this.#unanswered.values()].map((job) => this.#holdLease(job)));
+    await Promise.all([...this.#awaitingFinalReply.values()].map((job) => this.#extendLease(job)));
   }
 
   /** The duration of the job's next lease renewal. */
   leaseMsOf({ id }: Job): number {
-    const isHeld = this.#isStopping && this.#unanswered.has(id);
+    const isHeld = this.#isStopping && this.#awaitingFinalReply.has(id);
     return isHeld ? Math.max(ANSWER_MS, this.#options.leaseMs) : this.#options.leaseMs;
   }
 
-  async #holdLease(job: Job): Promise<void> {
+  async #extendLease(job: Job): Promise<void> {
     await this.#options.queue.jobs.extend(job, this.leaseMsOf(job)).catch(() => {});
   }
 
@@ -108,21 +107,30 @@ export class Delivery {
     const startedAt = this.#options.clock.monotonic();
     const message = this.#options.queue.message(job);
     try {
-      const head = await this.#head(job);
-      const result = await this.#send(job, message, head);
-      if (result !== null && 'is' in result) return await this.#wait(job, message, head, result);
-      if (result !== null) return await this.#finish(job, message, { result, head, startedAt });
-      return this.#unanswered.has(job.id) ? await this.#abandon(job) : await this.#release(job);
+      const head = await this.#readHead(job);
+      const result = await this.#sendToAll(job, message, head);
+      if (result !== null && 'is' in result)
+        return await this.#postpone(job, message, head, result);
+      if (result !== null)
+        return await this.#finishAttempt(job, message, { result, head, startedAt });
+      return this.#awaitingFinalReply.has(job.id)
+        ? await this.#abandon(job)
+        : await this.#release(job);
     } catch (error) {
       if (!(error instanceof StoreUnavailableError)) throw error;
       return this.#release(job);
     } finally {
-      this.#unanswered.delete(job.id);
+      this.#awaitingFinalReply.delete(job.id);
     }
   }
 
   /** Requeues a message without advancing its retry schedule. */
-  async #wait(job: Job, message: QueuedMessage, head: Buffer, wait: Wait): Promise<DeliveryResult> {
+  async #postpone(
+    job: Job,
+    message: QueuedMessage,
+    head: Buffer,
+    wait: Wait,
+  ): Promise<DeliveryResult> {
     if (wait.pauseMs === 0) {
       await this.#scheduler.requeue(job, wait, 0);
       return 'waiting';
@@ -141,7 +149,7 @@ export class Delivery {
     const outcome = outcomeOf(this.#options, notDue, times, result, random);
     const attempt = { id, facts, number, now, nextHop: '', durationMs: 0 };
     if (outcome.isLate || outcome.failed.length > 0) {
-      return this.#conclude(job, message, head, outcome, attempt);
+      return this.#recordAndLog(job, message, head, outcome, attempt);
     }
     const recorded = await this.#scheduler.requeue(job, wait, parkedMs(this.#options, ageMs));
     if (recorded && job.reason !== wait.reason) {
@@ -152,7 +160,7 @@ export class Delivery {
 
   /** Abandons a delivery that is in doubt. Another node retries it when the lease expires. */
   async #abandon(job: Job): Promise<DeliveryResult> {
-    await this.#holdLease(job);
+    await this.#extendLease(job);
     const retry = new Date(this.#options.clock.now() + this.leaseMsOf(job)).toISOString();
     const what = 'Stopped before the server replied; the message may be delivered twice';
     this.#options.log.warn(what, { id: job.id, retry });
@@ -166,7 +174,7 @@ export class Delivery {
   }
 
   /** The beginning of the message, for a bounce; empty if it is missing. */
-  async #head(job: Job): Promise<Buffer> {
+  async #readHead(job: Job): Promise<Buffer> {
     try {
       return await this.#options.queue.head(job);
     } catch (error) {
@@ -175,8 +183,8 @@ export class Delivery {
     return Buffer.alloc(0);
   }
 
-  /** Null if the attempt was aborted. Rejects with StoreUnavailableError if the body cannot be read. */
-  async #send(
+  /** Null if aborted. Rejects with StoreUnavailableError if the body cannot be read. */
+  async #sendToAll(
     job: Job,
     { facts, attempt }: QueuedMessage,
     head: Buffer,
@@ -202,7 +210,7 @@ export class Delivery {
     const skipped: SentTo[] = [];
     const pauses: Wait[] = [];
     const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
-    for (const [destination, recipients] of byDestination(routing, from, to)) {
+    for (const [destination, recipients] of groupByDestination(routing, from, to)) {
       const request = { to: destination, recipients, isLastAttempt };
       const deferred = (reason: string): SentTo => ({
         ...allRefused(recipients, 0, reason),
@@ -250,13 +258,13 @@ export class Delivery {
       }
     }
     const onEnd = (): void => {
-      this.#unanswered.set(job.id, job);
-      if (this.#isStopping) void this.#holdLease(job);
+      this.#awaitingFinalReply.set(job.id, job);
+      if (this.#isStopping) void this.#extendLease(job);
     };
     const sent = await this.#dispatcher.send(request, { ...content, body, onEnd });
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
-    if (!isInDoubt) this.#unanswered.delete(job.id);
+    if (!isInDoubt) this.#awaitingFinalReply.delete(job.id);
     if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
     if (storeError instanceof StoreUnavailableError) throw storeError;
     if (storeError === null) return this.#aborted ? null : result;
@@ -264,10 +272,10 @@ export class Delivery {
     return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };
   }
 
-  async #finish(
+  async #finishAttempt(
     job: Job,
     message: QueuedMessage,
-    { result, head, startedAt }: Attempted,
+    { result, head, startedAt }: FinishedAttempt,
   ): Promise<DeliveryResult> {
     const { clock, random } = this.#options;
     const durationMs = clock.monotonic() - startedAt;
@@ -276,11 +284,10 @@ export class Delivery {
     const outcome = outcomeOf(this.#options, message, attempt, result, random);
     const { id, facts } = message;
     const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
-    return this.#conclude(job, message, head, outcome, about);
+    return this.#recordAndLog(job, message, head, outcome, about);
   }
 
-  /** Records the outcome with its bounce, and logs it. */
-  async #conclude(
+  async #recordAndLog(
     job: Job,
     message: QueuedMessage,
     head: Buffer,
@@ -288,10 +295,10 @@ export class Delivery {
     about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
   ): Promise<DeliveryResult> {
     const { queue, log } = this.#options;
-    const bounce = await this.#bounce(job, message, head, outcome);
+    const bounce = await this.#composeBounce(job, message, head, outcome);
     const recipients = [...message.failures, ...outcome.failed];
     const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
-    const recording = this.#record(job, message, outcome, { reason, recipients, bounce });
+    const recording = this.#recordOutcome(job, message, outcome, { reason, recipients, bounce });
     // This node has the open connection, so it should lease the destination's next message.
     queue.jobs.wakeWorker();
     const recorded = await recording;
@@ -302,7 +309,7 @@ export class Delivery {
   }
 
   /** Records the outcome atomically. False if the lease was lost. */
-  #record(
+  #recordOutcome(
     job: Job,
     { facts }: QueuedMessage,
     { deferred, delayMs, isLate, progress }: Outcome,
@@ -319,13 +326,13 @@ export class Delivery {
   }
 
   /** Composes the notification. Null if none was requested, or the sender is `<>`. */
-  async #bounce(
+  async #composeBounce(
     job: Job,
     original: QueuedMessage,
     firstPart: Buffer,
     outcome: Outcome,
   ): Promise<NewMessage | null> {
-    const notices = this.#notices(original.facts, outcome);
+    const notices = this.#requestedNotices(original.facts, outcome);
     if (notices.length === 0) return null;
     const { clock, hostname, nodeId, queue, maxAgeMs, dkim } = this.#options;
     const now = clock.now();
@@ -340,7 +347,7 @@ export class Delivery {
     return signature === null ? bounce : { ...bounce, facts: { ...bounce.facts, signature } };
   }
 
-  #notices(facts: MessageFacts, outcome: Outcome): Notice[] {
+  #requestedNotices(facts: MessageFacts, outcome: Outcome): Notice[] {
     const { from, dsn = {} } = facts.envelope;
     if (from === '') return [];
     const { failed, deferred, isLate, delivered, reply, notifies } = outcome;
@@ -365,7 +372,7 @@ export class Delivery {
   }
 }
 
-function byDestination(
+function groupByDestination(
   routing: Routing,
   from: string,
   to: readonly string[],

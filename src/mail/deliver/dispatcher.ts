@@ -26,12 +26,12 @@ export class Dispatcher {
   }
 
   async send(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
-    const first = await this.#try(request, content);
+    const first = await this.#sendWithPermit(request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
     if (first.is === 'wait') {
       if (first.pauseMs === 0 || (await this.#nextHops.demandsTls(request.to))) return first;
-      const second = await this.#try({ ...request, to: fallback }, content);
+      const second = await this.#sendWithPermit({ ...request, to: fallback }, content);
       return second.is === 'wait' && second.pauseMs > first.pauseMs ? first : second;
     }
     const { refused } = first.result;
@@ -40,14 +40,14 @@ export class Dispatcher {
     if (await this.#nextHops.demandsTls(request.to)) return first;
     // The first result has to be recorded even if the store is unavailable for a second permit.
     const next = { ...request, to: fallback, recipients, job: null };
-    const second = await this.#try(next, content).catch(() => null);
+    const second = await this.#sendWithPermit(next, content).catch(() => null);
     if (second?.is !== 'tried') return first;
     const settled = { ...first.result, refused: refused.filter(({ code }) => code >= 500) };
     if (settled.accepted.length + settled.refused.length === 0) return second;
     return { ...second, result: joined([settled, second.result]) };
   }
 
-  async #try(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
+  async #sendWithPermit(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
     const { to, recipients } = request;
     let permit: Permit | null = null;
     let result: SentTo;

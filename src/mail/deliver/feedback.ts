@@ -27,9 +27,9 @@ const THROTTLING_CODE = /^\d{3}[ -]4\.(?:3\.2|4\.5|7\.28)\b/;
 const THROTTLING_TEXT =
   /\brate.?limit|throttl|slow down|server busy|too (?:many|much) (?:con|mail|messages|sessions)/i;
 /** A busy mailbox and greylisting say nothing about the load on the destination. */
-const ABOUT_RECIPIENT = /^\d{3}[ -]4\.[12]\.|gr[ae]y.?list/i;
+const RECIPIENT_DEFERRAL = /^\d{3}[ -]4\.[12]\.|gr[ae]y.?list/i;
 
 export function isThrottling({ code, reason }: { code: number; reason: string }): boolean {
-  if (code < 400 || code >= 500 || ABOUT_RECIPIENT.test(reason)) return false;
+  if (code < 400 || code >= 500 || RECIPIENT_DEFERRAL.test(reason)) return false;
   return code === 421 || THROTTLING_CODE.test(reason) || THROTTLING_TEXT.test(reason);
 }

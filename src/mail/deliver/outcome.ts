@@ -8,7 +8,6 @@ export interface Outcome {
   readonly delivered: readonly string[];
   /** The server's reply to the data; empty if no recipient was delivered. */
   readonly reply: string;
-  /** The reply for each delivered recipient. */
   readonly replies?: ReadonlyMap<string, string> | undefined;
   /** True if the accepting server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;

@@ -29,11 +29,10 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 }
 
 const PURGE_EVERY_MS = 60_000;
-const INTERRUPTED = 'Delivery interrupted; the message is retried when its lease expires';
-/** Time that aborted deliveries get to record their outcome. */
-const ABORT_MS = 2_000;
+const INTERRUPTED_TEXT = 'Delivery interrupted; the message is retried when its lease expires';
+const ABORT_GRACE_MS = 2_000;
 /** How long the scheduler's steps are resent while the store is unavailable. */
-const STEP_MS = 30_000;
+const SCRIPT_TIMEOUT_MS = 30_000;
 
 export class DeliveryWorker {
   readonly #options: DeliveryWorkerOptions;
@@ -46,7 +45,7 @@ export class DeliveryWorker {
     this.#options = options;
     const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
     const slots = new SlotStore(store, namespace, clock, {
-      timeoutMs: STEP_MS,
+      timeoutMs: SCRIPT_TIMEOUT_MS,
       onDamage: (key, reason) =>
         log.error('Moved unexpected data out of a queue key', { key, reason }),
     });
@@ -79,7 +78,7 @@ export class DeliveryWorker {
     const onError = (error: unknown, job: Job | null): void => {
       const reason = reasonOf(error);
       if (job === null) log.debug('Checking the queue failed', { reason });
-      else log.warn(INTERRUPTED, { id: job.id, reason });
+      else log.warn(INTERRUPTED_TEXT, { id: job.id, reason });
     };
     // A restart or reload may have fixed the cause of a pause, such as a password.
     this.#scheduler.resume().catch((error: unknown) => onError(error, null));
@@ -123,8 +122,8 @@ export class DeliveryWorker {
   async end(answerMs: number): Promise<void> {
     await this.#worker?.stop(answerMs);
     this.#options.nextHops.end();
-    await this.#worker?.stop(ABORT_MS);
-    await settledWithin(this.#options.clock, this.#scheduler.close(), ABORT_MS);
+    await this.#worker?.stop(ABORT_GRACE_MS);
+    await settledWithin(this.#options.clock, this.#scheduler.close(), ABORT_GRACE_MS);
   }
 
   async #run(job: Job, signal: AbortSignal): Promise<typeof LEFT> {
@@ -140,7 +139,7 @@ export class DeliveryWorker {
     try {
       result = await this.#delivery.run(job);
     } catch (error) {
-      log.warn(INTERRUPTED, { id: job.id, reason: reasonOf(error) });
+      log.warn(INTERRUPTED_TEXT, { id: job.id, reason: reasonOf(error) });
     } finally {
       signal.removeEventListener('abort', abort);
       if (result !== 'waiting') onResult(result, clock.monotonic() - started, job.tries + 1);

@@ -12,13 +12,13 @@ export interface DnsZone {
   /** Negative for an allowlist. */
   readonly weight: number;
   /** Matching return codes, as ranges per octet. Empty matches all. */
-  readonly answers: readonly (readonly Range[])[];
+  readonly answers: readonly (readonly OctetRange[])[];
 }
 
-type Range = readonly [least: number, most: number];
+type OctetRange = readonly [least: number, most: number];
 
-const PART = String.raw`(?:\d+|\[[\d.;]+\])`;
-const ANSWERS = new RegExp(`^(${PART})\\.(${PART})\\.(${PART})\\.(${PART})$`);
+const OCTET = String.raw`(?:\d+|\[[\d.;]+\])`;
+const RETURN_CODE_FILTER = new RegExp(`^(${OCTET})\\.(${OCTET})\\.(${OCTET})\\.(${OCTET})$`);
 
 export const dnsZone: Kind<DnsZone> = kind(
   'zone',
@@ -27,7 +27,8 @@ export const dnsZone: Kind<DnsZone> = kind(
     const [, name = '', codes, weight = '1'] =
       /^([^=*\s]+)(?:=([^*\s]+))?(?:\*([+-]?\d{1,4}))?$/.exec(text) ?? [];
     const zone = parseDomainEntry(name.replace(/\.$/, ''));
-    const parts = codes === undefined ? [] : ANSWERS.exec(codes)?.slice(1).map(rangesOf);
+    const parts =
+      codes === undefined ? [] : RETURN_CODE_FILTER.exec(codes)?.slice(1).map(parseRanges);
     const isValid = zone !== null && !zone.startsWith('.') && parts !== undefined;
     if (!isValid || parts.some((ranges) => ranges.length === 0)) {
       return new InvalidValue(`${shown(text)} is not valid`);
@@ -38,11 +39,11 @@ export const dnsZone: Kind<DnsZone> = kind(
 );
 
 /** Empty if any range is invalid. */
-function rangesOf(part: string): readonly Range[] {
+function parseRanges(part: string): readonly OctetRange[] {
   const ranges = part
     .replace(/[[\]]/g, '')
     .split(';')
-    .map((one): Range => {
+    .map((one): OctetRange => {
       const [, least = '', most = least] = /^(\d{1,3})(?:\.\.(\d{1,3}))?$/.exec(one) ?? [];
       return least === '' ? [1, 0] : [Number(least), Number(most)];
     });

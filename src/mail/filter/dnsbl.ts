@@ -12,7 +12,7 @@ import { LocalLimiter } from '../limits/local-limiter.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { counts, type DnsZone, isErrorAnswer, nameIn, withoutKey } from './dns-zone.js';
 
-interface Settings {
+interface DnsblSettings {
   readonly dnsLists: readonly DnsZone[];
   readonly dnsListsThreshold: number;
   readonly nextHopDns: readonly string[];
@@ -24,22 +24,22 @@ const TRIES = 2;
 const CACHE_MS = 60_000;
 const CACHE_MAX = 10_000;
 /** A working DNSBL never lists this address (RFC 5782 section 5). */
-const NEVER_LISTED = '127.0.0.1';
-const REASON_MAX = 200;
+const NEVER_LISTED_IP = '127.0.0.1';
+const REASON_LENGTH_MAX = 200;
 /** Rate limit for each zone and kind of warning. */
-const WARNINGS = { max: 1, windowMs: 60_000 };
+const WARN_RATE = { max: 1, windowMs: 60_000 };
 
 export class Dnsbls {
-  readonly #config: Settings;
+  readonly #config: DnsblSettings;
   readonly #log: Logger;
   readonly #clock: Clock;
-  readonly #warned = new LocalLimiter();
+  readonly #logLimiter = new LocalLimiter();
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: TRIES });
-  readonly #recent: AnswerCache<SmtpReply | null>;
+  readonly #resultCache: AnswerCache<SmtpReply | null>;
 
-  constructor(config: Settings, clock: Clock, log: Logger) {
+  constructor(config: DnsblSettings, clock: Clock, log: Logger) {
     this.#config = config;
-    this.#recent = new AnswerCache(clock, CACHE_MS, CACHE_MAX);
+    this.#resultCache = new AnswerCache(clock, CACHE_MS, CACHE_MAX);
     this.#log = log;
     this.#clock = clock;
     if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);
@@ -49,17 +49,17 @@ export class Dnsbls {
   refusal(address: string): Promise<SmtpReply | null> {
     if (this.#config.dnsLists.length === 0) return Promise.resolve(null);
     const client = canonicalIp(address);
-    return this.#recent.to(client, () => this.#check(client));
+    return this.#resultCache.to(client, () => this.#scoreClient(client));
   }
 
-  async #check(client: string): Promise<SmtpReply | null> {
+  async #scoreClient(client: string): Promise<SmtpReply | null> {
     const { dnsLists, dnsListsThreshold } = this.#config;
     const answers = await Promise.all(dnsLists.map((zone) => this.#isListed(zone, client)));
     const found = dnsLists.filter((_, at) => answers[at]);
     const score = found.reduce((sum, { weight }) => sum + weight, 0);
     const worst = found.reduce((a, b) => (b.weight > a.weight ? b : a), found[0]!);
     if (found.length === 0 || score < dnsListsThreshold) return null;
-    const why = await this.#reasonOf(worst, client);
+    const why = await this.#listingReason(worst, client);
     const list = withoutKey(worst, worst.zone);
     const text = `Service unavailable; Client host [${client}] blocked using ${list}`;
     return new SmtpReply(554, `5.7.1 ${text}${why === '' ? '' : `; ${why}`}`);
@@ -67,7 +67,7 @@ export class Dnsbls {
 
   async #isListed(zone: DnsZone, client: string): Promise<boolean> {
     if (!(await this.#query(zone, client))) return false;
-    if (client === NEVER_LISTED || !(await this.#query(zone, NEVER_LISTED))) return true;
+    if (client === NEVER_LISTED_IP || !(await this.#query(zone, NEVER_LISTED_IP))) return true;
     this.#warn('DNSBL lists every address; ignoring it', zone);
     return false;
   }
@@ -90,17 +90,18 @@ export class Dnsbls {
   }
 
   #warn(event: string, zone: DnsZone, fields: LogFields = {}): void {
-    if (this.#warned.take(`${zone.zone} ${event}`, WARNINGS, this.#clock.monotonic()) > 0) return;
+    if (this.#logLimiter.take(`${zone.zone} ${event}`, WARN_RATE, this.#clock.monotonic()) > 0)
+      return;
     this.#log.warn(event, { zone: withoutKey(zone, zone.zone), ...fields });
   }
 
   /** The listing's TXT record; empty if there is none. */
-  async #reasonOf(zone: DnsZone, client: string): Promise<string> {
+  async #listingReason(zone: DnsZone, client: string): Promise<string> {
     try {
       const [text = []] = await this.#resolver.resolveTxt(nameIn(zone, client));
       return withoutKey(zone, text.join(''))
         .replace(/[^ -~]+/g, ' ')
-        .slice(0, REASON_MAX)
+        .slice(0, REASON_LENGTH_MAX)
         .trim();
     } catch {
       return '';

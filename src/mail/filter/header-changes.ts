@@ -3,14 +3,14 @@
 import { headerOf } from '../message/message-head.js';
 
 export type HeaderChange =
-  /** `positions` among the fields of this name: from 1, from the end if negative, 0 for all. */
+  /** Removes occurrences of a field: 1 is the first, -1 the last, and 0 all of them. */
   | { readonly do: 'remove'; readonly name: string; readonly positions: readonly number[] }
   /** Replaces the first field with this name, or appends a field. */
   | { readonly do: 'replace'; readonly name: string; readonly value: string }
   /** `at` is the field's index, counted from the end if negative. */
   | { readonly do: 'insert'; readonly name: string; readonly value: string; readonly at: number };
 
-const NAME = /^[!-9;-~]+$/;
+const FIELD_NAME = /^[!-9;-~]+$/;
 
 /** `first`: the message, or the first part of a large one. */
 export function changeHeader(first: Buffer, changes: readonly HeaderChange[]): Buffer {
@@ -20,24 +20,24 @@ export function changeHeader(first: Buffer, changes: readonly HeaderChange[]): B
   // The last field may continue in the next part.
   const rest = isWhole ? [] : fields.splice(-1);
   for (const change of changes) {
-    if (NAME.test(change.name)) apply(fields, change);
+    if (FIELD_NAME.test(change.name)) applyChange(fields, change);
   }
   const text = [...fields, ...rest].join('\r\n');
   return Buffer.concat([Buffer.from(text, 'latin1'), first.subarray(header.length)]);
 }
 
-function apply(fields: string[], change: HeaderChange): void {
+function applyChange(fields: string[], change: HeaderChange): void {
   const name = change.name.toLowerCase();
   const isNamed = (field: string): boolean =>
     field.slice(0, field.indexOf(':')).trimEnd().toLowerCase() === name;
   if (change.do === 'insert') {
     const at = change.at < 0 ? fields.length + change.at + 1 : change.at;
-    fields.splice(Math.max(0, at), 0, fieldOf(change));
+    fields.splice(Math.max(0, at), 0, formatField(change));
     return;
   }
   const found = fields.flatMap((field, at) => (isNamed(field) ? [at] : []));
   if (change.do === 'replace') {
-    fields.splice(found[0] ?? fields.length, found.length === 0 ? 0 : 1, fieldOf(change));
+    fields.splice(found[0] ?? fields.length, found.length === 0 ? 0 : 1, formatField(change));
     return;
   }
   const positions = new Set(change.positions);
@@ -48,7 +48,7 @@ function apply(fields: string[], change: HeaderChange): void {
 }
 
 /** Formats a field as a latin1 string. Extra lines are folded, to prevent header injection. */
-function fieldOf({ name, value }: { readonly name: string; readonly value: string }): string {
+function formatField({ name, value }: { readonly name: string; readonly value: string }): string {
   const lines = value.replaceAll('\0', '').split(/[\r\n]+/);
   const [first = '', ...more] = lines.filter((line) => line.trim() !== '');
   const folded = [first.trimStart(), ...more.map((line) => line.replace(/^(?![ \t])/, '\t'))];

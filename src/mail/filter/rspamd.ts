@@ -8,7 +8,7 @@ import type { MessageFacts } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Verdict, verdictOf } from './verdict.js';
 
-interface Settings {
+interface RspamdSettings {
   readonly filterUrl: string | null;
   readonly filterAway: 'defer' | 'accept';
   readonly filterTimeoutMs: number;
@@ -16,7 +16,6 @@ interface Settings {
   readonly hostname: string;
 }
 
-/** A message that is not accepted yet. */
 export interface ScanRequest {
   readonly id: string;
   /** The client's reverse DNS name; empty if it has none. */
@@ -27,7 +26,7 @@ export interface ScanRequest {
 }
 
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
-const PASSED: Verdict = {
+const ACCEPT_VERDICT: Verdict = {
   action: 'none',
   score: 0,
   refusal: null,
@@ -37,10 +36,10 @@ const PASSED: Verdict = {
 };
 
 export class Rspamd {
-  readonly #config: Settings;
+  readonly #config: RspamdSettings;
   readonly #log: Logger;
 
-  constructor(config: Settings, log: Logger) {
+  constructor(config: RspamdSettings, log: Logger) {
     this.#config = config;
     this.#log = log;
   }
@@ -48,7 +47,7 @@ export class Rspamd {
   /** Never rejects: a failed scan also yields a verdict. */
   async check(message: ScanRequest): Promise<Verdict> {
     const { filterUrl: url, filterMaxBytes, filterAway } = this.#config;
-    if (url === null || message.bytes > filterMaxBytes) return PASSED;
+    if (url === null || message.bytes > filterMaxBytes) return ACCEPT_VERDICT;
     const { id } = message;
     try {
       const verdict = verdictOf(await this.#scan(url, message));
@@ -58,9 +57,9 @@ export class Rspamd {
     } catch (error) {
       const mail = filterAway === 'accept' ? 'accepted' : 'deferred';
       this.#log.warn('Content filter unavailable', { id, mail, reason: reasonOf(error) });
-      if (filterAway === 'accept') return PASSED;
+      if (filterAway === 'accept') return ACCEPT_VERDICT;
       const text = '4.7.1 The content filter is not available now, please try again later';
-      return { ...PASSED, refusal: new SmtpReply(451, text) };
+      return { ...ACCEPT_VERDICT, refusal: new SmtpReply(451, text) };
     }
   }
 
@@ -91,13 +90,13 @@ export class Rspamd {
     };
     return Object.fromEntries(
       Object.entries(headers)
-        .map(([name, value]) => [name, [value].flat().map(asBytes)] as const)
+        .map(([name, value]) => [name, [value].flat().map(encodeHeaderValue)] as const)
         .filter(([, values]) => values.some((value) => value !== '')),
     );
   }
 }
 
 /** Encodes text for an HTTP header: UTF-8 bytes as latin1, without control characters. */
-function asBytes(text: string): string {
+function encodeHeaderValue(text: string): string {
   return Buffer.from(text.replace(/\p{Cc}/gu, '')).toString('latin1');
 }

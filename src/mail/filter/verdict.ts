@@ -19,37 +19,39 @@ export interface Verdict {
 
 const SPAM_HEADER = 'X-Spam';
 /** Keeps a reply within the 512 bytes of an SMTP line. */
-const REASON_MAX = 400;
+const REASON_LENGTH_MAX = 400;
 
 /** Throws if the text is not a reply of rspamd. */
 export function verdictOf(json: string): Verdict {
   const reply: unknown = JSON.parse(json);
   const action = actionOf(reply);
-  const reason = strings(field(field(reply, 'messages'), 'smtp_message'))[0] ?? '';
-  const milter = field(reply, 'milter');
+  const reason = stringsIn(valuesAt(valuesAt(reply, 'messages'), 'smtp_message'))[0] ?? '';
+  const milter = valuesAt(reply, 'milter');
   return {
     action,
-    score: numbers(field(reply, 'score'))[0] ?? 0,
+    score: numbersIn(valuesAt(reply, 'score'))[0] ?? 0,
     refusal: refusalFor(action, reason),
     isDropped: action === 'discard',
     isHeld: action === 'quarantine',
     changes: [
-      ...removals(field(milter, 'remove_headers')),
-      ...insertions(field(milter, 'add_headers')),
-      ...strings(field(reply, 'dkim-signature')).map((value) => insert('DKIM-Signature', value, 0)),
-      ...changesFor(action, reply),
+      ...headerRemovals(valuesAt(milter, 'remove_headers')),
+      ...headerInsertions(valuesAt(milter, 'add_headers')),
+      ...stringsIn(valuesAt(reply, 'dkim-signature')).map((value) =>
+        insert('DKIM-Signature', value, 0),
+      ),
+      ...spamMarksFor(action, reply),
     ],
   };
 }
 
 function actionOf(reply: unknown): string {
-  const [action] = strings(field(reply, 'action'));
+  const [action] = stringsIn(valuesAt(reply, 'action'));
   if (action === undefined) {
-    throw new Error(strings(field(reply, 'error'))[0] ?? 'the reply has no action');
+    throw new Error(stringsIn(valuesAt(reply, 'error'))[0] ?? 'the reply has no action');
   }
-  const milter = field(reply, 'milter');
-  if (field(milter, 'no_action').includes(true)) return 'no action';
-  const [instead] = strings(field(action === 'reject' ? [milter, reply] : reply, 'reject'));
+  const milter = valuesAt(reply, 'milter');
+  if (valuesAt(milter, 'no_action').includes(true)) return 'no action';
+  const [instead] = stringsIn(valuesAt(action === 'reject' ? [milter, reply] : reply, 'reject'));
   if (instead === 'discard' || instead === 'quarantine') return instead;
   // rspamd's configuration also spells actions as `add_header` and `soft_reject`.
   return action.replaceAll('_', ' ');
@@ -59,67 +61,67 @@ function refusalFor(action: string, reason: string): SmtpReply | null {
   const line = reason
     .replace(/\p{Cc}+/gu, ' ')
     .trim()
-    .slice(0, REASON_MAX);
+    .slice(0, REASON_LENGTH_MAX);
   if (action === 'reject') return new SmtpReply(554, `5.7.1 ${line || 'Spam message rejected'}`);
   if (action === 'soft reject') return new SmtpReply(451, `4.7.1 ${line || 'Try again later'}`);
   return null;
 }
 
 /** All positions of one header name refer to the original message, so they form one change. */
-function removals(tables: unknown): HeaderChange[] {
-  const byName = new Map(strings(tables).map((name) => [name.toLowerCase(), [0]]));
-  for (const [name, positions] of entries(tables)) {
+function headerRemovals(tables: unknown): HeaderChange[] {
+  const byName = new Map(stringsIn(tables).map((name) => [name.toLowerCase(), [0]]));
+  for (const [name, positions] of tableEntries(tables)) {
     const key = name.toLowerCase();
-    byName.set(key, [...(byName.get(key) ?? []), ...numbers(positions).filter(Number.isInteger)]);
+    byName.set(key, [...(byName.get(key) ?? []), ...numbersIn(positions).filter(Number.isInteger)]);
   }
   return [...byName].map(([name, positions]) => ({ do: 'remove', name, positions }));
 }
 
-function insertions(tables: unknown): HeaderChange[] {
-  return entries(tables).flatMap(([name, headers]) =>
-    items(headers).flatMap((header) => {
-      const [at] = numbers([field(header, 'order'), field(header, 'index')]);
-      return strings([header, field(header, 'value')]).map((value) => insert(name, value, at));
+function headerInsertions(tables: unknown): HeaderChange[] {
+  return tableEntries(tables).flatMap(([name, headers]) =>
+    flatten(headers).flatMap((header) => {
+      const [at] = numbersIn([valuesAt(header, 'order'), valuesAt(header, 'index')]);
+      return stringsIn([header, valuesAt(header, 'value')]).map((value) => insert(name, value, at));
     }),
   );
 }
 
 /** `greylist` changes nothing: rspamd's greylist module answers `soft reject` when it defers. */
-function changesFor(action: string, reply: unknown): HeaderChange[] {
-  const [subject] = strings(field(reply, 'subject'));
+function spamMarksFor(action: string, reply: unknown): HeaderChange[] {
+  const [subject] = stringsIn(valuesAt(reply, 'subject'));
   if (action === 'rewrite subject' && subject !== undefined) {
     return [{ do: 'replace', name: 'Subject', value: subject }];
   }
   if (action !== 'add header') return [];
-  const custom = field(field(reply, 'milter'), 'spam_header');
-  const marks = insertions(custom);
-  if (marks.length === 0) marks.push(insert(SPAM_HEADER, strings(custom)[0] ?? 'Yes'));
-  return [...removals(marks.map(({ name }) => name)), ...marks];
+  const custom = valuesAt(valuesAt(reply, 'milter'), 'spam_header');
+  const marks = headerInsertions(custom);
+  if (marks.length === 0) marks.push(insert(SPAM_HEADER, stringsIn(custom)[0] ?? 'Yes'));
+  return [...headerRemovals(marks.map(({ name }) => name)), ...marks];
 }
 
 function insert(name: string, value: string, at = -1): HeaderChange {
   return { do: 'insert', name, value, at: Math.trunc(at) };
 }
 
-function items(value: unknown): unknown[] {
-  return Array.isArray(value) ? value.flatMap(items) : [value];
+function flatten(value: unknown): unknown[] {
+  return Array.isArray(value) ? value.flatMap(flatten) : [value];
 }
 
-function entries(tables: unknown): [string, unknown][] {
-  return items(tables).flatMap((table) =>
+function tableEntries(tables: unknown): [string, unknown][] {
+  return flatten(tables).flatMap((table) =>
     typeof table === 'object' && table !== null ? Object.entries(table) : [],
   );
 }
 
 /** Every value that a table, or a list of tables, has under this name. */
-function field(tables: unknown, name: string): unknown[] {
-  return entries(tables).flatMap(([key, value]) => (key === name ? items(value) : []));
+function valuesAt(tables: unknown, name: string): unknown[] {
+  return tableEntries(tables).flatMap(([key, value]) => (key === name ? flatten(value) : []));
 }
 
-function strings(value: unknown): string[] {
-  return items(value).filter((item) => typeof item === 'string');
+function stringsIn(value: unknown): string[] {
+  return flatten(value).filter((item) => typeof item === 'string');
 }
 
-function numbers(value: unknown): number[] {
-  return items(value).filter((item) => typeof item === 'number');
+function numbersIn(value: unknown): number[] {
+  return flatten(value).filter((item) => typeof item === 'number');
 }

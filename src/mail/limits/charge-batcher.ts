@@ -21,13 +21,13 @@ export interface LimitDecision {
   readonly pauseMs: number;
   /** A key that was deleted because it did not hold a counter; empty if none. */
   readonly foreign: string;
-  /** A sliding window already contained one of the units. */
+  /** True if this event is a duplicate that a sliding window has already counted. */
   readonly isRepeat: boolean;
   /** The time of the decision, by the store's clock. */
   readonly time: number;
 }
 
-interface Event {
+interface PendingCharge {
   readonly units: readonly UsedUnit[];
   readonly amount: number;
   /** The deadline, in monotonic ms. */
@@ -39,17 +39,17 @@ interface Event {
 
 export const LATE = 'the deadline has passed';
 /** Maximum concurrent script calls. Fewer would add latency while the store has capacity. */
-const STEPS_MAX = 4;
+const CALLS_IN_FLIGHT_MAX = 4;
 /** Maximum events per call, which keeps each call within a few ms. */
-const EVENTS_MAX = 50;
+const EVENTS_PER_CALL_MAX = 50;
 
 export class ChargeBatcher {
   readonly #store: Store;
   readonly #clock: Clock;
-  #waiting: Event[] = [];
-  #steps = 0;
-  /** The clock of the store minus ours, as of its last answer. */
-  #storeAhead = Number.POSITIVE_INFINITY;
+  #queuedCharges: PendingCharge[] = [];
+  #callsInFlight = 0;
+  /** The store's clock minus this node's monotonic clock, as of the last reply. */
+  #storeClockOffsetMs = Number.POSITIVE_INFINITY;
   /** Whether the store supports CL.THROTTLE. Assumed until a reply says otherwise. */
   #hasThrottle = true;
 
@@ -67,26 +67,26 @@ export class ChargeBatcher {
   ): Promise<LimitDecision | string> {
     const until = this.#clock.monotonic() + withinMs;
     return new Promise((resolve) => {
-      this.#waiting.push({ units, amount, until, isStrict, resolve });
-      if (this.#steps < STEPS_MAX) void this.#run();
+      this.#queuedCharges.push({ units, amount, until, isStrict, resolve });
+      if (this.#callsInFlight < CALLS_IN_FLIGHT_MAX) void this.#drainQueue();
     });
   }
 
-  async #run(): Promise<void> {
-    this.#steps += 1;
-    while (this.#waiting.length > 0) {
+  async #drainQueue(): Promise<void> {
+    this.#callsInFlight += 1;
+    while (this.#queuedCharges.length > 0) {
       const now = this.#clock.monotonic();
-      const next = this.#waiting.splice(0, EVENTS_MAX);
+      const next = this.#queuedCharges.splice(0, EVENTS_PER_CALL_MAX);
       const events = next.filter(({ until }) => until >= now);
       for (const { until, resolve } of next) if (until < now) resolve(LATE);
       if (events.length === 0) continue;
       const withinMs = Math.max(...events.map(({ until }) => until - now));
-      await settledWithin(this.#clock, this.#ask(events, withinMs), withinMs);
+      await settledWithin(this.#clock, this.#sendBatch(events, withinMs), withinMs);
     }
-    this.#steps -= 1;
+    this.#callsInFlight -= 1;
   }
 
-  async #ask(events: readonly Event[], withinMs: number): Promise<void> {
+  async #sendBatch(events: readonly PendingCharge[], withinMs: number): Promise<void> {
     const keys = events.flatMap(({ units }) =>
       units.flatMap(({ key, limit }) => (limit.lockoutMs > 0 ? [key, `${key}:lockout`] : [key])),
     );
@@ -99,18 +99,18 @@ export class ChargeBatcher {
         withinMs,
       );
       const [time, hasThrottle, ...answers] = reply as [number, number, ...unknown[][]];
-      this.#storeAhead = Number(time) - this.#clock.monotonic();
+      this.#storeClockOffsetMs = Number(time) - this.#clock.monotonic();
       this.#hasThrottle = Number(hasThrottle) === 1;
       for (const [at, { units, resolve }] of events.entries()) {
-        resolve(readAnswer(answers[at]!, units, Number(time)));
+        resolve(parseDecision(answers[at]!, units, Number(time)));
       }
     } catch (error) {
       for (const { resolve } of events) resolve(reasonOf(error));
     }
   }
 
-  #argumentsOf({ units, amount, until, isStrict }: Event): (string | number)[] {
-    const time = until + this.#storeAhead;
+  #argumentsOf({ units, amount, until, isStrict }: PendingCharge): (string | number)[] {
+    const time = until + this.#storeClockOffsetMs;
     const rows = units.flatMap(({ limit, member }) => {
       const { algorithm, max, perMs, burst, lockoutMs } = limit;
       return [member, algorithm, max, Math.ceil(perMs), burst, Math.ceil(lockoutMs)];
@@ -124,7 +124,7 @@ export class ChargeBatcher {
   }
 }
 
-function readAnswer(
+function parseDecision(
   answer: readonly unknown[],
   units: readonly UsedUnit[],
   time: number,

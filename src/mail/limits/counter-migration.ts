@@ -18,7 +18,7 @@ export class CounterMigration {
   readonly #clock: Clock;
   readonly #log: Logger;
   /** Migrations by new key, kept while old counters may still exist. */
-  readonly #carried = new Map<string, Promise<void>>();
+  readonly #migrations = new Map<string, Promise<void>>();
 
   constructor(store: Store, clock: Clock, log: Logger) {
     this.#store = store;
@@ -32,23 +32,23 @@ export class CounterMigration {
     if (spreadAt === null) return;
     const now = this.#clock.monotonic();
     const recent = counters.filter(({ ms }) => now < spreadAt + ms);
-    if (recent.length === 0) this.#carried.clear();
-    await Promise.all(recent.map((counter) => this.#once(counter)));
+    if (recent.length === 0) this.#migrations.clear();
+    await Promise.all(recent.map((counter) => this.#migrateOnce(counter)));
   }
 
-  #once(counter: Renamed): Promise<void> {
-    const known = this.#carried.get(counter.key);
+  #migrateOnce(counter: Renamed): Promise<void> {
+    const known = this.#migrations.get(counter.key);
     if (known !== undefined) return known;
-    const carried = this.#carry(counter).catch((error: unknown) => {
-      this.#carried.delete(counter.key);
+    const carried = this.#moveCounter(counter).catch((error: unknown) => {
+      this.#migrations.delete(counter.key);
       this.#log.debug('Counter not carried over', { key: counter.key, reason: reasonOf(error) });
     });
-    this.#carried.set(counter.key, carried);
+    this.#migrations.set(counter.key, carried);
     return carried;
   }
 
   /** Safe to race: a slower node finds that the new key exists or that the old key is gone. */
-  async #carry({ before, key }: Renamed): Promise<void> {
+  async #moveCounter({ before, key }: Renamed): Promise<void> {
     const store = this.#store;
     const [value, ms] = await Promise.all([
       store.run('dump', (client) => client.dumpBuffer(before)),

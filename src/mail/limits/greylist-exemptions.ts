@@ -19,11 +19,11 @@ export const EXEMPTION_FILES = {
 };
 type FileSetting = keyof typeof EXEMPTION_FILES;
 
-interface Settings extends Readonly<Record<FileSetting, readonly string[]>> {
+interface ExemptionSettings extends Readonly<Record<FileSetting, readonly string[]>> {
   readonly greylistClients: readonly (Listed | RegExp)[];
 }
 
-const BYTES_MAX = 4 * 1024 * 1024;
+const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 export class GreylistExemptions {
   /** Warnings about skipped lines, as `path:line: message`. */
@@ -35,16 +35,16 @@ export class GreylistExemptions {
   readonly #recipientPatterns: readonly RegExp[];
 
   /** Reads the files. Throws ConfigError. */
-  constructor(config: Settings) {
+  constructor(config: ExemptionSettings) {
     const clients = [
       ...config.greylistClients,
-      ...this.#read(config, 'greylistClientFiles', exemptClient),
+      ...this.#readEntries(config, 'greylistClientFiles', exemptClient),
     ];
     this.#clients = new AccessList(
       clients.filter((one): one is Listed => !(one instanceof RegExp)),
     );
     this.#clientPatterns = clients.filter((one) => one instanceof RegExp);
-    const recipients = this.#read(config, 'greylistRecipientFiles', exemptRecipient);
+    const recipients = this.#readEntries(config, 'greylistRecipientFiles', exemptRecipient);
     const names = recipients.filter((one) => typeof one === 'string');
     this.#recipients = new Set(['postmaster@', ...names]);
     this.#recipientDomains = new AccessList(names.filter((name) => !name.includes('@')));
@@ -74,7 +74,7 @@ export class GreylistExemptions {
     );
   }
 
-  #read<T>(config: Settings, setting: FileSetting, entry: Kind<T>): T[] {
+  #readEntries<T>(config: ExemptionSettings, setting: FileSetting, entry: Kind<T>): T[] {
     const entries: T[] = [];
     for (const path of config[setting]) {
       const warnings: LineWarning[] = [];
@@ -95,8 +95,8 @@ export class GreylistExemptions {
 
 function readWhitelist(setting: FileSetting, path: string): string {
   try {
-    const bytes = readSmallFile(path, BYTES_MAX);
-    if (bytes === null) throw new Error(`is larger than ${BYTES_MAX} bytes`);
+    const bytes = readSmallFile(path, FILE_BYTES_MAX);
+    if (bytes === null) throw new Error(`is larger than ${FILE_BYTES_MAX} bytes`);
     return asciiText(bytes);
   } catch (error) {
     // As in postgrey, the file for local additions is optional.

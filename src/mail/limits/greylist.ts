@@ -17,10 +17,10 @@ import { SmtpReply } from '../smtp-reply.js';
 import type { GreylistExemptions } from './greylist-exemptions.js';
 
 const RETRY_WITHIN_MS = 2 * 86_400_000;
-const KNOWN_MS = 35 * 86_400_000;
+const PASSED_TTL_MS = 35 * 86_400_000;
 const IPV6_PREFIX = 64;
 
-const attempt = script('greylist', lua.greylist);
+const greylistScript = script('greylist', lua.greylist);
 
 export interface GreylistRequest {
   readonly client: string;
@@ -64,25 +64,25 @@ export class Greylist {
   async #waitMs({ client, clientName, sender, recipient }: GreylistRequest): Promise<number> {
     const prefix = `${this.#settings.namespace}grey:`;
     const network = `${prefix}{${clientNetwork(client, IPV6_PREFIX).replace(/\.\d+$/, '.0')}}`;
-    const pair = hashOf(stableSender(sender.toLowerCase()), recipient);
-    const legacyPair = hashOf(sender, recipient);
+    const pair = hashAddressPair(stableSender(sender.toLowerCase()), recipient);
+    const legacyPair = hashAddressPair(sender, recipient);
     const keys = [network, `${network}:${pair}`];
     if (legacyPair !== pair) keys.push(`${network}:${legacyPair}`);
-    const networkMs = await this.#attempt(keys);
+    const networkMs = await this.#recordAttempt(keys);
     const domain = networkMs === 0 ? null : registeredDomain(clientName);
     if (domain === null) return networkMs;
     // A separate call, since these keys are in another slot.
     const pool = `${prefix}{${domain}}:${pair}`;
-    return Math.min(networkMs, await this.#attempt([`${pool}:passed`, pool]));
+    return Math.min(networkMs, await this.#recordAttempt([`${pool}:passed`, pool]));
   }
 
-  async #attempt(keys: readonly string[]): Promise<number> {
+  async #recordAttempt(keys: readonly string[]): Promise<number> {
     const { greylistMs, commandTimeoutMs } = this.#settings;
-    const args = [greylistMs, RETRY_WITHIN_MS, KNOWN_MS];
-    return Number(await this.#store.script(attempt, keys, args, commandTimeoutMs));
+    const args = [greylistMs, RETRY_WITHIN_MS, PASSED_TTL_MS];
+    return Number(await this.#store.script(greylistScript, keys, args, commandTimeoutMs));
   }
 }
 
-function hashOf(sender: string, recipient: string): string {
+function hashAddressPair(sender: string, recipient: string): string {
   return createHash('sha256').update(`${sender}\n${recipient}`.toLowerCase()).digest('base64url');
 }

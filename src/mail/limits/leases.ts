@@ -12,14 +12,13 @@ export interface Unit {
   readonly member: string;
 }
 
-/** Maximum units per script call. */
-const BATCH = 500;
+const BATCH_SIZE = 500;
 
 export class Leases {
   readonly #store: Store;
   readonly #log: Logger;
   readonly #leaseMs: number;
-  readonly #held = new Map<string, Set<string>>();
+  readonly #membersByKey = new Map<string, Set<string>>();
   readonly #timer: Timer;
 
   constructor(store: Store, clock: Clock, log: Logger, leaseMs: number) {
@@ -33,37 +32,37 @@ export class Leases {
     this.#timer.cancel();
   }
 
-  /** How many units of `key` this node holds. */
+  /** The number of this node's open connections that are counted under `key`. */
   count(key: string): number {
-    return this.#held.get(key)?.size ?? 0;
+    return this.#membersByKey.get(key)?.size ?? 0;
   }
 
   hold({ key, member }: Unit): void {
-    const members = this.#held.get(key) ?? new Set();
-    this.#held.set(key, members.add(member));
+    const members = this.#membersByKey.get(key) ?? new Set();
+    this.#membersByKey.set(key, members.add(member));
   }
 
   release({ key, member }: Unit): void {
-    const members = this.#held.get(key);
+    const members = this.#membersByKey.get(key);
     members?.delete(member);
-    if (members?.size === 0) this.#held.delete(key);
+    if (members?.size === 0) this.#membersByKey.delete(key);
   }
 
   /** Maps held units to new keys after the store has become sharded. */
   rename(nameOf: (key: string) => string): void {
-    const held = [...this.#held];
-    this.#held.clear();
+    const held = [...this.#membersByKey];
+    this.#membersByKey.clear();
     for (const [key, members] of held)
       for (const member of members) this.hold({ key: nameOf(key), member });
   }
 
   async #renew(): Promise<void> {
-    const units = [...this.#held].flatMap(([key, members]) =>
+    const units = [...this.#membersByKey].flatMap(([key, members]) =>
       [...members].map((member) => ({ key, member })),
     );
     try {
-      for (let from = 0; from < units.length && this.#store.up; from += BATCH) {
-        const batch = units.slice(from, from + BATCH).filter((unit) => this.#isHeld(unit));
+      for (let from = 0; from < units.length && this.#store.up; from += BATCH_SIZE) {
+        const batch = units.slice(from, from + BATCH_SIZE).filter((unit) => this.#isHeld(unit));
         const members = batch.map(({ member }) => member);
         const keys = batch.map(({ key }) => key);
         // A repeated renewal could bring back a unit that was released since.
@@ -76,6 +75,6 @@ export class Leases {
   }
 
   #isHeld({ key, member }: Unit): boolean {
-    return this.#held.get(key)?.has(member) === true;
+    return this.#membersByKey.get(key)?.has(member) === true;
   }
 }

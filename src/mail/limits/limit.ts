@@ -13,8 +13,7 @@ import {
 } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
 
-/** The valid `by` values for each `of` value. */
-const SUBJECTS = {
+const VALID_SUBJECTS = {
   connections: ['client', 'cluster'],
   'open-connections': ['client', 'cluster'],
   'failed-logins': ['client', 'user', 'cluster'],
@@ -26,8 +25,8 @@ const SUBJECTS = {
 const ALGORITHMS = ['sliding-window', 'fixed-window', 'token-bucket', 'leaky-bucket'] as const;
 
 /** The kinds of events that a limit can count. */
-export type Counted = keyof typeof SUBJECTS;
-export type Subject = (typeof SUBJECTS)[Counted][number];
+export type Counted = keyof typeof VALID_SUBJECTS;
+export type Subject = (typeof VALID_SUBJECTS)[Counted][number];
 export type Algorithm = (typeof ALGORITHMS)[number];
 
 export interface Limit {
@@ -81,32 +80,34 @@ export type Word<T extends string> = T | (string & Record<never, never>);
 
 /** The open connections of a crashed node stop counting after this time. */
 export const LEASE_MS = 60_000;
-const MAX = 1_000_000;
+const COUNT_MAX = 1_000_000;
 
-const count = integer(1, MAX);
-export const COUNTED = Object.keys(SUBJECTS) as readonly Counted[];
-const kinds = {
+const countKind = integer(1, COUNT_MAX);
+export const COUNTED = Object.keys(VALID_SUBJECTS) as readonly Counted[];
+const fieldKinds = {
   name: textKind('name', 'up to 32 letters, digits and dashes', /^[a-z\d][a-z\d-]{0,31}$/i),
   of: choice(COUNTED),
   by: choice(['client', 'user', 'sender-domain', 'recipient-domain', 'cluster']),
-  max: count,
+  max: countKind,
   per: duration('100ms', '720h'),
   algorithm: choice(ALGORITHMS),
-  burst: count,
+  burst: countKind,
   lockout: duration('1s', '720h'),
   ipv6_prefix: integer(1, 128),
   when_store_is_away: choice(['share', 'open', 'closed']),
 };
-type Key = keyof typeof kinds;
-type Fields = { readonly [K in Key]?: (typeof kinds)[K] extends Kind<infer T> ? T : never };
+type FieldName = keyof typeof fieldKinds;
+type LimitFields = {
+  readonly [K in FieldName]?: (typeof fieldKinds)[K] extends Kind<infer T> ? T : never;
+};
 
-const KEYS = Object.keys(kinds) as Key[];
+const FIELD_NAMES = Object.keys(fieldKinds) as FieldName[];
 
 /** Has no general `expected` text, because each parse error includes its own. */
 export const limitKind: Kind<Limit> = kind('limit', '', parseLimit, { hasFields: true });
 
 function parseLimit(row: string): Limit | InvalidValue {
-  const fields = fieldsOf(row);
+  const fields = parseFields(row);
   if (fields instanceof InvalidValue) return fields;
   const { name, of, by, max, per } = fields;
   if (name === undefined || of === undefined || by === undefined || max === undefined) {
@@ -133,12 +134,12 @@ function defaultAlgorithm(of: Counted): Algorithm {
   return of === 'bytes' ? 'token-bucket' : 'sliding-window';
 }
 
-function fieldsOf(row: string): Fields | InvalidValue {
+function parseFields(row: string): LimitFields | InvalidValue {
   const texts = new Map<string, string>();
   for (const word of row.split(/\s+/)) {
     const [, key = word, value] = /^([^=]*)=(.*)$/.exec(word) ?? [];
-    if (!KEYS.some((known) => known === key)) {
-      const expected = `${didYouMean(key, KEYS)}; expected ${KEYS.join(', ')}`;
+    if (!FIELD_NAMES.some((known) => known === key)) {
+      const expected = `${didYouMean(key, FIELD_NAMES)}; expected ${FIELD_NAMES.join(', ')}`;
       return new InvalidValue(`unknown key ${shown(key)}${expected}`);
     }
     if (value === undefined) return new InvalidValue(`${key} has no value; expected ${key}=...`);
@@ -147,7 +148,7 @@ function fieldsOf(row: string): Fields | InvalidValue {
   const fields: Record<string, unknown> = {};
   for (const [key, text] of texts) {
     const hasBytes = texts.get('of') === 'bytes' && (key === 'max' || key === 'burst');
-    const of: Kind<unknown> = hasBytes ? size('1kb') : kinds[key as Key];
+    const of: Kind<unknown> = hasBytes ? size('1kb') : fieldKinds[key as FieldName];
     const value = of.parse(text);
     if (value instanceof InvalidValue)
       return new InvalidValue(`${key}: ${value.what}; expected ${of.expected}`);
@@ -156,9 +157,8 @@ function fieldsOf(row: string): Fields | InvalidValue {
   return fields;
 }
 
-/** Describes an invalid combination of fields; null if there is none. */
-function conflictIn(fields: Fields, of: Counted, by: Subject): string | null {
-  const subjects: readonly Subject[] = SUBJECTS[of];
+function conflictIn(fields: LimitFields, of: Counted, by: Subject): string | null {
+  const subjects: readonly Subject[] = VALID_SUBJECTS[of];
   const { per, lockout, algorithm = defaultAlgorithm(of) } = fields;
   if (!subjects.includes(by)) return `${of} have no ${by}; expected by: ${subjects.join(' or ')}`;
   if (of === 'open-connections') {

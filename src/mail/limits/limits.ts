@@ -28,13 +28,13 @@ export interface Taken {
   readonly giveBack: () => void;
 }
 
-/** A unit that the store has counted at `takenAt` by its own clock. */
+/** A charge to one limit, recorded at `takenAt` by the store's clock. */
 export type Charge = UsedUnit & { readonly takenAt: number };
 
 export interface Receipt extends Taken {
   /** Empty if the event was refused, or decided without the store. */
   readonly charges: readonly Charge[];
-  /** An earlier event with the same name was already counted. */
+  /** True if an event with the same idempotency key was already counted. */
   readonly isRepeat: boolean;
 }
 
@@ -50,10 +50,9 @@ export interface LimitsOptions {
   readonly prefix: () => string;
   /** The key prefix on an unsharded store. */
   readonly ratePrefix: string;
-  /** Makes members unique across nodes and restarts. */
+  /** Prefix that makes this process's counter entries unique across nodes and restarts. */
   readonly owner: string;
   readonly commandTimeoutMs: number;
-  /** Number of nodes that share the limits. */
   readonly nodeCount: () => number;
   readonly onReached: (limit: string) => void;
   /** Called for each decision made locally during a store outage. */
@@ -71,19 +70,19 @@ export interface TakeOptions {
   readonly withinMs?: number;
 }
 
-const FREE: Receipt = {
+const EMPTY_RECEIPT: Receipt = {
   refusal: null,
   pauseMs: 0,
   giveBack: () => undefined,
   charges: [],
   isRepeat: false,
 };
-/** How long the store remembers a settled message. An SMTP transaction is far shorter. */
-const SETTLED_MS = 86_400_000;
+/** How long a message's outcome is stored. An SMTP transaction is far shorter. */
+const OUTCOME_TTL_MS = 86_400_000;
 /** Minimum interval between log lines about the same client, user or domain. */
-const LOG_MS = 60_000;
+const LOG_EVERY_MS = 60_000;
 /** How long a refund is retried. After that, the units are left to expire. */
-const RETURN_MS = 60_000;
+const REFUND_RETRY_MS = 60_000;
 /** Tolerated clock skew between store nodes. */
 const CLOCK_SKEW_MS = 500;
 
@@ -91,19 +90,19 @@ export class RateLimits {
   #options: LimitsOptions;
   readonly #leases: Leases;
   readonly #batcher: ChargeBatcher;
-  readonly #carried: CounterMigration;
-  readonly #local = new LocalLimiter();
-  readonly #logged = new LocalLimiter();
+  readonly #counterMigration: CounterMigration;
+  readonly #localLimiter = new LocalLimiter();
+  readonly #logLimiter = new LocalLimiter();
   #sequence = 0;
-  #isFallback = false;
+  #isDecidingLocally = false;
   /** Locally rejected units that await a refund. A repeated request cancels the refund. */
-  readonly #returning = new Set<string>();
+  readonly #pendingRefunds = new Set<string>();
 
   constructor(options: LimitsOptions) {
     this.#options = options;
     this.#leases = new Leases(options.store, options.clock, options.log, LEASE_MS);
     this.#batcher = new ChargeBatcher(options.store, options.clock);
-    this.#carried = new CounterMigration(options.store, options.clock, options.log);
+    this.#counterMigration = new CounterMigration(options.store, options.clock, options.log);
   }
 
   /** Replaces the limits. Existing counters are kept. */
@@ -129,8 +128,8 @@ export class RateLimits {
     options: TakeOptions = {},
   ): Promise<Receipt> {
     const units = this.#unitsOf(of, caller, options.nameOf);
-    if (units.length === 0) return FREE;
-    if (this.#options.store.spreadAt !== null) await this.#carry(units);
+    if (units.length === 0) return EMPTY_RECEIPT;
+    if (this.#options.store.spreadAt !== null) await this.#migrateCounters(units);
     const tooSmall = units.find(({ limit }) => amount > limit.burst);
     if (tooSmall !== undefined) {
       return this.#refuse(tooSmall, exceedsCapacity(tooSmall.limit, tooSmall.subject));
@@ -138,23 +137,24 @@ export class RateLimits {
     const { store, clock, commandTimeoutMs } = this.#options;
     // Do not wait for a store that has been down for a while.
     if (store.downForMs > commandTimeoutMs) {
-      return this.#holdIfTaken(this.#decideLocally(units, amount, 'it is not connected'), units);
+      return this.#attachLeases(this.#decideLocally(units, amount, 'it is not connected'), units);
     }
-    for (const { member } of units) this.#returning.delete(member);
+    for (const { member } of units) this.#pendingRefunds.delete(member);
     const { withinMs } = options;
     const deadline = clock.monotonic() + (withinMs ?? Number.POSITIVE_INFINITY);
     const isStrict = withinMs !== undefined;
     const asked = this.#batcher.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
     const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
     const answer = isLate ? LATE : await asked;
-    if (typeof answer !== 'string') return this.#holdIfTaken(this.#read(answer, units), units);
+    if (typeof answer !== 'string')
+      return this.#attachLeases(this.#toReceipt(answer, units), units);
     // The store became sharded and rejected the script, so retry with the new keys.
     if (this.#currentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
     }
     const taken = this.#decideLocally(units, amount, answer);
     if (taken.refusal !== null && isStrict) void this.#refundRejected(units, deadline);
-    return this.#holdIfTaken(taken, units);
+    return this.#attachLeases(taken, units);
   }
 
   /**
@@ -166,11 +166,11 @@ export class RateLimits {
     outcome: MessageOutcome,
     charges: readonly Charge[],
     withinMs: number,
-    ttlMs = SETTLED_MS,
+    ttlMs = OUTCOME_TTL_MS,
   ): Promise<MessageOutcome | null> {
     const { store, prefix, clock, log, limits, commandTimeoutMs } = this.#options;
     if (limits.length === 0 || store.downForMs > commandTimeoutMs) return null;
-    // No limit has a name that begins with an underscore.
+    // The underscore prevents a collision with the name of a configured limit.
     const keys = [`${prefix()}_settled:${id}`, ...charges.map(({ key }) => this.#currentKey(key))];
     const units = charges.flatMap(({ member, limit, takenAt }) => [
       member,
@@ -179,13 +179,15 @@ export class RateLimits {
       Math.ceil(limit.perMs),
       takenAt,
     ]);
-    const recorded = store.script(refundUnits, keys, [outcome, ttlMs, ...units], RETURN_MS).then(
-      (reply) => reply as MessageOutcome,
-      (error: unknown) => {
-        log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
-        return null;
-      },
-    );
+    const recorded = store
+      .script(refundUnits, keys, [outcome, ttlMs, ...units], REFUND_RETRY_MS)
+      .then(
+        (reply) => reply as MessageOutcome,
+        (error: unknown) => {
+          log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
+          return null;
+        },
+      );
     return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
   }
 
@@ -214,10 +216,10 @@ export class RateLimits {
     return answer.exceeded === undefined;
   }
 
-  async #carry(units: readonly UsedUnit[]): Promise<void> {
+  async #migrateCounters(units: readonly UsedUnit[]): Promise<void> {
     const { prefix, ratePrefix } = this.#options;
     this.#leases.rename(this.#currentKey);
-    await this.#carried.carry(
+    await this.#counterMigration.carry(
       units.map(({ key, limit }) => {
         return { key, before: ratePrefix + key.slice(prefix().length), ms: 2 * limit.perMs };
       }),
@@ -233,7 +235,7 @@ export class RateLimits {
 
   /** Adopts a connection that another node has admitted, without checking the limits again. */
   takeOver(of: readonly Counted[], caller: Caller): Taken {
-    return this.#holdIfTaken(FREE, this.#unitsOf(of, caller));
+    return this.#attachLeases(EMPTY_RECEIPT, this.#unitsOf(of, caller));
   }
 
   #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): UsedUnit[] {
@@ -249,34 +251,34 @@ export class RateLimits {
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
 
-  #holdIfTaken(taken: Receipt, units: readonly UsedUnit[]): Receipt {
+  #attachLeases(taken: Receipt, units: readonly UsedUnit[]): Receipt {
     if (taken.refusal !== null) return taken;
     const open = units.filter(({ limit }) => limit.of === 'open-connections');
     for (const unit of open) this.#leases.hold(unit);
-    return { ...taken, giveBack: () => this.#giveBack(units) };
+    return { ...taken, giveBack: () => this.#releaseUnits(units) };
   }
 
-  #read(answer: LimitDecision, units: readonly UsedUnit[]): Receipt {
+  #toReceipt(answer: LimitDecision, units: readonly UsedUnit[]): Receipt {
     const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
-    if (this.#isFallback) log.info('Store available; shared rate limits resumed');
-    this.#isFallback = false;
+    if (this.#isDecidingLocally) log.info('Store available; shared rate limits resumed');
+    this.#isDecidingLocally = false;
     if (exceeded === undefined) {
       const charges = units.map((unit) => ({ ...unit, takenAt: time }));
-      return { ...FREE, pauseMs, charges, isRepeat };
+      return { ...EMPTY_RECEIPT, pauseMs, charges, isRepeat };
     }
-    return this.#refuse(exceeded, this.#reached(exceeded.limit, exceeded.subject, retryMs));
+    return this.#refuse(exceeded, this.#limitReply(exceeded.limit, exceeded.subject, retryMs));
   }
 
   #decideLocally(uses: readonly UsedUnit[], amount: number, reason: string): Receipt {
     const { clock, nodeCount, onLocalFallback, log } = this.#options;
     const nodes = Math.max(1, nodeCount());
     onLocalFallback();
-    if (!this.#isFallback) {
+    if (!this.#isDecidingLocally) {
       log.warn('Store unavailable; rate limits fall back to when_store_is_away', { reason, nodes });
     }
-    this.#isFallback = true;
+    this.#isDecidingLocally = true;
     for (const use of uses) {
       const { limit, key, subject } = use;
       if (limit.whenStoreIsAway === 'open') continue;
@@ -287,13 +289,13 @@ export class RateLimits {
       const share = { max, windowMs: limit.perMs };
       const wait = isOpen
         ? 0
-        : this.#local.take(key, share, clock.monotonic(), Math.min(amount, max), use.member);
-      if (isOpen || wait > 0) return this.#refuse(use, this.#reached(limit, subject, wait));
+        : this.#localLimiter.take(key, share, clock.monotonic(), Math.min(amount, max), use.member);
+      if (isOpen || wait > 0) return this.#refuse(use, this.#limitReply(limit, subject, wait));
     }
-    return FREE;
+    return EMPTY_RECEIPT;
   }
 
-  get #reached(): typeof reached {
+  get #limitReply(): typeof reached {
     return this.#options.reached ?? reached;
   }
 
@@ -302,20 +304,20 @@ export class RateLimits {
     onReached(limit.name);
     if (
       logsRefusals &&
-      this.#logged.take(key, { max: 1, windowMs: LOG_MS }, clock.monotonic()) === 0
+      this.#logLimiter.take(key, { max: 1, windowMs: LOG_EVERY_MS }, clock.monotonic()) === 0
     ) {
       log.info('Limit reached', { limit: limit.name, by: subject, reply: refusal.message });
     }
-    return { ...FREE, refusal };
+    return { ...EMPTY_RECEIPT, refusal };
   }
 
-  #giveBack(units: readonly UsedUnit[]): void {
+  #releaseUnits(units: readonly UsedUnit[]): void {
     const { store, log } = this.#options;
     for (const { limit, key: taken, member } of units) {
       if (limit.of !== 'open-connections' && limit.of !== 'failed-logins') continue;
       const key = this.#currentKey(taken);
       this.#leases.release({ key, member });
-      this.#local.release(taken, member);
+      this.#localLimiter.release(taken, member);
       if (!store.up) continue;
       store
         .run('zrem', (client) => client.zrem(key, member))
@@ -332,17 +334,18 @@ export class RateLimits {
    */
   async #refundRejected(units: readonly UsedUnit[], deadline: number): Promise<void> {
     const { clock } = this.#options;
-    for (const { member } of units) this.#returning.add(member);
+    for (const { member } of units) this.#pendingRefunds.add(member);
     await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCK_SKEW_MS);
     const windows = units.filter(
-      ({ limit, member }) => limit.algorithm === 'sliding-window' && this.#returning.has(member),
+      ({ limit, member }) =>
+        limit.algorithm === 'sliding-window' && this.#pendingRefunds.has(member),
     );
-    for (const { member } of units) this.#returning.delete(member);
+    for (const { member } of units) this.#pendingRefunds.delete(member);
     if (windows.length === 0) return;
     const keys = windows.map(({ key }) => key);
     const members = windows.map(({ member }) => member);
     try {
-      await this.#options.store.script(returnUnits, keys, members, RETURN_MS);
+      await this.#options.store.script(returnUnits, keys, members, REFUND_RETRY_MS);
     } catch (error) {
       this.#options.log.debug('Failed to release rate limit entries', { reason: reasonOf(error) });
     }

@@ -3,7 +3,7 @@
 
 const MAX_KEYS = 100_000;
 
-interface Use {
+interface WindowEntry {
   readonly at: number;
   readonly amount: number;
   readonly name: string | undefined;
@@ -12,7 +12,7 @@ interface Use {
 export class LocalLimiter {
   readonly #maxKeys: number;
   /** The uses within each key's window, oldest first. Keys are in LRU order. */
-  readonly #windows = new Map<string, Use[]>();
+  readonly #windows = new Map<string, WindowEntry[]>();
 
   constructor(maxKeys = MAX_KEYS) {
     this.#maxKeys = maxKeys;
@@ -32,7 +32,7 @@ export class LocalLimiter {
     const uses = this.#windows.get(key) ?? [];
     this.#windows.delete(key);
     this.#windows.set(key, uses);
-    if (this.#windows.size > this.#maxKeys) this.#forgetOldest();
+    if (this.#windows.size > this.#maxKeys) this.#evictOldest();
     const expired = uses.findIndex(({ at }) => at > now - limit.windowMs);
     uses.splice(0, expired === -1 ? uses.length : expired);
     if (name !== undefined && uses.some((use) => use.name === name)) return 0;
@@ -47,7 +47,7 @@ export class LocalLimiter {
     if (others !== undefined) this.#windows.set(key, others);
   }
 
-  #forgetOldest(): void {
+  #evictOldest(): void {
     for (const key of this.#windows.keys()) {
       this.#windows.delete(key);
       return;

@@ -15,9 +15,9 @@ export class OverrideCache {
   readonly #timer: Timer;
   #version: string | null = null;
   #overrides: readonly Override[] = [];
-  /** Keyed by row, so a reload of the configuration rebuilds the tables. */
-  #tables = new WeakMap<Limit, OverrideTable>();
-  #refreshing: Promise<void> | null = null;
+  /** Keyed by object identity, so a configuration reload rebuilds the tables. */
+  #tableByLimit = new WeakMap<Limit, OverrideTable>();
+  #pendingRefresh: Promise<void> | null = null;
 
   constructor(store: OverrideStore, clock: Clock, log: Logger) {
     this.#store = store;
@@ -29,18 +29,18 @@ export class OverrideCache {
     this.#timer.cancel();
   }
 
-  /** Never rejects. */
+  /** Reloads the overrides if their version has changed. Never rejects. */
   refresh(): Promise<void> {
-    this.#refreshing ??= this.#load().finally(() => {
-      this.#refreshing = null;
+    this.#pendingRefresh ??= this.#load().finally(() => {
+      this.#pendingRefresh = null;
     });
-    return this.#refreshing;
+    return this.#pendingRefresh;
   }
 
   /** The limit for a client address, user or domain; null: unlimited. */
   limitFor(row: Limit, who: string): Limit | null {
     if (this.#overrides.length === 0) return row;
-    return (this.#tables.get(row) ?? this.#buildTable(row)).limitFor(who);
+    return (this.#tableByLimit.get(row) ?? this.#buildTable(row)).limitFor(who);
   }
 
   #buildTable(row: Limit): OverrideTable {
@@ -48,7 +48,7 @@ export class OverrideCache {
       row,
       this.#overrides.filter(({ limit }) => limit === row.name),
     );
-    this.#tables.set(row, table);
+    this.#tableByLimit.set(row, table);
     const { skipped } = table;
     if (skipped.length > 0) {
       const fields = { limit: row.name, count: skipped.length, first: skipped[0] };
@@ -63,7 +63,7 @@ export class OverrideCache {
       if (version === this.#version) return;
       this.#overrides = await this.#store.list();
       this.#version = version;
-      this.#tables = new WeakMap();
+      this.#tableByLimit = new WeakMap();
       this.#log.info('Limit overrides loaded', { count: this.#overrides.length });
     } catch (error) {
       this.#log.debug('Limit overrides not loaded', { reason: reasonOf(error) });

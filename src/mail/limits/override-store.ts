@@ -9,7 +9,7 @@ import * as lua from '../lua/texts.js';
 import type { Override } from './override-table.js';
 
 const putOverride = script('limits_override', lua.putOverride);
-const WRITE_MS = 10_000;
+const WRITE_TIMEOUT_MS = 10_000;
 
 export class OverrideStore {
   readonly #store: Store;
@@ -29,7 +29,7 @@ export class OverrideStore {
     const hash = await this.#store.run('hgetall', (client) => client.hgetall(this.#key));
     return Object.keys(hash)
       .sort()
-      .flatMap((field) => decode(hash[field]!) ?? []);
+      .flatMap((field) => parseOverride(hash[field]!) ?? []);
   }
 
   set(override: Override): Promise<void> {
@@ -42,12 +42,12 @@ export class OverrideStore {
 
   async #put({ limit, target }: Override, value: string): Promise<void> {
     const args = [`${limit} ${target}`, value, systemEntropy.bytes(8).toString('hex')];
-    await this.#store.script(putOverride, [this.#key], args, WRITE_MS);
+    await this.#store.script(putOverride, [this.#key], args, WRITE_TIMEOUT_MS);
   }
 }
 
-/** Null for the version, and for a damaged value. */
-function decode(json: string): Override | null {
+/** Returns null for the hash's `version` field, and for corrupt JSON. */
+function parseOverride(json: string): Override | null {
   try {
     const override = JSON.parse(json) as Override;
     const { limit, target, max, per = '', burst = '' } = override;

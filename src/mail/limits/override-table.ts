@@ -37,7 +37,7 @@ export function parseTarget(by: Subject, text: string): string | InvalidValue {
   return by === 'user' ? `@${domain}` : domain;
 }
 
-/** The row with the numbers of the override, validated like a configured row; null: unlimited. */
+/** Returns the limit with the override's values, validated; null if it is unlimited. */
 export function applyOverride(
   row: Limit,
   { max, per, burst }: Override,
@@ -67,15 +67,15 @@ export function applyOverride(
 
 /** The overrides of one limit. The cost of a lookup does not grow with their number. */
 export class OverrideTable {
-  /** Overrides that do not fit the row, for example because the row has changed. */
+  /** Targets whose override is invalid for this limit, for example after a reconfiguration. */
   readonly skipped: string[] = [];
-  readonly #row: Limit;
+  readonly #baseLimit: Limit;
   readonly #byTarget = new Map<string, Limit | null>();
   /** The prefix lengths of the networks, longest first. */
   readonly #prefixLengths: readonly number[];
 
   constructor(row: Limit, overrides: readonly Override[]) {
-    this.#row = row;
+    this.#baseLimit = row;
     const lengths = new Set<number>();
     for (const override of overrides) {
       const { target } = override;
@@ -92,12 +92,12 @@ export class OverrideTable {
 
   /** The limit for a client address, user or domain; null: unlimited. */
   limitFor(who: string): Limit | null {
-    const found = this.#find(who);
-    return found === undefined ? this.#row : found;
+    const found = this.#findOverride(who);
+    return found === undefined ? this.#baseLimit : found;
   }
 
-  #find(who: string): Limit | null | undefined {
-    const { by } = this.#row;
+  #findOverride(who: string): Limit | null | undefined {
+    const { by } = this.#baseLimit;
     if (by !== 'client' && by !== 'user') return findDomain(this.#byTarget, who);
     if (by === 'client' && isIP(who) === 0) return undefined;
     const targets =

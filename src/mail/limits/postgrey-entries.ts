@@ -44,7 +44,7 @@ function parseDomain(text: string): string | InvalidValue {
 
 /** Syntax that JavaScript would silently read as something else. */
 const PERL_ONLY = /\\[^dDsSwWbBx]|\[:\w+:\]|\(\?i\)/g;
-const TRANSLATIONS: Readonly<Record<string, string>> = {
+const PERL_TO_JS: Readonly<Record<string, string>> = {
   '\\A': '^',
   '\\z': '$',
   '\\Z': '$',
@@ -56,7 +56,7 @@ const TRANSLATIONS: Readonly<Record<string, string>> = {
   '[:xdigit:]': 'a-f\\d',
 };
 
-const DEPTH_MAX = 32;
+const GROUP_DEPTH_MAX = 32;
 const GROUPS_MAX = 500;
 
 /** V8 aborts the process, instead of throwing, if its regex compiler runs out of stack. */
@@ -68,7 +68,7 @@ function isTooComplex(source: string): boolean {
     if (character !== '(') continue;
     depth += 1;
     groups += 1;
-    if (depth > DEPTH_MAX || groups > GROUPS_MAX) return true;
+    if (depth > GROUP_DEPTH_MAX || groups > GROUPS_MAX) return true;
   }
   return false;
 }
@@ -77,11 +77,11 @@ function parsePerlRegex(text: string): RegExp | InvalidValue {
   const wrong = new InvalidValue(`${shown(text)} is not a supported regular expression`);
   const [, perl] = /^\/(\S+)\/i?$/.exec(text) ?? [];
   if (perl === undefined || isTooComplex(perl)) return wrong;
-  const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in TRANSLATIONS);
+  const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in PERL_TO_JS);
   if (perl.match(PERL_ONLY)?.some(isUnknown)) return wrong;
   try {
     const pattern = new RegExp(
-      perl.replace(PERL_ONLY, (part) => TRANSLATIONS[part] ?? part),
+      perl.replace(PERL_ONLY, (part) => PERL_TO_JS[part] ?? part),
       'i',
     );
     // V8 compiles lazily, and only then reports a pattern that is too large.

@@ -1,24 +1,24 @@
 // A bounded set of recently added strings. When it is full, the older half is evicted.
 
-const HALF = 50_000;
+const DEFAULT_GENERATION_SIZE = 50_000;
 
 export class RecentNames {
-  readonly #half: number;
-  #newer = new Set<string>();
-  #older = new Set<string>();
+  readonly #generationSize: number;
+  #newGeneration = new Set<string>();
+  #oldGeneration = new Set<string>();
 
-  constructor(half = HALF) {
-    this.#half = half;
+  constructor(half = DEFAULT_GENERATION_SIZE) {
+    this.#generationSize = half;
   }
 
   has(name: string): boolean {
-    return this.#newer.has(name) || this.#older.has(name);
+    return this.#newGeneration.has(name) || this.#oldGeneration.has(name);
   }
 
   add(name: string): void {
-    this.#newer.add(name);
-    if (this.#newer.size < this.#half) return;
-    this.#older = this.#newer;
-    this.#newer = new Set();
+    this.#newGeneration.add(name);
+    if (this.#newGeneration.size < this.#generationSize) return;
+    this.#oldGeneration = this.#newGeneration;
+    this.#newGeneration = new Set();
   }
 }

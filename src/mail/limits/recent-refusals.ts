@@ -5,32 +5,31 @@ import type { Clock } from '../../platform/clock.js';
 
 export class RecentRefusals {
   readonly #clock: Clock;
-  /** Rejection counts by minute, then by limit name. */
-  readonly #minutes = new Map<number, Map<string, number>>();
+  readonly #countsByMinute = new Map<number, Map<string, number>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   add(limit: string): void {
-    const now = this.#minute();
-    const counts = this.#minutes.get(now) ?? new Map<string, number>();
+    const now = this.#currentMinute();
+    const counts = this.#countsByMinute.get(now) ?? new Map<string, number>();
     counts.set(limit, (counts.get(limit) ?? 0) + 1);
-    this.#minutes.set(now, counts);
+    this.#countsByMinute.set(now, counts);
   }
 
   /** Limits that have refused nothing are left out. */
   get counts(): Readonly<Record<string, number>> {
-    const oldest = this.#minute() - RECENT_MINUTES + 1;
+    const oldest = this.#currentMinute() - RECENT_MINUTES + 1;
     const sums = new Map<string, number>();
-    for (const [minute, counts] of this.#minutes) {
-      if (minute < oldest) this.#minutes.delete(minute);
+    for (const [minute, counts] of this.#countsByMinute) {
+      if (minute < oldest) this.#countsByMinute.delete(minute);
       else for (const [limit, count] of counts) sums.set(limit, (sums.get(limit) ?? 0) + count);
     }
     return Object.fromEntries(sums);
   }
 
-  #minute(): number {
+  #currentMinute(): number {
     return Math.floor(this.#clock.monotonic() / 60_000);
   }
 }

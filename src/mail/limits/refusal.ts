@@ -4,7 +4,7 @@
 import { SmtpReply } from '../smtp-reply.js';
 import type { Counted, Limit } from './limit.js';
 
-const CODES: Readonly<Record<Counted, readonly [code: number, enhanced: string]>> = {
+const REPLY_CODES: Readonly<Record<Counted, readonly [code: number, enhanced: string]>> = {
   connections: [421, '4.7.0'],
   'open-connections': [421, '4.7.0'],
   'failed-logins': [421, '4.7.0'],
@@ -15,11 +15,11 @@ const CODES: Readonly<Record<Counted, readonly [code: number, enhanced: string]>
 
 /** `retryMs` is the time until the limit allows the request. */
 export function reached(limit: Limit, subject: string, retryMs: number): SmtpReply {
-  const [code, enhanced] = CODES[limit.of];
+  const [code, enhanced] = REPLY_CODES[limit.of];
   // A concurrency limit has no predictable retry time.
   const isUnknown = limit.of === 'open-connections';
   const again = isUnknown ? 'later' : `in ${Math.ceil(retryMs / 1_000)} s`;
-  const text = `${enhanced} Limit for ${subject} reached (${rateOf(limit)}), try again ${again}`;
+  const text = `${enhanced} Limit for ${subject} reached (${formatRate(limit)}), try again ${again}`;
   return new SmtpReply(code, text);
 }
 
@@ -27,17 +27,17 @@ export function reached(limit: Limit, subject: string, retryMs: number): SmtpRep
 export function exceedsCapacity(limit: Limit, subject: string): SmtpReply {
   return new SmtpReply(
     552,
-    `5.3.4 Request exceeds the entire limit for ${subject} (${rateOf(limit)})`,
+    `5.3.4 Request exceeds the entire limit for ${subject} (${formatRate(limit)})`,
   );
 }
 
 /** The reply of a limit that fails closed during a store outage. */
 export function limitUnavailable(limit: Limit): SmtpReply {
-  const [code] = CODES[limit.of];
+  const [code] = REPLY_CODES[limit.of];
   return new SmtpReply(code, '4.3.0 Limits cannot be checked now, try again later');
 }
 
-function rateOf({ of, max, perMs }: Limit): string {
+function formatRate({ of, max, perMs }: Limit): string {
   const what = `${max} ${of.replace('-', ' ')}`;
   return of === 'open-connections' ? what : `${what} per ${perMs / 1_000} s`;
 }

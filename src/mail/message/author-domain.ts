@@ -1,8 +1,8 @@
 // Edits the addresses in a From field, and leaves its display names and comments as they are.
 
 const QUOTED_OR_COMMENT = /"(?:[^"\\]|\\.)*"|\((?:[^()\\]|\\.)*\)/g;
-const BARE = /^[^:]*:\s*[\w.+=$-]+(?=\s*$)/;
-const BRACKETED = /^[^<]*<[\w.+=$-]+(?=>\s*$)/;
+const BARE_USER = /^[^:]*:\s*[\w.+=$-]+(?=\s*$)/;
+const BRACKETED_USER = /^[^<]*<[\w.+=$-]+(?=>\s*$)/;
 /** An address in angle brackets, or one that makes up a whole item of the list. */
 const ADDRESS =
   /(?<=<\s*)[^\s<>@]+(?:@[^\s<>]+)?(?=\s*>)|(?<=[:,]\s*)[^\s<>@,:;]+(?:@[^\s<>,;]+(?=\s*(?:[,;]|$))|(?=\s*$))/g;
@@ -12,8 +12,8 @@ const ADDRESS =
  * refuse such a field, and DKIM has no domain to sign for. `field` includes its name.
  */
 export function withAuthorDomain(field: string, domain: string): string {
-  const masked = maskText(field);
-  const end = (BARE.exec(masked) ?? BRACKETED.exec(masked))?.[0].length;
+  const masked = blankQuotesAndComments(field);
+  const end = (BARE_USER.exec(masked) ?? BRACKETED_USER.exec(masked))?.[0].length;
   return end === undefined ? field : `${field.slice(0, end)}@${domain}${field.slice(end)}`;
 }
 
@@ -24,13 +24,13 @@ export function withRewrittenAuthors(
 ): string {
   let result = '';
   let done = 0;
-  for (const { 0: address, index } of maskText(field).matchAll(ADDRESS)) {
+  for (const { 0: address, index } of blankQuotesAndComments(field).matchAll(ADDRESS)) {
     result += field.slice(done, index) + (rewrite(address) ?? address);
     done = index + address.length;
   }
   return result + field.slice(done);
 }
 
-function maskText(field: string): string {
+function blankQuotesAndComments(field: string): string {
   return field.replace(QUOTED_OR_COMMENT, (text) => ' '.repeat(text.length));
 }

@@ -14,7 +14,6 @@ export interface DkimKey {
   readonly domain: string;
   /** The public key is in DNS at `<selector>._domainkey.<domain>`. */
   readonly selector: string;
-  /** RSA or Ed25519. */
   readonly privateKey: KeyObject;
 }
 
@@ -41,41 +40,41 @@ export function isSigningKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObj
 }
 
 export class DkimKeys {
-  readonly #keys = new Map<string, readonly DkimKey[]>();
+  readonly #signingKeys = new Map<string, readonly DkimKey[]>();
 
   constructor(keys: readonly DkimKey[]) {
     for (const key of keys) {
-      const ofDomain = [...(this.#keys.get(key.domain) ?? []), key];
-      this.#keys.set(key.domain, ofDomain).set(`.${key.domain}`, ofDomain);
+      const ofDomain = [...(this.#signingKeys.get(key.domain) ?? []), key];
+      this.#signingKeys.set(key.domain, ofDomain).set(`.${key.domain}`, ofDomain);
     }
   }
 
   signsFor(domain: string): boolean {
-    return findDomain(this.#keys, domain) !== undefined;
+    return findDomain(this.#signingKeys, domain) !== undefined;
   }
 
   /** Null if there is no key for the domain of the author. `header` ends with its last line. */
   begin(header: Buffer): Signature | null {
-    if (this.#keys.size === 0) return null;
-    const lines = linesOf(header);
+    if (this.#signingKeys.size === 0) return null;
+    const lines = splitHeaderFields(header);
     const from = lines.findLast(({ key }) => key === 'from')?.line.slice('from:'.length) ?? '';
     const [author] = parseAddresses(from, { flatten: true });
-    const keys = findDomain(this.#keys, domainOf(author?.address ?? ''));
+    const keys = findDomain(this.#signingKeys, domainOf(author?.address ?? ''));
     return keys === undefined ? null : new Signature(lines, keys);
   }
 
   /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
   async sign(message: Buffer, domains: readonly string[]): Promise<string | null> {
-    const keys = domains.map((domain) => findDomain(this.#keys, domain)).find(Boolean);
+    const keys = domains.map((domain) => findDomain(this.#signingKeys, domain)).find(Boolean);
     if (keys === undefined) return null;
     const header = headerOf(message);
-    const signature = new Signature(linesOf(header), keys);
+    const signature = new Signature(splitHeaderFields(header), keys);
     await signature.add(message.subarray(header.length + '\r\n\r\n'.length));
     return signature.end();
   }
 }
 
-function linesOf(header: Buffer): HeaderLine[] {
+function splitHeaderFields(header: Buffer): HeaderLine[] {
   return header
     .toString('latin1')
     .split(/\r?\n(?![ \t])/)
@@ -84,37 +83,37 @@ function linesOf(header: Buffer): HeaderLine[] {
 
 export class Signature {
   #header: HeaderLine[];
-  readonly #keys: readonly DkimKey[];
-  readonly #body = new RelaxedBody();
+  readonly #signingKeys: readonly DkimKey[];
+  readonly #bodyHasher = new RelaxedBody();
   #bodyHash = '';
 
   constructor(header: HeaderLine[], keys: readonly DkimKey[]) {
     this.#header = header;
-    this.#keys = keys;
-    this.#body.on('hash', (hash: string) => {
+    this.#signingKeys = keys;
+    this.#bodyHasher.on('hash', (hash: string) => {
       this.#bodyHash = hash;
     });
-    this.#body.resume();
+    this.#bodyHasher.resume();
   }
 
   /** Replaces the header, after the content filter has changed it. */
   useHeader(header: Buffer): void {
-    this.#header = linesOf(header);
+    this.#header = splitHeaderFields(header);
   }
 
-  /** Takes the next bytes of the body. */
+  /** Adds the next chunk of the body to the hash. */
   add(bytes: Buffer): Promise<void> {
-    return new Promise((resolve) => this.#body.write(bytes, () => resolve()));
+    return new Promise((resolve) => this.#bodyHasher.write(bytes, () => resolve()));
   }
 
   /** The DKIM-Signature fields for the top of the message, one per key. */
   async end(): Promise<string> {
-    this.#body.end();
-    await finished(this.#body);
-    return this.#keys.map((key) => this.#fieldOf(key)).join('');
+    this.#bodyHasher.end();
+    await finished(this.#bodyHasher);
+    return this.#signingKeys.map((key) => this.#signatureField(key)).join('');
   }
 
-  #fieldOf({ domain, selector, privateKey }: DkimKey): string {
+  #signatureField({ domain, selector, privateKey }: DkimKey): string {
     const { headers, fieldNames } = signer.relaxedHeaders(this.#header, SIGNED_FIELDS);
     const type = privateKey.asymmetricKeyType;
     const lines = [

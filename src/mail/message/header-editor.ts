@@ -8,12 +8,11 @@ const LF = 10;
 const AUTHOR_BYTES_MAX = 1_000;
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
-/** Maximum bytes of a From field that are kept for sender checks. */
-const READ_BYTES_MAX = 64 * 1_024;
-const FIELD = /^([!-9;-~]+)[ \t]*:/;
+const FROM_BYTES_MAX = 64 * 1_024;
+const FIELD_NAME = /^([!-9;-~]+)[ \t]*:/;
 const MBOX_LINE = /^>*From /;
 const EMPTY_LINE = Buffer.from('\r\n');
-const NOTHING: Buffer = Buffer.alloc(0);
+const EMPTY: Buffer = Buffer.alloc(0);
 
 export interface HeaderFacts {
   /** The names of all fields, in lower case. */
@@ -28,13 +27,13 @@ export interface HeaderRules {
   readonly removed: ReadonlySet<string>;
   /** Completes the address in the first From field if it has no domain. */
   readonly authorDomain?: string | undefined;
-  /** Replaces addresses in that field if `authorDomain` is set. HeaderFacts keeps the originals. */
+  /** Rewrites From addresses if `authorDomain` is set. HeaderFacts keeps the originals. */
   readonly rewriteAuthor?: (address: string) => string | null;
   /** The fields to add at the end, each with CR LF. It may throw, which refuses the message. */
   readonly added: (facts: HeaderFacts) => string;
 }
 
-/** `header` includes the empty line after it. */
+/** A chunk split into header bytes, including the empty line, and body text. */
 export interface Pieces {
   readonly header: Buffer;
   readonly text: Buffer;
@@ -43,110 +42,114 @@ export interface Pieces {
 /** Expects CR LF line endings. */
 export class HeaderEditor {
   readonly #rules: HeaderRules;
-  readonly #names = new Set<string>();
-  readonly #from: string[] = [];
-  #received = 0;
-  /** The incomplete line at the end of the previous chunk. */
-  #rest = NOTHING;
+  readonly #fieldNames = new Set<string>();
+  readonly #fromFields: string[] = [];
+  #receivedCount = 0;
+  #partialLine = EMPTY;
   /** A possible mbox separator, held until the next line confirms it. */
-  #mboxLine = NOTHING;
-  /** The name of the field that the current line belongs to. */
-  #field = '';
-  /** True if the previous chunk ended in the middle of a line. */
-  #isInLine = false;
+  #mboxLine = EMPTY;
+  #currentField = '';
+  #isMidLine = false;
   /** The From field is held back until its last line, since it may need a domain. */
-  #holdsAuthor = false;
-  #isOver = false;
+  #isHoldingFrom = false;
+  #isHeaderDone = false;
 
   constructor(rules: HeaderRules) {
     this.#rules = rules;
   }
 
   get isOver(): boolean {
-    return this.#isOver;
+    return this.#isHeaderDone;
   }
 
   add(chunk: Buffer): Pieces {
-    if (this.#isOver) return { header: NOTHING, text: chunk };
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
-    this.#rest = NOTHING;
+    if (this.#isHeaderDone) return { header: EMPTY, text: chunk };
+    const bytes =
+      this.#partialLine.length === 0 ? chunk : Buffer.concat([this.#partialLine, chunk]);
+    this.#partialLine = EMPTY;
     const kept: Buffer[] = [];
     for (let from = 0; from < bytes.length; ) {
       const lf = bytes.indexOf(LF, from);
       const line = bytes.subarray(from, lf < 0 ? undefined : lf + 1);
-      if (lf < 0 && !this.#isInLine && line.length < NAME_BYTES_MAX) {
-        this.#rest = line;
+      if (lf < 0 && !this.#isMidLine && line.length < NAME_BYTES_MAX) {
+        this.#partialLine = line;
         break;
       }
-      if (this.#holdsAuthor && !this.#isInLine && !/[ \t]/.test(line.toString('latin1', 0, 1))) {
-        kept.push(this.#releaseAuthor());
+      if (this.#isHoldingFrom && !this.#isMidLine && !/[ \t]/.test(line.toString('latin1', 0, 1))) {
+        kept.push(this.#flushFrom());
       }
-      if (!this.#isInLine && !this.#startsHeaderLine(line))
-        return this.#end(kept, bytes.subarray(from));
-      if (this.#field === 'from') this.#read(line);
-      if (this.#holdsAuthor) {
-        if (this.#from[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#releaseAuthor());
-      } else if (this.#field !== '' && !this.#rules.removed.has(this.#field)) kept.push(line);
-      this.#isInLine = lf < 0;
+      if (!this.#isMidLine && !this.#acceptHeaderLine(line))
+        return this.#endHeader(kept, bytes.subarray(from));
+      if (this.#currentField === 'from') this.#appendToFrom(line);
+      if (this.#isHoldingFrom) {
+        if (this.#fromFields[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#flushFrom());
+      } else if (this.#currentField !== '' && !this.#rules.removed.has(this.#currentField))
+        kept.push(line);
+      this.#isMidLine = lf < 0;
       from += line.length;
     }
-    return { header: Buffer.concat(kept), text: NOTHING };
+    return { header: Buffer.concat(kept), text: EMPTY };
   }
 
   /** Flushes buffered data at the end of the message. */
   end(): Pieces {
-    const last = this.#rest.length > 0 ? this.add(EMPTY_LINE) : { header: NOTHING, text: NOTHING };
-    if (this.#isOver) return last;
-    return this.#end([last.header, this.#holdsAuthor ? this.#releaseAuthor() : NOTHING], NOTHING);
+    const last =
+      this.#partialLine.length > 0 ? this.add(EMPTY_LINE) : { header: EMPTY, text: EMPTY };
+    if (this.#isHeaderDone) return last;
+    return this.#endHeader([last.header, this.#isHoldingFrom ? this.#flushFrom() : EMPTY], EMPTY);
   }
 
-  /** Whether a line belongs to the header. */
-  #startsHeaderLine(line: Buffer): boolean {
+  /** Records the field that this line starts. Returns false if the header has ended. */
+  #acceptHeaderLine(line: Buffer): boolean {
     const start = line.toString('latin1', 0, NAME_BYTES_MAX);
-    if (/^[ \t]/.test(start)) return this.#field !== '';
-    const name = FIELD.exec(start)?.[1]?.toLowerCase();
+    if (/^[ \t]/.test(start)) return this.#currentField !== '';
+    const name = FIELD_NAME.exec(start)?.[1]?.toLowerCase();
     if (name === undefined) {
-      const isFirst = this.#field === '' && this.#mboxLine.length === 0;
+      const isFirst = this.#currentField === '' && this.#mboxLine.length === 0;
       if (!isFirst || !MBOX_LINE.test(start) || line.at(-1) !== LF) return false;
       this.#mboxLine = Buffer.from(line);
       return true;
     }
-    this.#field = name;
-    this.#names.add(name);
-    if (name === 'received') this.#received += 1;
+    this.#currentField = name;
+    this.#fieldNames.add(name);
+    if (name === 'received') this.#receivedCount += 1;
     if (name === 'from') {
-      this.#holdsAuthor = this.#from.length === 0 && this.#rules.authorDomain !== undefined;
-      this.#from.push('');
+      this.#isHoldingFrom = this.#fromFields.length === 0 && this.#rules.authorDomain !== undefined;
+      this.#fromFields.push('');
     }
     return true;
   }
 
-  #releaseAuthor(): Buffer {
-    const [field = ''] = this.#from;
+  #flushFrom(): Buffer {
+    const [field = ''] = this.#fromFields;
     const { authorDomain = '', rewriteAuthor = () => null } = this.#rules;
-    this.#holdsAuthor = false;
+    this.#isHoldingFrom = false;
     if (field.length > AUTHOR_BYTES_MAX) return Buffer.from(field, 'latin1');
     const completed = withAuthorDomain(field, authorDomain);
-    this.#from[0] = completed;
+    this.#fromFields[0] = completed;
     const rewritten = withRewrittenAuthors(field, rewriteAuthor);
     if (rewritten !== field || completed === field) return Buffer.from(rewritten, 'latin1');
     return Buffer.from(withRewrittenAuthors(completed, rewriteAuthor), 'latin1');
   }
 
-  #read(line: Buffer): void {
-    const text = this.#from.pop() ?? '';
-    this.#from.push(text.length < READ_BYTES_MAX ? text + line.toString('latin1') : text);
+  #appendToFrom(line: Buffer): void {
+    const text = this.#fromFields.pop() ?? '';
+    this.#fromFields.push(text.length < FROM_BYTES_MAX ? text + line.toString('latin1') : text);
   }
 
-  #end(kept: readonly Buffer[], rest: Buffer): Pieces {
-    this.#isOver = true;
-    const from = this.#from.map((text) =>
+  #endHeader(kept: readonly Buffer[], rest: Buffer): Pieces {
+    this.#isHeaderDone = true;
+    const from = this.#fromFields.map((text) =>
       Buffer.from(text.slice(text.indexOf(':') + 1), 'latin1').toString(),
     );
-    const added = this.#rules.added({ names: this.#names, received: this.#received, from });
+    const added = this.#rules.added({
+      names: this.#fieldNames,
+      received: this.#receivedCount,
+      from,
+    });
     const header = Buffer.concat([...kept, Buffer.from(added), EMPTY_LINE]);
     // No header field followed, so the supposed mbox separator was the first line of the body.
-    if (this.#field === '' && this.#mboxLine.length > 0) {
+    if (this.#currentField === '' && this.#mboxLine.length > 0) {
       return { header, text: Buffer.concat([this.#mboxLine, rest]) };
     }
     const isSeparated = rest.subarray(0, EMPTY_LINE.length).equals(EMPTY_LINE);

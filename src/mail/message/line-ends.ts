@@ -5,12 +5,12 @@ import { SmtpReply } from '../smtp-reply.js';
 
 const LF = 10;
 const CR = 13;
-const NOTHING: Buffer = Buffer.alloc(0);
+const EMPTY: Buffer = Buffer.alloc(0);
 
 export class LineEnds {
   readonly #isStrict: boolean;
   /** A CR whose LF may be in the next chunk. */
-  #rest = NOTHING;
+  #trailingCr = EMPTY;
 
   constructor(isStrict: boolean) {
     this.#isStrict = isStrict;
@@ -19,17 +19,17 @@ export class LineEnds {
   /** Throws SmtpReply for a NUL byte or, in strict mode, a bare CR or LF. */
   add(chunk: Buffer): Buffer {
     if (chunk.includes(0)) throw new SmtpReply(550, '5.6.0 The message has a NUL byte');
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    const bytes = this.#trailingCr.length === 0 ? chunk : Buffer.concat([this.#trailingCr, chunk]);
     const end = bytes.length - (bytes.at(-1) === CR ? 1 : 0);
-    this.#rest = bytes.subarray(end);
-    return this.#check(bytes.subarray(0, end));
+    this.#trailingCr = bytes.subarray(end);
+    return this.#normalizeOrReject(bytes.subarray(0, end));
   }
 
   end(): Buffer {
-    return this.#check(this.#rest);
+    return this.#normalizeOrReject(this.#trailingCr);
   }
 
-  #check(bytes: Buffer): Buffer {
+  #normalizeOrReject(bytes: Buffer): Buffer {
     const wrong = findBareLineEnd(bytes);
     if (wrong === null) return bytes;
     if (this.#isStrict) throw new SmtpReply(550, `5.5.2 The message has ${wrong}`);
@@ -61,7 +61,7 @@ export function findBareLineEnd(bytes: Buffer): string | null {
   return null;
 }
 
-/** Not 0 if one of the four bytes is CR or lower: subtracting 14 from it then sets its top bit. */
+/** Nonzero if any of the four bytes is at most CR (13): subtracting 14 then sets its top bit. */
 function lowBytesIn(word: number): number {
   return (word - 0x0e0e0e0e) & ~word & 0x80808080;
 }

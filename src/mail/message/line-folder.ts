@@ -1,17 +1,16 @@
 // Folds lines that exceed SMTP's length limit (RFC 5321, 4.5.3.1.6). Like Postfix, it inserts CR LF
 // and a space. Header lines are folded at existing white space, which keeps their meaning.
 
-const LINE_BYTES = 998;
+const LINE_BYTES_MAX = 998;
 const TAB = 9;
 const LF = 10;
 const CR = 13;
 const SPACE = 32;
-const BREAK = Buffer.from('\r\n');
-const FOLD = Buffer.from('\r\n ');
+const CRLF = Buffer.from('\r\n');
+const CRLF_SPACE = Buffer.from('\r\n ');
 
 /** Expects CR LF line endings. */
 export class LineFolder {
-  /** Length of the current line so far. */
   #lineBytes = 0;
   #inHeader = true;
 
@@ -24,11 +23,11 @@ export class LineFolder {
       const next = lf < 0 ? chunk.length : lf + 1;
       const last = lf < 0 ? next : lf;
       const end = last > from && chunk[last - 1] === CR ? last - 1 : last;
-      while (this.#lineBytes + end - from > LINE_BYTES) {
-        const limit = from + LINE_BYTES - this.#lineBytes;
-        const gap = this.#inHeader ? lastGap(chunk, from, limit) : -1;
+      while (this.#lineBytes + end - from > LINE_BYTES_MAX) {
+        const limit = from + LINE_BYTES_MAX - this.#lineBytes;
+        const gap = this.#inHeader ? lastWhitespaceStart(chunk, from, limit) : -1;
         from = gap < 0 ? characterStart(chunk, from, limit) : gap;
-        parts.push(chunk.subarray(done, from), gap < 0 ? FOLD : BREAK);
+        parts.push(chunk.subarray(done, from), gap < 0 ? CRLF_SPACE : CRLF);
         this.#lineBytes = gap < 0 ? 1 : 0;
         done = from;
       }
@@ -48,14 +47,14 @@ export class LineFolder {
 /** From the start of a line, finds the first line that is incomplete or may be too long. */
 function skipShortLines(bytes: Buffer, start: number): number {
   for (let from = start; ; ) {
-    const lf = bytes.lastIndexOf(LF, from + LINE_BYTES);
+    const lf = bytes.lastIndexOf(LF, from + LINE_BYTES_MAX);
     if (lf < from) return from;
     from = lf + 1;
   }
 }
 
 /** Where white space begins after `from` and up to `limit`; -1 if there is none. */
-function lastGap(bytes: Buffer, from: number, limit: number): number {
+function lastWhitespaceStart(bytes: Buffer, from: number, limit: number): number {
   for (let at = limit; at > from; at -= 1) {
     const isGap = (byte: number | undefined): boolean => byte === SPACE || byte === TAB;
     if (isGap(bytes[at]) && !isGap(bytes[at - 1])) return at;

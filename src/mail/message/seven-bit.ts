@@ -4,9 +4,9 @@
 import { isAscii } from 'node:buffer';
 
 const LF = 10;
-const LINE_MAX = 76;
+const LINE_LENGTH_MAX = 76;
 const LINE = /[^\n]*\n|[^\n]+$/g;
-const ENCODING = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
+const EIGHT_BIT_FIELD = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
 
 /** Maximum multipart nesting, like Postfix's mime_nesting_limit. */
 export const NESTING_MAX = 100;
@@ -27,7 +27,7 @@ export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolea
 
 /** Rejects with MimeNestingError. */
 export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const converter = new Converter();
+  const converter = new SevenBitConverter();
   let rest = Buffer.alloc(0);
   for await (const chunk of message) {
     const bytes = Buffer.concat([rest, chunk]);
@@ -41,35 +41,35 @@ export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerato
 }
 
 /** Works on latin1 strings, so that each character is one byte. */
-class Converter {
+class SevenBitConverter {
   /** Boundaries of the enclosing multiparts, outermost first, with the leading dashes. */
   readonly #boundaries: string[] = [];
-  /** The positions of each boundary in that list, so that a line costs the same at any depth. */
-  readonly #depths = new Map<string, number[]>();
+  /** Indexes into #boundaries, for constant-time lookup at any nesting depth. */
+  readonly #boundaryDepths = new Map<string, number[]>();
   /** The lines of a header that has not ended; null in a body. */
   #header: string[] | null = [];
-  #isQuoted = false;
+  #encodesBody = false;
 
-  /** Takes whole lines. */
+  /** Converts `text`, which must consist of complete lines. */
   add(text: string): string {
-    return (text.match(LINE) ?? []).map((line) => this.#convert(line)).join('');
+    return (text.match(LINE) ?? []).map((line) => this.#convertLine(line)).join('');
   }
 
   end(): string {
     return this.#header === null ? '' : this.#endHeader(this.#header);
   }
 
-  #convert(line: string): string {
+  #convertLine(line: string): string {
     const depth = line.startsWith('--') ? this.#depthOf(line.trimEnd()) : -1;
     if (depth >= 0) {
       const before = this.end();
       const isLast = line.startsWith(`${this.#boundaries[depth]}--`);
-      this.#leaveTo(isLast ? depth : depth + 1);
+      this.#popBoundariesTo(isLast ? depth : depth + 1);
       this.#header = isLast ? null : [];
-      this.#isQuoted = false;
+      this.#encodesBody = false;
       return before + line;
     }
-    if (this.#header === null) return this.#isQuoted ? quoted(line) : line;
+    if (this.#header === null) return this.#encodesBody ? toQuotedPrintable(line) : line;
     if (line !== '\r\n') {
       this.#header.push(line);
       return '';
@@ -78,23 +78,24 @@ class Converter {
   }
 
   #depthOf(line: string): number {
-    const innermost = (boundary: string): number => this.#depths.get(boundary)?.at(-1) ?? -1;
+    const innermost = (boundary: string): number =>
+      this.#boundaryDepths.get(boundary)?.at(-1) ?? -1;
     return Math.max(innermost(line), line.endsWith('--') ? innermost(line.slice(0, -2)) : -1);
   }
 
-  #enter(boundary: string): void {
+  #pushBoundary(boundary: string): void {
     if (this.#boundaries.length >= NESTING_MAX) throw new MimeNestingError();
-    const depths = this.#depths.get(boundary) ?? [];
+    const depths = this.#boundaryDepths.get(boundary) ?? [];
     depths.push(this.#boundaries.length);
-    this.#depths.set(boundary, depths);
+    this.#boundaryDepths.set(boundary, depths);
     this.#boundaries.push(boundary);
   }
 
-  #leaveTo(depth: number): void {
+  #popBoundariesTo(depth: number): void {
     for (const boundary of this.#boundaries.splice(depth)) {
-      const depths = this.#depths.get(boundary) ?? [];
+      const depths = this.#boundaryDepths.get(boundary) ?? [];
       depths.pop();
-      if (depths.length === 0) this.#depths.delete(boundary);
+      if (depths.length === 0) this.#boundaryDepths.delete(boundary);
     }
   }
 
@@ -105,16 +106,16 @@ class Converter {
     const [, inQuotes, bare] = /;\s*boundary\s*=\s*(?:"([^"]+)"|([^\s;]+))/i.exec(type) ?? [];
     const boundary = inQuotes ?? bare;
     if (/multipart/i.test(kind) && boundary !== undefined) {
-      this.#enter(`--${boundary}`);
+      this.#pushBoundary(`--${boundary}`);
     }
     this.#header = /^content-type:\s*message\/(?:rfc822|global)\b/i.test(type) ? [] : null;
-    this.#isQuoted = kind === '' && fields.some((field) => ENCODING.test(field));
+    this.#encodesBody = kind === '' && fields.some((field) => EIGHT_BIT_FIELD.test(field));
     const encoding = `Content-Transfer-Encoding: ${kind === '' ? 'quoted-printable' : '7bit'}\r\n`;
-    return fields.map((field) => (ENCODING.test(field) ? encoding : field)).join('');
+    return fields.map((field) => (EIGHT_BIT_FIELD.test(field) ? encoding : field)).join('');
   }
 }
 
-function quoted(line: string): string {
+function toQuotedPrintable(line: string): string {
   const text = line.replace(/\r\n$/, '');
   const escaped = text.replace(/[^\t -<>-~]|[\t ]$/g, (character) => {
     const code = character.charCodeAt(0).toString(16).toUpperCase();
@@ -124,7 +125,7 @@ function quoted(line: string): string {
   let length = 0;
   for (const unit of escaped.match(/=..|[^=]/g) ?? []) {
     // Leave room for the `=` of a soft line break.
-    if (length + unit.length > LINE_MAX - 1) {
+    if (length + unit.length > LINE_LENGTH_MAX - 1) {
       result += '=\r\n';
       length = 0;
     }

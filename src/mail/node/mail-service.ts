@@ -74,7 +74,6 @@ export interface MailParts extends MailFiles {
   readonly random: () => number;
 }
 
-/** Information that the enclosing node provides. */
 export interface NodeContext {
   /** The number of nodes that share the limits, including this one. */
   readonly nodeCount: () => number;
@@ -84,23 +83,23 @@ export interface NodeContext {
   readonly smtpPort: () => number;
 }
 
-const CHECK_WITHIN_MS = 86_400_000;
+const STORE_CHECK_WAIT_MS = 86_400_000;
 const HTTPS_PORT = 443;
-const DNS_MS = 5_000;
-const REMOVALS_MS = 2_000;
+const DNS_TIMEOUT_MS = 5_000;
+const REMOVAL_POLL_MS = 2_000;
 
 export class MailService {
-  #parts: MailParts;
-  readonly #surroundings: NodeContext;
+  #deps: MailParts;
+  readonly #nodeContext: NodeContext;
   #routing: Routing;
-  #published: PublishedTls;
+  #tlsPolicies: PublishedTls;
   readonly #destinationOf = (recipient: string, sender = ''): string =>
     this.#routing.groupOf(recipient, sender);
-  readonly #tokens: OAuthTokens;
+  readonly #oauthTokens: OAuthTokens;
   readonly #resolverHealth = new ResolverHealth();
   /** Finds destinations at RCPT while the queue is full. */
   #mxLookup: MxLookup | null = null;
-  #removals: Timer | null = null;
+  #removalTimer: Timer | null = null;
   readonly metrics: SmtpMetrics;
   readonly refusals: RecentRefusals;
   readonly store: Store;
@@ -108,17 +107,17 @@ export class MailService {
   readonly limits: RateLimits;
   relay: RelayPolicy;
   #recipients: KnownRecipients;
-  #names: ClientNames;
+  #clientNames: ClientNames;
   readonly #hiddenProxies: HiddenProxies;
   #admission: ClientAdmission;
   readonly queue: MailQueue;
   readonly capacity: QueueCapacity;
   readonly callbacks: SmtpCallbacks;
 
-  constructor(parts: MailParts, surroundings: NodeContext) {
+  constructor(parts: MailParts, nodeContext: NodeContext) {
     const { config, clock, log } = parts;
-    this.#parts = parts;
-    this.#surroundings = surroundings;
+    this.#deps = parts;
+    this.#nodeContext = nodeContext;
     this.#routing = new Routing(config);
     this.metrics = new SmtpMetrics(config.nodeId);
     this.refusals = new RecentRefusals(clock);
@@ -128,7 +127,7 @@ export class MailService {
       config.namespace,
       log.child('delivery'),
     );
-    this.#tokens = new OAuthTokens(clock, refreshTokens);
+    this.#oauthTokens = new OAuthTokens(clock, refreshTokens);
     addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
     this.sessions = new SessionRegistry({
       store: this.store,
@@ -137,12 +136,12 @@ export class MailService {
       log: log.child('sessions'),
       ttlMs: config.sessionTtlMs,
     });
-    this.limits = this.#openLimits();
+    this.limits = this.#createRateLimits();
     this.relay = new RelayPolicy(config);
     this.capacity = new QueueCapacity({
       store: this.store,
       namespace: config.namespace,
-      maxBytes: () => this.#parts.config.queueMaxBytes,
+      maxBytes: () => this.#deps.config.queueMaxBytes,
       groupsOf: (recipient, sender) => this.#groupsOf(recipient, sender),
       clock,
       log: log.child('queue'),
@@ -155,20 +154,20 @@ export class MailService {
         else log.error('Moved unexpected data out of a queue key', { key: id, reason });
       },
     });
-    this.#published = this.#openPublished();
+    this.#tlsPolicies = this.#createTlsPolicies();
     this.#initLimitMetrics();
-    this.#recipients = this.#openRecipients();
-    this.#names = new ClientNames(config.nextHopDns, clock);
+    this.#recipients = this.#createRecipientChecks();
+    this.#clientNames = new ClientNames(config.nextHopDns, clock);
     this.#hiddenProxies = new HiddenProxies([config.hostname, systemProcess.hostname], clock, log);
-    this.#admission = this.#openAdmission();
-    this.callbacks = new SmtpCallbacks(this.#callbackParts());
-    void this.#checkStore();
+    this.#admission = this.#createAdmission();
+    this.callbacks = new SmtpCallbacks(this.#callbackOptions());
+    void this.#checkStoreDurability();
     this.#warnOfProblems();
   }
 
   /** Applies a reloaded configuration, also to open sessions. Running workers keep the old one. */
   use(files: MailFiles): void {
-    this.#parts = { ...this.#parts, ...files };
+    this.#deps = { ...this.#deps, ...files };
     const { config } = files;
     this.store.useTls(files.storeTls);
     this.#routing = new Routing(config);
@@ -177,18 +176,18 @@ export class MailService {
     this.limits.use(config.limits);
     this.#initLimitMetrics();
     this.relay = new RelayPolicy(config);
-    this.#published = this.#openPublished();
+    this.#tlsPolicies = this.#createTlsPolicies();
     this.#recipients.close();
-    this.#recipients = this.#openRecipients();
-    this.#names = new ClientNames(config.nextHopDns, this.#parts.clock);
-    this.#admission = this.#openAdmission(this.#admission);
-    this.callbacks.use(this.#callbackParts());
+    this.#recipients = this.#createRecipientChecks();
+    this.#clientNames = new ClientNames(config.nextHopDns, this.#deps.clock);
+    this.#admission = this.#createAdmission(this.#admission);
+    this.callbacks.use(this.#callbackOptions());
     this.#warnOfProblems();
   }
 
   /** Problems that need an operator, published in the heartbeat for `doctor`. */
   get problems(): readonly string[] {
-    const { tls, clock } = this.#parts;
+    const { tls, clock } = this.#deps;
     const certificate = certificateProblem(tls?.cert, clock.now());
     const proxies = this.#hiddenProxies.problems((client) => this.relay.isOwn(client, ''));
     return [
@@ -200,19 +199,19 @@ export class MailService {
   }
 
   #warnOfProblems(): void {
-    const { config, greylistExemptions, log } = this.#parts;
+    const { config, greylistExemptions, log } = this.#deps;
     const all = [...this.problems, ...configWarnings(config), ...greylistExemptions.warnings];
     for (const what of all) log.warn('Needs attention', { what });
   }
 
   openWorker(): DeliveryWorker {
-    const { config, clock, log, random } = this.#parts;
+    const { config, clock, log, random } = this.#deps;
     return new DeliveryWorker({
       ...config,
       queue: this.queue,
-      nextHops: this.#openNextHops(phaseLimits(config.nextHopTimeoutMs)),
+      nextHops: this.#createNextHops(phaseLimits(config.nextHopTimeoutMs)),
       store: this.store,
-      dkim: new DkimKeys(this.#parts.dkimKeys),
+      dkim: new DkimKeys(this.#deps.dkimKeys),
       routing: this.#routing,
       clock,
       log: log.child('delivery'),
@@ -229,13 +228,13 @@ export class MailService {
     });
   }
 
-  #openPublished(): PublishedTls {
-    const { config, clock, nextHopCa: ca } = this.#parts;
-    const log = this.#parts.log.child('delivery');
+  #createTlsPolicies(): PublishedTls {
+    const { config, clock, nextHopCa: ca } = this.#deps;
+    const log = this.#deps.log.child('delivery');
     const { nextHopDns: dns, namespace } = config;
     const keyOf = mailKeys(namespace).stsPolicy;
     return new PublishedTls({
-      dane: new Dane(new SecureDns(dns, DNS_MS)),
+      dane: new Dane(new SecureDns(dns, DNS_TIMEOUT_MS)),
       mtaSts: new MtaSts({ store: this.store, keyOf, dns, ca, port: HTTPS_PORT, clock, log }),
       clock,
       log,
@@ -245,12 +244,12 @@ export class MailService {
   start(): void {
     this.sessions.start();
     this.capacity.start();
-    this.#removals = this.#parts.clock.every(REMOVALS_MS, () => void this.#logRemovals());
+    this.#removalTimer = this.#deps.clock.every(REMOVAL_POLL_MS, () => void this.#logRemovals());
   }
 
   /** Leaves the store connection open for the rest of the shutdown. */
   async stop(): Promise<void> {
-    this.#removals?.cancel();
+    this.#removalTimer?.cancel();
     this.queue.close();
     this.capacity.stop();
     this.limits.stop();
@@ -260,7 +259,7 @@ export class MailService {
 
   async #logRemovals(): Promise<void> {
     if (!this.store.up) return;
-    const { config, log } = this.#parts;
+    const { config, log } = this.#deps;
     try {
       const ids = await new Removals(this.store, config.namespace).take();
       for (const id of ids) logRemoved(log, id);
@@ -271,11 +270,10 @@ export class MailService {
     }
   }
 
-  /** Warns about unsafe store settings, once the store is reachable. */
-  async #checkStore(): Promise<void> {
-    const { log } = this.#parts;
+  async #checkStoreDurability(): Promise<void> {
+    const { log } = this.#deps;
     try {
-      if (!(await this.store.waitUntilUp(CHECK_WITHIN_MS))) return;
+      if (!(await this.store.waitUntilUp(STORE_CHECK_WAIT_MS))) return;
       const risks = storeRisks(String(await this.store.command('INFO')));
       for (const reason of risks) log.warn('The store may lose queued mail', { reason });
     } catch (error) {
@@ -287,28 +285,28 @@ export class MailService {
   async #groupsOf(recipient: string, sender: string): Promise<string[]> {
     const { limits } = this.#routing;
     const to = this.#routing.destinationOf(recipient, sender);
-    this.#mxLookup ??= this.#openMxLookup(DNS_MS);
+    this.#mxLookup ??= this.#createMxLookup(DNS_TIMEOUT_MS);
     const [host = ''] = await this.#mxLookup.namesOf(to);
     return [limits.groupOf(to), GROUP_PREFIX + limits.limitsOf(to, host).name];
   }
 
-  #openMxLookup(timeoutMs: number): MxLookup {
-    const { config, random } = this.#parts;
+  #createMxLookup(timeoutMs: number): MxLookup {
+    const { config, random } = this.#deps;
     return new MxLookup({
       dns: config.nextHopDns,
       timeoutMs,
       // With a smarthost, next_hop.port is the smarthost's port and does not apply to MX hosts.
       port: config.nextHopHost === null ? config.nextHopPort : SMTP_PORT,
       random,
-      ownNames: () => [config.hostname, ...this.#surroundings.hostnames()],
-      ownPort: this.#surroundings.smtpPort,
+      ownNames: () => [config.hostname, ...this.#nodeContext.hostnames()],
+      ownPort: this.#nodeContext.smtpPort,
       health: this.#resolverHealth,
     });
   }
 
-  #openNextHops(limits: PhaseLimits): NextHops {
-    const { config, nextHopCa, clientCertificate, log } = this.#parts;
-    const servers = this.#openMxLookup(limits.connectMs);
+  #createNextHops(limits: PhaseLimits): NextHops {
+    const { config, nextHopCa, clientCertificate, log } = this.#deps;
+    const servers = this.#createMxLookup(limits.connectMs);
     const settings = {
       verify: config.nextHopVerify,
       ca: nextHopCa,
@@ -319,16 +317,16 @@ export class MailService {
     };
     return new NextHops(settings, {
       servers,
-      published: this.#published,
-      tokens: this.#tokens,
+      published: this.#tlsPolicies,
+      tokens: this.#oauthTokens,
       log: log.child('delivery'),
     });
   }
 
-  #openRecipients(): KnownRecipients {
-    const { config, recipientFile, clock } = this.#parts;
+  #createRecipientChecks(): KnownRecipients {
+    const { config, recipientFile, clock } = this.#deps;
     const { store, relay } = this;
-    const log = this.#parts.log.child('recipients');
+    const log = this.#deps.log.child('recipients');
     const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
     const limits = phaseLimits(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
     return new KnownRecipients({
@@ -341,14 +339,14 @@ export class MailService {
         clock,
         log,
         sender: probeSenderOf(config.probeSender, config.hostname),
-        nextHops: this.#openNextHops(limits),
+        nextHops: this.#createNextHops(limits),
         destinationOf: (recipient) => this.#routing.destinationOf(recipient),
       }),
     });
   }
 
   #openStore(): Store {
-    const { config, storeTls, clock, log } = this.#parts;
+    const { config, storeTls, clock, log } = this.#deps;
     return new Store({
       address: config.storeUrl,
       dns: config.storeDns,
@@ -364,8 +362,8 @@ export class MailService {
     });
   }
 
-  #openLimits(): RateLimits {
-    const { config, clock, log } = this.#parts;
+  #createRateLimits(): RateLimits {
+    const { config, clock, log } = this.#deps;
     return new RateLimits({
       limits: config.limits,
       store: this.store,
@@ -380,7 +378,7 @@ export class MailService {
       prefix: () => limitPrefix(config.ratePrefix, this.store),
       owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
       commandTimeoutMs: config.commandTimeoutMs,
-      nodeCount: this.#surroundings.nodeCount,
+      nodeCount: this.#nodeContext.nodeCount,
       onReached: (limit) => {
         this.metrics.rateLimitHits.inc({ limit });
         this.refusals.add(limit);
@@ -391,12 +389,12 @@ export class MailService {
 
   /** Exports a zero for each limit, so that its time series exists before the first hit. */
   #initLimitMetrics(): void {
-    const { limits } = this.#parts.config;
+    const { limits } = this.#deps.config;
     for (const { name } of limits) this.metrics.rateLimitHits.inc({ limit: name }, 0);
   }
 
-  #openAdmission(before?: ClientAdmission): ClientAdmission {
-    const { config, clock, log } = this.#parts;
+  #createAdmission(before?: ClientAdmission): ClientAdmission {
+    const { config, clock, log } = this.#deps;
     const { limits, relay } = this;
     const options = {
       ...config,
@@ -406,17 +404,17 @@ export class MailService {
       clock,
       log: log.child('smtp'),
       dnsLists: new Dnsbls(config, clock, log.child('smtp')),
-      greylist: new Greylist(this.store, config, this.#parts.greylistExemptions),
-      names: this.#names,
+      greylist: new Greylist(this.store, config, this.#deps.greylistExemptions),
+      names: this.#clientNames,
       users: new UserList(config.authUsers),
     };
     return new ClientAdmission(options, before);
   }
 
-  #callbackParts(): CallbacksOptions {
-    const { config, tls, dkimKeys, clock } = this.#parts;
+  #callbackOptions(): CallbacksOptions {
+    const { config, tls, dkimKeys, clock } = this.#deps;
     const { store, sessions, metrics, queue } = this;
-    const log = this.#parts.log.child('smtp');
+    const log = this.#deps.log.child('smtp');
     const { hostname, maxMessageBytes } = config;
     return {
       config,
@@ -428,7 +426,7 @@ export class MailService {
       log,
       admission: this.#admission,
       capacity: this.capacity,
-      names: this.#names,
+      names: this.#clientNames,
       senders: new SenderRules(config.authSenders, config.authUsers),
       hiddenProxies: this.#hiddenProxies,
       testProbe: new TestProbe({
@@ -444,11 +442,11 @@ export class MailService {
         log,
         hostname,
         maxMessageBytes,
-        rewriter: this.#parts.rewriter,
+        rewriter: this.#deps.rewriter,
         dkim: new DkimKeys(dkimKeys),
         defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
         isCrowded: () => sessions.size > config.maxClients / 2,
-        filter: new Rspamd(config, this.#parts.log.child('filter')),
+        filter: new Rspamd(config, this.#deps.log.child('filter')),
       },
     };
   }

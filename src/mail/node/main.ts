@@ -14,11 +14,11 @@ import { configWarnings } from '../settings/warnings.js';
 import { openMailLog } from '../telemetry/mail-log-lines.js';
 import { SmtpNode } from './node.js';
 
-const HASH_PASSWORD = /^--?hash-password$/;
+const HASH_PASSWORD_FLAG = /^--?hash-password$/;
 
 /** Returns the exit code, or null if the daemon is running. */
 export function main(input: MainInput): Promise<number | null> {
-  if (input.argv.some((word) => HASH_PASSWORD.test(word))) {
+  if (input.argv.some((word) => HASH_PASSWORD_FLAG.test(word))) {
     return reportingErrors(MAIL.name, input, () => printHash(input));
   }
   const load = () => loadMailConfig(input, systemProcess.hostname);

@@ -19,18 +19,18 @@ export interface MaintenanceOptions {
   readonly log: Logger;
 }
 
-/** Longer than any delivery takes. */
-const FINISH_MS = 86_400_000;
+/** Longer than any delivery, so that a reload never aborts one. */
+const RETIRED_DRAIN_MS = 86_400_000;
 
 export class MaintenanceMode {
   readonly #options: MaintenanceOptions;
   #state: NodeState = 'initializing';
-  #wanted: WantedState = 'active';
+  #targetState: WantedState = 'active';
   #worker: DeliveryWorker | null = null;
   /** Workers that a reload has replaced, and that are finishing their deliveries. */
-  readonly #retired = new Set<DeliveryWorker>();
-  #changing: Promise<void> | null = null;
-  #isOver = false;
+  readonly #retiredWorkers = new Set<DeliveryWorker>();
+  #transition: Promise<void> | null = null;
+  #isShuttingDown = false;
 
   constructor(options: MaintenanceOptions) {
     this.#options = options;
@@ -46,60 +46,61 @@ export class MaintenanceMode {
   }
 
   get #workers(): readonly DeliveryWorker[] {
-    return this.#worker === null ? [...this.#retired] : [this.#worker, ...this.#retired];
+    return this.#worker === null
+      ? [...this.#retiredWorkers]
+      : [this.#worker, ...this.#retiredWorkers];
   }
 
   /** Rejects with E_LISTEN. */
   async start(): Promise<void> {
     await this.#options.listener.listen();
-    this.#openWorker();
+    this.#replaceWorker();
     this.#state = 'active';
   }
 
   /** Replaces the worker, so that new deliveries use the reloaded configuration. */
   renewWorker(): void {
-    if (this.#state === 'active') this.#openWorker();
+    if (this.#state === 'active') this.#replaceWorker();
   }
 
-  /** Starts a worker, and drains the previous worker in the background. */
-  #openWorker(): void {
+  #replaceWorker(): void {
     const before = this.#worker;
     this.#worker = this.#options.openWorker();
     this.#worker.start();
     if (before === null) return;
-    this.#retired.add(before);
-    void before.stop(FINISH_MS).then(() => this.#retired.delete(before));
+    this.#retiredWorkers.add(before);
+    void before.stop(RETIRED_DRAIN_MS).then(() => this.#retiredWorkers.delete(before));
   }
 
   /** Resolves when the transition has completed or failed. */
   want(state: WantedState): Promise<void> {
-    this.#wanted = state;
-    this.#changing ??= this.#change().finally(() => {
-      this.#changing = null;
+    this.#targetState = state;
+    this.#transition ??= this.#moveToTargetState().finally(() => {
+      this.#transition = null;
     });
-    return this.#changing;
+    return this.#transition;
   }
 
   /** Drains the node permanently, for shutdown. */
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isShuttingDown = true;
     if (this.#state !== 'maintenance') await this.#drain();
     const answerMs = this.#options.answerTimeoutMs();
     await Promise.all(this.#workers.map((worker) => worker.end(answerMs)));
   }
 
-  async #change(): Promise<void> {
+  async #moveToTargetState(): Promise<void> {
     const { log, announce } = this.#options;
-    while (!this.#isOver && this.#state !== this.#wanted) {
-      log.info('Changing node state', { wanted: this.#wanted });
+    while (!this.#isShuttingDown && this.#state !== this.#targetState) {
+      log.info('Changing node state', { wanted: this.#targetState });
       try {
-        if (this.#wanted === 'active') await this.start();
+        if (this.#targetState === 'active') await this.start();
         else await this.#drain();
       } catch (error) {
         log.error('The node stays in maintenance', { reason: reasonOf(error) });
         return;
       }
-      if (!this.#isOver) await announce(this.#state);
+      if (!this.#isShuttingDown) await announce(this.#state);
     }
   }
 

@@ -39,10 +39,9 @@ import { MaintenanceMode } from './maintenance-mode.js';
 
 const FAILURES_SHOWN = 50;
 const HEARTBEAT_MS = 2_000;
-/** A node without a heartbeat for this long is considered failed. */
-const FAILURE_MS = 8_000;
+const HEARTBEAT_TIMEOUT_MS = 8_000;
 /** A failed node stays listed over a long weekend, or until somebody removes it. */
-const FORGET_MS = 4 * 86_400_000;
+const FAILED_NODE_TTL_MS = 4 * 86_400_000;
 
 export class SmtpNode {
   #config: MailConfig;
@@ -52,16 +51,16 @@ export class SmtpNode {
   readonly #maintenance: MaintenanceMode;
   readonly #listener: SmtpListener;
   readonly #proxyPort: ProxyPort;
-  readonly #status: HttpHandler;
+  readonly #statusHandler: HttpHandler;
   #http: HttpListener | null = null;
-  #stopping: Promise<void> | null = null;
+  #shutdown: Promise<void> | null = null;
 
   constructor(parts: MailParts) {
     const { config, clock, log } = parts;
     this.#config = config;
     this.#log = log;
     const service = new MailService(parts, {
-      nodeCount: () => this.#runningNodes(),
+      nodeCount: () => this.#runningNodeCount(),
       hostnames: () => this.cluster.view.nodes.map(({ facts }) => String(facts.hostname)),
       smtpPort: () => this.smtpPort,
     });
@@ -86,11 +85,11 @@ export class SmtpNode {
     this.#proxyPort = new ProxyPort({
       key: new ProxyKey(store, mailKeys(config.namespace)),
       clock,
-      unready: () => this.#unready(),
+      unready: () => this.#notReadyReasons(),
       accept: (socket, client) => this.#listener.serveProxied(socket, client),
       log: log.child('proxy'),
     });
-    this.#status = this.#statusOf(new QueueControl(store, config.namespace, clock));
+    this.#statusHandler = this.#buildHandler(new QueueControl(store, config.namespace, clock));
     addClusterMetrics(this.metrics.registry, () => this.cluster.view);
     addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
     this.metrics.watch({
@@ -141,20 +140,20 @@ export class SmtpNode {
     await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
     await this.service.limits.loadOverrides();
-    if (this.#stopping !== null) return;
+    if (this.#shutdown !== null) return;
     await this.#maintenance.start();
     this.service.start();
   }
 
   async #start(hasHttp: boolean): Promise<void> {
     try {
-      if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#status);
+      if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#statusHandler);
       if (!(await this.service.store.waitUntilUp(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
       await this.service.capacity.measure();
       await this.service.limits.loadOverrides();
-      if (this.#stopping !== null) return;
+      if (this.#shutdown !== null) return;
       const { smtpHost: host, proxyPort: port } = this.#config;
       await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
         this.#proxyPort.listen(at.host, at.port),
@@ -169,7 +168,7 @@ export class SmtpNode {
     }
     this.service.start();
     await this.cluster.join(this.#maintenance.state);
-    logRules(this.#log, this.#config);
+    logRelayRules(this.#log, this.#config);
     this.#log.info('Ready', {
       node: this.#config.nodeId,
       ...(this.storeUp ? {} : { store: 'unavailable; mail gets 451 until it is back' }),
@@ -187,7 +186,7 @@ export class SmtpNode {
     this.service.use({ ...files, config });
     this.#listener.renew();
     this.#maintenance.renewWorker();
-    logRules(this.#log, config);
+    logRelayRules(this.#log, config);
     logReload(this.#log, reload);
   }
 
@@ -207,8 +206,8 @@ export class SmtpNode {
    * be called more than once.
    */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop();
-    return this.#stopping;
+    this.#shutdown ??= this.#stop();
+    return this.#shutdown;
   }
 
   async #stop(): Promise<void> {
@@ -232,11 +231,11 @@ export class SmtpNode {
     return new Cluster(this.service.store, config.nodeId, {
       prefix: config.namespace,
       heartbeatMs: HEARTBEAT_MS,
-      failureMs: FAILURE_MS,
+      failureMs: HEARTBEAT_TIMEOUT_MS,
       clock,
-      forgetMs: FORGET_MS,
+      forgetMs: FAILED_NODE_TTL_MS,
       facts: () => {
-        // The heartbeat is about to be written.
+        // Measure now, so that the probe and the heartbeat share one log entry.
         capacity.measureEarly();
         return {
           hostname: config.hostname,
@@ -272,8 +271,7 @@ export class SmtpNode {
     });
   }
 
-  /** The count includes this node. */
-  #runningNodes(): number {
+  #runningNodeCount(): number {
     return this.cluster.view.nodes.filter(({ isRunning }) => isRunning).length;
   }
 
@@ -281,23 +279,23 @@ export class SmtpNode {
     return lookAtCluster(this.service.store, this.#config.namespace);
   }
 
-  /** Reasons to refuse sessions. A full queue is not one: clients connect and get 452. */
-  #unready(): string[] {
+  /** A full queue is not listed: clients may still connect, and then get 452. */
+  #notReadyReasons(): string[] {
     return [
       ...(this.service.store.up ? [] : ['the store is not connected']),
-      ...(this.#stopping === null ? [] : ['the node is stopping']),
+      ...(this.#shutdown === null ? [] : ['the node is stopping']),
       ...(this.#maintenance.state === 'active'
         ? []
         : [`the node is in the state ${this.#maintenance.state}`]),
     ];
   }
 
-  #statusOf(messages: QueueControl): HttpHandler {
+  #buildHandler(messages: QueueControl): HttpHandler {
     const { queue, capacity } = this.service;
     return statusHandler(
       {
         unready: () => [
-          ...this.#unready(),
+          ...this.#notReadyReasons(),
           ...(capacity.use.refusesAll ? [capacity.use.refusal] : []),
         ],
         registry: this.metrics.registry,
@@ -321,7 +319,7 @@ export class SmtpNode {
 }
 
 /** Logs the relay rules, and warns about a host name that other servers would reject. */
-function logRules(log: Logger, config: MailConfig): void {
+function logRelayRules(log: Logger, config: MailConfig): void {
   const { mynetworks, relayDomains, authUsers, hostname, nextHopHost } = config;
   log.info('Relay rules', {
     mynetworks: mynetworks.map((network) => network.text),

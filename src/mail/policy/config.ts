@@ -18,11 +18,11 @@ export function loadPolicyConfig(
 ): ParsedInvocation<Loaded<PolicySettings>> {
   return readCommand(POLICY, invocation, (sources, options) => {
     sources.takeOptions(options);
-    return sources.finish(RULES, { nodeId: () => machineName });
+    return sources.finish(VALIDATION_RULES, { nodeId: () => machineName });
   });
 }
 
-const RULES: readonly Rule<PolicySettings>[] = [
+const VALIDATION_RULES: readonly Rule<PolicySettings>[] = [
   ...STORE_RULES,
   LIMIT_RULE,
   { about: ['limits'], check: checkLimitsSupported },
@@ -37,12 +37,12 @@ const POSTFIX_ALTERNATIVES: Readonly<Partial<Record<Counted, string>>> = {
 
 function checkLimitsSupported({ values, origins, problems }: Loaded<PolicySettings>): void {
   for (const limit of values.limits) {
-    const problem = problemOf(limit);
+    const problem = whyUnsupported(limit);
     if (problem !== null) problems.add(origins.limits.label, `${limit.name}: ${problem}`);
   }
 }
 
-function problemOf({ of, algorithm }: Limit): string | null {
+function whyUnsupported({ of, algorithm }: Limit): string | null {
   const instead = POSTFIX_ALTERNATIVES[of];
   if (instead !== undefined) {
     return `Postfix does not tell a policy server about ${of}; expected messages, recipients or bytes, and ${instead}`;

@@ -38,37 +38,36 @@ const REFUNDED: Decision = {
   action: '450 4.7.1 The reservation for this message was cancelled, try again',
 };
 /** Time budget for a decision. It is short, because an SMTP client is waiting. */
-const ANSWER_MS = 1_900;
+const DECISION_BUDGET_MS = 1_900;
 /** The greylist's share of the budget. Rate limits get the rest. */
-const GREYLIST_MS = 900;
+const GREYLIST_BUDGET_MS = 900;
 /** How long a request waits for a refund, which then completes in the background. */
-const REFUND_MS = 400;
+const REFUND_WAIT_MS = 400;
 
 export class Decisions {
   #options: DecisionsOptions;
-  #allow: AccessList;
-  /** Idempotency keys of the units that have already been charged. */
-  readonly #counted = new RecentNames();
-  #unnamed = 0;
+  #allowlist: AccessList;
+  readonly #chargedKeys = new RecentNames();
+  #fallbackIdCounter = 0;
 
   constructor(options: DecisionsOptions) {
     this.#options = options;
-    this.#allow = new AccessList(options.config.allow);
+    this.#allowlist = new AccessList(options.config.allow);
   }
 
   /** Applies a reloaded configuration. */
   use(changed: Pick<DecisionsOptions, 'config' | 'greylist'>): void {
     this.#options = { ...this.#options, ...changed };
-    this.#allow = new AccessList(changed.config.allow);
+    this.#allowlist = new AccessList(changed.config.allow);
   }
 
   /** Never rejects. */
   async decide(request: PolicyRequest, reservations: Reservations): Promise<Decision> {
     const { clock, config, log } = this.#options;
-    const deadline = clock.monotonic() + ANSWER_MS;
-    const mail = readMail(request, () => `unnamed ${++this.#unnamed}`);
-    const isReserved = await reservations.begin(mail, REFUND_MS);
-    const decision = isReserved ? await this.#judge(mail, reservations, deadline) : REFUNDED;
+    const deadline = clock.monotonic() + DECISION_BUDGET_MS;
+    const mail = readMail(request, () => `unnamed ${++this.#fallbackIdCounter}`);
+    const isReserved = await reservations.begin(mail, REFUND_WAIT_MS);
+    const decision = isReserved ? await this.#evaluate(mail, reservations, deadline) : REFUNDED;
     const result = config.dryRun ? 'passed' : decision.result;
     await reservations.end(mail, result, deadline - clock.monotonic());
     if (decision.result === 'passed') return PASSED;
@@ -86,10 +85,13 @@ export class Decisions {
     return config.dryRun ? { ...decision, action: `WARN ${decision.action}` } : decision;
   }
 
-  async #judge(mail: Mail, reservations: Reservations, deadline: number): Promise<Decision> {
+  async #evaluate(mail: Mail, reservations: Reservations, deadline: number): Promise<Decision> {
     const { client, senderDomain } = mail.caller;
     const names = [mail.clientName, senderDomain];
-    if (this.#allow.hasClient(client) || names.some((name) => this.#allow.hasDomain(name))) {
+    if (
+      this.#allowlist.hasClient(client) ||
+      names.some((name) => this.#allowlist.hasDomain(name))
+    ) {
       return PASSED;
     }
     const early = await this.#checkGreylist(mail);
@@ -97,7 +99,7 @@ export class Decisions {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
     for (const count of mail.counts) {
-      const refusal = await this.#take(mail, count, reservations, deadline);
+      const refusal = await this.#chargeLimits(mail, count, reservations, deadline);
       if (refusal === null) continue;
       return { result: 'limited', action: `${refusal.responseCode} ${refusal.message}` };
     }
@@ -108,13 +110,13 @@ export class Decisions {
     const { config, greylist, isStoreDown, clock, log } = this.#options;
     const { client, user } = mail.caller;
     if (mail.stage !== 'RCPT' || client === '' || user !== '' || isStoreDown()) return null;
-    if (this.#counted.has(mail.nameOf('recipients'))) return null;
+    if (this.#chargedKeys.has(mail.nameOf('recipients'))) return null;
     if (isInNetworks(config.trusted, client)) return null;
     const { sender, recipient } = mail;
     const clientName = mail.clientName === 'unknown' ? '' : mail.clientName;
     try {
       const asked = greylist.refusal({ client, clientName, sender, recipient });
-      return (await settledWithin(clock, asked, GREYLIST_MS)) ? await asked : null;
+      return (await settledWithin(clock, asked, GREYLIST_BUDGET_MS)) ? await asked : null;
     } catch (error) {
       log.debug('Greylist check failed', { client, reason: reasonOf(error) });
       return null;
@@ -122,7 +124,7 @@ export class Decisions {
   }
 
   /** Charges the limits, skipping units that an earlier request for this message has charged. */
-  async #take(
+  async #chargeLimits(
     mail: Mail,
     [of, amount]: Mail['counts'][number],
     reservations: Reservations,
@@ -130,12 +132,12 @@ export class Decisions {
   ): Promise<SmtpReply | null> {
     const { caller, nameOf } = mail;
     const { clock, limits } = this.#options;
-    const left = of.filter((each) => !this.#counted.has(nameOf(each)));
+    const left = of.filter((each) => !this.#chargedKeys.has(nameOf(each)));
     if (left.length === 0) return null;
     const withinMs = deadline - clock.monotonic();
     const { refusal, charges } = await limits.take(left, caller, amount, { nameOf, withinMs });
     reservations.add(mail, charges);
-    if (refusal === null) for (const each of left) this.#counted.add(nameOf(each));
+    if (refusal === null) for (const each of left) this.#chargedKeys.add(nameOf(each));
     return refusal;
   }
 }

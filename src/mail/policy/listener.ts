@@ -31,27 +31,23 @@ export interface PolicyListenerOptions {
   readonly listen: PolicyAddress;
   /** Networks that may connect. Not checked on a Unix socket. */
   readonly trusted: () => readonly Network[];
-  /** Called once for each connection. */
   readonly accept: () => ConnectionHandler;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** Timeout for receiving a request after its first byte. */
-const REQUEST_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 /** Shutdown grace period, longer than the time budget of a decision. */
-const STOP_MS = 2_500;
+const SHUTDOWN_GRACE_MS = 2_500;
 /** A client with more unread reply data than this is disconnected. */
 const UNREAD_BYTES_MAX = 64 * 1024;
-/** Rate limit of warnings per client address. */
-const LINES = { max: 20, windowMs: 60_000 };
+const WARNINGS_PER_CLIENT = { max: 20, windowMs: 60_000 };
 
 export class PolicyListener {
   readonly #options: PolicyListenerOptions;
   readonly #server: Server;
-  /** Open sockets, mapped to whether a request is in progress. */
-  readonly #sockets = new Map<Socket, boolean>();
-  readonly #logged = new LocalLimiter();
+  readonly #isBusyBySocket = new Map<Socket, boolean>();
+  readonly #logLimiter = new LocalLimiter();
   #isStopping = false;
 
   constructor(options: PolicyListenerOptions) {
@@ -62,7 +58,7 @@ export class PolicyListener {
   }
 
   get connections(): number {
-    return this.#sockets.size;
+    return this.#isBusyBySocket.size;
   }
 
   /** 0 for a Unix socket. */
@@ -85,14 +81,14 @@ export class PolicyListener {
   async stop(): Promise<void> {
     this.#isStopping = true;
     const closed = new Promise((resolve) => this.#server.close(resolve));
-    for (const [socket, isBusy] of this.#sockets) if (!isBusy) socket.destroy();
-    await settledWithin(this.#options.clock, closed, STOP_MS);
-    for (const socket of this.#sockets.keys()) socket.destroy();
+    for (const [socket, isBusy] of this.#isBusyBySocket) if (!isBusy) socket.destroy();
+    await settledWithin(this.#options.clock, closed, SHUTDOWN_GRACE_MS);
+    for (const socket of this.#isBusyBySocket.keys()) socket.destroy();
   }
 
   async #serve(socket: Socket): Promise<void> {
     const from = socket.remoteAddress ?? 'a Unix socket';
-    this.#sockets.set(socket, false);
+    this.#isBusyBySocket.set(socket, false);
     try {
       const { listen, trusted } = this.#options;
       if (typeof listen !== 'string' && !isInNetworks(trusted(), from)) {
@@ -100,9 +96,9 @@ export class PolicyListener {
       }
       await this.#serveRequests(socket);
     } catch (error) {
-      this.#report(from, error);
+      this.#logConnectionError(from, error);
     } finally {
-      this.#sockets.delete(socket);
+      this.#isBusyBySocket.delete(socket);
       socket.destroySoon();
     }
   }
@@ -113,7 +109,7 @@ export class PolicyListener {
     let timer: Timer | null = null;
     try {
       for await (const chunk of socket) {
-        this.#sockets.set(socket, true);
+        this.#isBusyBySocket.set(socket, true);
         for (const request of reader.read(chunk as Buffer)) {
           timer?.cancel();
           timer = null;
@@ -121,9 +117,9 @@ export class PolicyListener {
           if (socket.writableLength > UNREAD_BYTES_MAX)
             throw new PolicyProtocolError('the client is not reading replies');
         }
-        this.#sockets.set(socket, false);
+        this.#isBusyBySocket.set(socket, false);
         if (this.#isStopping) return;
-        if (reader.isInside) timer ??= this.#endLater(socket);
+        if (reader.isInside) timer ??= this.#startRequestTimeout(socket);
       }
     } finally {
       timer?.cancel();
@@ -133,19 +129,19 @@ export class PolicyListener {
     await handler.end();
   }
 
-  #endLater(socket: Socket): Timer {
+  #startRequestTimeout(socket: Socket): Timer {
     const error = new PolicyProtocolError(
-      `a request is still incomplete after ${REQUEST_MS / 1_000} s`,
+      `a request is still incomplete after ${REQUEST_TIMEOUT_MS / 1_000} s`,
     );
-    return this.#options.clock.after(REQUEST_MS, () => socket.destroy(error));
+    return this.#options.clock.after(REQUEST_TIMEOUT_MS, () => socket.destroy(error));
   }
 
-  #report(from: string, error: unknown): void {
+  #logConnectionError(from: string, error: unknown): void {
     const { clock, log } = this.#options;
     const reason = reasonOf(error);
     // Postfix may break a connection at any time.
     if (!(error instanceof PolicyProtocolError)) log.debug('Connection lost', { from, reason });
-    else if (this.#logged.take(from, LINES, clock.monotonic()) === 0) {
+    else if (this.#logLimiter.take(from, WARNINGS_PER_CLIENT, clock.monotonic()) === 0) {
       log.warn('Closed a policy connection without replying', { from, reason });
     }
   }

@@ -13,7 +13,7 @@ export interface Mail {
   readonly id: string;
   /** The smtpd process that receives the message; null if the request has no `instance`. */
   readonly process: string | null;
-  /** With `policy_context=refund`, the operator states that Postfix reports the end of data. */
+  /** True with `policy_context=refund`: Postfix is configured to send END-OF-MESSAGE requests. */
   readonly promisesEnd: boolean;
   /** The recipients that Postfix has accepted; 0 before DATA. */
   readonly recipientCount: number;
@@ -37,10 +37,10 @@ export function readMail(request: PolicyRequest, unique: () => string): Mail {
   const recipient = read('recipient');
   const stage = read('protocol_state').toUpperCase();
   const instance = read('instance') || unique();
-  const message = hash(instance);
+  const message = shortHash(instance);
   const names: Partial<Record<Counted, string>> = {
     messages: `m:${message}`,
-    recipients: `r:${stage === 'RCPT' ? hash(`${instance}\n${recipient}`) : message}`,
+    recipients: `r:${stage === 'RCPT' ? shortHash(`${instance}\n${recipient}`) : message}`,
     bytes: `b:${message}`,
   };
   const count = (name: string): number => (/^\d{1,15}$/.test(read(name)) ? Number(read(name)) : 0);
@@ -60,12 +60,12 @@ export function readMail(request: PolicyRequest, unique: () => string): Mail {
     sender,
     recipient,
     stage,
-    counts: countsAt(stage, count('size')),
+    counts: chargesAtStage(stage, count('size')),
     nameOf: (of) => names[of] ?? message,
   };
 }
 
-function countsAt(stage: string, bytes: number): Mail['counts'] {
+function chargesAtStage(stage: string, bytes: number): Mail['counts'] {
   if (stage === 'RCPT') return [[['messages', 'recipients'], 1]];
   if (stage === 'DATA') return [[['messages'], 1]];
   if (stage !== 'END-OF-MESSAGE') return [];
@@ -77,6 +77,6 @@ function countsAt(stage: string, bytes: number): Mail['counts'] {
       ];
 }
 
-function hash(text: string): string {
+function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('base64url').slice(0, 16);
 }

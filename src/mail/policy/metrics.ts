@@ -10,7 +10,7 @@ export interface PolicyMetricSources {
 }
 
 /** The buckets cover the time budget of a decision. */
-const BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2];
+const LATENCY_BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2];
 const RESULTS: readonly Decision['result'][] = ['passed', 'greylisted', 'limited'];
 
 export class PolicyMetrics {
@@ -18,7 +18,7 @@ export class PolicyMetrics {
   readonly rateLimitHits: Counter<'limit'>;
   readonly localFallback: Counter;
   readonly #requests: Counter<'result'>;
-  readonly #seconds: Histogram;
+  readonly #answerSeconds: Histogram;
 
   constructor(nodeId: string, sources: PolicyMetricSources) {
     this.registry.setDefaultLabels({ node_id: nodeId });
@@ -30,10 +30,10 @@ export class PolicyMetrics {
       registers,
     });
     for (const result of RESULTS) this.#requests.inc({ result }, 0);
-    this.#seconds = new Histogram({
+    this.#answerSeconds = new Histogram({
       name: 'policy_answer_seconds',
       help: 'Time from a request to its answer',
-      buckets: BUCKETS,
+      buckets: LATENCY_BUCKETS,
       registers,
     });
     this.rateLimitHits = new Counter({
@@ -68,6 +68,6 @@ export class PolicyMetrics {
 
   answered({ result }: Decision, ms: number): void {
     this.#requests.inc({ result });
-    this.#seconds.observe(ms / 1_000);
+    this.#answerSeconds.observe(ms / 1_000);
   }
 }

@@ -39,7 +39,6 @@ export interface PolicyParts {
   readonly log: Logger;
 }
 
-/** These settings need a restart. */
 const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
   'storeDiscoverySecret',
@@ -48,15 +47,13 @@ const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
 ]);
 const HEARTBEAT_MS = 2_000;
-/** A server without a heartbeat for this long is considered failed. */
-const FAILURE_MS = 8_000;
+const HEARTBEAT_TIMEOUT_MS = 8_000;
 
 export class PolicyServer {
-  #parts: PolicyParts;
+  #deps: PolicyParts;
   readonly #store: Store;
   readonly #refusals: RecentRefusals;
-  /** What a dry run would have refused. */
-  readonly #warnings: RecentRefusals;
+  readonly #dryRunRefusals: RecentRefusals;
   readonly #metrics: PolicyMetrics;
   readonly #limits: RateLimits;
   readonly #decisions: Decisions;
@@ -69,16 +66,16 @@ export class PolicyServer {
   constructor(parts: PolicyParts) {
     const { config, clock, log } = parts;
     const exemptions = readExemptions(config, log);
-    this.#parts = parts;
+    this.#deps = parts;
     this.#store = this.#openStore();
     this.#refusals = new RecentRefusals(clock);
-    this.#warnings = new RecentRefusals(clock);
+    this.#dryRunRefusals = new RecentRefusals(clock);
     this.#metrics = new PolicyMetrics(config.nodeId, {
       storeUp: () => this.#store.up,
       connections: () => this.#listener.connections,
     });
     this.#metrics.list(config.limits);
-    this.#limits = this.#openLimits();
+    this.#limits = this.#createRateLimits();
     this.#decisions = new Decisions({
       config,
       limits: this.#limits,
@@ -91,7 +88,7 @@ export class PolicyServer {
       listen: config.listen,
       clock,
       log,
-      trusted: () => this.#parts.config.trusted,
+      trusted: () => this.#deps.config.trusted,
       accept: () => {
         const reservations = new Reservations(this.#limits);
         return {
@@ -114,7 +111,7 @@ export class PolicyServer {
 
   /** Rejects with E_LISTEN. If the store is down, the server starts and waits for it. */
   async start(): Promise<void> {
-    const { config, log } = this.#parts;
+    const { config, log } = this.#deps;
     try {
       this.#http = await this.#listenHttp();
       await this.#store.waitUntilUp(config.commandTimeoutMs);
@@ -133,13 +130,13 @@ export class PolicyServer {
     log.info('Ready', { node: config.nodeId, policy: at, http: this.httpPort });
   }
 
-  /** Changes what can change without a restart. Throws ConfigError, and then changes nothing. */
+  /** Applies the reloadable settings. Throws ConfigError before changing anything. */
   reload(next: PolicyConfig): void {
-    const { log } = this.#parts;
-    const reload = planReload(policySettings, NEEDS_RESTART, this.#parts.config, next);
+    const { log } = this.#deps;
+    const reload = planReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
-    this.#parts = { ...this.#parts, config };
+    this.#deps = { ...this.#deps, config };
     this.#metrics.list(config.limits);
     this.#limits.use(config.limits);
     this.#decisions.use({ config, greylist: new Greylist(this.#store, config, exemptions) });
@@ -148,7 +145,7 @@ export class PolicyServer {
 
   /** Answers pending requests before closing. */
   async stop(): Promise<void> {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     this.#isStopping = true;
     log.info('Stopping');
     await this.#listener.stop();
@@ -166,7 +163,7 @@ export class PolicyServer {
   }
 
   async #answer(request: PolicyRequest, reservations: Reservations): Promise<string> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const startedAt = clock.monotonic();
     const decision = await this.#decisions.decide(request, reservations);
     this.#metrics.answered(decision, clock.monotonic() - startedAt);
@@ -174,7 +171,7 @@ export class PolicyServer {
   }
 
   #openStore(): Store {
-    const { config, storeTls, clock, log } = this.#parts;
+    const { config, storeTls, clock, log } = this.#deps;
     return new Store({
       address: config.storeUrl,
       dns: config.storeDns,
@@ -191,8 +188,8 @@ export class PolicyServer {
     });
   }
 
-  #openLimits(): RateLimits {
-    const { config, clock, log } = this.#parts;
+  #createRateLimits(): RateLimits {
+    const { config, clock, log } = this.#deps;
     return new RateLimits({
       limits: config.limits,
       store: this.#store,
@@ -210,7 +207,7 @@ export class PolicyServer {
       nodeCount: () => this.#cluster.view.nodes.filter(({ isRunning }) => isRunning).length,
       onReached: (limit) => {
         this.#metrics.rateLimitHits.inc({ limit });
-        (this.#parts.config.dryRun ? this.#warnings : this.#refusals).add(limit);
+        (this.#deps.config.dryRun ? this.#dryRunRefusals : this.#refusals).add(limit);
       },
       onLocalFallback: () => this.#metrics.localFallback.inc(),
       reached: tooMany,
@@ -219,20 +216,20 @@ export class PolicyServer {
   }
 
   #openCluster(): Cluster {
-    const { config, clock, log } = this.#parts;
+    const { config, clock, log } = this.#deps;
     const startedAt = clock.now();
     return new Cluster(this.#store, config.nodeId, {
       prefix: policyPrefix(config.namespace),
       heartbeatMs: HEARTBEAT_MS,
       clock,
-      failureMs: FAILURE_MS,
+      failureMs: HEARTBEAT_TIMEOUT_MS,
       facts: () => ({
         started_at: startedAt,
         at: clock.now(),
         http_port: this.httpPort,
         refused: this.#refusals.counts,
-        would_refuse: this.#warnings.counts,
-        limits: this.#parts.config.limits,
+        would_refuse: this.#dryRunRefusals.counts,
+        limits: this.#deps.config.limits,
       }),
       onError: (error) => {
         const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
@@ -242,15 +239,15 @@ export class PolicyServer {
   }
 
   #listenHttp(): Promise<HttpListener> {
-    const { config, log } = this.#parts;
+    const { config, log } = this.#deps;
     const handler = readOnlyHandler([
-      ...healthRoutes(MAIL_PROBES, () => this.#unready()),
+      ...healthRoutes(MAIL_PROBES, () => this.#notReadyReasons()),
       metricsRoute(this.#metrics.registry),
     ]);
     return listenStatus(config, log, handler);
   }
 
-  #unready(): string[] {
+  #notReadyReasons(): string[] {
     if (this.#isStopping) return ['the policy server is stopping'];
     return this.#store.up ? [] : ['the store is not connected'];
   }

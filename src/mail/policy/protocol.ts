@@ -16,41 +16,42 @@ export class PolicyProtocolError extends OperationalError {
 /** Postfix sends less than 10 kB. */
 const REQUEST_BYTES_MAX = 64 * 1024;
 const LF = 0x0a;
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 export class RequestReader {
-  #rest: Buffer = NOTHING;
+  #partialLine: Buffer = EMPTY;
   #attributes = new Map<string, string>();
-  #bytes = 0;
+  #requestBytes = 0;
 
   /** True while a request is partially received. */
   get isInside(): boolean {
-    return this.#bytes > 0 || this.#rest.length > 0;
+    return this.#requestBytes > 0 || this.#partialLine.length > 0;
   }
 
   /** Yields the requests that `chunk` completes. Throws PolicyProtocolError. */
   *read(chunk: Buffer): Generator<PolicyRequest> {
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    const bytes =
+      this.#partialLine.length === 0 ? chunk : Buffer.concat([this.#partialLine, chunk]);
     let from = 0;
     for (let end = bytes.indexOf(LF); end !== -1; end = bytes.indexOf(LF, from)) {
       const line = bytes.toString('utf8', from, end).replace(/\r$/, '');
-      this.#bytes += end + 1 - from;
+      this.#requestBytes += end + 1 - from;
       from = end + 1;
       this.#checkSize(0);
       if (line !== '') {
-        this.#take(line);
+        this.#addAttribute(line);
         continue;
       }
       const request = this.#attributes;
       this.#attributes = new Map();
-      this.#bytes = 0;
+      this.#requestBytes = 0;
       yield request;
     }
-    this.#rest = from === bytes.length ? NOTHING : bytes.subarray(from);
-    this.#checkSize(this.#rest.length);
+    this.#partialLine = from === bytes.length ? EMPTY : bytes.subarray(from);
+    this.#checkSize(this.#partialLine.length);
   }
 
-  #take(line: string): void {
+  #addAttribute(line: string): void {
     const at = line.indexOf('=');
     if (line.includes('\0')) throw new PolicyProtocolError('it has a NUL byte');
     if (at < 1) throw new PolicyProtocolError('a line is not name=value');
@@ -58,12 +59,12 @@ export class RequestReader {
   }
 
   #checkSize(more: number): void {
-    if (this.#bytes + more <= REQUEST_BYTES_MAX) return;
+    if (this.#requestBytes + more <= REQUEST_BYTES_MAX) return;
     throw new PolicyProtocolError(`it has more than ${REQUEST_BYTES_MAX / 1024} kB`);
   }
 }
 
-/** Answers go into the reply to the client, which has to be ASCII. */
+/** Postfix copies the action's text into its SMTP reply, so the text must be ASCII. */
 export function formatAnswer(action: string): string {
   return `action=${action.replace(/[^ -~]/g, '?').slice(0, 500)}\n\n`;
 }

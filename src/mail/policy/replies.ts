@@ -11,7 +11,7 @@ export function tooMany({ of, by }: Limit, subject: string, retryMs: number): Sm
   return new SmtpReply(of === 'bytes' ? 452 : 450, text);
 }
 
-const UNITS = [
+const TIME_UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
   ['minute', 60_000],
@@ -19,7 +19,7 @@ const UNITS = [
 
 /** Formats a duration in the largest unit that it exceeds, rounded up. */
 export function formatDelay(ms: number): string {
-  const [unit, size] = UNITS.find((each) => ms > each[1]) ?? ['second', 1_000];
+  const [unit, size] = TIME_UNITS.find((each) => ms > each[1]) ?? ['second', 1_000];
   const count = Math.max(1, Math.ceil(ms / size));
   return `${count} ${unit}${count === 1 ? '' : 's'}`;
 }

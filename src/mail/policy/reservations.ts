@@ -12,20 +12,20 @@ interface OpenMessage {
   /** The first request about the message. */
   readonly mail: Mail;
   readonly charges: Charge[];
-  /** The unit names of the recipients that have passed. */
+  /** The idempotency keys of the accepted recipients. */
   readonly recipients: Set<string>;
   /** A limit has refused one of its recipients. */
   wasLimited: boolean;
 }
 
 /** Bounds memory and the size of a refund. Postfix accepts 1,000 recipients by default. */
-const TRACKED_MAX = 10_000;
+const ENTRIES_MAX = 10_000;
 
 export class Reservations {
   readonly #limits: RateLimits;
-  #open: OpenMessage | null = null;
-  /** The kinds of clients whose end of data Postfix has reported on this connection. */
-  readonly #reported = new Set<string>();
+  #currentMessage: OpenMessage | null = null;
+  /** Clients for which Postfix has sent END-OF-MESSAGE on this connection. */
+  readonly #clientsReportingEnd = new Set<string>();
 
   constructor(limits: RateLimits) {
     this.#limits = limits;
@@ -37,24 +37,24 @@ export class Reservations {
    */
   async begin(mail: Mail, withinMs: number): Promise<boolean> {
     if (mail.process === null || mail.counts.length === 0) return true;
-    const previous = this.#open;
+    const previous = this.#currentMessage;
     if (previous?.mail.id !== mail.id) {
-      this.#open = { mail, charges: [], recipients: new Set(), wasLimited: false };
+      this.#currentMessage = { mail, charges: [], recipients: new Set(), wasLimited: false };
       const isAbandoned =
         previous?.mail.process === mail.process && this.#reportsEnd(previous.mail);
-      if (isAbandoned) await this.#abandon(previous, withinMs);
+      if (isAbandoned) await this.#refundAll(previous, withinMs);
     }
     if (mail.stage !== 'END-OF-MESSAGE') return true;
-    const seen = this.#open?.recipients.size ?? 0;
+    const seen = this.#currentMessage?.recipients.size ?? 0;
     if (seen > 0 && seen >= mail.recipientCount) return true;
     // Some recipients were reserved on another connection, or before another message.
     return (await this.#limits.settle(mail.id, 'sent', [], withinMs)) !== 'abandoned';
   }
 
   add(mail: Mail, charges: readonly Charge[]): void {
-    const open = this.#open;
-    if (open?.mail.id !== mail.id || open.charges.length >= TRACKED_MAX) return;
-    // Bytes are the last thing counted, so they are only taken for mail that passes.
+    const open = this.#currentMessage;
+    if (open?.mail.id !== mail.id || open.charges.length >= ENTRIES_MAX) return;
+    // Bytes need no refund: they are charged last, once the message has passed.
     open.charges.push(...charges.filter(({ limit }) => limit.of !== 'bytes'));
   }
 
@@ -64,37 +64,37 @@ export class Reservations {
     result: 'passed' | 'greylisted' | 'limited',
     withinMs: number,
   ): Promise<void> {
-    const open = this.#open;
+    const open = this.#currentMessage;
     if (open?.mail.id !== mail.id) return;
     if (mail.stage === 'RCPT') {
       open.wasLimited ||= result === 'limited';
-      if (result === 'passed' && open.recipients.size < TRACKED_MAX) {
+      if (result === 'passed' && open.recipients.size < ENTRIES_MAX) {
         open.recipients.add(mail.nameOf('recipients'));
       }
     }
     if (mail.stage !== 'END-OF-MESSAGE') return;
-    this.#open = null;
-    if (open.recipients.size > 0 && this.#reported.size < TRACKED_MAX)
-      this.#reported.add(kindOf(mail));
+    this.#currentMessage = null;
+    if (open.recipients.size > 0 && this.#clientsReportingEnd.size < ENTRIES_MAX)
+      this.#clientsReportingEnd.add(clientKey(mail));
     if (result === 'passed') await this.#refundRejected(open, mail.recipientCount, withinMs);
-    else await this.#abandon(open, withinMs);
+    else await this.#refundAll(open, withinMs);
   }
 
   /**
-   * Postfix has closed the connection, as an idle smtpd process does when it exits. That alone is
-   * not evidence, but it is after a refused recipient, at which mail clients give up.
+   * Called when Postfix closes the connection, which idle smtpd processes also do. Refunds the open
+   * message only if a limit refused one of its recipients, because mail clients then give up.
    */
   async close(withinMs: number): Promise<void> {
-    const open = this.#open;
-    this.#open = null;
-    if (open?.wasLimited && this.#reportsEnd(open.mail)) await this.#abandon(open, withinMs);
+    const open = this.#currentMessage;
+    this.#currentMessage = null;
+    if (open?.wasLimited && this.#reportsEnd(open.mail)) await this.#refundAll(open, withinMs);
   }
 
   #reportsEnd(mail: Mail): boolean {
-    return mail.promisesEnd || this.#reported.has(kindOf(mail));
+    return mail.promisesEnd || this.#clientsReportingEnd.has(clientKey(mail));
   }
 
-  async #abandon({ mail, charges }: OpenMessage, withinMs: number): Promise<void> {
+  async #refundAll({ mail, charges }: OpenMessage, withinMs: number): Promise<void> {
     if (charges.length > 0) await this.#limits.settle(mail.id, 'abandoned', charges, withinMs);
   }
 
@@ -112,7 +112,7 @@ export class Reservations {
   }
 }
 
-/** A `permit_...` in smtpd_end_of_data_restrictions may skip us for users or for some networks. */
-function kindOf({ caller }: Mail): string {
+/** A `permit_...` rule may skip the END-OF-MESSAGE request, depending on address or login. */
+function clientKey({ caller }: Mail): string {
   return `${caller.client} ${caller.user === '' ? 'anonymous' : 'authenticated'}`;
 }

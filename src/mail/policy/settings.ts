@@ -10,7 +10,7 @@ import { mailSettings } from '../settings/settings.js';
 export type PolicyAddress = Endpoint | string;
 
 /** Postfix syntax: `inet:127.0.0.1:10031` or `unix:/path`. The prefix is optional. */
-const listenAt: Kind<PolicyAddress> = kind(
+const listenAddressKind: Kind<PolicyAddress> = kind(
   '[host]:port|path',
   'host:port, or the absolute path of a Unix socket',
   (value) => {
@@ -46,7 +46,7 @@ export const policySettings = {
   storeVerify,
   listen: setting(
     'policy.listen',
-    listenAt,
+    listenAddressKind,
     '127.0.0.1:10031',
     'address to listen on: host:port, or the path of a Unix socket',
   ),

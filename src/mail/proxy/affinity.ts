@@ -7,7 +7,6 @@ import type { Logger } from '../../observe/logger.js';
 
 export interface AffinityOptions {
   readonly store: Store;
-  /** Prefix of the keys. */
   readonly namespace: string;
   /** How long after its last session a client is remembered, ms; 0: not at all. */
   readonly affinityMs: number;
@@ -25,20 +24,20 @@ export class Affinity {
   async nodeOf(client: string): Promise<string> {
     const { store, affinityMs } = this.#options;
     if (affinityMs === 0 || !store.up) return '';
-    return (await this.#try(() => store.bytes(this.#key(client))))?.toString() ?? '';
+    return (await this.#nullOnError(() => store.bytes(this.#key(client))))?.toString() ?? '';
   }
 
   async remember(client: string, node: string): Promise<void> {
     const { store, affinityMs } = this.#options;
     if (affinityMs === 0 || !store.up) return;
-    await this.#try(() => store.command('set', this.#key(client), node, 'PX', affinityMs));
+    await this.#nullOnError(() => store.command('set', this.#key(client), node, 'PX', affinityMs));
   }
 
   #key(client: string): string {
     return `${this.#options.namespace}affinity:${client}`;
   }
 
-  async #try<T>(ask: () => Promise<T>): Promise<T | null> {
+  async #nullOnError<T>(ask: () => Promise<T>): Promise<T | null> {
     try {
       return await ask();
     } catch (error) {

@@ -18,17 +18,17 @@ export interface Backend {
 export type Chooser = (nodes: readonly Omit<Backend, 'credit'>[], client: string) => unknown;
 
 export function pick<T extends Backend>(how: Balance, nodes: readonly T[], client: string) {
-  if (how === 'client-address') return best(nodes, (node) => affinity(node, client));
-  if (how === 'round-robin') return nextInTurn(nodes);
+  if (how === 'client-address') return maxBy(nodes, (node) => rendezvousScore(node, client));
+  if (how === 'round-robin') return weightedRoundRobin(nodes);
   // Load reports lag, so always picking the idlest node would overload it.
-  if (how === 'resources') return nextInTurn(nodes, ({ load }) => 1.05 - load);
+  if (how === 'resources') return weightedRoundRobin(nodes, ({ load }) => 1.05 - load);
   const load = ({ sessions, weight }: T): number => sessions / weight;
   const least = Math.min(...nodes.map(load));
-  return nextInTurn(nodes.filter((node) => load(node) === least));
+  return weightedRoundRobin(nodes.filter((node) => load(node) === least));
 }
 
 /** Smooth weighted round-robin: weights 3, 1 and 2 give the order a c a b c a. */
-function nextInTurn<T extends Backend>(
+function weightedRoundRobin<T extends Backend>(
   nodes: readonly T[],
   share: (node: T) => number = () => 1,
 ): T | null {
@@ -38,7 +38,7 @@ function nextInTurn<T extends Backend>(
     node.credit += weight;
     sum += weight;
   }
-  const chosen = best(nodes, ({ credit }) => credit);
+  const chosen = maxBy(nodes, ({ credit }) => credit);
   if (chosen !== null) chosen.credit -= sum;
   return chosen;
 }
@@ -47,13 +47,13 @@ function nextInTurn<T extends Backend>(
  * Rendezvous hashing: all proxies agree without coordination, and losing a node remaps only that
  * node's clients.
  */
-function affinity({ id, weight }: Backend, client: string): number {
+function rendezvousScore({ id, weight }: Backend, client: string): number {
   const digest = createHash('sha1').update(`${id} ${client}`).digest();
   const fraction = (digest.readUIntBE(0, 6) + 1) / (2 ** 48 + 1);
   return -weight / Math.log(fraction);
 }
 
-function best<T>(nodes: readonly T[], score: (node: T) => number): T | null {
+function maxBy<T>(nodes: readonly T[], score: (node: T) => number): T | null {
   let chosen: T | null = null;
   let most = Number.NEGATIVE_INFINITY;
   for (const node of nodes) {

@@ -17,95 +17,92 @@ export class SessionClosedError extends OperationalError {
 
 /** The same limit as on the nodes. It allows an AUTH command with a long token. */
 const LINE_BYTES_MAX = 16 * 1024;
-/** How long the client may take to close its side. */
-const CLOSE_MS = 5_000;
+const CLOSE_TIMEOUT_MS = 5_000;
 const LF = 0x0a;
 /** The origin for PROXY UNKNOWN. This address has no privileges. */
-const UNKNOWN: Origin = { address: '0.0.0.0', port: 0 };
-const NOTHING = Buffer.alloc(0);
+const UNKNOWN_ORIGIN: Origin = { address: '0.0.0.0', port: 0 };
+const EMPTY = Buffer.alloc(0);
 
 export class ClientConnection {
   readonly #clock: Clock;
-  /** Timeout for reads and for blocked writes. */
-  readonly #idleMs: number;
+  readonly #idleTimeoutMs: number;
   readonly #onClose: () => void;
   /** Why the TLS handshake failed; null if the client only disconnected or stalled. */
   tlsError: Error | null = null;
   #socket: Socket;
-  #rest: Buffer = NOTHING;
-  #ended = false;
-  #over: SessionClosedError | null = null;
-  #wake = (): void => {};
+  #unreadInput: Buffer = EMPTY;
+  #isAtEof = false;
+  #interruptError: SessionClosedError | null = null;
+  #wakeWaiter = (): void => {};
 
   constructor(socket: Socket, clock: Clock, idleMs: number, onClose: () => void) {
     this.#clock = clock;
-    this.#idleMs = idleMs;
+    this.#idleTimeoutMs = idleMs;
     this.#onClose = onClose;
     this.#socket = socket;
-    this.#listen(socket);
+    this.#attachListeners(socket);
   }
 
   get isSecure(): boolean {
     return this.#socket instanceof TLSSocket;
   }
 
-  /** True if unread input is buffered. */
   get hasInput(): boolean {
-    return this.#rest.length > 0 || this.#socket.readableLength > 0;
+    return this.#unreadInput.length > 0 || this.#socket.readableLength > 0;
   }
 
   /** Reads the next chunk; null at EOF. Rejects with SessionClosedError. */
   async bytes(): Promise<Buffer | null> {
-    if (this.#rest.length > 0) return this.#take(this.#rest.length);
-    return this.#read(this.#clock.monotonic() + this.#idleMs);
+    if (this.#unreadInput.length > 0) return this.#consumeInput(this.#unreadInput.length);
+    return this.#readChunk(this.#clock.monotonic() + this.#idleTimeoutMs);
   }
 
   /** Reads a line without its terminator; null at EOF. Rejects with SessionClosedError. */
   async line(): Promise<string | null> {
-    const deadline = this.#clock.monotonic() + this.#idleMs;
+    const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
     for (let from = 0; ; ) {
-      const end = this.#rest.indexOf(LF, from);
-      if ((end < 0 ? this.#rest.length : end) > LINE_BYTES_MAX) {
+      const end = this.#unreadInput.indexOf(LF, from);
+      if ((end < 0 ? this.#unreadInput.length : end) > LINE_BYTES_MAX) {
         throw new SessionClosedError('5.5.2 The line is too long');
       }
       if (end >= 0)
-        return this.#take(end + 1)
+        return this.#consumeInput(end + 1)
           .toString('latin1')
           .replace(/\r?\n$/, '');
-      from = this.#rest.length;
-      const more = await this.#read(deadline);
+      from = this.#unreadInput.length;
+      const more = await this.#readChunk(deadline);
       if (more === null) return null;
-      this.#rest = Buffer.concat([this.#rest, more]);
+      this.#unreadInput = Buffer.concat([this.#unreadInput, more]);
     }
   }
 
   /** Reads the header of the PROXY protocol. Rejects with SessionClosedError. */
   async origin(): Promise<Origin> {
-    const deadline = this.#clock.monotonic() + this.#idleMs;
+    const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
     for (;;) {
-      const header = readProxyHeader(this.#rest);
-      const more = header === undefined ? await this.#read(deadline) : null;
+      const header = readProxyHeader(this.#unreadInput);
+      const more = header === undefined ? await this.#readChunk(deadline) : null;
       if (more !== null) {
-        this.#rest = Buffer.concat([this.#rest, more]);
+        this.#unreadInput = Buffer.concat([this.#unreadInput, more]);
       } else if (header) {
-        this.#take(header.length);
-        return header.origin ?? UNKNOWN;
+        this.#consumeInput(header.length);
+        return header.origin ?? UNKNOWN_ORIGIN;
       } else {
         throw new SessionClosedError('5.5.2 Expected a PROXY protocol header');
       }
     }
   }
 
-  /** Pushes bytes back onto the input. */
   unread(bytes: Buffer): void {
-    this.#rest = Buffer.concat([bytes, this.#rest]);
+    this.#unreadInput = Buffer.concat([bytes, this.#unreadInput]);
   }
 
   /** Resolves once the socket has drained. Rejects with SessionClosedError. */
   async send(reply: NodeReply): Promise<void> {
     if (this.#socket.write(formatReply(reply), 'latin1')) return;
-    const deadline = this.#clock.monotonic() + this.#idleMs;
-    while (this.#socket.writableNeedDrain && !this.#socket.destroyed) await this.#event(deadline);
+    const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
+    while (this.#socket.writableNeedDrain && !this.#socket.destroyed)
+      await this.#nextEvent(deadline);
   }
 
   /**
@@ -114,30 +111,30 @@ export class ClientConnection {
    */
   async startTls(secureContext: SecureContext, isFirst = false): Promise<void> {
     const plain = this.#socket;
-    for (const event of EVENTS) plain.removeAllListeners(event);
+    for (const event of SOCKET_EVENTS) plain.removeAllListeners(event);
     plain.on('error', () => plain.destroy());
-    if (isFirst && this.#rest.length > 0) plain.unshift(this.#rest);
-    this.#rest = NOTHING;
+    if (isFirst && this.#unreadInput.length > 0) plain.unshift(this.#unreadInput);
+    this.#unreadInput = EMPTY;
     const secure = new TLSSocket(plain, { isServer: true, secureContext });
     this.#socket = secure;
-    this.#listen(secure);
+    this.#attachListeners(secure);
     secure.once('error', (error) => {
       this.tlsError = error;
     });
     let isReady = false;
     secure.once('secure', () => {
       isReady = true;
-      this.#wake();
+      this.#wakeWaiter();
     });
-    const deadline = this.#clock.monotonic() + this.#idleMs;
-    while (!isReady && !this.#ended) await this.#event(deadline);
+    const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
+    while (!isReady && !this.#isAtEof) await this.#nextEvent(deadline);
     if (!isReady) throw new SessionClosedError('4.7.0 The TLS handshake failed');
   }
 
   /** Makes pending and future socket reads reject with `over`. */
   interrupt(over: SessionClosedError): void {
-    this.#over = over;
-    this.#wake();
+    this.#interruptError = over;
+    this.#wakeWaiter();
   }
 
   /** Sends the last reply and closes. What the client still sends is dropped. */
@@ -147,15 +144,15 @@ export class ClientConnection {
     socket.removeAllListeners('readable');
     socket.resume();
     socket.end();
-    const timer = this.#clock.after(CLOSE_MS, () => socket.destroy());
+    const timer = this.#clock.after(CLOSE_TIMEOUT_MS, () => socket.destroy());
     socket.once('close', () => timer.cancel());
   }
 
-  #listen(socket: Socket): void {
-    const wake = (): void => this.#wake();
+  #attachListeners(socket: Socket): void {
+    const wake = (): void => this.#wakeWaiter();
     const end = (): void => {
-      this.#ended = true;
-      this.#wake();
+      this.#isAtEof = true;
+      this.#wakeWaiter();
     };
     socket.on('readable', wake);
     socket.on('drain', wake);
@@ -167,28 +164,27 @@ export class ClientConnection {
     });
   }
 
-  #take(length: number): Buffer {
-    const taken = this.#rest.subarray(0, length);
-    this.#rest = this.#rest.subarray(length);
+  #consumeInput(length: number): Buffer {
+    const taken = this.#unreadInput.subarray(0, length);
+    this.#unreadInput = this.#unreadInput.subarray(length);
     return taken;
   }
 
-  async #read(deadline: number): Promise<Buffer | null> {
+  async #readChunk(deadline: number): Promise<Buffer | null> {
     for (;;) {
-      if (this.#over !== null) throw this.#over;
+      if (this.#interruptError !== null) throw this.#interruptError;
       const bytes = this.#socket.read() as Buffer | null;
-      if (bytes !== null || this.#ended) return bytes;
-      await this.#event(deadline);
+      if (bytes !== null || this.#isAtEof) return bytes;
+      await this.#nextEvent(deadline);
     }
   }
 
-  /** Waits for the next socket event. */
-  async #event(deadline: number): Promise<void> {
+  async #nextEvent(deadline: number): Promise<void> {
     const left = deadline - this.#clock.monotonic();
     if (left <= 0) throw new SessionClosedError('4.4.2 Idle timeout exceeded');
     await new Promise<void>((resolve) => {
       const timer = this.#clock.after(left, resolve);
-      this.#wake = () => {
+      this.#wakeWaiter = () => {
         timer.cancel();
         resolve();
       };
@@ -196,4 +192,4 @@ export class ClientConnection {
   }
 }
 
-const EVENTS = ['readable', 'drain', 'end', 'error', 'close'];
+const SOCKET_EVENTS = ['readable', 'drain', 'end', 'error', 'close'];

@@ -35,27 +35,25 @@ export interface SessionOptions {
   readonly log: Logger;
 }
 
-/** The EHLO extensions that the proxy supports and passes on. */
-const EXTENSIONS = /^(PIPELINING|8BITMIME|SMTPUTF8|ENHANCEDSTATUSCODES|DSN|SIZE|AUTH)\b/i;
+const SUPPORTED_EXTENSIONS = /^(PIPELINING|8BITMIME|SMTPUTF8|ENHANCEDSTATUSCODES|DSN|SIZE|AUTH)\b/i;
 
 export class ClientSession {
   readonly #options: SessionOptions;
   #isStopping = false;
-  #isReading = false;
-  #address = '';
+  #isAwaitingCommand = false;
+  #clientIp = '';
 
   constructor(options: SessionOptions) {
     this.#options = options;
   }
 
-  /** Resolves when the session is over. */
   async run(): Promise<void> {
     const { client, conversation } = this.#options;
     let last: NodeReply | null = null;
     try {
       last = await this.#serveRequests();
     } catch (error) {
-      last = this.#lastReply(error);
+      last = this.#closingReplyFor(error);
     }
     conversation.close();
     client.end(last);
@@ -64,15 +62,15 @@ export class ClientSession {
   /** Ends the session after the transaction. */
   stop(): void {
     this.#isStopping = true;
-    if (this.#isReading && !this.#options.conversation.isInTransaction) this.abort();
+    if (this.#isAwaitingCommand && !this.#options.conversation.isInTransaction) this.abort();
   }
 
-  /** Ends the session as soon as a node has answered. */
+  /** Ends the session once any pending command has been answered. */
   abort(): void {
     this.#options.client.interrupt(new SessionClosedError('4.3.2 This server is stopping'));
   }
 
-  #lastReply(error: unknown): NodeReply | null {
+  #closingReplyFor(error: unknown): NodeReply | null {
     if (error instanceof ClientGoneError) return null;
     if (error instanceof NodeRefusedError) return error.reply;
     if (error instanceof SessionClosedError) return replyOf(421, error.message);
@@ -86,7 +84,7 @@ export class ClientSession {
   async #serveRequests(): Promise<NodeReply | null> {
     const { client, conversation, remote, purpose, tls } = this.#options;
     const origin = remote ?? (await client.origin());
-    this.#address = origin.address;
+    this.#clientIp = origin.address;
     if (purpose === 'submissions' && tls !== null) {
       await this.#handshake(tls, true);
       conversation.restart();
@@ -97,12 +95,12 @@ export class ClientSession {
     for (;;) {
       const line = await this.#nextLine();
       if (line === null) return null;
-      const reply = await this.#answer(line);
+      const reply = await this.#handleCommand(line);
       if (reply === null) continue;
       if (reply.code === 421 || reply.code === 221) return reply;
       await client.send(reply);
       if (reply.code === 354) {
-        const result = await this.#message();
+        const result = await this.#relayMessage();
         if (result === null || result.code === 421) return result;
         await client.send(result);
       }
@@ -112,26 +110,26 @@ export class ClientSession {
   async #nextLine(): Promise<string | null> {
     const { client, conversation } = this.#options;
     if (this.#isStopping && !conversation.isInTransaction) this.abort();
-    this.#isReading = true;
+    this.#isAwaitingCommand = true;
     const line = await client.line();
-    this.#isReading = false;
+    this.#isAwaitingCommand = false;
     return line;
   }
 
   /** Handles one command. Null if the reply has already been sent. */
-  async #answer(line: string): Promise<NodeReply | null> {
+  async #handleCommand(line: string): Promise<NodeReply | null> {
     const { conversation } = this.#options;
     if (conversation.isLoggingIn) return conversation.ask(line);
     const [verb = ''] = line.trim().toUpperCase().split(/\s/, 1);
     if (verb === 'QUIT') return replyOf(221, '2.0.0 Bye');
     if (verb === 'STARTTLS') return this.#startTls();
     const reply = await conversation.ask(line);
-    return verb === 'EHLO' && reply.code === 250 ? this.#offer(reply) : reply;
+    return verb === 'EHLO' && reply.code === 250 ? this.#rewriteEhloReply(reply) : reply;
   }
 
-  #offer({ code, lines: [greeting = '', ...offered] }: NodeReply): NodeReply {
+  #rewriteEhloReply({ code, lines: [greeting = '', ...offered] }: NodeReply): NodeReply {
     const { client, tls } = this.#options;
-    const lines = [greeting, ...offered.filter((line) => EXTENSIONS.test(line))];
+    const lines = [greeting, ...offered.filter((line) => SUPPORTED_EXTENSIONS.test(line))];
     if (tls !== null && !client.isSecure) lines.push('STARTTLS');
     return { code, lines };
   }
@@ -153,13 +151,13 @@ export class ClientSession {
       await client.startTls(tls, isImplicit);
     } catch (error) {
       const cause = client.tlsError ?? new Error(CLOSED_IN_HANDSHAKE);
-      if (!isImplicit || isTlsError(cause)) logFailedHandshake(log, this.#address, cause);
+      if (!isImplicit || isTlsError(cause)) logFailedHandshake(log, this.#clientIp, cause);
       throw error;
     }
   }
 
   /** Passes on a message. Resolves with the reply, or with null if the client has gone. */
-  async #message(): Promise<NodeReply | null> {
+  async #relayMessage(): Promise<NodeReply | null> {
     const { client, conversation, maxMessageBytes, isCrowded, clock } = this.#options;
     const end = new DataEnd();
     const begin = clock.monotonic();

@@ -22,8 +22,7 @@ export interface ConnectorOptions {
   readonly replyTimeoutMs: number;
 }
 
-/** The handshake of a health check. */
-const CHECK: Omit<ProxiedClient, 'session'> = {
+const HEALTH_CHECK: Omit<ProxiedClient, 'session'> = {
   address: '127.0.0.1',
   port: 0,
   tls: false,
@@ -48,10 +47,10 @@ export class NodeConnector {
       node.hasSentData = true;
     };
     const about = { links: node.links, onData };
-    return this.#options.pool.begin(node, () => this.#open(node, hello, about));
+    return this.#options.pool.begin(node, () => this.#openLink(node, hello, about));
   }
 
-  #open(
+  #openLink(
     node: ProxyNode,
     hello: ProxiedClient,
     about: Pick<NodeLinkOptions, 'links' | 'onData'>,
@@ -69,7 +68,7 @@ export class NodeConnector {
     try {
       const session = systemEntropy.uuid();
       const about = { links: new Set<NodeLink>(), onData: () => {} };
-      const { link, greeting } = await this.#open(node, { ...CHECK, session }, about);
+      const { link, greeting } = await this.#openLink(node, { ...HEALTH_CHECK, session }, about);
       const reply = greeting.code === 220 ? await link.ask('EHLO helios-proxy') : greeting;
       link.close();
       if (!isLeaving(reply)) return null;

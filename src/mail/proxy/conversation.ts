@@ -29,14 +29,12 @@ export interface ConversationClient extends Origin {
   readonly purpose: Purpose;
 }
 
-/** No node is available for the session. */
 export class NoNodeError extends OperationalError {
   constructor(reason: string) {
     super('E_NO_NODE', reason);
   }
 }
 
-/** The client has disconnected. */
 export class ClientGoneError extends Error {}
 
 /** The node refuses the client, and another one would do the same. */
@@ -51,28 +49,27 @@ export class NodeRefusedError extends Error {
 
 /** After this many consecutive node failures, the session is assumed to be causing them. */
 const CRASHES_MAX = 3;
-/** A link that carried data for this long resets that count. */
-const STABLE_MS = 10_000;
+/** A link that carried data for this long resets the count of node failures. */
+const STABLE_LINK_MS = 10_000;
 const RETRY_MS = 250;
 
 export class Conversation {
   readonly #options: ConversationOptions;
   /** Unique among all sessions of all proxies. */
-  readonly #session: string;
+  readonly #sessionId: string;
   #client: ConversationClient = { address: '', port: 0, purpose: 'relay' };
   #replay = new ReplayState(false, 0);
   #link: NodeLink | null = null;
   #node: ProxyNode | null = null;
-  #connections = 0;
+  #linkCounter = 0;
   #isGreeted = false;
-  #crashes = 0;
+  #nodeFailures = 0;
   #linkedAt = 0;
-  /** When the node last accepted message data. */
-  #workedAt = 0;
+  #lastDataSentAt = 0;
   #isClosed = false;
 
   constructor(session: string, options: ConversationOptions) {
-    this.#session = session;
+    this.#sessionId = session;
     this.#options = options;
   }
 
@@ -107,9 +104,9 @@ export class Conversation {
     }
     try {
       await this.#link.send(bytes);
-      this.#workedAt = this.#options.clock.monotonic();
+      this.#lastDataSentAt = this.#options.clock.monotonic();
     } catch (error) {
-      this.#noteLoss(error);
+      this.#recordLostLink(error);
     }
   }
 
@@ -146,28 +143,29 @@ export class Conversation {
       try {
         const reply = await step(link);
         if (!isLeaving(reply)) {
-          this.#crashes = 0;
+          this.#nodeFailures = 0;
           if (this.#node !== null) this.#options.pool.keep(this.#node);
           return reply;
         }
         link.close();
       } catch (error) {
-        this.#noteLoss(error);
+        this.#recordLostLink(error);
       }
     }
   }
 
   /** Records a lost link. Rethrows any other error. */
-  #noteLoss(error: unknown): void {
+  #recordLostLink(error: unknown): void {
     if (this.#isClosed) throw new ClientGoneError();
     if (!(error instanceof LinkLostError)) throw error;
     const { log, pool } = this.#options;
-    log.info('Node lost', { session: this.#session, reason: error.message });
+    log.info('Node lost', { session: this.#sessionId, reason: error.message });
     if (error.isExpected) return;
     if (this.#node !== null) pool.lose(this.#node);
-    if (this.#workedAt - this.#linkedAt > STABLE_MS) this.#crashes = 0;
-    this.#crashes += 1;
-    if (this.#crashes >= CRASHES_MAX) throw new NoNodeError(`${this.#crashes} nodes were lost`);
+    if (this.#lastDataSentAt - this.#linkedAt > STABLE_LINK_MS) this.#nodeFailures = 0;
+    this.#nodeFailures += 1;
+    if (this.#nodeFailures >= CRASHES_MAX)
+      throw new NoNodeError(`${this.#nodeFailures} nodes were lost`);
   }
 
   /** Picks a node and replays the session on it. */
@@ -181,7 +179,7 @@ export class Conversation {
       if (this.#isClosed) throw new ClientGoneError();
       const node = pool.choose(address, tried, usual);
       if (node !== null) {
-        const result = await this.#try(node);
+        const result = await this.#tryNode(node);
         if (typeof result !== 'string') {
           void affinity.remember(address, node.id);
           return result;
@@ -198,11 +196,11 @@ export class Conversation {
   }
 
   /** Returns the link, or the reason why the node cannot take the session. */
-  async #try(node: ProxyNode): Promise<{ link: NodeLink; greeting: NodeReply } | string> {
+  async #tryNode(node: ProxyNode): Promise<{ link: NodeLink; greeting: NodeReply } | string> {
     const { pool, connector, onMove } = this.#options;
     let opened: Awaited<ReturnType<NodeConnector['open']>>;
     try {
-      opened = await connector.open(node, this.#handshake());
+      opened = await connector.open(node, this.#nextHandshake());
     } catch (error) {
       pool.report(node, false);
       return reasonOf(error);
@@ -212,12 +210,12 @@ export class Conversation {
     this.#node = node;
     pool.report(node, true);
     try {
-      if (greeting.code !== 220) return this.#refusedBy(link, greeting);
-      await this.#repeat(link);
+      if (greeting.code !== 220) return this.#handleRefusal(link, greeting);
+      await this.#replaySession(link);
     } catch (error) {
       link.close();
       if (error instanceof ReplayError) return error.message;
-      this.#noteLoss(error);
+      this.#recordLostLink(error);
       return reasonOf(error);
     }
     if (this.#isGreeted) onMove();
@@ -227,29 +225,29 @@ export class Conversation {
     return opened;
   }
 
-  #handshake(): Parameters<NodeConnector['open']>[1] {
+  #nextHandshake(): Parameters<NodeConnector['open']>[1] {
     const { tls, user, messages, envelope } = this.#replay;
-    const connection = this.#connections;
-    this.#connections += 1;
+    const connection = this.#linkCounter;
+    this.#linkCounter += 1;
     const facts = { tls, user, messages, repeated: envelope.length, connection, isCheck: false };
-    return { session: this.#session, ...this.#client, ...facts, isCounted: this.#isGreeted };
+    return { session: this.#sessionId, ...this.#client, ...facts, isCounted: this.#isGreeted };
   }
 
-  #refusedBy(link: NodeLink, greeting: NodeReply): string {
+  #handleRefusal(link: NodeLink, greeting: NodeReply): string {
     link.close();
     const text = greeting.lines.join(' ');
-    // Policy (RFC 3463: X.7.X) is the same at all nodes.
+    // Every node would repeat a policy rejection (X.7.X, RFC 3463), so do not fail over.
     if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new NodeRefusedError(greeting);
     return `${greeting.code} ${text}`;
   }
 
-  async #repeat(link: NodeLink): Promise<void> {
+  async #replaySession(link: NodeLink): Promise<void> {
     const { hello, login, envelope, data } = this.#replay;
-    if (hello !== '') await repeat(link, hello, 250);
-    for (const line of login) await repeat(link, line, 334);
-    for (const line of envelope) await repeat(link, line, 250);
+    if (hello !== '') await replayCommand(link, hello, 250);
+    for (const line of login) await replayCommand(link, line, 334);
+    for (const line of envelope) await replayCommand(link, line, 250);
     if (data === null) return;
-    await repeat(link, 'DATA', 354);
+    await replayCommand(link, 'DATA', 354);
     for await (const bytes of data.read()) await link.send(bytes);
   }
 }
@@ -257,7 +255,7 @@ export class Conversation {
 /** A replayed command got a different reply than it did on the previous node. */
 class ReplayError extends Error {}
 
-async function repeat(link: NodeLink, line: string, expected: number): Promise<void> {
+async function replayCommand(link: NodeLink, line: string, expected: number): Promise<void> {
   const { code, lines } = await link.ask(line);
   if (Math.floor(code / 100) === Math.floor(expected / 100)) return;
   const [verb] = line.split(/[ :]/, 1);

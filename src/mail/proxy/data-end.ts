@@ -1,21 +1,21 @@
 // Finds the DATA terminator. Only CR LF ends a line, as on the nodes: any disagreement would allow
 // SMTP smuggling.
 
-const END = Buffer.from('\r\n.\r\n');
+const TERMINATOR = Buffer.from('\r\n.\r\n');
 
 export class DataEnd {
   /** The tail of the previous chunk. Initially CR LF, since a message starts on a new line. */
-  #before = END.subarray(0, 2);
+  #previousTail = TERMINATOR.subarray(0, 2);
 
   /** The offset just past the terminator, or -1 if the message continues. */
   find(chunk: Buffer): number {
-    const head = Buffer.concat([this.#before, chunk.subarray(0, END.length - 1)]);
-    const early = head.indexOf(END);
-    if (early >= 0) return early + END.length - this.#before.length;
-    const at = chunk.indexOf(END);
-    if (at >= 0) return at + END.length;
-    const last = chunk.length < END.length ? head : chunk;
-    this.#before = Buffer.from(last.subarray(-(END.length - 1)));
+    const head = Buffer.concat([this.#previousTail, chunk.subarray(0, TERMINATOR.length - 1)]);
+    const early = head.indexOf(TERMINATOR);
+    if (early >= 0) return early + TERMINATOR.length - this.#previousTail.length;
+    const at = chunk.indexOf(TERMINATOR);
+    if (at >= 0) return at + TERMINATOR.length;
+    const last = chunk.length < TERMINATOR.length ? head : chunk;
+    this.#previousTail = Buffer.from(last.subarray(-(TERMINATOR.length - 1)));
     return -1;
   }
 }

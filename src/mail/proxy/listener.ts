@@ -24,20 +24,20 @@ export interface ProxyListenerOptions extends ConversationOptions {
 
 const POLL_MS = 25;
 /** Large, because all clients of a failed proxy may reconnect at once. */
-const BACKLOG = 4_096;
+const LISTEN_BACKLOG = 4_096;
 
 export class ProxyListener {
   readonly #options: ProxyListenerOptions;
   readonly #ports: readonly (MailPort & { readonly server: Server })[];
   readonly #sessions = new Set<ClientSession>();
-  readonly #balancers: ReadonlySet<string>;
+  readonly #balancerAddresses: ReadonlySet<string>;
   /** The TLS context for new sessions. */
   tls: SecureContext | null;
 
   constructor(options: ProxyListenerOptions) {
     this.#options = options;
     this.tls = options.tls;
-    this.#balancers = new Set(options.config.proxyFrom.map(canonicalIp));
+    this.#balancerAddresses = new Set(options.config.proxyFrom.map(canonicalIp));
     // A client may close its side after its last command, and still wants the replies.
     const settings = { allowHalfOpen: true, noDelay: true, keepAlive: true };
     const { smtpPort, smtpPorts } = options.config;
@@ -48,7 +48,6 @@ export class ProxyListener {
     }));
   }
 
-  /** The bound ports. */
   get ports(): readonly MailPort[] {
     return this.#ports.map(({ server, purpose }) => {
       const address = server.address();
@@ -67,7 +66,7 @@ export class ProxyListener {
     const { smtpHost: host } = this.#options.config;
     try {
       for (const { server, port } of this.#ports) {
-        await listenOrExplain({ host, port }, 'SMTP', (at) => this.#open(server, at));
+        await listenOrExplain({ host, port }, 'SMTP', (at) => this.#bind(server, at));
       }
     } catch (error) {
       for (const { server } of this.#ports) server.close();
@@ -85,10 +84,10 @@ export class ProxyListener {
     for (const session of this.#sessions) session.abort();
   }
 
-  #open(server: Server, at: { host: string; port: number }): Promise<void> {
+  #bind(server: Server, at: { host: string; port: number }): Promise<void> {
     return new Promise((resolve, reject) => {
       server.once('error', reject);
-      server.listen({ ...at, backlog: BACKLOG }, () => {
+      server.listen({ ...at, backlog: LISTEN_BACKLOG }, () => {
         server.off('error', reject);
         server.on('error', ({ message }) => {
           this.#options.log.warn('The SMTP port failed', { reason: message });
@@ -108,7 +107,7 @@ export class ProxyListener {
     }
     const { idleTimeoutMs, maxMessageBytes } = config;
     const address = socket.remoteAddress ?? '';
-    const isBalancer = this.#balancers.has(canonicalIp(address));
+    const isBalancer = this.#balancerAddresses.has(canonicalIp(address));
     const remote = isBalancer ? null : { address, port: socket.remotePort ?? 0 };
     const conversation = new Conversation(systemEntropy.uuid(), this.#options);
     const client = new ClientConnection(socket, clock, idleTimeoutMs, () => conversation.close());

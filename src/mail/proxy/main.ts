@@ -28,7 +28,7 @@ export function main(input: ProxyInput): Promise<number | null> {
     async create(config, { tls, storeTls }, log) {
       const proxy = new SmtpProxy({
         config,
-        tls: tls && contextOf(tls),
+        tls: tls && tlsContextOf(tls),
         storeTls,
         chooser: await loadChooser(config.chooser, input),
         clock: systemClock,
@@ -39,7 +39,7 @@ export function main(input: ProxyInput): Promise<number | null> {
         stop: () => proxy.stop(),
         reload() {
           const renewed = readKeyFiles(config).tls;
-          proxy.useCertificate(renewed && contextOf(renewed));
+          proxy.useCertificate(renewed && tlsContextOf(renewed));
           log.info('Certificate reloaded; other changes need a restart');
         },
       };
@@ -47,7 +47,7 @@ export function main(input: ProxyInput): Promise<number | null> {
   });
 }
 
-function contextOf(tls: { readonly cert: string; readonly key: string }): SecureContext {
+function tlsContextOf(tls: { readonly cert: string; readonly key: string }): SecureContext {
   return createSecureContext({ ...tls, minVersion: 'TLSv1.2' });
 }
 

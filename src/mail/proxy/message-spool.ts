@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemEntropy } from '../../platform/entropy.js';
 
-const MEMORY_BYTES = 64 * 1024;
+const IN_MEMORY_BYTES_MAX = 64 * 1024;
 const CHUNKS_MAX = 64;
-const READ_BYTES = 64 * 1024;
+const READ_CHUNK_BYTES = 64 * 1024;
 
 export class MessageSpool {
   #chunks: Buffer[] = [];
@@ -25,7 +25,7 @@ export class MessageSpool {
     this.#size += bytes.length;
     // Merge tiny chunks, whose per-buffer overhead would otherwise dominate.
     if (this.#chunks.length > CHUNKS_MAX) this.#chunks = [Buffer.concat(this.#chunks)];
-    if (this.#size <= MEMORY_BYTES) return;
+    if (this.#size <= IN_MEMORY_BYTES_MAX) return;
     this.#file ??= await openUnlinked();
     const all = Buffer.concat(this.#chunks);
     this.#chunks = [];
@@ -38,8 +38,8 @@ export class MessageSpool {
       return;
     }
     for (let at = 0; at < this.#size; ) {
-      const buffer = Buffer.allocUnsafe(READ_BYTES);
-      const { bytesRead } = await this.#file.read(buffer, 0, READ_BYTES, at);
+      const buffer = Buffer.allocUnsafe(READ_CHUNK_BYTES);
+      const { bytesRead } = await this.#file.read(buffer, 0, READ_CHUNK_BYTES, at);
       if (bytesRead === 0) throw new Error('the spool file of the message is truncated');
       yield buffer.subarray(0, bytesRead);
       at += bytesRead;

@@ -16,7 +16,6 @@ export interface NodeLinkOptions {
   /** Timeout for a reply or a blocked write. */
   readonly replyMs: number;
   readonly clock: Clock;
-  /** Called whenever the node sends data. */
   readonly onData: () => void;
   /** The link registers itself in this set while it is open. */
   readonly links: Set<NodeLink>;
@@ -33,7 +32,7 @@ export class LinkLostError extends OperationalError {
   }
 }
 
-interface Waiter {
+interface ReplyWaiter {
   readonly done: (reply: NodeReply | null) => void;
   readonly fail: (error: LinkLostError) => void;
 }
@@ -42,8 +41,8 @@ export class NodeLink {
   readonly #options: NodeLinkOptions;
   readonly #socket: TLSSocket;
   readonly #replies = new ReplyReader();
-  #waiter: Waiter | null = null;
-  #lost: LinkLostError | null = null;
+  #waiter: ReplyWaiter | null = null;
+  #closeError: LinkLostError | null = null;
 
   private constructor(options: NodeLinkOptions) {
     const { host, port, key, links } = options;
@@ -58,7 +57,7 @@ export class NodeLink {
       checkServerIdentity: () => undefined,
     });
     this.#socket.setNoDelay(true);
-    this.#socket.on('data', (bytes: Buffer) => this.#read(bytes));
+    this.#socket.on('data', (bytes: Buffer) => this.#handleData(bytes));
     this.#socket.on('drain', () => this.#waiter?.done(null));
     this.#socket.on('error', (error) => this.fail(reasonOf(error)));
     this.#socket.on('close', () => this.fail('the node closed the connection'));
@@ -71,11 +70,11 @@ export class NodeLink {
   ): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
     const link = new NodeLink(options);
     link.#socket.write(`${JSON.stringify(hello)}\n`);
-    return { link, greeting: await link.#reply(options.connectMs) };
+    return { link, greeting: await link.#nextReply(options.connectMs) };
   }
 
   get isOpen(): boolean {
-    return this.#lost === null;
+    return this.#closeError === null;
   }
 
   /** Sends a line, in latin1, and resolves with the reply. */
@@ -85,53 +84,52 @@ export class NodeLink {
 
   /** Sends the last chunk and the terminator, and resolves with the reply. */
   finish(bytes: Buffer): Promise<NodeReply> {
-    if (this.#lost === null) this.#socket.write(bytes);
-    return this.#reply(this.#options.replyMs);
+    if (this.#closeError === null) this.#socket.write(bytes);
+    return this.#nextReply(this.#options.replyMs);
   }
 
   /** Sends a chunk of a message, and waits for the socket to drain. */
   async send(bytes: Buffer): Promise<void> {
-    if (this.#lost !== null) throw this.#lost;
+    if (this.#closeError !== null) throw this.#closeError;
     if (this.#socket.write(bytes)) return;
-    const early = await this.#wait(this.#options.replyMs);
-    if (early !== null) throw this.#failAfter(early);
+    const early = await this.#waitForReplyOrDrain(this.#options.replyMs);
+    if (early !== null) throw this.#failOnUnsolicited(early);
   }
 
   /** Sends QUIT and closes the link. */
   close(): void {
-    if (this.#lost !== null) return;
-    this.#lost = new LinkLostError('closed', true);
+    if (this.#closeError !== null) return;
+    this.#closeError = new LinkLostError('closed', true);
     this.#options.links.delete(this);
-    this.#waiter?.fail(this.#lost);
+    this.#waiter?.fail(this.#closeError);
     this.#socket.end('QUIT\r\n');
     // Destroy the socket if the node does not close its side.
     this.#options.clock.after(this.#options.connectMs, () => this.#socket.destroy());
   }
 
   fail(reason: string, isExpected = false): LinkLostError {
-    if (this.#lost !== null) return this.#lost;
-    this.#lost = new LinkLostError(reason, isExpected);
+    if (this.#closeError !== null) return this.#closeError;
+    this.#closeError = new LinkLostError(reason, isExpected);
     this.#options.links.delete(this);
     this.#socket.destroy();
-    this.#waiter?.fail(this.#lost);
-    return this.#lost;
+    this.#waiter?.fail(this.#closeError);
+    return this.#closeError;
   }
 
-  /** Fails the link after an unsolicited reply. */
-  #failAfter(reply: NodeReply): LinkLostError {
+  #failOnUnsolicited(reply: NodeReply): LinkLostError {
     return this.fail(`the node said ${reply.code} ${reply.lines.join(' ')}`, isLeaving(reply));
   }
 
-  async #reply(ms: number): Promise<NodeReply> {
+  async #nextReply(ms: number): Promise<NodeReply> {
     for (;;) {
-      const reply = await this.#wait(ms);
+      const reply = await this.#waitForReplyOrDrain(ms);
       if (reply !== null) return reply;
     }
   }
 
-  /** Resolves with a reply, or with null when the node has taken all data. */
-  #wait(ms: number): Promise<NodeReply | null> {
-    if (this.#lost !== null) return Promise.reject(this.#lost);
+  /** Resolves with a reply, or with null when the socket has drained. */
+  #waitForReplyOrDrain(ms: number): Promise<NodeReply | null> {
+    if (this.#closeError !== null) return Promise.reject(this.#closeError);
     return new Promise((resolve, reject) => {
       const timer = this.#options.clock.after(ms, () => this.fail(`no answer within ${ms} ms`));
       const settle =
@@ -145,13 +143,13 @@ export class NodeLink {
     });
   }
 
-  #read(bytes: Buffer): void {
+  #handleData(bytes: Buffer): void {
     this.#options.onData();
-    if (this.#lost !== null) return;
+    if (this.#closeError !== null) return;
     const replies = this.#replies.add(bytes);
     if (replies === null) this.fail('the node answered with something that is not SMTP');
     for (const reply of replies ?? []) {
-      if (this.#waiter === null) this.#failAfter(reply);
+      if (this.#waiter === null) this.#failOnUnsolicited(reply);
       else this.#waiter.done(reply);
     }
   }

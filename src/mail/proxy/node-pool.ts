@@ -38,7 +38,7 @@ export interface PoolOptions {
 
 const COOLDOWN_MS = 30_000;
 /** Maximum concurrent handshakes per node. This smooths the burst after a failover. */
-const OPENINGS_MAX = 50;
+const HANDSHAKES_MAX = 50;
 
 export class ProxyNode implements Backend {
   facts: NodeFacts;
@@ -85,7 +85,7 @@ export class ProxyNode implements Backend {
 export class NodePool {
   readonly #options: PoolOptions;
   readonly #nodes = new Map<string, ProxyNode>();
-  readonly #waiting = new Set<() => void>();
+  readonly #changeWaiters = new Set<() => void>();
 
   constructor(options: PoolOptions) {
     this.#options = options;
@@ -111,7 +111,7 @@ export class NodePool {
       if (known?.facts.start === facts.start) known.facts = facts;
       else this.#nodes.set(facts.id, new ProxyNode(facts, now));
     }
-    this.#wake();
+    this.#wakeWaiters();
   }
 
   /** Picks a node that is not in `except`, preferring the id `usual`. Null if none is available. */
@@ -120,7 +120,7 @@ export class NodePool {
     const now = clock.monotonic();
     let nodes = this.nodes.filter(
       (node) =>
-        node.isUp && !node.facts.isLeaving && node.openings < OPENINGS_MAX && !except.has(node),
+        node.isUp && !node.facts.isLeaving && node.openings < HANDSHAKES_MAX && !except.has(node),
     );
     // A network fault can put every node in cooldown. The cooldown is then ignored.
     nodes = filterOrAll(nodes, ({ cooldownUntil }) => cooldownUntil <= now);
@@ -149,7 +149,7 @@ export class NodePool {
     node.losses = this.#options.fall - 1;
   }
 
-  /** Records how an attempt to give a session to the node ended. */
+  /** Records a connection attempt. Enough consecutive results mark the node as up or down. */
   report(node: ProxyNode, succeeded: boolean): void {
     const { fall, rise, onChange, clock } = this.#options;
     node.contrary = succeeded === node.isUp ? 0 : node.contrary + 1;
@@ -158,7 +158,7 @@ export class NodePool {
     node.contrary = 0;
     node.upSince = clock.monotonic();
     onChange(node);
-    if (succeeded) this.#wake();
+    if (succeeded) this.#wakeWaiters();
   }
 
   /** Records a health check. The sessions of a node that is down and silent fail over. */
@@ -177,7 +177,7 @@ export class NodePool {
       return await opening();
     } finally {
       node.openings -= 1;
-      this.#wake();
+      this.#wakeWaiters();
     }
   }
 
@@ -186,16 +186,16 @@ export class NodePool {
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
-        this.#waiting.delete(finish);
+        this.#changeWaiters.delete(finish);
         resolve();
       };
       const timer = this.#options.clock.after(ms, finish);
-      this.#waiting.add(finish);
+      this.#changeWaiters.add(finish);
     });
   }
 
-  #wake(): void {
-    for (const finish of [...this.#waiting]) finish();
+  #wakeWaiters(): void {
+    for (const finish of [...this.#changeWaiters]) finish();
   }
 }
 

@@ -25,7 +25,7 @@ export interface NodeWatchOptions {
 export class NodeWatch {
   readonly #options: NodeWatchOptions;
   #timer: Timer | null = null;
-  #isBusy = false;
+  #isPolling = false;
 
   constructor(options: NodeWatchOptions) {
     this.#options = options;
@@ -42,25 +42,25 @@ export class NodeWatch {
   }
 
   async #poll(): Promise<void> {
-    if (this.#isBusy) return;
-    this.#isBusy = true;
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     await this.#readRegistry();
-    await Promise.all(this.#options.pool.nodes.map((node) => this.#check(node)));
-    this.#isBusy = false;
+    await Promise.all(this.#options.pool.nodes.map((node) => this.#checkHealth(node)));
+    this.#isPolling = false;
   }
 
   async #readRegistry(): Promise<void> {
     const { store, namespace, key, pool, log } = this.#options;
     try {
       await key.refresh();
-      pool.update((await lookAtCluster(store, namespace)).nodes.flatMap(readFacts));
+      pool.update((await lookAtCluster(store, namespace)).nodes.flatMap(parseNodeFacts));
     } catch (error) {
       const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
       log[level]('Failed to read the node registry', { reason: reasonOf(error) });
     }
   }
 
-  async #check(node: ProxyNode): Promise<void> {
+  async #checkHealth(node: ProxyNode): Promise<void> {
     const { pool, connector, log } = this.#options;
     const problem = await connector.check(node);
     if (problem !== null) log.debug('Health check failed', { node: node.id, reason: problem });
@@ -69,7 +69,7 @@ export class NodeWatch {
 }
 
 /** Empty for a node that is not running or has no proxy port. */
-function readFacts({ id, state, isRunning, start, facts }: ClusterNode): NodeFacts[] {
+function parseNodeFacts({ id, state, isRunning, start, facts }: ClusterNode): NodeFacts[] {
   const { proxy_address: host, proxy_port: port, weight, region, load } = facts;
   if (!isRunning || typeof host !== 'string' || typeof port !== 'number') return [];
   if (port < 1 || port > 65_535) return [];

@@ -42,7 +42,7 @@ export class SmtpProxy {
   readonly #log: Logger;
   readonly #store: Store;
   readonly #pool: NodePool;
-  readonly #watch: NodeWatch;
+  readonly #nodeWatch: NodeWatch;
   readonly #listener: ProxyListener;
   readonly #metrics: ProxyMetrics;
   #http: HttpListener | null = null;
@@ -80,7 +80,7 @@ export class SmtpProxy {
       },
     });
     const connector = new NodeConnector({ ...config, key, pool: this.#pool, clock });
-    this.#watch = new NodeWatch({
+    this.#nodeWatch = new NodeWatch({
       store: this.#store,
       namespace: config.namespace,
       key,
@@ -104,7 +104,6 @@ export class SmtpProxy {
     this.#metrics = new ProxyMetrics(this.#pool, () => this.#listener.active);
   }
 
-  /** The first SMTP port. */
   get smtpPort(): number {
     return this.smtpPorts[0]!.port;
   }
@@ -122,7 +121,7 @@ export class SmtpProxy {
     try {
       this.#http = await this.#listenHttp();
       await this.#store.waitUntilUp(this.#config.commandTimeoutMs);
-      await this.#watch.start();
+      await this.#nodeWatch.start();
       await this.#listener.listen();
     } catch (error) {
       await this.#close();
@@ -150,28 +149,28 @@ export class SmtpProxy {
   }
 
   async #close(): Promise<void> {
-    this.#watch.stop();
+    this.#nodeWatch.stop();
     await this.#http?.close();
     this.#store.close();
   }
 
   #listenHttp(): Promise<HttpListener> {
     const handler = readOnlyHandler([
-      ...healthRoutes(MAIL_PROBES, () => this.#unready()),
+      ...healthRoutes(MAIL_PROBES, () => this.#notReadyReasons()),
       metricsRoute(this.#metrics.registry),
-      getRoute('/nodes', () => json(200, { nodes: this.#pool.nodes.map(describe) })),
+      getRoute('/nodes', () => json(200, { nodes: this.#pool.nodes.map(nodeStatus) })),
     ]);
     return listenStatus(this.#config, this.#log, handler);
   }
 
-  #unready(): string[] {
+  #notReadyReasons(): string[] {
     if (this.#isStopping) return ['the proxy is stopping'];
     const hasNode = this.#pool.nodes.some(({ isUp, facts }) => isUp && !facts.isLeaving);
     return hasNode ? [] : ['no SMTP node is available'];
   }
 }
 
-function describe({ facts, isUp, sessions }: ProxyNode): unknown {
+function nodeStatus({ facts, isUp, sessions }: ProxyNode): unknown {
   const { start: _, isLeaving, ...shown } = facts;
   return { ...shown, state: isLeaving ? 'leaving' : isUp ? 'up' : 'down', sessions };
 }

@@ -5,7 +5,6 @@ import { MessageSpool } from './message-spool.js';
 import type { NodeReply } from './reply.js';
 
 export class ReplayState {
-  /** Whether the client uses TLS. */
   readonly tls: boolean;
   /** The EHLO or HELO command; empty until one succeeds. */
   hello = '';

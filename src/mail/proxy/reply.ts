@@ -7,28 +7,28 @@ export interface NodeReply {
 }
 
 /** One reply line. A hyphen after the code marks a continuation (RFC 5321 section 4.2.1). */
-const LINE = /^([2-5]\d\d)(?:([ -])(.*))?$/;
-const BYTES_MAX = 64 * 1024;
+const REPLY_LINE = /^([2-5]\d\d)(?:([ -])(.*))?$/;
+const REPLY_BYTES_MAX = 64 * 1024;
 
 export class ReplyReader {
-  #text = '';
+  #partialLine = '';
   #lines: string[] = [];
 
   /** Returns the replies that these bytes complete; null if the input is not SMTP. */
   add(bytes: Buffer): NodeReply[] | null {
-    const parts = (this.#text + bytes.toString('latin1')).split('\r\n');
-    this.#text = parts.pop() ?? '';
+    const parts = (this.#partialLine + bytes.toString('latin1')).split('\r\n');
+    this.#partialLine = parts.pop() ?? '';
     const replies: NodeReply[] = [];
     for (const part of parts) {
-      const [, code, mark, text = ''] = LINE.exec(part) ?? [];
+      const [, code, mark, text = ''] = REPLY_LINE.exec(part) ?? [];
       if (code === undefined) return null;
       this.#lines.push(text);
       if (mark === '-') continue;
       replies.push({ code: Number(code), lines: this.#lines });
       this.#lines = [];
     }
-    const size = this.#lines.reduce((sum, line) => sum + line.length, this.#text.length);
-    return size > BYTES_MAX ? null : replies;
+    const size = this.#lines.reduce((sum, line) => sum + line.length, this.#partialLine.length);
+    return size > REPLY_BYTES_MAX ? null : replies;
   }
 }
 

@@ -6,10 +6,9 @@ import type { LanePolicy } from '../../client/jobs/lanes.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 
-const FIRST_MS = 100;
-const LONGEST_MS = 3_000;
-/** The backoff restarts if the group has not been avoided for this long. */
-const FORGET_MS = 10_000;
+const MIN_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 3_000;
+const BACKOFF_RESET_MS = 10_000;
 
 export class AvoidedGroups implements LanePolicy {
   readonly #clock: Clock;
@@ -19,7 +18,6 @@ export class AvoidedGroups implements LanePolicy {
     this.#clock = clock;
   }
 
-  /** Avoids the group for `ms`. */
   add(group: string, ms: number): void {
     this.#groups.set(group, { until: this.#clock.monotonic() + ms, ms });
   }
@@ -29,7 +27,7 @@ export class AvoidedGroups implements LanePolicy {
     const now = this.#clock.monotonic();
     const last = this.#groups.get(group);
     if (last !== undefined && now < last.until) return;
-    this.add(group, Math.min(Math.max(2 * (last?.ms ?? 0), FIRST_MS), LONGEST_MS, maxMs));
+    this.add(group, Math.min(Math.max(2 * (last?.ms ?? 0), MIN_BACKOFF_MS), MAX_BACKOFF_MS, maxMs));
   }
 
   delete(group: string): void {
@@ -41,12 +39,12 @@ export class AvoidedGroups implements LanePolicy {
     const avoided: string[] = [];
     for (const [group, { until }] of this.#groups) {
       if (now < until) avoided.push(group);
-      else if (now > until + FORGET_MS) this.#groups.delete(group);
+      else if (now > until + BACKOFF_RESET_MS) this.#groups.delete(group);
     }
     return avoided;
   }
 
   backOff(): Promise<void> {
-    return pause(this.#clock, FIRST_MS);
+    return pause(this.#clock, MIN_BACKOFF_MS);
   }
 }

@@ -20,15 +20,15 @@ export interface LargeBody {
 
 export class PartMissingError extends Error {}
 
-const CHECK_MS = 3_600_000;
-const CHECKS_MAX = 1_000;
-const CHECKED_AT_ONCE = 100;
-/** Parts of one message in flight to or from the store. All must arrive within a command timeout. */
+const ORPHAN_CHECK_MS = 3_600_000;
+const ORPHAN_CHECKS_MAX = 1_000;
+const CHECK_BATCH_SIZE = 100;
+/** Parts of one message in flight at once. All must arrive within a command timeout. */
 const WINDOW_PARTS = 4;
-/** The budget that all messages share, per direction. Each can always have one part in flight. */
+/** Parts in flight across all messages, per direction. Each message may always have one. */
 const SHARED_PARTS = 16;
 
-/** The id of job number `at` of a message, from 0. */
+/** The id of a message's job with the 0-based index `at`. */
 export function jobIdOf(message: string, at: number): string {
   return at === 0 ? message : `${message}.${at + 1}`;
 }
@@ -41,16 +41,15 @@ export class Bodies {
   readonly #queue: JobQueue;
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
-  /** The key of the hash that holds the delivery jobs. */
-  readonly #states: string;
+  readonly #jobStatesKey: string;
   #partsBeingStored = 0;
-  #readers = 0;
+  #activeReaders = 0;
 
   constructor(store: JobStore, mail: string, options: Partial<QueueOptions> & { prefix: string }) {
     this.#store = store;
     this.#queue = new JobQueue(store, 'bodies', options);
     this.#keys = new QueueKeys(options.prefix, 'bodies');
-    this.#states = new QueueKeys(options.prefix, mail).named('state');
+    this.#jobStatesKey = new QueueKeys(options.prefix, mail).named('state');
   }
 
   /** Stores a part of a body, which expires unless keep() follows. */
@@ -76,18 +75,18 @@ export class Bodies {
     return bytes;
   }
 
-  /** Deletes the parts of a body that is not kept. */
+  /** Deletes the parts of an uncommitted body. */
   discard(id: string, parts: number): Promise<void> {
     return this.#queue.parts.discard(id, parts);
   }
 
-  /** Keeps a body until its jobs have ended. They must have been added within `delayMs`. */
+  /** Persists a body until its delivery jobs finish. The jobs must be added within `delayMs`. */
   async keep(body: LargeBody, delayMs: number): Promise<void> {
     const { id, parts } = body;
-    await this.#queue.enqueue({ id, parts, payload: body, delayMs, attempts: CHECKS_MAX });
+    await this.#queue.enqueue({ id, parts, payload: body, delayMs, attempts: ORPHAN_CHECKS_MAX });
   }
 
-  /** Whether a body that has no jobs yet is kept until `time`, by the clock of the store. */
+  /** True if the body's orphan check is due after `time`, by the store's clock. */
   async isKept(id: string, time: number): Promise<boolean> {
     const job = await this.#queue.admin.get(id);
     return job?.place === 'delayed' && (job.at ?? 0) > time;
@@ -99,15 +98,15 @@ export class Bodies {
     let next = first;
     // Parts that are requested together share one linearizable read.
     const readAhead = (): void => {
-      const window = Math.min(Math.ceil(SHARED_PARTS / this.#readers), WINDOW_PARTS);
+      const window = Math.min(Math.ceil(SHARED_PARTS / this.#activeReaders), WINDOW_PARTS);
       for (; next < parts && ahead.length < window; next += 1) {
         const reading = this.part(id, next);
-        // The reader may stop before this part.
+        // Avoid an unhandled rejection if the reader stops before this part.
         reading.catch(() => {});
         ahead.push(reading);
       }
     };
-    this.#readers += 1;
+    this.#activeReaders += 1;
     try {
       readAhead();
       while (ahead.length > 0) {
@@ -116,7 +115,7 @@ export class Bodies {
         yield bytes;
       }
     } finally {
-      this.#readers -= 1;
+      this.#activeReaders -= 1;
     }
   }
 
@@ -144,21 +143,21 @@ export class Bodies {
 
   /** Deletes the bodies that are due for a check and have no jobs any more. */
   async check(): Promise<void> {
-    const lease = (): Promise<Job[]> => this.#queue.lease({ max: CHECKED_AT_ONCE });
+    const lease = (): Promise<Job[]> => this.#queue.lease({ max: CHECK_BATCH_SIZE });
     for (let due = await lease(); due.length > 0; due = await lease()) {
-      await Promise.all(due.map((job) => this.#checkOne(job)));
+      await Promise.all(due.map((job) => this.#deleteIfOrphaned(job)));
     }
   }
 
-  async #checkOne(job: Job): Promise<void> {
+  async #deleteIfOrphaned(job: Job): Promise<void> {
     const isNeeded = await this.#isNeeded(job.payload as LargeBody);
-    if (isNeeded) await this.#queue.nack(job, { reason: 'in use', delayMs: CHECK_MS });
+    if (isNeeded) await this.#queue.nack(job, { reason: 'in use', delayMs: ORPHAN_CHECK_MS });
     else await this.#queue.ack(job);
   }
 
   async #isNeeded({ id, jobs }: LargeBody): Promise<boolean> {
     const ids = Array.from({ length: jobs }, (_, at) => jobIdOf(id, at));
-    const texts = await this.#store.command('hmget', this.#states, ...ids);
+    const texts = await this.#store.command('hmget', this.#jobStatesKey, ...ids);
     // A dead job needs no body.
     return (texts as (string | null)[]).some((text) => text !== null && !readState(text)?.isDead);
   }

@@ -18,16 +18,16 @@ export const NO_STORAGE = new SmtpReply(
 );
 
 /** A node's heartbeat measures more often than this, so the timer is only a fallback. */
-const MEASURE_MS = 2_500;
+const MEASURE_EVERY_MS = 2_500;
 /** A node also measures after it has accepted this share of the limit. */
 const MEASURE_SHARE = 1 / 32;
 /** A full queue accepts mail again below this share of the limit. */
 const RESUME_SHARE = 0.9;
-/** The reserve closes at this share of the limit, and reopens below the second. */
+/** Small destinations are refused from 110% of the limit, and accepted again below 105%. */
 const RESERVE_SHARE = 1.1;
 const RESERVE_RESUME_SHARE = 1.05;
 /** A destination that holds less than this share of the limit may use the reserve. */
-const SMALL_SHARE = 0.05;
+const SMALL_DESTINATION_SHARE = 0.05;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
 
@@ -61,7 +61,7 @@ export function storageShortageOf(error: unknown): string {
 export class QueueCapacity {
   readonly #options: CapacityOptions;
   #timer: Timer | null = null;
-  #measuring: Promise<void> | null = null;
+  #pendingMeasurement: Promise<void> | null = null;
   #measuredBytes = 0;
   /** Accepted by this node since the last measurement began. */
   #acceptedBytes = 0;
@@ -70,7 +70,7 @@ export class QueueCapacity {
   #wasReserveFull = false;
   /** Read on demand while the queue is full, at most once per measurement. */
   #groupBytes: Promise<ReadonlyMap<string, number>> | null = null;
-  #shortage = '';
+  #storageProblem = '';
   #loggedRefusal = '';
   #loggedFailure = '';
 
@@ -80,7 +80,7 @@ export class QueueCapacity {
 
   start(): void {
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.every(MEASURE_MS, () => void this.measure());
+    this.#timer = this.#options.clock.every(MEASURE_EVERY_MS, () => void this.measure());
   }
 
   stop(): void {
@@ -97,10 +97,11 @@ export class QueueCapacity {
 
   get use(): QueueUse {
     return {
-      bytes: this.#bytes,
+      bytes: this.#queueBytes,
       maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,
-      refusal: this.#shortage || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
-      refusesAll: this.#shortage !== '' || this.#isReserveFull,
+      refusal:
+        this.#storageProblem || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
+      refusesAll: this.#storageProblem !== '' || this.#isReserveFull,
     };
   }
 
@@ -109,8 +110,8 @@ export class QueueCapacity {
     // A program can use the SMTP callbacks without starting the node.
     if (this.#timer === null) void this.measure();
     const isFull =
-      sender === '' ? this.#bytes >= BOUNCE_SHARE * this.#maxBytes : this.#isReserveFull;
-    return isFull || this.#shortage !== '' ? NO_STORAGE : null;
+      sender === '' ? this.#queueBytes >= BOUNCE_SHARE * this.#maxBytes : this.#isReserveFull;
+    return isFull || this.#storageProblem !== '' ? NO_STORAGE : null;
   }
 
   /** The reply to RCPT if the queue is full and the recipient may not use the reserve. */
@@ -121,9 +122,9 @@ export class QueueCapacity {
       this.#groupBytes ??= bytesByGroup(store, namespace);
       const [bytes, groups] = await Promise.all([this.#groupBytes, groupsOf(recipient, sender)]);
       const queued = [...new Set(groups)].reduce((sum, group) => sum + (bytes.get(group) ?? 0), 0);
-      return queued < SMALL_SHARE * this.#maxBytes ? null : NO_STORAGE;
+      return queued < SMALL_DESTINATION_SHARE * this.#maxBytes ? null : NO_STORAGE;
     } catch {
-      // Without the store or an MX record, the mail could not leave soon.
+      // Refuse if the store or the MX lookup fails, since the mail could not be delivered soon.
       return NO_STORAGE;
     }
   }
@@ -133,15 +134,15 @@ export class QueueCapacity {
     if (this.#acceptedBytes >= MEASURE_SHARE * this.#maxBytes) void this.measure();
   }
 
-  /** Never rejects. A value that cannot be measured stays as it was. */
+  /** Never rejects. If a measurement fails, its previous value is kept. */
   measure(): Promise<void> {
-    this.#measuring ??= this.#measure().finally(() => {
-      this.#measuring = null;
+    this.#pendingMeasurement ??= this.#measure().finally(() => {
+      this.#pendingMeasurement = null;
     });
-    return this.#measuring;
+    return this.#pendingMeasurement;
   }
 
-  get #bytes(): number {
+  get #queueBytes(): number {
     return this.#measuredBytes + this.#acceptedBytes;
   }
 
@@ -150,18 +151,18 @@ export class QueueCapacity {
   }
 
   get #isFull(): boolean {
-    return this.#bytes >= this.#maxBytes * (this.#wasFull ? RESUME_SHARE : 1);
+    return this.#queueBytes >= this.#maxBytes * (this.#wasFull ? RESUME_SHARE : 1);
   }
 
   get #isReserveFull(): boolean {
     const share = this.#wasReserveFull ? RESERVE_RESUME_SHARE : RESERVE_SHARE;
-    return this.#bytes >= share * this.#maxBytes;
+    return this.#queueBytes >= share * this.#maxBytes;
   }
 
   async #measure(): Promise<void> {
     const { store, log } = this.#options;
     if (!store.up) return;
-    const steps = [this.#measureQueue(), this.#readDefault(), this.#probeStore()];
+    const steps = [this.#measureQueue(), this.#readDefaultLimit(), this.#probeStore()];
     const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
     if (failed !== undefined) this.#logFailure(failed.reason);
     this.#wasFull = this.#isFull;
@@ -180,20 +181,20 @@ export class QueueCapacity {
     this.#acceptedBytes -= included;
   }
 
-  async #readDefault(): Promise<void> {
+  async #readDefaultLimit(): Promise<void> {
     const { store, maxBytes } = this.#options;
     if (maxBytes() === null) this.#defaultMaxBytes = await defaultMaxSize(store);
   }
 
-  /** Sends the queue's shard a write that a full store refuses, and that never changes anything. */
+  /** Detects a full store with a no-op write to the queue's shard. */
   async #probeStore(): Promise<void> {
     const { store, namespace } = this.#options;
     try {
       await store.command('set', `${namespace}{q}:probe`, '', 'XX');
-      this.#shortage = '';
+      this.#storageProblem = '';
     } catch (error) {
       if (storageShortageOf(error) === '') throw error;
-      this.#shortage = storageShortageOf(error);
+      this.#storageProblem = storageShortageOf(error);
     }
   }
 

@@ -3,7 +3,7 @@
 import { Cluster } from 'ioredis';
 import type { Store } from '../../client/connection/store.js';
 
-/** The rest is left for rate limits, jobs and other data. */
+/** The queue's share of store memory. The rest is for rate limits, jobs and other data. */
 const MEMORY_SHARE = 1 / 2;
 /** While the log is compacted, the disk holds two snapshots and the log between them. */
 const DISK_SHARE = 1 / 4;

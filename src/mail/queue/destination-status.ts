@@ -10,11 +10,11 @@ type Commands = Pick<JobStore, 'command'>;
 /** Prefix of the job groups that the scheduler manages. 0.3.0 nodes create no such groups. */
 export const GROUP_PREFIX = '>';
 
-/** Ends the field of a pause record that lists paths. 0.4.0 nodes write no such records. */
+/** Marks per-node pause records, to separate them from the records that 0.4.0 nodes write. */
 export const PAUSE_SUFFIX = ' *';
 
 /** Maximum entries per state. This bounds the number of time series in metrics. */
-const LISTED_MAX = 100;
+const ENTRIES_MAX = 100;
 
 interface DestinationRecord {
   readonly window: number;
@@ -33,7 +33,7 @@ export function schedulerKey(namespace: string, name: string): string {
   return `${namespace}{q}:${name}`;
 }
 
-/** The ids of the nodes that lease mail. Older nodes do not say, and are assumed to. */
+/** The ids of the nodes that deliver mail. Older nodes lack the flag and are included. */
 export async function deliveringNodes(store: Commands, namespace: string): Promise<string[]> {
   const { nodes } = await lookAtCluster(store, namespace);
   return nodes
@@ -41,10 +41,9 @@ export async function deliveringNodes(store: Commands, namespace: string): Promi
     .map(({ id }) => id);
 }
 
-/** Ends all pauses. */
 export async function resumeDestinations(store: Commands, namespace: string): Promise<void> {
   const keys = ['pauses', 'paused', 'pause-expiry'].map((name) => schedulerKey(namespace, name));
-  // Users who may retry mail need not have DEL. For them, the pauses run their course.
+  // A user who may retry mail may lack the DEL permission. The pauses then expire normally.
   await store.command('del', ...keys).catch(nullIfDenied);
 }
 
@@ -55,7 +54,7 @@ export async function restrictedDestinations(
 ): Promise<DestinationStatus[]> {
   const keyOf = (name: string): string => schedulerKey(namespace, name);
   const latest = async (name: string): Promise<string[]> =>
-    (await store.command('zrevrange', keyOf(name), 0, LISTED_MAX - 1)) as string[];
+    (await store.command('zrevrange', keyOf(name), 0, ENTRIES_MAX - 1)) as string[];
   const [paused, shrunk, held] = await Promise.all([
     latest('paused'),
     latest('throttled'),
@@ -64,7 +63,7 @@ export async function restrictedDestinations(
   const atLimit = held
     .filter((group) => group.startsWith(GROUP_PREFIX))
     .map((group) => group.slice(GROUP_PREFIX.length));
-  const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, LISTED_MAX);
+  const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, ENTRIES_MAX);
   const [pauses, destinations] = await Promise.all([
     recordsOf<PauseRecord>(store, keyOf('pauses'), paused.sort()),
     recordsOf<DestinationRecord>(store, keyOf('destinations'), throttled.sort()),

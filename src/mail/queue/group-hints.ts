@@ -4,7 +4,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 
-const HINT_MS = 60_000;
+const HINT_TTL_MS = 60_000;
 const HINTS_MAX = 10_000;
 
 export class GroupHints {
@@ -18,7 +18,7 @@ export class GroupHints {
   note(initialGroup: string, group: string): void {
     if (initialGroup === group) return;
     if (this.#hints.size >= HINTS_MAX) this.#hints.clear();
-    this.#hints.set(initialGroup, { group, until: this.#clock.monotonic() + HINT_MS });
+    this.#hints.set(initialGroup, { group, until: this.#clock.monotonic() + HINT_TTL_MS });
   }
 
   groupFor(initialGroup: string): string {

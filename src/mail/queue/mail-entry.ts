@@ -15,7 +15,7 @@ export interface MailEntry {
   readonly receivedAt: number;
   /** The number of failed attempts so far. */
   readonly attempts: number;
-  /** When the next attempt is due, the lease of an active message ends, or it failed, ms. */
+  /** Unix ms of the next attempt (deferred), the lease expiry (active) or the failure (failed). */
   readonly at: number | null;
   /** The last reply or error. */
   readonly reason: string;

@@ -13,7 +13,7 @@ import {
   type QueueControl,
 } from './queue-control.js';
 
-const LIMIT_MAX = 10_000;
+const PAGE_SIZE_MAX = 10_000;
 
 export const filterFields = {
   state: z
@@ -34,7 +34,7 @@ type FilterInput = z.output<z.ZodObject<typeof filterFields>>;
 export const summaryByField = z.enum(['from', 'to']).default('to');
 
 export function limitField(fallback: number): z.ZodDefault<z.ZodCoercedNumber> {
-  return z.coerce.number().int().min(1).max(LIMIT_MAX).default(fallback);
+  return z.coerce.number().int().min(1).max(PAGE_SIZE_MAX).default(fallback);
 }
 
 export function filterOf({ state: states, from, to, older }: FilterInput): MailFilter {
@@ -43,18 +43,18 @@ export function filterOf({ state: states, from, to, older }: FilterInput): MailF
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }
 
-/** The messages of a bulk change. Null without a filter, unless the request asks for `all`. */
+/** The filter of a bulk change. Null if the request has neither a filter nor `all`. */
 export function bulkFilterOf(input: FilterInput, all: boolean): MailFilter | null {
   const filter = filterOf(input);
   return all || Object.keys(filter).length > 0 ? filter : null;
 }
 
 export async function showMessage(queue: QueueControl, id: string): Promise<MailDetails> {
-  return (await queue.show(id)) ?? notQueued(id);
+  return (await queue.show(id)) ?? throwNotQueued(id);
 }
 
 export async function downloadMessage(queue: QueueControl, id: string): Promise<Response> {
-  const parts = (await queue.body(id)) ?? notQueued(id);
+  const parts = (await queue.body(id)) ?? throwNotQueued(id);
   const bytes: Buffer[] = [];
   for await (const part of parts) bytes.push(part);
   return new Response(200, Buffer.concat(bytes), {
@@ -76,6 +76,6 @@ export async function changeMessages(
   return { changed: ids.length - unchanged.length, unchanged };
 }
 
-function notQueued(id: string): never {
+function throwNotQueued(id: string): never {
   throw new HttpError(404, `${id} is not in the queue: it was delivered, returned or deleted`);
 }

@@ -21,7 +21,7 @@ import type {
 import type { Content } from './queue.js';
 import { Removals } from './removals.js';
 
-const STATES = {
+const TO_MAIL_STATE = {
   ready: 'incoming',
   leased: 'active',
   delayed: 'deferred',
@@ -29,9 +29,9 @@ const STATES = {
   dead: 'failed',
 } as const satisfies Record<JobState, MailState>;
 
-const PLACES = Object.keys(STATES) as readonly JobState[];
+const JOB_STATES = Object.keys(TO_MAIL_STATE) as readonly JobState[];
 
-export const MAIL_STATES: readonly MailState[] = Object.values(STATES);
+export const MAIL_STATES: readonly MailState[] = Object.values(TO_MAIL_STATE);
 
 export interface MailFilter {
   /** Default: every state except `failed`. */
@@ -49,23 +49,22 @@ export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
 export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete'] as const;
 export type MailChange = (typeof MAIL_CHANGES)[number];
 
-const WAITING: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
-/** The states that each change applies to by default. */
+const PENDING_STATES: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
 const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
   retry: ['deferred'],
   hold: ['incoming', 'deferred'],
   release: ['hold'],
-  delete: WAITING,
+  delete: PENDING_STATES,
 };
 
-/** Enough for the envelope of nearly all messages. */
+/** Size of the payload prefix that is read first. It nearly always contains the envelope. */
 const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
 
-type Outline = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
+type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
 
-interface Found {
-  readonly job: Outline;
+interface FoundMessage {
+  readonly job: JobSummary;
   readonly content: Content | null;
   readonly body: AsyncGenerator<Buffer>;
 }
@@ -76,7 +75,7 @@ export class QueueControl {
   readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
-  readonly #resume: () => Promise<void>;
+  readonly #endPauses: () => Promise<void>;
   /** The destinations that are throttled or paused. */
   readonly destinations: () => Promise<DestinationStatus[]>;
 
@@ -87,7 +86,7 @@ export class QueueControl {
     this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
-    this.#resume = () => resumeDestinations(store, prefix);
+    this.#endPauses = () => resumeDestinations(store, prefix);
     this.destinations = () => restrictedDestinations(store, prefix);
   }
 
@@ -95,12 +94,12 @@ export class QueueControl {
   async list(filter: MailFilter, limit: number): Promise<MailList> {
     let kept = new Map<string, MailEntry>();
     let total = 0;
-    for await (const entries of this.#pages(filter)) {
+    for await (const entries of this.#scanPages(filter)) {
       total += entries.length;
       for (const entry of entries) kept.set(entry.id, entry);
-      if (kept.size > 2 * limit) kept = oldest(kept, limit);
+      if (kept.size > 2 * limit) kept = oldestOf(kept, limit);
     }
-    const messages = [...oldest(kept, limit).values()];
+    const messages = [...oldestOf(kept, limit).values()];
     return { total: Math.max(total, messages.length), messages };
   }
 
@@ -116,18 +115,17 @@ export class QueueControl {
     const { admin } = this.#jobs;
     const now = this.#clock.now();
     const entries: MailEntry[] = [];
-    for (const place of PLACES.filter((each) => states.includes(STATES[each]))) {
+    for (const place of JOB_STATES.filter((each) => states.includes(TO_MAIL_STATE[each]))) {
       const left = limit - entries.length;
       if (left <= 0) break;
       const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
       const jobs = await admin.outlines(ids);
-      const contents = await this.#contents(jobs);
+      const contents = await this.#readPayloads(jobs);
       entries.push(...jobs.map((job, at) => entryOf(job, contents[at] ?? null, now)));
     }
     return entries;
   }
 
-  /** Null if there is no such message. */
   async show(id: string): Promise<MailDetails | null> {
     const found = await this.#find(id);
     if (found === null) return null;
@@ -158,11 +156,11 @@ export class QueueControl {
    * those on hold. An active message cannot be held, and may be delivered though it is deleted.
    */
   async change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
-    if (what === 'retry' || what === 'release') await this.#resume();
-    return this.#change(what, ids);
+    if (what === 'retry' || what === 'release') await this.#endPauses();
+    return this.#applyChange(what, ids);
   }
 
-  async #change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+  async #applyChange(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
     const legacy = await this.#legacy.change(what, ids);
     const jobs = await this.#changeJobs(what, ids);
     const changed = jobs.map((isChanged, at) => isChanged || legacy[at] === true);
@@ -185,17 +183,17 @@ export class QueueControl {
     return removed;
   }
 
-  /** Changes all matching messages and returns their count. `onProgress` receives progress updates. */
+  /** Changes all matching messages and returns their count. */
   async changeAll(
     what: MailChange,
     filter: MailFilter,
     onProgress: (count: number) => void = () => {},
   ): Promise<number> {
-    if (what === 'retry' || what === 'release') await this.#resume();
+    if (what === 'retry' || what === 'release') await this.#endPauses();
     const states = filter.states ?? DEFAULT_STATES[what];
     let count = 0;
-    for await (const entries of this.#pages({ ...filter, states })) {
-      const changed = await this.#change(
+    for await (const entries of this.#scanPages({ ...filter, states })) {
+      const changed = await this.#applyChange(
         what,
         entries.map(({ id }) => id),
       );
@@ -209,7 +207,7 @@ export class QueueControl {
   async summary(filter: MailFilter, by: 'from' | 'to'): Promise<DomainSummary[]> {
     const counts = new Map<string, number[]>();
     const now = this.#clock.now();
-    for await (const entries of this.#pages(filter)) {
+    for await (const entries of this.#scanPages(filter)) {
       for (const { from, to, receivedAt } of entries) {
         const minutes = (now - receivedAt) / 60_000;
         const column = AGES_MINUTES.findIndex((limit) => minutes < limit);
@@ -226,8 +224,8 @@ export class QueueControl {
   }
 
   /** Scans the queue, unordered. Concurrent inserts can cause duplicates; a migration cannot. */
-  async *#pages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
-    const states = filter.states ?? WAITING;
+  async *#scanPages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
+    const states = filter.states ?? PENDING_STATES;
     const now = this.#clock.now();
     const legacy = new Set<string>();
     for await (const page of this.#legacy.pages()) {
@@ -235,7 +233,7 @@ export class QueueControl {
       for (const { id } of messages) legacy.add(id);
       const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
       const entries = wanted.map((each) => entryOf(each, each.content, now));
-      yield entries.filter((entry) => matches(entry, filter, now));
+      yield entries.filter((entry) => matchesFilter(entry, filter, now));
     }
     let next = '0';
     do {
@@ -243,25 +241,25 @@ export class QueueControl {
       const wanted = page.jobs.filter(
         (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
       );
-      const contents = await this.#contents(wanted);
+      const contents = await this.#readPayloads(wanted);
       const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
-      yield entries.filter((entry) => matches(entry, filter, now));
+      yield entries.filter((entry) => matchesFilter(entry, filter, now));
       next = page.next;
     } while (next !== '0');
   }
 
-  async #find(id: string): Promise<Found | null> {
+  async #find(id: string): Promise<FoundMessage | null> {
     const legacy = await this.#legacy.find(id);
     if (legacy !== null) {
       return { job: legacy, content: legacy.content, body: this.#legacy.body(legacy) };
     }
     const job = await this.#jobs.admin.get(id);
     const content = job?.payload as Content | null;
-    return job === null ? null : { job, content, body: this.#parts(content) };
+    return job === null ? null : { job, content, body: this.#readBody(content) };
   }
 
   /** Yields the body, stopping at the first missing part. */
-  async *#parts(content: Content | null): AsyncGenerator<Buffer> {
+  async *#readBody(content: Content | null): AsyncGenerator<Buffer> {
     const { body, large } = content ?? {};
     if (body !== undefined) yield Buffer.from(body, 'base64');
     try {
@@ -271,29 +269,29 @@ export class QueueControl {
     }
   }
 
-  async #contents(jobs: readonly JobOutline[]): Promise<(Content | null)[]> {
+  async #readPayloads(jobs: readonly JobOutline[]): Promise<(Content | null)[]> {
     const { admin } = this.#jobs;
     const ids = jobs.map(({ id }) => id);
     const texts = await admin.beginnings(ids, ENVELOPE_BYTES);
     return Promise.all(
       texts.map(async (text, at) => {
-        const found = contentIn(text);
+        const found = parsePayloadPrefix(text);
         if (found !== undefined || text.length < ENVELOPE_BYTES) return found ?? null;
         const [whole = ''] = await admin.beginnings([ids[at]!], DATA_BYTES_MAX);
-        return contentIn(whole) ?? null;
+        return parsePayloadPrefix(whole) ?? null;
       }),
     );
   }
 }
 
-function oldest(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<string, MailEntry> {
+function oldestOf(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<string, MailEntry> {
   const sorted = [...entries].sort(([, a], [, b]) => a.receivedAt - b.receivedAt);
   return new Map(sorted.slice(0, limit));
 }
 
 /** Parses a payload up to its body. Undefined if the text is cut short or is not a mail job. */
-function contentIn(text: string): Content | undefined {
-  // Within a string these quotes would be escaped.
+function parsePayloadPrefix(text: string): Content | undefined {
+  // This cannot match inside a JSON string, where the quotes would be escaped.
   const end = /,"(body|headers)":/.exec(text);
   if (end === null) return undefined;
   try {
@@ -307,11 +305,11 @@ function contentIn(text: string): Content | undefined {
 }
 
 /** A due message is reported as ready, although it stays `delayed` until a worker polls. */
-function stateOf({ place, at }: Outline, now: number): MailState {
-  return STATES[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
+function stateOf({ place, at }: JobSummary, now: number): MailState {
+  return TO_MAIL_STATE[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
 }
 
-function entryOf(job: Outline, content: Content | null, now: number): MailEntry {
+function entryOf(job: JobSummary, content: Content | null, now: number): MailEntry {
   const { id, tries, at, reason } = job;
   const { envelope, sizeBytes = 0, receivedAt = 0 } = content?.facts ?? {};
   const { from = '', to = [] } = envelope ?? {};
@@ -320,7 +318,7 @@ function entryOf(job: Outline, content: Content | null, now: number): MailEntry 
   return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };
 }
 
-function matches(entry: MailEntry, filter: MailFilter, now: number): boolean {
+function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boolean {
   const { from, to, olderThanMs = 0 } = filter;
   if (now - entry.receivedAt < olderThanMs) return false;
   if (from !== undefined && !matchesAddress(entry.from, from)) return false;

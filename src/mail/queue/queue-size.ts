@@ -18,8 +18,8 @@ const JOB_OVERHEAD_BYTES = 300;
 /** Failed messages are not counted: they have no body, and delivery cannot remove them. */
 export async function queueBytes(store: Commands, namespace: string): Promise<number> {
   const [messages, bodies] = await Promise.all([
-    sumOver(store, new QueueKeys(namespace, 'q'), ({ size }) => size),
-    sumOver(store, new QueueKeys(namespace, 'bodies'), bodyBytes),
+    estimateBytes(store, new QueueKeys(namespace, 'q'), ({ size }) => size),
+    estimateBytes(store, new QueueKeys(namespace, 'bodies'), bodyBytes),
   ]);
   return Math.round(messages + bodies);
 }
@@ -29,7 +29,7 @@ export async function bytesByGroup(
   store: Commands,
   namespace: string,
 ): Promise<Map<string, number>> {
-  const { jobs, scale } = await sampleOf(store, new QueueKeys(namespace, 'q'));
+  const { jobs, scale } = await sampleJobs(store, new QueueKeys(namespace, 'q'));
   const ids = jobs.flatMap(({ id }) => [id, messageIdOf(id)]);
   const bodies = await loadStates(store, new QueueKeys(namespace, 'bodies'), ids);
   const groups = new Map<string, number>();
@@ -46,17 +46,17 @@ function bodyBytes({ data, job }: JobRecord): number {
   return Number(/"bytes":(\d+)/.exec(data ?? '')?.[1] ?? (job.parts - 0.5) * PART_BYTES);
 }
 
-async function sumOver(
+async function estimateBytes(
   store: Commands,
   keys: QueueKeys,
   bytesOf: (state: JobRecord) => number,
 ): Promise<number> {
-  const { jobs, scale } = await sampleOf(store, keys);
+  const { jobs, scale } = await sampleJobs(store, keys);
   return scale * jobs.reduce((sum, { state }) => sum + JOB_OVERHEAD_BYTES + bytesOf(state), 0);
 }
 
 /** Each job of the sample stands for `scale` jobs of the queue. */
-async function sampleOf(
+async function sampleJobs(
   store: Commands,
   keys: QueueKeys,
 ): Promise<{ jobs: { id: string; state: JobRecord }[]; scale: number }> {

@@ -61,7 +61,6 @@ export interface NewMessage {
   readonly body: Buffer;
 }
 
-/** The failures to record with an attempt. */
 export interface Failures {
   /** Why the last attempt failed. */
   readonly reason: string;
@@ -93,15 +92,14 @@ export interface QueueSettings {
   readonly onDamage: (id: string, reason: string) => void;
 }
 
-/** Where the body of a message is. */
-interface Body {
+interface BodyLocation {
   /** The inline body, in base64. */
   readonly body?: string;
   readonly large?: LargeBody;
 }
 
 /** The payload of a job. A permanently failed job has no body. */
-export interface Content extends Body {
+export interface Content extends BodyLocation {
   readonly facts: MessageFacts;
   readonly failures: readonly RecipientFailure[];
 }
@@ -115,9 +113,9 @@ export type MailJob = NewJob & {
 /** The job queue's maximum. Delivery enforces it itself, so that the sender gets a bounce. */
 export const ATTEMPTS_MAX = 1_000;
 /** How long recording a delivery's result is retried during a store outage. */
-const RECORD_MS = 86_400_000;
+const RESULT_RETRY_MS = 86_400_000;
 /** Rewriting an inline body of up to this size costs less than storing it separately. */
-const REWRITTEN_BYTES_MAX = 1_024;
+const KEEP_INLINE_BYTES_MAX = 1_024;
 
 /** A unique id that sorts by time: 9 characters of time, 13 random ones. */
 export function newQueueId(now: number): string {
@@ -129,7 +127,7 @@ export function newQueueId(now: number): string {
 
 export class MailQueue {
   readonly #settings: QueueSettings;
-  readonly #intake: JobQueue;
+  readonly #intakeQueue: JobQueue;
   readonly #bodies: Bodies;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
@@ -144,12 +142,12 @@ export class MailQueue {
     const timing = new GroupCommit(clock);
     this.groupHints = new GroupHints(clock);
     this.avoided = new AvoidedGroups(clock);
-    this.#intake = new JobQueue(store, 'q', intake, timing);
+    this.#intakeQueue = new JobQueue(store, 'q', intake, timing);
     this.#bodies = new Bodies(store, 'q', intake);
     this.jobs = new JobQueue(
       store,
       'q',
-      { prefix, onDamage, timeoutMs: RECORD_MS },
+      { prefix, onDamage, timeoutMs: RESULT_RETRY_MS },
       timing,
       this.avoided,
     );
@@ -165,7 +163,6 @@ export class MailQueue {
     return this.#bodies.putWindow;
   }
 
-  /** A part of an uncommitted message. */
   part(id: string, part: number): Promise<Buffer> {
     return this.#bodies.part(id, part);
   }
@@ -184,11 +181,11 @@ export class MailQueue {
     isHeld = false,
   ): Promise<string> {
     const jobs = await this.jobsOf(id, facts, body);
-    // Jobs that are added in the same turn share a step, up to 1,000.
+    // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(
       jobs.map((job, at) => {
         const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
-        return this.#intake.enqueue({ ...job, ...key, held: isHeld });
+        return this.#intakeQueue.enqueue({ ...job, ...key, held: isHeld });
       }),
     );
     return ids[0] ?? id;
@@ -200,21 +197,28 @@ export class MailQueue {
    */
   async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
     const { from, to: recipients } = facts.envelope;
-    const groups = this.#groupsOf(recipients, (to) => this.#settings.destinationOf(to, from));
+    const groups = this.#groupRecipients(recipients, (to) =>
+      this.#settings.destinationOf(to, from),
+    );
     const lost = { large: { id, parts: 1, jobs: groups.length } };
     const stored =
-      body === null ? lost : await this.#store(id, body, groups.length, facts.sizeBytes);
+      body === null ? lost : await this.#storeBody(id, body, groups.length, facts.sizeBytes);
     return groups.map(([group, to], at) =>
-      jobOf(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
+      buildJob(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
     );
   }
 
-  /** Whether the body of a message that has no jobs yet stays until `time` of the store. */
+  /** True if an uncommitted body is retained until `time`, by the store's clock. */
   keepsBody(id: string, time: number): Promise<boolean> {
     return this.#bodies.isKept(id, time);
   }
 
-  async #store(id: string, body: Buffer | number, jobs: number, bytes: number): Promise<Body> {
+  async #storeBody(
+    id: string,
+    body: Buffer | number,
+    jobs: number,
+    bytes: number,
+  ): Promise<BodyLocation> {
     if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
       return { body: body.toString('base64') };
     }
@@ -226,7 +230,7 @@ export class MailQueue {
   }
 
   /** The recipients by destination, and at most RECIPIENTS_MAX in a group. */
-  #groupsOf(
+  #groupRecipients(
     to: readonly string[],
     destinationOf: (recipient: string) => string,
   ): (readonly [group: string, to: string[]])[] {
@@ -243,7 +247,7 @@ export class MailQueue {
       last.set(destination, recipients);
       groups.push([destination, recipients]);
     }
-    return groups.length <= JOBS_MAX ? groups : this.#groupsOf(to, () => '');
+    return groups.length <= JOBS_MAX ? groups : this.#groupRecipients(to, () => '');
   }
 
   /** Deletes the parts of an uncommitted message. */
@@ -278,24 +282,24 @@ export class MailQueue {
     if (large !== undefined) yield* this.#bodies.read(large, 1);
   }
 
-  /** Whether body() yields all at once. */
+  /** True if the body consists of a single part. */
   isSmall(job: Job): boolean {
     return ((job.payload as Content).large?.parts ?? 1) === 1;
   }
 
   /** Completes the job, and enqueues the success `notice` if given. False if the lease was lost. */
   async ack(job: Job, notice: NewMessage | null = null): Promise<boolean> {
-    if (notice !== null) await this.jobs.enqueue(this.#jobOfNew(notice), { evenIfFull: true });
+    if (notice !== null) await this.jobs.enqueue(this.#noticeJob(notice), { evenIfFull: true });
     const isOurs = await this.jobs.ack(job);
-    if (isOurs) await this.#release(job);
+    if (isOurs) await this.#releaseBody(job);
     return isOurs;
   }
 
-  /** Schedules another attempt after `delayMs`, for the recipients that `facts` has now. */
+  /** Schedules another attempt after `delayMs`, for the recipients listed in `facts`. */
   async retry(job: Job, facts: MessageFacts, delayMs: number, failed: Failures): Promise<boolean> {
     const { reason, recipients: failures } = failed;
     const payload: Content = { ...(await this.#detachBody(job)), facts, failures };
-    const change = { data: { ...job, payload }, ...this.#followerOf(failed) };
+    const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     return (await this.jobs.nack(job, { reason, delayMs, ...change })) !== 'lost';
   }
 
@@ -309,11 +313,11 @@ export class MailQueue {
   async #detachBody(job: Job): Promise<Content> {
     const content = job.payload as Content;
     const { body, ...rest } = content;
-    if (body === undefined || body.length <= REWRITTEN_BYTES_MAX) return content;
+    if (body === undefined || body.length <= KEEP_INLINE_BYTES_MAX) return content;
     const bytes = Buffer.from(body, 'base64');
     try {
       await this.putPart(job.id, 0, bytes);
-      return { ...rest, ...(await this.#store(job.id, 1, 1, bytes.length)) };
+      return { ...rest, ...(await this.#storeBody(job.id, 1, 1, bytes.length)) };
     } catch {
       // A full store refuses the copy, but still has to record the deferral.
       return content;
@@ -324,14 +328,14 @@ export class MailQueue {
   async fail(job: Job, failed: Failures): Promise<boolean> {
     const { reason, recipients: failures } = failed;
     const payload: Content = { facts: (job.payload as Content).facts, failures };
-    const change = { data: { ...job, payload }, ...this.#followerOf(failed) };
+    const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     if ((await this.jobs.nack(job, { reason, dead: true, ...change })) === 'lost') return false;
-    await this.#release(job);
+    await this.#releaseBody(job);
     return true;
   }
 
   /** Best effort: purge() deletes any body that is left behind. */
-  async #release(job: Job): Promise<void> {
+  async #releaseBody(job: Job): Promise<void> {
     const { large } = job.payload as Content;
     if (large !== undefined) await this.#bodies.release(large).catch(() => {});
   }
@@ -346,13 +350,12 @@ export class MailQueue {
   }
 
   async depth(): Promise<QueueDepth> {
-    const { ready, delayed, leased, dead } = await this.#intake.admin.stats();
+    const { ready, delayed, leased, dead } = await this.#intakeQueue.admin.stats();
     return { pending: ready + delayed, leased, failed: dead };
   }
 
-  /** The latest failed messages with their reasons. */
   async failures(limit: number): Promise<Record<string, unknown>[]> {
-    const dead = await this.#intake.admin.list('dead', { limit, newestFirst: true });
+    const dead = await this.#intakeQueue.admin.list('dead', { limit, newestFirst: true });
     return dead.map(({ id, at, reason, payload }) => {
       const recipients = (payload as Content | null)?.failures ?? [];
       return { id, failed_at: at ?? 0, reason, recipients };
@@ -363,13 +366,13 @@ export class MailQueue {
     this.jobs.close();
   }
 
-  #followerOf({ bounce }: Failures): { readonly follower?: NewJob } {
-    return bounce === null ? {} : { follower: this.#jobOfNew(bounce) };
+  #bounceFollowUp({ bounce }: Failures): { readonly follower?: NewJob } {
+    return bounce === null ? {} : { follower: this.#noticeJob(bounce) };
   }
 
-  #jobOfNew({ id, facts, body }: NewMessage): NewJob {
+  #noticeJob({ id, facts, body }: NewMessage): NewJob {
     const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '', facts.envelope.from);
-    return jobOf(id, group, facts, { body: body.toString('base64') });
+    return buildJob(id, group, facts, { body: body.toString('base64') });
   }
 }
 
@@ -380,7 +383,7 @@ export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFac
   return { ...facts, envelope: { ...facts.envelope, to, ...asked } };
 }
 
-function jobOf(id: string, group: string, facts: MessageFacts, body: Body): MailJob {
+function buildJob(id: string, group: string, facts: MessageFacts, body: BodyLocation): MailJob {
   const payload: Content = { facts, failures: [], ...body };
   return {
     id,

@@ -1,4 +1,4 @@
-// Who takes turns at a destination: logins or sender domains, and within each of them, addresses.
+// Fair queuing at a destination: round-robin by login or sender domain, then by sender address.
 
 import { laneOf } from '../../client/jobs/lanes.js';
 import { domainOf } from '../address/domains.js';

@@ -28,7 +28,7 @@ export interface ClientIdentity {
 export interface AdmissionOptions {
   readonly allow: readonly Listed[];
   readonly deny: readonly Listed[];
-  /** Addresses of proxies. */
+  /** Addresses of load balancers that use the PROXY protocol. */
   readonly proxyFrom: readonly string[];
   readonly limits: RateLimits;
   readonly relay: RelayPolicy;
@@ -47,24 +47,22 @@ const REFUND_WAIT_MS = 1_000;
 
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
-  readonly #allow: AccessList;
-  readonly #deny: AccessList;
-  readonly #proxies: ReadonlySet<string>;
-  /** The limit charges of open connections, by session id. */
-  readonly #connections: Map<string, Promise<Taken | Receipt>>;
+  readonly #allowlist: AccessList;
+  readonly #denylist: AccessList;
+  readonly #proxyIps: ReadonlySet<string>;
+  readonly #sessionCharges: Map<string, Promise<Taken | Receipt>>;
   /** The charge for MAIL by session, until the queue has room for one of its recipients. */
   readonly #messages: WeakMap<object, Receipt | 'refunded'>;
-  /** Each client's latest pending login. */
-  readonly #logins = new Map<string, Promise<SmtpReply | null>>();
+  readonly #pendingLogins = new Map<string, Promise<SmtpReply | null>>();
 
   /** On reload, `before` is the previous instance, whose open connections are inherited. */
   constructor(options: AdmissionOptions, before?: ClientAdmission) {
-    this.#connections = before === undefined ? new Map() : before.#connections;
+    this.#sessionCharges = before === undefined ? new Map() : before.#sessionCharges;
     this.#messages = before === undefined ? new WeakMap() : before.#messages;
     this.#options = options;
-    this.#allow = new AccessList(options.allow);
-    this.#deny = new AccessList(options.deny);
-    this.#proxies = new Set(options.proxyFrom.map(canonicalIp));
+    this.#allowlist = new AccessList(options.allow);
+    this.#denylist = new AccessList(options.deny);
+    this.#proxyIps = new Set(options.proxyFrom.map(canonicalIp));
   }
 
   /**
@@ -74,23 +72,26 @@ export class ClientAdmission {
   async connect(id: string, client: string, isCounted: boolean): Promise<SmtpReply | null> {
     if (isCounted) {
       const taken = this.#isExempt({ client }) ? [] : ['open-connections' as const];
-      this.#connections.set(id, Promise.resolve(this.#options.limits.takeOver(taken, { client })));
+      this.#sessionCharges.set(
+        id,
+        Promise.resolve(this.#options.limits.takeOver(taken, { client })),
+      );
       return null;
     }
-    if (this.#deny.hasClient(client) && !this.#allow.hasClient(client)) {
+    if (this.#denylist.hasClient(client) && !this.#allowlist.hasClient(client)) {
       return new SmtpReply(554, `5.7.1 ${canonicalIp(client)} may not send mail here`);
     }
-    const taken = this.#take(['connections', 'open-connections'], { client });
-    this.#connections.set(id, taken);
+    const taken = this.#charge(['connections', 'open-connections'], { client });
+    this.#sessionCharges.set(id, taken);
     const receipt = await taken;
     // A connection that closes before its greeting is a health check, and does not count.
-    if (!this.#connections.has(id)) await this.#refund(`connection:${id}`, receipt, 0);
-    return this.#refusalOf(receipt);
+    if (!this.#sessionCharges.has(id)) await this.#refund(`connection:${id}`, receipt, 0);
+    return this.#applyReceipt(receipt);
   }
 
   /** Removes an open connection from the rate limits that have counted it. */
   async refundConnection(id: string, withinMs: number): Promise<void> {
-    const taken = await this.#connections.get(id);
+    const taken = await this.#sessionCharges.get(id);
     if (taken !== undefined && 'charges' in taken)
       await this.#refund(`connection:${id}`, taken, withinMs);
   }
@@ -101,8 +102,8 @@ export class ClientAdmission {
   }
 
   disconnect(id: string): void {
-    const taken = this.#connections.get(id);
-    this.#connections.delete(id);
+    const taken = this.#sessionCharges.get(id);
+    this.#sessionCharges.delete(id);
     void taken?.then(({ giveBack }) => giveBack());
   }
 
@@ -121,31 +122,31 @@ export class ClientAdmission {
    * valid logins could otherwise hit the limit.
    */
   async login(client: string, name: string, password: string): Promise<SmtpReply | null> {
-    const before = this.#logins.get(client);
+    const before = this.#pendingLogins.get(client);
     const own = (async () => {
       await before?.catch(() => undefined);
-      return this.#login(client, name, password);
+      return this.#verifyLogin(client, name, password);
     })();
-    this.#logins.set(client, own);
+    this.#pendingLogins.set(client, own);
     try {
       return await own;
     } finally {
-      if (this.#logins.get(client) === own) this.#logins.delete(client);
+      if (this.#pendingLogins.get(client) === own) this.#pendingLogins.delete(client);
     }
   }
 
-  async #login(client: string, name: string, password: string): Promise<SmtpReply | null> {
+  async #verifyLogin(client: string, name: string, password: string): Promise<SmtpReply | null> {
     const { users, log } = this.#options;
     // The attempt counts before the password is checked, so parallel guesses cannot exceed the
     // limit. A device that repeats an outdated password makes one guess.
     const nameOf = (): string => users.fingerprint(name, password);
-    const taken = await this.#take(['failed-logins'], { client, user: name }, 1, { nameOf });
+    const taken = await this.#charge(['failed-logins'], { client, user: name }, 1, { nameOf });
     if (taken.refusal !== null) return taken.refusal;
     const isCorrect = await users.accepts(name, password).catch((error: unknown) => {
       log.error('Password verification failed', { user: name, reason: reasonOf(error) });
       return null;
     });
-    // An unchecked repeat must not erase the guess that was counted earlier.
+    // If a repeated guess could not be verified, its earlier failure must stay counted.
     if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
     if (isCorrect === true) return null;
     if (isCorrect === null)
@@ -159,12 +160,12 @@ export class ClientAdmission {
     session: object,
   ): Promise<SmtpReply | null> {
     const senderDomain = domainOf(sender);
-    if (this.#deny.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
+    if (this.#denylist.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
       return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
     }
-    const receipt = await this.#take(['messages'], { ...visitor, senderDomain });
+    const receipt = await this.#charge(['messages'], { ...visitor, senderDomain });
     this.#messages.set(session, receipt);
-    return this.#refusalOf(receipt);
+    return this.#applyReceipt(receipt);
   }
 
   async recipient(
@@ -192,14 +193,14 @@ export class ClientAdmission {
       return full;
     }
     if (this.#messages.get(session) === 'refunded') {
-      const overLimit = await this.#refusalOf(
-        await this.#take(['messages'], { ...visitor, senderDomain }),
+      const overLimit = await this.#applyReceipt(
+        await this.#charge(['messages'], { ...visitor, senderDomain }),
       );
       if (overLimit !== null) return overLimit;
     }
     this.#messages.delete(session);
     const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
-    const refusal = await this.#refusalOf(await this.#take(['recipients'], caller));
+    const refusal = await this.#applyReceipt(await this.#charge(['recipients'], caller));
     return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
   }
 
@@ -213,7 +214,7 @@ export class ClientAdmission {
 
   async data(visitor: ClientIdentity, from: string, bytes: number): Promise<SmtpReply | null> {
     const caller = { ...visitor, senderDomain: domainOf(from) };
-    return this.#refusalOf(await this.#take(['bytes'], caller, bytes));
+    return this.#applyReceipt(await this.#charge(['bytes'], caller, bytes));
   }
 
   async #checkGreylist(
@@ -233,12 +234,12 @@ export class ClientAdmission {
     }
   }
 
-  async #refusalOf({ refusal, pauseMs }: Taken): Promise<SmtpReply | null> {
+  async #applyReceipt({ refusal, pauseMs }: Taken): Promise<SmtpReply | null> {
     if (pauseMs > 0) await pause(this.#options.clock, pauseMs);
     return refusal;
   }
 
-  #take(
+  #charge(
     of: readonly Counted[],
     caller: Caller,
     amount = 1,
@@ -249,10 +250,10 @@ export class ClientAdmission {
 
   #isExempt({ client, senderDomain = '' }: Caller): boolean {
     // A connection from the address of a proxy is a health check of the proxy.
-    return this.#proxies.has(canonicalIp(client)) || this.#isAllowed(client, senderDomain);
+    return this.#proxyIps.has(canonicalIp(client)) || this.#isAllowed(client, senderDomain);
   }
 
   #isAllowed(client: string, senderDomain: string): boolean {
-    return this.#allow.hasClient(client) || this.#allow.hasDomain(senderDomain);
+    return this.#allowlist.hasClient(client) || this.#allowlist.hasDomain(senderDomain);
   }
 }

@@ -65,24 +65,22 @@ export type ServerOptions = SMTPServerOptions &
 type Done = (error?: Error | null) => void;
 
 /** The command, or CONNECT, that a rejection refers to. */
-interface Step {
+interface SmtpCommand {
   readonly session: SMTPServerSession;
   readonly verb: string;
-  /** The address in the command. */
   readonly address?: string;
 }
 
 const AUTH_FAILURES_MAX = 3;
 const TOO_MANY_LOGINS = new SmtpReply(421, '4.7.0 Too many failed logins');
-const STOPPING = new SmtpReply(421, '4.3.2 This server is stopping');
+const STOPPING_REPLY = new SmtpReply(421, '4.3.2 This server is stopping');
 
 export class SmtpCallbacks {
   #options: CallbacksOptions;
   readonly #authFailures = new Map<string, number>();
   readonly proxied = new ProxiedSessions();
-  /** Sessions whose latest rejection has already been logged. */
-  readonly #logged = new WeakSet<SMTPServerSession>();
-  readonly #closed = new WeakSet<SMTPServerSession>();
+  readonly #refusalLogged = new WeakSet<SMTPServerSession>();
+  readonly #closedSessions = new WeakSet<SMTPServerSession>();
   /** Messages accepted since start-up. */
   accepted = 0;
   /** Refuses new connections and transactions. */
@@ -108,17 +106,17 @@ export class SmtpCallbacks {
           void names.nameOf(address).then((name) => done(null, name === '' ? [] : [name]));
         },
       },
-      onConnect: (session, done) => void this.#connect(session, done),
-      onAuth: (auth, session, done) => void this.#login(auth, session, done),
+      onConnect: (session, done) => void this.#onConnect(session, done),
+      onAuth: (auth, session, done) => void this.#onAuth(auth, session, done),
       onMailFrom: (address, session, done) => {
         const isUser = isSubmission(purpose) || this.proxied.isSubmission(session.id);
         const needsLogin = isUser || this.#options.config.authRequired;
-        void this.#mailFrom(address, session, needsLogin, done);
+        void this.#onMail(address, session, needsLogin, done);
       },
-      onRcptTo: (address, session, done) => void this.#rcptTo(address, session, done),
-      onData: (stream, session, done) => void this.#data(stream, session, done),
+      onRcptTo: (address, session, done) => void this.#onRcpt(address, session, done),
+      onData: (stream, session, done) => void this.#onData(stream, session, done),
       onClose: (session) => {
-        this.#closed.add(session);
+        this.#closedSessions.add(session);
         this.#authFailures.delete(session.id);
         this.proxied.delete(session.id);
         this.#options.admission.disconnect(session.id);
@@ -133,11 +131,11 @@ export class SmtpCallbacks {
   }
 
   /** Called for every rejection sent. Logs those that smtp-server generated itself. */
-  noteRefusal(step: Step, code: number, text: string): void {
-    if (!this.#logged.delete(step.session)) this.#log(step, code, text);
+  noteRefusal(step: SmtpCommand, code: number, text: string): void {
+    if (!this.#refusalLogged.delete(step.session)) this.#logRefusal(step, code, text);
   }
 
-  async #connect(session: SMTPServerSession, done: Done): Promise<void> {
+  async #onConnect(session: SMTPServerSession, done: Done): Promise<void> {
     const { config, metrics, sessions, clock, admission } = this.#options;
     const step = { session, verb: 'CONNECT' };
     if (this.proxied.isCheck(session.id)) {
@@ -146,13 +144,13 @@ export class SmtpCallbacks {
     }
     if (this.draining) {
       metrics.connections.inc();
-      this.#refuse(done, step, STOPPING);
+      this.#refuse(done, step, STOPPING_REPLY);
       return;
     }
     const isCounted = this.proxied.isCounted(session.id);
     const refusal = await admission.connect(session.id, session.remoteAddress, isCounted);
     // onClose has already run, so nothing would ever remove this session from the registry.
-    if (this.#closed.has(session)) {
+    if (this.#closedSessions.has(session)) {
       done(refusal);
       return;
     }
@@ -179,7 +177,7 @@ export class SmtpCallbacks {
     done();
   }
 
-  async #login(
+  async #onAuth(
     { method, username = '', password }: SMTPServerAuthentication,
     session: SMTPServerSession,
     done: (error?: Error | null, response?: { user: string }) => void,
@@ -196,10 +194,10 @@ export class SmtpCallbacks {
     const failures = (this.#authFailures.get(session.id) ?? 0) + 1;
     this.#authFailures.set(session.id, failures);
     const isLast = failures >= AUTH_FAILURES_MAX;
-    this.#answer(done, session, isLast ? TOO_MANY_LOGINS : refusal);
+    this.#sendRefusal(done, session, isLast ? TOO_MANY_LOGINS : refusal);
   }
 
-  async #mailFrom(
+  async #onMail(
     address: SMTPServerAddress,
     session: SMTPServerSession,
     needsLogin: boolean,
@@ -210,11 +208,11 @@ export class SmtpCallbacks {
     if (token !== null) {
       const reply = await this.#options.testProbe.answer(token, session);
       // A test is not logged as a rejection, so that fail2ban does not count it.
-      this.#logged.add(session);
+      this.#refusalLogged.add(session);
       done(reply);
       return;
     }
-    const refusal = await this.#refuseSender(address, session, needsLogin);
+    const refusal = await this.#checkSender(address, session, needsLogin);
     if (refusal !== null) {
       this.#refuse(done, { session, verb: 'MAIL', address: address.address }, refusal);
       return;
@@ -232,13 +230,13 @@ export class SmtpCallbacks {
     done();
   }
 
-  async #refuseSender(
+  async #checkSender(
     address: SMTPServerAddress,
     session: SMTPServerSession,
     needsLogin: boolean,
   ): Promise<SmtpReply | null> {
     const { config, store, admission } = this.#options;
-    if (this.draining) return STOPPING;
+    if (this.draining) return STOPPING_REPLY;
     if (!isText(address)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
     // smtp-server does not enforce a login while AUTH is hidden, as it is before STARTTLS.
     if (needsLogin && userOf(session) === '') {
@@ -250,7 +248,7 @@ export class SmtpCallbacks {
       const text = '4.3.0 The mail queue is not available now, please try again later';
       return new SmtpReply(451, text);
     }
-    if (address.address !== '') address.address = this.#complete(address.address);
+    if (address.address !== '') address.address = this.#qualifyAddress(address.address);
     if (isRepeated) return null;
     return (
       this.#options.senders.refuseSender(userOf(session), address.address) ??
@@ -259,10 +257,10 @@ export class SmtpCallbacks {
     );
   }
 
-  async #rcptTo(address: SMTPServerAddress, session: SMTPServerSession, done: Done): Promise<void> {
+  async #onRcpt(address: SMTPServerAddress, session: SMTPServerSession, done: Done): Promise<void> {
     const { sessions } = this.#options;
     const count = session.envelope.rcptTo.length;
-    const refusal = await this.#refuseRecipient(address, session, count);
+    const refusal = await this.#checkRecipient(address, session, count);
     if (refusal !== null) {
       this.#refuse(done, { session, verb: 'RCPT', address: address.address }, refusal);
       return;
@@ -272,7 +270,7 @@ export class SmtpCallbacks {
     done();
   }
 
-  async #refuseRecipient(
+  async #checkRecipient(
     address: SMTPServerAddress,
     session: SMTPServerSession,
     count: number,
@@ -285,7 +283,7 @@ export class SmtpCallbacks {
     if (!isText(address)) return new SmtpReply(501, '5.1.3 The address is not UTF-8');
     // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
     const isPostmaster = address.address.toLowerCase() === 'postmaster';
-    const full = this.#complete(address.address);
+    const full = this.#qualifyAddress(address.address);
     const isRepeated = this.proxied.isRepeated(session.id);
     const refusal = isRepeated
       ? null
@@ -301,13 +299,13 @@ export class SmtpCallbacks {
   }
 
   /** Appends the default domain, which scripts and devices often omit. */
-  #complete(address: string): string {
+  #qualifyAddress(address: string): string {
     const { relayDomains, hostname } = this.#options.config;
     const domain = relayDomains.find((one) => !one.startsWith('.')) ?? hostname;
     return address.includes('@') ? address : `${address}@${domain}`;
   }
 
-  async #data(
+  async #onData(
     stream: Parameters<typeof receiveMessage>[1],
     session: SMTPServerSession,
     done: (error?: Error | null, message?: string) => void,
@@ -317,7 +315,7 @@ export class SmtpCallbacks {
     sessions.update(session.id, { state: 'data' });
     const state = sessions.get(session.id);
     try {
-      const origin = this.#origin(session);
+      const origin = this.#messageOrigin(session);
       const { id, facts, isDropped, isHeld } = await receiveMessage(
         intake,
         stream,
@@ -340,12 +338,12 @@ export class SmtpCallbacks {
       if (state !== null) state.rejected += 1;
       if (error instanceof SmtpReply) this.#refuse(done, { session, verb: 'DATA' }, error);
       // The client has disconnected and will not get this reply.
-      else this.#answer(done, session, new SmtpReply(451, `4.3.0 ${reasonOf(error)}`));
+      else this.#sendRefusal(done, session, new SmtpReply(451, `4.3.0 ${reasonOf(error)}`));
     }
     sessions.update(session.id, { state: 'connected', mailFrom: '', recipients: 0 });
   }
 
-  #origin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
+  #messageOrigin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
     const { envelope } = session;
     const { config, admission, senders } = this.#options;
     const once = this.proxied.messageOf(session);
@@ -370,19 +368,19 @@ export class SmtpCallbacks {
     };
   }
 
-  #refuse(done: Done, step: Step, reply: SmtpReply): void {
-    this.#log(step, reply.responseCode, reply.message);
-    this.#answer(done, step.session, reply);
+  #refuse(done: Done, step: SmtpCommand, reply: SmtpReply): void {
+    this.#logRefusal(step, reply.responseCode, reply.message);
+    this.#sendRefusal(done, step.session, reply);
   }
 
   /** Sends a rejection, and marks it so that noteRefusal() does not log it again. */
-  #answer(done: Done, session: SMTPServerSession, reply: SmtpReply): void {
+  #sendRefusal(done: Done, session: SMTPServerSession, reply: SmtpReply): void {
     this.#options.metrics.rejected.inc({ code: String(reply.responseCode) });
-    this.#logged.add(session);
+    this.#refusalLogged.add(session);
     done(reply);
   }
 
-  #log({ session, verb, address = '' }: Step, code: number, text: string): void {
+  #logRefusal({ session, verb, address = '' }: SmtpCommand, code: number, text: string): void {
     const to = session.envelope.rcptTo.map((one) => one.address);
     logRefused(this.#options.log, {
       ...clientOf(session),

@@ -10,18 +10,17 @@ import { canonicalIp } from '../address/ip-address.js';
 
 /** smtp-server waits only 1.5 s, but a later answer is cached for the next connection. */
 const TIMEOUT_MS = 3_000;
-const KNOWN_MS = 300_000;
-const KNOWN_MAX = 10_000;
-/** Maximum PTR names checked per address. */
-const NAMES_MAX = 5;
+const CACHE_TTL_MS = 300_000;
+const CACHE_ENTRIES_MAX = 10_000;
+const PTR_NAMES_MAX = 5;
 
 export class ClientNames {
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: 1 });
-  readonly #known: AnswerCache<string>;
+  readonly #nameCache: AnswerCache<string>;
 
   /** `dns` lists servers as `address` or `address:port`; empty for the system's resolvers. */
   constructor(dns: readonly string[], clock: Clock) {
-    this.#known = new AnswerCache(clock, KNOWN_MS, KNOWN_MAX);
+    this.#nameCache = new AnswerCache(clock, CACHE_TTL_MS, CACHE_ENTRIES_MAX);
     if (dns.length > 0) this.#resolver.setServers(dns);
   }
 
@@ -29,12 +28,12 @@ export class ClientNames {
   async nameOf(client: string): Promise<string> {
     const address = canonicalIp(client);
     if (isLoopback(address)) return 'localhost';
-    return this.#known.to(address, () => this.#lookUp(address).catch(() => ''));
+    return this.#nameCache.to(address, () => this.#lookUp(address).catch(() => ''));
   }
 
   async #lookUp(address: string): Promise<string> {
     const names = await this.#resolver.reverse(address);
-    for (const name of names.slice(0, NAMES_MAX)) {
+    for (const name of names.slice(0, PTR_NAMES_MAX)) {
       const has = isIPv6(address) ? this.#resolver.resolve6(name) : this.#resolver.resolve4(name);
       const addresses = await has.catch(() => []);
       if (addresses.some((one) => canonicalIp(one) === address)) return name;

@@ -8,11 +8,11 @@ import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { registeredDomain } from '../address/registered-domain.js';
 
-const NAMES_SUSPECT = 3;
-const CACHE_MS = 86_400_000;
+const SUSPECT_HELO_COUNT = 3;
+const WINDOW_MS = 86_400_000;
 const CLIENTS_MAX = 1_000;
 const PROBLEMS_MAX = 5;
-/** What programs on this machine call themselves. */
+/** HELO names and addresses that denote this machine. */
 const LOCAL_NAME = /^(?:localhost\b|\[?(?:127\.|(?:ipv6:)?::1\b))/;
 
 export class HiddenProxies {
@@ -20,7 +20,7 @@ export class HiddenProxies {
   readonly #clock: Clock;
   readonly #log: Logger;
   /** For each client address, its latest HELO names and when each was used. */
-  readonly #names = new Map<string, Map<string, number>>();
+  readonly #heloNamesByClient = new Map<string, Map<string, number>>();
 
   constructor(ownNames: readonly string[], clock: Clock, log: Logger) {
     this.#ownNames = new Set(ownNames.map((name) => name.toLowerCase()));
@@ -33,32 +33,35 @@ export class HiddenProxies {
     const host = helo.toLowerCase();
     if (LOCAL_NAME.test(host) || this.#ownNames.has(host)) return;
     const client = canonicalIp(address);
-    // Another address may be the NAT gateway of an office, so only different domains count there.
+    // A remote address may be an office's NAT gateway, so count distinct domains, not hosts.
     const name = LOCAL_NAME.test(client) ? host : registeredDomain(host);
     if (name === null) return;
-    const names = this.#names.get(client) ?? new Map<string, number>();
+    const names = this.#heloNamesByClient.get(client) ?? new Map<string, number>();
     const wasSuspect = this.#isSuspect(names);
-    setNewest(names, name, this.#clock.monotonic(), NAMES_SUSPECT);
-    setNewest(this.#names, client, names, CLIENTS_MAX);
+    setNewest(names, name, this.#clock.monotonic(), SUSPECT_HELO_COUNT);
+    setNewest(this.#heloNamesByClient, client, names, CLIENTS_MAX);
     if (wasSuspect || !this.#isSuspect(names)) return;
-    this.#log.warn('Needs attention', { what: describe(client, names), advice: OPEN_RELAY_ADVICE });
+    this.#log.warn('Needs attention', {
+      what: warningFor(client, names),
+      advice: OPEN_RELAY_ADVICE,
+    });
   }
 
-  /** `mayRelay` applies the current settings, so a reload that closes the relay clears it. */
+  /** Open relay warnings for the suspect clients that `mayRelay` under the current settings. */
   problems(mayRelay: (client: string) => boolean): string[] {
-    return [...this.#names]
+    return [...this.#heloNamesByClient]
       .filter(([client, names]) => this.#isSuspect(names) && mayRelay(client))
       .slice(0, PROBLEMS_MAX)
-      .map(([client, names]) => describe(client, names));
+      .map(([client, names]) => warningFor(client, names));
   }
 
   #isSuspect(names: ReadonlyMap<string, number>): boolean {
     const [oldest = 0] = names.values();
-    return names.size >= NAMES_SUSPECT && this.#clock.monotonic() - oldest < CACHE_MS;
+    return names.size >= SUSPECT_HELO_COUNT && this.#clock.monotonic() - oldest < WINDOW_MS;
   }
 }
 
-function describe(client: string, names: ReadonlyMap<string, number>): string {
+function warningFor(client: string, names: ReadonlyMap<string, number>): string {
   const list = [...names.keys()].join(', ').replace(/[^ -~]/g, '?');
   return `${OPEN_RELAY}: ${client} is in smtp.mynetworks and looks like a load balancer (HELO ${list})`;
 }

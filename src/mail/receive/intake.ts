@@ -58,21 +58,21 @@ export type MessageOrigin = Omit<MessageFacts, 'sizeBytes' | 'receivedAt'> & {
   readonly refuseAuthors: (from: readonly string[]) => SmtpReply | null;
 };
 
-/** RFC 5321 section 6.3 requires at least 100. */
-const RECEIVED_MAX = 100;
+/** More Received fields indicate a mail loop. RFC 5321 section 6.3 asks for at least 100. */
+const HOPS_MAX = 100;
 
 /** A longer header may not fit in the first part, and the message is then not signed. */
 const SIGNED_HEADER_MAX = PART_BYTES - 4 * 1024;
 
 /** DATA may take 30 minutes (1 minute when connections are scarce), plus this much per byte. */
-const BYTE_MS = 10;
-const MESSAGE_MS = 1_800_000;
-const CROWDED_MS = 60_000;
+const EXTRA_MS_PER_BYTE = 10;
+const DATA_TIMEOUT_MS = 1_800_000;
+const CROWDED_TIMEOUT_MS = 60_000;
 export const TOO_SLOW = '4.4.2 Message data is arriving too slowly';
 
 /** Tolerates long pauses, but stops clients that hold a connection by trickling data. */
 export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolean {
-  return ms > (isCrowded ? CROWDED_MS : MESSAGE_MS) + bytes * BYTE_MS;
+  return ms > (isCrowded ? CROWDED_TIMEOUT_MS : DATA_TIMEOUT_MS) + bytes * EXTRA_MS_PER_BYTE;
 }
 
 export interface Accepted {
@@ -89,17 +89,16 @@ class MessageWriter {
   readonly #origin: MessageOrigin;
   readonly id: string;
   readonly #receivedAt: number;
-  #buffered: Buffer[];
+  #bufferedChunks: Buffer[];
   #bufferedBytes: number;
   #sizeBytes = 0;
   #isAscii = true;
   #isHeld = false;
-  #parts = 0;
-  /** Writes of parts that have not been awaited yet, oldest first. */
-  readonly #storing: Promise<void>[] = [];
-  readonly #lines: LineEnds;
+  #partCount = 0;
+  readonly #pendingWrites: Promise<void>[] = [];
+  readonly #lineEnds: LineEnds;
   readonly #editor: HeaderEditor;
-  readonly #folder = new LineFolder();
+  readonly #lineFolder = new LineFolder();
   /** The header, collected for DKIM signing. */
   #header = Buffer.alloc(0);
   #signature: Signature | null = null;
@@ -111,10 +110,10 @@ class MessageWriter {
     this.#receivedAt = clock.now();
     this.id = newQueueId(this.#receivedAt);
     const { protocol, clientName } = origin;
-    const head = buildHead(this.id, this.#facts(), { hostname, protocol, clientName });
-    this.#buffered = [head];
+    const head = buildHead(this.id, this.#metadata(), { hostname, protocol, clientName });
+    this.#bufferedChunks = [head];
     this.#bufferedBytes = head.length;
-    this.#lines = new LineEnds(!origin.isOwn);
+    this.#lineEnds = new LineEnds(!origin.isOwn);
     const senderDomain = domainOf(origin.envelope.from);
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
     this.#editor = new HeaderEditor({
@@ -132,7 +131,7 @@ class MessageWriter {
       const limit = this.#options.maxMessageBytes;
       throw new SmtpReply(552, `5.3.4 Message is larger than the limit of ${limit} bytes`);
     }
-    await this.#take(this.#editor.add(this.#lines.add(chunk)));
+    await this.#foldAndBuffer(this.#editor.add(this.#lineEnds.add(chunk)));
     if (this.#bufferedBytes >= PART_BYTES) await this.#flushFullParts();
   }
 
@@ -141,19 +140,20 @@ class MessageWriter {
   }
 
   async finish(): Promise<Accepted> {
-    await this.#take(this.#editor.add(this.#lines.end()));
-    await this.#take(this.#editor.end());
-    await Promise.all(this.#storing);
-    const rest = await this.#filter(Buffer.concat(this.#buffered));
-    if (rest === null) return { id: this.id, facts: this.#facts(), isDropped: true, isHeld: false };
+    await this.#foldAndBuffer(this.#editor.add(this.#lineEnds.end()));
+    await this.#foldAndBuffer(this.#editor.end());
+    await Promise.all(this.#pendingWrites);
+    const rest = await this.#runFilter(Buffer.concat(this.#bufferedChunks));
+    if (rest === null)
+      return { id: this.id, facts: this.#metadata(), isDropped: true, isHeld: false };
     const signature = await this.#signature?.end();
-    const facts = { ...this.#facts(), ...(signature === undefined ? {} : { signature }) };
-    const isSmall = this.#parts === 0 && rest.length <= PART_BYTES;
+    const facts = { ...this.#metadata(), ...(signature === undefined ? {} : { signature }) };
+    const isSmall = this.#partCount === 0 && rest.length <= PART_BYTES;
     for (let from = 0; !isSmall && from < rest.length; from += PART_BYTES) {
-      await this.#put(rest.subarray(from, from + PART_BYTES));
+      await this.#storePart(rest.subarray(from, from + PART_BYTES));
     }
-    await Promise.all(this.#storing);
-    const body = isSmall ? rest : this.#parts;
+    await Promise.all(this.#pendingWrites);
+    const body = isSmall ? rest : this.#partCount;
     const isHeld = this.#isHeld;
     const id = await this.#options.queue.commit(this.id, facts, body, this.#origin.once, isHeld);
     if (id !== this.id) await this.abandon();
@@ -161,15 +161,15 @@ class MessageWriter {
   }
 
   /** Rejects with the refusal of the filter. Null if the message is to be dropped. */
-  async #filter(rest: Buffer): Promise<Buffer | null> {
+  async #runFilter(rest: Buffer): Promise<Buffer | null> {
     const { filter, queue } = this.#options;
-    const parts = this.#parts;
+    const parts = this.#partCount;
     const { id } = this;
     const { clientName } = this.#origin;
     const verdict = await filter.check({
       id,
       clientName,
-      facts: this.#facts(),
+      facts: this.#metadata(),
       bytes: parts * PART_BYTES + rest.length,
       async *body() {
         for (let part = 0; part < parts; part += 1) yield await queue.part(id, part);
@@ -190,12 +190,12 @@ class MessageWriter {
     return rest;
   }
 
-  /** Best effort: parts that remain expire. */
+  /** Deletes the stored parts. If that fails, they expire. */
   async abandon(): Promise<void> {
-    this.#buffered = [];
+    this.#bufferedChunks = [];
     try {
-      await Promise.allSettled(this.#storing);
-      await this.#options.queue.discard(this.id, this.#parts);
+      await Promise.allSettled(this.#pendingWrites);
+      await this.#options.queue.discard(this.id, this.#partCount);
     } catch (error) {
       const reason = reasonOf(error);
       this.#options.log.debug('Failed to delete message parts; they will expire', {
@@ -205,29 +205,29 @@ class MessageWriter {
     }
   }
 
-  /** Best effort, after a full store has refused the message. */
+  /** Frees the stored parts after a full store has refused the message. Ignores errors. */
   async rollBack(): Promise<void> {
-    await Promise.allSettled(this.#storing);
-    await this.#options.queue.rollBack(this.id, this.#parts).catch(() => {});
+    await Promise.allSettled(this.#pendingWrites);
+    await this.#options.queue.rollBack(this.id, this.#partCount).catch(() => {});
   }
 
   #addedFields(facts: HeaderFacts): string {
-    if (facts.received > RECEIVED_MAX) {
-      throw new SmtpReply(554, `5.4.6 Mail loop: more than ${RECEIVED_MAX} Received lines`);
+    if (facts.received > HOPS_MAX) {
+      throw new SmtpReply(554, `5.4.6 Mail loop: more than ${HOPS_MAX} Received lines`);
     }
     const refusal = this.#origin.refuseAuthors(facts.from);
     if (refusal !== null) throw refusal;
     if (!this.#origin.isOwn) return '';
-    return missingFields(this.id, this.#facts(), facts, this.#options.hostname);
+    return missingFields(this.id, this.#metadata(), facts, this.#options.hostname);
   }
 
   /** Folds lines before signing, since folding by a later server would break the signature. */
-  async #take(pieces: Pieces): Promise<void> {
-    const header = this.#folder.add(pieces.header);
-    const text = this.#folder.add(pieces.text);
+  async #foldAndBuffer(pieces: Pieces): Promise<void> {
+    const header = this.#lineFolder.add(pieces.header);
+    const text = this.#lineFolder.add(pieces.text);
     if (this.#origin.isOwn && header.length > 0) this.#beginSignature(header);
     if (this.#signature !== null) await this.#signature.add(text);
-    this.#buffered.push(header, text);
+    this.#bufferedChunks.push(header, text);
     this.#bufferedBytes += header.length + text.length;
   }
 
@@ -240,25 +240,25 @@ class MessageWriter {
 
   async #flushFullParts(): Promise<void> {
     const restBytes = this.#bufferedBytes % PART_BYTES;
-    const full = Buffer.concat(this.#buffered, this.#bufferedBytes - restBytes);
-    this.#buffered = tailOf(this.#buffered, restBytes);
+    const full = Buffer.concat(this.#bufferedChunks, this.#bufferedBytes - restBytes);
+    this.#bufferedChunks = tailOf(this.#bufferedChunks, restBytes);
     this.#bufferedBytes = restBytes;
     for (let from = 0; from < full.length; from += PART_BYTES) {
-      await this.#put(full.subarray(from, from + PART_BYTES));
+      await this.#storePart(full.subarray(from, from + PART_BYTES));
     }
   }
 
-  async #put(part: Buffer): Promise<void> {
+  async #storePart(part: Buffer): Promise<void> {
     const { queue } = this.#options;
-    while (this.#storing.length >= queue.putWindow) await this.#storing.shift();
-    const storing = queue.putPart(this.id, this.#parts, part);
+    while (this.#pendingWrites.length >= queue.putWindow) await this.#pendingWrites.shift();
+    const storing = queue.putPart(this.id, this.#partCount, part);
     // The error surfaces when this promise is awaited.
     storing.catch(() => {});
-    this.#storing.push(storing);
-    this.#parts += 1;
+    this.#pendingWrites.push(storing);
+    this.#partCount += 1;
   }
 
-  #facts(): MessageFacts {
+  #metadata(): MessageFacts {
     const { node, clientIp, helo, user } = this.#origin;
     // Many clients omit BODY=8BITMIME, and without it the next hop may strip the high bit.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;

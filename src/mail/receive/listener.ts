@@ -25,7 +25,7 @@ export interface ListenerOptions {
 type Connections = SMTPServer['connections'];
 type Connection = Connections extends Set<infer C> ? C : never;
 
-interface Port extends MailPort {
+interface ServerPort extends MailPort {
   readonly server: SMTPServer;
   /** The bound address; the port is 0 until then. */
   opened: Address;
@@ -37,32 +37,29 @@ interface Address {
 }
 
 const DRAIN_POLL_MS = 25;
-/** Time for sending the last replies. */
-const CLOSE_MS = 500;
+const CLOSE_GRACE_MS = 500;
 
 export class SmtpListener {
   readonly #options: ListenerOptions;
   #connections: Connections = new Set();
-  #ports: readonly Port[] = [];
-  /** Servers for sessions that arrive through the proxy port. */
-  #proxied: Readonly<Record<'relay' | 'submission', SMTPServer>> | null = null;
+  #ports: readonly ServerPort[] = [];
+  #proxyServers: Readonly<Record<'relay' | 'submission', SMTPServer>> | null = null;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
   }
 
-  /** Creates a server for each configured port. */
   makeServers(): void {
     const { smtpHost: host, smtpPort, smtpPorts } = this.#options.config;
     const usual: MailPort = { port: smtpPort, purpose: 'relay' };
     this.#ports = (smtpPorts.length > 0 ? smtpPorts : [usual]).map((one) => ({
       ...one,
-      server: this.#serverFor(one.purpose),
+      server: this.#createServer(one.purpose),
       opened: { host, port: 0 },
     }));
-    this.#proxied = {
-      relay: this.#serverFor('relay'),
-      submission: this.#serverFor('submission'),
+    this.#proxyServers = {
+      relay: this.#createServer('relay'),
+      submission: this.#createServer('submission'),
     };
   }
 
@@ -77,7 +74,7 @@ export class SmtpListener {
     this.#listenForErrors(server);
     this.#connections = server.connections;
     this.#ports = [{ port, purpose: 'relay', server, opened }];
-    this.#proxied = { relay: server, submission: server };
+    this.#proxyServers = { relay: server, submission: server };
   }
 
   /** The relay port, or else the first port; 0 until bound. Without servers, smtp.port. */
@@ -103,7 +100,7 @@ export class SmtpListener {
       for (const one of this.#ports.filter(({ server }) => !server.server.listening)) {
         const { host, port: last } = one.opened;
         const port = await listenOrExplain({ host, port: last || one.port }, 'SMTP', (at) =>
-          open(one.server, at),
+          bindServer(one.server, at),
         );
         one.opened = { host, port };
       }
@@ -116,11 +113,11 @@ export class SmtpListener {
 
   /** Serves the client of a proxy. The proxy waits for the greeting. */
   serveProxied(socket: TLSSocket, client: ProxiedClient): void {
-    if (this.#proxied === null) {
+    if (this.#proxyServers === null) {
       socket.destroy();
       return;
     }
-    const { relay, submission } = this.#proxied;
+    const { relay, submission } = this.#proxyServers;
     const server = isSubmission(client.purpose ?? 'relay') ? submission : relay;
     this.#options.callbacks.proxied.connect(server, socket, client);
   }
@@ -131,11 +128,11 @@ export class SmtpListener {
     for (const { server, purpose } of this.#ports) {
       server.updateSecureContext(callbacks.optionsFor(purpose));
     }
-    this.#proxied?.relay.updateSecureContext(callbacks.optionsFor('relay'));
-    this.#proxied?.submission.updateSecureContext(callbacks.optionsFor('submission'));
+    this.#proxyServers?.relay.updateSecureContext(callbacks.optionsFor('relay'));
+    this.#proxyServers?.submission.updateSecureContext(callbacks.optionsFor('submission'));
   }
 
-  #serverFor(purpose: Purpose): MailServer {
+  #createServer(purpose: Purpose): MailServer {
     const { callbacks } = this.#options;
     const server = new MailServer(
       callbacks.optionsFor(purpose),
@@ -180,7 +177,7 @@ export class SmtpListener {
       const timer = clock.every(DRAIN_POLL_MS, look);
       look();
     });
-    await settledWithin(clock, closed, CLOSE_MS);
+    await settledWithin(clock, closed, CLOSE_GRACE_MS);
   }
 
   /**
@@ -196,7 +193,7 @@ export class SmtpListener {
 }
 
 /** Resolves with the port. */
-function open(server: SMTPServer, at: Address): Promise<number> {
+function bindServer(server: SMTPServer, at: Address): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen(at, () => {

@@ -26,7 +26,7 @@ type Done = () => void;
 
 export class MailServer extends SMTPServer {
   readonly onRefused: OnRefused;
-  readonly #skipsDelay: (client: string) => boolean;
+  readonly #skipsGreetingDelay: (client: string) => boolean;
 
   /**
    * `connections` may be shared, so that `maxClients` covers several servers. `skipsDelay` exempts
@@ -41,7 +41,7 @@ export class MailServer extends SMTPServer {
     super(options);
     this.connections = connections;
     this.onRefused = onRefused;
-    this.#skipsDelay = skipsDelay;
+    this.#skipsGreetingDelay = skipsDelay;
   }
 
   override connect(socket: Socket, options?: SMTPConnectionOptions): void {
@@ -49,7 +49,7 @@ export class MailServer extends SMTPServer {
     this.connections.add(connection);
     connection.on('error', (error) => this.emit('error', error));
     connection.init();
-    if (!this.#skipsDelay(connection.remoteAddress)) return;
+    if (!this.#skipsGreetingDelay(connection.remoteAddress)) return;
     // Poll the socket once, so that a TCP health check that has already closed costs no store call.
     setImmediate(() =>
       setImmediate(() => {
@@ -60,20 +60,19 @@ export class MailServer extends SMTPServer {
 }
 
 /** Only rejections of these commands are logged, so that junk cannot flood the log. */
-const VERBS = ['EHLO', 'HELO', 'AUTH', 'MAIL', 'RCPT', 'DATA'];
-const ENHANCED = /^[245]\.\d{1,3}\.\d{1,3} /;
+const LOGGED_VERBS = ['EHLO', 'HELO', 'AUTH', 'MAIL', 'RCPT', 'DATA'];
+const ENHANCED_CODE = /^[245]\.\d{1,3}\.\d{1,3} /;
 /** Characters that would act as delimiters in a header or a log line. */
-const NOT_IN_NAMES = /[\s\p{Cc}<>()\\";@]/gu;
+const UNSAFE_HELO_CHARS = /[\s\p{Cc}<>()\\";@]/gu;
 const NAME_LENGTH_MAX = 255;
 
-/** Represents the continuation lines of an AUTH exchange. */
-const AUTH: RefusedCommand = { verb: 'AUTH', address: '' };
+const AUTH_CONTINUATION: RefusedCommand = { verb: 'AUTH', address: '' };
 
 class MailConnection extends SMTPConnection {
   readonly #onRefused: OnRefused;
   /** The command that is awaiting its reply. */
   #command: RefusedCommand | null = { verb: 'CONNECT', address: '' };
-  #isGreeting = false;
+  #hasBegunGreeting = false;
   #hasTlsError = false;
 
   constructor(server: MailServer, socket: Socket, options?: SMTPConnectionOptions) {
@@ -83,8 +82,8 @@ class MailConnection extends SMTPConnection {
 
   /** smtp-server's timer calls this even if the delay was skipped. */
   override connectionReady(): void {
-    if (this.#isGreeting) return;
-    this.#isGreeting = true;
+    if (this.#hasBegunGreeting) return;
+    this.#hasBegunGreeting = true;
     super.connectionReady();
   }
 
@@ -92,7 +91,7 @@ class MailConnection extends SMTPConnection {
     const command = this.#command;
     this.#command = null;
     // The library adds the enhanced code to its own replies (RFC 2034).
-    super.send(code, data, ENHANCED.test(String(data)) ? false : context);
+    super.send(code, data, ENHANCED_CODE.test(String(data)) ? false : context);
     if (command === null || code < 400) return;
     // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
@@ -114,7 +113,7 @@ class MailConnection extends SMTPConnection {
   }
 
   override _onCommand(command: Buffer, callback?: Done): void {
-    this.#command = this._nextHandler ? AUTH : commandIn(command.toString());
+    this.#command = this._nextHandler ? AUTH_CONTINUATION : parseLoggedCommand(command.toString());
     super._onCommand(command, callback);
   }
 
@@ -148,9 +147,9 @@ class MailConnection extends SMTPConnection {
   }
 }
 
-function commandIn(line: string): RefusedCommand | null {
+function parseLoggedCommand(line: string): RefusedCommand | null {
   const verb = line.slice(0, 5).trimEnd().toUpperCase();
-  if (!VERBS.includes(verb)) return null;
+  if (!LOGGED_VERBS.includes(verb)) return null;
   const [, address = ''] = /^(?:MAIL|RCPT)\s[^:]*:\s*(.{1,254})/i.exec(line) ?? [];
   return { verb, address: address.replace(/^<([^>]*)>.*/, '$1') };
 }
@@ -158,5 +157,5 @@ function commandIn(line: string): RefusedCommand | null {
 /** Turns `EHLO HP LaserJet 400` into `EHLO HP?LaserJet?400`. */
 function sanitizeHelo(command: Buffer): Buffer {
   const [, verb = '', name = ''] = /^\s*(\S+)\s*(.*?)\s*$/s.exec(command.toString()) ?? [];
-  return Buffer.from(`${verb} ${name.replace(NOT_IN_NAMES, '?').slice(0, NAME_LENGTH_MAX)}`);
+  return Buffer.from(`${verb} ${name.replace(UNSAFE_HELO_CHARS, '?').slice(0, NAME_LENGTH_MAX)}`);
 }

@@ -4,14 +4,14 @@ import type { SMTPServer, SMTPServerSession } from 'smtp-server';
 import { isSubmission } from '../settings/ports.js';
 import type { ProxiedClient } from './proxy-link.js';
 
-interface Proxied {
+interface ProxiedSession {
   readonly client: ProxiedClient;
   /** The number of replayed commands still expected. */
   repeated: number;
 }
 
 export class ProxiedSessions {
-  readonly #sessions = new Map<string, Proxied>();
+  readonly #sessions = new Map<string, ProxiedSession>();
 
   /** Hands the socket to the server as if the proxy's client had connected directly. */
   connect(server: SMTPServer, socket: Parameters<SMTPServer['connect']>[0], to: ProxiedClient) {

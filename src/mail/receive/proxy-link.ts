@@ -21,7 +21,6 @@ export interface ProxiedClient {
   readonly port: number;
   /** The purpose of the proxy's port. Proxies before 0.3.0 omit it, which means `relay`. */
   readonly purpose?: Purpose;
-  /** Whether the client uses TLS. */
   readonly tls: boolean;
   /** The authenticated user; empty without a login. */
   readonly user: string;
@@ -33,7 +32,6 @@ export interface ProxiedClient {
   readonly isCheck: boolean;
 }
 
-/** Maximum length of the handshake line. */
 export const HELLO_BYTES_MAX = 4_096;
 export const PROXY_IDENTITY = 'helios-proxy';
 
@@ -55,26 +53,26 @@ const shareKey = script('share_key', lua.shareKey);
 /** The pre-shared key of all proxies and nodes that use one store. */
 export class ProxyKey {
   readonly #store: Store;
-  readonly #name: string;
-  #bytes: Buffer | null = null;
+  readonly #storeKey: string;
+  #secret: Buffer | null = null;
 
   constructor(store: Store, keys: MailKeys) {
     this.#store = store;
-    this.#name = keys.proxyKey;
+    this.#storeKey = keys.proxyKey;
   }
 
   /** Null until the first successful refresh(). */
   get bytes(): Buffer | null {
-    return this.#bytes;
+    return this.#secret;
   }
 
   /** Reads the key, and creates it if it is missing or invalid. */
   async refresh(): Promise<void> {
     // Unlike the script, a read costs no log entry. The script repairs or reports any error.
-    const stored = await this.#store.command('get', this.#name).catch(() => null);
-    if (stored === this.#bytes?.toString('hex')) return;
-    const own = this.#bytes ?? systemEntropy.bytes(KEY_BYTES);
-    const reply = await this.#store.script(shareKey, [this.#name], [own.toString('hex')], 0);
-    this.#bytes = Buffer.from(String(reply), 'hex');
+    const stored = await this.#store.command('get', this.#storeKey).catch(() => null);
+    if (stored === this.#secret?.toString('hex')) return;
+    const own = this.#secret ?? systemEntropy.bytes(KEY_BYTES);
+    const reply = await this.#store.script(shareKey, [this.#storeKey], [own.toString('hex')], 0);
+    this.#secret = Buffer.from(String(reply), 'hex');
   }
 }

@@ -23,15 +23,15 @@ export interface ProxyPortOptions {
   readonly log: Logger;
 }
 
-const HELLO_MS = 10_000;
-const KEY_MS = 2_000;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+const KEY_REFRESH_MS = 2_000;
 /** Maximum unauthenticated connections. Beyond this, the oldest is closed. */
-const UNKNOWN_MAX = 200;
+const UNAUTHENTICATED_MAX = 200;
 
 export class ProxyPort {
   readonly #options: ProxyPortOptions;
   readonly #server: Server;
-  #refresh: Timer | null = null;
+  #keyRefreshTimer: Timer | null = null;
   /** Unauthenticated connections by remote address and port, oldest first. */
   readonly #unauthenticated = new Map<string, Socket>();
 
@@ -40,10 +40,10 @@ export class ProxyPort {
     this.#options = options;
     this.#server = createServer({
       ...PROXY_TLS,
-      handshakeTimeout: HELLO_MS,
+      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
       pskCallback: (_socket, identity) => (identity === PROXY_IDENTITY ? key.bytes : null),
     });
-    this.#server.on('connection', (socket: Socket) => this.#limit(socket));
+    this.#server.on('connection', (socket: Socket) => this.#trackUnauthenticated(socket));
     this.#server.on('secureConnection', (socket) => this.#readHandshake(socket));
     this.#server.on('tlsClientError', (error) => {
       log.debug('Connection on proxy.port failed', { reason: error.message });
@@ -57,7 +57,7 @@ export class ProxyPort {
 
   /** Rejects with the system's error. */
   listen(host: string, port: number): Promise<void> {
-    this.#refresh = this.#options.clock.every(KEY_MS, () => void this.#readKey());
+    this.#keyRefreshTimer = this.#options.clock.every(KEY_REFRESH_MS, () => void this.#readKey());
     void this.#readKey();
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
@@ -73,7 +73,7 @@ export class ProxyPort {
 
   /** Connections that were accepted stay open. */
   close(): void {
-    this.#refresh?.cancel();
+    this.#keyRefreshTimer?.cancel();
     this.#server.close();
   }
 
@@ -85,17 +85,17 @@ export class ProxyPort {
     });
   }
 
-  #limit(socket: Socket): void {
-    const name = nameOf(socket);
+  #trackUnauthenticated(socket: Socket): void {
+    const name = remoteEndpointOf(socket);
     this.#unauthenticated.set(name, socket);
     socket.once('close', () => this.#unauthenticated.delete(name));
     const [oldest] = this.#unauthenticated.values();
-    if (this.#unauthenticated.size > UNKNOWN_MAX) oldest?.destroy();
+    if (this.#unauthenticated.size > UNAUTHENTICATED_MAX) oldest?.destroy();
   }
 
   /** Reads the handshake line. The proxy sends nothing more until it gets the greeting. */
   #readHandshake(socket: TLSSocket): void {
-    this.#unauthenticated.delete(nameOf(socket));
+    this.#unauthenticated.delete(remoteEndpointOf(socket));
     let text = '';
     const read = (chunk: Buffer): void => {
       text += chunk.toString('latin1');
@@ -104,18 +104,18 @@ export class ProxyPort {
       socket.pause();
       socket.setTimeout(0);
       socket.off('timeout', end);
-      this.#begin(socket, Buffer.from(text, 'latin1').toString());
+      this.#beginSession(socket, Buffer.from(text, 'latin1').toString());
     };
     const end = (): void => {
       socket.destroy();
     };
-    socket.setTimeout(HELLO_MS, end);
+    socket.setTimeout(HANDSHAKE_TIMEOUT_MS, end);
     socket.on('error', end);
     socket.on('data', read);
   }
 
-  #begin(socket: TLSSocket, text: string): void {
-    const hello = readHello(text);
+  #beginSession(socket: TLSSocket, text: string): void {
+    const hello = parseHandshake(text);
     if (hello === null) {
       this.#options.log.warn('Invalid handshake from a proxy', { line: text.slice(0, 200) });
       socket.destroy();
@@ -131,11 +131,11 @@ export class ProxyPort {
   }
 }
 
-function nameOf({ remoteAddress, remotePort }: Socket): string {
+function remoteEndpointOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-function readHello(text: string): ProxiedClient | null {
+function parseHandshake(text: string): ProxiedClient | null {
   let value: Partial<ProxiedClient>;
   try {
     value = JSON.parse(text) as Partial<ProxiedClient>;

@@ -38,16 +38,16 @@ interface LiveSession {
   readonly id: string;
   readonly state: SessionState;
   dirty: boolean;
-  /** The index has the current expiry time. */
+  /** True if the session index in the store has this session's current expiry time. */
   indexed: boolean;
   writing: boolean;
   ended: boolean;
 }
 
-const LIST_MAX = 1_000;
-const FLUSH_MS = 100;
-/** For a session that sends message after message, which would otherwise cost a write each. */
-const BULK_FLUSH_MS = 1_000;
+const LISTED_SESSIONS_MAX = 1_000;
+const FLUSH_DELAY_MS = 100;
+/** Longer delay for sessions that send many messages, to avoid a store write per message. */
+const BULK_FLUSH_DELAY_MS = 1_000;
 
 export class SessionRegistry {
   readonly #store: Store;
@@ -55,10 +55,9 @@ export class SessionRegistry {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #ttlMs: number;
-  readonly #live = new Map<string, LiveSession>();
-  /** Changed sessions, by the delay of their write. */
-  readonly #flushes = new Map<number, { sessions: Set<LiveSession>; timer: Timer }>();
-  #refresh: Timer | null = null;
+  readonly #openSessions = new Map<string, LiveSession>();
+  readonly #flushesByDelay = new Map<number, { sessions: Set<LiveSession>; timer: Timer }>();
+  #refreshTimer: Timer | null = null;
 
   constructor(options: {
     store: Store;
@@ -75,47 +74,46 @@ export class SessionRegistry {
   }
 
   get size(): number {
-    return this.#live.size;
+    return this.#openSessions.size;
   }
 
   start(): void {
-    this.#refresh = this.#clock.every(Math.max(this.#ttlMs / 3, 50), () => {
-      for (const session of this.#live.values()) {
+    this.#refreshTimer = this.#clock.every(Math.max(this.#ttlMs / 3, 50), () => {
+      for (const session of this.#openSessions.values()) {
         session.indexed = false;
-        this.#write(session);
+        this.#startWrite(session);
       }
     });
   }
 
   /** Removes this node's sessions. */
   async stop(): Promise<void> {
-    this.#refresh?.cancel();
-    for (const { timer } of this.#flushes.values()) timer.cancel();
-    this.#flushes.clear();
-    await Promise.all([...this.#live.values()].map((session) => this.#end(session)));
+    this.#refreshTimer?.cancel();
+    for (const { timer } of this.#flushesByDelay.values()) timer.cancel();
+    this.#flushesByDelay.clear();
+    await Promise.all([...this.#openSessions.values()].map((session) => this.#endSession(session)));
   }
 
   open(id: string, state: SessionState): void {
     const session = { id, state, dirty: false, indexed: false, writing: false, ended: false };
-    this.#live.set(id, session);
-    this.#write(session);
+    this.#openSessions.set(id, session);
+    this.#startWrite(session);
   }
 
-  /** Null if the session is unknown. */
   get(id: string): SessionState | null {
-    return this.#live.get(id)?.state ?? null;
+    return this.#openSessions.get(id)?.state ?? null;
   }
 
   update(id: string, change: Partial<SessionState>): void {
-    const session = this.#live.get(id);
+    const session = this.#openSessions.get(id);
     if (session === undefined) return;
     Object.assign(session.state, change);
-    this.#touch(session);
+    this.#scheduleWrite(session);
   }
 
   close(id: string): void {
-    const session = this.#live.get(id);
-    if (session !== undefined) void this.#end(session);
+    const session = this.#openSessions.get(id);
+    if (session !== undefined) void this.#endSession(session);
   }
 
   /**
@@ -124,7 +122,7 @@ export class SessionRegistry {
   async list(): Promise<ListedSession[]> {
     const index = this.#keys.sessions;
     const ids = await this.#store.run('zrevrange', (client) =>
-      client.zrevrange(index, 0, LIST_MAX - 1),
+      client.zrevrange(index, 0, LISTED_SESSIONS_MAX - 1),
     );
     const found = await Promise.all(
       ids.map((id) =>
@@ -142,22 +140,22 @@ export class SessionRegistry {
     return listed;
   }
 
-  #touch(session: LiveSession): void {
-    const delayMs = session.state.accepted > 1 ? BULK_FLUSH_MS : FLUSH_MS;
-    const planned = this.#flushes.get(delayMs);
+  #scheduleWrite(session: LiveSession): void {
+    const delayMs = session.state.accepted > 1 ? BULK_FLUSH_DELAY_MS : FLUSH_DELAY_MS;
+    const planned = this.#flushesByDelay.get(delayMs);
     if (planned !== undefined) {
       planned.sessions.add(session);
       return;
     }
     const sessions = new Set([session]);
     const timer = this.#clock.after(delayMs, () => {
-      this.#flushes.delete(delayMs);
-      for (const changed of sessions) this.#write(changed);
+      this.#flushesByDelay.delete(delayMs);
+      for (const changed of sessions) this.#startWrite(changed);
     });
-    this.#flushes.set(delayMs, { sessions, timer });
+    this.#flushesByDelay.set(delayMs, { sessions, timer });
   }
 
-  #write(session: LiveSession): void {
+  #startWrite(session: LiveSession): void {
     session.dirty = true;
     if (!session.writing && !session.ended) void this.#writeWhileDirty(session);
   }
@@ -167,17 +165,17 @@ export class SessionRegistry {
     try {
       while (session.dirty && !session.ended && this.#store.up) {
         session.dirty = false;
-        await this.#put(session);
+        await this.#storeSession(session);
       }
     } catch (error) {
       this.#log.debug('Failed to store a session', { id: session.id, reason: reasonOf(error) });
     } finally {
       session.writing = false;
-      if (session.ended) void this.#remove(session.id);
+      if (session.ended) void this.#deleteFromStore(session.id);
     }
   }
 
-  async #put(session: LiveSession): Promise<void> {
+  async #storeSession(session: LiveSession): Promise<void> {
     const fields: (string | number)[] = [this.#ttlMs];
     for (const [name, value] of Object.entries(session.state)) {
       fields.push(toSnakeCase(name), String(value));
@@ -193,14 +191,14 @@ export class SessionRegistry {
     await Promise.all(writes);
   }
 
-  async #end(session: LiveSession): Promise<void> {
+  async #endSession(session: LiveSession): Promise<void> {
     session.ended = true;
-    this.#live.delete(session.id);
+    this.#openSessions.delete(session.id);
     // A pending write would create the session again; #writeWhileDirty() removes it afterwards.
-    if (!session.writing) await this.#remove(session.id);
+    if (!session.writing) await this.#deleteFromStore(session.id);
   }
 
-  async #remove(id: string): Promise<void> {
+  async #deleteFromStore(id: string): Promise<void> {
     if (!this.#store.up) return;
     try {
       await Promise.all([

@@ -36,8 +36,8 @@ export interface TestProbeParts {
 /** The lifetime of a test's keys. */
 export const PROBE_MS = 600_000;
 export const UNKNOWN_TEST = new SmtpReply(550, '5.7.1 This test is unknown here');
-const REPORTED = new SmtpReply(550, '5.7.0 Test complete; no mail is accepted from this sender');
-const FAILED = new SmtpReply(451, '4.3.0 The store is unavailable or refuses writes');
+const TEST_DONE = new SmtpReply(550, '5.7.0 Test complete; no mail is accepted from this sender');
+const STORE_FAILED = new SmtpReply(451, '4.3.0 The store is unavailable or refuses writes');
 
 export function probeAddress(token: string): string {
   return `${token}@smtp-test.invalid`;
@@ -48,22 +48,22 @@ export function probeTokenIn(address: string): string | null {
 }
 
 export class TestProbe {
-  readonly #parts: TestProbeParts;
+  readonly #deps: TestProbeParts;
   /** Each session may try one token, since probes are not rate limited. */
-  readonly #asked = new WeakSet<SMTPServerSession>();
+  readonly #probedSessions = new WeakSet<SMTPServerSession>();
 
   constructor(parts: TestProbeParts) {
-    this.#parts = parts;
+    this.#deps = parts;
   }
 
   async answer(token: string, session: SMTPServerSession): Promise<SmtpReply> {
-    if (this.#asked.has(session)) return UNKNOWN_TEST;
-    this.#asked.add(session);
-    return this.#report(token, session).catch(() => FAILED);
+    if (this.#probedSessions.has(session)) return UNKNOWN_TEST;
+    this.#probedSessions.add(session);
+    return this.#writeReport(token, session).catch(() => STORE_FAILED);
   }
 
-  async #report(token: string, session: SMTPServerSession): Promise<SmtpReply> {
-    const { config, store, limits, admission, queue } = this.#parts;
+  async #writeReport(token: string, session: SMTPServerSession): Promise<SmtpReply> {
+    const { config, store, limits, admission, queue } = this.#deps;
     const key = mailKeys(config.namespace).test(token);
     if ((await store.command('exists', key)) === 0) return UNKNOWN_TEST;
     // Real clients may share the address, for example behind a load balancer.
@@ -78,6 +78,6 @@ export class TestProbe {
       queue: await queue.depth(),
     };
     await store.command('set', key, JSON.stringify(report), 'XX', 'PX', PROBE_MS);
-    return REPORTED;
+    return TEST_DONE;
   }
 }

@@ -21,11 +21,11 @@ export interface KnownRecipientsOptions {
 
 export class KnownRecipients {
   readonly #options: KnownRecipientsOptions;
-  readonly #list: RecipientTable;
+  readonly #inlineList: RecipientTable;
 
   constructor(options: KnownRecipientsOptions) {
     this.#options = options;
-    this.#list = new RecipientTable(options.config.recipients);
+    this.#inlineList = new RecipientTable(options.config.recipients);
   }
 
   /** The recipient file's last reload error; empty if there is none. */
@@ -36,8 +36,10 @@ export class KnownRecipients {
   /** Checks the recipient lists. Returns a rejection or null. */
   unlisted(recipient: string): SmtpReply | null {
     const isListed = this.#isListed(recipient);
-    if (isListed === 'unsure') return unsure(recipient, 'the recipient list may be incomplete');
-    return isListed === false ? unknown(recipient, 'User unknown in relay recipient table') : null;
+    if (isListed === 'unsure') return deferral(recipient, 'the recipient list may be incomplete');
+    return isListed === false
+      ? rejection(recipient, 'User unknown in relay recipient table')
+      : null;
   }
 
   /** Verifies the recipient at the next hop. Returns a rejection or null. */
@@ -48,9 +50,9 @@ export class KnownRecipients {
     if (is === 'unknown') {
       const why = `undeliverable address: ${reason}`;
       const code = enhancedCode(550, reason);
-      return code === '5.0.0' ? unknown(recipient, why) : unknown(recipient, why, code);
+      return code === '5.0.0' ? rejection(recipient, why) : rejection(recipient, why, code);
     }
-    return is === 'unsure' && config.askNextHop === 'always' ? unsure(recipient, reason) : null;
+    return is === 'unsure' && config.askNextHop === 'always' ? deferral(recipient, reason) : null;
   }
 
   close(): void {
@@ -63,17 +65,17 @@ export class KnownRecipients {
     if (!this.#options.relay.isOurs(recipient)) return null;
     // Every domain has a postmaster (RFC 5321, 4.5.1).
     if (/^postmaster@/i.test(recipient)) return true;
-    const answers = [this.#list.has(recipient), this.#options.file?.has(recipient) ?? null];
+    const answers = [this.#inlineList.has(recipient), this.#options.file?.has(recipient) ?? null];
     return [true, 'unsure' as const, false].find((one) => answers.includes(one)) ?? null;
   }
 }
 
 /** Uses Postfix's wording, which log analyzers match. */
-function unknown(recipient: string, why: string, code = '5.1.1'): SmtpReply {
+function rejection(recipient: string, why: string, code = '5.1.1'): SmtpReply {
   return new SmtpReply(550, `${code} <${recipient}>: Recipient address rejected: ${why}`);
 }
 
-function unsure(recipient: string, why: string): SmtpReply {
+function deferral(recipient: string, why: string): SmtpReply {
   const text = `4.1.1 <${recipient}>: Recipient address rejected: unverified address: ${why}`;
   return new SmtpReply(450, text);
 }

@@ -7,23 +7,21 @@ import { enhancedCode } from '../smtp-reply.js';
 export type Existence = 'known' | 'unknown' | 'unsure';
 
 /** Unknown mailbox or domain, bad syntax, moved, null MX, disabled (RFC 3463, RFC 7505). */
-const MAILBOX_CODE = /^5\.(?:1\.(?:1|2|3|6|10)|2\.1)$/;
+const NO_MAILBOX_CODE = /^5\.(?:1\.(?:1|2|3|6|10)|2\.1)$/;
 /** Bad sender address or domain, full mailbox. */
-const OTHER_CODE = /^5\.(?:1\.[78]|2\.2)$/;
-/**
- * Servers also send the codes of a bad mailbox with these reasons, so the text takes precedence.
- */
-const OTHER_REASONS = [
+const UNRELATED_CODE = /^5\.(?:1\.[78]|2\.2)$/;
+/** Refusals unrelated to the mailbox's existence. The text overrides the enhanced code. */
+const UNRELATED_TEXTS = [
   /\b(?:sender|mail from|from address|return.path|helo|ehlo|client host|spf)\b/,
   /\b(?:full|(?:over)?quota|storage|authenticat\w+|starttls|b(?:lock|lack)list\w*|blocked)\b/,
   /\brelay(?:ing)?\b(?! recipient table)/,
 ];
-const MAILBOX = '(?:user|recipient|mailbox|address|account|local.part)';
+const MAILBOX_WORD = '(?:user|recipient|mailbox|address|account|local.part)';
 /** For servers that send no enhanced code, or a general one. */
-const MAILBOX_REASONS = [
-  new RegExp(`\\b(?:unknown|invalid|no such|not a valid|non-?existent) (?:\\w+ )?${MAILBOX}`),
-  new RegExp(`${MAILBOX} (?:is |was )?(?:unknown|not (?:found|known)|unavailable|disabled)`),
-  new RegExp(`${MAILBOX}.{0,40} (?:does not|doesn't|not) exist`),
+const NO_MAILBOX_TEXTS = [
+  new RegExp(`\\b(?:unknown|invalid|no such|not a valid|non-?existent) (?:\\w+ )?${MAILBOX_WORD}`),
+  new RegExp(`${MAILBOX_WORD} (?:is |was )?(?:unknown|not (?:found|known)|unavailable|disabled)`),
+  new RegExp(`${MAILBOX_WORD}.{0,40} (?:does not|doesn't|not) exist`),
   /\b(?:unroute?able address|no mailbox|no such person)\b/,
   // Exchange Online refuses an address that is not in its directory with this text.
   /5\.4\.1 recipient address rejected: access denied/,
@@ -36,7 +34,9 @@ export function existenceOf(reply: string): Existence {
   // Addresses, host names and URLs may contain any of the words above.
   const words = reply.toLowerCase().split(/\s+/);
   const text = words.filter((word) => !/@|\w\.[a-z]/.test(word)).join(' ');
-  if (OTHER_CODE.test(code) || OTHER_REASONS.some((reason) => reason.test(text))) return 'unsure';
-  const isMailbox = MAILBOX_CODE.test(code) || MAILBOX_REASONS.some((reason) => reason.test(text));
+  if (UNRELATED_CODE.test(code) || UNRELATED_TEXTS.some((reason) => reason.test(text)))
+    return 'unsure';
+  const isMailbox =
+    NO_MAILBOX_CODE.test(code) || NO_MAILBOX_TEXTS.some((reason) => reason.test(text));
   return isMailbox ? 'unknown' : 'unsure';
 }

@@ -11,11 +11,11 @@ import { formatWarnings } from '../list-file.js';
 import { type RecipientTable, readRecipients } from './recipient-table.js';
 
 /** About two million addresses. */
-const BYTES_MAX = 64 * 1024 * 1024;
+const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const POLL_MS = 1_000;
 /** A file without a final newline is accepted once it is unchanged for this many polls. */
 const UNTERMINATED_POLLS = 10;
-const GRACE_MS = 3_600_000;
+const MASS_REMOVAL_GRACE_MS = 3_600_000;
 /** Removing up to this many addresses is never treated as truncation. */
 const MASS_REMOVAL_MIN = 10;
 
@@ -30,9 +30,9 @@ export interface FileContents {
 
 /** Throws if the file is unreadable or contains no address. */
 export function readRecipientFile(path: string): FileContents {
-  const state = stateOf(path);
-  const bytes = readSmallFile(path, BYTES_MAX);
-  if (bytes === null) throw new Error(`is larger than ${BYTES_MAX} bytes`);
+  const state = fileFingerprint(path);
+  const bytes = readSmallFile(path, FILE_BYTES_MAX);
+  if (bytes === null) throw new Error(`is larger than ${FILE_BYTES_MAX} bytes`);
   const text = decodeText(bytes);
   const { table, warnings } = readRecipients(text);
   if (table.size === 0) {
@@ -43,8 +43,7 @@ export function readRecipientFile(path: string): FileContents {
   return { table, warnings: formatWarnings(path, warnings), isEnded: /[\r\n]$/.test(text), state };
 }
 
-/** A fingerprint that changes when the file is written or replaced. */
-function stateOf(path: string): string {
+function fileFingerprint(path: string): string {
   try {
     const { mtimeMs, size, ino } = statSync(path);
     return `${mtimeMs} ${size} ${ino}`;
@@ -60,11 +59,10 @@ export class RecipientFile {
   readonly #timer: Timer;
   #table: RecipientTable;
   /** The previous list, kept while the file appears to be truncated. */
-  #before: RecipientTable | null = null;
+  #previousTable: RecipientTable | null = null;
   #graceUntil = 0;
-  /** The file's fingerprints at the last read and at the last poll. */
-  #known: string;
-  #seen: string;
+  #lastReadFingerprint: string;
+  #lastPollFingerprint: string;
   #stablePolls = 0;
   /** The last reload error; empty if there is none. */
   problem = '';
@@ -73,9 +71,9 @@ export class RecipientFile {
     this.#path = path;
     this.#clock = clock;
     this.#log = log;
-    this.#known = contents.state;
-    this.#seen = contents.state;
-    this.#table = this.#take(contents);
+    this.#lastReadFingerprint = contents.state;
+    this.#lastPollFingerprint = contents.state;
+    this.#table = this.#warnAndGetTable(contents);
     this.#timer = clock.every(POLL_MS, () => this.look());
   }
 
@@ -91,11 +89,11 @@ export class RecipientFile {
 
   /** Reloads a changed file once it has been stable for one poll. */
   look(): void {
-    const state = stateOf(this.#path);
-    this.#stablePolls = state === this.#seen ? this.#stablePolls + 1 : 0;
-    this.#seen = state;
+    const state = fileFingerprint(this.#path);
+    this.#stablePolls = state === this.#lastPollFingerprint ? this.#stablePolls + 1 : 0;
+    this.#lastPollFingerprint = state;
     if (
-      state === this.#known ||
+      state === this.#lastReadFingerprint ||
       (this.#stablePolls !== 1 && this.#stablePolls !== UNTERMINATED_POLLS)
     )
       return;
@@ -103,7 +101,7 @@ export class RecipientFile {
       const contents = readRecipientFile(this.#path);
       if (!contents.isEnded && this.#stablePolls === 1) return;
       this.#detectMassRemoval(contents.table);
-      this.#table = this.#take(contents);
+      this.#table = this.#warnAndGetTable(contents);
       this.problem = '';
       this.#log.info('Recipient file reloaded', { file: this.#path, count: this.#table.size });
     } catch (error) {
@@ -114,25 +112,25 @@ export class RecipientFile {
         reason,
       });
     }
-    this.#known = state;
+    this.#lastReadFingerprint = state;
   }
 
-  #take({ table, warnings }: FileContents): RecipientTable {
+  #warnAndGetTable({ table, warnings }: FileContents): RecipientTable {
     for (const what of warnings) this.#log.warn('Unclear line in the recipient file', { what });
     return table;
   }
 
   get #graceTable(): RecipientTable | null {
-    return this.#clock.monotonic() < this.#graceUntil ? this.#before : null;
+    return this.#clock.monotonic() < this.#graceUntil ? this.#previousTable : null;
   }
 
   #detectMassRemoval(next: RecipientTable): void {
     const before = this.#graceTable ?? this.#table;
     const lost = before.countWithout(next);
     const isMost = lost > MASS_REMOVAL_MIN && lost > before.size / 2;
-    this.#before = isMost ? before : null;
+    this.#previousTable = isMost ? before : null;
     if (!isMost) return;
-    this.#graceUntil = this.#clock.monotonic() + GRACE_MS;
+    this.#graceUntil = this.#clock.monotonic() + MASS_REMOVAL_GRACE_MS;
     const text =
       'Most recipients were removed from the file: they get 450 for an hour, or until SIGHUP, then 550';
     this.#log.warn(text, { file: this.#path, count: lost });

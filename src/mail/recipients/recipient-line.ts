@@ -23,7 +23,7 @@ type DomainParser = typeof parseDomainEntry;
 const NO_ADDRESS = 'skipped; expected an address such as ann@example.org, or @example.org';
 
 /** Fast path for the usual line, since a list may have a million. */
-const PLAIN = /^([\w.+-]+)@([\w-][\w.-]*)(?:\s+OK)?$/i;
+const PLAIN_ADDRESS_LINE = /^([\w.+-]+)@([\w-][\w.-]*)(?:\s+OK)?$/i;
 /** Text between separators, quotes and brackets. It may begin with a quoted local part. */
 const WORD = /(?:"(?:[^"\\,;\t]|\\.){1,64}"(?=@))?[^\s,;|"<>(){}[\]]+/g;
 /** White space ends the key of a table entry, unless it is next to a separator or a bracket. */
@@ -32,33 +32,33 @@ const REJECT_ACTION = /^(?:reject|discard|defer|[45]\d\d\s+[45]\.\d+\.\d+)(?:[\s
 const REJECT_CODE = /^(?:421|45[0-4]|521|55[0-7]|571)(?!\S)/;
 /** A number followed by words, but not by a unit as in a quota of `550 MB`. */
 const CODE_AND_TEXT = /^[45]\d\d +(?!(?:[kmgt]i?b?|bytes)\b)[^\s\d]/i;
-/** Exchange lists these beside the SMTP addresses of a mailbox. */
+/** Prefixes of the non-SMTP addresses that Exchange exports for a mailbox. */
 const OTHER_PROTOCOL = /^(?:sip|spo|eum|x400|x500):/i;
-const WORD_MAX = 1_000;
+const WORD_LENGTH_MAX = 1_000;
 
 /** `line` is trimmed and has no comment. */
 export function parseLine(line: string, domainIn: DomainParser = parseDomainEntry): RecipientLine {
-  const [, local, place = ''] = PLAIN.exec(line) ?? [];
+  const [, local, place = ''] = PLAIN_ADDRESS_LINE.exec(line) ?? [];
   const domain = local === undefined ? null : domainIn(place);
-  if (domain !== null) return lineWith([`${local?.toLowerCase()}@${domain}`]);
+  if (domain !== null) return acceptingLine([`${local?.toLowerCase()}@${domain}`]);
   const keyEnd = KEY_END.exec(line)?.index ?? line.length;
   const key = line.slice(0, keyEnd);
   const value = line.slice(keyEnd).trim();
   if (key.includes('@') && !key.includes('<')) {
-    return withValue(parseRow(key, domainIn), value, domainIn);
+    return applyTableValue(parseRow(key, domainIn), value, domainIn);
   }
-  const bare = key.length > WORD_MAX ? null : domainIn(key.replace(/^"(.*)"$/, '$1'));
+  const bare = key.length > WORD_LENGTH_MAX ? null : domainIn(key.replace(/^"(.*)"$/, '$1'));
   const isDomain = bare?.includes('.') === true && !bare.startsWith('.');
   if (!isDomain || (value.includes('@') && !isRejection(value))) {
     const row = parseRow(line, domainIn);
-    return isRejection(value) && key.includes('@') ? withValue(row, value, domainIn) : row;
+    return isRejection(value) && key.includes('@') ? applyTableValue(row, value, domainIn) : row;
   }
   const isClear = /^(?:ok)?$/i.test(value) || isRejection(value);
   const warning = isClear ? '' : `read as a catch-all; write @${bare} if that is intended`;
-  return withValue(lineWith([`@${bare}`], warning), value, domainIn);
+  return applyTableValue(acceptingLine([`@${bare}`], warning), value, domainIn);
 }
 
-function lineWith(names: readonly string[], warning = ''): RecipientLine {
+function acceptingLine(names: readonly string[], warning = ''): RecipientLine {
   return { recipients: names.map((name) => ({ name, exists: true })), targets: [], warning };
 }
 
@@ -68,15 +68,15 @@ function parseRow(text: string, domainIn: DomainParser): RecipientLine {
   const candidates = words.filter((word) => word.includes('@'));
   const hasOnlyDomains = words.every((word) => word.startsWith('@'));
   const names = candidates
-    .map((word) => nameOf(word, domainIn))
+    .map((word) => parseAddress(word, domainIn))
     .filter((name) => name !== null)
     .filter((name) => hasOnlyDomains || !name.startsWith('@'));
-  if (names.length === 0) return lineWith([], NO_ADDRESS);
+  if (names.length === 0) return acceptingLine([], NO_ADDRESS);
   const isComplete = names.length === candidates.length;
-  return lineWith(names, isComplete ? '' : 'skipped a word with @ that is not a full address');
+  return acceptingLine(names, isComplete ? '' : 'skipped a word with @ that is not a full address');
 }
 
-function withValue(key: RecipientLine, value: string, domainIn: DomainParser): RecipientLine {
+function applyTableValue(key: RecipientLine, value: string, domainIn: DomainParser): RecipientLine {
   if (value === '') return key;
   if (isRejection(value)) {
     return { ...key, recipients: key.recipients.map(({ name }) => ({ name, exists: false })) };
@@ -96,8 +96,8 @@ function isRejection(value: string): boolean {
 }
 
 /** Also reads `SMTP:ann@example.org`, `'ann@example.org'` and a line of a passwd file. */
-function nameOf(word: string, domainIn: DomainParser): string | null {
-  if (word.length > WORD_MAX) return null;
+function parseAddress(word: string, domainIn: DomainParser): string | null {
+  if (word.length > WORD_LENGTH_MAX) return null;
   const text = word.replace(/^'(.*)'$/, '$1').replace(/^(?:[^"@:]*:)+/, '');
   const [, local = '', place = ''] = /^(".*"|[^@]*)@([^@:]+?)\.?(?::|$)/.exec(text) ?? [];
   const domain = domainIn(place);

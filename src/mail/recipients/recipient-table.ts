@@ -17,7 +17,7 @@ export const listedRecipient: Kind<RecipientLine> = kind(
 );
 
 export class RecipientTable {
-  readonly #names: ReadonlyMap<string, boolean>;
+  readonly #existsByAddress: ReadonlyMap<string, boolean>;
   readonly #domains: ReadonlySet<string>;
 
   constructor(lines: Iterable<RecipientLine>) {
@@ -36,12 +36,12 @@ export class RecipientTable {
       const domain = name.slice(name.lastIndexOf('@'));
       if (domains.has(domain) && !names.has(domain) && !names.has(name)) names.set(name, true);
     }
-    this.#names = names;
+    this.#existsByAddress = names;
     this.#domains = domains;
   }
 
   get size(): number {
-    return this.#names.size;
+    return this.#existsByAddress.size;
   }
 
   /**
@@ -53,7 +53,7 @@ export class RecipientTable {
     if (!this.#domains.has(domain)) return null;
     const local = localPartOf(address.slice(0, address.lastIndexOf('@')));
     for (const candidate of [local, ...tagPrefixes(withoutBatv(local)), '']) {
-      const exists = this.#names.get(candidate + domain);
+      const exists = this.#existsByAddress.get(candidate + domain);
       if (exists !== undefined) return exists;
     }
     return isSrs(local) ? null : false;
@@ -62,7 +62,8 @@ export class RecipientTable {
   /** Counts the entries that are missing from `other`. */
   countWithout(other: RecipientTable): number {
     let count = 0;
-    for (const name of this.#names.keys()) if (!other.#names.has(name)) count += 1;
+    for (const name of this.#existsByAddress.keys())
+      if (!other.#existsByAddress.has(name)) count += 1;
     return count;
   }
 }

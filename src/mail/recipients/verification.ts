@@ -36,21 +36,19 @@ export interface VerificationOptions {
 }
 
 const HOUR_MS = 3_600_000;
-const KNOWN_MS = 7 * 24 * HOUR_MS;
-const RENEW_MS = 24 * HOUR_MS;
-const UNKNOWN_MS = HOUR_MS;
+const POSITIVE_TTL_MS = 7 * 24 * HOUR_MS;
+const REFRESH_MS = 24 * HOUR_MS;
+const NEGATIVE_TTL_MS = HOUR_MS;
 /** Timeout per command, long enough for servers that tarpit probes. */
 export const ASK_MS = 10_000;
-/** How long a client waits for an answer. */
-const WAIT_MS = 15_000;
+const CLIENT_WAIT_MS = 15_000;
 /** An unresponsive destination is not probed again for this long. */
-const SILENT_MS = 30_000;
+const COOLDOWN_MS = 30_000;
 const PROBE_CONCURRENCY = 10;
-const WAITING_MAX = 1_000;
+const QUEUED_PROBES_MAX = 1_000;
 /** Keeps the reason within one SMTP reply line. */
-const REASON_MAX = 300;
-/** Rate limit of warnings per destination. */
-const WARNINGS = { max: 1, windowMs: 60_000 };
+const REASON_LENGTH_MAX = 300;
+const WARNINGS_PER_DESTINATION = { max: 1, windowMs: 60_000 };
 
 export function probeSenderOf(probeSender: string, hostname: string): string {
   if (probeSender === '<>') return '';
@@ -59,11 +57,10 @@ export function probeSenderOf(probeSender: string, hostname: string): string {
 
 export class RecipientVerification {
   readonly #options: VerificationOptions;
-  /** Probes in flight, by address. */
-  readonly #open = new Map<string, Promise<VerificationResult>>();
+  readonly #pendingProbes = new Map<string, Promise<VerificationResult>>();
   /** Unresponsive destinations, with the error and the end of their cooldown. */
   readonly #unresponsive = new Map<string, { readonly reason: string; readonly until: number }>();
-  readonly #warned = new LocalLimiter();
+  readonly #logLimiter = new LocalLimiter();
   readonly #probeSlots = new Semaphore(PROBE_CONCURRENCY);
 
   constructor(options: VerificationOptions) {
@@ -73,12 +70,12 @@ export class RecipientVerification {
   async look(recipient: string): Promise<VerificationResult> {
     const address = recipient.toLowerCase();
     const before = await this.#readCache(address);
-    if (before !== null && before.ageMs < (before.is === 'known' ? RENEW_MS : UNKNOWN_MS)) {
+    if (before !== null && before.ageMs < (before.is === 'known' ? REFRESH_MS : NEGATIVE_TTL_MS)) {
       return before;
     }
-    const asked = this.#open.get(address) ?? this.#begin(address, recipient);
+    const asked = this.#pendingProbes.get(address) ?? this.#startProbe(address, recipient);
     if (before?.is === 'known') return before;
-    const isAnswered = await settledWithin(this.#options.clock, asked, WAIT_MS);
+    const isAnswered = await settledWithin(this.#options.clock, asked, CLIENT_WAIT_MS);
     return isAnswered ? asked : { is: 'unsure', reason: 'the next hop did not reply in time' };
   }
 
@@ -87,21 +84,23 @@ export class RecipientVerification {
   }
 
   /** Starts a probe that concurrent lookups share. Never rejects. */
-  #begin(address: string, recipient: string): Promise<VerificationResult> {
-    const asked = this.#ask(address, recipient).finally(() => this.#open.delete(address));
-    this.#open.set(address, asked);
+  #startProbe(address: string, recipient: string): Promise<VerificationResult> {
+    const asked = this.#queueProbe(address, recipient).finally(() =>
+      this.#pendingProbes.delete(address),
+    );
+    this.#pendingProbes.set(address, asked);
     return asked;
   }
 
-  async #ask(address: string, recipient: string): Promise<VerificationResult> {
+  async #queueProbe(address: string, recipient: string): Promise<VerificationResult> {
     const to = this.#options.destinationOf(recipient);
-    if (this.#probeSlots.waiting >= WAITING_MAX) {
+    if (this.#probeSlots.waiting >= QUEUED_PROBES_MAX) {
       return { is: 'unsure', reason: 'too many verifications are pending' };
     }
-    return this.#probeSlots.take(() => this.#askAt(to, address, recipient));
+    return this.#probeSlots.take(() => this.#probe(to, address, recipient));
   }
 
-  async #askAt(to: Destination, address: string, recipient: string): Promise<VerificationResult> {
+  async #probe(to: Destination, address: string, recipient: string): Promise<VerificationResult> {
     const { nextHops, sender, clock, log } = this.#options;
     const silent = this.#unresponsive.get(to.name);
     if (silent !== undefined && clock.monotonic() < silent.until) {
@@ -111,11 +110,11 @@ export class RecipientVerification {
       const reply = await nextHops.ask(to, recipient, sender);
       this.#unresponsive.delete(to.name);
       const is = existenceOf(reply);
-      const reason = reply.slice(0, REASON_MAX);
+      const reason = reply.slice(0, REASON_LENGTH_MAX);
       if (is !== 'unsure') await this.#writeCache(address, { is, reason });
       else if (
         reply.startsWith('5') &&
-        this.#warned.take(to.name, WARNINGS, clock.monotonic()) === 0
+        this.#logLimiter.take(to.name, WARNINGS_PER_DESTINATION, clock.monotonic()) === 0
       ) {
         log.warn('Recipient not verified: the probe was refused', { nextHop: to.name, reason });
       }
@@ -124,7 +123,7 @@ export class RecipientVerification {
       const reason = reasonOf(error);
       // The address is malformed, or DNS says that its domain takes no mail.
       if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
-      this.#unresponsive.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
+      this.#unresponsive.set(to.name, { reason, until: clock.monotonic() + COOLDOWN_MS });
       log.warn('Recipient verification unavailable', { nextHop: to.name, reason });
       return { is: 'unsure', reason };
     }
@@ -135,10 +134,10 @@ export class RecipientVerification {
   ): Promise<(VerificationResult & { readonly ageMs: number }) | null> {
     const { store, clock } = this.#options;
     try {
-      const text = await store.run('get', (client) => client.get(this.#key(address)));
+      const text = await store.run('get', (client) => client.get(this.#cacheKey(address)));
       const [, at = '', reason = ''] = /^(\d+) (.+)$/.exec(text ?? '') ?? [];
       const is = existenceOf(reason);
-      // Version 0.3.0 caches every 5xx reply.
+      // Ignore inconclusive entries: 0.3.0 nodes cache every 5xx reply.
       if (is === 'unsure') return null;
       return { is, reason, ageMs: clock.now() - Number(at) };
     } catch {
@@ -150,15 +149,15 @@ export class RecipientVerification {
   async #writeCache(address: string, { is, reason }: VerificationResult): Promise<void> {
     const { store, clock, log } = this.#options;
     const value = `${clock.now()} ${reason}`;
-    const ms = is === 'known' ? KNOWN_MS : UNKNOWN_MS;
+    const ms = is === 'known' ? POSITIVE_TTL_MS : NEGATIVE_TTL_MS;
     try {
-      await store.run('set', (client) => client.set(this.#key(address), value, 'PX', ms));
+      await store.run('set', (client) => client.set(this.#cacheKey(address), value, 'PX', ms));
     } catch (error) {
       log.debug('Failed to cache a verification result', { address, reason: reasonOf(error) });
     }
   }
 
-  #key(address: string): string {
+  #cacheKey(address: string): string {
     return mailKeys(this.#options.namespace).recipient(address);
   }
 }

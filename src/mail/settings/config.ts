@@ -19,8 +19,8 @@ import { applyLegacySettings } from './legacy-translation.js';
 import { isSubmission } from './ports.js';
 import { MAIL, type MailSettings, mailSettings } from './settings.js';
 
-type Mail = Loaded<MailSettings>;
-type Key = keyof MailSettings;
+type LoadedConfig = Loaded<MailSettings>;
+type SettingKey = keyof MailSettings;
 
 const ELEMTA_NOTE =
   "ELEMTA_CONFIG_PATH: has no effect: Helios does not read Elemta's TOML file; pass a YAML file " +
@@ -30,28 +30,28 @@ const ELEMTA_NOTE =
 export function loadMailConfig(
   invocation: Invocation,
   machineName: string,
-): ParsedInvocation<Mail> {
+): ParsedInvocation<LoadedConfig> {
   return readCommand(MAIL, invocation, (sources, options) => {
     sources.takeOptions(options);
     if (invocation.env.ELEMTA_CONFIG_PATH?.trim()) sources.notes.push(ELEMTA_NOTE);
-    return finish(sources, machineName);
+    return resolveConfig(sources, machineName);
   });
 }
 
-function finish(sources: Sources<MailSettings>, machineName: string): Mail {
+function resolveConfig(sources: Sources<MailSettings>, machineName: string): LoadedConfig {
   applyLegacySettings(sources);
-  takeNextHopPort(sources);
-  return sources.finish(RULES, derivedFor(machineName));
+  splitNextHopPort(sources);
+  return sources.finish(RULES, computedDefaults(machineName));
 }
 
 /** Loads the configuration from an object with the structure of the YAML file. */
-export function mailConfigFrom(settings: object, machineName: string): Mail {
+export function mailConfigFrom(settings: object, machineName: string): LoadedConfig {
   const sources = new Sources(MAIL);
   sources.readText(
     '',
     JSON.stringify(settings, (_, value) => stringifyNonJson(value)),
   );
-  return finish(sources, machineName);
+  return resolveConfig(sources, machineName);
 }
 
 /** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
@@ -60,7 +60,7 @@ function stringifyNonJson(value: unknown): unknown {
 }
 
 /** A Postfix-style relayhost such as `[smtp.isp.example]:587` also sets next_hop.port. */
-function takeNextHopPort(sources: Sources<MailSettings>): void {
+function splitNextHopPort(sources: Sources<MailSettings>): void {
   const { nextHopHost, nextHopPort } = mailSettings;
   const given = sources.givenTo(nextHopHost);
   const found = given === undefined ? null : parseNextHop(given.text);
@@ -70,7 +70,7 @@ function takeNextHopPort(sources: Sources<MailSettings>): void {
   if (found.port !== null) sources.give(nextHopPort, { ...given, text: String(found.port) });
 }
 
-function derivedFor(machineName: string): Derived<MailSettings> {
+function computedDefaults(machineName: string): Derived<MailSettings> {
   return {
     nodeId: () => machineName,
     hostname: () => machineName,
@@ -81,7 +81,7 @@ function derivedFor(machineName: string): Derived<MailSettings> {
 
 /** Validation rules common to all mail programs. */
 export const STORE_RULES = [
-  ...together('storeCert', 'storeKey'),
+  ...bothOrNone('storeCert', 'storeKey'),
   rule(['storeUrl', 'storeCluster', 'storeCa'], checkStoreUrl),
   rule(['storeUrl', 'storeDiscoverySecret'], ({ values, origins, problems }) => {
     const problem = discoverySecretProblem(values.storeUrl, values.storeDiscoverySecret);
@@ -91,34 +91,34 @@ export const STORE_RULES = [
 
 /** Validation rules shared with helios-proxy. */
 export const SHARED_RULES = [
-  ...together('tlsCert', 'tlsKey'),
+  ...bothOrNone('tlsCert', 'tlsKey'),
   ...STORE_RULES,
-  rule(['smtpPort', 'smtpPorts'], portsDiffer),
-  rule(['smtpPorts', 'tlsCert'], portsHaveTls),
+  rule(['smtpPort', 'smtpPorts'], checkPortsUnique),
+  rule(['smtpPorts', 'tlsCert'], checkImplicitTls),
 ];
 
 /** The validation rule shared with helios-policy. */
-export const LIMIT_RULE = rule(['limits'], limitsDiffer);
+export const LIMIT_RULE = rule(['limits'], uniqueLimits);
 
 const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
-  ...together('nextHopCert', 'nextHopKey'),
-  ...together('nextHopUser', 'nextHopPassword'),
-  { about: ['authRequired', 'authUsers'], check: authNeedsUsers },
-  { about: ['smtpPorts', 'authUsers'], check: submissionNeedsUsers },
-  { about: ['authUsers', 'tlsCert', 'authInsecure'], check: loginsNeedTls },
+  ...bothOrNone('nextHopCert', 'nextHopKey'),
+  ...bothOrNone('nextHopUser', 'nextHopPassword'),
+  { about: ['authRequired', 'authUsers'], check: checkAuthHasUsers },
+  { about: ['smtpPorts', 'authUsers'], check: checkSubmissionHasUsers },
+  { about: ['authUsers', 'tlsCert', 'authInsecure'], check: checkLoginsHaveTls },
   LIMIT_RULE,
-  { about: ['retryScheduleMs'], check: scheduleRepeatsLast },
+  { about: ['retryScheduleMs'], check: checkRetrySchedule },
 ];
 
-function rule<K extends Key>(
+function rule<K extends SettingKey>(
   about: readonly K[],
   check: Rule<Pick<MailSettings, K>>['check'],
 ): Rule<Pick<MailSettings, K>> {
   return { about, check };
 }
 
-function together<K extends Key>(one: K, other: K): Rule<Pick<MailSettings, K>>[] {
+function bothOrNone<K extends SettingKey>(one: K, other: K): Rule<Pick<MailSettings, K>>[] {
   const needs = (set: K, missing: K): Rule<Pick<MailSettings, K>> =>
     rule([one, other], ({ values, origins, problems }) => {
       if (values[set] === null || values[missing] !== null) return;
@@ -128,15 +128,15 @@ function together<K extends Key>(one: K, other: K): Rule<Pick<MailSettings, K>>[
   return [needs(one, other), needs(other, one)];
 }
 
-function authNeedsUsers({ values, origins, problems }: Mail): void {
+function checkAuthHasUsers({ values, origins, problems }: LoadedConfig): void {
   if (!values.authRequired || values.authUsers.length > 0) return;
   const { label } = origins.authRequired;
   problems.add(label, 'requires logins, but there are no users; expected smtp.auth.users as well');
 }
 
-type Ports<K extends Key> = Loaded<Pick<MailSettings, 'smtpPorts' | K>>;
+type PortConfig<K extends SettingKey> = Loaded<Pick<MailSettings, 'smtpPorts' | K>>;
 
-function portsDiffer({ values, origins, problems }: Ports<'smtpPort'>): void {
+function checkPortsUnique({ values, origins, problems }: PortConfig<'smtpPort'>): void {
   const ports = values.smtpPorts.map(({ port }) => port);
   const { label } = origins.smtpPorts;
   if (ports.length > 0 && origins.smtpPort.source !== 'default') {
@@ -146,7 +146,7 @@ function portsDiffer({ values, origins, problems }: Ports<'smtpPort'>): void {
   if (twice !== undefined) problems.add(label, `has the port ${twice} twice; expected it once`);
 }
 
-function submissionNeedsUsers({ values, origins, problems }: Mail): void {
+function checkSubmissionHasUsers({ values, origins, problems }: LoadedConfig): void {
   const port = values.smtpPorts.find(({ purpose }) => isSubmission(purpose))?.port;
   const { label } = origins.smtpPorts;
   if (port !== undefined && values.authUsers.length === 0) {
@@ -154,7 +154,7 @@ function submissionNeedsUsers({ values, origins, problems }: Mail): void {
   }
 }
 
-function portsHaveTls({ values, origins, problems }: Ports<'tlsCert'>): void {
+function checkImplicitTls({ values, origins, problems }: PortConfig<'tlsCert'>): void {
   const { label } = origins.smtpPorts;
   const implicit = values.smtpPorts.find(({ purpose }) => purpose === 'submissions')?.port;
   if (implicit !== undefined && values.tlsCert === null) {
@@ -163,20 +163,20 @@ function portsHaveTls({ values, origins, problems }: Ports<'tlsCert'>): void {
   }
 }
 
-function loginsNeedTls({ values, origins, problems }: Mail): void {
+function checkLoginsHaveTls({ values, origins, problems }: LoadedConfig): void {
   if (values.authUsers.length === 0 || values.tlsCert !== null || values.authInsecure) return;
   const expectation = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
   problems.add(origins.authUsers.label, `logins need TLS; expected ${expectation}`);
 }
 
-function limitsDiffer({ values, origins, problems }: Loaded<Pick<MailSettings, 'limits'>>): void {
+function uniqueLimits({ values, origins, problems }: Loaded<Pick<MailSettings, 'limits'>>): void {
   const names = values.limits.map(({ name }) => name);
   const twice = names.find((name, at) => names.indexOf(name) < at);
   if (twice === undefined) return;
   problems.add(origins.limits.label, `two limits are called ${twice}; expected different names`);
 }
 
-function scheduleRepeatsLast({ values, origins, problems }: Mail): void {
+function checkRetrySchedule({ values, origins, problems }: LoadedConfig): void {
   const { retryScheduleMs: schedule } = values;
   const at = schedule.indexOf(REPEATED);
   if (at === -1 || (at > 0 && at === schedule.length - 1)) return;

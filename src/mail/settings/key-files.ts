@@ -13,8 +13,8 @@ import { type DkimKey, isSigningKey } from '../message/dkim.js';
 import { type FileContents, readRecipientFile } from '../recipients/recipient-file.js';
 import { type MailConfig, mailSettings } from './settings.js';
 
-type StoreFile = 'storeCa' | 'storeCert' | 'storeKey';
-type FileName = 'tlsCert' | 'tlsKey' | StoreFile;
+type StorePem = 'storeCa' | 'storeCert' | 'storeKey';
+type PemSetting = 'tlsCert' | 'tlsKey' | StorePem;
 
 /** Reads every configured file. Like the functions below, it throws ConfigError. */
 export function readFiles(config: MailConfig) {
@@ -54,32 +54,32 @@ function readRecipients({ recipientFile: path }: MailConfig): FileContents | nul
   }
 }
 
-export function readKeyFiles(config: Pick<MailConfig, FileName | 'storeVerify'>): {
+export function readKeyFiles(config: Pick<MailConfig, PemSetting | 'storeVerify'>): {
   tls: { cert: string; key: string } | null;
   storeTls: StoreTls;
 } {
-  const cert = read(config.tlsCert, 'tlsCert');
-  const key = read(config.tlsKey, 'tlsKey');
+  const cert = readIfSet(config.tlsCert, 'tlsCert');
+  const key = readIfSet(config.tlsKey, 'tlsKey');
   checkPem(cert, key, undefined, 'smtp.tls');
   const tls = cert === undefined || key === undefined ? null : { cert, key };
   return { tls, storeTls: readStoreFiles(config) };
 }
 
-export function readStoreFiles(config: Pick<MailConfig, StoreFile | 'storeVerify'>): StoreTls {
-  const ca = read(config.storeCa, 'storeCa');
-  const cert = read(config.storeCert, 'storeCert');
-  const key = read(config.storeKey, 'storeKey');
+export function readStoreFiles(config: Pick<MailConfig, StorePem | 'storeVerify'>): StoreTls {
+  const ca = readIfSet(config.storeCa, 'storeCa');
+  const cert = readIfSet(config.storeCert, 'storeCert');
+  const key = readIfSet(config.storeKey, 'storeKey');
   checkPem(cert, key, ca, 'store.tls');
   return { ca, cert, key, verify: config.storeVerify };
 }
 
-function read(path: string | null, name: keyof typeof mailSettings): string | undefined {
+function readIfSet(path: string | null, name: keyof typeof mailSettings): string | undefined {
   return path === null ? undefined : readText(path, mailSettings[name].path);
 }
 
 function readClientCertificate(config: MailConfig): { cert: string; key: string } | null {
-  const cert = read(config.nextHopCert, 'nextHopCert');
-  const key = read(config.nextHopKey, 'nextHopKey');
+  const cert = readIfSet(config.nextHopCert, 'nextHopCert');
+  const key = readIfSet(config.nextHopKey, 'nextHopKey');
   if (cert === undefined || key === undefined) return null;
   checkPem(cert, key, undefined, mailSettings.nextHopCert.path);
   return { cert, key };
@@ -96,7 +96,7 @@ function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
 export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   const { path } = mailSettings.dkimKeys;
   return dkimKeys.map(({ domain, selector, file }) => {
-    const privateKey = privateKeyIn(readText(file, path));
+    const privateKey = parsePrivateKey(readText(file, path));
     if (privateKey === null || !isSigningKey(privateKey)) {
       const expectation = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
       throw new ConfigError([`${path}: ${file} is not a usable key; ${expectation}`]);
@@ -105,7 +105,7 @@ export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   });
 }
 
-function privateKeyIn(pem: string): KeyObject | null {
+function parsePrivateKey(pem: string): KeyObject | null {
   try {
     return createPrivateKey(pem);
   } catch {

@@ -6,7 +6,6 @@ import { type MailSettings, mailSettings } from './settings.js';
 
 type MailSources = Sources<MailSettings>;
 
-/** Warnings about defaults that have changed since 0.1.0. */
 const CHANGED_DEFAULTS: Readonly<Partial<Record<keyof MailSettings, string>>> = {
   smtpHost: 'smtp.host: only this machine can connect; the default of 0.1.0 is 0.0.0.0',
   metricsHost: 'metrics.host: only this machine can connect; the default of 0.1.0 is 0.0.0.0',
@@ -16,8 +15,8 @@ const CHANGED_DEFAULTS: Readonly<Partial<Record<keyof MailSettings, string>>> = 
 };
 
 export function applyLegacySettings(sources: MailSources): void {
-  takeRecipientDomains(sources);
-  takeRateLimit(sources);
+  translateRecipientDomains(sources);
+  translateRateLimit(sources);
   if (Object.values(legacySettings).every((row) => sources.givenTo(row) === undefined)) return;
   for (const [key, what] of Object.entries(CHANGED_DEFAULTS)) {
     if (!isGiven(sources, key as keyof MailSettings)) sources.notes.push(what);
@@ -29,7 +28,7 @@ function isGiven(sources: MailSources, key: keyof MailSettings): boolean {
 }
 
 /** In 0.1.0 the allowed recipient domains applied to all clients, including local ones. */
-function takeRecipientDomains(sources: MailSources): void {
+function translateRecipientDomains(sources: MailSources): void {
   const given = sources.givenTo(legacySettings.recipientDomains);
   if (given === undefined) return;
   if (given.text === '') {
@@ -39,12 +38,12 @@ function takeRecipientDomains(sources: MailSources): void {
     sources.problems.add(given.label, `${what}; ${expectation}`);
     return;
   }
-  replace(sources, 'relayDomains', given, given.text);
+  setTranslated(sources, 'relayDomains', given, given.text);
   if (!isGiven(sources, 'mynetworks'))
     sources.give(mailSettings.mynetworks, { ...given, text: '' });
 }
 
-function takeRateLimit(sources: MailSources): void {
+function translateRateLimit(sources: MailSources): void {
   const { rateMax, rateWindow, rateCount, rateExempt } = legacySettings;
   const [given] = [rateMax, rateWindow, rateCount].flatMap((row) => sources.givenTo(row) ?? []);
   if (given !== undefined) {
@@ -53,14 +52,14 @@ function takeRateLimit(sources: MailSources): void {
     const limit = `name=ip of=${of}s by=client max=${max} per=${sources.textOf(rateWindow)}`;
     const others = mailSettings.limits.fallback.split(', ').filter((row) => !/name=ip /.test(row));
     const limits = Number(max) === 0 ? others : [limit, ...others];
-    replace(sources, 'limits', given, limits.join(', '));
+    setTranslated(sources, 'limits', given, limits.join(', '));
   }
   const exempt = sources.givenTo(rateExempt);
-  if (exempt !== undefined) replace(sources, 'allow', exempt, exempt.text);
+  if (exempt !== undefined) setTranslated(sources, 'allow', exempt, exempt.text);
 }
 
 /** A flag or environment variable with the current name takes precedence over the file. */
-function replace(
+function setTranslated(
   sources: MailSources,
   key: keyof MailSettings,
   given: SettingSource,

@@ -14,8 +14,8 @@ export interface MailPort {
   readonly purpose: Purpose;
 }
 
-const USUAL: Readonly<Record<Purpose, number>> = { relay: 25, submission: 587, submissions: 465 };
-const PURPOSES = Object.keys(USUAL) as readonly Purpose[];
+const PORTS: Readonly<Record<Purpose, number>> = { relay: 25, submission: 587, submissions: 465 };
+const PURPOSES = Object.keys(PORTS) as readonly Purpose[];
 
 /** `25`, `submission` or `submission:2587`. Any other bare number is a relay port. */
 export const portKind: Kind<MailPort> = kind(
@@ -24,8 +24,8 @@ export const portKind: Kind<MailPort> = kind(
   (text) => {
     const [, word = '', digits = ''] = /^(?:([a-z]+)(?::|$))?(\d*)$/i.exec(text) ?? [];
     const named = PURPOSES.find((one) => one === word.toLowerCase());
-    const port = digits === '' ? (named === undefined ? -1 : USUAL[named]) : Number(digits);
-    const purpose = named ?? PURPOSES.find((one) => USUAL[one] === port) ?? 'relay';
+    const port = digits === '' ? (named === undefined ? -1 : PORTS[named]) : Number(digits);
+    const purpose = named ?? PURPOSES.find((one) => PORTS[one] === port) ?? 'relay';
     const isKnown = word === '' || named !== undefined;
     return isKnown && port >= 0 && port <= 65_535
       ? { port, purpose }

@@ -3,7 +3,6 @@
 import { planReload, type ReloadPlan } from '../../service/reload.js';
 import { type MailConfig, type MailSettings, mailSettings } from './settings.js';
 
-/** These settings need a restart. */
 const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'nodeId',
   'storeUrl',

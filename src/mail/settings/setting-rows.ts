@@ -1,30 +1,29 @@
 // The items of the delivery settings, as programs pass them to SharedMail.
 
-type Value = string | number;
+type Scalar = string | number;
 
 /** Each item is an object, or a string in the form that the command line takes. */
-type Rows<Row> = string | readonly (Value | Row)[];
+type ListOf<Row> = string | readonly (Scalar | Row)[];
 
 interface RouteRow {
-  readonly host: Value;
+  readonly host: Scalar;
   readonly source_address?: string;
   readonly helo?: string;
   readonly fallback?: string;
 }
 
-/** The item types, keyed by setting name. */
 export interface DeliveryRows {
-  readonly routes: Rows<RouteRow & { readonly domain: Value }>;
-  readonly sender_routes: Rows<RouteRow & { readonly sender: string }>;
-  readonly limits: Rows<{
+  readonly routes: ListOf<RouteRow & { readonly domain: Scalar }>;
+  readonly sender_routes: ListOf<RouteRow & { readonly sender: string }>;
+  readonly limits: ListOf<{
     readonly domain?: string;
     readonly mx?: string;
-    readonly concurrency?: Value;
+    readonly concurrency?: Scalar;
     /** Messages per minute. */
-    readonly rate?: Value;
-    readonly messages_per_connection?: Value;
+    readonly rate?: Scalar;
+    readonly messages_per_connection?: Scalar;
   }>;
-  readonly oauth: Rows<{
+  readonly oauth: ListOf<{
     readonly host?: string;
     readonly sender?: string;
     readonly user: string;

@@ -49,15 +49,15 @@ const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
 const port = integer(0, 65_535);
 const file = optional(text('path', 'the path of a PEM file'));
 /** Postfix table types that are built from a text file. */
-const TEXT_TABLE = /^(?:hash|btree|lmdb|cdb|dbm|texthash):/;
+const TEXT_TABLE_PREFIX = /^(?:hash|btree|lmdb|cdb|dbm|texthash):/;
 const tableFile = kind('path', 'the path of a text file', (value) => {
-  const path = value.replace(TEXT_TABLE, '');
+  const path = value.replace(TEXT_TABLE_PREFIX, '');
   const [type] = /^[a-z]+:/.exec(path) ?? [];
   return type === undefined
     ? path
     : new InvalidValue(`${shown(value)} is a table of the type ${type}`);
 });
-const line = text('text', 'one line');
+const singleLine = text('text', 'one line');
 const prefix = text('prefix', 'text without spaces and braces, as helios:mail:', /^[^\s{}]+$/);
 const address = kind('address', 'an IP address', (value) =>
   isIP(value) === 0 ? new InvalidValue(`${shown(value)} is not an IP address`) : value,
@@ -67,11 +67,11 @@ const network: Kind<Network> = kind(
   'networks such as 10.0.0.0/8 or 2001:db8::/32, or addresses',
   parseNetwork,
 );
-const wait = duration('1ms', '8760h');
-const retryWait = kind(
-  wait.name,
-  `${wait.expected}, and ... at the end to repeat the last`,
-  (value) => (value === '...' ? REPEATED : wait.parse(value)),
+const delayKind = duration('1ms', '8760h');
+const retryDelayKind = kind(
+  delayKind.name,
+  `${delayKind.expected}, and ... at the end to repeat the last`,
+  (value) => (value === '...' ? REPEATED : delayKind.parse(value)),
 );
 const dnsServer = kind('address', 'an IP address, or address:port', (value) => {
   if (isIP(value) !== 0) return value;
@@ -330,7 +330,7 @@ export const mailSettings = {
   ),
   retryScheduleMs: setting(
     'queue.retry_schedule',
-    list(retryWait),
+    list(retryDelayKind),
     '1m,5m,15m,30m,1h,...',
     'retry delays, with 10% jitter; the message bounces after the last one, unless ... repeats it',
   ),
@@ -524,7 +524,7 @@ export const mailSettings = {
   ),
   nextHopUser: setting(
     'next_hop.user',
-    optional(line),
+    optional(singleLine),
     '',
     'user name at the smarthost; requires TLS unless next_hop.tls is none',
   ),

@@ -3,12 +3,12 @@
 import { X509Certificate } from 'node:crypto';
 
 const DAY_MS = 86_400_000;
-const SOON_DAYS = 14;
+const WARNING_DAYS = 14;
 
-/** `cert` in PEM. Empty if it is valid for longer than two weeks. */
+/** A warning if the PEM certificate expires within two weeks; otherwise empty. */
 export function certificateProblem(cert: string | undefined, now: number): string {
   if (cert === undefined) return '';
   const days = Math.floor((Date.parse(new X509Certificate(cert).validTo) - now) / DAY_MS);
   if (days < 0) return 'its certificate has expired';
-  return days < SOON_DAYS ? `its certificate expires in ${days} days` : '';
+  return days < WARNING_DAYS ? `its certificate expires in ${days} days` : '';
 }

@@ -11,14 +11,14 @@ import type { Logger } from '../../observe/logger.js';
 import type { ListedSession } from '../receive/sessions.js';
 
 export function logEvent(log: Logger, event: ClusterEvent): void {
-  if ('node' in event) log.info(EVENTS[event.event], { node: event.node.id });
-  else if ('to' in event) log.info(STATES[event.to]);
+  if ('node' in event) log.info(EVENT_MESSAGES[event.event], { node: event.node.id });
+  else if ('to' in event) log.info(STATE_MESSAGES[event.to]);
   // The leader is null during an election or a store outage.
   else if ('leader' in event && event.leader !== null)
     log.info('SMTP cluster leader changed', { node: event.leader.id });
 }
 
-const STATES: Readonly<Record<ClusterState, string>> = {
+const STATE_MESSAGES: Readonly<Record<ClusterState, string>> = {
   forming: 'The SMTP cluster is waiting for more nodes',
   healthy: 'All SMTP nodes are in service',
   rebalancing: 'An SMTP node is joining or leaving',
@@ -27,7 +27,7 @@ const STATES: Readonly<Record<ClusterState, string>> = {
   'split-brain': 'SMTP cluster membership is unknown while the store is unavailable',
 };
 
-const EVENTS = {
+const EVENT_MESSAGES = {
   nodeJoined: 'Node has joined',
   nodeLeft: 'Node has left',
   nodeFailed: 'Node has failed',

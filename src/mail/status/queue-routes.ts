@@ -69,16 +69,16 @@ export async function answerQueue(
   request: HttpRequest,
   password: string | null,
 ): Promise<HttpResponse> {
-  checkOperator(request, password);
+  authorizeOperator(request, password);
   const { route, fields } = ROUTER.find(request.method, request.path);
   const { id } = fields;
   if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
   const query = QUERY.safeParse(Object.fromEntries(request.query));
-  if (!query.success) throw new HttpError(400, query.error.issues.map(textOf).join('; '));
-  return responseOf(await route.answer(queue, { ...query.data, id: id ?? '' }).catch(unavailable));
+  if (!query.success) throw new HttpError(400, query.error.issues.map(formatIssue).join('; '));
+  return responseOf(await route.answer(queue, { ...query.data, id: id ?? '' }).catch(outageTo503));
 }
 
-function checkOperator(request: HttpRequest, password: string | null): void {
+function authorizeOperator(request: HttpRequest, password: string | null): void {
   if (password === null) {
     throw new HttpError(403, 'queued mail is not shown without a password: set metrics.token');
   }
@@ -92,12 +92,12 @@ function checkOperator(request: HttpRequest, password: string | null): void {
   }
 }
 
-function unavailable(error: unknown): never {
+function outageTo503(error: unknown): never {
   if (error instanceof StoreUnavailableError) throw new HttpError(503, error.message);
   throw error;
 }
 
-function textOf({ path: [name], message }: z.core.$ZodIssue): string {
+function formatIssue({ path: [name], message }: z.core.$ZodIssue): string {
   return name === undefined ? message : `${String(name)}: ${message}`;
 }
 

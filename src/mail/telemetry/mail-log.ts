@@ -5,7 +5,7 @@ import type { LogFields, Logger } from '../../observe/logger.js';
 import type { MessageFacts, NewMessage, RecipientFailure } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
 
-/** The scope of these events. */
+/** The logger scope of mail events. */
 export const MAIL_LOG = 'mail';
 
 export interface LoggedAttempt {
@@ -20,7 +20,6 @@ export interface LoggedAttempt {
   readonly durationMs: number;
   /** False if the lease was lost, so the result was discarded. */
   readonly recorded: boolean;
-  /** The notification to the sender, if any. */
   readonly bounce: NewMessage | null;
 }
 
@@ -41,7 +40,6 @@ export interface LoggedClient {
   readonly name: string;
 }
 
-/** A command, or a connection, that was refused. */
 export interface LoggedRefusal extends LoggedClient {
   readonly verb: string;
   readonly code: number;

@@ -14,8 +14,7 @@ const DANE_TA = 2;
 const DANE_EE = 3;
 const DIGESTS = ['', 'sha256', 'sha512'] as const;
 
-/** Further certificates that a server presents are ignored. */
-const CHAIN_MAX = 20;
+const CHAIN_LENGTH_MAX = 20;
 
 export interface TlsaRecords {
   /** The host name under which the records were found. */
@@ -36,17 +35,17 @@ export class Dane {
    */
   async recordsOf(domain: string, server: MxHost): Promise<TlsaRecords | null> {
     if (!this.#dns.isUsable) return null;
-    const exchangers = await this.#ask(domain, 'MX', server);
+    const exchangers = await this.#query(domain, 'MX', server);
     if (!exchangers.isSecure) return null;
     const names = exchangers.records.flatMap((one) =>
       one.type === 'MX' ? [one.data.exchange] : [],
     );
-    if (!(names.length > 0 ? names : [domain]).some((name) => isSame(name, server.name))) {
+    if (!(names.length > 0 ? names : [domain]).some((name) => isSameHost(name, server.name))) {
       const text = `4.7.0 ${server.name} is not in the signed MX records of ${domain}`;
       throw new SendError(0, text, server.name);
     }
     for (const baseDomain of await this.#baseDomainsOf(server)) {
-      const answer = await this.#ask(`_${server.port}._tcp.${baseDomain}`, 'TLSA', server);
+      const answer = await this.#query(`_${server.port}._tcp.${baseDomain}`, 'TLSA', server);
       const records = answer.records.flatMap((one) => (one.type === 'TLSA' ? [one.data] : []));
       if (answer.isSecure && records.length > 0) return { baseDomain, records };
     }
@@ -59,13 +58,13 @@ export class Dane {
    */
   async #baseDomainsOf(server: MxHost): Promise<string[]> {
     const { name } = server;
-    const { isSecure, target } = await this.#ask(name, 'A', server);
+    const { isSecure, target } = await this.#query(name, 'A', server);
     if (target === undefined) return isSecure ? [name] : [];
     if (isSecure) return [target, name];
-    return (await this.#ask(name, 'CNAME', server)).isSecure ? [name] : [];
+    return (await this.#query(name, 'CNAME', server)).isSecure ? [name] : [];
   }
 
-  async #ask(name: string, type: RecordType, at: MxHost): Promise<SecureAnswer> {
+  async #query(name: string, type: RecordType, at: MxHost): Promise<SecureAnswer> {
     try {
       return await this.#dns.ask(name, type);
     } catch (error) {
@@ -74,7 +73,7 @@ export class Dane {
   }
 }
 
-function isSame(one: string, other: string): boolean {
+function isSameHost(one: string, other: string): boolean {
   return one.replace(/\.$/, '').toLowerCase() === other.replace(/\.$/, '').toLowerCase();
 }
 
@@ -96,7 +95,7 @@ export function matchesTlsa(
     usable.some((one) => one.usage === usage && matchesRecord(one, certificate));
   if (usable.length === 0 || has(DANE_EE, leaf)) return true;
   if (!names.some((name) => leaf.checkHost(name) !== undefined)) return false;
-  const presented = presentedWith(leaf);
+  const presented = presentedChain(leaf);
   // Servers send their chain in any order. The loop also visits the issuers that it adds.
   const reached = new Set([leaf]);
   for (const below of reached) {
@@ -109,11 +108,11 @@ export function matchesTlsa(
   return false;
 }
 
-/** `issuerCertificate` is the next certificate that the server sent, whether or not an issuer. */
-function presentedWith(leaf: X509Certificate): X509Certificate[] {
+/** Follows `issuerCertificate`, which is just the next certificate that the server sent. */
+function presentedChain(leaf: X509Certificate): X509Certificate[] {
   const chain: X509Certificate[] = [];
   let next = leaf.issuerCertificate;
-  while (next !== undefined && chain.length < CHAIN_MAX) {
+  while (next !== undefined && chain.length < CHAIN_LENGTH_MAX) {
     chain.push(next);
     next = next.issuerCertificate;
   }

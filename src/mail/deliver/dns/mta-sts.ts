@@ -25,7 +25,6 @@ interface StoredPolicy extends StsPolicy {
 
 export interface MtaStsOptions {
   readonly store: Pick<JobStore, 'command'>;
-  /** The key in the store for the policy of a domain. */
   readonly keyOf: (domain: string) => string;
   /** DNS servers as `address` or `address:port`; empty for the system's resolvers. */
   readonly dns: readonly string[];
@@ -37,19 +36,18 @@ export interface MtaStsOptions {
   readonly log: Logger;
 }
 
-/** TTL of the node's in-memory cache. */
-const FRESH_MS = 300_000;
+const CACHE_TTL_MS = 300_000;
 /** A stored policy is refreshed at this age, so that it does not expire. */
-const RENEW_MS = 86_400_000;
-const AGE_MAX_S = 31_557_600;
-const KNOWN_MAX = 10_000;
-const DNS_MS = 5_000;
-const FETCH_MS = 20_000;
+const REFRESH_AGE_MS = 86_400_000;
+const POLICY_AGE_MAX_S = 31_557_600;
+const CACHE_ENTRIES_MAX = 10_000;
+const DNS_TIMEOUT_MS = 5_000;
+const FETCH_TIMEOUT_MS = 20_000;
 
 export class MtaSts {
   readonly #options: MtaStsOptions;
-  readonly #resolver = new Resolver({ timeout: DNS_MS, tries: 2 });
-  readonly #known = new Map<
+  readonly #resolver = new Resolver({ timeout: DNS_TIMEOUT_MS, tries: 2 });
+  readonly #policyCache = new Map<
     string,
     { readonly until: number; policy: Promise<StsPolicy | null> }
   >();
@@ -62,25 +60,28 @@ export class MtaSts {
   /** Null if the domain has no policy. Rejects if the store is unavailable. */
   policyOf(domain: string): Promise<StsPolicy | null> {
     const { clock } = this.#options;
-    const known = this.#known.get(domain);
+    const known = this.#policyCache.get(domain);
     if (known !== undefined && known.until > clock.monotonic()) return known.policy;
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    const policy = this.#lookUp(domain);
-    this.#known.set(domain, { until: clock.monotonic() + FRESH_MS, policy });
-    policy.catch(() => this.#known.delete(domain));
+    if (this.#policyCache.size >= CACHE_ENTRIES_MAX) this.#policyCache.clear();
+    const policy = this.#loadPolicy(domain);
+    this.#policyCache.set(domain, { until: clock.monotonic() + CACHE_TTL_MS, policy });
+    policy.catch(() => this.#policyCache.delete(domain));
     return policy;
   }
 
-  async #lookUp(domain: string): Promise<StsPolicy | null> {
+  async #loadPolicy(domain: string): Promise<StsPolicy | null> {
     const { store, keyOf, clock, log } = this.#options;
-    const [text, id] = await Promise.all([store.command('get', keyOf(domain)), this.#idOf(domain)]);
+    const [text, id] = await Promise.all([
+      store.command('get', keyOf(domain)),
+      this.#policyIdOf(domain),
+    ]);
     const stored = text === null ? null : (JSON.parse(String(text)) as StoredPolicy);
     // Keep the cached policy: an attacker could be suppressing the TXT record.
     if (id === null) return stored;
     const now = clock.now();
-    if (stored?.id === id && now < stored.fetchedAt + RENEW_MS) return stored;
+    if (stored?.id === id && now < stored.fetchedAt + REFRESH_AGE_MS) return stored;
     try {
-      const policy: StoredPolicy = { ...(await this.#fetch(domain)), id, fetchedAt: now };
+      const policy: StoredPolicy = { ...(await this.#fetchPolicy(domain)), id, fetchedAt: now };
       const age = Math.max(policy.maxAgeMs, 1);
       // The policy applies even if the store is full and cannot share it.
       await store
@@ -96,7 +97,7 @@ export class MtaSts {
   }
 
   /** The policy id from the TXT record. Null if the record is missing or the lookup fails. */
-  async #idOf(domain: string): Promise<string | null> {
+  async #policyIdOf(domain: string): Promise<string | null> {
     const found = await this.#resolver.resolveTxt(`_mta-sts.${domain}`).catch(() => []);
     const records = found
       .map((parts) => parts.join(''))
@@ -105,7 +106,7 @@ export class MtaSts {
     return records.length === 1 ? id : null;
   }
 
-  async #fetch(domain: string): Promise<StsPolicy> {
+  async #fetchPolicy(domain: string): Promise<StsPolicy> {
     const { ca, port } = this.#options;
     const name = `mta-sts.${domain}`;
     const host = await this.#addressOf(name);
@@ -115,7 +116,7 @@ export class MtaSts {
       {
         headers: { host: name },
         ca: ca && [...rootCertificates, ca].join('\n'),
-        timeoutMs: FETCH_MS,
+        timeoutMs: FETCH_TIMEOUT_MS,
       },
     );
     const type = reply.headers['content-type'] ?? '';
@@ -136,7 +137,6 @@ export class MtaSts {
   }
 }
 
-/** Null if the policy is invalid. */
 export function parsePolicy(text: string): StsPolicy | null {
   const fields = text.split(/\r?\n/).map((line) => {
     const colon = line.indexOf(':');
@@ -150,7 +150,7 @@ export function parsePolicy(text: string): StsPolicy | null {
   if (all('version')[0] !== 'STSv1' || !/^\d{1,10}$/.test(age)) return null;
   if (mode !== 'enforce' && mode !== 'testing' && mode !== 'none') return null;
   if (mode !== 'none' && mx.length === 0) return null;
-  return { mode, mx, maxAgeMs: Math.min(Number(age), AGE_MAX_S) * 1_000 };
+  return { mode, mx, maxAgeMs: Math.min(Number(age), POLICY_AGE_MAX_S) * 1_000 };
 }
 
 export function allows({ mx }: StsPolicy, server: string): boolean {

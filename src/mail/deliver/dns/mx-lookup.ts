@@ -35,7 +35,7 @@ export interface MxLookupOptions {
   readonly health?: ResolverHealth;
 }
 
-interface Exchanger {
+interface MxRecord {
   readonly exchange: string;
   readonly priority: number;
 }
@@ -43,10 +43,9 @@ interface Exchanger {
 /** Maximum addresses tried in one attempt. */
 const ADDRESSES_MAX = 5;
 /** Maximum addresses per MX host, which leaves room for a second host. */
-const ADDRESSES_EACH = 4;
+const ADDRESSES_PER_HOST_MAX = 4;
 const DNS_TRIES = 2;
-/** DNS errors that mean that the name, or a record of this type, does not exist. */
-const ABSENT = ['ENOTFOUND', 'ENODATA'];
+const NO_RECORD_CODES = ['ENOTFOUND', 'ENODATA'];
 
 const NAMES_CACHE_MS = 60_000;
 const NAMES_CACHE_MAX = 10_000;
@@ -58,7 +57,7 @@ export function nameOf({ name, address, port }: MxHost): string {
 }
 
 export class MxLookup {
-  readonly #names = new Map<
+  readonly #mxNameCache = new Map<
     string,
     { readonly until: number; readonly names: Promise<string[]> }
   >();
@@ -77,7 +76,7 @@ export class MxLookup {
     const family = isIP(sourceAddress);
     if (host !== null) return this.#resolveHost(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
-    if (literal !== undefined) return this.#atAddress(literal);
+    if (literal !== undefined) return this.#serversForLiteral(literal);
     if (domain === '') throw new SendError(550, '5.1.2 the address has no valid domain');
     return this.#exchangersOf(domain, family);
   }
@@ -86,17 +85,17 @@ export class MxLookup {
   async namesOf({ host, domain }: Destination): Promise<readonly string[]> {
     if (host !== null) return [host.host];
     if (domain === '' || domain.startsWith('[')) return [domain];
-    const cached = this.#names.get(domain);
+    const cached = this.#mxNameCache.get(domain);
     if (cached !== undefined && performance.now() < cached.until) return cached.names;
-    const names = this.#lookUp(domain).then((found) =>
+    const names = this.#lookUpMx(domain).then((found) =>
       found
         .map(({ exchange, priority }) => ({ name: exchange.toLowerCase(), priority }))
         .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1))
         .map(({ name }) => name),
     );
-    if (this.#names.size >= NAMES_CACHE_MAX) this.#names.clear();
-    this.#names.set(domain, { until: performance.now() + NAMES_CACHE_MS, names });
-    names.catch(() => this.#names.delete(domain));
+    if (this.#mxNameCache.size >= NAMES_CACHE_MAX) this.#mxNameCache.clear();
+    this.#mxNameCache.set(domain, { until: performance.now() + NAMES_CACHE_MS, names });
+    names.catch(() => this.#mxNameCache.delete(domain));
     return names;
   }
 
@@ -106,7 +105,8 @@ export class MxLookup {
 
   /** Resolves a smarthost with the system resolver, which also reads /etc/hosts. */
   async #resolveHost(name: string, port: number, family: number): Promise<MxHost[]> {
-    if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
+    if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family)
+      throw ipFamilyError(name, family);
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
       const found = await lookup(name, { all: true, family });
@@ -116,17 +116,17 @@ export class MxLookup {
     }
   }
 
-  #atAddress(address: string): MxHost[] {
+  #serversForLiteral(address: string): MxHost[] {
     const { port } = this.#options;
     if (isIP(address) === 0) throw new SendError(550, '5.1.2 the address has no valid domain');
-    if (this.#isOurs(address, [address])) throw loopError(address);
+    if (this.#isOwnServer(address, [address])) throw loopError(address);
     return [{ name: address, address, port }];
   }
 
   /** `family`: 4 or 6 if only addresses of that IP version are usable, otherwise 0. */
   async #exchangersOf(domain: string, family: number): Promise<MxHost[]> {
     const { port, random } = this.#options;
-    const exchangers = (await this.#lookUp(domain))
+    const exchangers = (await this.#lookUpMx(domain))
       // Our own name sorts first among hosts of equal preference, so that those are skipped.
       .map((one) => ({ ...one, tieBreak: this.isOurName(one.exchange) ? -1 : random() }))
       .sort((a, b) => a.priority - b.priority || a.tieBreak - b.tieBreak);
@@ -137,25 +137,25 @@ export class MxLookup {
         errors.push({ error, priority });
         return [];
       });
-      if (this.#isOurs(name, addresses)) {
+      if (this.#isOwnServer(name, addresses)) {
         const isBetter = (one: { readonly priority: number }): boolean => one.priority < priority;
         const better = servers.filter(isBetter);
         if (better.length > 0) return better;
-        throw temporary(errors.filter(isBetter)) ?? loopError(domain);
+        throw findTemporary(errors.filter(isBetter)) ?? loopError(domain);
       }
       const usable = addresses.filter((address) => family === 0 || isIP(address) === family);
       if (usable.length === 0 && addresses.length > 0) {
-        errors.push({ error: lacksFamily(name, family), priority });
+        errors.push({ error: ipFamilyError(name, family), priority });
       }
-      const some = usable.slice(0, ADDRESSES_EACH);
+      const some = usable.slice(0, ADDRESSES_PER_HOST_MAX);
       servers.push(...some.map((address) => ({ name, address, port, priority })));
       if (servers.length >= ADDRESSES_MAX) break;
     }
     if (servers.length > 0) return servers.slice(0, ADDRESSES_MAX);
-    throw temporary(errors) ?? errors[0]!.error;
+    throw findTemporary(errors) ?? errors[0]!.error;
   }
 
-  async #lookUp(domain: string): Promise<readonly Exchanger[]> {
+  async #lookUpMx(domain: string): Promise<readonly MxRecord[]> {
     try {
       const found = await this.#resolver.resolveMx(domain);
       this.#options.health?.reset();
@@ -165,7 +165,7 @@ export class MxLookup {
       if (found.length === 0) return [{ exchange: domain, priority: 0 }];
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException;
-      if (ABSENT.includes(code)) this.#options.health?.reset();
+      if (NO_RECORD_CODES.includes(code)) this.#options.health?.reset();
       else this.#options.health?.noteFailure(domain, code);
       if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
       if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 domain ${domain} does not exist`);
@@ -184,13 +184,13 @@ export class MxLookup {
     const found = [four, six].flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
     if (found.length > 0) return found;
     for (const one of [four, six]) {
-      if (one.status === 'fulfilled' || ABSENT.includes(one.reason.code)) continue;
+      if (one.status === 'fulfilled' || NO_RECORD_CODES.includes(one.reason.code)) continue;
       throw new SendError(0, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
     }
     throw new SendError(550, `5.4.4 the mail server ${name} has no address`);
   }
 
-  #isOurs(name: string, addresses: readonly string[]): boolean {
+  #isOwnServer(name: string, addresses: readonly string[]): boolean {
     const { port, ownPort } = this.#options;
     if (this.isOurName(name)) return true;
     if (port !== ownPort()) return false;
@@ -199,11 +199,11 @@ export class MxLookup {
   }
 }
 
-function temporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {
+function findTemporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {
   return errors.find(({ error }) => error.code === 0)?.error;
 }
 
-function lacksFamily(name: string, family: number): SendError {
+function ipFamilyError(name: string, family: number): SendError {
   const reason = `4.4.4 ${name} has no IPv${family} address to match the source address`;
   return new SendError(0, reason, '', 'unreachable');
 }

@@ -4,11 +4,11 @@ export const BROKEN_RESOLVER = 'MX lookups fail';
 
 /** Timeouts and SERVFAIL may be the domain's fault, so they count only across this many domains. */
 const DOMAINS_MIN = 3;
-const REFUSALS = ['ECONNREFUSED', 'EREFUSED'];
+const REFUSAL_CODES = ['ECONNREFUSED', 'EREFUSED'];
 
 export class ResolverHealth {
   /** The domains that have failed since the last answer. */
-  readonly #domains = new Set<string>();
+  readonly #failedDomains = new Set<string>();
   #problem: string | null = null;
 
   get problems(): string[] {
@@ -16,13 +16,13 @@ export class ResolverHealth {
   }
 
   reset(): void {
-    this.#domains.clear();
+    this.#failedDomains.clear();
     this.#problem = null;
   }
 
   noteFailure(domain: string, code: string): void {
-    if (this.#domains.size < DOMAINS_MIN) this.#domains.add(domain);
-    if (this.#domains.size < DOMAINS_MIN && !REFUSALS.includes(code)) return;
+    if (this.#failedDomains.size < DOMAINS_MIN) this.#failedDomains.add(domain);
+    if (this.#failedDomains.size < DOMAINS_MIN && !REFUSAL_CODES.includes(code)) return;
     this.#problem = `${BROKEN_RESOLVER} (${code} for ${domain})`;
   }
 }

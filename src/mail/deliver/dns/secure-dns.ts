@@ -23,7 +23,6 @@ import {
 import { InvalidValue } from '../../../config/problem.js';
 
 export interface SecureAnswer {
-  /** The records of the requested type. */
   readonly records: readonly Answer[];
   /** True if DNSSEC validated the records, or their absence. */
   readonly isSecure: boolean;
@@ -31,10 +30,10 @@ export interface SecureAnswer {
   readonly target?: string | undefined;
 }
 
-const TRIES = 2;
+const TRIES_PER_SERVER = 2;
 /** An EDNS payload size that avoids IP fragmentation. */
-const UDP_BYTES = 1_232;
-const FINAL = ['NOERROR', 'NXDOMAIN'];
+const UDP_PAYLOAD_BYTES = 1_232;
+const CONCLUSIVE_RCODES = ['NOERROR', 'NXDOMAIN'];
 
 export class SecureDns {
   readonly #servers: readonly Endpoint[];
@@ -46,7 +45,9 @@ export class SecureDns {
    */
   constructor(dns: readonly string[], timeoutMs: number) {
     const own =
-      dns.length > 0 ? dns.map(serverAt) : getServers().map(serverAt).filter(isLoopbackServer);
+      dns.length > 0
+        ? dns.map(parseServer)
+        : getServers().map(parseServer).filter(isLoopbackServer);
     this.#servers = own;
     this.#timeoutMs = timeoutMs;
   }
@@ -59,14 +60,14 @@ export class SecureDns {
   /** Rejects if no server has a valid answer. */
   async ask(name: string, type: RecordType): Promise<SecureAnswer> {
     let last: unknown = new Error('there is no DNS server');
-    for (let round = 0; round < TRIES; round += 1) {
+    for (let round = 0; round < TRIES_PER_SERVER; round += 1) {
       for (const server of this.#servers) {
         try {
-          const { answers = [], ...reply } = await this.#askAt(server, name, type);
+          const { answers = [], ...reply } = await this.#queryServer(server, name, type);
           const code = (reply as { rcode?: string }).rcode ?? '';
-          if (!FINAL.includes(code)) throw new Error(`${type} of ${name}: ${code}`);
+          if (!CONCLUSIVE_RCODES.includes(code)) throw new Error(`${type} of ${name}: ${code}`);
           const records = answers.filter((one) => one.type === type);
-          return { records, isSecure: reply.flag_ad, target: targetOf(answers) };
+          return { records, isSecure: reply.flag_ad, target: cnameTargetOf(answers) };
         } catch (error) {
           last = error;
         }
@@ -75,9 +76,9 @@ export class SecureDns {
     throw last;
   }
 
-  async #askAt(server: Endpoint, name: string, type: RecordType): Promise<DecodedPacket> {
+  async #queryServer(server: Endpoint, name: string, type: RecordType): Promise<DecodedPacket> {
     const id = randomInt(65_536);
-    const size = { type: 'OPT', name: '.', udpPayloadSize: UDP_BYTES } as Answer;
+    const size = { type: 'OPT', name: '.', udpPayloadSize: UDP_PAYLOAD_BYTES } as Answer;
     const question = encode({
       type: 'query',
       id,
@@ -87,24 +88,24 @@ export class SecureDns {
     } satisfies Packet);
     const isAnswer = (reply: DecodedPacket): boolean =>
       reply.id === id && reply.type === 'response' && reply.questions?.[0]?.type === type;
-    const short = await overUdp(server, question, isAnswer, this.#timeoutMs);
-    return short.flag_tc ? overTcp(server, question, isAnswer, this.#timeoutMs) : short;
+    const short = await queryUdp(server, question, isAnswer, this.#timeoutMs);
+    return short.flag_tc ? queryTcp(server, question, isAnswer, this.#timeoutMs) : short;
   }
 }
 
-function targetOf(answers: readonly Answer[]): string | undefined {
+function cnameTargetOf(answers: readonly Answer[]): string | undefined {
   const aliases = answers.flatMap((one) => (one.type === 'CNAME' ? [one] : []));
   const owners = new Set(aliases.map(({ name }) => name.toLowerCase()));
   return aliases.map(({ data }) => data.toLowerCase()).find((name) => !owners.has(name));
 }
 
-type Check = (reply: DecodedPacket) => boolean;
+type ReplyMatcher = (reply: DecodedPacket) => boolean;
 
 /** Ignores datagrams that do not answer the query. */
-function overUdp(
+function queryUdp(
   { host, port }: Endpoint,
   question: Buffer,
-  isAnswer: Check,
+  isAnswer: ReplyMatcher,
   timeoutMs: number,
 ): Promise<DecodedPacket> {
   return new Promise((resolve, reject) => {
@@ -118,7 +119,7 @@ function overUdp(
     const timer = setTimeout(fail, timeoutMs, timeoutError(host, port));
     socket.on('error', fail);
     socket.on('message', (bytes) => {
-      const reply = read(bytes);
+      const reply = decodeOrNull(bytes);
       if (reply !== null && isAnswer(reply)) end(() => resolve(reply));
     });
     // A connected socket receives datagrams from this server only.
@@ -126,10 +127,10 @@ function overUdp(
   });
 }
 
-function overTcp(
+function queryTcp(
   { host, port }: Endpoint,
   question: Buffer,
-  isAnswer: Check,
+  isAnswer: ReplyMatcher,
   timeoutMs: number,
 ): Promise<DecodedPacket> {
   return new Promise((resolve, reject) => {
@@ -145,7 +146,7 @@ function overTcp(
     socket.on('data', (bytes) => {
       received = Buffer.concat([received, bytes]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE()) return;
-      const reply = read(received.subarray(2));
+      const reply = decodeOrNull(received.subarray(2));
       if (reply !== null && isAnswer(reply)) resolve(reply);
       socket.destroy();
     });
@@ -156,8 +157,7 @@ function timeoutError(host: string, port: number): Error {
   return new Error(`no answer from the DNS server ${formatEndpoint({ host, port })}`);
 }
 
-/** Null if the bytes are not a DNS message. */
-function read(bytes: Buffer): DecodedPacket | null {
+function decodeOrNull(bytes: Buffer): DecodedPacket | null {
   try {
     return decode(bytes);
   } catch {
@@ -165,7 +165,7 @@ function read(bytes: Buffer): DecodedPacket | null {
   }
 }
 
-function serverAt(text: string): Endpoint {
+function parseServer(text: string): Endpoint {
   const found = parseEndpoint(text, false);
   return found instanceof InvalidValue ? { host: text, port: 53 } : found;
 }

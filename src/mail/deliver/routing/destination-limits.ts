@@ -10,8 +10,7 @@ import { GROUP_PREFIX } from '../../queue/destination-status.js';
 import { parseFields } from './item-fields.js';
 import type { NextHop } from './next-hop-name.js';
 
-/** The part of a routing decision that limits depend on. */
-interface Routed {
+interface RouteTarget {
   readonly name: string;
   readonly host: NextHop | null;
   readonly domain: string;
@@ -51,11 +50,11 @@ function provider(name: string, concurrency: number, messages: number, rate = 0)
 
 const GOOGLE = provider('google.com', 10, 50);
 const MICROSOFT_365 = provider('mail.protection.outlook.com', 10, 50);
-/** These limits apply per login. */
+/** Microsoft 365 applies its submission limits per login. */
 const MICROSOFT_MAILBOX = provider('smtp.office365.com', 3, 30, 30);
 
 /** Built-in limits by MX host or smarthost, as listed in docs/mail/delivery.md. */
-const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
+const PROVIDER_LIMITS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['.google.com', GOOGLE],
   ['.googlemail.com', GOOGLE],
   ['.mail.protection.outlook.com', MICROSOFT_365],
@@ -68,12 +67,12 @@ const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
 ]);
 
 /** A job group has at most 200 characters. */
-const NAME_MAX = 180;
+const NAME_LENGTH_MAX = 180;
 
 export class LimitTable {
   readonly #settings: LimitSettings;
-  readonly #byDomain = new Map<string, DestinationRule>();
-  readonly #byHost = new Map<string, DestinationRule>();
+  readonly #domainRules = new Map<string, DestinationRule>();
+  readonly #hostRules = new Map<string, DestinationRule>();
   readonly #hostUserOf: (host: NextHop) => string | undefined;
 
   /** `hostUserOf` returns the login for senders that have none of their own. */
@@ -81,23 +80,23 @@ export class LimitTable {
     this.#hostUserOf = hostUserOf;
     this.#settings = settings;
     for (const rule of settings.destinations) {
-      (rule.by === 'domain' ? this.#byDomain : this.#byHost).set(rule.pattern, rule);
+      (rule.by === 'domain' ? this.#domainRules : this.#hostRules).set(rule.pattern, rule);
     }
   }
 
   /** The job group of a new message. Delivery moves it to its provider after the MX lookup. */
-  groupOf(to: Routed): string {
+  groupOf(to: RouteTarget): string {
     if (to.host === null) return to.name;
     const { name } = this.limitsOf(to, to.host.host);
-    const hasRule = findDomain(this.#byDomain, to.domain) ?? this.#ruleOfHost(to.host.host);
+    const hasRule = findDomain(this.#domainRules, to.domain) ?? this.#ruleOfHost(to.host.host);
     // A rule may cover several hosts, which must not share a job.
     return hasRule === undefined ? GROUP_PREFIX + name : shortened(`${to.name}/${name}`);
   }
 
   /** `host` is the smarthost or the preferred MX host. */
-  limitsOf(to: Routed, host: string): DestinationLimits {
+  limitsOf(to: RouteTarget, host: string): DestinationLimits {
     const { destinationConcurrency: concurrency, destinationRate: rate } = this.#settings;
-    const known = findDomain(PROVIDERS, host.toLowerCase());
+    const known = findDomain(PROVIDER_LIMITS, host.toLowerCase());
     const rates = [rate, known?.rate ?? 0].filter((each) => each > 0);
     const defaults: DestinationLimits = {
       name: shortened(to.host === null ? (known?.name ?? host) : to.name),
@@ -106,17 +105,17 @@ export class LimitTable {
       messagesPerConnection: known?.messagesPerConnection ?? 0,
     };
     const ofHost = withRule(defaults, this.#ruleOfHost(host));
-    const limits = withRule(ofHost, findDomain(this.#byDomain, to.domain));
+    const limits = withRule(ofHost, findDomain(this.#domainRules, to.domain));
     if (limits !== defaults || known !== MICROSOFT_MAILBOX || to.host === null) return limits;
     const user = to.login?.user.toLowerCase();
-    // The host's own login keeps the plain name, under which 0.4.0 nodes count all logins.
+    // The default login gets no suffix, so it shares the counter that 0.4.0 nodes use.
     const isHostUser = user === this.#hostUserOf(to.host)?.toLowerCase();
     const name = isHostUser ? limits.name : shortened(`${limits.name}/login:${user}`);
     return { ...limits, name, shared: { name: `${limits.name}/all`, concurrency, rate } };
   }
 
   #ruleOfHost(host: string): DestinationRule | undefined {
-    return findDomain(this.#byHost, host.toLowerCase());
+    return findDomain(this.#hostRules, host.toLowerCase());
   }
 }
 
@@ -133,9 +132,9 @@ function withRule(limits: DestinationLimits, rule: DestinationRule | undefined):
 /** A name of bounded length, in printable ASCII without spaces. */
 export function shortened(name: string): string {
   const word = name.toLowerCase().replace(/[^!-~]/g, '?');
-  if (word.length <= NAME_MAX) return word;
+  if (word.length <= NAME_LENGTH_MAX) return word;
   const digest = createHash('sha256').update(word).digest('hex').slice(0, 12);
-  return `${word.slice(0, NAME_MAX - digest.length - 1)}~${digest}`;
+  return `${word.slice(0, NAME_LENGTH_MAX - digest.length - 1)}~${digest}`;
 }
 
 const pattern = kind('name', 'a name such as example.org or .example.org', (text) => {
@@ -143,7 +142,7 @@ const pattern = kind('name', 'a name such as example.org or .example.org', (text
   return parseDomainEntry(text.replace(/^\*(?=\.)|\.$/g, '')) ?? new InvalidValue('is not a name');
 });
 
-const FIELDS = {
+const RULE_FIELDS = {
   domain: pattern,
   mx: pattern,
   concurrency: integer(1, 100_000),
@@ -155,7 +154,7 @@ export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
   'destination',
   'domain or mx, with any of concurrency, rate and messages_per_connection',
   (text) => {
-    const fields = parseFields(text, FIELDS);
+    const fields = parseFields(text, RULE_FIELDS);
     if (fields instanceof InvalidValue) return fields;
     const { domain, mx, concurrency, rate } = fields;
     const name = domain ?? mx;
@@ -169,5 +168,5 @@ export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
       messagesPerConnection: fields.messages_per_connection,
     };
   },
-  { optionalKeys: Object.keys(FIELDS) },
+  { optionalKeys: Object.keys(RULE_FIELDS) },
 );

@@ -24,7 +24,7 @@ export interface SmarthostLogin extends Credentials {
 }
 
 export interface NextHopLogin extends Credentials {
-  /** A sender key, or a next hop. */
+  /** The sender (address, `@domain` or `<>`) or next hop that this login applies to. */
   readonly key: string | NextHopName;
 }
 
@@ -45,7 +45,7 @@ const passwordLogin = kind<NextHopLogin>(
   },
 );
 
-const word = textKind('text', 'a single word', /^\S+$/);
+const singleWord = textKind('text', 'a single word', /^\S+$/);
 const OAUTH_FIELDS = {
   host: nextHopName,
   sender: kind(
@@ -53,13 +53,13 @@ const OAUTH_FIELDS = {
     'an address or @domain',
     (text) => parseSenderKey(text) ?? new InvalidValue(''),
   ),
-  user: word,
+  user: singleWord,
   token_url: kind('url', 'an https URL (http only on this machine)', (text) =>
     isTokenUrl(text) ? text : new InvalidValue(''),
   ),
-  client_id: word,
-  client_secret: word,
-  refresh_token: word,
+  client_id: singleWord,
+  client_secret: singleWord,
+  refresh_token: singleWord,
   scope: textKind('text', 'a list of scopes'),
 };
 
@@ -94,11 +94,11 @@ const oauthLogin = kind<NextHopLogin>(
   { optionalKeys: Object.keys(OAUTH_FIELDS) },
 );
 
-export const logins = tableOf(passwordLogin);
-export const oauthLogins = tableOf(oauthLogin);
+export const logins = loginTableKind(passwordLogin);
+export const oauthLogins = loginTableKind(oauthLogin);
 
 /** As in Postfix tables: one entry per line, indented lines continue it, and # starts a comment. */
-function tableOf(entry: Kind<NextHopLogin>): Kind<readonly NextHopLogin[]> {
+function loginTableKind(entry: Kind<NextHopLogin>): Kind<readonly NextHopLogin[]> {
   const parse = (text: string): NextHopLogin[] | InvalidValue => {
     const entries: { readonly number: number; text: string }[] = [];
     for (const [at, line] of linesOf(text).entries()) {
@@ -132,13 +132,13 @@ export class LoginTable {
   }
 
   ofSender(sender: string, { host }: Endpoint): SmarthostLogin | null {
-    return loginAt(host, findSender(this.#bySender, sender));
+    return loginForHost(host, findSender(this.#bySender, sender));
   }
 
   /** An entry with the port takes precedence over an entry without a port. */
   ofHost({ host, port }: Endpoint): SmarthostLogin | null {
     const table = this.#byHost;
-    return loginAt(host, table.get(hostKey(host, port)) ?? table.get(hostKey(host, null)));
+    return loginForHost(host, table.get(hostKey(host, port)) ?? table.get(hostKey(host, null)));
   }
 }
 
@@ -146,7 +146,7 @@ function hostKey(host: string, port: number | null): string {
   return `${host.toLowerCase()} ${port}`;
 }
 
-function loginAt(host: string, credentials: Credentials | undefined): SmarthostLogin | null {
+function loginForHost(host: string, credentials: Credentials | undefined): SmarthostLogin | null {
   if (credentials === undefined) return null;
   return { ...credentials, tls: isLoopback(host) || isSocketPath(host) ? 'none' : 'required' };
 }

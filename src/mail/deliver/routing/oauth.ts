@@ -20,7 +20,7 @@ export interface OAuthClient {
 
 interface TokenState {
   accessToken: string;
-  /** Monotonic time. */
+  /** When to request a new access token, in monotonic ms. */
   renewAt: number;
   /** The endpoint may replace the configured refresh token. */
   refreshToken: string | undefined;
@@ -34,18 +34,18 @@ class GrantRefusedError extends Error {
   override readonly name = 'GrantRefusedError';
 }
 
-const REQUEST_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 const RENEW_EARLY_MS = 60_000;
 /** Assumed if the endpoint does not state a lifetime. */
 const DEFAULT_LIFETIME_S = 300;
 
-const GRANT = z.object({
+const TOKEN_RESPONSE = z.object({
   access_token: z.string().regex(/^[!-~]+$/),
   expires_in: z.coerce.number().positive().catch(DEFAULT_LIFETIME_S),
   refresh_token: z.string().nullish(),
 });
-type Grant = z.infer<typeof GRANT>;
-const REFUSAL = z.object({ error: z.string(), error_description: z.string().nullish() });
+type Grant = z.infer<typeof TOKEN_RESPONSE>;
+const ERROR_RESPONSE = z.object({ error: z.string(), error_description: z.string().nullish() });
 
 /** The initial response of the XOAUTH2 mechanism. */
 export function xoauth2(user: string, token: string): string {
@@ -54,12 +54,12 @@ export function xoauth2(user: string, token: string): string {
 
 export class OAuthTokens {
   readonly #clock: Clock;
-  readonly #shared: RefreshTokenStore;
+  readonly #tokenStore: RefreshTokenStore;
   /** Keyed by the client's settings, so that tokens survive a reload. */
-  readonly #states = new Map<string, TokenState>();
+  readonly #tokenStates = new Map<string, TokenState>();
 
   constructor(clock: Clock, shared: RefreshTokenStore) {
-    this.#shared = shared;
+    this.#tokenStore = shared;
     this.#clock = clock;
   }
 
@@ -82,14 +82,14 @@ export class OAuthTokens {
   #stateOf(client: OAuthClient): TokenState {
     const key = JSON.stringify(client);
     const { refreshToken } = client;
-    const state = this.#states.get(key) ?? {
+    const state = this.#tokenStates.get(key) ?? {
       accessToken: '',
       renewAt: 0,
       refreshToken,
       isUnsaved: false,
       request: null,
     };
-    this.#states.set(key, state);
+    this.#tokenStates.set(key, state);
     return state;
   }
 
@@ -98,22 +98,22 @@ export class OAuthTokens {
     const grant =
       client.refreshToken === undefined
         ? await requestGrant(client, undefined, ca)
-        : await this.#refresh(client, client.refreshToken, state, ca);
+        : await this.#redeemRefreshToken(client, client.refreshToken, state, ca);
     const lifetimeMs = grant.expires_in * 1_000;
     state.accessToken = grant.access_token;
     state.renewAt = askedAt + Math.max(lifetimeMs - RENEW_EARLY_MS, lifetimeMs / 2);
     return grant.access_token;
   }
 
-  /** Tries the known refresh tokens from the newest to the configured one, and shares the result. */
-  async #refresh(
+  /** Tries the known refresh tokens, newest first, and shares the result. */
+  async #redeemRefreshToken(
     client: OAuthClient,
     configured: string,
     state: TokenState,
     ca: string | undefined,
   ): Promise<Grant> {
     const own = state.refreshToken ?? configured;
-    const stored = (await this.#shared.read(configured)) ?? configured;
+    const stored = (await this.#tokenStore.read(configured)) ?? configured;
     const isOwnNewer = state.isUnsaved || stored === configured;
     let refusal: unknown;
     for (const token of new Set([isOwnNewer ? own : stored, stored, own, configured])) {
@@ -121,7 +121,8 @@ export class OAuthTokens {
         const grant = await requestGrant(client, token, ca);
         const current = grant.refresh_token || token;
         state.refreshToken = current;
-        state.isUnsaved = current !== stored && !(await this.#shared.write(configured, current));
+        state.isUnsaved =
+          current !== stored && !(await this.#tokenStore.write(configured, current));
         return grant;
       } catch (error) {
         if (!(error instanceof GrantRefusedError)) throw error;
@@ -138,11 +139,11 @@ async function requestGrant(
   ca: string | undefined,
 ): Promise<Grant> {
   const url = new URL(client.tokenUrl);
-  const { status, body: bytes } = await post(url, formOf(client, refreshToken), ca);
+  const { status, body: bytes } = await postForm(url, grantForm(client, refreshToken), ca);
   const body = parseJson(bytes.toString());
-  const { data: grant } = GRANT.safeParse(body);
+  const { data: grant } = TOKEN_RESPONSE.safeParse(body);
   if (status === 200 && grant !== undefined) return grant;
-  const { data: refusal } = REFUSAL.safeParse(body);
+  const { data: refusal } = ERROR_RESPONSE.safeParse(body);
   const what =
     refusal === undefined
       ? 'without an access token'
@@ -153,7 +154,7 @@ async function requestGrant(
   throw status >= 500 || status === 429 ? new Error(reason) : new GrantRefusedError(reason);
 }
 
-function formOf(client: OAuthClient, refreshToken: string | undefined): string {
+function grantForm(client: OAuthClient, refreshToken: string | undefined): string {
   const form = new URLSearchParams({
     grant_type: refreshToken === undefined ? 'client_credentials' : 'refresh_token',
     client_id: client.clientId,
@@ -165,14 +166,14 @@ function formOf(client: OAuthClient, refreshToken: string | undefined): string {
 }
 
 /** Follows no redirects, which would carry the secrets elsewhere. */
-async function post(url: URL, body: string, ca: string | undefined): Promise<HttpReply> {
+async function postForm(url: URL, body: string, ca: string | undefined): Promise<HttpReply> {
   try {
     return await httpRequest(url, {
       method: 'POST',
       body,
       headers: { accept: 'application/json', 'content-type': 'application/x-www-form-urlencoded' },
       ca: ca && [...rootCertificates, ca].join('\n'),
-      timeoutMs: REQUEST_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
     });
   } catch (error) {
     throw new Error(`${url.host}: ${reasonOf(error)}`);

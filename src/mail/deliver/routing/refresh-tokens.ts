@@ -25,11 +25,11 @@ export class RefreshTokenStore {
     this.#log = log;
   }
 
-  /** The successor of the configured token; null if there is none or it is unreadable. */
+  /** The latest rotated token; null if there is none or it is unreadable. */
   async read(configured: string): Promise<string | null> {
     try {
-      const sealed = await this.#store.command('get', this.#nameOf(configured));
-      return sealed === null ? null : decrypt(String(sealed), derive(configured, 'key'));
+      const sealed = await this.#store.command('get', this.#storeKeyOf(configured));
+      return sealed === null ? null : decrypt(String(sealed), deriveKey(configured, 'key'));
     } catch (error) {
       this.#log.warn('Cannot read the shared OAuth refresh token', { reason: reasonOf(error) });
       return null;
@@ -39,8 +39,8 @@ export class RefreshTokenStore {
   /** False if the store is full or unavailable. */
   async write(configured: string, current: string): Promise<boolean> {
     try {
-      const sealed = encrypt(current, derive(configured, 'key'));
-      await this.#store.command('set', this.#nameOf(configured), sealed);
+      const sealed = encrypt(current, deriveKey(configured, 'key'));
+      await this.#store.command('set', this.#storeKeyOf(configured), sealed);
       return true;
     } catch (error) {
       this.#log.warn('Cannot store the rotated OAuth refresh token', { reason: reasonOf(error) });
@@ -48,12 +48,12 @@ export class RefreshTokenStore {
     }
   }
 
-  #nameOf(configured: string): string {
-    return this.#keys.refreshToken(derive(configured, 'name').toString('base64url'));
+  #storeKeyOf(configured: string): string {
+    return this.#keys.refreshToken(deriveKey(configured, 'name').toString('base64url'));
   }
 }
 
-function derive(configured: string, purpose: 'name' | 'key'): Buffer {
+function deriveKey(configured: string, purpose: 'name' | 'key'): Buffer {
   return Buffer.from(hkdfSync('sha256', configured, 'helios refresh token', purpose, KEY_BYTES));
 }
 

@@ -33,28 +33,28 @@ export const sourceAddress = kind('address', 'an IP address', (text) =>
   isIP(text) === 0 ? new InvalidValue(`${shown(text)} is not an IP address`) : text,
 );
 
-const OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
-const DOMAIN = 'a leading dot matches subdomains';
-const HOST = 'host is mx, host, host:port or lmtp:host:port';
+const ROUTE_OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
+const DOMAIN_HELP = 'a leading dot matches subdomains';
+const HOST_HELP = 'host is mx, host, host:port or lmtp:host:port';
 
 /** `example.org:relay.internal`, with or without a port, or `example.org:mx`. */
 export const routeKind: Kind<TableRule<MailRoute>> = kind(
   'domain:host',
-  `domain:host, where ${DOMAIN}, and ${HOST}`,
+  `domain:host, where ${DOMAIN_HELP}, and ${HOST_HELP}`,
   (text) => parseRule(text, 'domain', parseRoute),
-  { itemKeys: ['domain', 'host'], optionalKeys: Object.keys(OPTIONS) },
+  { itemKeys: ['domain', 'host'], optionalKeys: Object.keys(ROUTE_OPTIONS) },
 );
 
 export const senderRouteKind: Kind<TableRule<MailRoute>> = kind(
   'sender:host',
-  `sender:host, where the sender is an address, @domain or <>, and ${HOST}`,
+  `sender:host, where the sender is an address, @domain or <>, and ${HOST_HELP}`,
   (text) => parseRule(text, 'sender', parseRoute),
-  { itemKeys: ['sender', 'host'], optionalKeys: Object.keys(OPTIONS) },
+  { itemKeys: ['sender', 'host'], optionalKeys: Object.keys(ROUTE_OPTIONS) },
 );
 
 export const tlsRuleKind: Kind<TableRule<TlsRule>> = kind(
   'domain:tls',
-  `domain:tls, where ${DOMAIN}, and tls is one of ${TLS_RULES.join(', ')}`,
+  `domain:tls, where ${DOMAIN_HELP}, and tls is one of ${TLS_RULES.join(', ')}`,
   (text) => parseRule<TlsRule>(text, 'domain', parseTls),
   { itemKeys: ['domain', 'tls'] },
 );
@@ -80,7 +80,7 @@ function parseRoute(text: string): MailRoute | InvalidValue {
   const [name = ''] = text.split(/\s(?=\w+=)/);
   const found = name.trim().toLowerCase() === 'mx' ? null : parseNextHop(name);
   if (found instanceof InvalidValue) return found;
-  const options = parseFields(text.slice(name.length), OPTIONS);
+  const options = parseFields(text.slice(name.length), ROUTE_OPTIONS);
   if (options instanceof InvalidValue) return options;
   return {
     host: found === null ? null : endpointOf(found, SMTP_PORT),

@@ -39,7 +39,7 @@ export interface RoutingSettings extends LimitSettings {
 export interface Destination {
   /** `host:port`, or the domain. */
   readonly name: string;
-  /** Null: the mail exchangers of `domain`. */
+  /** The smarthost; null to deliver to the MX hosts of `domain`. */
   readonly host: NextHop | null;
   readonly domain: string;
   readonly tls: TlsRule;
@@ -48,7 +48,7 @@ export interface Destination {
   readonly login: SmarthostLogin | null;
   readonly sourceAddress?: string | undefined;
   readonly helo?: string | undefined;
-  /** Gets the mail that this destination defers. */
+  /** The smarthost to try if this destination defers the mail. */
   readonly fallback?: Destination;
 }
 
@@ -68,7 +68,7 @@ export class Routing {
   readonly #ownDomains = new Map<string, true>();
 
   constructor(settings: RoutingSettings) {
-    this.limits = new LimitTable(settings, (host) => this.#loginAt(host)?.user);
+    this.limits = new LimitTable(settings, (host) => this.#hostLogin(host)?.user);
     this.#settings = settings;
     this.#routes = new Map(settings.nextHopRoutes);
     this.#senderRoutes = new Map(settings.nextHopSenderRoutes);
@@ -110,12 +110,12 @@ export class Routing {
     const domainsByHop = new Map<string, Set<string>>();
     const senders = [...this.#senderRoutes.keys()].map((key) => (key === '<>' ? '' : key));
     for (const key of [...this.#tlsRules.keys(), ...this.#routes.keys()]) {
-      if (!isMandatory(findDomain(this.#tlsRules, key))) continue;
+      if (!requiresTls(findDomain(this.#tlsRules, key))) continue;
       const recipient = `any@${key.replace(/^\./, 'any-subdomain.')}`;
       for (const sender of [...senders, 'any@sender.invalid']) {
         const to = this.destinationOf(recipient, sender);
         for (const { name, host, login, tls } of [to, to.fallback ?? to]) {
-          if (host === null || tls === this.#tlsAt(host, login, '')) continue;
+          if (host === null || tls === this.#tlsRuleFor(host, login, '')) continue;
           domainsByHop.set(name, (domainsByHop.get(name) ?? new Set<string>()).add(key));
         }
       }
@@ -127,9 +127,9 @@ export class Routing {
     );
   }
 
-  /** A fallback would send mail for our own domains back to us, and would not enforce our TLS. */
+  /** No fallback for our own domains (the mail would loop) or for MX hosts that must use TLS. */
   #defaultFallback({ host, domain, tls }: Destination): NextHopName | null {
-    const isTlsRequired = host === null && isMandatory(tls);
+    const isTlsRequired = host === null && requiresTls(tls);
     const isOwn = host?.isLmtp === true || findDomain(this.#ownDomains, domain) === true;
     return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
   }
@@ -150,12 +150,12 @@ export class Routing {
       const usesDomainPolicy = rule === undefined && tls !== 'none' && /^[^[]/.test(domain);
       return { ...common, name: domain, tls, usesDomainPolicy, login: null };
     }
-    const login = senderLogin ?? this.#loginAt(host);
-    const tls = this.#tlsAt(host, login, domain);
+    const login = senderLogin ?? this.#hostLogin(host);
+    const tls = this.#tlsRuleFor(host, login, domain);
     return { ...common, name: formatNextHop(host), tls, usesDomainPolicy: false, login };
   }
 
-  #loginAt(host: NextHop): SmarthostLogin | null {
+  #hostLogin(host: NextHop): SmarthostLogin | null {
     const { nextHopUser: user, nextHopPassword: password, nextHopTls } = this.#settings;
     const listed = this.#logins.ofHost(host);
     if (user === null || password === null || listed?.oauth !== undefined) return listed;
@@ -165,19 +165,19 @@ export class Routing {
   }
 
   /** Only a `none` rule for the next hop overrides mandatory TLS for the recipient's domain. */
-  #tlsAt({ host, port }: NextHop, login: SmarthostLogin | null, domain: string): TlsRule {
+  #tlsRuleFor({ host, port }: NextHop, login: SmarthostLogin | null, domain: string): TlsRule {
     if (isSocketPath(host)) return 'none';
     const { nextHopTls } = this.#settings;
     const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';
     const rule = findDomain(this.#tlsRules, host);
     const ofHop = rule ?? (isSecret ? 'required' : nextHopTls);
-    const isDemanded = rule !== 'none' && isMandatory(findDomain(this.#tlsRules, domain));
-    const tls = isDemanded && !isMandatory(ofHop) ? 'required' : ofHop;
+    const isDemanded = rule !== 'none' && requiresTls(findDomain(this.#tlsRules, domain));
+    const tls = isDemanded && !requiresTls(ofHop) ? 'required' : ofHop;
     return port === SUBMISSIONS_PORT && tls !== 'none' ? 'implicit' : tls;
   }
 }
 
-function isMandatory(tls: TlsRule | undefined): boolean {
+function requiresTls(tls: TlsRule | undefined): boolean {
   return tls === 'required' || tls === 'implicit';
 }
 

@@ -4,7 +4,6 @@ import { domainOf, parseDomainEntry } from '../../address/domains.js';
 
 const NULL_SENDER = '<>';
 
-/** The normalized key, or null if the text is not a sender key. */
 export function parseSenderKey(text: string): string | null {
   if (text === NULL_SENDER) return text;
   const [, local = '', name = ''] = /^([^\s@:<>]*)@([^.].*)$/.exec(text) ?? [];

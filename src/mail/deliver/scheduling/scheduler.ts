@@ -62,7 +62,7 @@ export interface DeliveryRequest {
   readonly isLastAttempt: boolean;
 }
 
-interface Plan {
+interface DeliveryPlan {
   readonly job: Job | null;
   readonly limits: DestinationLimits;
   readonly route: ScopedRoute;
@@ -70,7 +70,7 @@ interface Plan {
   readonly mayHandOver: boolean;
 }
 
-export interface Permit extends Plan {
+export interface Permit extends DeliveryPlan {
   readonly is: 'permit';
   readonly slot: DeliverySlot;
 }
@@ -85,14 +85,14 @@ export interface Wait {
   readonly reason: string;
   /** The name under which a paused message is parked. */
   readonly parking?: string;
-  /** The message is left to other nodes: this node has just failed, or is paused for so long. */
+  /** Set if other nodes should take the message, because this node failed or is paused. */
   readonly handover?: 'failed' | { readonly pauseMs: number };
 }
 
 /** How long a worker waits for a slot or for a probe's result before it requeues its message. */
-const WAIT_MS = 5_000;
-const POLL_MS = 250;
-const STEADY_MS = 3_000;
+const SLOT_WAIT_MS = 5_000;
+const SLOT_POLL_MS = 250;
+const GRANT_REUSE_MS = 3_000;
 /** Under a rate limit, a grant that took longer than this to arrive is requested again. */
 const STALE_GRANT_MS = 500;
 const FAILURES_TO_PAUSE = 5;
@@ -112,7 +112,7 @@ export class Scheduler {
   readonly #pool: SlotPool;
   readonly #scopes: PauseScopes;
   readonly #unparker: Unparker;
-  /** No pause delays mail for longer than the retry schedule would. */
+  /** Caps pauses, so that they never delay mail longer than the retry schedule would. */
   readonly #longestRetryMs: number;
   /** Destinations that had no free slot a moment ago. Asking again would only load the store. */
   readonly #recentlyFull = new Set<string>();
@@ -134,7 +134,7 @@ export class Scheduler {
     const plan = await this.#planOf(request, sender);
     const { name } = plan.limits;
     const key = connectionKey(request.to);
-    const deadline = clock.monotonic() + WAIT_MS;
+    const deadline = clock.monotonic() + SLOT_WAIT_MS;
     let wasFull = false;
     for (;;) {
       const idle =
@@ -148,13 +148,13 @@ export class Scheduler {
       const reply = await this.#acquire(request, permit, idle !== undefined);
       if (reply.is === 'granted') return permit;
       wasFull = reply.is === 'full';
-      const mayEndSoon = wasFull || (reply.is === 'probing' && reply.ms < WAIT_MS);
-      const wait = 'reason' in reply ? await this.#pausedWait(plan, reply) : turnWait(name);
+      const mayEndSoon = wasFull || (reply.is === 'probing' && reply.ms < SLOT_WAIT_MS);
+      const wait = 'reason' in reply ? await this.#waitForPause(plan, reply) : waitAtLimit(name);
       if (!mayEndSoon || wait.handover || this.#isClosed || clock.monotonic() >= deadline)
         return wait;
       // A slot may have become idle while the store was answering.
       if (wasFull && this.#pool.hasIdle(name)) continue;
-      await this.#pool.untilIdle(name, POLL_MS);
+      await this.#pool.untilIdle(name, SLOT_POLL_MS);
     }
   }
 
@@ -169,7 +169,7 @@ export class Scheduler {
     this.#scopes.noteSuccess(permit.route);
     this.#options.avoided.delete(GROUP_PREFIX + limits.name);
     // Not awaited: a crash before the acknowledgement would deliver the message twice.
-    if (slot.steadyUntil === 0) void this.#report(permit, true, []);
+    if (slot.steadyUntil === 0) void this.#reportFeedback(permit, true, []);
     const { messagesPerConnection: max } = limits;
     if (max > 0 && (channel.connection?.transactions ?? 0) >= max) void channel.disconnect();
     this.#pool.keepIdle(slot);
@@ -201,7 +201,7 @@ export class Scheduler {
       avoided.add(group, HANDOVER_MS);
       log.info('Delivery left to other nodes', { id, reason: wait.reason });
     } else if (handover !== undefined) {
-      // When its pause ends, this node has to take a probe, which the others may be waiting for.
+      // Avoid the group only until the pause ends, since other nodes may await this node's probe.
       avoided.extend(group, handover.pauseMs);
     }
     const ms = this.postponementMs(wait);
@@ -238,7 +238,7 @@ export class Scheduler {
     return this.#pool.close();
   }
 
-  async #planOf(request: DeliveryRequest, sender: string): Promise<Plan> {
+  async #planOf(request: DeliveryRequest, sender: string): Promise<DeliveryPlan> {
     const { to, recipients, job, isLastAttempt } = request;
     const names = await this.#options.servers.namesOf(to);
     const { table, groupHints } = this.#options;
@@ -250,9 +250,12 @@ export class Scheduler {
     return { job, limits, route, mayHandOver };
   }
 
-  async #pausedWait({ job, limits, mayHandOver }: Plan, reply: PausedReply): Promise<Wait> {
+  async #waitForPause(
+    { job, limits, mayHandOver }: DeliveryPlan,
+    reply: PausedReply,
+  ): Promise<Wait> {
     const { ms, parking, pausedNodes } = reply;
-    const wait = { ...turnWait(limits.name), reason: PAUSED_REASON + reply.reason };
+    const wait = { ...waitAtLimit(limits.name), reason: PAUSED_REASON + reply.reason };
     const peers = mayHandOver && pausedNodes !== undefined ? await this.#readPeers() : [];
     const peerPauses = peers.flatMap((peer) => pausedNodes?.[peer] ?? []);
     const mayDeliver = (peer: string): boolean =>
@@ -266,12 +269,12 @@ export class Scheduler {
     const hadSession = slot.channel.connection !== null;
     const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
     const untried = peers.filter((peer) => !isHandedOver(job, peer));
-    const reply = await this.#report(permit, hadSession, untried);
+    const reply = await this.#reportFeedback(permit, hadSession, untried);
     if (reply?.hasHealthyPeer && mayHandOver) {
       const reason = oneLine(slot.channel.feedback.reason);
-      return { ...turnWait(limits.name), reason, handover: 'failed' };
+      return { ...waitAtLimit(limits.name), reason, handover: 'failed' };
     }
-    return reply?.isOverLimit ? turnWait(limits.name) : null;
+    return reply?.isOverLimit ? waitAtLimit(limits.name) : null;
   }
 
   /** The other nodes that deliver mail. Never rejects. */
@@ -293,25 +296,25 @@ export class Scheduler {
     const { slot, limits } = permit;
     if (!isHeld && this.#recentlyFull.has(limits.name)) return { is: 'full' };
     const askedAt = clock.monotonic();
-    let reply = await this.#ask(request, permit);
+    let reply = await this.#requestSlot(request, permit);
     if (reply.is === 'full' && !this.#recentlyFull.has(limits.name)) {
       this.#recentlyFull.add(limits.name);
-      clock.after(POLL_MS, () => this.#recentlyFull.delete(limits.name));
+      clock.after(SLOT_POLL_MS, () => this.#recentlyFull.delete(limits.name));
     }
     // Grants that a failover held up would otherwise all start at once.
     const isStale =
       reply.is === 'granted' && limits.rate > 0 && clock.monotonic() - askedAt > STALE_GRANT_MS;
-    if (isStale) reply = await this.#ask(request, permit);
+    if (isStale) reply = await this.#requestSlot(request, permit);
     if (reply.is === 'granted') {
       this.#pool.hold(slot);
-      slot.steadyUntil = reply.isSteady ? askedAt + STEADY_MS : 0;
+      slot.steadyUntil = reply.isSteady ? askedAt + GRANT_REUSE_MS : 0;
       if (reply.ms > 0) await pause(clock, reply.ms);
     } else if (isStale || (isHeld && reply.is === 'full')) this.#pool.release(slot);
     else if (isHeld) this.#pool.keepIdle(slot);
     return reply;
   }
 
-  async #ask({ job, isLastAttempt }: DeliveryRequest, permit: Permit): Promise<SlotReply> {
+  async #requestSlot({ job, isLastAttempt }: DeliveryRequest, permit: Permit): Promise<SlotReply> {
     const { store, leaseMs } = this.#options;
     const { slot, limits, route } = permit;
     const lease = job === null ? undefined : { id: job.id, token: job.token };
@@ -327,8 +330,8 @@ export class Scheduler {
     }
   }
 
-  /** Null if the store did not take the report. */
-  async #report(
+  /** Returns null after a store error. */
+  async #reportFeedback(
     { slot, limits, route }: Permit,
     hadSession: boolean,
     peers: readonly string[],
@@ -374,7 +377,7 @@ export class Scheduler {
   }
 }
 
-function turnWait(destination: string): Wait {
+function waitAtLimit(destination: string): Wait {
   return {
     is: 'wait',
     group: GROUP_PREFIX + destination,

@@ -44,7 +44,7 @@ type ScopeKind =
   | 'token'
   | 'servers';
 
-interface Suspect {
+interface SuspectScope {
   readonly kind: ScopeKind;
   /** The scope is paused only after failures that differ in each of these fields. */
   readonly across: readonly ('sender' | 'domain')[];
@@ -53,31 +53,31 @@ interface Suspect {
 export interface Blame {
   /** The scopes that worked, although the delivery failed. */
   readonly healthy: readonly ScopeKind[];
-  /** Narrowest first. */
-  readonly failed: readonly Suspect[];
+  /** The scopes that may have caused the failure, narrowest first. */
+  readonly failed: readonly SuspectScope[];
   readonly namesSender?: boolean;
 }
 
-const SESSION: readonly ScopeKind[] = ['servers', 'tls', 'login', 'token'];
-const WIDENING: readonly Suspect[] = [
+const SESSION_SCOPES: readonly ScopeKind[] = ['servers', 'tls', 'login', 'token'];
+const WIDER_SCOPES: readonly SuspectScope[] = [
   suspect('sender', 'domain'),
   suspect('domain', 'sender'),
   suspect('allMail', 'sender', 'domain'),
 ];
-const ABOUT_SENDER = /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/i;
-/** A success keeps pauses from widening over its mail for this long. */
-const SUCCESS_MS = 30_000;
+const BLAMES_SENDER_DOMAIN = /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/i;
+/** After a successful delivery, its sender and domain are not blamed as a whole for this long. */
+const SUCCESS_TTL_MS = 30_000;
 const SUCCESSES_MAX = 10_000;
 
 export class PauseScopes {
-  readonly #node: string;
+  readonly #nodeId: string;
   readonly #clock: Clock;
-  readonly #fingerprints = new Map<string, Promise<string>>();
-  /** The last success in each wide scope. The store does not hear of most successes. */
-  readonly #successes = new Map<string, { readonly route: ScopedRoute; readonly at: number }>();
+  readonly #loginFingerprints = new Map<string, Promise<string>>();
+  /** Tracked locally per scope, because most successes are not reported to the store. */
+  readonly #lastSuccesses = new Map<string, { readonly route: ScopedRoute; readonly at: number }>();
 
   constructor(node: string, clock: Clock) {
-    this.#node = node;
+    this.#nodeId = node;
     this.#clock = clock;
   }
 
@@ -88,8 +88,8 @@ export class PauseScopes {
     recipients: readonly string[],
   ): Promise<ScopedRoute> {
     return {
-      node: this.#node,
-      path: `${this.#node} ${to.sourceAddress ?? ''}`,
+      node: this.#nodeId,
+      path: `${this.#nodeId} ${to.sourceAddress ?? ''}`,
       servers: shortened(to.host === null ? hosts.join(',') : to.name),
       tls: to.host === null ? undefined : to.tls,
       login: to.login?.user,
@@ -101,9 +101,9 @@ export class PauseScopes {
   }
 
   noteSuccess(route: ScopedRoute): void {
-    if (this.#successes.size >= SUCCESSES_MAX) this.#successes.clear();
+    if (this.#lastSuccesses.size >= SUCCESSES_MAX) this.#lastSuccesses.clear();
     const success = { route, at: this.#clock.monotonic() };
-    for (const wide of WIDENING) this.#successes.set(keyOf(route, wide), success);
+    for (const wide of WIDER_SCOPES) this.#lastSuccesses.set(scopeKey(route, wide), success);
   }
 
   /** `hadSession`: the greeting, TLS and login succeeded. */
@@ -112,7 +112,7 @@ export class PauseScopes {
       case 'throttled':
         return this.#blameThrottling(route, reason);
       case 'failed':
-        if (hadSession) return { healthy: SESSION, failed: this.#widening(route) };
+        if (hadSession) return { healthy: SESSION_SCOPES, failed: this.#suspectScopes(route) };
         return { healthy: ['servers'], failed: [suspect(route.tls ? 'tls' : 'domain')] };
       case 'login':
         // Other nodes may be able to reach the token endpoint.
@@ -128,49 +128,49 @@ export class PauseScopes {
   }
 
   #blameThrottling(route: ScopedRoute, reason: string): Blame {
-    const kind = namedScope(route, reason);
-    if (kind === null) return { healthy: SESSION, failed: this.#widening(route) };
-    return { healthy: SESSION, failed: [suspect(kind)], namesSender: kind !== 'domain' };
+    const kind = scopeNamedIn(route, reason);
+    if (kind === null) return { healthy: SESSION_SCOPES, failed: this.#suspectScopes(route) };
+    return { healthy: SESSION_SCOPES, failed: [suspect(kind)], namesSender: kind !== 'domain' };
   }
 
-  #widening(route: ScopedRoute): Suspect[] {
-    const wider = WIDENING.filter((wide) => {
-      const key = keyOf(route, wide);
-      const last = this.#successes.get(key);
+  #suspectScopes(route: ScopedRoute): SuspectScope[] {
+    const wider = WIDER_SCOPES.filter((wide) => {
+      const key = scopeKey(route, wide);
+      const last = this.#lastSuccesses.get(key);
       if (last === undefined) return true;
       const isSameMail = wide.across.every((field) => last.route[field] === route[field]);
-      const isOutdated = isSameMail || this.#clock.monotonic() - last.at > SUCCESS_MS;
-      if (isOutdated) this.#successes.delete(key);
+      const isOutdated = isSameMail || this.#clock.monotonic() - last.at > SUCCESS_TTL_MS;
+      if (isOutdated) this.#lastSuccesses.delete(key);
       return isOutdated;
     });
     return [suspect('senderToDomain'), ...wider];
   }
 
-  /** The store sees the fingerprint, so it is slow to compute and too short to confirm a guess. */
+  /** The store can read this hash, so it is deliberately slow and too short to crack. */
   #fingerprintOf({ user, password, oauth }: SmarthostLogin): Promise<string> {
     const secret = JSON.stringify([user, password, oauth]);
     const fingerprint =
-      this.#fingerprints.get(secret) ??
+      this.#loginFingerprints.get(secret) ??
       promisify(scrypt)(secret, 'helios pause', 2).then((key) => (key as Buffer).toString('hex'));
-    this.#fingerprints.set(secret, fingerprint);
+    this.#loginFingerprints.set(secret, fingerprint);
     return fingerprint;
   }
 }
 
-function suspect(kind: ScopeKind, ...across: Suspect['across']): Suspect {
+function suspect(kind: ScopeKind, ...across: SuspectScope['across']): SuspectScope {
   return { kind, across };
 }
 
-function keyOf(route: ScopedRoute, { kind }: Suspect): string {
+function scopeKey(route: ScopedRoute, { kind }: SuspectScope): string {
   const value = kind === 'sender' || kind === 'domain' ? route[kind] : '';
   return `${route.servers} ${route.login} ${kind} ${value}`;
 }
 
-/** The scope that a reply says it is about. */
-function namedScope({ address, sender, domain }: ScopedRoute, reply: string): ScopeKind | null {
+/** The sender or recipient domain that the reply text blames; null if it names neither. */
+function scopeNamedIn({ address, sender, domain }: ScopedRoute, reply: string): ScopeKind | null {
   const words = reply.toLowerCase().match(/[\w.+=@-]*\w/g) ?? [];
   const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
-  if (ABOUT_SENDER.test(reply)) return 'namedSender';
+  if (BLAMES_SENDER_DOMAIN.test(reply)) return 'namedSender';
   if (words.some((word) => stableSender(word) === address)) return 'namedAddress';
   if (sender !== domain && domains.includes(sender)) return 'namedSender';
   // A bare domain is often only the server's name.

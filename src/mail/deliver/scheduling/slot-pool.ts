@@ -7,12 +7,12 @@ import { systemEntropy } from '../../../platform/entropy.js';
 import { Channel } from '../smtp/channel.js';
 import type { SlotName, SlotStore } from './slot-store.js';
 
-const IDLE_MS = 5_000;
-const TICK_MS = 100;
+const IDLE_TIMEOUT_MS = 5_000;
+const IDLE_CHECK_MS = 100;
 /** The time between two polls while no node is waiting for a slot. */
 const QUIET_POLL_MS = 500;
-/** A connection that is idle for less than this may only be waiting for the next lease. */
-const YIELD_MS = 500;
+/** A slot is given up to another node only after this idle time, since more mail may follow. */
+const MIN_IDLE_MS = 500;
 
 export interface DeliverySlot extends SlotName {
   readonly channel: Channel;
@@ -30,19 +30,19 @@ export interface SlotPoolOptions {
 
 export class SlotPool {
   readonly #options: SlotPoolOptions;
-  readonly #owner = systemEntropy.bytes(9).toString('base64url');
-  readonly #held = new Set<DeliverySlot>();
+  readonly #slotIdPrefix = systemEntropy.bytes(9).toString('base64url');
+  readonly #heldSlots = new Set<DeliverySlot>();
   /** Idle slots and the time when each became idle, oldest first. */
-  readonly #idle = new Map<DeliverySlot, number>();
-  readonly #releasing = new Set<Promise<void>>();
+  readonly #idleSince = new Map<DeliverySlot, number>();
+  readonly #pendingReleases = new Set<Promise<void>>();
   /** Deliveries that are waiting for a slot, with their destination, oldest first. */
   readonly #waiters = new Map<() => void, string>();
   #timers: readonly Timer[] = [];
-  #renewal: Promise<void> | null = null;
+  #pendingRenewal: Promise<void> | null = null;
   #isPolling = false;
   #nextPollAt = 0;
   #isClosed = false;
-  #created = 0;
+  #slotCounter = 0;
 
   constructor(options: SlotPoolOptions) {
     this.#options = options;
@@ -50,45 +50,45 @@ export class SlotPool {
 
   /** A slot that the store has yet to grant. */
   create(destination: string): DeliverySlot {
-    this.#created += 1;
-    const id = `${this.#owner}.${this.#created}`;
+    this.#slotCounter += 1;
+    const id = `${this.#slotIdPrefix}.${this.#slotCounter}`;
     return { destination, id, channel: new Channel(), steadyUntil: 0 };
   }
 
   /** Renews the slot's lease from now on. */
   hold(slot: DeliverySlot): void {
     const { clock, leaseMs } = this.#options;
-    this.#held.add(slot);
+    this.#heldSlots.add(slot);
     if (this.#timers.length > 0) return;
     this.#timers = [
-      clock.every(leaseMs / 3, () => this.#renew()),
-      clock.every(TICK_MS, () => void this.#closeIdle()),
+      clock.every(leaseMs / 3, () => this.#renewLeases()),
+      clock.every(IDLE_CHECK_MS, () => void this.#closeIdle()),
     ];
   }
 
   /** The most recently used idle slot that `fits`, so that surplus connections time out. */
   takeIdle(destination: string, fits: (channel: Channel) => boolean): DeliverySlot | undefined {
     let found: DeliverySlot | undefined;
-    for (const slot of this.#idle.keys()) {
+    for (const slot of this.#idleSince.keys()) {
       if (slot.destination === destination && fits(slot.channel)) found = slot;
     }
-    if (found !== undefined) this.#idle.delete(found);
+    if (found !== undefined) this.#idleSince.delete(found);
     return found;
   }
 
   holds(destination: string): boolean {
-    return [...this.#held].some((slot) => slot.destination === destination);
+    return [...this.#heldSlots].some((slot) => slot.destination === destination);
   }
 
   hasIdle(destination: string): boolean {
-    return [...this.#idle.keys()].some((slot) => slot.destination === destination);
+    return [...this.#idleSince.keys()].some((slot) => slot.destination === destination);
   }
 
   keepIdle(slot: DeliverySlot): void {
     const { clock, maxIdle } = this.#options;
-    this.#idle.set(slot, clock.monotonic());
-    const [oldest = slot] = this.#idle.keys();
-    if (this.#isClosed || this.#idle.size > maxIdle) this.release(oldest);
+    this.#idleSince.set(slot, clock.monotonic());
+    const [oldest = slot] = this.#idleSince.keys();
+    if (this.#isClosed || this.#idleSince.size > maxIdle) this.release(oldest);
     const [wake] = [...this.#waiters].find(([, name]) => name === slot.destination) ?? [];
     wake?.();
   }
@@ -112,54 +112,55 @@ export class SlotPool {
     const releasing = this.retire(slot)
       .then(() => store.renew([slot], 0))
       .catch(onError)
-      .finally(() => this.#releasing.delete(releasing));
-    this.#releasing.add(releasing);
+      .finally(() => this.#pendingReleases.delete(releasing));
+    this.#pendingReleases.add(releasing);
   }
 
   /** Closes the connection and stops renewing the slot, which the caller then frees. */
   async retire(slot: DeliverySlot): Promise<void> {
-    this.#idle.delete(slot);
+    this.#idleSince.delete(slot);
     await slot.channel.disconnect();
-    this.#held.delete(slot);
-    if (this.#held.size === 0) {
+    this.#heldSlots.delete(slot);
+    if (this.#heldSlots.size === 0) {
       for (const timer of this.#timers) timer.cancel();
       this.#timers = [];
     }
     // A renewal that arrived after the release would bring the slot back.
-    await this.#renewal;
+    await this.#pendingRenewal;
   }
 
   /** Keeps no idle connections from now on. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const slot of this.#idle.keys()) this.release(slot);
-    await Promise.all(this.#releasing);
+    for (const slot of this.#idleSince.keys()) this.release(slot);
+    await Promise.all(this.#pendingReleases);
   }
 
-  #renew(): void {
+  #renewLeases(): void {
     const { store, leaseMs, onError } = this.#options;
-    this.#renewal ??= store
-      .renew([...this.#held], leaseMs)
+    this.#pendingRenewal ??= store
+      .renew([...this.#heldSlots], leaseMs)
       .catch(onError)
       .finally(() => {
-        this.#renewal = null;
+        this.#pendingRenewal = null;
       });
   }
 
-  #idleFor(ms: number): DeliverySlot[] {
+  #slotsIdleFor(ms: number): DeliverySlot[] {
     const latest = this.#options.clock.monotonic() - ms;
-    return [...this.#idle].filter(([, since]) => since <= latest).map(([slot]) => slot);
+    return [...this.#idleSince].filter(([, since]) => since <= latest).map(([slot]) => slot);
   }
 
   async #closeIdle(): Promise<void> {
-    for (const slot of this.#idleFor(IDLE_MS)) this.release(slot);
+    for (const slot of this.#slotsIdleFor(IDLE_TIMEOUT_MS)) this.release(slot);
     const now = this.#options.clock.monotonic();
-    if (this.#isPolling || now < this.#nextPollAt || this.#idleFor(YIELD_MS).length === 0) return;
+    if (this.#isPolling || now < this.#nextPollAt || this.#slotsIdleFor(MIN_IDLE_MS).length === 0)
+      return;
     this.#isPolling = true;
     try {
       const wanted = new Set(await this.#options.store.wanted());
       if (wanted.size === 0) this.#nextPollAt = now + QUIET_POLL_MS;
-      for (const slot of this.#idleFor(YIELD_MS)) {
+      for (const slot of this.#slotsIdleFor(MIN_IDLE_MS)) {
         // One slot per poll: giving up all of them would make this node the next to wait.
         if (wanted.delete(slot.destination)) this.release(slot);
       }

@@ -11,8 +11,8 @@
 //   <q>throttled, paused   zsets, name or scope -> until when operators see it
 //   <q>destination-expiry, pause-expiry   zsets, name or scope -> when sweep() deletes it
 //
-// The scripts are steps of the queue: they run once even if they are resent after a failover, and
-// they run when the store is out of memory.
+// The scripts run through QueueSteps, so they execute exactly once even if they are resent after a
+// failover, and also run when the store is out of memory.
 
 import { QueueKeys } from '../../../client/jobs/keys.js';
 import { queueScript, type Script } from '../../../client/jobs/lua.js';
@@ -35,30 +35,30 @@ export const PAUSE_MS_MAX = 300_000;
 export const PAUSED_REASON = 'delivery paused: ';
 const SWEEP_BATCH = 200;
 
-const VALUES = {
+const LUA_CONSTANTS = {
   GROUP_PREFIX,
   PAUSE_SUFFIX,
   PAUSED_REASON,
   PAUSE_MS_MAX,
   /** Connections to a destination before any delivery has succeeded. */
   INITIAL_WINDOW: 5,
-  /** A window that has shrunk does not grow for this long. */
+  /** After the concurrency window shrinks, it does not grow for this long. */
   COOLDOWN_MS: 5_000,
   /** How far ahead a delivery may reserve its start under a rate limit. */
   RESERVE_MS: 2_000,
   WANTED_MS: 2_000,
   /** Longer than the longest interval between two renewals of a slot. */
   DESTINATION_TTL_MS: 1_800_000,
-  /** A path's failures are forgotten after this long without another. */
+  /** Failure counts expire after this long without a new failure. */
   PAUSE_TTL_MS: 7_200_000,
 };
 
-const acquire = queueScript('delivery_acquire', lua.acquire, VALUES);
-const report = queueScript('delivery_report', lua.report, VALUES);
-const requeue = queueScript('delivery_requeue', lua.requeue, VALUES);
-const renew = queueScript('delivery_renew', lua.renew, VALUES);
-const unpark = queueScript('delivery_unpark', lua.unpark, VALUES);
-const sweep = queueScript('delivery_sweep', lua.sweep, VALUES);
+const acquire = queueScript('delivery_acquire', lua.acquire, LUA_CONSTANTS);
+const report = queueScript('delivery_report', lua.report, LUA_CONSTANTS);
+const requeue = queueScript('delivery_requeue', lua.requeue, LUA_CONSTANTS);
+const renew = queueScript('delivery_renew', lua.renew, LUA_CONSTANTS);
+const unpark = queueScript('delivery_unpark', lua.unpark, LUA_CONSTANTS);
+const sweep = queueScript('delivery_sweep', lua.sweep, LUA_CONSTANTS);
 
 interface JobLease {
   readonly id: string;
@@ -75,7 +75,7 @@ export interface SlotRequest {
   /** A new slot, or one that the node already holds. */
   readonly slot: string;
   readonly leaseMs: number;
-  /** A pause of any of its scopes holds the delivery back, unless it is the last attempt. */
+  /** The delivery waits while any part of this route is paused, except on its last attempt. */
   readonly route: ScopedRoute;
   readonly isLastAttempt: boolean;
   /** The job to move into the destination's group. */
@@ -89,12 +89,12 @@ export interface PausedReply {
   readonly reason: string;
   /** The name under which mail is parked for this pause. */
   readonly parking: string;
-  /** `ms` for each node that cannot deliver the message. Missing if the pause covers all nodes. */
+  /** Remaining pause in ms by node id. Undefined if the pause covers all nodes. */
   readonly pausedNodes?: Readonly<Record<string, number>>;
 }
 
 export type SlotReply =
-  /** Start in `ms`. A steady destination has its full window, no rate limit and no failures. */
+  /** Start after `ms`. `isSteady`: full concurrency, no rate limit and no failures. */
   | { readonly is: 'granted'; readonly ms: number; readonly isSteady: boolean }
   | PausedReply
   /** All slots are taken, possibly by idle connections. */
@@ -123,7 +123,7 @@ export interface DeliveryFeedback extends Blame {
 export interface ReportReply {
   /** The server refused this connection while the cluster had other connections to it. */
   readonly isOverLimit: boolean;
-  /** One of the peers has not failed to deliver such mail. */
+  /** True if another node has no recorded failure for this route. */
   readonly hasHealthyPeer: boolean;
   /** The scope whose pause begins now, and the length of that pause. */
   readonly paused?: string;
@@ -135,12 +135,12 @@ export interface ReportReply {
 export interface Requeue {
   readonly lease: JobLease;
   readonly group: string;
-  /** For a job that an older node has queued without a lane. */
+  /** The sender's fair-queuing lane, in case an older node queued the job without one. */
   readonly lane: string;
   readonly delayMs: number;
   /** The pause that the job waits for, and the time until its next probe. */
   readonly parking: { readonly name: string; readonly ms: number } | undefined;
-  /** Empty keeps the reason of the last attempt. */
+  /** Why the job waits. An empty string keeps the reason of the last attempt. */
   readonly reason: string;
 }
 
@@ -152,31 +152,31 @@ interface SweepReply {
 export class SlotStore {
   readonly #store: JobStore;
   readonly #namespace: string;
-  readonly #steps: QueueSteps;
+  readonly #scriptRunner: QueueSteps;
 
   constructor(store: JobStore, namespace: string, clock: Clock, options: StepOptions) {
     this.#store = store;
     this.#namespace = namespace;
-    this.#steps = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, options);
+    this.#scriptRunner = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, options);
   }
 
   acquire(request: SlotRequest): Promise<SlotReply> {
-    return this.#run(acquire, request);
+    return this.#runScript(acquire, request);
   }
 
   report(request: DeliveryFeedback): Promise<ReportReply> {
-    return this.#run(report, request);
+    return this.#runScript(report, request);
   }
 
   /** False if the job's lease is lost. */
   async requeue(request: Requeue): Promise<boolean> {
-    return (await this.#run(requeue, request)) === 1;
+    return (await this.#runScript(requeue, request)) === 1;
   }
 
   /** A `leaseMs` of 0 releases the slots. */
   async renew(held: readonly SlotName[], leaseMs: number): Promise<void> {
     const slots = held.map(({ destination, id }) => ({ destination, id }));
-    await this.#run(renew, { slots, leaseMs });
+    await this.#runScript(renew, { slots, leaseMs });
   }
 
   async wanted(): Promise<readonly string[]> {
@@ -188,24 +188,24 @@ export class SlotStore {
     return resumeDestinations(this.#store, this.#namespace);
   }
 
-  /** Releases parked mail that is due. Returns the ms until the next call, or -1 if none is left. */
+  /** Releases parked mail that is due. Returns the ms until the next call; -1 if none is left. */
   unpark({ isForced = false } = {}): Promise<number> {
-    return this.#run(unpark, { isForced });
+    return this.#runScript(unpark, { isForced });
   }
 
   /** Deletes the state of destinations that are no longer in use. */
   async sweep(): Promise<SweepReply> {
     for (;;) {
-      const reply = await this.#run<SweepReply>(sweep, { max: SWEEP_BATCH });
+      const reply = await this.#runScript<SweepReply>(sweep, { max: SWEEP_BATCH });
       if (reply.deleted < SWEEP_BATCH) return reply;
     }
   }
 
-  async #run<T>(script: Script, request: object): Promise<T> {
+  async #runScript<T>(script: Script, request: object): Promise<T> {
     // A truncated reply may end in half a surrogate pair, which cjson refuses.
     const text = JSON.stringify(request, (_, value: unknown) =>
       typeof value === 'string' ? value.replace(/\p{Cs}/gu, '?') : value,
     );
-    return JSON.parse(await this.#steps.run(script, [text])) as T;
+    return JSON.parse(await this.#scriptRunner.run(script, [text])) as T;
   }
 }

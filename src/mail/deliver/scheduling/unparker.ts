@@ -11,7 +11,7 @@ export class Unparker {
   readonly #store: SlotStore;
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
-  #next: { readonly timer: Timer; readonly at: number } | null = null;
+  #nextRun: { readonly timer: Timer; readonly at: number } | null = null;
   #isClosed = false;
 
   constructor(store: SlotStore, clock: Clock, onError: (error: unknown) => void) {
@@ -22,18 +22,18 @@ export class Unparker {
 
   runWithin(ms: number): void {
     const at = this.#clock.monotonic() + ms;
-    if (this.#isClosed || (this.#next !== null && this.#next.at <= at)) return;
-    this.#next?.timer.cancel();
-    this.#next = { at, timer: this.#clock.after(ms, () => void this.#run()) };
+    if (this.#isClosed || (this.#nextRun !== null && this.#nextRun.at <= at)) return;
+    this.#nextRun?.timer.cancel();
+    this.#nextRun = { at, timer: this.#clock.after(ms, () => void this.#releaseDueMail()) };
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#next?.timer.cancel();
+    this.#nextRun?.timer.cancel();
   }
 
-  async #run(): Promise<void> {
-    this.#next = null;
+  async #releaseDueMail(): Promise<void> {
+    this.#nextRun = null;
     try {
       const ms = await this.#store.unpark();
       if (ms >= 0) this.runWithin(ms);

@@ -11,23 +11,23 @@ export interface SentTo extends SendResult {
 
 export class Answers {
   /** Results for accepted and permanently rejected recipients. */
-  readonly #final: SentTo[] = [];
-  #waiting: readonly string[];
+  readonly #finalResults: SentTo[] = [];
+  #openRecipients: readonly string[];
   /** The latest result for the deferred recipients; null before the first reply. */
-  #last: SentTo | SendError | null = null;
-  #isOver = false;
+  #lastDeferral: SentTo | SendError | null = null;
+  #isStopped = false;
 
   constructor(to: readonly string[]) {
-    this.#waiting = to;
+    this.#openRecipients = to;
   }
 
   /** Recipients to offer to the next server. */
   get open(): readonly string[] {
-    return this.#isOver ? [] : this.#waiting;
+    return this.#isStopped ? [] : this.#openRecipients;
   }
 
   get isEmpty(): boolean {
-    return this.#last === null;
+    return this.#lastDeferral === null;
   }
 
   /** Records a reply for each open recipient. A 5xx for an `unconfirmed` recipient only defers. */
@@ -39,30 +39,31 @@ export class Answers {
     }));
     const refused = all.filter(({ code }) => code >= 500);
     const deferred = all.filter(({ code }) => code < 500);
-    if (answer.accepted.length + refused.length > 0) this.#final.push({ ...answer, refused });
-    this.#waiting = deferred.map(({ to }) => to);
-    this.#last = { ...answer, accepted: [], refused: deferred, reply: '' };
+    if (answer.accepted.length + refused.length > 0)
+      this.#finalResults.push({ ...answer, refused });
+    this.#openRecipients = deferred.map(({ to }) => to);
+    this.#lastDeferral = { ...answer, accepted: [], refused: deferred, reply: '' };
   }
 
   /** No further server is asked, because the last one may have the message. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   /** Fails all open recipients. `mayHaveIt`: the server may have accepted the message. */
   fail(error: SendError, mayHaveIt: boolean): void {
-    this.#isOver = mayHaveIt || error.code >= 500;
+    this.#isStopped = mayHaveIt || error.code >= 500;
     // Keep an earlier SMTP reply, which is more informative than a connection error.
-    if (error.code !== 0 || mayHaveIt || this.isEmpty) this.#last = error;
+    if (error.code !== 0 || mayHaveIt || this.isEmpty) this.#lastDeferral = error;
   }
 
   /** Throws SendError if a single error applies to all recipients. */
   result(): SentTo {
-    const last = this.#last;
-    if (last === null || this.#waiting.length === 0) return joined(this.#final);
-    if (!(last instanceof SendError)) return joined([...this.#final, last]);
-    if (this.#final.length === 0) throw last;
-    return joined([...this.#final, refusedBy(this.#waiting, last)]);
+    const last = this.#lastDeferral;
+    if (last === null || this.#openRecipients.length === 0) return joined(this.#finalResults);
+    if (!(last instanceof SendError)) return joined([...this.#finalResults, last]);
+    if (this.#finalResults.length === 0) throw last;
+    return joined([...this.#finalResults, refusedBy(this.#openRecipients, last)]);
   }
 }
 

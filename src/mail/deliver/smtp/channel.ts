@@ -19,11 +19,10 @@ export interface OpenConnection {
 
 export class Channel {
   connection: OpenConnection | null = null;
-  /** Scheduler feedback from the last delivery. */
   feedback: Feedback = NO_FEEDBACK;
   /** The last delivery ended without a reply to its data, so the server may have the message. */
   isInDoubt = false;
-  #closed = Promise.resolve();
+  #socketClosed = Promise.resolve();
 
   isOpenFor(key: string): boolean {
     return this.connection?.key === key && this.connection.smtp.isUsable;
@@ -31,8 +30,8 @@ export class Channel {
 
   /** Resolves once the socket is closed, and the server no longer counts it. Never rejects. */
   disconnect(): Promise<void> {
-    if (this.connection !== null) this.#closed = this.connection.smtp.disconnect();
+    if (this.connection !== null) this.#socketClosed = this.connection.smtp.disconnect();
     this.connection = null;
-    return this.#closed;
+    return this.#socketClosed;
   }
 }

@@ -64,15 +64,15 @@ const BUSY_AT_LOGIN = /^(?:421|432[ -]4\.3\.2)\b/;
 
 export class DeliveryConnector {
   readonly #settings: NextHopSettings;
-  readonly #parts: ConnectorParts;
-  readonly #connecting = new Set<SmtpClient>();
+  readonly #deps: ConnectorParts;
+  readonly #connectingClients = new Set<SmtpClient>();
   /** Keyed by whether obsolete TLS versions are allowed. */
-  readonly #contexts = new Map<boolean, SecureContext>();
+  readonly #tlsContexts = new Map<boolean, SecureContext>();
   #isClosed = false;
 
   constructor(settings: NextHopSettings, parts: ConnectorParts) {
     this.#settings = settings;
-    this.#parts = parts;
+    this.#deps = parts;
   }
 
   /** Rejects with SendError. `isRetry`: the message has had an earlier delivery attempt. */
@@ -82,7 +82,7 @@ export class DeliveryConnector {
     isRetry: boolean,
   ): Promise<{ smtp: SmtpClient; isDowngraded: boolean }> {
     const demand = to.usesDomainPolicy
-      ? await this.#parts.published.demandOf(to.domain, at)
+      ? await this.#deps.published.demandOf(to.domain, at)
       : NO_DEMAND;
     const { tlsFallback, clientCertificate } = this.#settings;
     try {
@@ -107,7 +107,7 @@ export class DeliveryConnector {
         );
       }
       const smtp = await this.#openSession({ ...to, tls: 'none' }, at, demand);
-      this.#parts.log.warn('TLS failed; delivering in plaintext (next_hop.tls_fallback)', {
+      this.#deps.log.warn('TLS failed; delivering in plaintext (next_hop.tls_fallback)', {
         domain: to.domain,
         server,
         reason: error.message,
@@ -118,7 +118,7 @@ export class DeliveryConnector {
 
   close(): void {
     this.#isClosed = true;
-    for (const smtp of this.#connecting) smtp.close();
+    for (const smtp of this.#connectingClients) smtp.close();
   }
 
   /** Rejects with SendError or TlsFailedError. */
@@ -127,10 +127,10 @@ export class DeliveryConnector {
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
     if (this.#isClosed) throw new SendError(0, STOPPING);
     const smtp = new SmtpClient(targetOf(to, at), to.host?.isLmtp === true, this.#settings.limits);
-    this.#connecting.add(smtp);
+    this.#connectingClients.add(smtp);
     try {
       await this.#negotiate(smtp, to, at, demand);
-      this.#checkGreeting(to, smtp, server);
+      this.#rejectMailLoop(to, smtp, server);
       const problem = demand.problemOf(smtp.tlsSocket);
       if (problem !== null) throw new SendError(0, `${server}: ${problem}`, server, 'failed');
       if (to.login !== null) await this.#login(to.login, secret, smtp, server);
@@ -144,9 +144,9 @@ export class DeliveryConnector {
         const hint = `this machine cannot use the source address ${to.sourceAddress}`;
         throw new SendError(0, `${reason} (${hint})`, '', 'unreachable');
       }
-      throw new SendError(0, reason + demand.hint, server, signalOf(error));
+      throw new SendError(0, reason + demand.hint, server, failureSignal(error));
     } finally {
-      this.#connecting.delete(smtp);
+      this.#connectingClients.delete(smtp);
     }
   }
 
@@ -161,14 +161,14 @@ export class DeliveryConnector {
     await smtp.connected();
     if (to.tls === 'implicit') await smtp.startTls(this.#tlsOptionsOf(to, at, demand));
     requirePositive(await smtp.read('greetingMs'));
-    await introduce(smtp, name);
+    await sendHello(smtp, name);
     if (to.tls === 'implicit' || to.tls === 'none') return;
     if (to.tls === 'opportunistic' && !demand.isRequired && !smtp.offers('STARTTLS')) return;
     try {
       requirePositive(await smtp.ask('STARTTLS'));
       await smtp.startTls(this.#tlsOptionsOf(to, at, demand));
       // With TLS 1.3, the client learns of a rejected handshake only when it next reads.
-      await introduce(smtp, name);
+      await sendHello(smtp, name);
     } catch (error) {
       const hasWorkingTls = smtp.tlsSocket !== null && error instanceof UnexpectedReplyError;
       throw hasWorkingTls ? error : new TlsFailedError(textOf(error));
@@ -178,9 +178,7 @@ export class DeliveryConnector {
   /** The password, or an access token. */
   async #secretOf({ user, password, oauth }: SmarthostLogin): Promise<string> {
     try {
-      return oauth === undefined
-        ? password
-        : await this.#parts.tokens.get(oauth, this.#settings.ca);
+      return oauth === undefined ? password : await this.#deps.tokens.get(oauth, this.#settings.ca);
     } catch (error) {
       const reason = oneLine(`4.7.0 no OAuth token for ${user}: ${reasonOf(error)}`);
       throw new SendError(0, reason, '', 'login');
@@ -204,15 +202,15 @@ export class DeliveryConnector {
       else await loginWithPassword(smtp, user, secret);
     } catch (error) {
       const isRefused = error instanceof UnexpectedReplyError && !BUSY_AT_LOGIN.test(error.message);
-      if (isRefused && oauth !== undefined) this.#parts.tokens.discard(oauth, secret);
+      if (isRefused && oauth !== undefined) this.#deps.tokens.discard(oauth, secret);
       const text = oneLine(withoutSecret(reasonOf(error), user, secret));
       throw new SendError(0, `${server}: ${text}`, server, isRefused ? 'login' : 'refused');
     }
   }
 
   /** Detects a mail loop by the EHLO name, since an MX address may be our own load balancer. */
-  #checkGreeting({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
-    if (host !== null || !this.#parts.servers.isOurName(smtp.serverName)) return;
+  #rejectMailLoop({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
+    if (host !== null || !this.#deps.servers.isOurName(smtp.serverName)) return;
     throw new SendError(554, `5.4.6 mail for ${domain} loops back to this server`, server);
   }
 
@@ -224,21 +222,21 @@ export class DeliveryConnector {
       // Opportunistic TLS only protects against passive attacks (RFC 7435), so an invalid
       // certificate is accepted: the alternative would be no encryption.
       rejectUnauthorized: isChecked || demand.isValid,
-      secureContext: this.#contextOf(isTlsOptional(to, demand)),
+      secureContext: this.#tlsContextFor(isTlsOptional(to, demand)),
     };
   }
 
   /** Cached, because parsing the root certificates costs far more than a handshake. */
-  #contextOf(allowsLegacy: boolean): SecureContext {
+  #tlsContextFor(allowsLegacy: boolean): SecureContext {
     const { ca, clientCertificate } = this.#settings;
     const context =
-      this.#contexts.get(allowsLegacy) ??
+      this.#tlsContexts.get(allowsLegacy) ??
       createSecureContext({
         ...clientCertificate,
         ...(allowsLegacy && LEGACY_TLS),
         ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
       });
-    this.#contexts.set(allowsLegacy, context);
+    this.#tlsContexts.set(allowsLegacy, context);
     return context;
   }
 }
@@ -257,7 +255,7 @@ function isTlsOptional({ tls, login }: Destination, demand: TlsDemand): boolean 
 }
 
 /** Sends EHLO or LHLO. A server that rejects EHLO permanently gets HELO (RFC 5321, 3.2). */
-async function introduce(smtp: SmtpClient, name: string): Promise<void> {
+async function sendHello(smtp: SmtpClient, name: string): Promise<void> {
   const reply = await smtp.hello(smtp.isLmtp ? 'LHLO' : 'EHLO', name);
   if (isPositive(reply)) return;
   if (smtp.isLmtp || reply.code < 500) throw new UnexpectedReplyError(reply);
@@ -265,7 +263,7 @@ async function introduce(smtp: SmtpClient, name: string): Promise<void> {
   requirePositive(await smtp.hello('HELO', name).catch(() => reply));
 }
 
-function signalOf(error: unknown): Signal {
+function failureSignal(error: unknown): Signal {
   const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
   return codeOf(error) !== 0 || error instanceof HangUpError || isReset ? 'refused' : 'unreachable';
 }

@@ -7,7 +7,7 @@ import { DotStuffer } from './dot-stuffing.js';
 export class DataWriter {
   readonly #message: AsyncIterable<Buffer>;
   #isStopped = false;
-  #resume = (): void => {};
+  #endDrainWait = (): void => {};
 
   constructor(message: AsyncIterable<Buffer>) {
     this.#message = message;
@@ -21,7 +21,7 @@ export class DataWriter {
       if (!isOpen()) return;
       socket.cork();
       process.nextTick(() => socket.uncork());
-      if (!socket.write(stuffer.add(chunk))) await this.#drained(socket);
+      if (!socket.write(stuffer.add(chunk))) await this.#waitForDrain(socket);
       if (!isOpen()) return;
     }
     if (isOpen()) socket.write(stuffer.end());
@@ -30,12 +30,12 @@ export class DataWriter {
   /** Must be called when the transaction is over, since a failed socket never drains. */
   stop(): void {
     this.#isStopped = true;
-    this.#resume();
+    this.#endDrainWait();
   }
 
-  #drained(socket: Writable): Promise<void> {
+  #waitForDrain(socket: Writable): Promise<void> {
     return new Promise((resolve) => {
-      this.#resume = resolve;
+      this.#endDrainWait = resolve;
       socket.once('drain', resolve);
     });
   }

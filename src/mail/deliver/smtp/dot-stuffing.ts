@@ -20,7 +20,7 @@ export class DotStuffer {
     // A CR at the end of the previous chunk was sent with its LF.
     const text = this.#lastByte === CR && chunk[0] === LF ? chunk.subarray(1) : chunk;
     this.#lastByte = chunk.at(-1) ?? this.#lastByte;
-    return stuffed(withWholeLineEnds(text), isAtStart);
+    return stuffDots(normalizeLineEnds(text), isAtStart);
   }
 
   end(): Buffer {
@@ -32,12 +32,12 @@ export class DotStuffer {
   }
 }
 
-function withWholeLineEnds(text: Buffer): Buffer {
+function normalizeLineEnds(text: Buffer): Buffer {
   if (findBareLineEnd(text) === null) return text;
   return Buffer.from(text.toString('latin1').replace(/\r(?!\n)|(?<!\r)\n/g, '\r\n'), 'latin1');
 }
 
-function stuffed(chunk: Buffer, isAtStart: boolean): Buffer {
+function stuffDots(chunk: Buffer, isAtStart: boolean): Buffer {
   // Base64, the bulk of most large messages, has no dots.
   if (!chunk.includes(DOT)) return chunk;
   const pieces: Buffer[] = isAtStart && chunk[0] === DOT ? [ONE_DOT] : [];

@@ -26,9 +26,9 @@ import {
 import type { SmtpClient } from './smtp-client.js';
 
 /** Maximum servers offered the message in one attempt, not counting unreachable servers. */
-const ASKED_MAX = 2;
-/** If the servers fail in different ways, the first of these describes the destination. */
-const SIGNAL_ORDER: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
+const SERVERS_TRIED_MAX = 2;
+/** If the servers fail in different ways, the earliest signal in this list is reported. */
+const SIGNAL_PRIORITY: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
 
 interface Attempt {
   readonly message: Outgoing;
@@ -37,18 +37,18 @@ interface Attempt {
 }
 
 export class NextHops {
-  readonly #parts: ConnectorParts;
+  readonly #deps: ConnectorParts;
   readonly #connector: DeliveryConnector;
-  readonly #busy = new Set<SmtpClient>();
+  readonly #busyClients = new Set<SmtpClient>();
   #closed = false;
 
   constructor(settings: NextHopSettings, parts: ConnectorParts) {
-    this.#parts = parts;
+    this.#deps = parts;
     this.#connector = new DeliveryConnector(settings, parts);
   }
 
   get servers(): ConnectorParts['servers'] {
-    return this.#parts.servers;
+    return this.#deps.servers;
   }
 
   /**
@@ -67,11 +67,11 @@ export class NextHops {
     if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
     if (answers.open.length === 0) return answers.result();
     try {
-      const left = [...(await this.#parts.servers.find(to))];
-      while (answers.open.length > 0 && asked.length < ASKED_MAX) {
-        if (takeNext([...left], asked) === null) break;
+      const left = [...(await this.#deps.servers.find(to))];
+      while (answers.open.length > 0 && asked.length < SERVERS_TRIED_MAX) {
+        if (takeNextHost([...left], asked) === null) break;
         await channel.disconnect();
-        const opened = await this.#open(to, left, asked, message.isRetry);
+        const opened = await this.#connectToAny(to, left, asked, message.isRetry);
         channel.connection = opened;
         asked.push(opened.at);
         await this.#transact(opened, attempt);
@@ -93,10 +93,10 @@ export class NextHops {
    * many recipients and send nothing.
    */
   async ask(to: Destination, recipient: string, sender = ''): Promise<string> {
-    const { smtp, at } = await this.#open(to, [...(await this.#parts.servers.find(to))], []);
+    const { smtp, at } = await this.#connectToAny(to, [...(await this.#deps.servers.find(to))], []);
     const server = nameOf(at);
     const address = asciiDomain(recipient);
-    this.#busy.add(smtp);
+    this.#busyClients.add(smtp);
     try {
       if (/[\r\n<>]/.test(address)) throw new SendError(553, '5.1.3 no address');
       requirePositive(
@@ -110,14 +110,14 @@ export class NextHops {
       if (error instanceof SendError) throw error;
       throw new SendError(0, `${server}: ${textOf(error)}`, server);
     } finally {
-      this.#busy.delete(smtp);
+      this.#busyClients.delete(smtp);
     }
   }
 
   /** True if the domain requires TLS by DANE or MTA-STS, or if DNS cannot rule that out. */
   async demandsTls(to: Destination): Promise<boolean> {
     if (!to.usesDomainPolicy) return false;
-    const { servers, published } = this.#parts;
+    const { servers, published } = this.#deps;
     try {
       const demands = (await servers.find(to)).map((at) => published.demandOf(to.domain, at));
       return (await Promise.all(demands)).some(({ isRequired }) => isRequired);
@@ -130,13 +130,13 @@ export class NextHops {
   close(): void {
     this.#closed = true;
     this.#connector.close();
-    for (const connection of this.#busy) if (!connection.isUnanswered) connection.close();
+    for (const connection of this.#busyClients) if (!connection.isUnanswered) connection.close();
   }
 
   /** Aborts all transmissions. */
   end(): void {
     this.close();
-    for (const connection of this.#busy) connection.close();
+    for (const connection of this.#busyClients) connection.close();
   }
 
   /** Runs one transaction. False if some recipients must be retried on a fresh connection. */
@@ -146,7 +146,7 @@ export class NextHops {
     const isReused = open.transactions > 0;
     const sending = new Sending(smtp, { ...message, to: answers.open });
     open.transactions += 1;
-    this.#busy.add(smtp);
+    this.#busyClients.add(smtp);
     try {
       if (open.needsReset) requirePositive(await smtp.ask('RSET'));
       const result = await sending.run();
@@ -169,7 +169,7 @@ export class NextHops {
       return true;
     } finally {
       open.needsReset = !sending.dataStarted;
-      this.#busy.delete(smtp);
+      this.#busyClients.delete(smtp);
     }
   }
 
@@ -177,14 +177,14 @@ export class NextHops {
    * Connects to a server of `left`, and removes the servers that it has tried. A failure of all
    * servers says nothing about the message, so its code is 0.
    */
-  async #open(
+  async #connectToAny(
     to: Destination,
     left: MxHost[],
     asked: readonly MxHost[],
     isRetry = false,
   ): Promise<OpenConnection> {
     const failures: SendError[] = [];
-    for (let at = takeNext(left, asked); at !== null; at = takeNext(left, asked)) {
+    for (let at = takeNextHost(left, asked); at !== null; at = takeNextHost(left, asked)) {
       if (this.#closed) throw new SendError(0, STOPPING);
       try {
         const session = await this.#connector.connect(to, at, isRetry);
@@ -200,7 +200,7 @@ export class NextHops {
       }
     }
     const text = failures.map(({ message }) => message).join('; ');
-    const signal = SIGNAL_ORDER.find((each) => failures.some((error) => error.signal === each));
+    const signal = SIGNAL_PRIORITY.find((each) => failures.some((error) => error.signal === each));
     throw new SendError(0, text, failures.at(-1)?.server, signal);
   }
 }
@@ -212,7 +212,7 @@ function feedbackOf({ accepted, refused }: SendResult): Feedback {
 }
 
 /** Removes and returns the next server to try, preferring a host that has not been tried. */
-function takeNext(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
+function takeNextHost(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
   const isNew = (one: MxHost): boolean => asked.every(({ name }) => name !== one.name);
   const place = ({ address, port }: MxHost): string => formatEndpoint({ host: address, port });
   const rest = left.filter((one) => asked.every((other) => place(other) !== place(one)));

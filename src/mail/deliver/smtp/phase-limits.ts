@@ -19,7 +19,7 @@ const MINUTE_MS = 60_000;
 /** How long a server may take to acknowledge a complete message. */
 export const ANSWER_MS = 10 * MINUTE_MS;
 
-const STANDARD: PhaseLimits = {
+const DEFAULT_TIMEOUTS: PhaseLimits = {
   connectMs: MINUTE_MS / 2,
   greetingMs: 5 * MINUTE_MS,
   mailMs: 5 * MINUTE_MS,
@@ -31,8 +31,8 @@ const STANDARD: PhaseLimits = {
 
 /** `timeoutMs` overrides every timeout except the last; 0 selects the RFC's values. */
 export function phaseLimits(timeoutMs: number): PhaseLimits {
-  if (timeoutMs === 0) return STANDARD;
-  const { connectMs, endMs } = STANDARD;
+  if (timeoutMs === 0) return DEFAULT_TIMEOUTS;
+  const { connectMs, endMs } = DEFAULT_TIMEOUTS;
   return {
     connectMs: Math.min(timeoutMs, connectMs),
     greetingMs: timeoutMs,

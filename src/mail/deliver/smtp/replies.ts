@@ -37,19 +37,20 @@ export function requirePositive(reply: ServerReply): ServerReply {
 const UNREAD_BYTES_MAX = 1024 * 1024;
 
 export class ReplyBuffer {
-  /** Complete replies, in latin1 like the other fields. */
-  readonly #complete: string[] = [];
+  /** Decoded as latin1, so that string length equals byte count. */
+  readonly #completeReplies: string[] = [];
   #completeBytes = 0;
-  /** The finished lines of an unfinished multiline reply. */
-  #lines = '';
+  #pendingLines = '';
   #partialLine = '';
 
   get hasReply(): boolean {
-    return this.#complete.length > 0;
+    return this.#completeReplies.length > 0;
   }
 
   get isOverfull(): boolean {
-    return this.#completeBytes + this.#lines.length + this.#partialLine.length > UNREAD_BYTES_MAX;
+    return (
+      this.#completeBytes + this.#pendingLines.length + this.#partialLine.length > UNREAD_BYTES_MAX
+    );
   }
 
   add(chunk: Buffer): void {
@@ -59,21 +60,22 @@ export class ReplyBuffer {
     for (const piece of pieces) {
       const line = piece.endsWith('\r') ? piece.slice(0, -1) : piece;
       // A refusal replaces an unfinished reply: postscreen may end its 220 greeting with a 521.
-      if (/^[45]\d\d(?:[ -]|$)/.test(line) && line.slice(0, 3) !== this.#lines.slice(0, 3))
-        this.#lines = '';
-      if (/^\d{3}-/.test(line)) this.#lines += `${line}\n`;
+      if (/^[45]\d\d(?:[ -]|$)/.test(line) && line.slice(0, 3) !== this.#pendingLines.slice(0, 3))
+        this.#pendingLines = '';
+      if (/^\d{3}-/.test(line)) this.#pendingLines += `${line}\n`;
       else if (line.trim() !== '') this.#finishReply(line);
     }
   }
 
   /** Call when the server hangs up. A truncated refusal counts, but a truncated 250 does not. */
   end(): void {
-    if (/^[45]\d\d[ -]/.test(this.#lines + this.#partialLine)) this.#finishReply(this.#partialLine);
+    if (/^[45]\d\d[ -]/.test(this.#pendingLines + this.#partialLine))
+      this.#finishReply(this.#partialLine);
     this.#partialLine = '';
   }
 
   take(): ServerReply | null {
-    const raw = this.#complete.shift();
+    const raw = this.#completeReplies.shift();
     if (raw === undefined) return null;
     this.#completeBytes -= raw.length;
     const bytes = Buffer.from(raw, 'latin1');
@@ -82,9 +84,9 @@ export class ReplyBuffer {
   }
 
   #finishReply(lastLine: string): void {
-    const reply = this.#lines + lastLine;
-    this.#complete.push(reply);
+    const reply = this.#pendingLines + lastLine;
+    this.#completeReplies.push(reply);
     this.#completeBytes += reply.length;
-    this.#lines = '';
+    this.#pendingLines = '';
   }
 }

@@ -6,7 +6,7 @@ import { xoauth2 } from '../routing/oauth.js';
 import { requirePositive, UnexpectedReplyError } from './replies.js';
 import type { SmtpClient } from './smtp-client.js';
 
-const CHALLENGE = 334;
+const CHALLENGE_CODE = 334;
 /** In order of preference. PLAIN is also tried if the server advertises none of them. */
 const MECHANISMS = ['PLAIN', 'LOGIN', 'CRAM-MD5'] as const;
 
@@ -17,30 +17,30 @@ export async function loginWithPassword(
 ): Promise<void> {
   const mechanism = MECHANISMS.find((name) => smtp.parametersOf('AUTH').includes(name));
   if (mechanism === 'LOGIN') {
-    await challengeAfter(smtp, 'AUTH LOGIN');
-    await challengeAfter(smtp, base64(user));
+    await requestChallenge(smtp, 'AUTH LOGIN');
+    await requestChallenge(smtp, base64(user));
     requirePositive(await smtp.ask(base64(password)));
   } else if (mechanism === 'CRAM-MD5') {
-    const challenge = await challengeAfter(smtp, 'AUTH CRAM-MD5');
+    const challenge = await requestChallenge(smtp, 'AUTH CRAM-MD5');
     const digest = createHmac('md5', password).update(challenge).digest('hex');
     requirePositive(await smtp.ask(base64(`${user} ${digest}`)));
   } else {
     const response = base64(`\0${user}\0${password}`);
     const reply = await smtp.ask(`AUTH PLAIN ${response}`);
     // Some servers ignore the initial response and ask for it again.
-    requirePositive(reply.code === CHALLENGE ? await smtp.ask(response) : reply);
+    requirePositive(reply.code === CHALLENGE_CODE ? await smtp.ask(response) : reply);
   }
 }
 
 export async function loginWithToken(smtp: SmtpClient, user: string, token: string): Promise<void> {
   const reply = await smtp.ask(`AUTH XOAUTH2 ${xoauth2(user, token)}`);
   // A challenge carries error details. The refusal itself follows an empty response.
-  requirePositive(reply.code === CHALLENGE ? await smtp.ask('') : reply);
+  requirePositive(reply.code === CHALLENGE_CODE ? await smtp.ask('') : reply);
 }
 
-async function challengeAfter(smtp: SmtpClient, line: string): Promise<Buffer> {
+async function requestChallenge(smtp: SmtpClient, line: string): Promise<Buffer> {
   const reply = await smtp.ask(line);
-  if (reply.code !== CHALLENGE) throw new UnexpectedReplyError(reply);
+  if (reply.code !== CHALLENGE_CODE) throw new UnexpectedReplyError(reply);
   return Buffer.from(reply.text.slice('334 '.length), 'base64');
 }
 

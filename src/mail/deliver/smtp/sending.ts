@@ -49,7 +49,7 @@ export interface SendResult {
   readonly refused: readonly RecipientRefusal[];
   /** The reply to the message; empty if every recipient was refused. */
   readonly reply: string;
-  /** The reply for each accepted recipient. They differ with LMTP, or if several servers replied. */
+  /** Replies by accepted recipient. They differ with LMTP, or if several servers replied. */
   readonly replies?: ReadonlyMap<string, string>;
   /** True if the server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
@@ -61,7 +61,6 @@ export function allRefused(to: readonly string[], code: number, reason: string):
   return { accepted: [], refused, reply: '', notifies: false };
 }
 
-/** The message could not be read from the store. */
 export class UnreadableBodyError extends Error {
   override readonly name = 'UnreadableBodyError';
 }
@@ -69,20 +68,18 @@ export class UnreadableBodyError extends Error {
 const START_DATA = 354;
 /** The server is closing the connection. This reply can answer any command. */
 const CLOSING = 421;
-const NOT_IN_ADDRESSES = /[\r\n<>]/;
+const ILLEGAL_ADDRESS_CHARS = /[\r\n<>]/;
 const NO_UTF8_HEADER = '5.6.9 the server does not accept non-ASCII headers (SMTPUTF8)';
 const NO_SMTPUTF8 = '5.6.7 the server does not accept non-ASCII addresses (SMTPUTF8)';
 
 export class Sending {
   readonly #smtp: SmtpClient;
   readonly #message: Outgoing;
-  /** The final reply for each delivered recipient. */
-  readonly #delivered = new Map<string, string>();
-  readonly #refused = new Map<string, RecipientFailure>();
-  /** The recipients that the server accepted at RCPT. */
-  readonly #admitted: string[] = [];
+  readonly #deliveryReplies = new Map<string, string>();
+  readonly #refusals = new Map<string, RecipientFailure>();
+  readonly #acceptedAtRcpt: string[] = [];
   /** The number of pipelined commands whose replies have not been read. */
-  #pipelined = 0;
+  #unreadReplies = 0;
   dataStarted = false;
   /** Recipients that the server refused, or left unanswered, before it received any data. */
   refusedBeforeData: readonly string[] = [];
@@ -98,10 +95,10 @@ export class Sending {
    */
   async run(): Promise<SendResult> {
     for (const to of this.#message.to) {
-      const obstacle = this.#obstacleFor(to);
-      if (obstacle !== null) this.#refused.set(to, { to, ...obstacle });
+      const obstacle = this.#localRefusalFor(to);
+      if (obstacle !== null) this.#refusals.set(to, { to, ...obstacle });
     }
-    const offered = [...new Set(this.#message.to)].filter((to) => !this.#refused.has(to));
+    const offered = [...new Set(this.#message.to)].filter((to) => !this.#refusals.has(to));
     try {
       if (offered.length > 0 && (await this.#sendEnvelope(offered))) await this.#sendData();
     } catch (error) {
@@ -110,26 +107,26 @@ export class Sending {
       this.#failUnanswered(offered, error);
     } finally {
       this.#smtp.isUnanswered = false;
-      if (this.#pipelined > 0) await this.#skipPipelined();
+      if (this.#unreadReplies > 0) await this.#skipPipelined();
     }
     this.refusedBeforeData = offered.filter(
-      (to) => !this.dataStarted || !this.#admitted.includes(to),
+      (to) => !this.dataStarted || !this.#acceptedAtRcpt.includes(to),
     );
     return {
-      accepted: [...this.#delivered.keys()],
-      refused: [...this.#refused.values()].map((refusal) =>
+      accepted: [...this.#deliveryReplies.keys()],
+      refused: [...this.#refusals.values()].map((refusal) =>
         this.#isRecipientLimit(refusal) ? { ...refusal, code: 452 } : refusal,
       ),
-      reply: [...this.#delivered.values()].at(-1) ?? '',
-      replies: this.#delivered,
+      reply: [...this.#deliveryReplies.values()].at(-1) ?? '',
+      replies: this.#deliveryReplies,
       notifies: this.#smtp.offers('DSN'),
     };
   }
 
   /** Why the message cannot be offered to this server for a recipient; null if it can. */
-  #obstacleFor(to: string): Omit<RecipientFailure, 'to'> | null {
+  #localRefusalFor(to: string): Omit<RecipientFailure, 'to'> | null {
     const { from, hasUtf8Header } = this.#message;
-    if (to === '' || NOT_IN_ADDRESSES.test(from + to)) {
+    if (to === '' || ILLEGAL_ADDRESS_CHARS.test(from + to)) {
       return { code: 553, reason: '5.1.3 the sender or recipient address is invalid' };
     }
     if (this.#smtp.offers('SMTPUTF8')) return null;
@@ -149,15 +146,15 @@ export class Sending {
     if (this.#smtp.offers('PIPELINING')) {
       const commands = [mail, ...rcpts.values(), 'DATA'];
       this.#smtp.write(commands);
-      this.#pipelined = commands.length;
+      this.#unreadReplies = commands.length;
     }
     requirePositive(await this.#replyTo(mail, 'mailMs'));
     for (const [to, command] of rcpts) {
       const reply = await this.#replyTo(command, 'rcptMs');
-      if (isPositive(reply)) this.#admitted.push(to);
-      else this.#refuse(to, reply);
+      if (isPositive(reply)) this.#acceptedAtRcpt.push(to);
+      else this.#recordRefusal(to, reply);
     }
-    if (this.#admitted.length === 0) return false;
+    if (this.#acceptedAtRcpt.length === 0) return false;
     const reply = await this.#replyTo('DATA', 'dataMs');
     if (reply.code === START_DATA) return true;
     if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
@@ -168,7 +165,7 @@ export class Sending {
   async #sendData(): Promise<void> {
     const smtp = this.#smtp;
     this.dataStarted = true;
-    if (!(await smtp.writeData(this.#bytes()))) {
+    if (!(await smtp.writeData(this.#encodedBody()))) {
       const reply = await smtp.read('blockMs');
       if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
       throw new Error(`the server replied before the end of the data: ${reply.text}`);
@@ -176,44 +173,48 @@ export class Sending {
     smtp.isUnanswered = true;
     this.#message.onEnd();
     const common = smtp.isLmtp ? null : requirePositive(await smtp.read('endMs'));
-    for (const to of this.#admitted) {
+    for (const to of this.#acceptedAtRcpt) {
       const reply = common ?? (await smtp.read('endMs'));
-      if (isPositive(reply)) this.#delivered.set(to, oneLine(reply.text));
-      else this.#refuse(to, reply);
+      if (isPositive(reply)) this.#deliveryReplies.set(to, oneLine(reply.text));
+      else this.#recordRefusal(to, reply);
     }
   }
 
   /** Sends the command first, unless it was pipelined. */
   #replyTo(command: string, phase: keyof PhaseLimits): Promise<ServerReply> {
-    if (this.#pipelined === 0) return this.#smtp.ask(command, phase);
-    this.#pipelined -= 1;
+    if (this.#unreadReplies === 0) return this.#smtp.ask(command, phase);
+    this.#unreadReplies -= 1;
     return this.#smtp.read(phase);
   }
 
   /** Reads the replies that no longer affect the result, so that the connection can be reused. */
   async #skipPipelined(): Promise<void> {
-    for (; this.#pipelined > 0; this.#pipelined -= 1) {
+    for (; this.#unreadReplies > 0; this.#unreadReplies -= 1) {
       const reply = await this.#smtp.read('dataMs').catch(() => null);
       if (reply === null || reply.code === START_DATA || reply.code === CLOSING) this.#smtp.close();
     }
   }
 
   /** Throws if the reply concerns the whole session. */
-  #refuse(to: string, reply: ServerReply): void {
+  #recordRefusal(to: string, reply: ServerReply): void {
     if (!isRefusal(reply) || reply.code === CLOSING) throw new UnexpectedReplyError(reply);
-    this.#refused.set(to, { to, code: reply.code, reason: oneLine(reply.text) });
+    this.#refusals.set(to, { to, code: reply.code, reason: oneLine(reply.text) });
   }
 
   /** Applies `error` to the recipients without a reply of their own, or rethrows it for all. */
   #failUnanswered(offered: readonly string[], error: unknown): void {
-    const unanswered = offered.filter((to) => !this.#delivered.has(to) && !this.#refused.has(to));
+    const unanswered = offered.filter(
+      (to) => !this.#deliveryReplies.has(to) && !this.#refusals.has(to),
+    );
     const isLocal = error instanceof AbortedSessionError || error instanceof UnreadableBodyError;
-    const isForAll = isLocal ? this.#delivered.size === 0 : unanswered.length === offered.length;
+    const isForAll = isLocal
+      ? this.#deliveryReplies.size === 0
+      : unanswered.length === offered.length;
     const isTooNested = error instanceof MimeNestingError;
     if (isForAll && !isTooNested) throw error;
     const code = isTooNested ? 554 : codeOf(error);
     const reason = isTooNested ? `5.6.5 ${error.message}` : textOf(error);
-    for (const to of unanswered) this.#refused.set(to, { to, code, reason });
+    for (const to of unanswered) this.#refusals.set(to, { to, code, reason });
   }
 
   /**
@@ -222,7 +223,8 @@ export class Sending {
    * transaction broke off, they may never be, so a mailbox status (5.2.x) is final.
    */
   #isRecipientLimit({ to, code, reason }: RecipientFailure): boolean {
-    if (code !== 552 || this.#admitted.length === 0 || this.#admitted.includes(to)) return false;
+    if (code !== 552 || this.#acceptedAtRcpt.length === 0 || this.#acceptedAtRcpt.includes(to))
+      return false;
     return this.dataStarted || !/^552[ -]5\.2\./.test(reason);
   }
 
@@ -241,7 +243,7 @@ export class Sending {
     return command + rcptParameters(recipientDsn(this.#message.dsn, to));
   }
 
-  async *#bytes(): AsyncGenerator<Buffer> {
+  async *#encodedBody(): AsyncGenerator<Buffer> {
     const { body } = this.#message;
     try {
       const canSendAsIs =
@@ -268,11 +270,11 @@ export function textOf(error: unknown): string {
 }
 
 /** Replies are truncated, because one is stored per recipient. */
-const TEXT_MAX = 500;
+const REPLY_LENGTH_MAX = 500;
 
 export function oneLine(text: string): string {
   return text
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim()
-    .slice(0, TEXT_MAX);
+    .slice(0, REPLY_LENGTH_MAX);
 }

@@ -16,8 +16,7 @@ export class AbortedSessionError extends Error {
   override readonly name = 'AbortedSessionError';
 }
 
-/** How long a server may take to close its side of a connection. */
-const CLOSE_MS = 1_000;
+const CLOSE_TIMEOUT_MS = 1_000;
 /** Keeps NAT mappings alive while a server scans a message. */
 const KEEPALIVE_MS = 30_000;
 
@@ -27,22 +26,21 @@ export class SmtpClient {
   serverName = '';
   /** True if all data has been sent and a final reply is outstanding. */
   isUnanswered = false;
-  readonly #limits: PhaseLimits;
+  readonly #timeouts: PhaseLimits;
   readonly #extensions = new Map<string, readonly string[]>();
   #socket: Socket;
   #replies = new ReplyBuffer();
   #failure: Error | null = null;
-  /** Makes the pending operation check its condition. */
-  #wake = (): void => {};
+  /** Called on socket events, so that a pending read or write rechecks whether it is done. */
+  #wakeWaiter = (): void => {};
 
   constructor(target: NetConnectOpts, isLmtp: boolean, limits: PhaseLimits) {
     this.isLmtp = isLmtp;
-    this.#limits = limits;
+    this.#timeouts = limits;
     this.#socket = connect(target).setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
-    this.#listen();
+    this.#attachListeners();
   }
 
-  /** Null without TLS. */
   get tlsSocket(): TLSSocket | null {
     return this.#socket instanceof TLSSocket ? this.#socket : null;
   }
@@ -63,7 +61,7 @@ export class SmtpClient {
   }
 
   connected(): Promise<void> {
-    return this.#event('connect', 'connectMs', 'Connection timeout');
+    return this.#waitForEvent('connect', 'connectMs', 'Connection timeout');
   }
 
   startTls(options: ConnectionOptions): Promise<void> {
@@ -72,8 +70,8 @@ export class SmtpClient {
     this.#replies = new ReplyBuffer();
     this.#socket.off('data', this.#onData);
     this.#socket = connectTls({ ...options, socket: this.#socket });
-    this.#listen();
-    return this.#event('secureConnect', 'greetingMs', 'Timeout in the TLS handshake');
+    this.#attachListeners();
+    return this.#waitForEvent('secureConnect', 'greetingMs', 'Timeout in the TLS handshake');
   }
 
   /** Sends the command and records the extensions in its reply. */
@@ -99,7 +97,7 @@ export class SmtpClient {
   /** The timeout covers the whole reply, so a server cannot extend it by trickling lines. */
   async read(phase: keyof PhaseLimits): Promise<ServerReply> {
     const timeout = phase === 'greetingMs' ? 'Greeting never received' : 'Timeout';
-    if (!this.#replies.hasReply) await this.#until(() => this.#replies.hasReply, phase, timeout);
+    if (!this.#replies.hasReply) await this.#waitFor(() => this.#replies.hasReply, phase, timeout);
     return this.#replies.take()!;
   }
 
@@ -115,10 +113,10 @@ export class SmtpClient {
   async writeData(message: AsyncIterable<Buffer>): Promise<boolean> {
     if (!this.isUsable) return false;
     const data = new DataWriter(message);
-    this.#socket.setTimeout(this.#limits.blockMs);
+    this.#socket.setTimeout(this.#timeouts.blockMs);
     try {
       return await new Promise<boolean>((resolve, reject) => {
-        this.#wake = () => {
+        this.#wakeWaiter = () => {
           if (!this.isUsable) resolve(false);
         };
         data.writeTo(this.#socket).then(() => resolve(this.#socket.writable), reject);
@@ -135,14 +133,14 @@ export class SmtpClient {
     this.#failure = new AbortedSessionError('the connection was closed');
     this.#socket.end();
     this.#destroySoon();
-    this.#wake();
+    this.#wakeWaiter();
   }
 
   /** Sends QUIT if the session is still open, and resolves when the socket is closed. */
   disconnect(): Promise<void> {
     if (this.#socket.destroyed) return Promise.resolve();
     this.write(['QUIT']);
-    this.#wake = () => this.close();
+    this.#wakeWaiter = () => this.close();
     this.#destroySoon();
     return new Promise((resolve) => this.#socket.once('close', () => resolve()));
   }
@@ -150,11 +148,11 @@ export class SmtpClient {
   /** Lets the server close first, since it counts the connection towards its limits until then. */
   #destroySoon(): void {
     const socket = this.#socket;
-    const timer = setTimeout(() => socket.destroy(), socket.connecting ? 0 : CLOSE_MS);
+    const timer = setTimeout(() => socket.destroy(), socket.connecting ? 0 : CLOSE_TIMEOUT_MS);
     socket.once('close', () => clearTimeout(timer));
   }
 
-  #listen(): void {
+  #attachListeners(): void {
     const onLost = (error: Error): void => {
       this.#replies.end();
       this.#fail(error);
@@ -170,34 +168,34 @@ export class SmtpClient {
     if (this.#failure !== null) return;
     this.#replies.add(chunk);
     if (this.#replies.isOverfull) this.#fail(new Error('the reply is too long'));
-    else this.#wake();
+    else this.#wakeWaiter();
   };
 
   #fail(error: Error): void {
     this.#failure ??= error;
     this.#socket.destroy();
-    this.#wake();
+    this.#wakeWaiter();
   }
 
-  #event(name: string, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+  #waitForEvent(name: string, phase: keyof PhaseLimits, timeout: string): Promise<void> {
     let hasFired = false;
     this.#socket.once(name, () => {
       hasFired = true;
-      this.#wake();
+      this.#wakeWaiter();
     });
-    return this.#until(() => hasFired, phase, timeout);
+    return this.#waitFor(() => hasFired, phase, timeout);
   }
 
-  #until(isDone: () => boolean, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+  #waitFor(isDone: () => boolean, phase: keyof PhaseLimits, timeout: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#fail(new Error(timeout)), this.#limits[phase]);
-      this.#wake = () => {
+      const timer = setTimeout(() => this.#fail(new Error(timeout)), this.#timeouts[phase]);
+      this.#wakeWaiter = () => {
         if (isDone()) resolve();
         else if (this.#failure !== null) reject(this.#failure);
         else return;
         clearTimeout(timer);
       };
-      this.#wake();
+      this.#wakeWaiter();
     });
   }
 }

@@ -27,18 +27,17 @@ export interface LegacyMessage
   readonly score: string;
   /** Null if there is no record, as when a 0.1.0 node mistook a job's lease for a message. */
   readonly content: Content | null;
-  /** Number of body parts. */
   readonly parts: number;
 }
 
 type KeyName = 'pending' | 'leased' | 'failed' | 'done' | 'owners' | 'attempts' | 'fence' | 'lock';
 
-type Texts = readonly (string | null)[];
+type StringReplies = readonly (string | null)[];
 
 type Change = 'retry' | 'hold' | 'release' | 'delete';
 
 /** The states that each change applies to, and the new due time (null: now). */
-const CHANGES: Readonly<
+const TRANSITIONS: Readonly<
   Record<Exclude<Change, 'delete'>, readonly [places: readonly JobState[], due: number | null]>
 > = {
   retry: [['delayed'], null],
@@ -46,30 +45,28 @@ const CHANGES: Readonly<
   release: [['held'], null],
 };
 
-const PAGE = 100;
+const PAGE_SIZE = 100;
 const TIMEOUT_MS = 10_000;
-/** A 0.1.0 node without a heartbeat for this long is considered stopped. */
-const SILENT_MS = 30_000;
+const HEARTBEAT_TIMEOUT_MS = 30_000;
 
 export class LegacyQueue {
   readonly #store: JobStore;
-  readonly #start: string;
-  readonly #nodes: string;
+  readonly #prefix: string;
+  readonly #heartbeatsKey: string;
 
   constructor(store: JobStore, namespace: string) {
     this.#store = store;
-    this.#start = `${namespace}{q}:`;
-    this.#nodes = `${namespace}nodes`;
+    this.#prefix = `${namespace}{q}:`;
+    this.#heartbeatsKey = `${namespace}nodes`;
   }
 
   key(name: KeyName): string {
-    return this.#start + name;
+    return this.#prefix + name;
   }
 
-  /** The keys of a single message. */
   keysOf({ id, parts }: Pick<LegacyMessage, 'id' | 'parts'>): string[] {
-    const bodies = Array.from({ length: parts }, (_, part) => `${this.#start}body:${id}:${part}`);
-    return [`${this.#start}msg:${id}`, ...bodies];
+    const bodies = Array.from({ length: parts }, (_, part) => `${this.#prefix}body:${id}:${part}`);
+    return [`${this.#prefix}msg:${id}`, ...bodies];
   }
 
   async isEmpty(): Promise<boolean> {
@@ -85,14 +82,14 @@ export class LegacyQueue {
 
   /** Counts the running 0.1.0 nodes. */
   async nodes(): Promise<number> {
-    const silent = (await this.now()) - SILENT_MS;
-    return Number(await this.#store.command('zcount', this.#nodes, silent, '+inf'));
+    const silent = (await this.now()) - HEARTBEAT_TIMEOUT_MS;
+    return Number(await this.#store.command('zcount', this.#heartbeatsKey, silent, '+inf'));
   }
 
   /** Removes the heartbeats that killed nodes left behind. */
   async forgetNodes(): Promise<void> {
-    const silent = (await this.now()) - SILENT_MS;
-    await this.#store.command('zremrangebyscore', this.#nodes, '-inf', silent);
+    const silent = (await this.now()) - HEARTBEAT_TIMEOUT_MS;
+    await this.#store.command('zremrangebyscore', this.#heartbeatsKey, '-inf', silent);
   }
 
   /** Scans all messages, unordered. A message that changes state may appear twice. */
@@ -108,26 +105,26 @@ export class LegacyQueue {
   async load(ids: readonly string[]): Promise<LegacyMessage[]> {
     const read = (...words: [string, ...string[]]): Promise<unknown> =>
       this.#store.command(...words);
-    // Read the state first: if score and attempts are unchanged later, so is the record.
+    // Read the state before the record: an unchanged state later proves the record current.
     const [now, due, died, ends, tries] = (await Promise.all([
       this.now(),
       read('zmscore', this.key('pending'), ...ids),
       read('zmscore', this.key('failed'), ...ids),
       read('zmscore', this.key('leased'), ...ids),
       read('hmget', this.key('attempts'), ...ids),
-    ])) as [number, Texts, Texts, Texts, Texts];
+    ])) as [number, StringReplies, StringReplies, StringReplies, StringReplies];
     const fields = ['facts', 'failures', 'parts', 'last_error'];
     const records = (await Promise.all(
       ids.map((id) => read('hmget', this.keysOf({ id, parts: 0 })[0]!, ...fields)),
-    )) as Texts[];
+    )) as StringReplies[];
     return ids.map((id, at) => {
       const [facts, failures, parts, reason] = records[at]!;
       return {
         id,
-        ...placeOf(now, due[at] ?? '', died[at] ?? '', ends[at] ?? ''),
+        ...stateFromScores(now, due[at] ?? '', died[at] ?? '', ends[at] ?? ''),
         tries: Number(tries[at] ?? 0),
         reason: reason ?? '',
-        content: contentOf(facts ?? '', failures ?? '[]'),
+        content: parseContent(facts ?? '', failures ?? '[]'),
         parts: Number(parts ?? 0),
       };
     });
@@ -138,9 +135,8 @@ export class LegacyQueue {
     return found?.content ? found : null;
   }
 
-  /** Null if the part is missing. */
   part(id: string, part: number): Promise<Buffer | null> {
-    return this.#store.bytes(`${this.#start}body:${id}:${part}`);
+    return this.#store.bytes(`${this.#prefix}body:${id}:${part}`);
   }
 
   /** Yields the body, stopping at the first missing part. */
@@ -157,21 +153,21 @@ export class LegacyQueue {
     if (await this.isEmpty()) return ids.map(() => false);
     const now = await this.now();
     const messages: LegacyMessage[] = [];
-    for (let at = 0; at < ids.length; at += PAGE) {
-      messages.push(...(await this.load(ids.slice(at, at + PAGE))));
+    for (let at = 0; at < ids.length; at += PAGE_SIZE) {
+      messages.push(...(await this.load(ids.slice(at, at + PAGE_SIZE))));
     }
     return Promise.all(
       messages.map(async (message) => {
         if (message.content === null) return false;
         if (what === 'delete') return this.#remove(message);
-        const [places, due] = CHANGES[what];
-        return places.includes(message.place) && this.#defer(message.id, due ?? now);
+        const [places, due] = TRANSITIONS[what];
+        return places.includes(message.place) && this.#setDueTime(message.id, due ?? now);
       }),
     );
   }
 
   /** Sets the due time, which 0.1.0 nodes also honour. */
-  async #defer(id: string, until: number): Promise<boolean> {
+  async #setDueTime(id: string, until: number): Promise<boolean> {
     const change = ['zadd', this.key('pending'), 'XX', 'CH', until, id] as const;
     return Number(await this.#store.command(...change)) === 1;
   }
@@ -190,17 +186,17 @@ export class LegacyQueue {
   async *#scan(command: 'zscan' | 'hscan', key: string): AsyncGenerator<string[]> {
     let cursor = '0';
     do {
-      const page = await this.#store.command(command, key, cursor, 'COUNT', PAGE);
+      const page = await this.#store.command(command, key, cursor, 'COUNT', PAGE_SIZE);
       const [next, pairs] = page as [string, string[]];
       cursor = String(next);
       const ids = pairs.filter((_, at) => at % 2 === 0);
       // A scan returns a small collection whole, regardless of COUNT.
-      for (let at = 0; at < ids.length; at += PAGE) yield ids.slice(at, at + PAGE);
+      for (let at = 0; at < ids.length; at += PAGE_SIZE) yield ids.slice(at, at + PAGE_SIZE);
     } while (cursor !== '0');
   }
 }
 
-function placeOf(
+function stateFromScores(
   now: number,
   due: string,
   died: string,
@@ -213,7 +209,7 @@ function placeOf(
   return { place: 'ready', at: null, score: due };
 }
 
-function contentOf(facts: string, failures: string): Content | null {
+function parseContent(facts: string, failures: string): Content | null {
   try {
     const read = JSON.parse(facts) as MessageFacts;
     return { facts: read, failures: JSON.parse(failures) as RecipientFailure[] };

@@ -25,7 +25,6 @@ import { takeOver } from './scripts.js';
 
 export interface LegacyMigrationOptions {
   readonly store: JobStore;
-  /** Prefix of all keys. */
   readonly namespace: string;
   readonly destinationOf: (recipient: string) => string;
   /** `next_hop.host`. */
@@ -35,23 +34,22 @@ export interface LegacyMigrationOptions {
 }
 
 /** A legacy message converted to jobs, ready for the atomic move. */
-interface Prepared {
+interface PreparedMessage {
   readonly message: LegacyMessage;
   readonly jobs: readonly MailJob[];
-  /** Whether the body is stored beside the jobs. */
+  /** True if the body was copied to separate keys instead of being inline. */
   readonly isCopied: boolean;
 }
 
 const POLL_MS = 5_000;
-const LOCK_MS = 30_000;
-const STEP_MS = 10_000;
-const STOP_MS = 2_000;
+const LOCK_TTL_MS = 30_000;
+const SCRIPT_TIMEOUT_MS = 10_000;
+const STOP_WAIT_MS = 2_000;
 /** Upper bound on the time between preparing a message and moving it. */
-const MOVE_MS = 300_000;
-/** TTL of a copied body that no job refers to yet. */
-const BODY_MS = 3_600_000;
+const MOVE_DEADLINE_MS = 300_000;
+const ORPHAN_BODY_TTL_MS = 3_600_000;
 const BATCH_BYTES = 1024 * 1024;
-const REASON_LENGTH = 300;
+const REASON_LENGTH_MAX = 300;
 
 export class LegacyMigration {
   readonly #options: LegacyMigrationOptions;
@@ -60,9 +58,9 @@ export class LegacyMigration {
   readonly #keys: QueueKeys;
   /** The lock's value, and the caller id that deduplicates script calls. */
   readonly #token = systemEntropy.uuid();
-  #step = 0;
+  #callSequence = 0;
   #timer: Timer | null = null;
-  #running: Promise<void> | null = null;
+  #currentPass: Promise<void> | null = null;
   #isStopping = false;
   #hasWarned = false;
 
@@ -73,8 +71,8 @@ export class LegacyMigration {
     this.#keys = new QueueKeys(namespace, 'q');
     this.#queue = new MailQueue(store, namespace, {
       destinationOf,
-      commitTimeoutMs: STEP_MS,
-      orphanTtlMs: BODY_MS,
+      commitTimeoutMs: SCRIPT_TIMEOUT_MS,
+      orphanTtlMs: ORPHAN_BODY_TTL_MS,
       failedRetentionMs: 0,
       onDamage: (id, reason) => log.error('Foreign data in the store', { id, reason }),
     });
@@ -90,38 +88,39 @@ export class LegacyMigration {
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#timer?.cancel();
-    if (this.#running !== null) await settledWithin(this.#options.clock, this.#running, STOP_MS);
+    if (this.#currentPass !== null)
+      await settledWithin(this.#options.clock, this.#currentPass, STOP_WAIT_MS);
     this.#queue.close();
   }
 
   /** Runs one migration pass. Never rejects. */
   look(): Promise<void> {
-    this.#running ??= this.#takeAll()
+    this.#currentPass ??= this.#migrateAll()
       .catch((error: unknown) => {
         const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
         const reason = reasonOf(error);
         this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
       })
       .finally(() => {
-        this.#running = null;
+        this.#currentPass = null;
       });
-    return this.#running;
+    return this.#currentPass;
   }
 
-  async #takeAll(): Promise<void> {
+  async #migrateAll(): Promise<void> {
     const { store, namespace, log, clock } = this.#options;
     if (await this.#legacy.isEmpty()) return;
     const lock = this.#legacy.key('lock');
-    const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_MS, 'NX');
+    const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_TTL_MS, 'NX');
     if (locked === null) return;
     const holdFor = (ms: number): Promise<unknown> =>
       store.script(prolong, [lock], [this.#token, ms], 0).catch(() => {});
-    const timer = clock.every(LOCK_MS / 3, () => void holdFor(LOCK_MS));
+    const timer = clock.every(LOCK_TTL_MS / 3, () => void holdFor(LOCK_TTL_MS));
     const counts = { waiting: 0, failed: 0 };
     try {
       await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
       for await (const page of this.#legacy.pages()) {
-        for (const batch of batches(page, bytesOf, BATCH_BYTES)) await this.#take(batch, counts);
+        for (const batch of batches(page, bytesOf, BATCH_BYTES)) await this.#migrate(batch, counts);
         if (this.#isStopping) return;
       }
     } finally {
@@ -134,7 +133,7 @@ export class LegacyMigration {
     }
   }
 
-  async #take(
+  async #migrate(
     messages: readonly LegacyMessage[],
     counts: { waiting: number; failed: number },
   ): Promise<void> {
@@ -143,7 +142,7 @@ export class LegacyMigration {
       messages.filter(({ place }) => place !== 'leased').map((message) => this.#prepare(message)),
     );
     const prepared = found.filter((each) => each !== null);
-    const haveBodies = await this.#haveBodies(prepared);
+    const haveBodies = await this.#bodiesOutlastMove(prepared);
     const ready = prepared.filter((_, at) => haveBodies[at]);
     for (const batch of batches(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
       const letters = await this.#move(batch);
@@ -156,7 +155,7 @@ export class LegacyMigration {
   }
 
   /** Null if the message must be retried in the next pass. */
-  async #prepare(message: LegacyMessage): Promise<Prepared | null> {
+  async #prepare(message: LegacyMessage): Promise<PreparedMessage | null> {
     const { id, content, place, tries, at } = message;
     if (content === null) return { message, jobs: [], isCopied: false };
     const isDeferred = place === 'delayed' && tries > 0;
@@ -164,7 +163,7 @@ export class LegacyMigration {
       ? { ...content.facts, progress: { dueAt: at ?? 0, early: 0 } }
       : content.facts;
     try {
-      const body = place === 'dead' ? null : await this.#bodyOf(message);
+      const body = place === 'dead' ? null : await this.#readOrCopyBody(message);
       const jobs = await this.#queue.jobsOf(id, facts, body);
       const isCopied = body !== null && jobs[0]?.payload.large !== undefined;
       return { message, jobs: withFailures(jobs, content.failures), isCopied };
@@ -175,9 +174,9 @@ export class LegacyMigration {
     }
   }
 
-  /** Checks that no body expires before the move, as one copied by an earlier pass might. */
-  async #haveBodies(prepared: readonly Prepared[]): Promise<boolean[]> {
-    const until = (await this.#legacy.now()) + MOVE_MS;
+  /** A body copied by an earlier pass might expire before its message is moved. */
+  async #bodiesOutlastMove(prepared: readonly PreparedMessage[]): Promise<boolean[]> {
+    const until = (await this.#legacy.now()) + MOVE_DEADLINE_MS;
     return Promise.all(
       prepared.map(({ message, isCopied }) =>
         isCopied ? this.#queue.keepsBody(message.id, until) : true,
@@ -186,7 +185,7 @@ export class LegacyMigration {
   }
 
   /** Returns a single-part body, or copies the parts and returns their count. Null if lost. */
-  async #bodyOf(message: LegacyMessage): Promise<Buffer | number | null> {
+  async #readOrCopyBody(message: LegacyMessage): Promise<Buffer | number | null> {
     const { id, parts } = message;
     const joined = Math.ceil(parts / PARTS_MAX);
     let count = 0;
@@ -204,14 +203,14 @@ export class LegacyMigration {
   }
 
   /** Returns one status character per message; see take-over.lua. */
-  async #move(prepared: readonly Prepared[]): Promise<string> {
+  async #move(prepared: readonly PreparedMessage[]): Promise<string> {
     const { store, clock } = this.#options;
     const now = clock.now();
     const names = ['pending', 'failed', 'done', 'owners', 'attempts', 'fence', 'lock'] as const;
     const keys = [...this.#keys.all, this.#keys.step(this.#token)];
     keys.push(...names.map((name) => this.#legacy.key(name)));
-    this.#step += 1;
-    const args: (string | number)[] = [this.#step, this.#token];
+    this.#callSequence += 1;
+    const args: (string | number)[] = [this.#callSequence, this.#token];
     for (const { message, jobs } of prepared) {
       const own = this.#legacy.keysOf(message);
       const { id, score, tries, reason, place } = message;
@@ -220,7 +219,7 @@ export class LegacyMigration {
       args.push(id, score, tries, place === 'dead' ? 'd' : 'w', own.length, added.length);
       args.push(...added.flatMap((job) => job.args));
     }
-    const letters = String(await store.script(takeOver, keys, args, STEP_MS));
+    const letters = String(await store.script(takeOver, keys, args, SCRIPT_TIMEOUT_MS));
     if (letters === '') throw new Error('another node holds the migration lock');
     return letters;
   }
@@ -263,7 +262,7 @@ function withFailures(jobs: readonly MailJob[], failures: readonly RecipientFail
   return jobs.map((job, at) => {
     const own = failures
       .slice(at * RECIPIENTS_MAX, (at + 1) * RECIPIENTS_MAX)
-      .map((failure) => ({ ...failure, reason: failure.reason.slice(0, REASON_LENGTH) }));
+      .map((failure) => ({ ...failure, reason: failure.reason.slice(0, REASON_LENGTH_MAX) }));
     return { ...job, payload: { ...job.payload, failures: own } };
   });
 }
