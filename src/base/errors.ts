@@ -5,10 +5,7 @@ export class OperationalError extends Error {
   override readonly name = 'OperationalError';
   readonly code: string;
 
-  /**
-   * `code` is stable and upper-case (`E_CONFIG`, `E_LOCKED`, ...). `message` says what is wrong and
-   * what would be right.
-   */
+  /** `code` is a stable id such as `E_CONFIG`. `message` states the problem and the remedy. */
   constructor(code: string, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;

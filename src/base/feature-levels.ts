@@ -62,7 +62,7 @@ export const ACL_LOOKUP_LEVEL = 3;
 
 // Level 4: version 0.4.0.
 
-/** A recovery starts a timeline, which links check, and makes a shard give up its slots. */
+/** A disaster recovery starts a new timeline, and a recovered shard gives up its slots. */
 export const TIMELINES_LEVEL = 4;
 /** Entries carry memory limits. */
 export const MEMORY_LIMITS_LEVEL = 4;

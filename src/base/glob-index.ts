@@ -5,7 +5,7 @@ import { globMatches } from './glob.js';
 
 export class GlobIndex<T> {
   /** Nested by prefix length, literal prefix and full pattern. */
-  readonly #lengths = new Map<number, Map<string, Map<string, T>>>();
+  readonly #byPrefixLength = new Map<number, Map<string, Map<string, T>>>();
   #size = 0;
 
   get size(): number {
@@ -13,13 +13,13 @@ export class GlobIndex<T> {
   }
 
   get(pattern: string): T | undefined {
-    return this.#siblings(pattern)?.get(pattern);
+    return this.#patternsWithSamePrefix(pattern)?.get(pattern);
   }
 
   set(pattern: string, value: T): void {
-    const head = literalHead(pattern);
-    let heads = this.#lengths.get(head.length);
-    if (heads === undefined) this.#lengths.set(head.length, (heads = new Map()));
+    const head = literalPrefix(pattern);
+    let heads = this.#byPrefixLength.get(head.length);
+    if (heads === undefined) this.#byPrefixLength.set(head.length, (heads = new Map()));
     let siblings = heads.get(head);
     if (siblings === undefined) heads.set(head, (siblings = new Map()));
     if (!siblings.has(pattern)) this.#size++;
@@ -27,26 +27,26 @@ export class GlobIndex<T> {
   }
 
   delete(pattern: string): boolean {
-    const siblings = this.#siblings(pattern);
+    const siblings = this.#patternsWithSamePrefix(pattern);
     if (siblings?.delete(pattern) !== true) return false;
     this.#size--;
     if (siblings.size > 0) return true;
-    const head = literalHead(pattern);
-    const heads = this.#lengths.get(head.length)!;
+    const head = literalPrefix(pattern);
+    const heads = this.#byPrefixLength.get(head.length)!;
     heads.delete(head);
-    if (heads.size === 0) this.#lengths.delete(head.length);
+    if (heads.size === 0) this.#byPrefixLength.delete(head.length);
     return true;
   }
 
   *entries(): IterableIterator<[pattern: string, value: T]> {
-    for (const heads of this.#lengths.values()) {
+    for (const heads of this.#byPrefixLength.values()) {
       for (const siblings of heads.values()) yield* siblings;
     }
   }
 
   /** Calls `visit` for each pattern that matches all of `text`. */
   forEachMatch(text: string, visit: (value: T, pattern: string) => void): void {
-    for (const [length, heads] of this.#lengths) {
+    for (const [length, heads] of this.#byPrefixLength) {
       if (length > text.length) continue;
       const siblings = heads.get(text.slice(0, length));
       if (siblings === undefined) continue;
@@ -56,14 +56,14 @@ export class GlobIndex<T> {
     }
   }
 
-  #siblings(pattern: string): Map<string, T> | undefined {
-    const head = literalHead(pattern);
-    return this.#lengths.get(head.length)?.get(head);
+  #patternsWithSamePrefix(pattern: string): Map<string, T> | undefined {
+    const head = literalPrefix(pattern);
+    return this.#byPrefixLength.get(head.length)?.get(head);
   }
 }
 
 /** The part of a pattern before its first special character. */
-function literalHead(pattern: string): string {
+function literalPrefix(pattern: string): string {
   const special = pattern.search(/[*?[\\]/);
   return special < 0 ? pattern : pattern.slice(0, special);
 }

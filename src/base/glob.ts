@@ -7,8 +7,8 @@
 
 const STAR = 42;
 const QUESTION = 63;
-const OPEN = 91;
-const CLOSE = 93;
+const OPEN_BRACKET = 91;
+const CLOSE_BRACKET = 93;
 const CARET = 94;
 const DASH = 45;
 const BACKSLASH = 92;
@@ -32,7 +32,7 @@ export function globMatches(pattern: string, text: string, ignoreCase = false): 
       starText = t;
     }
     if (t === text.length) return p === pattern.length;
-    const next = p < pattern.length ? matchOne(pattern, p, text.charCodeAt(t), ignoreCase) : -1;
+    const next = p < pattern.length ? matchElement(pattern, p, text.charCodeAt(t), ignoreCase) : -1;
     if (next >= 0) {
       p = next;
       t++;
@@ -51,25 +51,22 @@ function skipStars(pattern: string, at: number): number {
 }
 
 /** The position after the pattern element at `p` if it matches `byte`, otherwise -1. */
-function matchOne(pattern: string, p: number, byte: number, ignoreCase: boolean): number {
+function matchElement(pattern: string, p: number, byte: number, ignoreCase: boolean): number {
   const element = pattern.charCodeAt(p);
   if (element === QUESTION) return p + 1;
-  if (element === OPEN) return matchClass(pattern, p + 1, byte, ignoreCase);
+  if (element === OPEN_BRACKET) return matchClass(pattern, p + 1, byte, ignoreCase);
   const quoted = element === BACKSLASH && p + 1 < pattern.length;
   const literal = quoted ? pattern.charCodeAt(p + 1) : element;
-  return same(literal, byte, ignoreCase) ? p + (quoted ? 2 : 1) : -1;
+  return bytesEqual(literal, byte, ignoreCase) ? p + (quoted ? 2 : 1) : -1;
 }
 
-/**
- * Matches a bracket expression whose content starts at `at`. Without a closing bracket it extends
- * to the end of the pattern.
- */
+/** Matches a `[...]` class from offset `at`. An unclosed class extends to the pattern's end. */
 function matchClass(pattern: string, at: number, byte: number, ignoreCase: boolean): number {
   const negated = pattern.charCodeAt(at) === CARET;
   const end = pattern.length;
   let p = negated ? at + 1 : at;
   let found = false;
-  while (p < end && pattern.charCodeAt(p) !== CLOSE) {
+  while (p < end && pattern.charCodeAt(p) !== CLOSE_BRACKET) {
     const first = pattern.charCodeAt(p);
     if (first === BACKSLASH && p + 1 < end) {
       // Redis ignores `ignoreCase` for escaped characters in brackets.
@@ -79,7 +76,7 @@ function matchClass(pattern: string, at: number, byte: number, ignoreCase: boole
       if (inRange(first, pattern.charCodeAt(p + 2), byte, ignoreCase)) found = true;
       p += 3;
     } else {
-      if (same(first, byte, ignoreCase)) found = true;
+      if (bytesEqual(first, byte, ignoreCase)) found = true;
       p++;
     }
   }
@@ -88,22 +85,22 @@ function matchClass(pattern: string, at: number, byte: number, ignoreCase: boole
 }
 
 function inRange(first: number, last: number, byte: number, ignoreCase: boolean): boolean {
-  const a = signed(first);
-  const b = signed(last);
+  const a = toSigned(first);
+  const b = toSigned(last);
   const low = Math.min(a, b);
   const high = Math.max(a, b);
-  if (!ignoreCase) return signed(byte) >= low && signed(byte) <= high;
-  return folded(signed(byte)) >= folded(low) && folded(signed(byte)) <= folded(high);
+  if (!ignoreCase) return toSigned(byte) >= low && toSigned(byte) <= high;
+  return toLower(toSigned(byte)) >= toLower(low) && toLower(toSigned(byte)) <= toLower(high);
 }
 
-function signed(byte: number): number {
+function toSigned(byte: number): number {
   return (byte << 24) >> 24;
 }
 
-function same(a: number, b: number, ignoreCase: boolean): boolean {
-  return a === b || (ignoreCase && folded(a) === folded(b));
+function bytesEqual(a: number, b: number, ignoreCase: boolean): boolean {
+  return a === b || (ignoreCase && toLower(a) === toLower(b));
 }
 
-function folded(byte: number): number {
+function toLower(byte: number): number {
   return byte >= 65 && byte <= 90 ? byte + 32 : byte;
 }

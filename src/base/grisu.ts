@@ -11,11 +11,11 @@ const EXPONENT_BIAS = 1075;
 const POWER_COUNT = 87;
 const POWER_FIRST = -348;
 const POWER_STEP = 8;
-const SCALED_MIN = -60;
-const SCALED_MAX = -32;
+const SCALED_EXPONENT_MIN = -60;
+const SCALED_EXPONENT_MAX = -32;
 
 /** A power of ten as fraction * 2^exponent, where the fraction has exactly 64 bits. */
-interface Power {
+interface CachedPower {
   readonly fraction: bigint;
   readonly exponent: number;
 }
@@ -26,11 +26,11 @@ export interface Digits {
   readonly power: number;
 }
 
-const powers: readonly Power[] = Array.from({ length: POWER_COUNT }, (_, i) =>
+const powers: readonly CachedPower[] = Array.from({ length: POWER_COUNT }, (_, i) =>
   powerOfTen(POWER_FIRST + i * POWER_STEP),
 );
 
-function powerOfTen(k: number): Power {
+function powerOfTen(k: number): CachedPower {
   // Enough bits for the largest power, with more than 64 for the smallest.
   const guard = 1300n;
   const exact =
@@ -40,65 +40,59 @@ function powerOfTen(k: number): Power {
   return { fraction: rounded, exponent: excess - Number(2n * guard) };
 }
 
-/**
- * The index of the power that brings 2^exponent into the scaled range. Starts from the same
- * estimate as Redis, so that it selects the same one.
- */
-function cachedPower(exponent: number): number {
+/** Selects the power of ten that scales 2^exponent, from the same first estimate as Redis. */
+function cachedPowerIndex(exponent: number): number {
   const guess = Math.trunc(-(exponent + POWER_COUNT) * 0.30102999566398114);
   let i = Math.trunc((guess - POWER_FIRST) / POWER_STEP);
   for (;;) {
     const scaled = exponent + powers[i]!.exponent + 64;
-    if (scaled < SCALED_MIN) i++;
-    else if (scaled > SCALED_MAX) i--;
+    if (scaled < SCALED_EXPONENT_MIN) i++;
+    else if (scaled > SCALED_EXPONENT_MAX) i--;
     else return i;
   }
 }
 
-const view = new DataView(new ArrayBuffer(8));
+const scratchView = new DataView(new ArrayBuffer(8));
 
 /** The upper 64 bits of the product, rounded. */
 function multiplyHigh(a: bigint, b: bigint): bigint {
   return (a * b + (1n << 63n)) >> 64n;
 }
 
-const TENS = [
+const POWERS_OF_TEN = [
   1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17,
   1e18, 1e19, 1e20, 1e21, 1e22,
 ];
 /** Two decimals with this many digits are further apart than adjacent doubles. */
-const CERTAIN_DIGITS = 15;
-const SPLITTER = 2 ** 27 + 1;
+const FAST_DIGITS_MAX = 15;
+const DEKKER_SPLITTER = 2 ** 27 + 1;
 
 /**
  * Fast path: reuses JavaScript's digits when Grisu2 must agree. That holds if there are few digits
  * and they are not near the edge of the rounding interval. Otherwise returns null.
  */
-function certainDigits(value: number): Digits | null {
+function fastPathDigits(value: number): Digits | null {
   const text = value.toExponential();
   const split = text.indexOf('e');
   const digits = text[0]! + text.slice(2, split);
   const places = digits.length - 1 - Number(text.slice(split + 1));
-  if (digits.length > CERTAIN_DIGITS || places <= 0 || places >= TENS.length) return null;
-  view.setFloat64(0, value);
-  const top = view.getUint32(0);
-  const isPower = (top & 0xfffff) === 0 && view.getUint32(4) === 0;
+  if (digits.length > FAST_DIGITS_MAX || places <= 0 || places >= POWERS_OF_TEN.length) return null;
+  scratchView.setFloat64(0, value);
+  const top = scratchView.getUint32(0);
+  const isPower = (top & 0xfffff) === 0 && scratchView.getUint32(4) === 0;
   if (isPower) return null;
-  const scale = TENS[places]!;
+  const scale = POWERS_OF_TEN[places]!;
   const border = 0.49 * 2 ** ((top >>> 20) - EXPONENT_BIAS) * scale;
   const error = Math.abs(productError(value, scale, Number(digits)));
   return error < border ? { digits, power: -places } : null;
 }
 
-/**
- * a * b - near, where `near` is so close to the product that both differences are exact (Dekker's
- * product).
- */
+/** Computes a * b - near exactly (Dekker's product). `near` must be very close to a * b. */
 function productError(a: number, b: number, near: number): number {
   const product = a * b;
-  const aHigh = a * SPLITTER - (a * SPLITTER - a);
+  const aHigh = a * DEKKER_SPLITTER - (a * DEKKER_SPLITTER - a);
   const aLow = a - aHigh;
-  const bHigh = b * SPLITTER - (b * SPLITTER - b);
+  const bHigh = b * DEKKER_SPLITTER - (b * DEKKER_SPLITTER - b);
   const bLow = b - bHigh;
   const rest = aLow * bLow - (product - aHigh * bHigh - aLow * bHigh - aHigh * bLow);
   return product - near + rest;
@@ -112,12 +106,12 @@ function bitLength(value: bigint): number {
 
 /** The digits of a positive finite double. */
 export function grisuDigits(value: number): Digits {
-  return certainDigits(value) ?? searchDigits(value);
+  return fastPathDigits(value) ?? searchDigits(value);
 }
 
 function searchDigits(value: number): Digits {
-  view.setFloat64(0, value);
-  const bits = view.getBigUint64(0);
+  scratchView.setFloat64(0, value);
+  const bits = scratchView.getBigUint64(0);
   const biased = Number(bits >> FRACTION_BITS);
   const stored = bits & (HIDDEN_BIT - 1n);
   const fraction = biased === 0 ? stored : stored + HIDDEN_BIT;
@@ -130,22 +124,19 @@ function searchDigits(value: number): Digits {
   const up = BigInt(shift);
   const isPower = fraction === HIDDEN_BIT;
   const lower = isPower ? (4n * fraction - 1n) << (up - 1n) : (2n * fraction - 1n) << up;
-  const i = cachedPower(scaledExponent);
+  const i = cachedPowerIndex(scaledExponent);
   const power = powers[i]!;
   const w = multiplyHigh((2n * fraction) << up, power.fraction);
   const high = multiplyHigh(upper << up, power.fraction) - 1n;
   const low = multiplyHigh(lower, power.fraction) + 1n;
   const oneBits = -(scaledExponent + power.exponent + 64);
-  return generate(w, high, low, oneBits, -(POWER_FIRST + i * POWER_STEP));
+  return emitDigits(w, high, low, oneBits, -(POWER_FIRST + i * POWER_STEP));
 }
 
-const LIMB = 2 ** 30;
+const LIMB_BASE = 2 ** 30;
 
-/**
- * Generates digits of `high` until the rest is within the interval. Numbers have `oneBits` binary
- * places.
- */
-function generate(w: bigint, high: bigint, low: bigint, oneBits: number, power: number): Digits {
+/** Emits digits of `high` until they lie above `low`. Inputs have `oneBits` fractional bits. */
+function emitDigits(w: bigint, high: bigint, low: bigint, oneBits: number, power: number): Digits {
   const places = BigInt(oneBits);
   const delta = high - low;
   const distance = high - w;
@@ -167,10 +158,7 @@ function generate(w: bigint, high: bigint, low: bigint, oneBits: number, power: 
   return generateFraction(digits, fraction, delta, distance, oneBits, power);
 }
 
-/**
- * The digits after the decimal point. Uses pairs of 30-bit numbers, since bigints would take most
- * of the time.
- */
+/** Emits the digits after the decimal point, using 30-bit limbs because BigInt is too slow. */
 function generateFraction(
   start: string,
   fraction: bigint,
@@ -186,28 +174,28 @@ function generateFraction(
   let deltaLow = Number(delta & 0x3fffffffn);
   let digits = start;
   for (let kappa = -1; ; kappa--) {
-    let carry = Math.floor((restLow * 10) / LIMB);
-    restLow = restLow * 10 - carry * LIMB;
+    let carry = Math.floor((restLow * 10) / LIMB_BASE);
+    restLow = restLow * 10 - carry * LIMB_BASE;
     restHigh = restHigh * 10 + carry;
-    carry = Math.floor((deltaLow * 10) / LIMB);
-    deltaLow = deltaLow * 10 - carry * LIMB;
+    carry = Math.floor((deltaLow * 10) / LIMB_BASE);
+    deltaLow = deltaLow * 10 - carry * LIMB_BASE;
     deltaHigh = deltaHigh * 10 + carry;
     const digit = Math.floor(restHigh / oneHigh);
     if (digit !== 0 || digits !== '') digits += digit;
     restHigh -= digit * oneHigh;
     if (restHigh < deltaHigh || (restHigh === deltaHigh && restLow < deltaLow)) {
-      const rest = joined(restHigh, restLow);
+      const rest = joinLimbs(restHigh, restLow);
       const scaled = distance * 10n ** BigInt(-kappa);
       const one = 1n << BigInt(oneBits);
       return {
-        digits: roundLastDigit(digits, joined(deltaHigh, deltaLow), rest, one, scaled),
+        digits: roundLastDigit(digits, joinLimbs(deltaHigh, deltaLow), rest, one, scaled),
         power: power + kappa,
       };
     }
   }
 }
 
-function joined(high: number, low: number): bigint {
+function joinLimbs(high: number, low: number): bigint {
   return (BigInt(high) << 30n) | BigInt(low);
 }
 

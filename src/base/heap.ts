@@ -3,11 +3,11 @@
 
 export class Heap<T> {
   readonly #items: T[] = [];
-  readonly #before: (a: T, b: T) => boolean;
+  readonly #precedes: (a: T, b: T) => boolean;
 
   /** `before(a, b)`: whether `a` must be removed before `b`. */
   constructor(before: (a: T, b: T) => boolean) {
-    this.#before = before;
+    this.#precedes = before;
   }
 
   get size(): number {
@@ -24,7 +24,7 @@ export class Heap<T> {
     items.push(item);
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      if (!this.#before(item, items[parent]!)) break;
+      if (!this.#precedes(item, items[parent]!)) break;
       items[at] = items[parent]!;
       at = parent;
     }
@@ -54,8 +54,8 @@ export class Heap<T> {
     let at = 0;
     while (at < half) {
       let child = 2 * at + 1;
-      if (child + 1 < items.length && this.#before(items[child + 1]!, items[child]!)) child++;
-      if (!this.#before(items[child]!, item)) break;
+      if (child + 1 < items.length && this.#precedes(items[child + 1]!, items[child]!)) child++;
+      if (!this.#precedes(items[child]!, item)) break;
       items[at] = items[child]!;
       at = child;
     }

@@ -11,21 +11,21 @@ export interface Span {
 }
 
 /** Texts up to this length are copied in JavaScript. */
-const SHORT = 24;
+const LOOP_WRITE_MAX = 24;
 
 /** Up to this length, fromCharCode is twice as fast as a native call. */
-const FROM_CODES = 16;
+const UNROLLED_DECODE_MAX = 16;
 const { fromCharCode } = String;
 
 /** Bytes [start, end) as text. */
 export function latin1(bytes: Buffer, start: number, end: number): string {
   const length = end - start;
-  if (length > FROM_CODES) return bytes.latin1Slice(start, end);
-  return length === 0 ? '' : fromCodes(bytes, start, length);
+  if (length > UNROLLED_DECODE_MAX) return bytes.latin1Slice(start, end);
+  return length === 0 ? '' : decodeUnrolled(bytes, start, length);
 }
 
 /** Unrolled, because building an array of codes would take twice as long. */
-function fromCodes(bytes: Buffer, at: number, length: number): string {
+function decodeUnrolled(bytes: Buffer, at: number, length: number): string {
   const a = bytes[at]!;
   if (length === 1) return fromCharCode(a);
   const b = bytes[at + 1]!;
@@ -63,7 +63,7 @@ function fromCodes(bytes: Buffer, at: number, length: number): string {
 /** Writes text at an offset. There must be room for all of it. */
 export function putLatin1(bytes: Buffer, at: number, text: string): void {
   const { length } = text;
-  if (length > SHORT) bytes.latin1Write(text, at, length);
+  if (length > LOOP_WRITE_MAX) bytes.latin1Write(text, at, length);
   else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
 }
 
@@ -71,10 +71,7 @@ export function putLatin1(bytes: Buffer, at: number, text: string): void {
 const LOW_DIGITS = 9;
 const LOW_LIMIT = 10 ** LOW_DIGITS;
 
-/**
- * Writes the digits of a safe integer or an int64, and returns where they end. They take up to
- * twenty bytes.
- */
+/** Writes an int64 in decimal, which takes up to 20 bytes. Returns the end offset. */
 export function putInteger(bytes: Buffer, at: number, value: number | bigint): number {
   if (typeof value === 'bigint') return at + bytes.latin1Write(String(value), at);
   if (value < 0) bytes[at] = 45;
@@ -107,23 +104,23 @@ export function copyBytes(from: Buffer, start: number, end: number, to: Buffer, 
   else for (let i = 0; i < length; i++) to[at + i] = from[start + i]!;
 }
 
-const views = new WeakMap<Buffer, DataView>();
+const dataViewCache = new WeakMap<Buffer, DataView>();
 
 function viewOf(bytes: Buffer): DataView {
-  let view = views.get(bytes);
+  let view = dataViewCache.get(bytes);
   if (view === undefined) {
     view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    views.set(bytes, view);
+    dataViewCache.set(bytes, view);
   }
   return view;
 }
 
 /** Above this size a native copy is faster. */
-const PIECE_MAX = 256;
+const DATA_VIEW_COPY_MAX = 256;
 
 /** Like copyBytes, but optimized for many small copies between the same two buffers. */
 export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, at: number): void {
-  if (end - start > PIECE_MAX) {
+  if (end - start > DATA_VIEW_COPY_MAX) {
     from.copy(to, at, start, end);
     return;
   }

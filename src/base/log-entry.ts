@@ -1,5 +1,4 @@
-// Types of a log entry, used by all folders that handle entries. store/storage/record.ts encodes
-// them.
+// The types of a Raft log entry. store/storage/record.ts encodes them.
 
 /**
  * `batch` has writes of clients. `noop` starts a leader's term. `config` has a membership. `tick`
@@ -14,15 +13,15 @@ export interface WriteRun {
   readonly firstSeq: number;
   readonly count: number;
   /**
-   * 0, or, with count 1, the index for a transaction that starts with a WATCH command. It runs only
-   * if no entry after watchIndex has changed the watched keys.
+   * For a transaction with WATCH (`count` is then 1), the log index after which a change to a
+   * watched key aborts it. Otherwise 0.
    */
   readonly watchIndex: number;
   /** Number of the user who made the writes (store/machine/acl/users.ts). */
   readonly user: number;
 }
 
-/** Writes of one origin in an entry. */
+/** Consecutive writes that one node process received from its clients. */
 export interface OriginRun extends WriteRun {
   /** Name of the node that received the writes from its clients (store/machine/origins.ts). */
   readonly node: string;
@@ -43,17 +42,11 @@ export interface LogRecord {
   readonly index: number;
   readonly term: number;
   readonly kind: EntryKind;
-  /**
-   * Replicated time in ms since 1970. Set by the leader, and never lower than in the previous
-   * entry.
-   */
+  /** Replicated time in Unix ms. The leader sets it, and it never decreases between entries. */
   readonly time: number;
   /** Random seed set by the leader, an integer in [0, 2^48). */
   readonly seed: number;
-  /**
-   * Decided by the leader: memory is exhausted, so commands that may need more are refused on every
-   * member.
-   */
+  /** True if the leader found memory exhausted: all members then refuse writes that need more. */
   readonly outOfMemory: boolean;
   /** Only in batches, from feature level 4 on. */
   readonly memoryLimits?: MemoryLimits | undefined;

@@ -5,41 +5,34 @@
 // library. It uses BigInt, since a double has 11 bits less.
 
 const MANTISSA_BITS = 64;
-/** The unit in the last place is at least 2^this (subnormal numbers) ... */
+/** The exponent of subnormal numbers. */
 const EXPONENT_MIN = -16445;
-/** ... and at most 2^this. The largest finite value is (2^64 - 1) * 2^16320. */
+/** The largest finite value is (2^64 - 1) * 2^16320. */
 const EXPONENT_MAX = 16320;
 /** With a larger exponent, any text of valid length is infinite or zero. */
 const DECIMAL_EXPONENT_LIMIT = 20_000;
-/**
- * Longest text that Redis parses as a long double: its buffer has 5 * 1024 bytes with the
- * terminator.
- */
-const TEXT_MAX = 5119;
+/** Redis parses a long double in a 5 KiB buffer, which includes the terminating NUL. */
+const TEXT_LENGTH_MAX = 5119;
 const PRINTED_DECIMALS = 17n;
 
 /** mantissa * 2^exponent; zero has mantissa 0n. */
-interface Finite {
+interface FiniteValue {
   readonly mantissa: bigint;
   readonly exponent: number;
 }
 
-type LongDouble = Finite | 'inf' | '-inf';
+type LongDouble = FiniteValue | 'inf' | '-inf';
 
-const ZERO: Finite = { mantissa: 0n, exponent: 0 };
+const ZERO: FiniteValue = { mantissa: 0n, exponent: 0 };
 const DECIMAL = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:[eE]([+-]?[0-9]+))?$/;
 const HEXADECIMAL = /^([+-]?)0[xX]([0-9a-fA-F]*)(?:\.([0-9a-fA-F]*))?(?:[pP]([+-]?[0-9]+))?$/;
 const INFINITY = /^([+-]?)inf(?:inity)?$/i;
 
-/**
- * Whether Redis accepts the text as a long double. That includes infinities but not NaN or values
- * out of range.
- */
+/** True if Redis accepts the text: infinities are valid, NaN and out-of-range values are not. */
 export function isLongDouble(text: string): boolean {
   return parse(text) !== null;
 }
 
-/** Whether the text is a finite long double. */
 export function isFiniteLongDouble(text: string): boolean {
   const value = parse(text);
   return value !== null && typeof value === 'object';
@@ -55,26 +48,26 @@ export function addLongDouble(a: string, b: string): string | null {
   if (left === null || right === null) return null;
   if (typeof left === 'string' || typeof right === 'string') return null;
   const sum = add(left, right);
-  return sum === null ? null : print(sum);
+  return sum === null ? null : formatFixed(sum);
 }
 
 /** Null if the text is not a number, or is finite but out of range (ERANGE in strtold). */
 function parse(text: string): LongDouble | null {
-  if (text.length > TEXT_MAX) return null;
+  if (text.length > TEXT_LENGTH_MAX) return null;
   const infinity = INFINITY.exec(text);
   if (infinity !== null) return infinity[1] === '-' ? '-inf' : 'inf';
   const hexadecimal = HEXADECIMAL.exec(text);
-  if (hexadecimal !== null) return fromParts(hexadecimal, 16);
+  if (hexadecimal !== null) return fromMatch(hexadecimal, 16);
   const decimal = DECIMAL.exec(text);
-  return decimal === null ? null : fromParts(decimal, 10);
+  return decimal === null ? null : fromMatch(decimal, 10);
 }
 
-function fromParts(parts: RegExpExecArray, base: 10 | 16): Finite | null {
+function fromMatch(parts: RegExpExecArray, base: 10 | 16): FiniteValue | null {
   const [, sign = '', whole = '', fraction = '', exponentText = '0'] = parts;
   if (whole.length + fraction.length === 0) return null;
   const digits = BigInt((base === 16 ? '0x' : '') + whole + fraction);
   if (digits === 0n) return ZERO;
-  const exponent = clamp(Number(exponentText));
+  const exponent = clampExponent(Number(exponentText));
   const magnitude =
     base === 16
       ? roundRatio(digits, 1n, exponent - 4 * fraction.length)
@@ -83,11 +76,11 @@ function fromParts(parts: RegExpExecArray, base: 10 | 16): Finite | null {
   return sign === '-' ? { ...magnitude, mantissa: -magnitude.mantissa } : magnitude;
 }
 
-function clamp(exponent: number): number {
+function clampExponent(exponent: number): number {
   return Math.max(-4 * DECIMAL_EXPONENT_LIMIT, Math.min(4 * DECIMAL_EXPONENT_LIMIT, exponent));
 }
 
-function fromDecimal(digits: bigint, exponent: number): Finite | null {
+function fromDecimal(digits: bigint, exponent: number): FiniteValue | null {
   if (exponent > DECIMAL_EXPONENT_LIMIT) return null;
   if (exponent < -DECIMAL_EXPONENT_LIMIT) return ZERO;
   if (exponent >= 0) return roundRatio(digits * 10n ** BigInt(exponent), 1n, 0);
@@ -100,7 +93,7 @@ function bitLength(value: bigint): number {
 }
 
 /** numerator / denominator * 2^scale, rounded; null on overflow. Both must be positive. */
-function roundRatio(numerator: bigint, denominator: bigint, scale: number): Finite | null {
+function roundRatio(numerator: bigint, denominator: bigint, scale: number): FiniteValue | null {
   const size = bitLength(numerator) - bitLength(denominator);
   // With this exponent the quotient has 64 or 65 bits. If it has 65, the next exponent is right.
   let exponent = Math.max(size - MANTISSA_BITS + scale, EXPONENT_MIN);
@@ -122,7 +115,7 @@ function divideRounded(numerator: bigint, denominator: bigint, shift: number): b
   return up ? quotient + 1n : quotient;
 }
 
-function add(a: Finite, b: Finite): Finite | null {
+function add(a: FiniteValue, b: FiniteValue): FiniteValue | null {
   const exponent = Math.min(a.exponent, b.exponent);
   const sum =
     (a.mantissa << BigInt(a.exponent - exponent)) + (b.mantissa << BigInt(b.exponent - exponent));
@@ -133,7 +126,7 @@ function add(a: Finite, b: Finite): Finite | null {
 }
 
 /** `%.17Lf` without trailing zeros, and without a sign if the result is zero. */
-function print(value: Finite): string {
+function formatFixed(value: FiniteValue): string {
   const negative = value.mantissa < 0n;
   const magnitude = (negative ? -value.mantissa : value.mantissa) * 10n ** PRINTED_DECIMALS;
   const scaled =

@@ -46,7 +46,7 @@ export function addInt64(a: number | bigint, b: number | bigint): number | bigin
   return exact >= INT64_MIN && exact <= INT64_MAX ? narrow(exact) : null;
 }
 
-/** As a number if it is a safe integer. */
+/** Converts a bigint to a number if it is a safe integer. */
 export function narrow(value: bigint): number | bigint {
   const small = Number(value);
   return Number.isSafeInteger(small) ? small : value;
@@ -57,10 +57,7 @@ const HEXADECIMAL =
   /^[+-]?0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?$/;
 const INFINITY = /^([+-]?)inf(?:inity)?$/i;
 
-/**
- * A double as strtod parses it if the whole text is used. Null for other text, NaN, and finite
- * numbers out of range (ERANGE).
- */
+/** Parses the whole text like strtod. Null for invalid text, NaN, overflow and underflow. */
 export function parseDouble(text: string): number | null {
   const integer = parseSafeInteger(text);
   if (integer !== null) return integer;
@@ -87,10 +84,7 @@ function parseHexadecimal(text: string): number | null {
   return negative ? -value : value;
 }
 
-/**
- * A double as Redis 7.2 prints scores: the digits of grisu.ts, in plain notation if that is short,
- * otherwise like `1e+20`; `inf`, `-inf`, `nan`, `-0`.
- */
+/** Formats a double as Redis 7.2 prints scores, such as `1.5`, `1e+20`, `-inf` or `-0`. */
 export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (value === Infinity) return 'inf';
@@ -100,15 +94,12 @@ export function formatDouble(value: number): string {
   return formatShortest(value);
 }
 
-/**
- * Like formatDouble, but with the digits of grisu.ts for large integers too (`1e+18`), as DEBUG
- * DIGEST needs it.
- */
+/** Like formatDouble, but may print large integers as `1e+18`, which DEBUG DIGEST requires. */
 export function formatShortest(value: number): string {
   if (!Number.isFinite(value) || value === 0) return formatDouble(value);
   const { digits, power } = grisuDigits(Math.abs(value));
   const sign = value < 0 ? '-' : '';
-  return sign + layOut(digits, power + digits.length - 1);
+  return sign + formatDigits(digits, power + digits.length - 1);
 }
 
 function integerDigits(value: number): string {
@@ -116,7 +107,7 @@ function integerDigits(value: number): string {
 }
 
 /** Selects plain or scientific notation with the rules of Redis 7.2. */
-function layOut(digits: string, exponent: number): string {
+function formatDigits(digits: string, exponent: number): string {
   const count = digits.length;
   const scale = exponent - count + 1;
   const size = Math.abs(exponent);

@@ -49,7 +49,7 @@ export const aSignal: OptionKind = {
   fits: (value) => value instanceof AbortSignal,
 };
 
-const warned = new Set<string>();
+const emittedWarnings = new Set<string>();
 
 /** Returns the options without undefined values. Throws an error with `code` if one is invalid. */
 export function checkOptions<T extends object>(
@@ -62,7 +62,7 @@ export function checkOptions<T extends object>(
   }
   const entries = Object.entries(given).filter(([, value]) => value !== undefined);
   for (const [name, value] of entries) {
-    if (!Object.hasOwn(kinds, name)) warn(name, Object.keys(kinds));
+    if (!Object.hasOwn(kinds, name)) warnOfUnknownOption(name, Object.keys(kinds));
     else if (!kinds[name as keyof T].fits(value)) {
       const { expected } = kinds[name as keyof T];
       throw new OperationalError(code, `${name} is ${formatValue(value)}; expected ${expected}`);
@@ -71,10 +71,10 @@ export function checkOptions<T extends object>(
   return Object.fromEntries(entries) as Partial<T>;
 }
 
-function warn(name: string, known: readonly string[]): void {
+function warnOfUnknownOption(name: string, known: readonly string[]): void {
   const text = `there is no option ${formatValue(name)}${didYouMean(name, known)}; it has no effect`;
-  if (warned.has(text)) return;
-  warned.add(text);
+  if (emittedWarnings.has(text)) return;
+  emittedWarnings.add(text);
   process.emitWarning(text, { type: 'HeliosWarning', code: 'HELIOS_OPTION' });
 }
 

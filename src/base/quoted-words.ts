@@ -10,12 +10,12 @@ const ESCAPES: Readonly<Record<string, string>> = {
   a: '\x07',
 };
 
-/** As isspace() of C, and NUL. */
+/** True for NUL and for the characters that C's isspace() accepts. */
 function isBlank(char: string): boolean {
   return char === ' ' || (char >= '\t' && char <= '\r') || char === '\0';
 }
 
-interface Piece {
+interface ParsedWord {
   text: string;
   /** Offset of the first character after the word. */
   next: number;
@@ -35,7 +35,7 @@ export function splitQuoted(line: string): string[] | null {
   }
 }
 
-function readWord(line: string, from: number): Piece | null {
+function readWord(line: string, from: number): ParsedWord | null {
   let text = '';
   let at = from;
   while (at < line.length && !isBlank(line[at]!)) {
@@ -45,7 +45,7 @@ function readWord(line: string, from: number): Piece | null {
       at++;
       continue;
     }
-    const quoted = char === '"' ? readDouble(line, at + 1) : readSingle(line, at + 1);
+    const quoted = char === '"' ? readDoubleQuoted(line, at + 1) : readSingleQuoted(line, at + 1);
     if (quoted === null) return null;
     if (quoted.next < line.length && !isBlank(line[quoted.next]!)) return null;
     return { text: text + quoted.text, next: quoted.next };
@@ -53,7 +53,7 @@ function readWord(line: string, from: number): Piece | null {
   return { text, next: at };
 }
 
-function readDouble(line: string, from: number): Piece | null {
+function readDoubleQuoted(line: string, from: number): ParsedWord | null {
   let text = '';
   for (let at = from; at < line.length; at++) {
     const char = line[at]!;
@@ -75,7 +75,7 @@ function readDouble(line: string, from: number): Piece | null {
   return null;
 }
 
-function readSingle(line: string, from: number): Piece | null {
+function readSingleQuoted(line: string, from: number): ParsedWord | null {
   let text = '';
   for (let at = from; at < line.length; at++) {
     const char = line[at]!;

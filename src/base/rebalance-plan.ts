@@ -25,7 +25,7 @@ export interface PlanConstraints {
 export const BATCH_SLOTS = 2048;
 
 /** Differences below this share of a shard's load are not worth a move. */
-const TOLERANCE = 0.02;
+const LOAD_TOLERANCE = 0.02;
 
 /**
  * The fewest moves after which all remaining shards have the same number of slots, give or take
@@ -58,15 +58,15 @@ export function evenSlotsPlan(
   return moves;
 }
 
-/** Moves after which all shards have about the same load. */
+/** Plans migrations that give all shards about the same load. */
 export function rebalancePlan(shards: readonly ShardLoad[]): readonly PlannedMigration[] {
   const goal = sumOf(shards.map(({ load }) => load)) / shards.length;
   const needs = shards
-    .filter(({ load }) => load < goal * (1 - TOLERANCE))
+    .filter(({ load }) => load < goal * (1 - LOAD_TOLERANCE))
     .map(({ id, load }) => ({ id, missing: goal - load }));
   const moves: PlannedMigration[] = [];
   for (const { id: from, slots, load } of shards) {
-    if (load <= goal * (1 + TOLERANCE)) continue;
+    if (load <= goal * (1 + LOAD_TOLERANCE)) continue;
     const each = load / slots.length;
     // Take slots from the end, so that the remaining range stays contiguous.
     let end = slots.length;
@@ -83,7 +83,7 @@ export function rebalancePlan(shards: readonly ShardLoad[]): readonly PlannedMig
   return moves;
 }
 
-/** Moves that leave a shard without slots; the others get equal numbers of them. */
+/** Plans migrations that spread the slots of `drained` evenly over the other shards. */
 export function drainPlan(
   shards: readonly Omit<ShardLoad, 'load'>[],
   drained: string,

@@ -23,7 +23,7 @@ export interface ShardResources {
 export interface ShardSummary {
   readonly id: string;
   readonly count: number;
-  /** Such as `0-99,200`. */
+  /** Slot ranges, such as `0-99,200`. */
   readonly slots: string;
   /** A `drained` shard is marked for removal and has no slots or keys left. */
   readonly state: 'active' | 'draining' | 'drained';

@@ -2,10 +2,10 @@
 // the same seed gives the same sequence on all members and in all simulation runs.
 
 export class Rng {
-  #a: number;
-  #b: number;
-  #c: number;
-  #d: number;
+  #state0: number;
+  #state1: number;
+  #state2: number;
+  #state3: number;
 
   /** Any safe integer; its lower 53 bits are used. */
   constructor(seed: number) {
@@ -17,23 +17,23 @@ export class Rng {
       z = Math.imul(z ^ (z >>> 15), 0x735a2d97);
       return (z ^ (z >>> 15)) >>> 0;
     };
-    this.#a = splitmix();
-    this.#b = splitmix();
-    this.#c = splitmix();
-    this.#d = splitmix();
+    this.#state0 = splitmix();
+    this.#state1 = splitmix();
+    this.#state2 = splitmix();
+    this.#state3 = splitmix();
   }
 
   /** Uniform in [0, 2^32). */
   uint32(): number {
-    const times5 = Math.imul(this.#b, 5);
+    const times5 = Math.imul(this.#state1, 5);
     const result = Math.imul((times5 << 7) | (times5 >>> 25), 9) >>> 0;
-    const t = this.#b << 9;
-    this.#c ^= this.#a;
-    this.#d ^= this.#b;
-    this.#b ^= this.#c;
-    this.#a ^= this.#d;
-    this.#c ^= t;
-    this.#d = (this.#d << 11) | (this.#d >>> 21);
+    const t = this.#state1 << 9;
+    this.#state2 ^= this.#state0;
+    this.#state3 ^= this.#state1;
+    this.#state1 ^= this.#state2;
+    this.#state0 ^= this.#state3;
+    this.#state2 ^= t;
+    this.#state3 = (this.#state3 << 11) | (this.#state3 >>> 21);
     return result;
   }
 

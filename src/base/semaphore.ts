@@ -2,26 +2,26 @@
 
 export class Semaphore {
   readonly #limit: number;
-  readonly #waiting: (() => void)[] = [];
-  #running = 0;
+  readonly #waiters: (() => void)[] = [];
+  #runningTasks = 0;
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
   get waiting(): number {
-    return this.#waiting.length;
+    return this.#waiters.length;
   }
 
   async take<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#running < this.#limit) this.#running += 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    if (this.#runningTasks < this.#limit) this.#runningTasks += 1;
+    else await new Promise<void>((resolve) => this.#waiters.push(resolve));
     try {
       return await work();
     } finally {
       // Hand the permit directly to the next waiting task.
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running -= 1;
+      const next = this.#waiters.shift();
+      if (next === undefined) this.#runningTasks -= 1;
       else next();
     }
   }

@@ -1,9 +1,9 @@
 // Cooperative scheduling: long tasks are generators that yield every few tens of microseconds.
 
-/** Yields after each step but the last. */
+/** A long task that yields wherever it may be paused, and finally returns a `T`. */
 export type Steps<T = void> = Generator<undefined, T>;
 
-/** Runs all steps synchronously and returns the result. */
+/** Runs a generator to completion without pausing, and returns its result. */
 export function finish<T>(steps: Generator<unknown, T>): T {
   for (;;) {
     const step = steps.next();

@@ -4,7 +4,7 @@
 /** `message` continues a sentence that begins with the name of the file. */
 export class EncodingError extends Error {}
 
-const MARKED: readonly [mark: string, encoding: string][] = [
+const BOMS: readonly [mark: string, encoding: string][] = [
   ['efbbbf', 'utf-8'],
   ['fffe', 'utf-16le'],
   ['feff', 'utf-16be'],
@@ -13,7 +13,7 @@ const MARKED: readonly [mark: string, encoding: string][] = [
 /** Strips the byte order mark. An EncodingError never quotes the text, which may be secret. */
 export function decodeText(bytes: Buffer): string {
   const start = bytes.toString('hex', 0, 3);
-  const [mark = '', encoding = 'utf-8'] = MARKED.find(([mark]) => start.startsWith(mark)) ?? [];
+  const [mark = '', encoding = 'utf-8'] = BOMS.find(([mark]) => start.startsWith(mark)) ?? [];
   const body = bytes.subarray(mark.length / 2);
   if (encoding === 'utf-8' && body.includes(0)) {
     throw new EncodingError('has zero bytes and may be UTF-16; save it as UTF-8');

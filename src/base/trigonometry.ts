@@ -5,51 +5,51 @@
 /** Pi / 2 in three parts; multiples of the first two are exact. */
 const HALF_PI = [1.5707963267341256, 6.077100506303966e-11, 2.0222662487959506e-21] as const;
 
-/** Taylor's series, good for angles up to pi / 4. */
-const TERMS = 10;
+/** Enough terms for angles up to pi / 4. */
+const TAYLOR_TERMS = 10;
 
-function smallSine(x: number): number {
+function taylorSine(x: number): number {
   const square = x * x;
   let sum = 0;
-  for (let n = TERMS; n >= 1; n--) sum = (-square / (2 * n * (2 * n + 1))) * (1 + sum);
+  for (let n = TAYLOR_TERMS; n >= 1; n--) sum = (-square / (2 * n * (2 * n + 1))) * (1 + sum);
   return x + x * sum;
 }
 
-function smallCosine(x: number): number {
+function taylorCosine(x: number): number {
   const square = x * x;
   let sum = 0;
-  for (let n = TERMS; n >= 2; n--) sum = (-square / (2 * n * (2 * n - 1))) * (1 + sum);
+  for (let n = TAYLOR_TERMS; n >= 2; n--) sum = (-square / (2 * n * (2 * n - 1))) * (1 + sum);
   const half = square / 2;
   return 1 - (half + half * sum);
 }
 
 /** Computes sin(x + turns * pi / 2). Precision drops for angles beyond a few full circles. */
-function sineOf(x: number, turns: number): number {
+function shiftedSine(x: number, turns: number): number {
   const quarter = Math.round(x / (HALF_PI[0] + HALF_PI[1]));
   const rest = x - quarter * HALF_PI[0] - quarter * HALF_PI[1] - quarter * HALF_PI[2];
   const place = (((quarter + turns) % 4) + 4) % 4;
-  const value = place % 2 === 0 ? smallSine(rest) : smallCosine(rest);
+  const value = place % 2 === 0 ? taylorSine(rest) : taylorCosine(rest);
   return place < 2 ? value : -value;
 }
 
 export function sine(x: number): number {
-  return sineOf(x, 0);
+  return shiftedSine(x, 0);
 }
 
 export function cosine(x: number): number {
-  return sineOf(x, 1);
+  return shiftedSine(x, 1);
 }
 
 /** `x` must be in [0, 1]. */
 export function arcSine(x: number): number {
   if (x > 0.5) {
-    return HALF_PI[0] - (2 * smallArcSine(Math.sqrt((1 - x) / 2)) - HALF_PI[1]);
+    return HALF_PI[0] - (2 * taylorArcSine(Math.sqrt((1 - x) / 2)) - HALF_PI[1]);
   }
-  return smallArcSine(x);
+  return taylorArcSine(x);
 }
 
-/** Up to 0.5: Taylor's series, whose terms fall by a factor of four. */
-function smallArcSine(x: number): number {
+/** Requires x <= 0.5, where each term of the series is at most a quarter of the previous one. */
+function taylorArcSine(x: number): number {
   const square = x * x;
   let sum = 0;
   for (let n = 26; n >= 1; n--) {

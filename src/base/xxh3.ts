@@ -28,11 +28,11 @@ const STRIPE_BYTES = 64;
 const STRIPES_PER_BLOCK = 16;
 
 const secretView = viewOf(SECRET);
-const secret = (at: number): bigint => secretView.getBigUint64(at, true);
-const wrap = (value: bigint): bigint => BigInt.asUintN(64, value);
+const readSecret = (at: number): bigint => secretView.getBigUint64(at, true);
+const toUint64 = (value: bigint): bigint => BigInt.asUintN(64, value);
 const xorShift = (value: bigint, bits: bigint): bigint => value ^ (value >> bits);
-const rotate = (value: bigint, bits: bigint): bigint =>
-  wrap(value << bits) | (value >> (64n - bits));
+const rotateLeft = (value: bigint, bits: bigint): bigint =>
+  toUint64(value << bits) | (value >> (64n - bits));
 
 /** Returns 16 lower-case hexadecimal digits. */
 export function xxh3(bytes: Uint8Array): string {
@@ -45,7 +45,7 @@ function viewOf(bytes: Uint8Array): DataView {
 
 function hash(input: DataView): bigint {
   const length = input.byteLength;
-  if (length === 0) return avalancheOfXxh64(secret(56) ^ secret(64));
+  if (length === 0) return avalancheOfXxh64(readSecret(56) ^ readSecret(64));
   if (length <= 3) return hashUpTo3(input, length);
   if (length <= 8) return hashUpTo8(input, length);
   if (length <= 16) return hashUpTo16(input, length);
@@ -63,15 +63,15 @@ function hashUpTo3(input: DataView, length: number): bigint {
 function hashUpTo8(input: DataView, length: number): bigint {
   const first = BigInt(input.getUint32(0, true));
   const last = BigInt(input.getUint32(length - 4, true));
-  let value = ((first << 32n) | last) ^ secret(8) ^ secret(16);
-  value = wrap((value ^ rotate(value, 49n) ^ rotate(value, 24n)) * PRIME_MX2);
-  value = wrap((value ^ ((value >> 35n) + BigInt(length))) * PRIME_MX2);
+  let value = ((first << 32n) | last) ^ readSecret(8) ^ readSecret(16);
+  value = toUint64((value ^ rotateLeft(value, 49n) ^ rotateLeft(value, 24n)) * PRIME_MX2);
+  value = toUint64((value ^ ((value >> 35n) + BigInt(length))) * PRIME_MX2);
   return xorShift(value, 28n);
 }
 
 function hashUpTo16(input: DataView, length: number): bigint {
-  const low = input.getBigUint64(0, true) ^ secret(24) ^ secret(32);
-  const high = input.getBigUint64(length - 8, true) ^ secret(40) ^ secret(48);
+  const low = input.getBigUint64(0, true) ^ readSecret(24) ^ readSecret(32);
+  const high = input.getBigUint64(length - 8, true) ^ readSecret(40) ^ readSecret(48);
   const lowSwapped =
     input.getBigUint64(0) ^ secretView.getBigUint64(24) ^ secretView.getBigUint64(32);
   return avalanche(BigInt(length) + lowSwapped + high + foldedProduct(low, high));
@@ -80,18 +80,18 @@ function hashUpTo16(input: DataView, length: number): bigint {
 function hashUpTo128(input: DataView, length: number): bigint {
   let sum = BigInt(length) * PRIME64_1;
   for (let round = 0; round * 32 < length; round++) {
-    sum += mix(input, round * 16, round * 32);
-    sum += mix(input, length - 16 - round * 16, round * 32 + 16);
+    sum += mix16Bytes(input, round * 16, round * 32);
+    sum += mix16Bytes(input, length - 16 - round * 16, round * 32 + 16);
   }
   return avalanche(sum);
 }
 
 function hashUpTo240(input: DataView, length: number): bigint {
   let sum = BigInt(length) * PRIME64_1;
-  for (let at = 0; at < 128; at += 16) sum += mix(input, at, at);
+  for (let at = 0; at < 128; at += 16) sum += mix16Bytes(input, at, at);
   sum = avalanche(sum);
-  for (let at = 128; at + 16 <= length; at += 16) sum += mix(input, at, at - 125);
-  return avalanche(sum + mix(input, length - 16, 119));
+  for (let at = 128; at + 16 <= length; at += 16) sum += mix16Bytes(input, at, at - 125);
+  return avalanche(sum + mix16Bytes(input, length - 16, 119));
 }
 
 function hashLong(input: DataView, length: number): bigint {
@@ -110,15 +110,15 @@ function hashLong(input: DataView, length: number): bigint {
     const inBlock = stripe % STRIPES_PER_BLOCK;
     accumulate(sums, input, stripe * STRIPE_BYTES, inBlock * 8);
     if (inBlock < STRIPES_PER_BLOCK - 1) continue;
-    flush(sums, lanes);
+    addSumsToLanes(sums, lanes);
     scramble(lanes);
   }
   accumulate(sums, input, length - STRIPE_BYTES, SECRET.length - STRIPE_BYTES - 7);
-  flush(sums, lanes);
+  addSumsToLanes(sums, lanes);
   let sum = BigInt(length) * PRIME64_1;
   for (let lane = 0; lane < LANES; lane += 2) {
     const at = 11 + lane * 8;
-    sum += foldedProduct(lanes[lane]! ^ secret(at), lanes[lane + 1]! ^ secret(at + 8));
+    sum += foldedProduct(lanes[lane]! ^ readSecret(at), lanes[lane + 1]! ^ readSecret(at + 8));
   }
   return avalanche(sum);
 }
@@ -142,7 +142,7 @@ function accumulate(sums: Float64Array, input: DataView, at: number, secretAt: n
   }
 }
 
-function flush(sums: Float64Array, lanes: BigUint64Array): void {
+function addSumsToLanes(sums: Float64Array, lanes: BigUint64Array): void {
   for (let lane = 0; lane < LANES; lane++) {
     lanes[lane]! += BigInt(sums[2 * lane]!) + (BigInt(sums[2 * lane + 1]!) << 32n);
   }
@@ -151,28 +151,28 @@ function flush(sums: Float64Array, lanes: BigUint64Array): void {
 
 function scramble(lanes: BigUint64Array): void {
   for (let lane = 0; lane < LANES; lane++) {
-    const key = secret(SECRET.length - STRIPE_BYTES + lane * 8);
+    const key = readSecret(SECRET.length - STRIPE_BYTES + lane * 8);
     lanes[lane] = (xorShift(lanes[lane]!, 47n) ^ key) * PRIME32_1;
   }
 }
 
 /** Mixes 16 bytes of the input with 16 bytes of the secret. */
-function mix(input: DataView, at: number, secretAt: number): bigint {
+function mix16Bytes(input: DataView, at: number, secretAt: number): bigint {
   return foldedProduct(
-    input.getBigUint64(at, true) ^ secret(secretAt),
-    input.getBigUint64(at + 8, true) ^ secret(secretAt + 8),
+    input.getBigUint64(at, true) ^ readSecret(secretAt),
+    input.getBigUint64(at + 8, true) ^ readSecret(secretAt + 8),
   );
 }
 
 function foldedProduct(a: bigint, b: bigint): bigint {
-  return wrap(xorShift(a * b, 64n));
+  return toUint64(xorShift(a * b, 64n));
 }
 
 function avalanche(sum: bigint): bigint {
-  return xorShift(wrap(xorShift(wrap(sum), 37n) * PRIME_MX1), 32n);
+  return xorShift(toUint64(xorShift(toUint64(sum), 37n) * PRIME_MX1), 32n);
 }
 
 function avalancheOfXxh64(value: bigint): bigint {
-  const mixed = wrap(xorShift(value, 33n) * PRIME64_2);
-  return xorShift(wrap(xorShift(mixed, 29n) * PRIME64_3), 32n);
+  const mixed = toUint64(xorShift(value, 33n) * PRIME64_2);
+  return xorShift(toUint64(xorShift(mixed, 29n) * PRIME64_3), 32n);
 }

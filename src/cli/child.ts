@@ -25,30 +25,30 @@ export interface ChildEvents {
   onRestart(child: Child): void;
 }
 
-const FIRST_PAUSE_MS = 250;
-const LONGEST_PAUSE_MS = 5_000;
+const RESTART_DELAY_MIN_MS = 250;
+const RESTART_DELAY_MAX_MS = 5_000;
 /** The restart backoff resets after this much uptime. */
-const HEALTHY_MS = 10_000;
+const STABLE_UPTIME_MS = 10_000;
 /** An SMTP node may take 20 s to finish its sessions. */
-const STOP_MS = 30_000;
+const STOP_TIMEOUT_MS = 30_000;
 
 export class Child {
   readonly spec: ChildSpec;
-  /** Unexpected exits since the child last stayed up for HEALTHY_MS. */
+  /** Unexpected exits since the child last stayed up for STABLE_UPTIME_MS. */
   deaths = 0;
   readonly #events: ChildEvents;
   #process: ChildProcess | null = null;
-  #restart: NodeJS.Timeout | null = null;
+  #restartTimer: NodeJS.Timeout | null = null;
   #startedAt = 0;
-  #pauseMs = 0;
-  #stopping = false;
+  #restartDelayMs = 0;
+  #isStopping = false;
 
   constructor(spec: ChildSpec, events: ChildEvents) {
     this.spec = spec;
     this.#events = events;
   }
 
-  /** 0 while it is not running. */
+  /** 0 while the child is not running. */
   get pid(): number {
     return this.#process?.pid ?? 0;
   }
@@ -67,38 +67,36 @@ export class Child {
     this.#startedAt = performance.now();
     // Ignore EPIPE after the child exits; the 'exit' event handles that case.
     child.stdin?.on('error', () => {});
-    child.once('error', (error) => this.#ended(child, error.message));
+    child.once('error', (error) => this.#onExit(child, error.message));
     child.once('exit', (code, signal) => {
-      this.#ended(child, signal === null ? `status ${code}` : `signal ${signal}`);
+      this.#onExit(child, signal === null ? `status ${code}` : `signal ${signal}`);
     });
   }
 
-  #ended(child: ChildProcess, reason: string): void {
+  #onExit(child: ChildProcess, reason: string): void {
     if (this.#process !== child) return;
     this.#process = null;
-    if (this.#stopping) return;
-    if (performance.now() - this.#startedAt > HEALTHY_MS) this.deaths = 0;
-    const previousMs = this.deaths === 0 ? 0 : this.#pauseMs;
-    this.#pauseMs = nextBackoffMs(previousMs, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
+    if (this.#isStopping) return;
+    if (performance.now() - this.#startedAt > STABLE_UPTIME_MS) this.deaths = 0;
+    const previousMs = this.deaths === 0 ? 0 : this.#restartDelayMs;
+    this.#restartDelayMs = nextBackoffMs(previousMs, RESTART_DELAY_MIN_MS, RESTART_DELAY_MAX_MS);
     this.deaths++;
-    this.#restart = setTimeout(() => {
+    this.#restartTimer = setTimeout(() => {
       this.start();
       this.#events.onRestart(this);
-    }, this.#pauseMs);
-    this.#events.onDeath(this, reason, this.#pauseMs);
+    }, this.#restartDelayMs);
+    this.#events.onDeath(this, reason, this.#restartDelayMs);
   }
 
-  /**
-   * Sends SIGTERM, and SIGKILL after STOP_MS. Resolves when the process has ended; never rejects.
-   */
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves on exit, and never rejects. */
   async stop(): Promise<void> {
-    this.#stopping = true;
-    if (this.#restart !== null) clearTimeout(this.#restart);
+    this.#isStopping = true;
+    if (this.#restartTimer !== null) clearTimeout(this.#restartTimer);
     const child = this.#process;
     if (child === null) return;
     const gone = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     child.kill('SIGTERM');
-    const force = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
+    const force = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
     await gone;
     clearTimeout(force);
   }

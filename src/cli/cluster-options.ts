@@ -101,7 +101,7 @@ type PortsKey =
   | 'smtpMetricsPorts'
   | 'sinkPort';
 
-/** One port for each process; 0 is any free port. */
+/** Each port list is expanded to one port per process. Port 0 means any free port. */
 export interface LocalClusterOptions extends Options {
   readonly origins: Loaded<typeof clusterSettings>['origins'];
   readonly notes: readonly string[];

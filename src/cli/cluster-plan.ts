@@ -47,19 +47,19 @@ export interface Programs {
   readonly smtp: string;
 }
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const PACKAGE_ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 export const programs: Programs = {
-  atlasd: join(ROOT, 'bin/helios-atlasd'),
-  smtp: join(ROOT, 'bin/helios-smtp'),
+  atlasd: join(PACKAGE_ROOT, 'bin/helios-atlasd'),
+  smtp: join(PACKAGE_ROOT, 'bin/helios-smtp'),
 };
 
-export const EXAMPLES = join(ROOT, 'examples');
-export const HELIOS_CLI = join(ROOT, 'bin/helios-cli');
+export const EXAMPLES = join(PACKAGE_ROOT, 'examples');
+export const HELIOS_CLI = join(PACKAGE_ROOT, 'bin/helios-cli');
 
 /** A wrapper that runs node with tuned memory options. */
-const NODE = join(ROOT, 'bin/node-with-heap');
-const WATCH = new URL('./parent-watch.js', import.meta.url).href;
+const NODE_WRAPPER = join(PACKAGE_ROOT, 'bin/node-with-heap');
+const PARENT_WATCH_URL = new URL('./parent-watch.js', import.meta.url).href;
 
 /** The nodes of each shard. */
 export function shardsOf({ atlas }: Pick<ClusterPlan, 'atlas'>): readonly AtlasPlan[][] {
@@ -85,23 +85,20 @@ interface PortRequest {
   readonly port: number;
 }
 
-/**
- * Checks all ports. Rejects with E_PORT_TAKEN, which names each port in use, the process that needs
- * it and the option to change.
- */
+/** Assigns all ports. Rejects with E_PORT_TAKEN, naming each busy port and the option to change. */
 export async function planCluster(options: LocalClusterOptions): Promise<ClusterPlan> {
   // Only the nodes use the Raft ports, and macOS occupies port 7000.
   const isMovable = options.origins.raftPorts.source === 'default';
   const wanted = [
-    ...each(options.ports, 'node-', clusterSettings.ports),
-    ...each(options.raftPorts, 'node-', clusterSettings.raftPorts).map((port) => ({
+    ...portRequests(options.ports, 'node-', clusterSettings.ports),
+    ...portRequests(options.raftPorts, 'node-', clusterSettings.raftPorts).map((port) => ({
       ...port,
       isMovable,
     })),
-    ...each(options.metricsPorts, 'node-', clusterSettings.metricsPorts),
-    ...each(options.httpPorts, 'node-', clusterSettings.httpPorts),
-    ...each(options.smtpPorts, 'smtp-', clusterSettings.smtpPorts),
-    ...each(options.smtpMetricsPorts, 'smtp-', clusterSettings.smtpMetricsPorts),
+    ...portRequests(options.metricsPorts, 'node-', clusterSettings.metricsPorts),
+    ...portRequests(options.httpPorts, 'node-', clusterSettings.httpPorts),
+    ...portRequests(options.smtpPorts, 'smtp-', clusterSettings.smtpPorts),
+    ...portRequests(options.smtpMetricsPorts, 'smtp-', clusterSettings.smtpMetricsPorts),
   ];
   const needsMailbox = options.smtp > 0 && options.nextHop === null;
   if (needsMailbox) {
@@ -139,13 +136,11 @@ export async function planCluster(options: LocalClusterOptions): Promise<Cluster
   };
 }
 
-function each(ports: readonly number[], prefix: string, row: Setting): PortRequest[] {
+function portRequests(ports: readonly number[], prefix: string, row: Setting): PortRequest[] {
   return ports.map((port, at) => ({ who: `${prefix}${at + 1}`, option: flagOf(row), port }));
 }
 
-/**
- * Replaces each port 0 with a free port. All ports stay bound until the end, so they are distinct.
- */
+/** Replaces each port 0 with a free port. Binding all ports at once keeps them distinct. */
 async function reservePorts(host: string, wanted: readonly PortRequest[]): Promise<number[]> {
   const held: Server[] = [];
   const ports: number[] = [];
@@ -181,10 +176,7 @@ function bindPort(host: string, port: number): Promise<Server | string> {
   });
 }
 
-/**
- * The command line of an atlasd. The heap limit divides the memory among the nodes; it is not
- * reserved.
- */
+/** Builds an atlasd command line. The nodes' heap limits share the machine's memory equally. */
 export function atlasSpec(plan: ClusterPlan, node: AtlasPlan, run: Programs): ChildSpec {
   const at = (port: number): string => formatEndpoint({ host: plan.host, port });
   const members = plan.atlas.filter(({ shard }) => shard === node.shard);
@@ -194,10 +186,10 @@ export function atlasSpec(plan: ClusterPlan, node: AtlasPlan, run: Programs): Ch
     name: node.id,
     directory: node.directory,
     logFile: join(node.directory, 'atlasd.log'),
-    program: NODE,
+    program: NODE_WRAPPER,
     argv: [
       `--max-old-space-size=${heapMb}`,
-      `--import=${WATCH}`,
+      `--import=${PARENT_WATCH_URL}`,
       run.atlasd,
       `-data-dir=${node.directory}`,
       `-listen=${at(node.port)}`,
@@ -223,8 +215,8 @@ export function smtpSpec(plan: ClusterPlan, node: SmtpPlan, run: Programs): Chil
     name: node.id,
     directory: node.directory,
     logFile: join(node.directory, 'smtp.log'),
-    program: NODE,
-    argv: [`--import=${WATCH}`, run.smtp],
+    program: NODE_WRAPPER,
+    argv: [`--import=${PARENT_WATCH_URL}`, run.smtp],
     env: {
       NODE_ID: node.id,
       VALKEY_URL: `valkey://${login}${hosts.join(',')}`,

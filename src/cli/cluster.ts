@@ -37,40 +37,42 @@ import { type Mailbox, openMailbox } from './mailbox.js';
 import { leaderOf, probeSmtp, probeStore } from './probe.js';
 import { readyScreen } from './screen.js';
 
-const READY_MS = 60_000;
+const STARTUP_MS = 60_000;
 const POLL_MS = 50;
 /** A node that has exited this often before it was ready is considered broken. */
-const DEATHS_MAX = 3;
+const STARTUP_CRASHES_MAX = 3;
 
 export type PrintLine = (line: string) => void;
 
 export class LocalCluster {
   readonly plan: ClusterPlan;
   readonly #print: PrintLine;
-  readonly #atlas: readonly Child[];
-  readonly #smtp: readonly Child[];
+  readonly #atlasNodes: readonly Child[];
+  readonly #smtpNodes: readonly Child[];
   #mailbox: Mailbox | null = null;
-  #broken: Child | null = null;
-  #ready = false;
-  #stopped: Promise<void> | null = null;
+  #crashingChild: Child | null = null;
+  #isReady = false;
+  #shutdown: Promise<void> | null = null;
 
   constructor(plan: ClusterPlan, print: PrintLine, run: Programs = programs) {
     this.plan = plan;
     this.#print = print;
-    const events = this.#events();
-    this.#atlas = plan.atlas.map((node) => new Child(atlasSpec(plan, node, run), events));
-    this.#smtp = plan.smtp.map((node) => new Child(smtpSpec(plan, node, run), events));
+    const events = this.#childEventHandlers();
+    this.#atlasNodes = plan.atlas.map((node) => new Child(atlasSpec(plan, node, run), events));
+    this.#smtpNodes = plan.smtp.map((node) => new Child(smtpSpec(plan, node, run), events));
   }
 
   /** Process id by node name; 0 while it is not running. */
   get pids(): ReadonlyMap<string, number> {
-    return new Map([...this.#atlas, ...this.#smtp].map((child) => [child.spec.name, child.pid]));
+    return new Map(
+      [...this.#atlasNodes, ...this.#smtpNodes].map((child) => [child.spec.name, child.pid]),
+    );
   }
 
-  #events(): ChildEvents {
+  #childEventHandlers(): ChildEvents {
     return {
       onDeath: (child, reason, pauseMs) => {
-        if (!this.#ready && child.deaths >= DEATHS_MAX) this.#broken = child;
+        if (!this.#isReady && child.deaths >= STARTUP_CRASHES_MAX) this.#crashingChild = child;
         const when = `restarting in ${pauseMs / 1000} s`;
         this.#print(`${child.spec.name} exited (${reason}); ${when}; log: ${child.spec.logFile}`);
       },
@@ -78,49 +80,49 @@ export class LocalCluster {
     };
   }
 
-  /**
-   * Resolves with the leader of each shard when all nodes are ready. Rejects with E_START and the
-   * end of the log.
-   */
+  /** Resolves with each shard's leader once all nodes are ready, or rejects with E_START. */
   async start(): Promise<readonly string[]> {
     const { mailbox, host } = this.plan;
     if (mailbox !== null) {
       this.#mailbox = await openMailbox({ host, ...mailbox }, (file) => {
-        if (this.#ready) this.#print(`mail delivered: ${file}`);
+        if (this.#isReady) this.#print(`mail delivered: ${file}`);
       });
     }
-    const deadline = performance.now() + READY_MS;
-    for (const child of this.#atlas) child.start();
-    const leaders = await this.#until(deadline, 'leader recognized by all nodes', () =>
-      this.#leaders(),
+    const deadline = performance.now() + STARTUP_MS;
+    for (const child of this.#atlasNodes) child.start();
+    const leaders = await this.#pollUntil(deadline, 'leader recognized by all nodes', () =>
+      this.#leadersIfReady(),
     );
     if (leaders.length > 1) await joinPlannedShards(this.plan);
-    for (const child of this.#smtp) child.start();
-    await this.#until(deadline, 'greeting from every SMTP node', () => this.#smtpUp());
-    this.#ready = true;
+    for (const child of this.#smtpNodes) child.start();
+    await this.#pollUntil(deadline, 'greeting from every SMTP node', () => this.#probeSmtpNodes());
+    this.#isReady = true;
     return leaders;
   }
 
-  async #until<T>(deadline: number, what: string, ask: () => Promise<T | null>): Promise<T> {
+  async #pollUntil<T>(deadline: number, what: string, ask: () => Promise<T | null>): Promise<T> {
     for (;;) {
       const answer = await ask();
       if (answer !== null) return answer;
-      if (this.#stopped !== null) throw new OperationalError('E_STOPPED', 'stopped while starting');
-      const child = this.#broken;
+      if (this.#shutdown !== null)
+        throw new OperationalError('E_STOPPED', 'stopped while starting');
+      const child = this.#crashingChild;
       if (child !== null) {
         const tail = logTail(child.spec.logFile, 15);
         throw new OperationalError('E_START', `${child.spec.name} failed to start:\n${tail}`);
       }
       if (performance.now() > deadline) {
-        const logs = [...this.#atlas, ...this.#smtp].map((each) => each.spec.logFile).join(' ');
-        throw new OperationalError('E_START', `no ${what} in ${READY_MS / 1000} s; see ${logs}`);
+        const logs = [...this.#atlasNodes, ...this.#smtpNodes]
+          .map((each) => each.spec.logFile)
+          .join(' ');
+        throw new OperationalError('E_START', `no ${what} in ${STARTUP_MS / 1000} s; see ${logs}`);
       }
       await pause(POLL_MS);
     }
   }
 
   /** The ids of the leaders, one for each shard, if all nodes are ready. */
-  async #leaders(): Promise<readonly string[] | null> {
+  async #leadersIfReady(): Promise<readonly string[] | null> {
     const { host, atlas } = this.plan;
     const problems = await Promise.all(atlas.map(({ port }) => probeStore({ host, port })));
     if (problems.some((problem) => problem !== null)) return null;
@@ -128,25 +130,22 @@ export class LocalCluster {
     return leaders.every((leader) => leader !== null) ? leaders : null;
   }
 
-  async #smtpUp(): Promise<true | null> {
+  async #probeSmtpNodes(): Promise<true | null> {
     const { host, smtp } = this.plan;
     const up = await Promise.all(smtp.map((node) => probeSmtp(host, node.port)));
     return up.every((each) => each) ? true : null;
   }
 
-  /**
-   * May be called more than once. SMTP nodes stop first, because they need the store to save their
-   * work.
-   */
+  /** Idempotent. SMTP nodes stop first, because they need the store to save their work. */
   stop(): Promise<void> {
-    this.#stopped ??= this.#stopInOrder();
-    return this.#stopped;
+    this.#shutdown ??= this.#stopInOrder();
+    return this.#shutdown;
   }
 
   async #stopInOrder(): Promise<void> {
-    await Promise.all(this.#smtp.map((child) => child.stop()));
+    await Promise.all(this.#smtpNodes.map((child) => child.stop()));
     await this.#mailbox?.close();
-    await Promise.all(this.#atlas.map((child) => child.stop()));
+    await Promise.all(this.#atlasNodes.map((child) => child.stop()));
   }
 }
 
@@ -161,9 +160,9 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
     }
     for (const note of command.config.notes) print(`helios-cluster: ${note}`);
     hideInProcessList(secretWords(clusterSettings, command.config.origins), REDACTED);
-    cluster = await prepare(command.config, print);
+    cluster = await buildCluster(command.config, print);
   } catch (error) {
-    return report(error, print, 2);
+    return reportError(error, print, 2);
   }
   const signalled = new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
@@ -184,14 +183,14 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
   } catch (error) {
     await cluster.stop();
     if (error instanceof OperationalError && error.code === 'E_STOPPED') return 0;
-    return report(error, print, 1);
+    return reportError(error, print, 1);
   }
   await signalled;
   print('stopped');
   return 0;
 }
 
-async function prepare(options: LocalClusterOptions, print: PrintLine): Promise<LocalCluster> {
+async function buildCluster(options: LocalClusterOptions, print: PrintLine): Promise<LocalCluster> {
   prepareDataDirectory(options.dataDir);
   await lockDataDirectory(options);
   if (!options.reset) checkLayout(options.dataDir, options);
@@ -204,7 +203,7 @@ async function prepare(options: LocalClusterOptions, print: PrintLine): Promise<
   return new LocalCluster(plan, print);
 }
 
-function report(error: unknown, print: PrintLine, status: number): number {
+function reportError(error: unknown, print: PrintLine, status: number): number {
   if (!(error instanceof OperationalError)) throw error;
   for (const line of error.message.split('\n')) print(`helios-cluster: ${line}`);
   return status;

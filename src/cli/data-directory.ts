@@ -9,22 +9,22 @@ import { lockFile, lockHolder } from '../platform/lock-file.js';
 import { makeDirectory } from '../platform/make-directory.js';
 import type { LocalClusterOptions } from './cluster-options.js';
 
-const MARKER = '.helios-cluster';
-const LOCK = 'cluster.lock';
-const NODE_LOCK = 'helios.lock';
-const LAYOUT = 'cluster.layout';
-const SECRET = 'cluster.secret';
+const MARKER_FILE = '.helios-cluster';
+const LOCK_FILE = 'cluster.lock';
+const NODE_LOCK_FILE = 'helios.lock';
+const LAYOUT_FILE = 'cluster.layout';
+const SECRET_FILE = 'cluster.secret';
 
 /** Creates the directory, and the marker if it is empty. */
 export function prepareDataDirectory(directory: string): void {
   makeDirectory(directory);
   if (readdirSync(directory).length > 0) return;
-  writeFileSync(join(directory, MARKER), 'Made by helios-cluster; --reset may delete this.\n');
+  writeFileSync(join(directory, MARKER_FILE), 'Made by helios-cluster; --reset may delete this.\n');
 }
 
 /** Creates the cluster secret file if needed. The secret lets a node rejoin after data loss. */
 export function secretFile(directory: string): string {
-  const path = join(directory, SECRET);
+  const path = join(directory, SECRET_FILE);
   makeDirectory(directory);
   if (!existsSync(path)) writeFileSync(path, randomUUID(), { mode: 0o600 });
   return path;
@@ -32,15 +32,16 @@ export function secretFile(directory: string): string {
 
 /** Empties the directory. Throws E_NOT_OURS if it has no marker. */
 export function resetDataDirectory(directory: string): void {
-  if (!existsSync(join(directory, MARKER))) {
+  if (!existsSync(join(directory, MARKER_FILE))) {
     throw new OperationalError(
       'E_NOT_OURS',
-      `--reset: ${directory} was not made by helios-cluster (it has no ${MARKER} file); ` +
+      `--reset: ${directory} was not made by helios-cluster (it has no ${MARKER_FILE} file); ` +
         'delete it yourself, or choose another with --data-dir',
     );
   }
   for (const name of readdirSync(directory)) {
-    if (name !== MARKER && name !== LOCK) rmSync(join(directory, name), { recursive: true });
+    if (name !== MARKER_FILE && name !== LOCK_FILE)
+      rmSync(join(directory, name), { recursive: true });
   }
 }
 
@@ -55,10 +56,10 @@ export async function lockDataDirectory({
 }: Pick<LocalClusterOptions, 'dataDir' | 'reset' | 'ports'>): Promise<void> {
   const nodeLocks = reset
     ? readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((path) =>
-        path.endsWith(NODE_LOCK),
+        path.endsWith(NODE_LOCK_FILE),
       )
-    : ports.map((_, at) => join(`node${at + 1}`, NODE_LOCK));
-  for (const lock of [LOCK, ...nodeLocks]) {
+    : ports.map((_, at) => join(`node${at + 1}`, NODE_LOCK_FILE));
+  for (const lock of [LOCK_FILE, ...nodeLocks]) {
     const pid = await lockHolder(join(dataDir, lock));
     if (pid === null) continue;
     throw new OperationalError(
@@ -66,41 +67,41 @@ export async function lockDataDirectory({
       `Helios is already running in ${dataDir} (pid ${pid}); stop it first, or choose another --data-dir`,
     );
   }
-  await lockFile(join(dataDir, LOCK));
-  process.once('exit', () => rmSync(join(dataDir, LOCK), { force: true }));
+  await lockFile(join(dataDir, LOCK_FILE));
+  process.once('exit', () => rmSync(join(dataDir, LOCK_FILE), { force: true }));
 }
 
 type Layout = Pick<LocalClusterOptions, 'nodes' | 'shards'>;
 
-function flagsOf({ nodes, shards }: Layout): string {
+function layoutFlags({ nodes, shards }: Layout): string {
   return `--nodes=${nodes} --shards=${shards}`;
 }
 
 function storedLayout(directory: string): Layout | null {
-  const path = join(directory, LAYOUT);
+  const path = join(directory, LAYOUT_FILE);
   const found =
     existsSync(path) && /^--nodes=(\d+) --shards=(\d+)/.exec(readFileSync(path, 'utf8'));
   return found ? { nodes: Number(found[1]), shards: Number(found[2]) } : null;
 }
 
-/** Call this once the cluster is up. Nodes that were left out are still members. */
+/** Call once the cluster is up. The node count never shrinks: unstarted nodes remain members. */
 export function recordLayout(directory: string, { nodes, shards }: Layout): void {
   const members = Math.max(nodes, storedLayout(directory)?.nodes ?? 0);
-  writeFileSync(join(directory, LAYOUT), `${flagsOf({ nodes: members, shards })}\n`);
+  writeFileSync(join(directory, LAYOUT_FILE), `${layoutFlags({ nodes: members, shards })}\n`);
 }
 
 /** Throws E_START if the existing data cannot run with this layout. */
 export function checkLayout(directory: string, wanted: Layout): void {
   const stored = storedLayout(directory);
-  if (stored === null || canBecome(stored, wanted)) return;
+  if (stored === null || canChangeLayout(stored, wanted)) return;
   throw new OperationalError(
     'E_START',
-    `the data in ${directory} has another layout; start with ${flagsOf(stored)}, delete it with ` +
+    `the data in ${directory} has another layout; start with ${layoutFlags(stored)}, delete it with ` +
       '--reset, or choose another --data-dir',
   );
 }
 
-function canBecome(stored: Layout, wanted: Layout): boolean {
+function canChangeLayout(stored: Layout, wanted: Layout): boolean {
   if (wanted.nodes === stored.nodes) return wanted.shards >= stored.shards;
   if (stored.shards > 1) return false;
   // A single node adds any number of peers. A cluster needs its quorum, and adds one at a time.
@@ -108,7 +109,6 @@ function canBecome(stored: Layout, wanted: Layout): boolean {
   return wanted.shards === 1 && wanted.nodes < stored.nodes && wanted.nodes > stored.nodes / 2;
 }
 
-/** The last lines of a log. */
 export function logTail(file: string, lines: number): string {
   if (!existsSync(file)) return '';
   return readFileSync(file, 'utf8').trimEnd().split('\n').slice(-lines).join('\n');

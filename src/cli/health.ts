@@ -14,13 +14,13 @@ import { type ProbeTarget, probeStore } from './probe.js';
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
 const tlsPort = isKubernetesServiceVariable('HELIOS_TLS_PORT', tls) ? '' : tls;
 const probePath = process.env[PROBE_FILE] ?? '';
-const published = existsSync(probePath)
+const publishedProbe = existsSync(probePath)
   ? (JSON.parse(readFileSync(probePath, 'utf8')) as ProbeFile)
   : null;
-const certFile = published?.certFile ?? process.env.HELIOS_TLS_CERT_FILE;
-const keyFile = published?.keyFile ?? process.env.HELIOS_TLS_KEY_FILE;
+const certFile = publishedProbe?.certFile ?? process.env.HELIOS_TLS_CERT_FILE;
+const keyFile = publishedProbe?.keyFile ?? process.env.HELIOS_TLS_KEY_FILE;
 
-function targetOf(text: string): ProbeTarget | InvalidValue {
+function parseTarget(text: string): ProbeTarget | InvalidValue {
   if (text.startsWith('unix:')) return { host: '', port: 0, path: text.slice('unix:'.length) };
   const endpoint = parseEndpoint(text.replace(/^rediss:\/\//, ''), true);
   if (endpoint instanceof InvalidValue) return endpoint;
@@ -42,7 +42,7 @@ function tlsOptions(): NonNullable<ProbeTarget['tls']> {
   return { ...own, rejectUnauthorized: false };
 }
 
-const target = targetOf(process.argv[2] ?? published?.address ?? HELIOS_LISTEN);
+const target = parseTarget(process.argv[2] ?? publishedProbe?.address ?? HELIOS_LISTEN);
 if (target instanceof InvalidValue) {
   process.stderr.write(`health: ${target.what}; expected host:port\n`);
   process.exitCode = 2;

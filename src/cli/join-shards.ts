@@ -4,8 +4,7 @@ import { CliSession } from './admin/session.js';
 import { joinShards } from './admin/shards/shards.js';
 import { addressOf, type ClusterPlan, hostOf, shardsOf } from './cluster-plan.js';
 
-/** A terminal that discards all output. */
-const SILENT = { out: () => {}, error: () => {}, write: () => {}, clear: () => {} };
+const NO_OUTPUT = { out: () => {}, error: () => {}, write: () => {}, clear: () => {} };
 
 /** Does nothing if the shards are already joined. */
 export async function joinPlannedShards(plan: ClusterPlan): Promise<void> {
@@ -18,7 +17,7 @@ export async function joinPlannedShards(plan: ClusterPlan): Promise<void> {
     password,
     db: 0,
   };
-  const session = new CliSession({ ...SILENT, isScreen: false, env: {} }, false, at, () => ({}));
+  const session = new CliSession({ ...NO_OUTPUT, isScreen: false, env: {} }, false, at, () => ({}));
   try {
     await joinShards(
       session,

@@ -27,7 +27,7 @@ export async function openMailbox(
     banner: 'Helios mailbox',
     logger: false,
     onData(stream, session, done) {
-      store(at.directory, stream, session).then((file) => {
+      saveMessage(at.directory, stream, session).then((file) => {
         onMail(file);
         done();
       }, done);
@@ -49,7 +49,7 @@ export async function openMailbox(
   };
 }
 
-async function store(
+async function saveMessage(
   directory: string,
   stream: SMTPServerDataStream,
   session: SMTPServerSession,

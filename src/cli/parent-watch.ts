@@ -4,13 +4,13 @@
 
 const GRACE_MS = 30_000;
 
-function parentGone(): void {
+function onParentExit(): void {
   setTimeout(() => process.exit(1), GRACE_MS).unref();
   process.kill(process.pid, 'SIGTERM');
 }
 
-process.stdin.once('end', parentGone);
-process.stdin.once('error', parentGone);
+process.stdin.once('end', onParentExit);
+process.stdin.once('error', onParentExit);
 process.stdin.resume();
 // The pipe must not keep the process alive.
 if ('unref' in process.stdin) process.stdin.unref();

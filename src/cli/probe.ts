@@ -17,14 +17,14 @@ export interface ProbeTarget {
 
 /** Returns the reason why a store node is not ready, or null if it is ready. */
 export async function probeStore(target: ProbeTarget): Promise<string | null> {
-  const line = await firstLine(target, 'RAFT.READY\r\n');
+  const line = await firstReplyLine(target, 'RAFT.READY\r\n');
   if (line === '+OK') return null;
   return line === '' ? 'no answer' : line.replace(/^-/, '');
 }
 
 /** Whether an SMTP server sends its greeting. */
 export async function probeSmtp(host: string, port: number): Promise<boolean> {
-  return (await firstLine({ host, port }, '')).startsWith('220');
+  return (await firstReplyLine({ host, port }, '')).startsWith('220');
 }
 
 /** Finds the leader's id from the nodes' metrics. Null unless exactly one node is leader. */
@@ -43,7 +43,7 @@ export async function leaderOf(
   return leaders.length === 1 ? leaders[0]!.id : null;
 }
 
-async function firstLine(target: ProbeTarget, request: string): Promise<string> {
+async function firstReplyLine(target: ProbeTarget, request: string): Promise<string> {
   const text = await sendAndRead(target, request, (received) => received.includes('\n'));
   return /^(.*?)\r?\n/.exec(text)?.[1] ?? '';
 }

@@ -25,15 +25,15 @@ export interface ScreenFacts {
 /** Paths in the suggested commands are relative to the working directory. */
 export function readyScreen(facts: ScreenFacts): string {
   const { plan, dashboard } = facts;
-  const parts = [['Helios is up.'], table(facts), redisHints(facts)];
+  const parts = [['Helios is up.'], nodeTable(facts), redisHints(facts)];
   if (plan.smtp.length > 0) parts.push(mailHints(facts));
-  if (shardsOf(plan)[0]!.length > 2) parts.push(failureHints(facts));
+  if (shardsOf(plan)[0]!.length > 2) parts.push(failoverHints(facts));
   parts.push(['Ctrl-C stops everything. Data and logs stay in:', `  ${plan.dataDir}`]);
   parts.push([`Dashboard: ${dashboard}`]);
   return parts.map((lines) => `\n${lines.join('\n')}\n`).join('');
 }
 
-function table({ plan, leaders, pids }: ScreenFacts): string[] {
+function nodeTable({ plan, leaders, pids }: ScreenFacts): string[] {
   const rows = [['', 'clients', 'metrics', 'members', 'pid', '']];
   const pid = (name: string): string => String(pids.get(name) ?? '');
   const at = (port: number): string => formatEndpoint({ host: plan.host, port });
@@ -88,7 +88,7 @@ function redisHints({ plan }: ScreenFacts): string[] {
     `  ${redisCli(plan, second!.port)} GET mykey`,
     ...(hasShards(plan)
       ? ['List the shards:', `  ${heliosCli(plan, first!.port)} shards`]
-      : ['Without redis-cli:', `  ${example('set-get.mjs')} ${shellQuote(urls)}`]),
+      : ['Without redis-cli:', `  ${exampleCommand('set-get.mjs')} ${shellQuote(urls)}`]),
   ];
 }
 
@@ -97,14 +97,14 @@ function mailHints({ plan }: ScreenFacts): string[] {
   const url = shellQuote(`smtp://${address}`);
   const lines = [
     'Send a message through an SMTP node:',
-    `  ${example('send-mail.mjs')} ${shellQuote(address)}`,
+    `  ${exampleCommand('send-mail.mjs')} ${shellQuote(address)}`,
     `  printf 'Subject: Hello\\n\\nHello\\n' | curl ${url} --crlf -T - --mail-from a@example.org --mail-rcpt b@example.org`,
   ];
   if (plan.mailbox !== null) lines.push(`  ls ${shellQuote(plan.mailbox.directory)}`);
   return lines;
 }
 
-function failureHints({ plan, leaders, pids }: ScreenFacts): string[] {
+function failoverHints({ plan, leaders, pids }: ScreenFacts): string[] {
   const [leader = ''] = leaders;
   const other = plan.atlas.find((node) => node.id !== leader)!;
   return [
@@ -129,7 +129,7 @@ function heliosCli(plan: ClusterPlan, port: number): string {
   return `${relativePath(HELIOS_CLI)} --host ${addressOf(plan.host, port)}${login}`;
 }
 
-function example(name: string): string {
+function exampleCommand(name: string): string {
   return `node ${relativePath(join(EXAMPLES, name))}`;
 }
 

@@ -39,7 +39,7 @@ export function readArguments(
     const values = attached === undefined ? takeValues(found.takes, argv, at, options) : [attached];
     if (attached === undefined) at += values.length;
     if (found.takes === 'secret') {
-      const rest = secretWords(argv, at, options).length;
+      const rest = takeSecretWords(argv, at, options).length;
       at += rest;
       if (rest > 0) {
         const why = 'is followed by a word that is not an option; a value with spaces needs quotes';
@@ -56,14 +56,14 @@ export function readArguments(
   return given;
 }
 
-interface Found {
+interface Match {
   readonly name: string;
   readonly takes: Takes;
   /** Written as --no-name. */
   readonly negated: boolean;
 }
 
-function findOption(typed: string, options: ReadonlyMap<string, Takes>): Found | null {
+function findOption(typed: string, options: ReadonlyMap<string, Takes>): Match | null {
   const name = typed.toLowerCase().replaceAll('_', '-');
   const takes = options.get(name);
   if (takes !== undefined) return { name, takes, negated: false };
@@ -80,8 +80,8 @@ function takeValues(
   options: ReadonlyMap<string, Takes>,
 ): string[] {
   const next = argv[at];
-  if (takes === 'secrets') return secretWords(argv, at, options);
-  if (takes === 'secret') return secretWords(argv, at, options).slice(0, 1);
+  if (takes === 'secrets') return takeSecretWords(argv, at, options);
+  if (takes === 'secret') return takeSecretWords(argv, at, options).slice(0, 1);
   if (takes === 'boolean') {
     return next !== undefined && parseBoolean(next) !== undefined ? [next] : [];
   }
@@ -91,7 +91,7 @@ function takeValues(
 }
 
 /** Reads up to the next known option. Unknown options may be part of the secret. */
-function secretWords(
+function takeSecretWords(
   argv: readonly string[],
   at: number,
   options: ReadonlyMap<string, Takes>,
@@ -110,7 +110,7 @@ function isValue(word: string | undefined): boolean {
   return word !== undefined && !/^--?[A-Za-z]/.test(word);
 }
 
-function booleanText(found: Found, values: readonly string[], problems: Problems): string | null {
+function booleanText(found: Match, values: readonly string[], problems: Problems): string | null {
   const value = values[0] ?? 'true';
   const parsed = parseBoolean(value);
   if (parsed !== undefined) return String(parsed !== found.negated);

@@ -14,10 +14,7 @@ export interface Endpoint {
 
 const HOST_NAME = /^[A-Za-z0-9_](?:[A-Za-z0-9_.-]{0,251}[A-Za-z0-9_.])?$/;
 
-/**
- * Reads `host:port`, `[::1]:port` and, where all interfaces are allowed, `:port`, `*:port` and a
- * bare port.
- */
+/** Parses `host:port` or `[::1]:port`. `allInterfaces` also allows `:port`, `*:port` and `port`. */
 export function parseEndpoint(text: string, allInterfaces: boolean): Endpoint | InvalidValue {
   if (text === '') return new InvalidValue('is empty');
   if (/^[0-9]+$/.test(text) && allInterfaces) return withPort('', text);

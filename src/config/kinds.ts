@@ -23,11 +23,11 @@ export interface Kind<T> {
   readonly isList: boolean;
   /** An item of a list in YAML may be a map with these keys. */
   readonly itemKeys: readonly string[];
-  /** Keys that such a map may omit. Their text is `key=value`, after the text of the item. */
+  /** Optional keys of a YAML list item. Each is appended to the item's text as `key=value`. */
   readonly optionalKeys: readonly string[];
   /** Converts a map item's values to its text form. By default, joins them with colons. */
   readonly joinItem: (values: readonly string[]) => string;
-  /** An item may be a map whose text is `key=value key=value`. */
+  /** True if a YAML list item may be any map, which is converted to `key=value key=value`. */
   readonly hasFields: boolean;
 }
 
@@ -110,14 +110,14 @@ export function choice<const T extends string>(
   return kind<T>(values.join('|'), expected, parse, { parseRedis, formatRedis });
 }
 
-const BOOLEANS = new Map([
+const BOOLEAN_WORDS = new Map([
   ...['true', 't', '1', 'yes', 'on'].map((word) => [word, true] as const),
   ...['false', 'f', '0', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
 /** Accepts the boolean spellings of Go flags, YAML 1.1 and redis.conf. */
 export function parseBoolean(word: string): boolean | undefined {
-  return BOOLEANS.get(word.toLowerCase());
+  return BOOLEAN_WORDS.get(word.toLowerCase());
 }
 
 export function boolean(): Kind<boolean> {
@@ -136,7 +136,7 @@ export function boolean(): Kind<boolean> {
 export const ANY = Number.MAX_SAFE_INTEGER;
 const INT32_MAX = 2 ** 31 - 1;
 
-function inRange(
+function checkRange(
   value: number,
   shownValue: string,
   min: number,
@@ -152,7 +152,7 @@ export function integer(min: number, max = INT32_MAX): Kind<number> {
   const range = max === ANY ? `${min} or more` : `from ${min} to ${max}`;
   return kind('number', `a whole number ${range}`, (value) => {
     const number = parseInt64(value);
-    if (number !== null) return inRange(Math.min(Number(number), ANY), value, min, max);
+    if (number !== null) return checkRange(Math.min(Number(number), ANY), value, min, max);
     const redisError = "argument couldn't be parsed into an integer";
     return new InvalidValue(`${shown(value)} is not a whole number`, redisError);
   });
@@ -168,7 +168,7 @@ export function size(min = '0', max = '', zero = ''): Kind<number> {
   return kind('size', expected, (value) => {
     const bytes = parseSize(value);
     if (bytes === 0 && zero !== '') return 0;
-    if (bytes !== null) return inRange(bytes, value, minBytes, maxBytes);
+    if (bytes !== null) return checkRange(bytes, value, minBytes, maxBytes);
     const redisError = 'argument must be a memory value';
     return new InvalidValue(`${shown(value)} is not an amount of memory`, redisError);
   });
@@ -185,7 +185,7 @@ export function duration(min: string, max: string, zero = ''): Kind<number> {
   const parse = (value: string): number | InvalidValue => {
     const ms = parseDuration(value);
     if (ms === 0 && zero !== '') return 0;
-    if (ms !== null) return inRange(ms, value, minMs, maxMs);
+    if (ms !== null) return checkRange(ms, value, minMs, maxMs);
     const what = /^[0-9.]+$/.test(value) ? 'has no unit' : 'is not a duration';
     return new InvalidValue(`${shown(value)} ${what}`);
   };

@@ -5,19 +5,19 @@ import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { readSmallFile } from '../platform/small-file.js';
 import { InvalidValue, shown } from './problem.js';
 
-const BYTES_MAX = 64 * 1024;
+const SECRET_BYTES_MAX = 64 * 1024;
 
 /** Reads a secret without its trailing blank lines. `hasAnyBytes` skips the encoding check. */
 export function readSecret(
   file: string,
   hasAnyBytes = false,
-  bytesMax = BYTES_MAX,
+  bytesMax = SECRET_BYTES_MAX,
 ): string | InvalidValue {
   try {
     const bytes = readSmallFile(file, bytesMax);
     if (bytes === null) return invalidFile(`${shown(file)} is longer than ${bytesMax} bytes`);
     const text = hasAnyBytes ? bytes.toString() : decodeText(bytes);
-    const secret = withoutEmptyLines(text);
+    const secret = trimTrailingBlankLines(text);
     return secret === '' ? invalidFile(`${shown(file)} is empty`) : secret;
   } catch (error) {
     if (error instanceof EncodingError) return invalidFile(`${shown(file)} ${reasonOf(error)}`);
@@ -27,7 +27,7 @@ export function readSecret(
 }
 
 /** Keeps trailing spaces on the last non-blank line, which may be part of the secret. */
-function withoutEmptyLines(text: string): string {
+function trimTrailingBlankLines(text: string): string {
   const { length } = text.trimEnd();
   const end = text.slice(length).search(/[\r\n]/);
   return end < 0 ? text : text.slice(0, length + end);

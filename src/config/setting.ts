@@ -81,7 +81,7 @@ export function namesOf(row: Setting): readonly string[] {
   return row.alias === undefined ? [name] : [name, row.alias];
 }
 
-interface ProgramFacts<R extends Rows> {
+interface ProgramSpec<R extends Rows> {
   /** The executable's name, such as `helios-atlasd`. */
   readonly name: string;
   readonly summary: string;
@@ -98,15 +98,15 @@ interface ProgramFacts<R extends Rows> {
   readonly fileVariable: string;
 }
 
-export interface Program<R extends Rows> extends ProgramFacts<R> {
+export interface Program<R extends Rows> extends ProgramSpec<R> {
   readonly byPath: ReadonlyMap<string, Setting>;
   readonly byVariable: ReadonlyMap<string, Setting>;
   readonly byOption: ReadonlyMap<string, Setting>;
 }
 
-export function programOf<R extends Rows>(facts: ProgramFacts<R>): Program<R> {
+export function programOf<R extends Rows>(facts: ProgramSpec<R>): Program<R> {
   const rows = Object.values<Setting>(facts.rows);
-  const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileOf)];
+  const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileSettingFor)];
   const known = [...own, ...(facts.legacy ?? [])];
   const named = [...known, ...facts.redisRows].flatMap((row) =>
     namesOf(row).map((name) => [name, row] as const),
@@ -123,11 +123,11 @@ export function programOf<R extends Rows>(facts: ProgramFacts<R>): Program<R> {
   };
 }
 
-const fileName = text('path', 'the name of a file with the value');
+const fileNameKind = text('path', 'the name of a file with the value');
 
-function fileOf(secret: Setting): Setting {
+function fileSettingFor(secret: Setting): Setting {
   const flag = `${flagOf(secret)}-file`;
-  return setting(`${secret.path}_file`, fileName, '', '', { flag, fileOf: secret });
+  return setting(`${secret.path}_file`, fileNameKind, '', '', { flag, fileOf: secret });
 }
 
 /** A setting's environment variable, such as `HELIOS_DATA_DIR`. */

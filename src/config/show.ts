@@ -75,21 +75,21 @@ function effectiveConfig<R extends Rows>(rows: R, origins: Loaded<R>['origins'])
 export function settingsTable<R extends Rows>(program: Program<R>): string {
   const rows = Object.values<Setting>(program.rows);
   const config = rows.some((row) => row.set !== undefined);
-  return table(
+  return markdownTable(
     ['YAML', 'flag', ...(config ? ['CONFIG'] : []), 'value', 'default', 'meaning'],
     rows.map((row) => [
-      code(row.path),
-      code(`-${flagOf(row)}`),
+      inlineCode(row.path),
+      inlineCode(`-${flagOf(row)}`),
       ...(config ? [configNames(row)] : []),
       row.kind.name.replaceAll('|', ' \\| '),
-      code(row.fallback),
+      inlineCode(row.fallback),
       row.scope === undefined ? row.help : `${row.help} (${row.scope})`,
     ]),
   );
 }
 
 function configNames(row: Setting): string {
-  return row.set === undefined ? '' : namesOf(row).map(code).join(' ') + SET_NOTES[row.set];
+  return row.set === undefined ? '' : namesOf(row).map(inlineCode).join(' ') + SET_NOTES[row.set];
 }
 
 const SET_NOTES = { live: '', start: ' (read only)', protected: ' (read only)' };
@@ -98,25 +98,25 @@ const SET_NOTES = { live: '', start: ' (read only)', protected: ' (read only)' }
 export function redisTable({ redisRows }: Program<Rows>): string {
   const reasons = new Map<string, string[]>();
   for (const row of redisRows) {
-    const reason = reasonOf(row);
-    reasons.set(reason, [...(reasons.get(reason) ?? []), code(namesOf(row)[0]!)]);
+    const reason = describeEffect(row);
+    reasons.set(reason, [...(reasons.get(reason) ?? []), inlineCode(namesOf(row)[0]!)]);
   }
-  return table(
+  return markdownTable(
     ['parameter', 'here'],
     [...reasons].map(([reason, names]) => [names.join(', '), reason]),
   );
 }
 
-function reasonOf({ fixed, noEffect, help }: Setting): string {
+function describeEffect({ fixed, noEffect, help }: Setting): string {
   if (fixed !== undefined) return `fixed: ${fixed}`;
   return noEffect === undefined ? help : `no effect: ${noEffect}`;
 }
 
-function code(text: string): string {
+function inlineCode(text: string): string {
   return text === '' ? '' : `\`${text}\``;
 }
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [head, head.map(() => '---'), ...rows]
     .map((cells) => `| ${cells.join(' | ')} |`)
     .join('\n');

@@ -1,7 +1,7 @@
 // Amounts of memory as redis.conf writes them: k, m and g are powers of 1000, kb, mb and gb powers
 // of 1024.
 
-const FACTORS: Readonly<Record<string, number>> = {
+const BYTES_PER_UNIT: Readonly<Record<string, number>> = {
   '': 1,
   b: 1,
   k: 1000,
@@ -15,7 +15,7 @@ const FACTORS: Readonly<Record<string, number>> = {
 /** Parses a size into bytes, capped at 2^53 - 1. Null if invalid. Units are case-insensitive. */
 export function parseSize(text: string): number | null {
   const match = /^([0-9]+)([a-z]*)$/i.exec(text);
-  const factor = FACTORS[match?.[2]?.toLowerCase() ?? 'none'];
+  const factor = BYTES_PER_UNIT[match?.[2]?.toLowerCase() ?? 'none'];
   if (match === null || factor === undefined) return null;
   return Math.min(Number(match[1]) * factor, Number.MAX_SAFE_INTEGER);
 }

@@ -72,8 +72,7 @@ export function readCommand<R extends Rows, T>(
   return { do: options.get('check-config') === 'true' ? 'check' : 'run', config };
 }
 
-/** Options that every program has. */
-const COMMON: ReadonlyMap<string, Takes> = new Map([
+const COMMON_OPTIONS: ReadonlyMap<string, Takes> = new Map([
   ['config', 'value'],
   ...['check-config', 'help', 'version'].map((name) => [name, 'boolean'] as const),
 ]);
@@ -83,8 +82,8 @@ export class Sources<R extends Rows> {
   /** Warnings about accepted settings. */
   readonly notes: string[] = [];
   readonly #program: Program<R>;
-  readonly #given = new Map<Setting, SettingSource>();
-  readonly #invalid = new Set<Setting>();
+  readonly #explicitSources = new Map<Setting, SettingSource>();
+  readonly #invalidSettings = new Set<Setting>();
 
   constructor(program: Program<R>) {
     this.#program = program;
@@ -98,8 +97,8 @@ export class Sources<R extends Rows> {
       return row.kind.isList ? 'words' : 'value';
     };
     const own = [...this.#program.byOption].map(([name, row]) => [name, takes(row)] as const);
-    const words = argv.map((word) => SHORT.get(word) ?? word);
-    return readArguments(words, new Map([...own, ...COMMON]), this.problems);
+    const words = argv.map((word) => SHORT_OPTIONS.get(word) ?? word);
+    return readArguments(words, new Map([...own, ...COMMON_OPTIONS]), this.problems);
   }
 
   /** Reads the YAML file and the environment. Returns the file's path, or '' if there is none. */
@@ -151,7 +150,7 @@ export class Sources<R extends Rows> {
       byPath: this.#program.byPath,
       give: (row, text, label, isRivetq) =>
         this.give(row, { source: 'file', label, text, isRivetq }),
-      check: (row, item, place) => this.#check(row, item, place) !== undefined,
+      check: (row, item, place) => this.#parseOrReport(row, item, place) !== undefined,
     });
   }
 
@@ -170,7 +169,7 @@ export class Sources<R extends Rows> {
       const row = this.#program.byOption.get(name);
       if (row === undefined) continue;
       const label = row.path !== '' && name === flagOf(row) ? `-${name}` : `--${name}`;
-      const before = this.#given.get(row);
+      const before = this.#explicitSources.get(row);
       if (before?.source === 'flag' && before.text !== text) {
         this.problems.add(label, `conflicts with ${before.label}; expected only one of them`);
       } else this.give(row, { source: 'flag', label, text });
@@ -179,21 +178,21 @@ export class Sources<R extends Rows> {
 
   give(row: Setting, given: SettingSource): void {
     if (row.fileOf !== undefined) {
-      this.#giveFile(row.fileOf, given);
+      this.#setFromSecretFile(row.fileOf, given);
       return;
     }
-    const before = this.#given.get(row);
+    const before = this.#explicitSources.get(row);
     if (before?.source === given.source && before.file !== given.file) {
       this.problems.add(given.label, `conflicts with ${before.label}; expected only one of them`);
     }
-    const text = this.#capped(row, given);
-    const value = this.#check(row, text, given.label);
-    if (value === undefined) this.#invalid.add(row);
-    else this.#noteEffect(row, value, given.label);
-    this.#given.set(row, { ...given, text });
+    const text = this.#clampToMaximum(row, given);
+    const value = this.#parseOrReport(row, text, given.label);
+    if (value === undefined) this.#invalidSettings.add(row);
+    else this.#reportIfUnsupported(row, value, given.label);
+    this.#explicitSources.set(row, { ...given, text });
   }
 
-  #capped({ kind, cap }: Setting, { label, text }: SettingSource): string {
+  #clampToMaximum({ kind, cap }: Setting, { label, text }: SettingSource): string {
     if (cap === undefined || cap.accepted.parse(text) instanceof InvalidValue) return text;
     if (!(kind.parse(text) instanceof InvalidValue)) return text;
     this.notes.push(`${label}: ${text} is not supported; using the maximum, ${cap.max}`);
@@ -201,11 +200,11 @@ export class Sources<R extends Rows> {
   }
 
   /** Sets a secret from the file that the source names. */
-  #giveFile(secret: Setting, { source, label, text: file }: SettingSource): void {
+  #setFromSecretFile(secret: Setting, { source, label, text: file }: SettingSource): void {
     const text = readSecret(file, secret.hasAnyBytes, secret.fileBytesMax);
     if (text instanceof InvalidValue) {
       this.problems.add(label, text.what);
-      this.#invalid.add(secret);
+      this.#invalidSettings.add(secret);
     } else {
       if (text !== text.trim())
         this.notes.push(`${label}: the surrounding white space is part of the value`);
@@ -214,7 +213,7 @@ export class Sources<R extends Rows> {
   }
 
   /** Parses a value. If it is invalid, records the problem and returns undefined. */
-  #check(row: Setting, text: string, label: string): unknown {
+  #parseOrReport(row: Setting, text: string, label: string): unknown {
     const value = row.kind.parse(text);
     if (!(value instanceof InvalidValue)) return value;
     const { expected } = row.kind;
@@ -222,7 +221,7 @@ export class Sources<R extends Rows> {
     return undefined;
   }
 
-  #noteEffect(row: Setting, value: unknown, label: string): void {
+  #reportIfUnsupported(row: Setting, value: unknown, label: string): void {
     if (row.fixed === undefined && row.noEffect === undefined) return;
     const defaultValue = row.kind.parse(row.fallback);
     if (row.kind.formatRedis(value) === row.kind.formatRedis(defaultValue)) return;
@@ -235,7 +234,7 @@ export class Sources<R extends Rows> {
 
   /** The setting's explicit source so far, or undefined if it has none. */
   givenTo(row: Setting): SettingSource | undefined {
-    return this.#given.get(row);
+    return this.#explicitSources.get(row);
   }
 
   /** The setting's raw value so far, or its default. */
@@ -248,9 +247,9 @@ export class Sources<R extends Rows> {
     const values: Record<string, unknown> = {};
     const origins: Record<string, SettingSource> = {};
     const isBad = (key: PropertyKey): boolean =>
-      this.#invalid.has(this.#program.rows[String(key)]!);
+      this.#invalidSettings.has(this.#program.rows[String(key)]!);
     const resolve = (key: string, row: Setting, defaultValue: string): void => {
-      origins[key] = this.#given.get(row) ?? {
+      origins[key] = this.#explicitSources.get(row) ?? {
         source: 'default',
         label: row.path,
         text: defaultValue,
@@ -280,7 +279,7 @@ export function secretWords<R extends Rows>(rows: R, origins: Loaded<R>['origins
   return given.filter((word) => word !== '');
 }
 
-const SHORT = new Map([
+const SHORT_OPTIONS = new Map([
   ['-h', '--help'],
   ['-v', '--version'],
 ]);

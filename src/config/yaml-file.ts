@@ -81,21 +81,21 @@ function normalizeWhitespace(source: string): string {
   return lines.join('\n');
 }
 
-const QUOTES = 'put it in single quotes';
+const QUOTE_HINT = 'put it in single quotes';
 
 /** Replacements, by error code, for parser messages that would quote the file. */
 const SAFE_MESSAGES: Readonly<Record<string, string>> = {
-  BAD_ALIAS: `a value begins with *, which refers to another value; ${QUOTES}`,
+  BAD_ALIAS: `a value begins with *, which refers to another value; ${QUOTE_HINT}`,
   BAD_DIRECTIVE: 'a line begins with %',
-  BAD_DQ_ESCAPE: `a value in double quotes has a backslash; ${QUOTES}`,
-  BAD_SCALAR_START: `a value begins with a character that means something in YAML; ${QUOTES}`,
-  TAG_RESOLVE_FAILED: `a value begins with !, which names a type; ${QUOTES}`,
-  UNEXPECTED_TOKEN: `a value is followed by something, or begins with | or >; ${QUOTES}`,
+  BAD_DQ_ESCAPE: `a value in double quotes has a backslash; ${QUOTE_HINT}`,
+  BAD_SCALAR_START: `a value begins with a character that means something in YAML; ${QUOTE_HINT}`,
+  TAG_RESOLVE_FAILED: `a value begins with !, which names a type; ${QUOTE_HINT}`,
+  UNEXPECTED_TOKEN: `a value is followed by something, or begins with | or >; ${QUOTE_HINT}`,
 };
 
 function readSection(reading: YamlContext, path: string, given: unknown): void {
-  const node = resolve(reading, given);
-  const expected = `expected ${childrenOf(reading, path).join(', ')}`;
+  const node = resolveAlias(reading, given);
+  const expected = `expected ${sectionKeys(reading, path).join(', ')}`;
   if (!isMap(node)) {
     const what = path === '' && reading.file !== '' ? 'the file' : 'this';
     const isEmpty = isScalar(node) && node.value === null;
@@ -114,17 +114,17 @@ function readSection(reading: YamlContext, path: string, given: unknown): void {
     const row = reading.byPath.get(below);
     const value = pair.value ?? pair.key;
     if (row !== undefined) readSetting(reading, row, below === row.rivetq, value);
-    else if (below !== '' && childrenOf(reading, below).length > 0)
+    else if (below !== '' && sectionKeys(reading, below).length > 0)
       readSection(reading, below, value);
     else {
-      const hint = suggestion(reading, path, name);
+      const hint = suggestKey(reading, path, name);
       report(reading, below, pair.key, `unknown key${hint === '' ? `; ${expected}` : hint}`);
     }
   }
 }
 
 function readSetting(reading: YamlContext, row: Setting, isRivetq: boolean, given: unknown): void {
-  const node = resolve(reading, given);
+  const node = resolveAlias(reading, given);
   const isList = row.kind.isList && isSeq(node);
   const text = isList
     ? readItems(reading, row, node.items)
@@ -132,7 +132,9 @@ function readSetting(reading: YamlContext, row: Setting, isRivetq: boolean, give
   if (text === null) return;
   const label = locationOf(reading, row.path, given);
   if (row.secret === true && isScalar(node) && /^\S/.test(node.comment ?? '')) {
-    reading.notes.push(`${label}: ends before #, which begins a comment; ${QUOTES} if it does not`);
+    reading.notes.push(
+      `${label}: ends before #, which begins a comment; ${QUOTE_HINT} if it does not`,
+    );
   }
   reading.give(row, text, label, isRivetq);
 }
@@ -143,10 +145,10 @@ function readScalar(
   path: string,
   given: unknown,
 ): string | null {
-  const node = resolve(reading, given);
+  const node = resolveAlias(reading, given);
   const mark = unintendedSyntax(reading, row.secret === true, given);
   if (mark !== null) {
-    report(reading, path, given, `begins with ${mark}; ${QUOTES}`);
+    report(reading, path, given, `begins with ${mark}; ${QUOTE_HINT}`);
     return null;
   }
   if (isScalar(node) && node.value !== null) {
@@ -187,7 +189,8 @@ function readItems(reading: YamlContext, row: Setting, items: readonly unknown[]
     const path = `${row.path}[${at}]`;
     const { itemKeys, optionalKeys, hasFields } = row.kind;
     const isRecord =
-      (itemKeys.length + optionalKeys.length > 0 || hasFields) && isMap(resolve(reading, item));
+      (itemKeys.length + optionalKeys.length > 0 || hasFields) &&
+      isMap(resolveAlias(reading, item));
     const read = hasFields ? readFields : readRecord;
     const text = isRecord ? read(reading, row, path, item) : readScalar(reading, row, path, item);
     return text !== null && reading.check(row, text, locationOf(reading, path, item)) ? text : null;
@@ -202,7 +205,7 @@ function readRecord(
   path: string,
   item: unknown,
 ): string | null {
-  const node = resolve(reading, item);
+  const node = resolveAlias(reading, item);
   if (!isMap(node)) return null;
   const { itemKeys: keys, optionalKeys } = row.kind;
   const known = [...keys, ...optionalKeys];
@@ -231,7 +234,7 @@ function readFields(
   path: string,
   item: unknown,
 ): string | null {
-  const node = resolve(reading, item);
+  const node = resolveAlias(reading, item);
   if (!isMap(node)) return null;
   const fields = node.items.map(({ key, value }) => {
     const text = readScalar(reading, row, `${path}.${key}`, value ?? key);
@@ -241,14 +244,14 @@ function readFields(
 }
 
 /** Suggests the same key in another section, or a similar key in this section. */
-function suggestion(reading: YamlContext, section: string, name: string): string {
+function suggestKey(reading: YamlContext, section: string, name: string): string {
   const elsewhere = [...reading.byPath.keys()].filter((path) => path.split('.').at(-1) === name);
   if (elsewhere.length > 0) return ` (did you mean "${elsewhere.join('" or "')}"?)`;
-  return didYouMean(name, childrenOf(reading, section), section === '' ? '' : `${section}.`);
+  return didYouMean(name, sectionKeys(reading, section), section === '' ? '' : `${section}.`);
 }
 
 /** Lists the keys of a section. Legacy and RivetQ keys appear only if it has no others. */
-function childrenOf(reading: YamlContext, section: string): string[] {
+function sectionKeys(reading: YamlContext, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));
   const own = all.filter(([path, row]) => path !== row.rivetq && row.isLegacy !== true);
@@ -256,7 +259,7 @@ function childrenOf(reading: YamlContext, section: string): string[] {
   return [...new Set(below.map((path) => path.slice(prefix.length).split('.')[0] ?? ''))];
 }
 
-function resolve(reading: YamlContext, node: unknown): unknown {
+function resolveAlias(reading: YamlContext, node: unknown): unknown {
   return isAlias(node) ? node.resolve(reading.document) : node;
 }
 

@@ -4,21 +4,21 @@ import type { ApiHistory, Member, Overview, WritePart } from '../gateway/api-typ
 import { type latency, type rate, timeOfDay } from './format.js';
 import uPlot from './uplot.js';
 
-interface Line {
+interface Series {
   readonly label: string;
   /** Name of the colour in style.css. */
   readonly color: string;
   readonly value: (overview: Overview) => number | null;
-  /** Extracts this line's historical values, one per step. */
+  /** Extracts this series' historical values, one per sampling interval. */
   readonly past: (history: ApiHistory) => readonly (number | null)[];
 }
 
-const SECONDS = 3600;
+const WINDOW_SECONDS = 3600;
 /** Older samples are downsampled to the resolution of the nodes' history. */
 const RECENT_SECONDS = 60;
-const HEIGHT = 190;
+const HEIGHT_PX = 190;
 
-function sum(members: readonly Member[], of: 'reads_per_second' | 'writes_per_second'): number {
+function sumRate(members: readonly Member[], of: 'reads_per_second' | 'writes_per_second'): number {
   return members.reduce((total, { report }) => total + (report?.[of] ?? 0), 0);
 }
 
@@ -29,60 +29,59 @@ function stageLatency(name: WritePart, { members }: Overview): number | null {
 }
 
 /** Subtracts the leader's fsync, which runs concurrently with replication. */
-function network(overview: Overview): number | null {
+function networkLatency(overview: Overview): number | null {
   const commit = stageLatency('commit', overview);
   return commit === null ? null : Math.max(0, commit - (stageLatency('fsync', overview) ?? 0));
 }
 
-function pastNetwork({ commit, fsync }: ApiHistory): (number | null)[] {
+function networkLatencyHistory({ commit, fsync }: ApiHistory): (number | null)[] {
   return commit.map((value, at) => (value === null ? null : Math.max(0, value - (fsync[at] ?? 0))));
 }
 
-function partLine(label: string, color: string, name: WritePart): Line {
+function stageSeries(label: string, color: string, name: WritePart): Series {
   const value = (overview: Overview): number | null => stageLatency(name, overview);
   return { label, color, value, past: (history) => history[name] };
 }
 
-export const OPERATIONS: readonly Line[] = [
+export const OPERATIONS: readonly Series[] = [
   {
     label: 'Writes',
     color: '--line-1',
     past: ({ writes }) => writes,
-    value: ({ members }) => sum(members, 'writes_per_second'),
+    value: ({ members }) => sumRate(members, 'writes_per_second'),
   },
   {
     label: 'Reads',
     color: '--line-2',
     past: ({ reads }) => reads,
-    value: ({ members }) => sum(members, 'reads_per_second'),
+    value: ({ members }) => sumRate(members, 'reads_per_second'),
   },
 ];
 
-export const WRITE_PARTS: readonly Line[] = [
-  partLine('Queue', '--line-3', 'queue'),
-  partLine('Disk', '--line-1', 'fsync'),
-  { label: 'Other nodes', color: '--line-2', value: network, past: pastNetwork },
-  partLine('Apply', '--line-4', 'apply'),
+export const WRITE_PARTS: readonly Series[] = [
+  stageSeries('Queue', '--line-3', 'queue'),
+  stageSeries('Disk', '--line-1', 'fsync'),
+  { label: 'Other nodes', color: '--line-2', value: networkLatency, past: networkLatencyHistory },
+  stageSeries('Apply', '--line-4', 'apply'),
 ];
 
 export class Chart {
-  readonly #lines: readonly Line[];
+  readonly #series: readonly Series[];
   readonly #plot: uPlot;
   #times: number[] = [];
   readonly #values: (number | null)[][];
-  /** The history's resolution in seconds. */
-  #step = 10;
+  #resolutionSeconds = 10;
 
   constructor(
     container: HTMLElement,
-    lines: readonly Line[],
+    lines: readonly Series[],
     format: typeof rate | typeof latency,
   ) {
-    this.#lines = lines;
+    this.#series = lines;
     this.#values = lines.map(() => []);
-    this.#plot = new uPlot(optionsOf(container, lines, format), [[], ...this.#values], container);
+    this.#plot = new uPlot(plotOptions(container, lines, format), [[], ...this.#values], container);
     new ResizeObserver(() => {
-      this.#plot.setSize({ width: container.clientWidth, height: HEIGHT });
+      this.#plot.setSize({ width: container.clientWidth, height: HEIGHT_PX });
     }).observe(container);
     // Colours are resolved at draw time, so redraw when the theme changes.
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
@@ -93,7 +92,7 @@ export class Chart {
   /** Loads the history. Call it before the first add(). */
   begin(history: ApiHistory): void {
     const { step, until } = history;
-    const past = this.#lines.map((line) => line.past(history));
+    const past = this.#series.map((line) => line.past(history));
     const length = past[0]?.length ?? 0;
     // Skip the empty period before the cluster started.
     const first = Array.from({ length }, (_, at) => at).find((at) =>
@@ -106,7 +105,7 @@ export class Chart {
     past.forEach((values, at) => {
       this.#values[at] = values.slice(first);
     });
-    this.#step = step;
+    this.#resolutionSeconds = step;
   }
 
   add(overview: Overview): void {
@@ -114,22 +113,22 @@ export class Chart {
     // Another node's clock may be behind.
     if (now <= (this.#times.at(-1) ?? 0)) return;
     this.#times.push(now);
-    this.#lines.forEach(({ value }, at) => {
+    this.#series.forEach(({ value }, at) => {
       this.#values[at]!.push(value(overview));
     });
     this.#downsample(now - RECENT_SECONDS);
-    const from = this.#times.findIndex((time) => time > now - SECONDS);
+    const from = this.#times.findIndex((time) => time > now - WINDOW_SECONDS);
     for (const column of [this.#times, ...this.#values]) column.splice(0, Math.max(0, from));
     this.#plot.setData([this.#times, ...this.#values]);
     if ((this.#plot.cursor.left ?? -1) < 0) this.#plot.setLegend({ idx: this.#times.length - 1 });
   }
 
-  /** Averages the samples of the last complete step before `until` into one point. */
+  /** Averages the samples of the last complete interval before `until` into one point. */
   #downsample(until: number): void {
-    const stepOf = (time: number): number => Math.floor(time / this.#step);
+    const stepOf = (time: number): number => Math.floor(time / this.#resolutionSeconds);
     const last = this.#times.findLastIndex((time) => time < until);
     const first = this.#times.findIndex((time) => stepOf(time) === stepOf(this.#times[last] ?? 0));
-    // The step is incomplete, or already a single point.
+    // The interval is incomplete, or already a single point.
     if (last <= first || stepOf(this.#times[last + 1] ?? 0) === stepOf(this.#times[last]!)) return;
     const sampleCount = last - first + 1;
     this.#times.splice(first, sampleCount, this.#times[first]!);
@@ -141,16 +140,16 @@ export class Chart {
   }
 }
 
-function optionsOf(
+function plotOptions(
   container: HTMLElement,
-  lines: readonly Line[],
+  lines: readonly Series[],
   format: (value: number) => string,
 ): uPlot.Options {
   const color = (name: string) => () => getComputedStyle(container).getPropertyValue(name);
   const axis = { stroke: color('--quiet'), grid: { stroke: color('--rule'), width: 1 } };
   return {
     width: container.clientWidth,
-    height: HEIGHT,
+    height: HEIGHT_PX,
     legend: { markers: { width: 0, fill: (_, at) => color(lines[at - 1]?.color ?? '')() } },
     cursor: { y: false, points: { size: 6 } },
     scales: {
@@ -158,7 +157,7 @@ function optionsOf(
       y: { range: (_, __, max) => [0, Math.max(1, max * 1.15)] },
     },
     axes: [
-      { ...axis, ticks: { show: false }, space: 84, size: 34, gap: 10, values: timesOf },
+      { ...axis, ticks: { show: false }, space: 84, size: 34, gap: 10, values: formatTimeTicks },
       { ...axis, ticks: { show: false }, size: 64, values: (_, ticks) => ticks.map(format) },
     ],
     series: [
@@ -174,6 +173,6 @@ function optionsOf(
   };
 }
 
-function timesOf(_: uPlot, ticks: readonly number[]): string[] {
+function formatTimeTicks(_: uPlot, ticks: readonly number[]): string[] {
   return ticks.map((seconds) => timeOfDay(seconds * 1000));
 }

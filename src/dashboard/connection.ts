@@ -7,8 +7,8 @@ import { bodyOf } from './payload.js';
 const READ_TIMEOUT_MS = 1500;
 /** A longer timeout for writes, which wait for a quorum. */
 const WRITE_TIMEOUT_MS = 30_000;
-const TOKEN = 'helios-token';
-const UNAVAILABLE = 503;
+const TOKEN_STORAGE_KEY = 'helios-token';
+const HTTP_UNAVAILABLE = 503;
 
 /** An HTTP error response from the API. */
 export class ApiError extends Error {
@@ -21,13 +21,13 @@ export class ApiError extends Error {
 
 export class ApiConnection {
   /** Base URLs with a trailing slash, starting with the current node. */
-  #nodes = [new URL('.', location.href).href];
-  readonly #home = this.#nodes[0]!;
+  #nodeUrls = [new URL('.', location.href).href];
+  readonly #pageOriginUrl = this.#nodeUrls[0]!;
 
   /** Updates the list of failover targets. */
   know(urls: readonly string[]): void {
     const others = urls.filter((url) => url !== '').map((url) => new URL('.', url).href);
-    this.#nodes = [...new Set([this.#nodes[0]!, this.#home, ...others])];
+    this.#nodeUrls = [...new Set([this.#nodeUrls[0]!, this.#pageOriginUrl, ...others])];
   }
 
   /** Rejects with an ApiError, or with a network error if no node is reachable. */
@@ -46,14 +46,14 @@ export class ApiConnection {
 
   async #getWithFailover(path: string, msMax: number): Promise<Response> {
     let failure: unknown;
-    for (const node of this.#nodes) {
+    for (const node of this.#nodeUrls) {
       try {
         const answer = await this.#request(node, { path }, msMax);
-        this.#use(node);
+        this.#preferNode(node);
         return answer;
       } catch (error) {
         // Fail over on 503, which a node returns while it is starting.
-        if (error instanceof ApiError && error.status !== UNAVAILABLE) throw error;
+        if (error instanceof ApiError && error.status !== HTTP_UNAVAILABLE) throw error;
         failure ??= error;
       }
     }
@@ -72,16 +72,16 @@ export class ApiConnection {
   async logIn(credentials: Readonly<Record<string, string>>): Promise<void> {
     const request = { method: 'POST', path: 'api/v1/auth/login', body: credentials };
     const { token } = await this.#post<{ token: string }>(request);
-    sessionStorage.setItem(TOKEN, token);
+    sessionStorage.setItem(TOKEN_STORAGE_KEY, token);
   }
 
   async logOut(): Promise<void> {
     await this.#post({ method: 'POST', path: 'api/v1/auth/logout', body: {} });
-    sessionStorage.removeItem(TOKEN);
+    sessionStorage.removeItem(TOKEN_STORAGE_KEY);
   }
 
   /** Never retries on another node, because the action may already have been applied. */
-  async #post<Answer>(request: Request, node = this.#nodes[0]!): Promise<Answer> {
+  async #post<Answer>(request: Request, node = this.#nodeUrls[0]!): Promise<Answer> {
     try {
       const answer = await this.#request(new URL('.', node).href, request, WRITE_TIMEOUT_MS);
       return (await answer.json()) as Answer;
@@ -93,7 +93,7 @@ export class ApiConnection {
 
   /** Yields the events of a stream until it ends. Rejects like `get`. */
   async *events(path: string): AsyncGenerator<{ type: string; data: unknown }> {
-    const answer = await this.#request(this.#nodes[0]!, { path }, null);
+    const answer = await this.#request(this.#nodeUrls[0]!, { path }, null);
     const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
     let text = '';
     for (;;) {
@@ -110,8 +110,8 @@ export class ApiConnection {
     }
   }
 
-  #use(node: string): void {
-    if (node !== this.#nodes[0]) this.#nodes = [...new Set([node, ...this.#nodes])];
+  #preferNode(node: string): void {
+    if (node !== this.#nodeUrls[0]) this.#nodeUrls = [...new Set([node, ...this.#nodeUrls])];
   }
 
   async #request(
@@ -120,7 +120,7 @@ export class ApiConnection {
     msMax: number | null,
   ): Promise<Response> {
     const { method = 'GET', path, body } = request;
-    const token = sessionStorage.getItem(TOKEN);
+    const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
     const answer = await fetch(new URL(path, node), {
       method,
       headers: {
@@ -133,7 +133,7 @@ export class ApiConnection {
     if (answer.ok) return answer;
     if (answer.status === 401 && token !== null) {
       // The token has expired. Retry without it, because a cookie may hold a newer session.
-      sessionStorage.removeItem(TOKEN);
+      sessionStorage.removeItem(TOKEN_STORAGE_KEY);
       return this.#request(node, request, msMax);
     }
     const { error } = (await answer.json().catch(() => ({}))) as { error?: string };

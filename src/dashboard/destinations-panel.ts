@@ -6,7 +6,7 @@ import { byId } from './element.js';
 import { count, relativeTime } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
-function stateOf({ state, until }: DestinationStatus): string {
+function stateText({ state, until }: DestinationStatus): string {
   return until === null || until <= Date.now()
     ? state
     : `${state}, next probe ${relativeTime(until)}`;
@@ -14,7 +14,7 @@ function stateOf({ state, until }: DestinationStatus): string {
 
 const columns: readonly TableColumn<DestinationStatus>[] = [
   { name: 'Destination', text: ({ name }) => name },
-  { name: 'State', isShort: true, text: stateOf },
+  { name: 'State', isShort: true, text: stateText },
   { name: 'Connections', text: ({ connections }) => count(connections) },
   { name: 'Reason', text: ({ reason }) => reason },
 ];

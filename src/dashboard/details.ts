@@ -20,7 +20,7 @@ export interface DetailsOptions {
 
 const REFRESH_MS = 2000;
 /** Longer text is truncated, because browsers lay it out slowly. */
-const TEXT_MAX = 300_000;
+const CHARS_MAX = 300_000;
 
 export function showDetails({ title, load, actions }: DetailsOptions): void {
   const facts = element('dl');
@@ -42,8 +42,9 @@ export function showDetails({ title, load, actions }: DetailsOptions): void {
       const found = await load();
       setText(problem, '');
       showFacts(facts, found.facts);
-      const cut = found.text.length > TEXT_MAX ? `\n... ${found.text.length - TEXT_MAX} more` : '';
-      setText(text, found.text.slice(0, TEXT_MAX) + cut);
+      const cut =
+        found.text.length > CHARS_MAX ? `\n... ${found.text.length - CHARS_MAX} more` : '';
+      setText(text, found.text.slice(0, CHARS_MAX) + cut);
       text.hidden = found.text === '';
       for (const [name, each] of buttons) each.hidden = !found.can.includes(name);
     } catch (error) {

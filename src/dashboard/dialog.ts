@@ -37,7 +37,7 @@ export function confirmAction(question: Confirmation): Promise<boolean> {
     {},
     element('h2', { id: 'question' }, title),
     element('p', {}, text),
-    ...fields.map(inputOf),
+    ...fields.map(createInput),
     problem,
     element('footer', {}, cancel, submit),
   );
@@ -72,7 +72,7 @@ export function confirmAction(question: Confirmation): Promise<boolean> {
   });
 }
 
-function inputOf({ name, label, type = 'text', value = '', ...more }: Field): Node {
+function createInput({ name, label, type = 'text', value = '', ...more }: Field): Node {
   const { autocomplete = 'off', known } = more;
   if (type === 'long') return element('label', {}, label, element('textarea', { name, value }));
   const input = element('input', { name, type, value, autocomplete });

@@ -1,13 +1,13 @@
 // DOM helpers. They never interpret text as HTML.
 
-type Names = HTMLElementTagNameMap;
+type ElementsByTag = HTMLElementTagNameMap;
 
 /** `properties` are DOM properties, not attributes: `{ className: 'tile' }`. */
-export function element<Name extends keyof Names>(
+export function element<Name extends keyof ElementsByTag>(
   name: Name,
-  properties: Partial<Names[Name]> = {},
+  properties: Partial<ElementsByTag[Name]> = {},
   ...children: (Node | string)[]
-): Names[Name] {
+): ElementsByTag[Name] {
   const made = Object.assign(document.createElement(name), properties);
   made.append(...children);
   return made;

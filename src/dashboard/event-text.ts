@@ -5,16 +5,16 @@ export interface DashboardEvent {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-type Text = (data: DashboardEvent['data']) => string | null;
+type EventFormatter = (data: DashboardEvent['data']) => string | null;
 
-const STATES: Readonly<Record<string, string>> = {
+const STATUS_PHRASES: Readonly<Record<string, string>> = {
   alive: 'answers',
   suspect: 'is silent',
   dead: 'is down',
   removed: 'was removed',
 };
 
-const texts: Readonly<Record<string, Text>> = {
+const formatters: Readonly<Record<string, EventFormatter>> = {
   leader: ({ leader, term }) =>
     leader === '' ? 'There is no leader. Writes wait.' : `${leader} leads (term ${term}).`,
   member: ({ id, status, role, stopped }) => {
@@ -22,7 +22,7 @@ const texts: Readonly<Record<string, Text>> = {
     if (stopped === true && status === 'dead') return null;
     if (stopped === true && status === 'suspect') return `${id} was stopped.`;
     const learner = role === 'learner' ? ' and is copying the data' : '';
-    return `${id} ${STATES[String(status)] ?? status}${learner}.`;
+    return `${id} ${STATUS_PHRASES[String(status)] ?? status}${learner}.`;
   },
   snapshot: ({ node, running, ok }) => {
     if (running === true) return null;
@@ -33,5 +33,5 @@ const texts: Readonly<Record<string, Text>> = {
 
 /** Returns null for redundant or unknown events. */
 export function describeEvent({ type, data }: DashboardEvent): string | null {
-  return texts[type]?.(data) ?? null;
+  return formatters[type]?.(data) ?? null;
 }

@@ -5,7 +5,7 @@ import { byId, element } from './element.js';
 import { type DashboardEvent, describeEvent } from './event-text.js';
 import { timeOfDay } from './format.js';
 
-const SHOWN_MAX = 100;
+const EVENTS_SHOWN_MAX = 100;
 const RECONNECT_MS = 250;
 /** Reconnect delay after an API error. */
 const ERROR_RETRY_MS = 5000;
@@ -28,7 +28,7 @@ export class EventsPanel {
         // Each new stream replays recent events, so skip those already shown.
         const shown = new Set([...this.#list.children].map((line) => line.textContent));
         for await (const event of this.#connection.events('v1/events')) {
-          this.#add(event as DashboardEvent, shown);
+          this.#showEvent(event as DashboardEvent, shown);
         }
       } catch (error) {
         // The overview reports connection errors.
@@ -39,7 +39,7 @@ export class EventsPanel {
     }
   }
 
-  #add(event: DashboardEvent, shown: ReadonlySet<string | null>): void {
+  #showEvent(event: DashboardEvent, shown: ReadonlySet<string | null>): void {
     const text = describeEvent(event);
     if (text === null) return;
     const at = new Date(Number(event.data.time));
@@ -48,7 +48,7 @@ export class EventsPanel {
     const line = element('li', { className: event.type }, time, ' ', text);
     if (shown.has(line.textContent)) return;
     this.#list.prepend(line);
-    while (this.#list.children.length > SHOWN_MAX) this.#list.lastElementChild!.remove();
+    while (this.#list.children.length > EVENTS_SHOWN_MAX) this.#list.lastElementChild!.remove();
     this.#onActivity();
   }
 }

@@ -2,7 +2,7 @@
 
 const BYTE_UNITS = ['B', 'KB', 'MB', 'GB', 'TB'];
 
-function short(value: number): string {
+function formatRounded(value: number): string {
   return value >= 10 || Number.isInteger(value) ? String(Math.round(value)) : value.toFixed(1);
 }
 
@@ -14,7 +14,7 @@ export function bytes(value: number): string {
     rest /= 1024;
     unit++;
   }
-  return `${short(rest)} ${BYTE_UNITS[unit]}`;
+  return `${formatRounded(rest)} ${BYTE_UNITS[unit]}`;
 }
 
 /** Formats 12345 as `12,345`, and 1234567 as `1.2 M`. */
@@ -25,12 +25,12 @@ export function count(value: number): string {
 
 /** Like count(), but keeps one decimal below 10. */
 export function rate(value: number): string {
-  return value > 0 && value < 10 ? short(value) : count(value);
+  return value > 0 && value < 10 ? formatRounded(value) : count(value);
 }
 
 export function latency(us: number): string {
   if (us < 1000) return `${Math.round(us)} µs`;
-  return us < 1e6 ? `${short(us / 1000)} ms` : `${short(us / 1e6)} s`;
+  return us < 1e6 ? `${formatRounded(us / 1000)} ms` : `${formatRounded(us / 1e6)} s`;
 }
 
 const TIME_UNITS: readonly (readonly [seconds: number, name: string])[] = [

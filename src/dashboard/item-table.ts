@@ -37,17 +37,19 @@ export class ItemTable<Item> {
   readonly #options: ItemTableOptions<Item>;
   readonly #body = element('tbody');
   readonly #rows = new Map<string, Row<Item>>();
-  readonly #all = boxOf('Select all that are shown');
+  readonly #selectAllBox = createCheckbox('Select all that are shown');
 
   constructor(table: HTMLElement, options: ItemTableOptions<Item>) {
     this.#options = options;
     const { columns, buttons, onSelect } = options;
-    const first = onSelect === undefined ? [] : [element('td', { className: 'box' }, this.#all)];
+    const first =
+      onSelect === undefined ? [] : [element('td', { className: 'box' }, this.#selectAllBox)];
     const names = columns.map(({ name }) => element('th', { scope: 'col' }, name));
     const last = buttons === undefined ? [] : [element('td')];
     table.append(element('thead', {}, element('tr', {}, ...first, ...names, ...last)), this.#body);
-    this.#all.onchange = () => {
-      for (const { box } of this.#rows.values()) if (box !== null) box.checked = this.#all.checked;
+    this.#selectAllBox.onchange = () => {
+      for (const { box } of this.#rows.values())
+        if (box !== null) box.checked = this.#selectAllBox.checked;
       onSelect?.();
     };
   }
@@ -59,7 +61,7 @@ export class ItemTable<Item> {
 
   clearSelection(): void {
     for (const { box } of this.#rows.values()) if (box !== null) box.checked = false;
-    this.#all.checked = false;
+    this.#selectAllBox.checked = false;
   }
 
   show(items: readonly Item[]): void {
@@ -71,7 +73,7 @@ export class ItemTable<Item> {
       this.#rows.delete(name);
     }
     items.forEach((item, at) => {
-      const { line, cells, update } = this.#rows.get(key(item)) ?? this.#add(key(item));
+      const { line, cells, update } = this.#rows.get(key(item)) ?? this.#addRow(key(item));
       // Reinserting a row drops its focus, so move it only if necessary.
       const there = this.#body.children[at];
       if (there !== line) this.#body.insertBefore(line, there ?? null);
@@ -84,14 +86,14 @@ export class ItemTable<Item> {
       });
       update(item);
     });
-    if (items.length === 0) this.#all.checked = false;
+    if (items.length === 0) this.#selectAllBox.checked = false;
   }
 
-  #add(key: string): Row<Item> {
+  #addRow(key: string): Row<Item> {
     const { columns, open, onSelect, buttons: buttonsOf } = this.#options;
     const cells: HTMLElement[] = [];
     const line = element('tr');
-    const box = onSelect === undefined ? null : boxOf(`Select ${key}`);
+    const box = onSelect === undefined ? null : createCheckbox(`Select ${key}`);
     if (box !== null) {
       box.onchange = () => onSelect?.();
       line.append(element('td', { className: 'box' }, box));
@@ -115,6 +117,6 @@ export class ItemTable<Item> {
   }
 }
 
-function boxOf(label: string): HTMLInputElement {
+function createCheckbox(label: string): HTMLInputElement {
   return element('input', { type: 'checkbox', ariaLabel: label });
 }

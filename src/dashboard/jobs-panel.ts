@@ -18,7 +18,7 @@ import type { TableColumn } from './item-table.js';
 import { payloadIn, RawPayload } from './payload.js';
 import { type Action, type ActionTarget, type Changed, pluralize, WorkList } from './work-list.js';
 
-const STATES: readonly (readonly [ApiJobState, string])[] = [
+const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
   ['dead', 'Failed'],
   ['ready', 'Waiting'],
   ['leased', 'Running'],
@@ -35,15 +35,15 @@ export function pathOf(queue: string): string {
 export class JobsPanel {
   readonly #connection: ApiConnection;
   readonly #notify: (text: string) => void;
-  readonly #list: WorkList<ApiJobBrief>;
+  readonly #jobList: WorkList<ApiJobBrief>;
   readonly #buttons = {
-    add: button('Add a job', () => void this.#add('', 5)),
-    pause: button('Pause', () => this.#pause()),
-    remove: button('Delete queue', () => this.#remove()),
+    add: button('Add a job', () => void this.#promptAddJob('', 5)),
+    pause: button('Pause', () => this.#togglePause()),
+    remove: button('Delete queue', () => this.#deleteQueue()),
   };
-  readonly #queues: () => readonly string[];
+  readonly #moveTargets: () => readonly string[];
   /** The open queue's name, or empty. */
-  #name = '';
+  #queueName = '';
   #mayChange = false;
   #stats: Queue | null = null;
   #workers: readonly Worker[] = [];
@@ -57,14 +57,14 @@ export class JobsPanel {
   ) {
     this.#connection = connection;
     this.#notify = notify;
-    this.#queues = queues;
-    this.#list = new WorkList(byId('jobs'), {
+    this.#moveTargets = queues;
+    this.#jobList = new WorkList(byId('jobs'), {
       what: 'job',
-      states: STATES,
+      states: STATE_TABS,
       columns: this.#columns(),
       key: ({ id }) => id,
       notify,
-      open: (id) => this.#open(id),
+      open: (id) => this.#showJobDetails(id),
       actions: this.#actions(),
       onChange: () => void this.refresh().catch(() => {}),
     });
@@ -75,12 +75,12 @@ export class JobsPanel {
   }
 
   get isOpen(): boolean {
-    return this.#name !== '';
+    return this.#queueName !== '';
   }
 
   allow(mayChange: boolean): void {
     this.#mayChange = mayChange;
-    this.#list.allow(mayChange);
+    this.#jobList.allow(mayChange);
     for (const each of Object.values(this.#buttons)) each.hidden = !mayChange;
   }
 
@@ -95,15 +95,15 @@ export class JobsPanel {
 
   #syncWithUrl(): void {
     const [, name = ''] = /^#queue=(.+)$/.exec(location.hash) ?? [];
-    const before = this.#name;
-    this.#name = decodeURIComponent(name);
+    const before = this.#queueName;
+    this.#queueName = decodeURIComponent(name);
     byId('jobs-panel').hidden = !this.isOpen;
     byId('queues-panel').hidden = this.isOpen;
-    if (!this.isOpen || this.#name === before) return;
+    if (!this.isOpen || this.#queueName === before) return;
     this.#stats = null;
-    setText(byId('jobs-title'), this.#name);
+    setText(byId('jobs-title'), this.#queueName);
     setText(byId('jobs-facts'), '');
-    this.#list.show({}, []);
+    this.#jobList.show({}, []);
     byId('jobs-panel').scrollIntoView({ block: 'nearest' });
     void this.#selectInitialTab();
   }
@@ -113,14 +113,14 @@ export class JobsPanel {
     await this.refresh().catch(() => {});
     const stats = this.#stats;
     if (stats === null) return;
-    const [first] = STATES.filter(([place]) => countsOf(stats)[place] > 0);
-    this.#list.go(first?.[0] ?? 'ready');
+    const [first] = STATE_TABS.filter(([place]) => jobCounts(stats)[place] > 0);
+    this.#jobList.go(first?.[0] ?? 'ready');
   }
 
   async refresh(): Promise<void> {
-    const name = this.#name;
+    const name = this.#queueName;
     if (name === '') return;
-    const { state, limit } = this.#list;
+    const { state, limit } = this.#jobList;
     const query = new URLSearchParams({
       place: state,
       brief: 'true',
@@ -138,16 +138,17 @@ export class JobsPanel {
         .catch(() => ({ schedules: [] })),
     ]);
     // Discard the response if the user has navigated elsewhere.
-    if (name !== this.#name || state !== this.#list.state || limit !== this.#list.limit) return;
+    if (name !== this.#queueName || state !== this.#jobList.state || limit !== this.#jobList.limit)
+      return;
     this.#stats = stats;
     this.#workers = workers;
     this.#schedules = schedules;
-    this.#list.show(countsOf(stats), jobs);
+    this.#jobList.show(jobCounts(stats), jobs);
     setText(this.#buttons.pause, stats.paused ? 'Resume' : 'Pause');
-    setText(byId('jobs-facts'), this.#facts(stats).join(' '));
+    setText(byId('jobs-facts'), this.#summarySentences(stats).join(' '));
   }
 
-  #facts({ paused, oldest_at: oldest, totals }: Queue): readonly string[] {
+  #summarySentences({ paused, oldest_at: oldest, totals }: Queue): readonly string[] {
     const names = this.#workers.map(({ name }) => name);
     const more = names.length - WORKERS_SHOWN;
     const shown = [...names.slice(0, WORKERS_SHOWN), ...(more > 0 ? [`${more} more`] : [])];
@@ -172,7 +173,7 @@ export class JobsPanel {
     return [
       { name: 'Payload', text: ({ payload_start: start }) => start || '–' },
       { name: 'Added', isShort: true, text: ({ enqueued_at: at }) => relativeTime(at) },
-      { name: 'State', isShort: true, text: (job) => this.#stateOf(job) },
+      { name: 'State', isShort: true, text: (job) => this.#stateText(job) },
       {
         name: 'Tries',
         isShort: true,
@@ -182,7 +183,7 @@ export class JobsPanel {
     ];
   }
 
-  #stateOf({ id, place, at }: ApiJob): string {
+  #stateText({ id, place, at }: ApiJob): string {
     if (place === 'leased') {
       const worker = this.#workers.find(({ jobs }) => jobs.includes(id));
       return worker === undefined ? 'running' : `at ${worker.name}`;
@@ -195,7 +196,7 @@ export class JobsPanel {
   #actions(): readonly Action[] {
     const change =
       (name: ActionName) => (chosen: ActionTarget, values: Readonly<Record<string, string>>) =>
-        this.#change(name, chosen, values);
+        this.#applyAction(name, chosen, values);
     return [
       {
         verb: 'Retry',
@@ -231,11 +232,11 @@ export class JobsPanel {
         run: change('moveJobs'),
         text: 'They start over in another queue.',
         done: 'moved',
-        fields: [{ name: 'to', label: 'Queue', known: this.#queues }],
+        fields: [{ name: 'to', label: 'Queue', known: this.#moveTargets }],
       },
       {
         verb: 'Delete',
-        states: STATES.map(([state]) => state),
+        states: STATE_TABS.map(([state]) => state),
         run: change('deleteJobs'),
         text: 'They are deleted permanently. Running jobs are not interrupted.',
         done: 'deleted',
@@ -243,7 +244,7 @@ export class JobsPanel {
     ];
   }
 
-  async #change(
+  async #applyAction(
     name: ActionName,
     chosen: ActionTarget,
     values: Readonly<Record<string, string>>,
@@ -252,12 +253,12 @@ export class JobsPanel {
     const { count: changed, unchanged = [] } = await this.#connection.change<{
       count: number;
       unchanged?: readonly string[];
-    }>(name, { queue: this.#name, ...some, ...values });
+    }>(name, { queue: this.#queueName, ...some, ...values });
     return { changed, unchanged };
   }
 
-  #open(id: string): void {
-    const path = `${pathOf(this.#name)}/jobs/${encodeURIComponent(id)}`;
+  #showJobDetails(id: string): void {
+    const path = `${pathOf(this.#queueName)}/jobs/${encodeURIComponent(id)}`;
     const all = this.#actions();
     showDetails({
       title: `Job ${id}`,
@@ -270,7 +271,7 @@ export class JobsPanel {
           : [];
         return {
           facts: [
-            ['State', this.#stateOf(job)],
+            ['State', this.#stateText(job)],
             ['Tries', `${tries} of ${maxTries}`],
             ...(reason === '' ? [] : [['Last error', reason] as const]),
             ['Added', relativeTime(job.enqueued_at)],
@@ -284,19 +285,19 @@ export class JobsPanel {
       },
       actions: {
         ...Object.fromEntries(
-          all.map((action) => [action.verb, () => this.#list.act(action, [id])]),
+          all.map((action) => [action.verb, () => this.#jobList.act(action, [id])]),
         ),
         'Add a copy': async () => {
           const text = await this.#connection.text(path);
-          return this.#add(payloadIn(text), (JSON.parse(text) as ApiJob).priority);
+          return this.#promptAddJob(payloadIn(text), (JSON.parse(text) as ApiJob).priority);
         },
       },
     });
   }
 
   /** Returns false if the user cancels. */
-  async #add(payload: string, priority: number): Promise<boolean> {
-    const name = this.#name;
+  async #promptAddJob(payload: string, priority: number): Promise<boolean> {
+    const name = this.#queueName;
     const done = await confirmAction({
       title: `Add a job to ${name}`,
       text: 'It runs as soon as a worker is free.',
@@ -315,8 +316,8 @@ export class JobsPanel {
     return done;
   }
 
-  async #pause(): Promise<void> {
-    const name = this.#name;
+  async #togglePause(): Promise<void> {
+    const name = this.#queueName;
     const paused = this.#stats?.paused ?? false;
     if (await askToPause(this.#connection, name, paused)) {
       this.#notify(paused ? `${name} was resumed.` : `${name} is paused.`);
@@ -324,9 +325,9 @@ export class JobsPanel {
     }
   }
 
-  async #remove(): Promise<void> {
-    const name = this.#name;
-    const jobs = this.#stats === null ? 0 : sum(Object.values(countsOf(this.#stats)));
+  async #deleteQueue(): Promise<void> {
+    const name = this.#queueName;
+    const jobs = this.#stats === null ? 0 : sum(Object.values(jobCounts(this.#stats)));
     const done = await confirmAction({
       title: `Delete ${name}`,
       text: `${jobs === 0 ? 'It has no jobs.' : `Its ${pluralize(jobs, 'job')} are lost.`} Adding a job recreates the queue.`,
@@ -356,7 +357,7 @@ export function askToPause(
   });
 }
 
-function countsOf({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
+function jobCounts({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
   return { dead: dlq, ready, leased: inflight, delayed, held };
 }
 

@@ -6,11 +6,11 @@ import { byId, setText } from './element.js';
 import { count } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
-const WHAT = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as const;
+const SOURCE_LABELS = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as const;
 
 const columns: readonly TableColumn<Refusals>[] = [
   { name: 'Limit', text: ({ name }) => name },
-  { name: 'Source', text: ({ of }) => WHAT[of] },
+  { name: 'Source', text: ({ of }) => SOURCE_LABELS[of] },
   { name: 'Refused', text: ({ refused }) => count(refused) },
 ];
 

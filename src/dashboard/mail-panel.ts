@@ -7,13 +7,13 @@ import { button, byId, setText } from './element.js';
 import { bytes, count, duration, relativeTime } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
-function stateOf({ state, silent_since: since }: MailNode): string {
+function stateText({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;
   return state === 'failed' ? `failed ${relativeTime(since)}` : `${state}, stopped`;
 }
 
 /** Hides a stopped node's stale figures. */
-function running(text: (node: MailNode) => string): (node: MailNode) => string {
+function ifRunning(text: (node: MailNode) => string): (node: MailNode) => string {
   return (node) => (node.silent_since === undefined ? text(node) : '–');
 }
 
@@ -26,14 +26,14 @@ function queueSizeOf(node: MailNode): string {
 
 const columns: readonly TableColumn<MailNode>[] = [
   { name: 'Mail node', text: ({ node_id }) => node_id },
-  { name: 'State', text: stateOf, odd: ({ state }) => state !== 'active' },
-  { name: 'Sessions', text: running(({ connections }) => count(connections)) },
-  { name: 'Deliveries', text: running(({ deliveries }) => count(deliveries)) },
-  { name: 'Queue size', text: running(queueSizeOf), odd: (node) => Boolean(node.queue_refusal) },
+  { name: 'State', text: stateText, odd: ({ state }) => state !== 'active' },
+  { name: 'Sessions', text: ifRunning(({ connections }) => count(connections)) },
+  { name: 'Deliveries', text: ifRunning(({ deliveries }) => count(deliveries)) },
+  { name: 'Queue size', text: ifRunning(queueSizeOf), odd: (node) => Boolean(node.queue_refusal) },
   { name: 'Region', text: ({ region }) => region || '–' },
   {
     name: 'Uptime',
-    text: running(({ started_at: at }) => duration((Date.now() - at) / 1000)),
+    text: ifRunning(({ started_at: at }) => duration((Date.now() - at) / 1000)),
   },
 ];
 
@@ -50,7 +50,7 @@ export class MailPanel {
     this.#table = new ItemTable(byId('mail'), {
       columns,
       key: ({ node_id }) => node_id,
-      buttons: (id) => this.#buttons(id),
+      buttons: (id) => this.#createButtons(id),
     });
   }
 
@@ -70,12 +70,12 @@ export class MailPanel {
     byId('mail-panel').hidden = nodes.length === 0;
   }
 
-  #buttons(id: string): { all: HTMLButtonElement[]; update: (node: MailNode) => void } {
+  #createButtons(id: string): { all: HTMLButtonElement[]; update: (node: MailNode) => void } {
     const toggle = button('', () => {
       const { state } = this.#nodes.find(({ node_id }) => node_id === id)!;
-      return state === 'active' ? this.#leave(id) : this.#return(id);
+      return state === 'active' ? this.#enterMaintenance(id) : this.#exitMaintenance(id);
     });
-    const remove = button('Remove', () => this.#remove(id));
+    const remove = button('Remove', () => this.#removeNode(id));
     const update = ({ state, silent_since: since }: MailNode): void => {
       toggle.hidden = !this.#mayChange || !['active', 'draining', 'maintenance'].includes(state);
       setText(toggle, state === 'active' ? 'Take out of service' : 'Put back into service');
@@ -84,7 +84,7 @@ export class MailPanel {
     return { all: [toggle, remove], update };
   }
 
-  async #leave(id: string): Promise<void> {
+  async #enterMaintenance(id: string): Promise<void> {
     const others = this.#nodes.filter(({ node_id, state }) => node_id !== id && state === 'active');
     const rest =
       others.length === 0
@@ -99,7 +99,7 @@ export class MailPanel {
     if (done) this.#notify(`${id} is finishing its work.`);
   }
 
-  async #return(id: string): Promise<void> {
+  async #exitMaintenance(id: string): Promise<void> {
     const done = await confirmAction({
       title: `Put ${id} back into service`,
       text: `${id} accepts clients and delivers mail again.`,
@@ -109,7 +109,7 @@ export class MailPanel {
     if (done) this.#notify(`${id} is coming back.`);
   }
 
-  async #remove(id: string): Promise<void> {
+  async #removeNode(id: string): Promise<void> {
     const done = await confirmAction({
       title: `Remove ${id}`,
       text: `${id} is not running and will be removed from this list. It reappears if it restarts.`,

@@ -22,26 +22,26 @@ import {
   WorkList,
 } from './work-list.js';
 
-const PATH = 'v1/mail/queue';
-const WAITING = 'active,incoming,deferred,hold';
+const QUEUE_PATH = 'v1/mail/queue';
+const WAITING_STATES = 'active,incoming,deferred,hold';
 /** A longer timeout, because the request may scan many messages. */
 const TIMEOUT_MS = 20_000;
 const SHOWN_RECIPIENTS = 2;
 const DOMAINS_SHOWN = 50;
 
-const STATES = [
-  [WAITING, 'Waiting'],
+const STATE_TABS = [
+  [WAITING_STATES, 'Waiting'],
   ['deferred', 'Deferred'],
   ['hold', 'On hold'],
   ['failed', 'Failed'],
 ] as const;
 
-function recipients({ to }: MailEntry): string {
+function recipientsText({ to }: MailEntry): string {
   const more = to.length > SHOWN_RECIPIENTS ? [`${to.length - SHOWN_RECIPIENTS} more`] : [];
   return list([...to.slice(0, SHOWN_RECIPIENTS), ...more]) || '–';
 }
 
-function since(ms: number): string {
+function formatAge(ms: number): string {
   return duration(Math.max(0, (Date.now() - ms) / 1000));
 }
 
@@ -53,15 +53,15 @@ const STATE_TEXTS: Readonly<Record<MailState, string>> = {
   failed: 'returned',
 };
 
-function stateOf({ state, at }: MailEntry): string {
+function stateText({ state, at }: MailEntry): string {
   return state === 'deferred' && at !== null ? `next try ${relativeTime(at)}` : STATE_TEXTS[state];
 }
 
 const columns: readonly TableColumn<MailEntry>[] = [
-  { name: 'To', text: recipients },
+  { name: 'To', text: recipientsText },
   { name: 'From', text: ({ from }) => from || 'a delivery status notification' },
-  { name: 'Age', isShort: true, text: ({ receivedAt }) => since(receivedAt) },
-  { name: 'State', isShort: true, text: stateOf },
+  { name: 'Age', isShort: true, text: ({ receivedAt }) => formatAge(receivedAt) },
+  { name: 'State', isShort: true, text: stateText },
   { name: 'Tries', text: ({ attempts }) => count(attempts) },
   { name: 'Reason', text: ({ reason }) => reason || '–' },
 ];
@@ -80,31 +80,31 @@ function sum(counts: readonly number[]): number {
 export class MailQueuePanel {
   readonly #connection: ApiConnection;
   readonly #notify: (text: string) => void;
-  readonly #list: WorkList<MailEntry>;
-  readonly #domains: ItemTable<DomainSummary>;
+  readonly #messageList: WorkList<MailEntry>;
+  readonly #domainTable: ItemTable<DomainSummary>;
   readonly #searchInput = byId('find-mail') as HTMLInputElement;
   readonly #searchField = byId('find-mail-by') as HTMLSelectElement;
-  readonly #byDomain = byId('mail-domains') as HTMLDetailsElement;
+  readonly #domainSection = byId('mail-domains') as HTMLDetailsElement;
   #mayChange = false;
-  #latestRequest = 0;
+  #latestRequestId = 0;
   /** The filter of the list currently shown. */
   #activeFilter: SearchFilter = {};
 
   constructor(connection: ApiConnection, notify: (text: string) => void) {
     this.#connection = connection;
     this.#notify = notify;
-    this.#list = new WorkList(byId('mail-queue'), {
+    this.#messageList = new WorkList(byId('mail-queue'), {
       what: 'message',
-      states: STATES,
+      states: STATE_TABS,
       columns,
       key: ({ id }) => id,
       notify,
-      open: (id) => this.#open(id),
+      open: (id) => this.#showMessageDetails(id),
       actions: this.#actions(),
       sought: () => this.#activeFilter,
       onChange: () => void this.refresh().catch(() => {}),
     });
-    this.#domains = new ItemTable(byId('mail-domains-table'), {
+    this.#domainTable = new ItemTable(byId('mail-domains-table'), {
       columns: domainColumns,
       key: ({ domain }) => domain,
       open: (domain) => {
@@ -116,31 +116,31 @@ export class MailQueuePanel {
     const search = (): void => void this.refresh().catch(() => {});
     this.#searchInput.onchange = this.#searchField.onchange = search;
     this.#searchInput.addEventListener('search', search);
-    this.#byDomain.ontoggle = () => void this.#showDomains().catch(() => {});
+    this.#domainSection.ontoggle = () => void this.#showDomains().catch(() => {});
   }
 
   allow(mayChange: boolean): void {
     this.#mayChange = mayChange;
-    this.#list.allow(mayChange);
+    this.#messageList.allow(mayChange);
   }
 
   async refresh(): Promise<void> {
-    const request = ++this.#latestRequest;
-    const { state, limit } = this.#list;
-    const sought = this.#filter();
+    const request = ++this.#latestRequestId;
+    const { state, limit } = this.#messageList;
+    const sought = this.#readSearchFilter();
     const query = new URLSearchParams({ state, limit: String(limit), ...sought });
-    const page = await this.#connection.get<MailPage>(`${PATH}?${query}`, TIMEOUT_MS);
+    const page = await this.#connection.get<MailPage>(`${QUEUE_PATH}?${query}`, TIMEOUT_MS);
     // A newer request has superseded this response.
-    if (request !== this.#latestRequest) return;
+    if (request !== this.#latestRequestId) return;
     this.#activeFilter = sought;
     const { counts, messages, total, is_partial: isPartial } = page;
     const waiting = counts.active + counts.incoming + counts.deferred + counts.hold;
     const isFiltered = Object.keys(sought).length > 0;
     // With a filter, only the current tab's count is known.
-    const shown = isFiltered ? { [state]: total } : { ...counts, [WAITING]: waiting };
-    this.#list.show(shown, messages);
-    const [first] = state === WAITING && !isFiltered && !isPartial ? messages : [];
-    const age = first === undefined ? '' : `, the oldest for ${since(first.receivedAt)}`;
+    const shown = isFiltered ? { [state]: total } : { ...counts, [WAITING_STATES]: waiting };
+    this.#messageList.show(shown, messages);
+    const [first] = state === WAITING_STATES && !isFiltered && !isPartial ? messages : [];
+    const age = first === undefined ? '' : `, the oldest for ${formatAge(first.receivedAt)}`;
     const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
     const some = isPartial ? ' Sorted by next attempt.' : '';
     setText(
@@ -151,24 +151,24 @@ export class MailQueuePanel {
     byId('mail-queue-panel').hidden = false;
   }
 
-  #filter(): SearchFilter {
+  #readSearchFilter(): SearchFilter {
     const wanted = this.#searchInput.value.trim();
     return wanted === '' ? {} : { [this.#searchField.value]: wanted };
   }
 
   #actions(): readonly Action[] {
-    const change = (name: ActionName) => (chosen: ActionTarget) => this.#change(name, chosen);
+    const change = (name: ActionName) => (chosen: ActionTarget) => this.#applyAction(name, chosen);
     return [
       {
         verb: 'Retry',
-        states: [WAITING, 'deferred'],
+        states: [WAITING_STATES, 'deferred'],
         run: change('retryMail'),
         text: 'Deferred messages are delivered now.',
         done: 'to be delivered now',
       },
       {
         verb: 'Hold',
-        states: [WAITING, 'deferred'],
+        states: [WAITING_STATES, 'deferred'],
         run: change('holdMail'),
         text: 'They stay until somebody releases them.',
         done: 'on hold',
@@ -182,7 +182,7 @@ export class MailQueuePanel {
       },
       {
         verb: 'Delete',
-        states: [WAITING, 'deferred', 'hold', 'failed'],
+        states: [WAITING_STATES, 'deferred', 'hold', 'failed'],
         done: 'deleted',
         text: 'They are deleted permanently. Senders are not notified.',
         run: change('deleteMail'),
@@ -190,31 +190,31 @@ export class MailQueuePanel {
     ];
   }
 
-  #change(name: ActionName, chosen: ActionTarget): Promise<Changed> {
+  #applyAction(name: ActionName, chosen: ActionTarget): Promise<Changed> {
     if ('ids' in chosen) return this.#connection.change(name, chosen);
     const { state, sought } = chosen;
     // The Waiting tab spans several states. The server picks those that the action applies to.
-    const all = state === WAITING ? { all: true } : { state: [state] };
+    const all = state === WAITING_STATES ? { all: true } : { state: [state] };
     return this.#connection.change(name, { ...all, ...sought });
   }
 
-  #open(id: string): void {
-    const path = `${PATH}/${encodeURIComponent(id)}`;
+  #showMessageDetails(id: string): void {
+    const path = `${QUEUE_PATH}/${encodeURIComponent(id)}`;
     const actions = this.#actions().map((action) => {
-      return [action.verb, () => this.#list.act(action, [id])] as const;
+      return [action.verb, () => this.#messageList.act(action, [id])] as const;
     });
     showDetails({
       title: `Message ${id}`,
       load: async () => {
         const mail = await this.#connection.get<MailDetails>(path);
         const { state } = mail;
-        const place = state === 'incoming' || state === 'active' ? WAITING : state;
+        const place = state === 'incoming' || state === 'active' ? WAITING_STATES : state;
         const available = this.#mayChange
           ? this.#actions().filter(({ states }) => states.includes(place))
           : [];
         const download = state === 'failed' ? [] : ['Download'];
         return {
-          facts: factsOf(mail),
+          facts: detailRows(mail),
           text: mail.header,
           can: [...available.map(({ verb }) => verb), ...download],
         };
@@ -235,24 +235,24 @@ export class MailQueuePanel {
   }
 
   async #showDomains(): Promise<void> {
-    if (!this.#byDomain.open) return;
+    if (!this.#domainSection.open) return;
     const path = 'v1/mail/summary';
     const { domains } = await this.#connection.get<{ domains: DomainSummary[] }>(path, TIMEOUT_MS);
-    this.#domains.show(domains.slice(0, DOMAINS_SHOWN));
+    this.#domainTable.show(domains.slice(0, DOMAINS_SHOWN));
   }
 }
 
-function factsOf(mail: MailDetails): readonly (readonly [string, string])[] {
+function detailRows(mail: MailDetails): readonly (readonly [string, string])[] {
   const { from, to, bytes: size, receivedAt, reason, client, helo, user, node, failures } = mail;
   const who = client === '' ? 'this server' : `${client} (${helo})${user && `, user ${user}`}`;
   return [
     ['From', from || 'a delivery status notification'],
     ['To', to.join(', ')],
-    ['State', stateOf(mail)],
+    ['State', stateText(mail)],
     ['Tries', count(mail.attempts)],
     ...(reason === '' ? [] : [['Last reply', reason] as const]),
     ...failures.map(({ to: address, reason: why }) => ['Returned', `${address}: ${why}`] as const),
-    ['Received', `${since(receivedAt)} ago by ${node} from ${who}`],
+    ['Received', `${formatAge(receivedAt)} ago by ${node} from ${who}`],
     ['Size', bytes(size)],
   ];
 }

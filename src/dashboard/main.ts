@@ -25,7 +25,7 @@ const NOTIFICATION_MS = 8000;
 const connection = new ApiConnection();
 let overview: Overview;
 /** True once the user's permissions have been applied to the page. */
-let knowsUser = false;
+let isUserLoaded = false;
 let notificationTimer = 0;
 
 function notify(text: string): void {
@@ -34,47 +34,47 @@ function notify(text: string): void {
   notificationTimer = setTimeout(() => setText(byId('said'), ''), NOTIFICATION_MS);
 }
 
-const actions = new NodeActions(connection, () => overview, notify);
-const nodes = new NodesPanel(byId('nodes'), actions);
-const queues: QueuesPanel = new QueuesPanel(connection, notify, () => jobs);
-const jobs = new JobsPanel(connection, notify, () => queues.names);
-const mailQueue = new MailQueuePanel(connection, notify);
-const mail = new MailPanel(connection, notify);
+const nodeActions = new NodeActions(connection, () => overview, notify);
+const nodesPanel = new NodesPanel(byId('nodes'), nodeActions);
+const queuesPanel: QueuesPanel = new QueuesPanel(connection, notify, () => jobsPanel);
+const jobsPanel = new JobsPanel(connection, notify, () => queuesPanel.names);
+const mailQueuePanel = new MailQueuePanel(connection, notify);
+const mailPanel = new MailPanel(connection, notify);
 /** Panels refresh independently, so a slow panel does not delay the others. */
 const panels: readonly (readonly [id: string, panel: { refresh(): Promise<void> }])[] = [
-  ['queues-panel', queues],
-  ['jobs-panel', jobs],
-  ['mail-queue-panel', mailQueue],
+  ['queues-panel', queuesPanel],
+  ['jobs-panel', jobsPanel],
+  ['mail-queue-panel', mailQueuePanel],
   ['destinations-panel', new DestinationsPanel(connection)],
-  ['mail-panel', mail],
+  ['mail-panel', mailPanel],
   ['shards-panel', new ShardsPanel(connection, () => shardsText(overview) !== '')],
   ['limits-panel', new LimitsPanel(connection)],
 ];
-const refreshing = new Set<string>();
+const refreshingPanelIds = new Set<string>();
 const charts = [
   new Chart(byId('operations'), OPERATIONS, rate),
   new Chart(byId('latency'), WRITE_PARTS, latency),
 ];
 /** Triggers the next refresh early, when a cluster event arrives. */
-let wake = (): void => {};
-const events = new EventsPanel(connection, () => wake());
+let refreshEarly = (): void => {};
+const eventsPanel = new EventsPanel(connection, () => refreshEarly());
 
 /** Never rejects. */
 async function refresh(): Promise<void> {
   try {
-    if (!knowsUser) await whoAmI();
+    if (!isUserLoaded) await loadCurrentUser();
     overview = await connection.get<Overview>('v1/overview');
     connection.know(
       overview.members.filter(({ status }) => status === 'alive').map(({ url }) => url),
     );
-    const { tone, text } = summaryOf(overview, mail.failed);
+    const { tone, text } = summaryOf(overview, mailPanel.failed);
     byId('summary').className = tone;
     setText(byId('summary'), text);
     // The `trouble` class moves the nodes panel to the top.
     const isHealthy = overview.members.every(({ status }) => status === 'alive');
     byId('main').classList.toggle('trouble', !isHealthy);
     setText(byId('answered-by'), `Answered by ${overview.answered_by}`);
-    nodes.show(overview);
+    nodesPanel.show(overview);
     const sharing = shardsText(overview);
     byId('groups').hidden = sharing === '';
     setText(byId('groups'), sharing);
@@ -82,7 +82,7 @@ async function refresh(): Promise<void> {
     for (const [id, panel] of panels) void refreshPanel(id, panel);
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) {
-      knowsUser = false;
+      isUserLoaded = false;
       return logIn();
     }
     byId('summary').className = 'bad';
@@ -93,8 +93,8 @@ async function refresh(): Promise<void> {
 
 /** Hides the panel if access is denied, or shows the error in it. Never rejects. */
 async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Promise<void> {
-  if (refreshing.has(id)) return;
-  refreshing.add(id);
+  if (refreshingPanelIds.has(id)) return;
+  refreshingPanelIds.add(id);
   const problem = byId(id).querySelector('.old');
   try {
     await panel.refresh();
@@ -105,7 +105,7 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
     if (isRefused) byId(id).hidden = true;
     else if (problem !== null) setText(problem, `Not up to date: ${(error as Error).message}`);
   } finally {
-    refreshing.delete(id);
+    refreshingPanelIds.delete(id);
   }
 }
 
@@ -124,51 +124,51 @@ async function logIn(): Promise<void> {
   });
 }
 
-async function whoAmI(): Promise<void> {
+async function loadCurrentUser(): Promise<void> {
   const { username, role, expires_in: seconds } = await connection.get<ApiUser>('api/v1/auth/me');
   setText(byId('user'), username);
   // A local user of a cluster without a password has no session to log out of.
   byId('log-out').hidden = seconds === undefined;
-  nodes.allow(role === 'admin');
-  queues.allow(role !== 'readonly');
-  jobs.allow(role !== 'readonly');
-  mailQueue.allow(role !== 'readonly');
-  mail.allow(role !== 'readonly');
+  nodesPanel.allow(role === 'admin');
+  queuesPanel.allow(role !== 'readonly');
+  jobsPanel.allow(role !== 'readonly');
+  mailQueuePanel.allow(role !== 'readonly');
+  mailPanel.allow(role !== 'readonly');
   byId('add-node').hidden = role !== 'admin';
-  knowsUser = true;
+  isUserLoaded = true;
   // Older versions lack this route.
   const past = await connection.get<ApiHistory>('v1/history').catch(() => null);
   if (past !== null) for (const chart of charts) chart.begin(past);
 }
 
 /** Redeems the one-time login code in the URL that `npm start` prints. */
-async function useCode(): Promise<void> {
+async function redeemLoginCode(): Promise<void> {
   const code = /^#code=(.+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;
   history.replaceState(null, '', location.pathname);
   await connection.logIn({ code }).catch((error: Error) => notify(error.message));
 }
 
-function visible(): Promise<void> {
+function waitUntilVisible(): Promise<void> {
   return new Promise((resolve) => {
     if (!document.hidden) resolve();
     else document.addEventListener('visibilitychange', () => resolve(), { once: true });
   });
 }
 
-byId('add-node').onclick = () => void actions.add();
+byId('add-node').onclick = () => void nodeActions.add();
 byId('log-out').onclick = async () => {
   await connection.logOut();
   location.reload();
 };
 
-await useCode();
+await redeemLoginCode();
 await refresh();
-void events.follow();
+void eventsPanel.follow();
 for (;;) {
-  await visible();
+  await waitUntilVisible();
   const pause = new Promise<void>((resolve) => {
-    wake = resolve;
+    refreshEarly = resolve;
     setTimeout(resolve, REFRESH_MS);
   });
   await refresh();

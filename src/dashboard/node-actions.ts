@@ -6,12 +6,12 @@ import { confirmAction } from './dialog.js';
 
 export class NodeActions {
   readonly #connection: ApiConnection;
-  readonly #overview: () => Overview;
+  readonly #getOverview: () => Overview;
   readonly #notify: (text: string) => void;
 
   constructor(connection: ApiConnection, overview: () => Overview, notify: (text: string) => void) {
     this.#connection = connection;
-    this.#overview = overview;
+    this.#getOverview = overview;
     this.#notify = notify;
   }
 
@@ -26,7 +26,7 @@ export class NodeActions {
   }
 
   async save(id: string): Promise<void> {
-    const url = this.#overview().members.find((member) => member.id === id)!.url;
+    const url = this.#getOverview().members.find((member) => member.id === id)!.url;
     const done = await confirmAction({
       title: `Write a snapshot on ${id}`,
       text: `${id} writes all data to a file and then deletes the log before it. Clients are served meanwhile.`,
@@ -39,7 +39,7 @@ export class NodeActions {
   async remove(id: string): Promise<void> {
     const done = await confirmAction({
       title: `Remove ${id}`,
-      text: `${id} leaves the cluster and refuses clients. Its files stay. ${this.#toleranceAfter(-1)}`,
+      text: `${id} leaves the cluster and refuses clients. Its files stay. ${this.#faultToleranceText(-1)}`,
       verb: `Remove ${id}`,
       run: () => this.#connection.change('removeNode', { id }),
     });
@@ -49,7 +49,7 @@ export class NodeActions {
   async add(): Promise<void> {
     const done = await confirmAction({
       title: 'Add a node',
-      text: `Start it first, with a unique name and the cluster secret. It copies the data and then votes. ${this.#toleranceAfter(1)}`,
+      text: `Start it first, with a unique name and the cluster secret. It copies the data and then votes. ${this.#faultToleranceText(1)}`,
       verb: 'Add node',
       fields: [
         { name: 'id', label: 'Name' },
@@ -60,8 +60,8 @@ export class NodeActions {
     if (done) this.#notify('The node was added.');
   }
 
-  #toleranceAfter(more: number): string {
-    const voters = this.#overview().cluster.voters + more;
+  #faultToleranceText(more: number): string {
+    const voters = this.#getOverview().cluster.voters + more;
     const spare = Math.ceil(voters / 2) - 1;
     const may = spare === 0 ? 'none may fail' : `${spare} may fail`;
     return `Then there are ${voters} voters, of which ${may} without stopping the cluster.`;

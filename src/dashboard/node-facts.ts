@@ -16,21 +16,21 @@ export interface Fact {
   readonly cell: (member: Member, all: readonly Member[], now: number) => Cell;
 }
 
-const UNKNOWN: Cell = { text: '–' };
-const LAG_ODD = 1000;
-const LAG_SECONDS_ODD = 10;
+const UNKNOWN_CELL: Cell = { text: '–' };
+const LAG_WARNING_ENTRIES = 1000;
+const LAG_WARNING_SECONDS = 10;
 
-function odd(isOdd: boolean, hint: string): Pick<Cell, 'tone' | 'hint'> {
+function warnIf(isOdd: boolean, hint: string): Pick<Cell, 'tone' | 'hint'> {
   return isOdd ? { tone: 'odd', hint } : {};
 }
 
 /** Defines a row from a member's own report. It shows a dash if the member is unreachable. */
-function reported(name: string, cell: (report: Report, all: readonly Report[]) => Cell): Fact {
+function reportRow(name: string, cell: (report: Report, all: readonly Report[]) => Cell): Fact {
   return {
     name,
     cell: ({ report }, all) =>
       report === null
-        ? UNKNOWN
+        ? UNKNOWN_CELL
         : cell(
             report,
             all.flatMap((member) => member.report ?? []),
@@ -38,7 +38,7 @@ function reported(name: string, cell: (report: Report, all: readonly Report[]) =
   };
 }
 
-function state({
+function stateCell({
   status,
   stopped,
   is_leader: leads,
@@ -66,7 +66,7 @@ function state({
     : { text: 'Learner', tone: 'odd', hint: 'Replicating data; not a voter yet' };
 }
 
-function snapshot({ snapshot, disk }: Report, now: number): Cell {
+function snapshotCell({ snapshot, disk }: Report, now: number): Cell {
   const { running, last_unix: at, last_ok: ok } = snapshot;
   if (running) return { text: 'running' };
   if (!ok) return { text: 'failed', tone: 'bad', hint: 'See the log of this node' };
@@ -76,16 +76,16 @@ function snapshot({ snapshot, disk }: Report, now: number): Cell {
 }
 
 export const nodeFacts: readonly Fact[] = [
-  { name: 'State', cell: state },
-  { name: 'Zone', cell: ({ zone }) => (zone ? { text: zone } : UNKNOWN) },
+  { name: 'State', cell: stateCell },
+  { name: 'Zone', cell: ({ zone }) => (zone ? { text: zone } : UNKNOWN_CELL) },
   {
     name: 'Lag',
     cell: ({ lag }) =>
       lag === null
-        ? UNKNOWN
+        ? UNKNOWN_CELL
         : {
             text: lag === 0 ? 'none' : `${count(lag)} ${lag === 1 ? 'entry' : 'entries'}`,
-            ...odd(lag > LAG_ODD, 'It is slower than the others'),
+            ...warnIf(lag > LAG_WARNING_ENTRIES, 'It is slower than the others'),
           },
   },
   {
@@ -94,17 +94,17 @@ export const nodeFacts: readonly Fact[] = [
       typeof seconds === 'number'
         ? {
             text: seconds < 60 ? `${seconds.toFixed(1)} s` : duration(seconds),
-            ...odd(seconds > LAG_SECONDS_ODD, 'Its data is out of date'),
+            ...warnIf(seconds > LAG_WARNING_SECONDS, 'Its data is out of date'),
           }
-        : UNKNOWN,
+        : UNKNOWN_CELL,
   },
-  reported('Writes per second', ({ writes_per_second: writes }) => ({ text: rate(writes) })),
-  reported('Reads per second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),
-  reported('Clients', ({ clients }) => ({ text: count(clients) })),
-  reported('Keys', ({ keys }) => ({ text: count(keys) })),
-  reported('Memory', ({ memory }, all) => ({
+  reportRow('Writes per second', ({ writes_per_second: writes }) => ({ text: rate(writes) })),
+  reportRow('Reads per second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),
+  reportRow('Clients', ({ clients }) => ({ text: count(clients) })),
+  reportRow('Keys', ({ keys }) => ({ text: count(keys) })),
+  reportRow('Memory', ({ memory }, all) => ({
     text: memory.limit > 0 ? `${bytes(memory.used)} of ${bytes(memory.limit)}` : bytes(memory.used),
-    ...odd(
+    ...warnIf(
       isHigh(
         memory.used,
         all.map((each) => each.memory.used),
@@ -113,13 +113,13 @@ export const nodeFacts: readonly Fact[] = [
       'Uses more than twice the median memory',
     ),
   })),
-  reported('Disk', ({ disk }) => ({
+  reportRow('Disk', ({ disk }) => ({
     text: disk.free === null ? '–' : `${bytes(disk.free)} free`,
     ...(disk.full ? { tone: 'bad', hint: 'The disk is full: writes are refused' } : {}),
   })),
-  reported('Disk sync, p99', ({ latency_us: { fsync } }, all) => ({
+  reportRow('Disk sync, p99', ({ latency_us: { fsync } }, all) => ({
     text: fsync.count === 0 ? '–' : latency(fsync.p99),
-    ...odd(
+    ...warnIf(
       isHigh(
         fsync.p99,
         all.map((each) => each.latency_us.fsync.p99),
@@ -130,14 +130,14 @@ export const nodeFacts: readonly Fact[] = [
   })),
   {
     name: 'Snapshot',
-    cell: ({ report }, _, now) => (report === null ? UNKNOWN : snapshot(report, now)),
+    cell: ({ report }, _, now) => (report === null ? UNKNOWN_CELL : snapshotCell(report, now)),
   },
-  reported('Uptime', ({ uptime }) => ({ text: duration(uptime) })),
+  reportRow('Uptime', ({ uptime }) => ({ text: duration(uptime) })),
   {
     name: 'Version',
     cell: ({ version }, all) => ({
       text: version,
-      ...odd(
+      ...warnIf(
         isRare(
           version,
           all.map((each) => each.version),

@@ -5,7 +5,7 @@ import { button, element } from './element.js';
 import type { NodeActions } from './node-actions.js';
 import { type Cell, nodeFacts } from './node-facts.js';
 
-interface Column {
+interface NodeColumn {
   readonly heading: HTMLTableCellElement;
   readonly cells: readonly HTMLTableCellElement[];
   readonly actions: HTMLTableCellElement;
@@ -16,27 +16,27 @@ interface Column {
 
 export class NodesPanel {
   readonly #actions: NodeActions;
-  readonly #names = element('tr', {}, element('td'));
-  readonly #facts = nodeFacts.map(({ name }) =>
+  readonly #headerRow = element('tr', {}, element('td'));
+  readonly #dataRows = nodeFacts.map(({ name }) =>
     element('tr', {}, element('th', { scope: 'row' }, name)),
   );
-  readonly #buttons = element('tr', { className: 'actions', hidden: true }, element('td'));
-  readonly #columns = new Map<string, Column>();
+  readonly #buttonRow = element('tr', { className: 'actions', hidden: true }, element('td'));
+  readonly #columns = new Map<string, NodeColumn>();
 
   constructor(table: HTMLElement, actions: NodeActions) {
     this.#actions = actions;
     table.append(
-      element('thead', {}, this.#names),
-      element('tbody', {}, ...this.#facts, this.#buttons),
+      element('thead', {}, this.#headerRow),
+      element('tbody', {}, ...this.#dataRows, this.#buttonRow),
     );
   }
 
   show({ members, time }: Overview): void {
     for (const [id, column] of this.#columns) {
-      if (!members.some((member) => member.id === id)) this.#remove(id, column);
+      if (!members.some((member) => member.id === id)) this.#removeColumn(id, column);
     }
     for (const member of members) {
-      const column = this.#columns.get(member.id) ?? this.#add(member);
+      const column = this.#columns.get(member.id) ?? this.#addColumn(member);
       const isAlive = member.status === 'alive';
       column.save.disabled = !isAlive || member.url === '';
       column.remove.disabled = members.length === 1;
@@ -48,34 +48,34 @@ export class NodesPanel {
   }
 
   allow(isAdmin: boolean): void {
-    this.#buttons.hidden = !isAdmin;
+    this.#buttonRow.hidden = !isAdmin;
   }
 
-  #add({ id }: Member): Column {
+  #addColumn({ id }: Member): NodeColumn {
     const run = (name: 'lead' | 'save' | 'remove') => () => this.#actions[name](id);
     const lead = button('Make leader', run('lead'));
     const save = button('Snapshot', run('save'));
     const remove = button('Remove', run('remove'));
     // Tells screen readers which node a button belongs to.
     for (const each of [lead, save, remove]) each.ariaDescription = id;
-    const column: Column = {
+    const column: NodeColumn = {
       lead,
       save,
       remove,
       heading: element('th', { scope: 'col' }, id),
-      cells: this.#facts.map(() => element('td')),
+      cells: this.#dataRows.map(() => element('td')),
       actions: element('td', {}, lead, save, remove),
     };
-    this.#names.append(column.heading);
-    this.#facts.forEach((row, at) => {
+    this.#headerRow.append(column.heading);
+    this.#dataRows.forEach((row, at) => {
       row.append(column.cells[at]!);
     });
-    this.#buttons.append(column.actions);
+    this.#buttonRow.append(column.actions);
     this.#columns.set(id, column);
     return column;
   }
 
-  #remove(id: string, { heading, cells, actions }: Column): void {
+  #removeColumn(id: string, { heading, cells, actions }: NodeColumn): void {
     for (const each of [heading, ...cells, actions]) each.remove();
     this.#columns.delete(id);
   }

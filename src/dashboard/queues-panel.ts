@@ -14,7 +14,7 @@ interface QueueRow extends Queue {
   readonly pace: number | null;
 }
 
-function age({ ready, oldest_at: oldest }: Queue): string {
+function oldestJobAge({ ready, oldest_at: oldest }: Queue): string {
   if (ready === 0 || oldest === null) return '–';
   return duration(Math.max(0, (Date.now() - oldest) / 1000));
 }
@@ -27,7 +27,7 @@ const columns: readonly TableColumn<QueueRow>[] = [
     text: ({ ready, paused, problem }) => problem ?? `${count(ready)}${paused ? ', paused' : ''}`,
     odd: ({ paused, problem }) => paused || problem !== undefined,
   },
-  { name: 'Oldest', text: age },
+  { name: 'Oldest', text: oldestJobAge },
   { name: 'Later', text: ({ delayed, held }) => count(delayed + held) },
   { name: 'Running', text: ({ inflight }) => count(inflight) },
   { name: 'Done per second', text: ({ pace }) => (pace === null ? '–' : rate(pace)) },
@@ -35,7 +35,7 @@ const columns: readonly TableColumn<QueueRow>[] = [
 
 /** Number of samples over which throughput is averaged. */
 const RATE_SAMPLES = 6;
-const SHOWN = 20;
+const QUEUES_SHOWN = 20;
 /** Maximum number of queues that "Retry all failed" covers. */
 const RETRY_QUEUES_MAX = 1000;
 /** A longer timeout, because the first scan of thousands of queues is slow. */
@@ -46,27 +46,27 @@ const TEST_QUEUE = 'dashboard-test';
 export class QueuesPanel {
   readonly #connection: ApiConnection;
   readonly #notify: (text: string) => void;
-  readonly #jobs: () => JobsPanel;
+  readonly #getJobsPanel: () => JobsPanel;
   readonly #table: ItemTable<QueueRow>;
   /** Recent samples of each queue's completed count, oldest first. */
   #samples: readonly { readonly time: number; readonly done: ReadonlyMap<string, number> }[] = [];
   #queues: readonly QueueRow[] = [];
-  #failed: QueueList['failed'] = { queues: 0, jobs: 0 };
+  #failedCounts: QueueList['failed'] = { queues: 0, jobs: 0 };
   #mayChange = false;
   readonly #searchInput = byId('find-queue') as HTMLInputElement;
 
   constructor(connection: ApiConnection, notify: (text: string) => void, jobs: () => JobsPanel) {
     this.#connection = connection;
     this.#notify = notify;
-    this.#jobs = jobs;
+    this.#getJobsPanel = jobs;
     this.#table = new ItemTable(byId('queues'), {
       columns,
       key: ({ name }) => name,
-      buttons: (name) => this.#buttons(name),
+      buttons: (name) => this.#createButtons(name),
       open: (name) => jobs().open(name),
     });
     this.#searchInput.oninput = () => void this.refresh().catch(() => {});
-    byId('test-job').onclick = () => void this.#test();
+    byId('test-job').onclick = () => void this.#runTestJob();
     byId('retry-all').onclick = () => void this.#retryAll();
   }
 
@@ -81,26 +81,26 @@ export class QueuesPanel {
   }
 
   async refresh(): Promise<void> {
-    if (this.#jobs().isOpen) return;
+    if (this.#getJobsPanel().isOpen) return;
     const find = this.#searchInput.value.trim();
-    const query = new URLSearchParams({ stats: 'true', limit: String(SHOWN), find });
+    const query = new URLSearchParams({ stats: 'true', limit: String(QUEUES_SHOWN), find });
     const list = await this.#connection.get<QueueList>(`v1/queues/?${query}`, TIMEOUT_MS);
     // Discard the response if the search text has changed.
     if (find !== this.#searchInput.value.trim()) return;
     const { total, found, failed } = list;
-    this.#queues = this.#measure(list);
-    this.#failed = failed;
+    this.#queues = this.#withThroughput(list);
+    this.#failedCounts = failed;
     this.#table.show(this.#queues);
     byId('no-queues').hidden = total > 0;
     byId('queues').hidden = total === 0;
-    this.#searchInput.hidden = total <= SHOWN;
-    byId('more-queues').hidden = found <= SHOWN && find === '';
-    const shown = `${Math.min(SHOWN, found)} of ${count(total)} queues`;
+    this.#searchInput.hidden = total <= QUEUES_SHOWN;
+    byId('more-queues').hidden = found <= QUEUES_SHOWN && find === '';
+    const shown = `${Math.min(QUEUES_SHOWN, found)} of ${count(total)} queues`;
     setText(byId('more-queues'), `${shown}, sorted by failed and waiting jobs.`);
     byId('retry-all').hidden = !this.#mayChange || failed.queues < 2;
   }
 
-  #measure({ time, queues }: QueueList): QueueRow[] {
+  #withThroughput({ time, queues }: QueueList): QueueRow[] {
     const done = new Map(queues.map(({ name, totals }) => [name, totals.acked ?? 0]));
     // Skip cached lists, and older lists from another node behind a load balancer.
     if (time > (this.#samples.at(-1)?.time ?? 0)) {
@@ -115,11 +115,11 @@ export class QueuesPanel {
     });
   }
 
-  #buttons(name: string): { all: HTMLButtonElement[]; update: (queue: QueueRow) => void } {
+  #createButtons(name: string): { all: HTMLButtonElement[]; update: (queue: QueueRow) => void } {
     const current = (): QueueRow => this.#queues.find((queue) => queue.name === name)!;
-    const retry = button('Retry failed', () => this.#retry(current()));
-    const pause = button('Pause', () => this.#pause(current()));
-    const remove = button('Delete', () => this.#remove(name));
+    const retry = button('Retry failed', () => this.#retryFailedJobs(current()));
+    const pause = button('Pause', () => this.#togglePause(current()));
+    const remove = button('Delete', () => this.#deleteQueue(name));
     const update = ({ dlq, paused, problem }: QueueRow): void => {
       retry.hidden = !this.#mayChange || dlq === 0;
       pause.hidden = !this.#mayChange || problem !== undefined;
@@ -130,7 +130,7 @@ export class QueuesPanel {
     return { all: [retry, pause, remove], update };
   }
 
-  async #retry({ name, dlq }: QueueRow): Promise<void> {
+  async #retryFailedJobs({ name, dlq }: QueueRow): Promise<void> {
     const why = await this.#lastFailure(name);
     const done = await confirmAction({
       title: `Retry ${dlq === 1 ? '1 failed job' : `${count(dlq)} failed jobs`} of ${name}`,
@@ -142,7 +142,7 @@ export class QueuesPanel {
   }
 
   async #retryAll(): Promise<void> {
-    const { queues, jobs } = this.#failed;
+    const { queues, jobs } = this.#failedCounts;
     const names = `${count(queues)} queues`;
     const done = await confirmAction({
       title: `Retry ${pluralize(jobs, 'failed job')} of ${names}`,
@@ -169,12 +169,12 @@ export class QueuesPanel {
     return reason === '' ? '' : `The last one failed with "${reason}". `;
   }
 
-  async #pause({ name, paused }: QueueRow): Promise<void> {
+  async #togglePause({ name, paused }: QueueRow): Promise<void> {
     const done = await askToPause(this.#connection, name, paused);
     if (done) this.#notify(paused ? `${name} was resumed.` : `${name} is paused.`);
   }
 
-  async #remove(name: string): Promise<void> {
+  async #deleteQueue(name: string): Promise<void> {
     const done = await confirmAction({
       title: `Delete ${name}`,
       text: 'This is not a usable job queue. Keys written by other programs are kept.',
@@ -185,7 +185,7 @@ export class QueuesPanel {
   }
 
   /** Enqueues, leases and acknowledges a test job. */
-  async #test(): Promise<void> {
+  async #runTestJob(): Promise<void> {
     const queue = TEST_QUEUE;
     const started = performance.now();
     try {

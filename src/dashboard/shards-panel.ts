@@ -11,10 +11,10 @@ interface ShardRow extends ShardSummary {
 }
 
 /** The node waits three seconds for a shard that does not answer. */
-const ANSWER_MS = 6000;
-const NONE = '–';
+const TIMEOUT_MS = 6000;
+const NO_VALUE = '–';
 /** Memory use above this share of the limit is highlighted. */
-const NEARLY_FULL = 0.9;
+const WARNING_RATIO = 0.9;
 
 const columns: readonly TableColumn<ShardRow>[] = [
   { name: 'Shard', text: ({ id }) => shortId(id) },
@@ -22,23 +22,23 @@ const columns: readonly TableColumn<ShardRow>[] = [
   {
     name: 'Leader',
     isShort: true,
-    text: ({ nodes }) => nodes.find(({ leader }) => leader)?.address ?? NONE,
+    text: ({ nodes }) => nodes.find(({ leader }) => leader)?.address ?? NO_VALUE,
   },
   {
     name: 'Nodes up',
     isShort: true,
     text: ({ nodes, usage }) =>
-      usage === null ? NONE : `${nodes.filter(({ alive }) => alive).length} of ${nodes.length}`,
+      usage === null ? NO_VALUE : `${nodes.filter(({ alive }) => alive).length} of ${nodes.length}`,
     odd: ({ nodes }) => nodes.some(({ alive }) => alive === false),
   },
   { name: 'Slots', text: (shard) => count(shard.count) },
-  { name: 'Keys', text: ({ usage }) => (usage === null ? NONE : count(usage.keys)) },
+  { name: 'Keys', text: ({ usage }) => (usage === null ? NO_VALUE : count(usage.keys)) },
   { name: 'Memory', isShort: true, text: memoryText, odd: isNearlyFull },
-  { name: 'Ops/s', text: ({ usage }) => (usage === null ? NONE : count(usage.ops_per_second)) },
+  { name: 'Ops/s', text: ({ usage }) => (usage === null ? NO_VALUE : count(usage.ops_per_second)) },
   {
     name: 'Migrations',
     text: ({ id, migrations }) =>
-      migrations.map((each) => migrationText(each, id)).join('; ') || NONE,
+      migrations.map((each) => migrationText(each, id)).join('; ') || NO_VALUE,
     odd: ({ migrations }) => migrations.some(({ problem }) => problem !== ''),
   },
 ];
@@ -56,7 +56,7 @@ export class ShardsPanel {
   async refresh(): Promise<void> {
     byId('shards-panel').hidden = !this.#isSharded();
     if (!this.#isSharded()) return;
-    const status = await this.#connection.get<RebalanceStatus>('v1/cluster/shards', ANSWER_MS);
+    const status = await this.#connection.get<RebalanceStatus>('v1/cluster/shards', TIMEOUT_MS);
     const rows = status.shards.map((shard) => ({
       ...shard,
       migrations: status.migrations.filter(({ from, to }) => from === shard.id || to === shard.id),
@@ -82,14 +82,14 @@ function stateText({ state, usage }: ShardRow): string {
 }
 
 function memoryText({ usage }: ShardRow): string {
-  if (usage === null) return NONE;
+  if (usage === null) return NO_VALUE;
   const { memory, memory_limit: limit } = usage;
   return limit === 0 ? bytes(memory) : `${bytes(memory)} of ${bytes(limit)}`;
 }
 
 function isNearlyFull({ usage }: ShardRow): boolean {
   return (
-    usage !== null && usage.memory_limit > 0 && usage.memory > NEARLY_FULL * usage.memory_limit
+    usage !== null && usage.memory_limit > 0 && usage.memory > WARNING_RATIO * usage.memory_limit
   );
 }
 

@@ -8,7 +8,7 @@ export interface Summary {
   readonly text: string;
 }
 
-/** `failedMail`: names of mail nodes that died. */
+/** `failedMail` lists the ids of failed mail nodes. */
 export function summaryOf(
   { cluster, members }: Overview,
   failedMail: readonly string[] = [],

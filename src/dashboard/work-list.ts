@@ -51,7 +51,7 @@ export interface WorkListOptions<Item> {
   readonly onChange: () => void;
 }
 
-const SHOWN = 10;
+const INITIAL_LIMIT = 10;
 /** "Show more" multiplies the limit by this factor. */
 const LIMIT_FACTOR = 5;
 const SHOWN_MAX = 1000;
@@ -62,26 +62,26 @@ export class WorkList<Item> {
   readonly #tabs = new Map<string, HTMLButtonElement>();
   readonly #buttons: readonly (readonly [Action, HTMLButtonElement])[];
   readonly #container: HTMLElement;
-  readonly #none = element('p', { className: 'quiet' });
-  readonly #lines = element('table', { className: 'cards' });
-  readonly #more = button('', () => this.#showMore());
-  #counts: Readonly<Record<string, number>> = {};
+  readonly #emptyNote = element('p', { className: 'quiet' });
+  readonly #tableElement = element('table', { className: 'cards' });
+  readonly #showMoreButton = button('', () => this.#showMore());
+  #tabCounts: Readonly<Record<string, number>> = {};
   #mayChange = false;
   state: string;
   /** Maximum number of items to show. */
-  limit = SHOWN;
+  limit = INITIAL_LIMIT;
 
   constructor(place: HTMLElement, options: WorkListOptions<Item>) {
     this.#options = options;
     const { states, actions, columns, key, open } = options;
     this.state = states[0]![0];
-    this.#table = new ItemTable(this.#lines, {
+    this.#table = new ItemTable(this.#tableElement, {
       columns,
       key,
       open,
-      onSelect: () => this.#update(),
+      onSelect: () => this.#updateControls(),
     });
-    this.#buttons = actions.map((action) => [action, button('', () => this.#begin(action))]);
+    this.#buttons = actions.map((action) => [action, button('', () => this.#startAction(action))]);
     for (const [state] of states)
       this.#tabs.set(
         state,
@@ -91,38 +91,38 @@ export class WorkList<Item> {
     place.append(
       element('div', { className: 'tabs' }, ...this.#tabs.values()),
       element('div', { className: 'actions' }, ...this.#buttons.map(([, each]) => each)),
-      this.#none,
-      element('div', { className: 'scroll' }, this.#lines),
-      this.#more,
+      this.#emptyNote,
+      element('div', { className: 'scroll' }, this.#tableElement),
+      this.#showMoreButton,
     );
   }
 
   allow(mayChange: boolean): void {
     this.#mayChange = mayChange;
-    this.#update();
+    this.#updateControls();
   }
 
   /** Switches to the tab of `state`. */
   go(state: string): void {
     this.state = state;
-    this.limit = SHOWN;
+    this.limit = INITIAL_LIMIT;
     this.#table.clearSelection();
-    this.#update();
+    this.#updateControls();
     this.#options.onChange();
   }
 
   /** `counts` has an entry per state, or only for the current state if the list is filtered. */
   show(counts: Readonly<Record<string, number>>, items: readonly Item[]): void {
-    this.#counts = counts;
+    this.#tabCounts = counts;
     this.#table.show(items);
     const known = Object.values(counts);
     this.#container.hidden = known.length > 1 && known.every((each) => each === 0);
     const total = counts[this.state] ?? 0;
-    this.#none.hidden = items.length > 0;
-    this.#lines.hidden = items.length === 0;
-    this.#more.hidden = items.length >= Math.min(total, SHOWN_MAX);
-    setText(this.#more, `Show more of ${count(total)}`);
-    this.#update();
+    this.#emptyNote.hidden = items.length > 0;
+    this.#tableElement.hidden = items.length === 0;
+    this.#showMoreButton.hidden = items.length >= Math.min(total, SHOWN_MAX);
+    setText(this.#showMoreButton, `Show more of ${count(total)}`);
+    this.#updateControls();
   }
 
   #reportResult({ changed, unchanged = [] }: Changed, done: string): void {
@@ -143,38 +143,38 @@ export class WorkList<Item> {
     this.#options.onChange();
   }
 
-  #update(): void {
+  #updateControls(): void {
     const { states, what } = this.#options;
     for (const [state, name] of states) {
       const tab = this.#tabs.get(state)!;
-      const number = this.#counts[state];
+      const number = this.#tabCounts[state];
       setText(tab, number === undefined ? name : `${name} ${count(number)}`);
       tab.ariaPressed = String(state === this.state);
     }
     const selected = this.#table.selected.length;
-    const total = this.#counts[this.state] ?? 0;
+    const total = this.#tabCounts[this.state] ?? 0;
     for (const [{ verb, states: fitting }, each] of this.#buttons) {
       each.hidden = !this.#mayChange || total === 0 || !fitting.includes(this.state);
       setText(each, selected > 0 ? `${verb} ${count(selected)}` : `${verb} all`);
     }
     const [, name = ''] = states.find(([state]) => state === this.state) ?? [];
-    const isFiltered = Object.keys(this.#counts).length === 1;
-    setText(this.#none, `No ${what} ${isFiltered ? 'matches' : `is ${name.toLowerCase()}`}.`);
+    const isFiltered = Object.keys(this.#tabCounts).length === 1;
+    setText(this.#emptyNote, `No ${what} ${isFiltered ? 'matches' : `is ${name.toLowerCase()}`}.`);
   }
 
-  #begin(action: Action): Promise<boolean> {
+  #startAction(action: Action): Promise<boolean> {
     const ids = this.#table.selected;
     if (ids.length > 0) return this.act(action, ids);
     const sought = this.#options.sought?.() ?? {};
-    return this.#ask(action, { state: this.state, sought }, this.#counts[this.state] ?? 0);
+    return this.#confirm(action, { state: this.state, sought }, this.#tabCounts[this.state] ?? 0);
   }
 
   /** Runs an action after confirmation. Returns false if the user cancels. */
   act(action: Action, ids: readonly string[]): Promise<boolean> {
-    return this.#ask(action, { ids }, ids.length);
+    return this.#confirm(action, { ids }, ids.length);
   }
 
-  async #ask(action: Action, chosen: ActionTarget, itemCount: number): Promise<boolean> {
+  async #confirm(action: Action, chosen: ActionTarget, itemCount: number): Promise<boolean> {
     const { what } = this.#options;
     const { verb, text, fields = [], done } = action;
     const sought = 'sought' in chosen ? Object.entries(chosen.sought).flat() : [];

@@ -16,7 +16,7 @@ export type WritePart = 'queue' | 'fsync' | 'commit' | 'apply';
 export interface Report {
   readonly state: string;
   readonly applied_index: number;
-  /** Seconds. */
+  /** Time since the node started, in seconds. */
   readonly uptime: number;
   /** Why the member currently refuses clients; empty if it serves them. */
   readonly problem: string;
@@ -26,7 +26,7 @@ export interface Report {
   readonly writes_per_second: number;
   /** In bytes. A `limit` of 0 means unlimited. */
   readonly memory: { readonly used: number; readonly limit: number };
-  /** Bytes; null if unknown. */
+  /** Sizes in bytes. `free` is null if it is unknown. */
   readonly disk: {
     readonly free: number | null;
     readonly snapshot: number;
@@ -198,7 +198,7 @@ export interface MailNode {
   readonly region: string;
   /** Unix time in ms. */
   readonly started_at: number;
-  /** SMTP sessions. */
+  /** Number of open SMTP sessions. */
   readonly connections: number;
   readonly deliveries: number;
   /** The size of the shared queue and its limit, 0 for none. Older nodes do not report them. */

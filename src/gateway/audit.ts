@@ -27,7 +27,7 @@ export interface AuditAction {
 
 type Actor = Pick<AuditAction, 'user' | 'from'>;
 
-const TEXT_MAX = 500;
+const FIELD_CHARS_MAX = 500;
 
 export class Audit {
   readonly #server: Server;
@@ -39,13 +39,13 @@ export class Audit {
     this.#server = server;
     this.#logger = logger;
     server.onAction = ({ user, remote }, args, reply, since) => {
-      const [action, result] = [args.join(' '), textOf(reply)].map(utf8) as [string, string];
+      const [action, result] = [args.join(' '), replyText(reply)].map(fromUtf8) as [string, string];
       this.note({ user: nameOf(user), from: remote, action, result }, since);
     };
   }
 
   /**
-   * Below the feature level `since`, the action goes only to the node's log. Below AUDIT_LOG_LEVEL
+   * Logs an action locally, and replicates it from feature level `since` on. Below AUDIT_LOG_LEVEL
    * the replicated log is a visible key, so it gets only the actions that older versions record.
    */
   note(
@@ -54,12 +54,12 @@ export class Audit {
   ): void {
     const { group } = this.#server;
     const node = group.status().nodeId;
-    const cut = (text: string): string => text.slice(0, TEXT_MAX);
+    const cut = (text: string): string => text.slice(0, FIELD_CHARS_MAX);
     const noted = { node, user: cut(user), from, action: cut(action), result: cut(result) };
     this.#logger.info('Administration', noted);
     if (group.machine.level < (this.#servesHttp ? since : AUDIT_LOG_LEVEL)) return;
     if (!this.#servesHttp && group.membership().members.every(({ httpUrl }) => !httpUrl)) return;
-    const command = auditCommand(Object.entries(noted).flat().map(latin1));
+    const command = auditCommand(Object.entries(noted).flat().map(toByteString));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
       this.#logger.warn('Failed to write to the cluster audit log', { ...noted, error });
     });
@@ -82,12 +82,12 @@ export class Audit {
   async list(count: number, before: string | null): Promise<readonly AuditAction[]> {
     const { group } = this.#server;
     await upToDate(group);
-    return group.machine.audit.newest(count, before === null ? null : idOf(before)).map(actionOf);
+    return group.machine.audit.newest(count, before === null ? null : idOf(before)).map(toAction);
   }
 
   /** Lists the actions after the given ID, oldest first. */
   after(id: string, count: number): readonly AuditAction[] {
-    return this.#server.group.machine.audit.after(idOf(id), count).map(actionOf);
+    return this.#server.group.machine.audit.after(idOf(id), count).map(toAction);
   }
 
   /** The ID of the newest action that this node has applied. */
@@ -97,16 +97,16 @@ export class Audit {
 }
 
 /** Decodes an argument or reply, which is a Latin-1 string of UTF-8 bytes. */
-function utf8(text: string): string {
-  return Buffer.from(text.slice(0, 4 * TEXT_MAX), 'latin1').toString();
+function fromUtf8(text: string): string {
+  return Buffer.from(text.slice(0, 4 * FIELD_CHARS_MAX), 'latin1').toString();
 }
 
-function textOf(reply: unknown): string {
+function replyText(reply: unknown): string {
   if (reply instanceof ErrorReply || reply instanceof SimpleString) return reply.text;
   return typeof reply === 'string' || typeof reply === 'number' ? String(reply) : 'OK';
 }
 
-function latin1(text: string): string {
+function toByteString(text: string): string {
   return Buffer.from(text).latin1Slice();
 }
 
@@ -115,7 +115,7 @@ function idOf(text: string): StreamId {
   return { ms, seq };
 }
 
-function actionOf({ id, items }: AuditEntry): AuditAction {
+function toAction({ id, items }: AuditEntry): AuditAction {
   const texts = items.map((text) => Buffer.from(text, 'latin1').toString());
   const pairs = texts.flatMap((name, at) => (at % 2 === 0 ? [[name, texts[at + 1] ?? '']] : []));
   const { node = '', user = '', from = '', action = '', result = '' } = Object.fromEntries(pairs);

@@ -3,7 +3,7 @@
 import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { HttpError, type HttpRequest } from '../platform/http.js';
 
-const CHARSET = /;\s*charset\s*=\s*"?([^\s";]+)/i;
+const CHARSET_PARAMETER = /;\s*charset\s*=\s*"?([^\s";]+)/i;
 const BYTE_ORDER_MARK = /^(?:efbbbf|fffe|feff)/;
 
 /** Rejects with an HttpError if the body cannot be decoded without loss. */
@@ -13,7 +13,7 @@ export async function bodyText(request: HttpRequest, max: number): Promise<strin
     throw new HttpError(415, 'compressed bodies are not supported; send it uncompressed');
   }
   const bytes = await request.body(max);
-  const charset = CHARSET.exec(request.header('content-type') ?? '')?.[1] ?? 'utf-8';
+  const charset = CHARSET_PARAMETER.exec(request.header('content-type') ?? '')?.[1] ?? 'utf-8';
   const isUnicode = /^utf-?8$/i.test(charset) || BYTE_ORDER_MARK.test(bytes.toString('hex', 0, 3));
   try {
     return isUnicode ? decodeText(bytes) : decode(bytes, charset);

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../platform/clock.js';
 
-const TTL_MS = 1000;
+const TTL_MS_MIN = 1000;
 /** Caps the TTL, because a slow computation may only have waited, for example for an election. */
 const TTL_MS_MAX = 10_000;
 
@@ -12,42 +12,41 @@ interface Options {
   readonly version?: () => unknown;
   /** The largest fraction of time to spend recomputing the value. */
   readonly dutyCycle?: number;
-  /** The maximum TTL, in ms. */
   readonly maxTtlMs?: number;
 }
 
 export class CachedValue<T> {
   readonly #clock: Clock;
   readonly #compute: () => Promise<T>;
-  readonly #version: () => unknown;
+  readonly #currentVersion: () => unknown;
   readonly #dutyCycle: number;
   readonly #maxTtlMs: number;
-  #last: Promise<T> | null = null;
+  #cachedResult: Promise<T> | null = null;
   /** Monotonic ms. */
   #expiresAt = 0;
   #cachedVersion: unknown;
   /** When the latest computation began. An earlier one may still be running. */
-  #began = 0;
+  #refreshStartedAt = 0;
 
   constructor(clock: Clock, compute: () => Promise<T>, options: Options = {}) {
     this.#clock = clock;
     this.#compute = compute;
-    this.#version = options.version ?? (() => null);
+    this.#currentVersion = options.version ?? (() => null);
     this.#dutyCycle = options.dutyCycle ?? 1;
     this.#maxTtlMs = options.maxTtlMs ?? TTL_MS_MAX;
   }
 
   get(): Promise<T> {
     const now = this.#clock.monotonic();
-    const version = this.#version();
-    if (this.#last === null || now >= this.#expiresAt || version !== this.#cachedVersion) {
+    const version = this.#currentVersion();
+    if (this.#cachedResult === null || now >= this.#expiresAt || version !== this.#cachedVersion) {
       // Concurrent callers share the pending computation.
       this.#expiresAt = now + this.#maxTtlMs;
       this.#cachedVersion = version;
-      this.#began = now;
-      this.#last = this.#refresh(now);
+      this.#refreshStartedAt = now;
+      this.#cachedResult = this.#refresh(now);
     }
-    return this.#last;
+    return this.#cachedResult;
   }
 
   async #refresh(began: number): Promise<T> {
@@ -57,8 +56,8 @@ export class CachedValue<T> {
       ms = (this.#clock.monotonic() - began) / this.#dutyCycle;
       return value;
     } finally {
-      if (began === this.#began) {
-        this.#expiresAt = began + Math.min(this.#maxTtlMs, Math.max(TTL_MS, ms));
+      if (began === this.#refreshStartedAt) {
+        this.#expiresAt = began + Math.min(this.#maxTtlMs, Math.max(TTL_MS_MIN, ms));
       }
     }
   }

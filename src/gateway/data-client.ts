@@ -15,8 +15,7 @@ export class DataClient {
   readonly #connection: InProcessConnection;
   readonly #pipeline: RespPipeline;
   readonly #otherShards: OtherShards;
-  /** If true, the client closes after the last pending reply. */
-  #ending = false;
+  #closeWhenDrained = false;
   readonly login: Login;
   /** The node's `read_level` when this client connected. */
   readonly readLevel: string;
@@ -58,7 +57,7 @@ export class DataClient {
 
   /** Closes after the last pending reply. */
   end(): void {
-    this.#ending = true;
+    this.#closeWhenDrained = true;
     this.#closeIfDrained();
   }
 
@@ -71,7 +70,8 @@ export class DataClient {
   }
 
   #closeIfDrained(): void {
-    if (this.#ending && this.#pipeline.open + this.#otherShards.open === 0) this.disconnect();
+    if (this.#closeWhenDrained && this.#pipeline.open + this.#otherShards.open === 0)
+      this.disconnect();
   }
 }
 
@@ -83,7 +83,7 @@ class InProcessConnection implements Connection {
   readonly pendingBytes = 0;
   readonly #clock: Clock;
   readonly #onReply: (bytes: Buffer) => void;
-  #input: Buffer[] = [];
+  #queuedInput: Buffer[] = [];
   #paused = false;
   #closed = false;
   #onData: (chunk: Buffer) => void = () => {};
@@ -98,7 +98,7 @@ class InProcessConnection implements Connection {
   /** Passes request bytes to the server. */
   receive(bytes: Buffer): void {
     if (this.#closed) return;
-    if (this.#paused || this.#input.length > 0) this.#input.push(bytes);
+    if (this.#paused || this.#queuedInput.length > 0) this.#queuedInput.push(bytes);
     else this.#onData(bytes);
   }
 
@@ -128,7 +128,7 @@ class InProcessConnection implements Connection {
 
   resume(): void {
     this.#paused = false;
-    if (this.#input.length > 0) this.#clock.endOfTurn(() => this.#deliver());
+    if (this.#queuedInput.length > 0) this.#clock.endOfTurn(() => this.#deliverQueuedInput());
   }
 
   end(): void {
@@ -147,9 +147,9 @@ class InProcessConnection implements Connection {
     });
   }
 
-  #deliver(): void {
+  #deliverQueuedInput(): void {
     while (!this.#paused && !this.#closed) {
-      const bytes = this.#input.shift();
+      const bytes = this.#queuedInput.shift();
       if (bytes === undefined) return;
       this.#onData(bytes);
     }

@@ -8,21 +8,22 @@ import { DataClient } from './data-client.js';
 
 export class DataClients {
   readonly #server: RespServer;
-  readonly #open = new WeakMap<HttpConnection, DataClient>();
+  readonly #byConnection = new WeakMap<HttpConnection, DataClient>();
 
   constructor(server: RespServer) {
     this.#server = server;
   }
 
   of(connection: HttpConnection, login: Login): DataClient {
-    const found = this.#open.get(connection);
+    const found = this.#byConnection.get(connection);
     const { readLevel } = this.#server.settings.values;
     if (found?.readLevel === readLevel && !found.ended && isSameLogin(found.login, login))
       return found;
     found?.end();
     const created = new DataClient(this.#server, connection.remote, login);
-    this.#open.set(connection, created);
-    if (found === undefined) connection.onClose(() => this.#open.get(connection)?.disconnect());
+    this.#byConnection.set(connection, created);
+    if (found === undefined)
+      connection.onClose(() => this.#byConnection.get(connection)?.disconnect());
     return created;
   }
 }

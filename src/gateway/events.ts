@@ -24,13 +24,12 @@ const TICK_MS = 500;
 /** A longer gap between ticks means that this node stalled, so its view of its peers is stale. */
 const STALL_MS = 1000;
 /** Proxies close idle connections, often after a minute. */
-const TICKS_TO_HEARTBEAT = 30;
-const RECENT_MAX = 100;
+const TICKS_PER_HEARTBEAT = 30;
+const RECENT_EVENTS_MAX = 100;
 const STREAMS_MAX = 400;
-/** Bytes that a client may leave unread. */
-const PENDING_MAX = 64 * 1024;
+const UNREAD_BYTES_MAX = 64 * 1024;
 
-interface Stream {
+interface Subscriber {
   readonly to: HttpStream;
   /** Whether the client may read the audit log. Rechecked for each action. */
   readonly seesActions: () => boolean;
@@ -45,69 +44,69 @@ export class Events {
   readonly #server: Server;
   readonly #audit: Audit;
   readonly #timer: Timer;
-  readonly #streams = new Set<Stream>();
-  readonly #recent: Event[] = [];
-  readonly #members = new Map<string, ApiMember>();
-  #snapshot: string;
-  #lastAction: string;
+  readonly #subscribers = new Set<Subscriber>();
+  readonly #recentEvents: Event[] = [];
+  readonly #lastSeenMembers = new Map<string, ApiMember>();
+  #lastSnapshotState: string;
+  #lastAuditId: string;
   #ticks = 0;
   /** Monotonic ms. */
-  #tickedAt: number;
+  #lastTickAt: number;
 
   constructor(server: Server, audit: Audit) {
     this.#server = server;
     this.#audit = audit;
-    this.#lastAction = audit.lastId;
-    for (const member of membersOf(server)) this.#members.set(member.id, member);
-    this.#snapshot = this.#snapshotState();
+    this.#lastAuditId = audit.lastId;
+    for (const member of membersOf(server)) this.#lastSeenMembers.set(member.id, member);
+    this.#lastSnapshotState = this.#snapshotState();
     server.topology.onLeader((leader) => {
       this.emit('leader', { leader: leader?.id ?? '', term: server.group.status().term });
     });
-    this.#tickedAt = server.clock.monotonic();
+    this.#lastTickAt = server.clock.monotonic();
     this.#timer = server.clock.every(TICK_MS, () => this.#tick());
   }
 
   emit<Name extends keyof EventData>(name: Name, data: EventData[Name]): void {
     const time = this.#server.clock.now();
     const event = { name, text: `event: ${name}\ndata: ${JSON.stringify({ time, ...data })}\n\n` };
-    this.#recent.push(event);
-    if (this.#recent.length > RECENT_MAX) this.#recent.shift();
-    for (const stream of this.#streams) if (mayReceive(stream, event)) send(stream, event.text);
+    this.#recentEvents.push(event);
+    if (this.#recentEvents.length > RECENT_EVENTS_MAX) this.#recentEvents.shift();
+    for (const stream of this.#subscribers) if (mayReceive(stream, event)) send(stream, event.text);
   }
 
   /** Returns a streaming response body. Throws an HttpError if too many streams are open. */
-  open(seesActions: Stream['seesActions']): (to: HttpStream) => void {
-    if (this.#streams.size >= STREAMS_MAX) {
+  open(seesActions: Subscriber['seesActions']): (to: HttpStream) => void {
+    if (this.#subscribers.size >= STREAMS_MAX) {
       throw new HttpError(503, `this node has ${STREAMS_MAX} event streams; use another node`);
     }
-    return (to) => this.#add({ seesActions, to });
+    return (to) => this.#subscribe({ seesActions, to });
   }
 
   close(): void {
     this.#timer.cancel();
-    for (const { to } of this.#streams) to.end();
+    for (const { to } of this.#subscribers) to.end();
   }
 
-  #add(stream: Stream): void {
-    this.#streams.add(stream);
-    stream.to.onClose(() => this.#streams.delete(stream));
-    const recent = this.#recent.filter((event) => mayReceive(stream, event));
+  #subscribe(stream: Subscriber): void {
+    this.#subscribers.add(stream);
+    stream.to.onClose(() => this.#subscribers.delete(stream));
+    const recent = this.#recentEvents.filter((event) => mayReceive(stream, event));
     stream.to.write(`retry: 1000\n\n${recent.map(({ text }) => text).join('')}`);
   }
 
   #tick(): void {
     const now = this.#server.clock.monotonic();
-    if (now - this.#tickedAt < STALL_MS) this.#compareMembers();
-    this.#tickedAt = now;
+    if (now - this.#lastTickAt < STALL_MS) this.#emitMemberChanges();
+    this.#lastTickAt = now;
     const snapshot = this.#snapshotState();
-    if (snapshot !== this.#snapshot) {
-      this.#snapshot = snapshot;
+    if (snapshot !== this.#lastSnapshotState) {
+      this.#lastSnapshotState = snapshot;
       const { snapshotRunning: running, lastSnapshotOk: ok } = this.#server.group.persistence();
       this.emit('snapshot', { node: this.#server.group.status().nodeId, running, ok });
     }
-    if (this.#audit.lastId !== this.#lastAction) this.#emitActions();
-    if (++this.#ticks % TICKS_TO_HEARTBEAT !== 0) return;
-    for (const stream of this.#streams) send(stream, ':\n\n');
+    if (this.#audit.lastId !== this.#lastAuditId) this.#emitActions();
+    if (++this.#ticks % TICKS_PER_HEARTBEAT !== 0) return;
+    for (const stream of this.#subscribers) send(stream, ':\n\n');
   }
 
   #snapshotState(): string {
@@ -115,34 +114,34 @@ export class Events {
     return `${snapshotRunning} ${lastSnapshotAt} ${lastSnapshotOk}`;
   }
 
-  #compareMembers(): void {
+  #emitMemberChanges(): void {
     const current = membersOf(this.#server);
     for (const member of current) {
-      const before = this.#members.get(member.id);
-      this.#members.set(member.id, member);
+      const before = this.#lastSeenMembers.get(member.id);
+      this.#lastSeenMembers.set(member.id, member);
       if (before?.status === member.status && before.role === member.role) continue;
       this.emit('member', member);
     }
-    for (const id of this.#members.keys()) {
+    for (const id of this.#lastSeenMembers.keys()) {
       if (current.some((member) => member.id === id)) continue;
-      this.#members.delete(id);
+      this.#lastSeenMembers.delete(id);
       this.emit('member', { id, status: 'removed' });
     }
   }
 
   #emitActions(): void {
-    for (const action of this.#audit.after(this.#lastAction, RECENT_MAX)) {
+    for (const action of this.#audit.after(this.#lastAuditId, RECENT_EVENTS_MAX)) {
       this.emit('action', action);
     }
-    this.#lastAction = this.#audit.lastId;
+    this.#lastAuditId = this.#audit.lastId;
   }
 }
 
-function mayReceive({ seesActions }: Stream, { name }: Event): boolean {
+function mayReceive({ seesActions }: Subscriber, { name }: Event): boolean {
   return name !== 'action' || seesActions();
 }
 
-function send({ to }: Stream, text: string): void {
-  if (to.pendingBytes > PENDING_MAX) to.destroy();
+function send({ to }: Subscriber, text: string): void {
+  if (to.pendingBytes > UNREAD_BYTES_MAX) to.destroy();
   else to.write(text);
 }

@@ -152,11 +152,11 @@ class Gateway {
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const cors = corsHeaders(request, this.#server);
-    if (Object.keys(cors).length === 0) return this.#answer(request);
+    if (Object.keys(cors).length === 0) return this.#dispatch(request);
     // A CORS preflight from another member's dashboard.
     if (request.method === 'OPTIONS') return { status: 204, headers: cors, body: '' };
     try {
-      const response = await this.#answer(request);
+      const response = await this.#dispatch(request);
       return { ...response, headers: { ...response.headers, ...cors } };
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
@@ -171,16 +171,16 @@ class Gateway {
     read: () => Promise<Input>,
   ): Promise<HttpResponse> {
     this.#services.authentication.admit(request);
-    return this.#run(request, route, read);
+    return this.#authorizeAndRun(request, route, read);
   }
 
-  #answer(request: HttpRequest): Promise<HttpResponse> {
+  #dispatch(request: HttpRequest): Promise<HttpResponse> {
     this.#services.authentication.admit(request);
     const { route, fields } = this.#router.find(request.method, request.path);
-    return this.#run(request, route, () => readInput(request, route, fields));
+    return this.#authorizeAndRun(request, route, () => readInput(request, route, fields));
   }
 
-  async #run(
+  async #authorizeAndRun(
     request: HttpRequest,
     route: Route,
     read: () => Promise<Input>,

@@ -9,7 +9,7 @@ import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
 import { ReplyError } from './resp-pipeline.js';
 
-/** The polling interval while the age of the data is unknown, which lasts a second at most. */
+/** Polling interval while the replica's staleness is unknown, which lasts at most a second. */
 const RECHECK_MS = 20;
 
 /** A read barrier: resolves when a local read is linearizable. */

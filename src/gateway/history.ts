@@ -25,7 +25,7 @@ export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
   return { step: STEP_SECONDS, until: until * STEP_SECONDS, ...all };
 }
 
-/** Returns no report for an older member, which replies in another format. */
+/** Returns an empty list for members of older versions, which reply in another format. */
 function parseHourReport(text: string): HourReport[] {
   const report = text === '' ? {} : (JSON.parse(text) as Partial<HourReport>);
   return report.until === undefined ? [] : [report as HourReport];

@@ -7,7 +7,7 @@ import { HttpError } from '../platform/http.js';
 import { ReplyError } from './resp-pipeline.js';
 
 /** HTTP status by error code. The default is 400. */
-const STATUS: Readonly<Record<string, number>> = {
+const STATUSES: Readonly<Record<string, number>> = {
   NOAUTH: 401,
   WRONGPASS: 401,
   NOPERM: 403,
@@ -42,7 +42,7 @@ export function toHttpError(error: unknown): unknown {
     return new HttpError(400, error.message);
   }
   if (!(error instanceof ReplyError)) return error;
-  const status = /max number of clients/.test(error.message) ? 503 : (STATUS[error.code] ?? 400);
+  const status = /max number of clients/.test(error.message) ? 503 : (STATUSES[error.code] ?? 400);
   return new HttpError(
     status,
     withHttpAdvice(error.message),
@@ -50,7 +50,7 @@ export function toHttpError(error: unknown): unknown {
   );
 }
 
-const REPLACEMENTS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+const ADVICE_REPLACEMENTS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   // HTTP has no equivalent of READONLY.
   [/[;,] (?:or )?use READONLY for \w+ \w+/g, ''],
   [/RAFT\.LISTPEERS/g, 'GET /admin/cluster/peers'],
@@ -60,7 +60,7 @@ const REPLACEMENTS: readonly (readonly [pattern: RegExp, replacement: string])[]
 
 /** Rewrites advice in an error for HTTP clients, which cannot send Redis commands. */
 export function withHttpAdvice(error: string): string {
-  const text = REPLACEMENTS.reduce(
+  const text = ADVICE_REPLACEMENTS.reduce(
     (sum, [pattern, replacement]) => sum.replace(pattern, replacement),
     error,
   );

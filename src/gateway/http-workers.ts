@@ -20,7 +20,7 @@ export class HttpWorkers {
   took(requester: Requester, queue: JobQueue, ids: readonly string[], leaseMs: number): void {
     const name = workerName(requester);
     const key = `${queue.name} ${name}`;
-    const presence = this.#workers.get(key) ?? this.#add(key, queue.presence(name));
+    const presence = this.#workers.get(key) ?? this.#trackWorker(key, queue.presence(name));
     for (const id of ids) presence?.took(id, leaseMs);
   }
 
@@ -34,7 +34,7 @@ export class HttpWorkers {
   }
 
   /** Returns null if too many workers are tracked already. */
-  #add(key: string, presence: Presence): Presence | null {
+  #trackWorker(key: string, presence: Presence): Presence | null {
     if (this.#workers.size >= WORKERS_MAX) {
       for (const [name, { isIdle }] of this.#workers) if (isIdle) this.#workers.delete(name);
     }

@@ -14,11 +14,11 @@ export class InternalClient implements RedisClient {
   }
 
   call(command: string, ...args: readonly Argument[]): Promise<DataReply> {
-    return this.#connected().call(command, ...args);
+    return this.#ensureConnected().call(command, ...args);
   }
 
   getBuffer(key: string): Promise<Buffer | null> {
-    return this.#connected().bytes('get', key);
+    return this.#ensureConnected().bytes('get', key);
   }
 
   duplicate(): InternalClient {
@@ -35,7 +35,7 @@ export class InternalClient implements RedisClient {
     return this;
   }
 
-  #connected(): DataClient {
+  #ensureConnected(): DataClient {
     const { readLevel } = this.#server.settings.values;
     if (this.#client?.readLevel === readLevel && !this.#client.ended) return this.#client;
     this.#client?.end();

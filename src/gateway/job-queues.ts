@@ -25,12 +25,12 @@ import { InternalClient } from './internal-client.js';
 import { LocalReads } from './local-reads.js';
 import { ScheduledJobs } from './scheduled-jobs.js';
 
-const PREFIX = 'helios:jobs:';
+const KEY_PREFIX = 'helios:jobs:';
 /** How long an operation may wait, for example for a failover. */
 const TIMEOUT_MS = 5000;
 /** The largest fraction of time to spend on the statistics that dashboards poll. */
 const STATS_DUTY_CYCLE = 0.05;
-const STATS_MS_MAX = 60_000;
+const STATS_TTL_MS_MAX = 60_000;
 /** The size of the LRU cache of open queues. */
 const OPEN_QUEUES_MAX = 1000;
 
@@ -60,10 +60,10 @@ export class JobQueues {
   /** Reads have their own connection, so they do not wait behind writes that lack a quorum. */
   readonly #readStore: RedisJobStore;
   readonly #openQueues = { read: new Map<string, JobQueue>(), write: new Map<string, JobQueue>() };
-  readonly #stats: CachedValue<AllStats>;
+  readonly #statsCache: CachedValue<AllStats>;
   readonly #localReads: LocalReads;
   readonly workers = new HttpWorkers();
-  readonly #scheduled: ScheduledJobs;
+  readonly #scheduledJobs: ScheduledJobs;
 
   constructor(server: RespServer, logger: Logger) {
     this.#server = server;
@@ -71,15 +71,15 @@ export class JobQueues {
     this.#store = new RedisJobStore(this.#client, server.clock);
     this.#readStore = new RedisJobStore(new InternalClient(server), server.clock);
     this.#localReads = new LocalReads(server);
-    this.#stats = new CachedValue(server.clock, () => this.#allStats(), {
+    this.#statsCache = new CachedValue(server.clock, () => this.#allStats(), {
       dutyCycle: STATS_DUTY_CYCLE,
-      maxTtlMs: STATS_MS_MAX,
+      maxTtlMs: STATS_TTL_MS_MAX,
     });
-    const open = (name: string): JobQueue => this.#open(name, this.#store);
+    const open = (name: string): JobQueue => this.#openQueue(name, this.#store);
     const { clock } = server;
-    this.#scheduled = new ScheduledJobs({
-      reads: () => this.#reads,
-      prefix: PREFIX,
+    this.#scheduledJobs = new ScheduledJobs({
+      reads: () => this.#reader,
+      prefix: KEY_PREFIX,
       open,
       clock,
       logger,
@@ -92,17 +92,17 @@ export class JobQueues {
   }
 
   /** In a sharded cluster, reads need a client, because another shard may own the queue. */
-  get #reads(): Pick<JobStore, 'command'> {
+  get #reader(): Pick<JobStore, 'command'> {
     return this.#server.group.machine.slots.map === null ? this.#localReads : this.#readStore;
   }
 
   /** Throws an HttpError if the caller lacks permission, and E_JOB for an invalid name. */
   of(caller: ApiCaller, name: string, use: keyof typeof ACL_PROBES): JobQueue {
-    if (!this.#allows(caller, name, use)) throw this.#refusal(caller, name, use);
-    return this.#get(name, use);
+    if (!this.#mayAccess(caller, name, use)) throw this.#forbiddenError(caller, name, use);
+    return this.#cachedQueue(name, use);
   }
 
-  #refusal({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): HttpError {
+  #forbiddenError({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): HttpError {
     return new HttpError(
       403,
       `the user ${nameOf(user)} may not ${use} the queue ${shownName(name)}`,
@@ -111,8 +111,8 @@ export class JobQueues {
 
   /** The sorted names of the queues that the caller may read. */
   async names(caller: ApiCaller): Promise<readonly string[]> {
-    return (await this.#names())
-      .filter((name) => this.#allows(caller, name, 'read'))
+    return (await this.#queueNames())
+      .filter((name) => this.#mayAccess(caller, name, 'read'))
       .map(shownName);
   }
 
@@ -120,8 +120,8 @@ export class JobQueues {
   async stats(caller: ApiCaller): Promise<AllStats> {
     // The cache must not hide that this node has exceeded its staleness limit.
     if (this.#server.settings.values.readLevel === 'local') await readable(this.#server);
-    const { time, queues } = await this.#stats.get();
-    const allowed = queues.filter(([name]) => this.#allows(caller, name, 'read'));
+    const { time, queues } = await this.#statsCache.get();
+    const allowed = queues.filter(([name]) => this.#mayAccess(caller, name, 'read'));
     return { time, queues: allowed.map(([name, stats]) => [shownName(name), stats]) };
   }
 
@@ -136,7 +136,7 @@ export class JobQueues {
     const queues = await Promise.all(first.map(([name]) => this.#statsOf(name)));
     const time = this.#server.group.now();
     const oldest = queues.map(([name, { ready, problem }]) =>
-      ready === 0 || problem !== undefined ? null : this.#view(name).oldest(),
+      ready === 0 || problem !== undefined ? null : this.#queueView(name).oldest(),
     );
     const jobs = failed.reduce((sum, [, { dead }]) => sum + dead, 0);
     return {
@@ -155,29 +155,29 @@ export class JobQueues {
     shown: string,
     onlyEmpty: boolean,
   ): Promise<'deleted' | 'missing' | 'in use'> {
-    const name = (await this.#names()).find((each) => shownName(each) === shown);
+    const name = (await this.#queueNames()).find((each) => shownName(each) === shown);
     if (name === undefined) return 'missing';
     if (isQueueName(name)) {
       const isGone = await this.of(caller, name, 'write').delete({ onlyEmpty });
       return isGone ? 'deleted' : 'in use';
     }
-    if (!this.#allows(caller, name, 'write')) throw this.#refusal(caller, name, 'write');
-    await this.#client.call('srem', `${PREFIX}queues`, name);
+    if (!this.#mayAccess(caller, name, 'write')) throw this.#forbiddenError(caller, name, 'write');
+    await this.#client.call('srem', `${KEY_PREFIX}queues`, name);
     return 'deleted';
   }
 
   close(): void {
     this.workers.close();
-    this.#scheduled.close();
+    this.#scheduledJobs.close();
     for (const ready of Object.values(this.#openQueues)) {
       for (const queue of ready.values()) queue.close();
     }
   }
 
-  async #names(): Promise<readonly string[]> {
+  async #queueNames(): Promise<readonly string[]> {
     const names = (await this.#readStore.command(
       'smembers',
-      `${PREFIX}queues`,
+      `${KEY_PREFIX}queues`,
     )) as readonly string[];
     return [...names].sort();
   }
@@ -185,25 +185,25 @@ export class JobQueues {
   async #allStats(): Promise<AllStats> {
     const { group } = this.#server;
     await readable(this.#server);
-    const names = await this.#names();
+    const names = await this.#queueNames();
     const queues: NamedStats[] = [];
     for (const name of names) queues.push(await this.#statsOf(name));
     return { time: group.now(), queues };
   }
 
   async #statsOf(name: string): Promise<NamedStats> {
-    return [name, await statsOrProblem(async () => this.#view(name).stats())];
+    return [name, await statsOrProblem(async () => this.#queueView(name).stats())];
   }
 
   /** Throws E_JOB for an invalid name. */
-  #view(name: string): QueueView {
-    return new QueueView(this.#reads, new QueueKeys(PREFIX, queueName(name)));
+  #queueView(name: string): QueueView {
+    return new QueueView(this.#reader, new QueueKeys(KEY_PREFIX, queueName(name)));
   }
 
-  #get(name: string, use: keyof typeof ACL_PROBES): JobQueue {
+  #cachedQueue(name: string, use: keyof typeof ACL_PROBES): JobQueue {
     const ready = this.#openQueues[use];
     const queue =
-      ready.get(name) ?? this.#open(name, use === 'read' ? this.#readStore : this.#store);
+      ready.get(name) ?? this.#openQueue(name, use === 'read' ? this.#readStore : this.#store);
     ready.delete(name);
     ready.set(name, queue);
     const [oldest] = ready.keys();
@@ -214,28 +214,30 @@ export class JobQueues {
     return queue;
   }
 
-  #open(name: string, store: JobStore): JobQueue {
+  #openQueue(name: string, store: JobStore): JobQueue {
     const { clock } = this.#server;
     const delays = { backoffMs: 100, backoffMaxMs: 60_000 };
-    const options = { prefix: PREFIX, timeoutMs: TIMEOUT_MS, ...delays, clock };
+    const options = { prefix: KEY_PREFIX, timeoutMs: TIMEOUT_MS, ...delays, clock };
     return new JobQueue(store, name, options);
   }
 
-  #allows({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): boolean {
+  #mayAccess({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): boolean {
     const [command, ...args] = ACL_PROBES[use];
     const row = this.#server.commands.get(command)!;
-    const key = `${PREFIX}{${name}}:state`;
+    const key = `${KEY_PREFIX}{${name}}:state`;
     return (user.permissions?.denial(row, [command, key, ...args]) ?? null) === null;
   }
 }
 
 function byUrgency([a, one]: NamedStats, [b, other]: NamedStats): number {
   return (
-    other.dead - one.dead || digits(other.ready) - digits(one.ready) || (a < b ? -1 : Number(a > b))
+    other.dead - one.dead ||
+    digitCount(other.ready) - digitCount(one.ready) ||
+    (a < b ? -1 : Number(a > b))
   );
 }
 
 /** Ranking by order of magnitude keeps dashboard rows from moving under the pointer. */
-function digits(jobs: number): number {
+function digitCount(jobs: number): number {
   return String(jobs).length;
 }

@@ -15,7 +15,7 @@ function endOfString(text: string, at: number): number {
 }
 
 /** The index just past the value that starts at `at`, including trailing white space. */
-function endOf(text: string, at: number): number {
+function endOfValue(text: string, at: number): number {
   let depth = 0;
   for (let end = at; end < text.length; end++) {
     const code = text.charCodeAt(end);
@@ -38,7 +38,7 @@ function skipSpaces(text: string, at: number): number {
 export function elementsOf(array: string): string[] {
   const elements: string[] = [];
   for (let at = skipSpaces(array, 0) + 1; ; ) {
-    const end = endOf(array, at);
+    const end = endOfValue(array, at);
     const element = array.slice(at, end).trim();
     if (element !== '') elements.push(element);
     if (array.charCodeAt(end) !== COMMA) return elements;
@@ -54,7 +54,7 @@ export function fieldOf(object: string, wanted: string): string | undefined {
     if (object.charCodeAt(start) !== QUOTE) return found;
     const nameEnd = endOfString(object, start);
     const value = skipSpaces(object, nameEnd) + 1;
-    const end = endOf(object, value);
+    const end = endOfValue(object, value);
     const name = object.slice(start, nameEnd);
     if ((name.includes('\\') ? JSON.parse(name) : name.slice(1, -1)) === wanted) {
       found = object.slice(value, end).trim();

@@ -8,7 +8,7 @@ import { DoubleReply, ErrorReply, ItemsReply, type Reply } from '../store/resp/r
 import type { Server } from '../store/server/server.js';
 import { ReplyError } from './resp-pipeline.js';
 
-type Value = string | number | null | readonly Value[];
+type PlainValue = string | number | null | readonly PlainValue[];
 
 /** How long to run before yielding to the event loop. */
 const SLICE_MS = 5;
@@ -19,9 +19,9 @@ const ASCII = /^[ -~]*$/;
 export class LocalReads implements Pick<JobStore, 'command'> {
   readonly #server: Server;
   readonly #permissions: User['permissions'];
-  #commands = 0;
+  #commandCount = 0;
   /** Monotonic ms. */
-  #sliceEnd = 0;
+  #yieldAt = 0;
 
   /** Null `permissions` allow everything. */
   constructor(server: Server, permissions: User['permissions'] = null) {
@@ -29,7 +29,7 @@ export class LocalReads implements Pick<JobStore, 'command'> {
     this.#permissions = permissions;
   }
 
-  async command(name: string, ...args: readonly (string | Buffer | number)[]): Promise<Value> {
+  async command(name: string, ...args: readonly (string | Buffer | number)[]): Promise<PlainValue> {
     return toPlainValue(await this.#read(name, args));
   }
 
@@ -40,10 +40,10 @@ export class LocalReads implements Pick<JobStore, 'command'> {
 
   async #read(name: string, args: readonly (string | Buffer | number)[]): Promise<Reply> {
     const { commands, group, clock } = this.#server;
-    this.#commands += 1;
-    if (this.#commands % COMMANDS_PER_CLOCK_CHECK === 0 && clock.monotonic() > this.#sliceEnd) {
+    this.#commandCount += 1;
+    if (this.#commandCount % COMMANDS_PER_CLOCK_CHECK === 0 && clock.monotonic() > this.#yieldAt) {
       await pause(clock, 0);
-      this.#sliceEnd = clock.monotonic() + SLICE_MS;
+      this.#yieldAt = clock.monotonic() + SLICE_MS;
     }
     const now = group.now();
     if (name === 'time') return [String(Math.floor(now / 1000)), String((now % 1000) * 1000)];
@@ -59,7 +59,7 @@ function latin1Of(text: string): string {
 }
 
 /** Converts a reply to plain values. Handles only the reply types of read commands. */
-function toPlainValue(reply: Reply): Value {
+function toPlainValue(reply: Reply): PlainValue {
   if (typeof reply === 'string') {
     return ASCII.test(reply) ? reply : Buffer.from(reply, 'latin1').toString();
   }

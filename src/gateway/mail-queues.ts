@@ -21,18 +21,17 @@ export interface MailCall {
 /** The largest fraction of time to spend on a listing that dashboards poll. */
 const DUTY_CYCLE = 0.05;
 const TTL_MS_MAX = 300_000;
-/** The maximum number of cached listings. */
-const LISTS_MAX = 50;
+const CACHED_LISTS_MAX = 50;
 /** Above this many messages, an unfiltered listing is partial instead of sorted by age. */
-const SORTED_MAX = 20_000;
-const WAITING: readonly MailState[] = ['active', 'incoming', 'deferred', 'hold'];
+const SORTED_MESSAGES_MAX = 20_000;
+const WAITING_STATES: readonly MailState[] = ['active', 'incoming', 'deferred', 'hold'];
 
 export class MailQueues {
   readonly #server: Server;
   /** An LRU cache of listings, by query. */
-  readonly #lists = new Map<string, CachedValue<MailList>>();
+  readonly #listCache = new Map<string, CachedValue<MailList>>();
   /** Counts changes made through this node. Each change invalidates the cached listings. */
-  #changes = 0;
+  #changeCount = 0;
 
   constructor(server: Server) {
     this.#server = server;
@@ -41,13 +40,13 @@ export class MailQueues {
   /** Rejects with a ReplyError if the caller may not read the queue. */
   async read(call: MailCall): Promise<QueueControl> {
     if (this.#server.group.machine.slots.map !== null)
-      return this.#control(call, this.#store(call));
+      return this.#queueControl(call, this.#storeForCaller(call));
     await readable(this.#server);
     const local = new LocalReads(this.#server, call.caller!.user.permissions);
     const refuse = (): never => {
       throw new Error('this view of the mail queue is read-only');
     };
-    return this.#control(call, {
+    return this.#queueControl(call, {
       command: (name, ...args) => local.command(name, ...args),
       bytes: (key) => local.bytes(key),
       script: refuse,
@@ -56,11 +55,11 @@ export class MailQueues {
   }
 
   change(call: MailCall): QueueControl {
-    this.#changes += 1;
-    return this.#control(call, this.#store(call));
+    this.#changeCount += 1;
+    return this.#queueControl(call, this.#storeForCaller(call));
   }
 
-  #store({ data }: MailCall): JobStore {
+  #storeForCaller({ data }: MailCall): JobStore {
     const { clock } = this.#server;
     return {
       command: (name, ...args) => data.call(name, ...args),
@@ -76,10 +75,10 @@ export class MailQueues {
   async list(call: MailCall, filter: MailFilter, limit: number): Promise<MailPage> {
     const control = await this.read(call);
     const counts = await control.counts();
-    const { states = WAITING, from, to, olderThanMs } = filter;
+    const { states = WAITING_STATES, from, to, olderThanMs } = filter;
     const total = states.reduce((sum, state) => sum + counts[state], 0);
     const isUnfiltered = from === undefined && to === undefined && olderThanMs === undefined;
-    if (isUnfiltered && total > SORTED_MAX) {
+    if (isUnfiltered && total > SORTED_MESSAGES_MAX) {
       return { total, counts, messages: await control.next(states, limit), is_partial: true };
     }
     const found = await this.#cachedList(call, filter, limit).get();
@@ -90,20 +89,21 @@ export class MailQueues {
     const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, filter, limit]);
     const make = async (): Promise<MailList> => (await this.read(call)).list(filter, limit);
     const list =
-      this.#lists.get(cacheKey) ??
+      this.#listCache.get(cacheKey) ??
       new CachedValue(this.#server.clock, make, {
         dutyCycle: DUTY_CYCLE,
         maxTtlMs: TTL_MS_MAX,
-        version: () => this.#changes,
+        version: () => this.#changeCount,
       });
-    this.#lists.delete(cacheKey);
-    this.#lists.set(cacheKey, list);
-    const [oldest] = this.#lists.keys();
-    if (this.#lists.size > LISTS_MAX && oldest !== undefined) this.#lists.delete(oldest);
+    this.#listCache.delete(cacheKey);
+    this.#listCache.set(cacheKey, list);
+    const [oldest] = this.#listCache.keys();
+    if (this.#listCache.size > CACHED_LISTS_MAX && oldest !== undefined)
+      this.#listCache.delete(oldest);
     return list;
   }
 
-  #control({ input }: MailCall, store: JobStore): QueueControl {
+  #queueControl({ input }: MailCall, store: JobStore): QueueControl {
     const { clock, group } = this.#server;
     // Message timestamps come from the store's clock.
     return new QueueControl(store, input.namespace, { ...clock, now: () => group.now() });

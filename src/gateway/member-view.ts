@@ -5,8 +5,8 @@ import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
 
 /** Silence after which a member is suspect. Healthy members respond at least twice a second. */
-const SUSPECT_MS = 2000;
-const DEAD_MS = 10_000;
+const SUSPECT_AFTER_MS = 2000;
+const DEAD_AFTER_MS = 10_000;
 
 /** `upMs` is this node's uptime. */
 export function stateOf(
@@ -15,8 +15,8 @@ export function stateOf(
 ): MemberState {
   // A member that never responded has been silent for at least this node's uptime.
   const silence = silentMs ?? upMs;
-  if (silence >= DEAD_MS) return 'dead';
-  return connected && silence < SUSPECT_MS ? 'alive' : 'suspect';
+  if (silence >= DEAD_AFTER_MS) return 'dead';
+  return connected && silence < SUSPECT_AFTER_MS ? 'alive' : 'suspect';
 }
 
 function wantedRole({ promote, spare }: MemberInfo): ApiMember['wanted_role'] {

@@ -5,7 +5,7 @@ import { IGNORED_HEADER, schemaOf } from './unknown-fields.js';
 
 type Json = Readonly<Record<string, unknown>>;
 
-const ERROR = {
+const ERROR_RESPONSE = {
   description: 'The request failed',
   content: {
     'application/json': {
@@ -30,7 +30,7 @@ export function openApi(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
   for (const route of routes) {
     const methods = paths[route.path] ?? {};
-    methods[route.method.toLowerCase()] = operation(route);
+    methods[route.method.toLowerCase()] = describeOperation(route);
     paths[route.path] = methods;
   }
   return {
@@ -48,7 +48,7 @@ export function openApi(routes: readonly Route[], version: string): Json {
   };
 }
 
-function operation(route: Route): Json {
+function describeOperation(route: Route): Json {
   const { path, summary, permission, success = 200 } = route;
   const schema = schemaOf(route);
   const properties = Object.entries(schema.properties ?? {});
@@ -72,12 +72,12 @@ function operation(route: Route): Json {
       ? {}
       : { description: `For users who may run ${permission.toUpperCase()}.` }),
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(hasBody && others.length > 0 ? { requestBody: bodyOf(others, required) } : {}),
-    responses: { [success]: { description: 'Done', headers: HEADERS }, default: ERROR },
+    ...(hasBody && others.length > 0 ? { requestBody: describeBody(others, required) } : {}),
+    responses: { [success]: { description: 'Done', headers: HEADERS }, default: ERROR_RESPONSE },
   };
 }
 
-function bodyOf(
+function describeBody(
   fields: readonly (readonly [string, unknown])[],
   required: readonly string[],
 ): Json {

@@ -7,15 +7,15 @@ import { Shards } from '../store/server/sharding/shards.js';
 import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';
 
 /** During a slot migration, two shards may briefly redirect a command to each other. */
-const ATTEMPTS = 50;
-const PAUSE_MS = 20;
+const REDIRECTS_MAX = 50;
+const RETRY_DELAY_MS = 20;
 
 export class OtherShards {
   readonly #server: Server;
   /** Keyed by shard and oldest valid secret, because shards close links with a retired secret. */
   readonly #pipelines = new Map<string, Promise<RespPipeline>>();
-  readonly #close = new Set<() => void>();
-  #open = 0;
+  readonly #linkClosers = new Set<() => void>();
+  #commandsInFlight = 0;
 
   constructor(server: Server) {
     this.#server = server;
@@ -23,7 +23,7 @@ export class OtherShards {
 
   /** The number of forwarded commands awaiting a reply. */
   get open(): number {
-    return this.#open;
+    return this.#commandsInFlight;
   }
 
   /** Tries the command locally with `here`, and follows MOVED redirections. */
@@ -36,21 +36,21 @@ export class OtherShards {
         return await here(args);
       } catch (error) {
         const slot = movedSlot(error);
-        if (slot === null || attempt > ATTEMPTS) throw error;
-        const answer = await this.#sendTo(slot, args);
+        if (slot === null || attempt > REDIRECTS_MAX) throw error;
+        const answer = await this.#sendToSlotOwner(slot, args);
         if (answer !== undefined) return answer;
       }
-      await pause(this.#server.clock, PAUSE_MS);
+      await pause(this.#server.clock, RETRY_DELAY_MS);
     }
   }
 
   close(): void {
-    for (const close of this.#close) close();
+    for (const close of this.#linkClosers) close();
   }
 
   /** Resolves with undefined if the other shard redirects the command too. */
-  async #sendTo(slot: number, args: readonly Argument[]): Promise<RawReply | undefined> {
-    this.#open += 1;
+  async #sendToSlotOwner(slot: number, args: readonly Argument[]): Promise<RawReply | undefined> {
+    this.#commandsInFlight += 1;
     try {
       const shard = this.#server.group.machine.slots.map?.ownerOf(slot) ?? '';
       const pipeline = await this.#pipelineTo(shard);
@@ -59,7 +59,7 @@ export class OtherShards {
       if (movedSlot(error) !== null) return undefined;
       throw error;
     } finally {
-      this.#open -= 1;
+      this.#commandsInFlight -= 1;
     }
   }
 
@@ -85,9 +85,9 @@ export class OtherShards {
     link.onEnd(() => {
       pipeline.end(new ReplyError(CLOSED));
       this.#pipelines.delete(key);
-      this.#close.delete(close);
+      this.#linkClosers.delete(close);
     });
-    this.#close.add(close);
+    this.#linkClosers.add(close);
     return pipeline;
   }
 }

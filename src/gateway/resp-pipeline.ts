@@ -6,7 +6,7 @@ import { encodeCommand } from '../store/resp/request.js';
 export type Argument = string | Buffer | number;
 export type RawReply = Buffer | string | number | null | readonly RawReply[];
 
-interface Waiter {
+interface PendingCommand {
   readonly resolve: (reply: RawReply) => void;
   readonly reject: (error: Error) => void;
 }
@@ -25,37 +25,36 @@ export const CLOSED = 'CLOSED The server has closed the connection; the outcome 
 export class RespPipeline {
   readonly #write: (bytes: Buffer) => void;
   readonly #parser: RedisParser;
-  readonly #waiting: Waiter[] = [];
-  /** The error that closed the connection, if any. */
-  #ended: Error | null = null;
+  readonly #pendingCommands: PendingCommand[] = [];
+  #closeError: Error | null = null;
 
   constructor(write: (bytes: Buffer) => void) {
     this.#write = write;
     this.#parser = new RedisParser({
       returnBuffers: true,
-      returnReply: (reply: RawReply) => this.#waiting.shift()?.resolve(reply),
+      returnReply: (reply: RawReply) => this.#pendingCommands.shift()?.resolve(reply),
       returnError: ({ message }: Error) => this.#onErrorReply(new ReplyError(message)),
       returnFatalError: (error: Error) => this.end(error),
     });
   }
 
   get ended(): boolean {
-    return this.#ended !== null;
+    return this.#closeError !== null;
   }
 
   /** The number of commands awaiting a reply. */
   get open(): number {
-    return this.#waiting.length;
+    return this.#pendingCommands.length;
   }
 
   /** Rejects with a ReplyError for an error reply. */
   send(args: readonly Argument[]): Promise<RawReply> {
     return new Promise((resolve, reject) => {
-      if (this.#ended !== null) {
-        reject(this.#ended);
+      if (this.#closeError !== null) {
+        reject(this.#closeError);
         return;
       }
-      this.#waiting.push({ resolve, reject });
+      this.#pendingCommands.push({ resolve, reject });
       this.#write(encodeCommand(args.map(latin1Of)));
     });
   }
@@ -67,12 +66,12 @@ export class RespPipeline {
 
   /** Fails all pending and future commands. */
   end(error: Error): void {
-    this.#ended ??= error;
-    for (const { reject } of this.#waiting.splice(0)) reject(this.#ended);
+    this.#closeError ??= error;
+    for (const { reject } of this.#pendingCommands.splice(0)) reject(this.#closeError);
   }
 
   #onErrorReply(error: Error): void {
-    const waiter = this.#waiting.shift();
+    const waiter = this.#pendingCommands.shift();
     // An unsolicited error means that the server refused the connection.
     if (waiter === undefined) this.end(error);
     else waiter.reject(error);

@@ -29,8 +29,8 @@ interface ScheduledQueue {
 
 export class ScheduledJobs {
   readonly #options: ScheduledJobsOptions;
-  /** By queue name. Closing a queue stops its schedules. */
-  readonly #running = new Map<string, ScheduledQueue>();
+  /** Closing a queue stops its schedules. */
+  readonly #queuesByName = new Map<string, ScheduledQueue>();
   readonly #timer: Timer;
   #isPolling = false;
 
@@ -41,7 +41,7 @@ export class ScheduledJobs {
 
   close(): void {
     this.#timer.cancel();
-    this.#keepOnly(new Set());
+    this.#closeQueuesExcept(new Set());
   }
 
   async #poll(): Promise<void> {
@@ -62,28 +62,28 @@ export class ScheduledJobs {
       const texts = planTextsIn(settings);
       if (texts.size === 0) continue;
       wanted.add(name);
-      this.#update(name, texts);
+      this.#syncSchedules(name, texts);
     }
-    this.#keepOnly(wanted);
+    this.#closeQueuesExcept(wanted);
   }
 
-  #update(name: string, texts: ReadonlyMap<string, string>): void {
-    if (!this.#running.has(name)) {
-      this.#running.set(name, { queue: this.#options.open(name), schedules: new Map() });
+  #syncSchedules(name: string, texts: ReadonlyMap<string, string>): void {
+    if (!this.#queuesByName.has(name)) {
+      this.#queuesByName.set(name, { queue: this.#options.open(name), schedules: new Map() });
     }
-    const { queue, schedules } = this.#running.get(name)!;
+    const { queue, schedules } = this.#queuesByName.get(name)!;
     for (const [id, { text, schedule }] of schedules) {
       if (texts.get(id) === text) continue;
       schedule?.stop();
       schedules.delete(id);
     }
     for (const [id, text] of texts) {
-      if (!schedules.has(id)) schedules.set(id, { text, schedule: this.#begin(queue, id, text) });
+      if (!schedules.has(id)) schedules.set(id, { text, schedule: this.#start(queue, id, text) });
     }
   }
 
   /** Returns null if a client runs the plan, or if it is corrupt or from a newer version. */
-  #begin(queue: JobQueue, id: string, text: string): JobSchedule | null {
+  #start(queue: JobQueue, id: string, text: string): JobSchedule | null {
     const plan = planOf(text);
     if (plan?.job === undefined) return null;
     const { logger } = this.#options;
@@ -100,11 +100,11 @@ export class ScheduledJobs {
     }
   }
 
-  #keepOnly(wanted: ReadonlySet<string>): void {
-    for (const [key, { queue }] of this.#running) {
+  #closeQueuesExcept(wanted: ReadonlySet<string>): void {
+    for (const [key, { queue }] of this.#queuesByName) {
       if (wanted.has(key)) continue;
       queue.close();
-      this.#running.delete(key);
+      this.#queuesByName.delete(key);
     }
   }
 }

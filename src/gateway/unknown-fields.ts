@@ -17,21 +17,21 @@ export const IGNORED_HEADER = 'helios-ignored';
 const LISTED_MAX = 10;
 const NAME_LENGTH_MAX = 50;
 
-const schemas = new WeakMap<RouteSpec, JsonSchema>();
+const schemaCache = new WeakMap<RouteSpec, JsonSchema>();
 
 /** The JSON Schema of a route's input. */
 export function schemaOf(spec: RouteSpec): JsonSchema {
-  const known = schemas.get(spec);
+  const known = schemaCache.get(spec);
   if (known !== undefined) return known;
   const made = z.toJSONSchema(spec.input, { io: 'input', unrepresentable: 'any' });
-  schemas.set(spec, made);
+  schemaCache.set(spec, made);
   return made;
 }
 
 /** Lists unknown fields with suggestions: `priorty (did you mean "priority"?)`. */
 export function ignoredFields(spec: RouteSpec, given: object): readonly string[] {
   const found: string[] = [];
-  visit(schemaOf(spec) as Schema, given, '', found);
+  findUnknown(schemaOf(spec) as Schema, given, '', found);
   return found;
 }
 
@@ -46,10 +46,11 @@ export function ignoredHeader(ignored: readonly string[]): string {
   );
 }
 
-function visit(schema: Schema, value: unknown, path: string, found: string[]): void {
+function findUnknown(schema: Schema, value: unknown, path: string, found: string[]): void {
   if (Array.isArray(value)) {
     if (schema.items?.properties === undefined) return;
-    for (const [at, each] of value.entries()) visit(schema.items, each, `${path}[${at}]`, found);
+    for (const [at, each] of value.entries())
+      findUnknown(schema.items, each, `${path}[${at}]`, found);
     return;
   }
   const { properties } = schema;
@@ -58,6 +59,6 @@ function visit(schema: Schema, value: unknown, path: string, found: string[]): v
     const field = Object.hasOwn(properties, name) ? properties[name] : undefined;
     const fieldPath = (path === '' ? '' : `${path}.`) + name.slice(0, NAME_LENGTH_MAX);
     if (field === undefined) found.push(fieldPath + didYouMean(name, Object.keys(properties)));
-    else visit(field, each, fieldPath, found);
+    else findUnknown(field, each, fieldPath, found);
   }
 }

@@ -7,32 +7,29 @@ import { OperationalError } from '../base/errors.js';
 import { DiskError } from '../platform/disk-fault.js';
 import { makeDirectory } from '../platform/make-directory.js';
 
-/** Buffer limit in characters. Further lines are dropped. */
-const WAITING_MAX = 4 * 1024 * 1024;
+const BUFFERED_CHARS_MAX = 4 * 1024 * 1024;
 /** Retry delay after EAGAIN. */
 const RETRY_MS = 100;
-const NOTHING = Buffer.alloc(0);
+const EMPTY_BUFFER = Buffer.alloc(0);
 
 export class LogSink {
   readonly #file: string;
   #fd: number;
-  #waiting = '';
+  #bufferedText = '';
   /** The unwritten remainder of a partial write. */
-  #rest: Buffer = NOTHING;
-  #retries = false;
+  #unwritten: Buffer = EMPTY_BUFFER;
+  #isRetryScheduled = false;
 
-  /**
-   * An empty `file` selects the descriptor `standard`. Throws E_LOG_FILE if it cannot be opened.
-   */
+  /** Writes to `file`, or to the descriptor `standard` if `file` is empty. Throws E_LOG_FILE. */
   constructor(file: string, standard: 1 | 2 = 1) {
     this.#file = file;
-    this.#fd = file === '' ? openStandard(standard) : openFile(file);
+    this.#fd = file === '' ? openStandardStream(standard) : openFile(file);
   }
 
   write(lines: string): void {
-    if (this.#waiting.length + lines.length > WAITING_MAX) return;
-    this.#waiting += lines;
-    if (!this.#retries) this.#writeOrRetry();
+    if (this.#bufferedText.length + lines.length > BUFFERED_CHARS_MAX) return;
+    this.#bufferedText += lines;
+    if (!this.#isRetryScheduled) this.#writeOrRetry();
   }
 
   /** Reopens the file after log rotation. On E_LOG_FILE, the old file stays in use. */
@@ -45,37 +42,37 @@ export class LogSink {
 
   /** Writes as much as possible without blocking. Call it before the process exits. */
   flush(): void {
-    this.#writeSome();
+    this.#writeUntilBlocked();
   }
 
   #writeOrRetry(): void {
-    this.#writeSome();
-    this.#retries = this.#rest.length > 0;
-    if (this.#retries) setTimeout(() => this.#writeOrRetry(), RETRY_MS).unref();
+    this.#writeUntilBlocked();
+    this.#isRetryScheduled = this.#unwritten.length > 0;
+    if (this.#isRetryScheduled) setTimeout(() => this.#writeOrRetry(), RETRY_MS).unref();
   }
 
-  #writeSome(): void {
+  #writeUntilBlocked(): void {
     try {
-      while (this.#rest.length > 0 || this.#waiting !== '') {
-        if (this.#rest.length === 0) {
-          this.#rest = Buffer.from(this.#waiting);
-          this.#waiting = '';
+      while (this.#unwritten.length > 0 || this.#bufferedText !== '') {
+        if (this.#unwritten.length === 0) {
+          this.#unwritten = Buffer.from(this.#bufferedText);
+          this.#bufferedText = '';
         }
-        this.#rest = this.#rest.subarray(writeSync(this.#fd, this.#rest));
+        this.#unwritten = this.#unwritten.subarray(writeSync(this.#fd, this.#unwritten));
       }
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') this.#rest = NOTHING;
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') this.#unwritten = EMPTY_BUFFER;
     }
   }
 }
 
 const { O_WRONLY, O_APPEND, O_CREAT, O_NONBLOCK, O_NOCTTY } = constants;
-const FLAGS = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY;
+const OPEN_FLAGS = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY;
 
 function openFile(file: string): number {
   try {
     makeDirectory(dirname(file));
-    return openSync(file, FLAGS | O_CREAT, 0o644);
+    return openSync(file, OPEN_FLAGS | O_CREAT, 0o644);
   } catch (error) {
     const fault = error instanceof DiskError ? error : new DiskError('open', file, error as Error);
     throw new OperationalError('E_LOG_FILE', `-log-file: ${fault.message}`);
@@ -86,9 +83,9 @@ function openFile(file: string): number {
  * Reopens a pipe or terminal as non-blocking, so that a stalled reader cannot block the process.
  * Sockets cannot be reopened. Files must not be, because stdout and stderr may share an offset.
  */
-function openStandard(fd: number): number {
+function openStandardStream(fd: number): number {
   try {
-    return fstatSync(fd).isFile() ? fd : openSync(`/dev/fd/${fd}`, FLAGS);
+    return fstatSync(fd).isFile() ? fd : openSync(`/dev/fd/${fd}`, OPEN_FLAGS);
   } catch {
     return fd;
   }

@@ -21,10 +21,7 @@ export interface Logger {
 
 export interface LogOptions {
   readonly level: LogLevel;
-  /**
-   * `text`: `2026-01-31T12:00:00.000Z [INFO] raft: Won election [votes 2 term 2]`. `json`: one
-   * object per line.
-   */
+  /** One JSON object per line, or text such as `<time> [INFO] raft: Won election [term 2]`. */
   readonly format: 'text' | 'json';
   /** A file to append to; empty for standard output. */
   readonly file: string;
@@ -53,30 +50,29 @@ export interface ProcessLog extends LogOutput {
   fatal(error: unknown): void;
 }
 
-/** The scope of the root logger. */
 const ROOT_SCOPE = 'helios';
 const STANDARD_ERROR = 2;
 
 /** Throws E_LOG_FILE if the file cannot be written. */
 export function createLogger(options: LogOptions): ProcessLog {
   const sink = new LogSink(options.file);
-  const everywhere: Lines = {
+  const everywhere: LineWriter = {
     write(line) {
       if (options.file !== '') sink.write(line);
       sink.flush();
       new LogSink('', STANDARD_ERROR).write(line);
     },
   };
-  const fatalLogger = pinoTo(everywhere, options, 'fatal');
-  return new PinoOutput(pinoTo(sink, options, options.level), fatalLogger, sink);
+  const fatalLogger = createPino(everywhere, options, 'fatal');
+  return new PinoOutput(createPino(sink, options, options.level), fatalLogger, sink);
 }
 
-interface Lines {
+interface LineWriter {
   write(line: string): void;
 }
 
-function pinoTo(
-  lines: Lines,
+function createPino(
+  lines: LineWriter,
   { format, timestamps = true, forms = {} }: LogOptions,
   level: LogLevel | 'fatal',
 ): pino.Logger {
@@ -96,34 +92,34 @@ function pinoTo(
   );
 }
 
-/** Makes pino set the properties of the last line on the stream. */
-const METADATA: unique symbol = Symbol.for('pino.metadata');
+/** A stream with this symbol gets `lastLevel`, `lastMsg` and so on from pino before each write. */
+const PINO_METADATA: unique symbol = Symbol.for('pino.metadata');
 
 /** Formats the last line as text from the properties that pino sets, instead of its JSON. */
 class TextStream {
-  readonly [METADATA] = true;
+  readonly [PINO_METADATA] = true;
   lastLevel = 0;
   lastMsg = '';
   lastObj: object = {};
   lastTime = '';
-  readonly #lines: Lines;
-  readonly #timestamps: boolean;
-  readonly #forms: Readonly<Record<string, TextForm>>;
+  readonly #writer: LineWriter;
+  readonly #showsTimestamps: boolean;
+  readonly #formatters: Readonly<Record<string, TextForm>>;
 
-  constructor(lines: Lines, timestamps: boolean, forms: Readonly<Record<string, TextForm>>) {
-    this.#lines = lines;
-    this.#timestamps = timestamps;
-    this.#forms = forms;
+  constructor(lines: LineWriter, timestamps: boolean, forms: Readonly<Record<string, TextForm>>) {
+    this.#writer = lines;
+    this.#showsTimestamps = timestamps;
+    this.#formatters = forms;
   }
 
   write(_json: string): void {
     const { scope = ROOT_SCOPE, ...fields } = this.lastObj as { scope?: string };
     const label = LEVEL_LABELS[this.lastLevel] ?? 'INFO';
-    const time = this.#timestamps ? `${clockText(this.lastTime)} ` : '';
-    const texts = this.#forms[scope]?.(this.lastMsg, fields).map(escapeControls) ?? [
+    const time = this.#showsTimestamps ? `${extractTimestamp(this.lastTime)} ` : '';
+    const texts = this.#formatters[scope]?.(this.lastMsg, fields).map(escapeControls) ?? [
       formatText(label, scope, this.lastMsg, fields),
     ];
-    this.#lines.write(texts.map((text) => `${time}${text}\n`).join(''));
+    this.#writer.write(texts.map((text) => `${time}${text}\n`).join(''));
   }
 }
 
@@ -136,7 +132,7 @@ const LEVEL_LABELS: Readonly<Record<number, string>> = {
 };
 
 /** pino provides the time as the JSON fragment `,"time":"..."`. */
-function clockText(fragment: string): string {
+function extractTimestamp(fragment: string): string {
   return /"([0-9T:.Z-]+)"/.exec(fragment)?.[1] ?? fragment;
 }
 
@@ -231,7 +227,6 @@ class PinoOutput extends PinoLogger implements ProcessLog {
   }
 }
 
-/** A logger without output. */
 export const silentLogger: Logger = {
   child: () => silentLogger,
   debug() {},

@@ -2,33 +2,33 @@
 
 import type { Clock } from './clock.js';
 
-interface Answer<T> {
+interface CacheEntry<T> {
   readonly answer: Promise<T>;
   readonly until: number;
 }
 
 export class AnswerCache<T> {
   readonly #clock: Clock;
-  readonly #keepMs: number;
+  readonly #ttlMs: number;
   readonly #capacity: number;
   /** Entries in insertion order, so the first is evicted first. */
-  readonly #answers = new Map<string, Answer<T>>();
+  readonly #entries = new Map<string, CacheEntry<T>>();
 
   constructor(clock: Clock, keepMs: number, capacity: number) {
     this.#clock = clock;
-    this.#keepMs = keepMs;
+    this.#ttlMs = keepMs;
     this.#capacity = capacity;
   }
 
   to(key: string, load: () => Promise<T>): Promise<T> {
     const now = this.#clock.monotonic();
-    const recent = this.#answers.get(key);
+    const recent = this.#entries.get(key);
     if (recent !== undefined && now < recent.until) return recent.answer;
     const answer = load();
-    this.#answers.delete(key);
-    this.#answers.set(key, { answer, until: now + this.#keepMs });
-    const [oldest = key] = this.#answers.keys();
-    if (this.#answers.size > this.#capacity) this.#answers.delete(oldest);
+    this.#entries.delete(key);
+    this.#entries.set(key, { answer, until: now + this.#ttlMs });
+    const [oldest = key] = this.#entries.keys();
+    if (this.#entries.size > this.#capacity) this.#entries.delete(oldest);
     return answer;
   }
 }

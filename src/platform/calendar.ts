@@ -26,7 +26,7 @@ export function cronTimes(expression: string, timeZone: string): Times {
   }
   // Validate the original expression first, so that errors quote what the user wrote.
   new Cron(expression);
-  const listed = listSteppedTimes(expression);
+  const listed = expandStepRanges(expression);
   // A parsed expression takes about 80 KB, so an idle schedule keeps only the text.
   const parse = (): Cron => new Cron(listed, { timezone: timeZone, fixedTimeRule: 'no-wildcard' });
   return {
@@ -39,7 +39,7 @@ export function cronTimes(expression: string, timeZone: string): Times {
 }
 
 /** Turns `0-4/2` into `0,2,4` in the time of day, because croner treats any step as a wildcard. */
-function listSteppedTimes(expression: string): string {
+function expandStepRanges(expression: string): string {
   const fields = expression.trim().split(/\s+/);
   const timeFields = fields.length > 5 ? 3 : 2;
   const list = (range: string, from: string, to: string, step: string): string => {

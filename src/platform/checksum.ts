@@ -4,27 +4,27 @@ import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import { FOLDED_BYTES_MIN, foldingCrc32 } from './crc32-folding.js';
 
-let longCrc32: ((bytes: Uint8Array, seed: number) => number) | null = null;
+let crc32ForLongInput: ((bytes: Uint8Array, seed: number) => number) | null = null;
 
 /** CRC-32 in [0, 2^32). `seed` is the CRC of the preceding bytes. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   if (bytes.length < FOLDED_BYTES_MIN) return zlibCrc32(bytes, seed);
   try {
     // On ARM, zlib uses the CPU's CRC instructions.
-    longCrc32 ??= process.arch === 'x64' ? foldingCrc32() : zlibCrc32;
+    crc32ForLongInput ??= process.arch === 'x64' ? foldingCrc32() : zlibCrc32;
   } catch {
-    longCrc32 = zlibCrc32;
+    crc32ForLongInput = zlibCrc32;
   }
-  return longCrc32(bytes, seed);
+  return crc32ForLongInput(bytes, seed);
 }
 
 /** Up to this size, a JavaScript loop is faster than a native call. */
-const SHORT = 64;
+const JS_LOOP_BYTES_MAX = 64;
 
 /** CRC-32 of the bytes [start, end). */
 export function crc32Within(bytes: Uint8Array, start: number, end: number): number {
-  if (end - start > SHORT) return crc32(bytes.subarray(start, end));
-  return crcByTable(IEEE, bytes, start, end);
+  if (end - start > JS_LOOP_BYTES_MAX) return crc32(bytes.subarray(start, end));
+  return crcByTable(IEEE_TABLE, bytes, start, end);
 }
 
 /** SHA-256 (FIPS 180-4) of a latin1 string, as 64 hexadecimal digits. */
@@ -46,7 +46,7 @@ export function constantTimeEqual(a: string, b: string): boolean {
 
 /** CRC-32C (Castagnoli, RFC 3720 appendix B.4), which LevelDB uses. */
 export function crc32c(bytes: Uint8Array): number {
-  return crcByTable(CASTAGNOLI, bytes, 0, bytes.length);
+  return crcByTable(CASTAGNOLI_TABLE, bytes, 0, bytes.length);
 }
 
 function crcByTable(table: Int32Array, bytes: Uint8Array, start: number, end: number): number {
@@ -55,7 +55,7 @@ function crcByTable(table: Int32Array, bytes: Uint8Array, start: number, end: nu
   return ~crc >>> 0;
 }
 
-function tableOf(polynomial: number): Int32Array {
+function buildCrcTable(polynomial: number): Int32Array {
   return Int32Array.from({ length: 256 }, (_, byte) => {
     let crc = byte;
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
@@ -63,5 +63,5 @@ function tableOf(polynomial: number): Int32Array {
   });
 }
 
-const IEEE = tableOf(0xedb88320);
-const CASTAGNOLI = tableOf(0x82f63b78);
+const IEEE_TABLE = buildCrcTable(0xedb88320);
+const CASTAGNOLI_TABLE = buildCrcTable(0x82f63b78);

@@ -12,10 +12,7 @@ export interface Clock {
   now(): number;
   /** Monotonic time in ms with fractions, from an arbitrary origin. */
   monotonic(): number;
-  /**
-   * Total time that the machine was suspended in ms, plus a constant offset. The monotonic clock
-   * does not advance during suspend.
-   */
+  /** Total ms spent in system suspend, plus a constant offset. monotonic() excludes this time. */
   slept?(): number;
   /** Calls `run` once after `ms`, which is capped at about 24 days. */
   after(ms: number, run: () => void): Timer;
@@ -30,10 +27,10 @@ export interface Clock {
   soon(run: () => void): void;
 }
 
-/** Node fires a longer timer after 1 ms. */
-const TIMER_MAX = 2 ** 31 - 1;
+/** Node's maximum timer delay. A longer delay overflows and fires after 1 ms. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
-function sleptMs(): number {
+function suspendedMs(): number {
   try {
     // uptime() includes suspended time, but performance.now() does not.
     return uptime() * 1000 - performance.now();
@@ -45,7 +42,7 @@ function sleptMs(): number {
 
 const sharedIntervals = new Map<number, { timer: NodeJS.Timeout; runs: Set<() => void> }>();
 
-function everyShared(ms: number, run: () => void): Timer {
+function joinSharedInterval(ms: number, run: () => void): Timer {
   const shared = sharedIntervals.get(ms) ?? {
     runs: new Set<() => void>(),
     timer: setInterval((): void => {
@@ -66,14 +63,14 @@ function everyShared(ms: number, run: () => void): Timer {
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  slept: sleptMs,
+  slept: suspendedMs,
   after(ms, run) {
     // Node 24 prints a warning for a negative delay.
-    const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MAX));
+    const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MS_MAX));
     return { cancel: () => clearTimeout(timer) };
   },
   every(ms, run, phase) {
-    if (phase === 'shared') return everyShared(ms, run);
+    if (phase === 'shared') return joinSharedInterval(ms, run);
     const timer = setInterval(run, ms);
     return { cancel: () => clearInterval(timer) };
   },

@@ -13,12 +13,12 @@ export interface CryptRequest {
   readonly hash: string;
 }
 
-const oneAtATime = new Semaphore(1);
+const workerLock = new Semaphore(1);
 let worker: Worker | null = null;
 
 /** Rejects if the thread crashes; the next call starts a new one. */
 export function verifyCrypt(request: CryptRequest): Promise<boolean> {
-  return oneAtATime.take(async () => {
+  return workerLock.take(async () => {
     // The path resolves from both src/platform and dist/platform.
     const program = new URL('../../dist/platform/crypt-worker.cjs', import.meta.url);
     worker ??= new Worker(program, { execArgv: [] });

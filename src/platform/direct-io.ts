@@ -5,7 +5,7 @@
 import { Socket } from 'node:net';
 import process from 'node:process';
 
-interface Handle {
+interface SocketHandle {
   useUserBuffer?(buffer: Buffer): void;
   /** Returns an error number or 0. */
   writeLatin1String?(request: WriteRequest, text: string): number;
@@ -24,20 +24,20 @@ interface StreamBinding {
   readonly kLastWriteWasAsync: number;
 }
 
-/** All sockets read into this buffer; its content is copied before the next one reads. */
-const input = Buffer.allocUnsafeSlow(64 * 1024);
-const [bufferKey, takeKey] = ['kBuffer', 'kBufferCb'].map((name) =>
+/** Shared by all sockets. Each chunk is copied or consumed before the next read. */
+const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
+const [bufferKey, callbackKey] = ['kBuffer', 'kBufferCb'].map((name) =>
   Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name),
 );
 
 /** Shorter chunks are copied in JavaScript, since a call into C++ costs more. */
-const SHORT = 64;
+const JS_COPY_BYTES_MAX = 64;
 
 /**
  * Chunks of at least this size are offered to `absorb` without copying, because large copies bloat
  * the malloc heap. For smaller chunks, creating a view saves nothing.
  */
-const LENT_MIN = 4096;
+const ZERO_COPY_MIN = 4096;
 
 /** Calls `run` or `absorb` with each chunk that arrives; see Connection. */
 export function readFrom(
@@ -46,40 +46,41 @@ export function readFrom(
   absorb: (lent: Buffer) => boolean = () => false,
 ): void {
   const handle = handleOf(socket);
-  if (!bufferKey || !takeKey || handle?.useUserBuffer === undefined) {
+  if (!bufferKey || !callbackKey || handle?.useUserBuffer === undefined) {
     socket.on('data', run);
     return;
   }
   /** Returns false to apply backpressure. */
   const take = (bytes: number): boolean => {
-    if (bytes >= LENT_MIN && !socket.isPaused() && absorb(input.subarray(0, bytes))) return true;
+    if (bytes >= ZERO_COPY_MIN && !socket.isPaused() && absorb(readBuffer.subarray(0, bytes)))
+      return true;
     const chunk = Buffer.allocUnsafe(bytes);
-    if (bytes > SHORT) input.copy(chunk, 0, 0, bytes);
-    else for (let i = 0; i < bytes; i++) chunk[i] = input[i]!;
+    if (bytes > JS_COPY_BYTES_MAX) readBuffer.copy(chunk, 0, 0, bytes);
+    else for (let i = 0; i < bytes; i++) chunk[i] = readBuffer[i]!;
     // After pause(), TLS still decrypts what it has received. The stream keeps it until resume().
     if (socket.isPaused()) return socket.push(chunk);
     run(chunk);
     return true;
   };
-  handle.useUserBuffer(input);
-  Object.assign(socket, { [bufferKey]: input, [takeKey]: take });
+  handle.useUserBuffer(readBuffer);
+  Object.assign(socket, { [bufferKey]: readBuffer, [callbackKey]: take });
   socket.on('data', run);
 }
 
 /** Longer writes go through the stream, which tracks unsent bytes. */
-const DIRECT_MAX = 16 * 1024;
-const binding = streamBinding();
-/** A reusable write request. It is replaced whenever an asynchronous write takes it. */
-let request = binding && new binding.WriteWrap();
+const DIRECT_WRITE_BYTES_MAX = 16 * 1024;
+const binding = loadStreamBinding();
+/** Replaced whenever a write completes asynchronously, because Node then keeps the object. */
+let reusableRequest = binding && new binding.WriteWrap();
 
 /** Writes short strings directly to a socket. Use it only while no other write is pending. */
 export class DirectWriter {
   readonly #socket: Socket;
-  readonly #handle: Handle;
+  readonly #handle: SocketHandle;
   /** Size of the write in progress, or 0. */
   pendingBytes = 0;
 
-  private constructor(socket: Socket, handle: Handle) {
+  private constructor(socket: Socket, handle: SocketHandle) {
     this.#socket = socket;
     this.#handle = handle;
   }
@@ -93,12 +94,12 @@ export class DirectWriter {
 
   /** Writes latin1 text. Returns false if the caller must write it through the stream instead. */
   write(text: string): boolean {
-    if (text.length > DIRECT_MAX) return false;
-    const used = request!;
+    if (text.length > DIRECT_WRITE_BYTES_MAX) return false;
+    const used = reusableRequest!;
     // The stream gets the same error, and reports it.
     if (this.#handle.writeLatin1String!(used, text) !== 0) return false;
     if (binding!.streamBaseState[binding!.kLastWriteWasAsync] === 0) return true;
-    request = new binding!.WriteWrap();
+    reusableRequest = new binding!.WriteWrap();
     this.pendingBytes = text.length;
     used.oncomplete = (status) => {
       this.pendingBytes = 0;
@@ -113,11 +114,11 @@ export function unsentOf(socket: Socket): number {
   return handleOf(socket)?.writeQueueSize ?? socket.writableLength;
 }
 
-function handleOf(socket: Socket): Handle | null | undefined {
-  return (socket as unknown as { _handle?: Handle | null })._handle;
+function handleOf(socket: Socket): SocketHandle | null | undefined {
+  return (socket as unknown as { _handle?: SocketHandle | null })._handle;
 }
 
-function streamBinding(): StreamBinding | null {
+function loadStreamBinding(): StreamBinding | null {
   try {
     const { binding: load } = process as unknown as { binding(name: string): StreamBinding };
     const found = load('stream_wrap');

@@ -23,8 +23,8 @@ export interface ChannelBinding {
 
 export interface ClusterStanding {
   /**
-   * `loading`: the node may have data. `founder`: it is empty and has `bootstrap`. `outside`: it
-   * waits to be added.
+   * A `loading` node may have data. A `founder` is an empty node with the `bootstrap` setting. An
+   * `outside` node is waiting to be added.
    */
   readonly state: 'loading' | 'founder' | 'outside' | 'member' | 'removed';
   /** Empty unless the node is a member. */

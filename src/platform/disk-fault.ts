@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../base/errors.js';
 
-const ADVICE: Readonly<Record<string, string>> = {
+const ADVICE_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOSPC: 'The disk is full: free space or enlarge it.',
   EDQUOT: 'The quota is used up: raise it.',
   EIO: 'The device reports an error: check the kernel log and the disk.',
@@ -25,7 +25,7 @@ export class DiskError extends OperationalError {
 
   constructor(operation: string, path: string, cause: Error) {
     const errno = (cause as NodeJS.ErrnoException).code ?? '';
-    const advice = ADVICE[errno] ?? '';
+    const advice = ADVICE_BY_ERRNO[errno] ?? '';
     const why = errno === '' ? cause.message : errno;
     super('E_DISK', `${operation} of ${path} failed: ${why}. ${advice}`.trim(), { cause });
     this.operation = operation;
@@ -34,12 +34,12 @@ export class DiskError extends OperationalError {
   }
 }
 
-const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
+const NO_SPACE: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
 /**
  * True if a write failed for lack of space, which truncating the file can repair. A failed sync
  * never qualifies, because it leaves the on-disk state unknown.
  */
 export function isDiskFull(error: unknown): error is DiskError {
-  return error instanceof DiskError && error.operation !== 'fdatasync' && NO_ROOM.has(error.errno);
+  return error instanceof DiskError && error.operation !== 'fdatasync' && NO_SPACE.has(error.errno);
 }

@@ -18,12 +18,9 @@ export interface DiskFile {
    * before this returns.
    */
   append(buffers: readonly Uint8Array[], done: (error: Error | null) => void): void;
-  /** fdatasync. */
+  /** Flushes appended data to stable storage with fdatasync. */
   sync(done: (error: Error | null) => void): void;
-  /**
-   * Fills `room` from `position` on. Returns the number of bytes read, which is less than the
-   * length of `room` only at the end of the file.
-   */
+  /** Reads into `room` from `position`. Returns the byte count, which is short only at EOF. */
   read(position: number, room: Buffer): Promise<number>;
   truncate(length: number): Promise<void>;
   close(): Promise<void>;
@@ -107,17 +104,16 @@ const IOV_MAX = 1024;
  * Up to this size, appends are written synchronously: copying to the page cache takes less time
  * than using the thread pool (measured: 40 us less CPU time, 70 us less latency).
  */
-const DIRECT_BYTES_MAX = 256 * 1024;
+const SYNCHRONOUS_BYTES_MAX = 256 * 1024;
 
 class SystemFile implements DiskFile {
   readonly #fd: number;
   readonly #path: string;
   #size: number;
   #buffers: readonly Uint8Array[] = [];
-  #done: ((error: Error | null) => void) | null = null;
-  /** Number of buffers passed to the system so far, and the size of the last write. */
-  #written = 0;
-  #expected = 0;
+  #onAppendDone: ((error: Error | null) => void) | null = null;
+  #nextBuffer = 0;
+  #expectedBytes = 0;
 
   constructor(fd: number, path: string, size: number) {
     this.#fd = fd;
@@ -131,9 +127,9 @@ class SystemFile implements DiskFile {
 
   append(buffers: readonly Uint8Array[], done: (error: Error | null) => void): void {
     this.#buffers = buffers;
-    this.#written = 0;
-    this.#done = done;
-    this.#writeSome();
+    this.#nextBuffer = 0;
+    this.#onAppendDone = done;
+    this.#writeNextBatch();
   }
 
   sync(done: (error: Error | null) => void): void {
@@ -172,24 +168,24 @@ class SystemFile implements DiskFile {
     });
   }
 
-  #writeSome(): void {
-    const whole = this.#written === 0 && this.#buffers.length <= IOV_MAX;
+  #writeNextBatch(): void {
+    const whole = this.#nextBuffer === 0 && this.#buffers.length <= IOV_MAX;
     const part = whole
       ? this.#buffers
-      : this.#buffers.slice(this.#written, this.#written + IOV_MAX);
-    this.#written += part.length;
+      : this.#buffers.slice(this.#nextBuffer, this.#nextBuffer + IOV_MAX);
+    this.#nextBuffer += part.length;
     let expected = 0;
     for (const buffer of part) expected += buffer.length;
-    this.#expected = expected;
-    if (whole && expected <= DIRECT_BYTES_MAX) {
-      this.#writeDirectly(part);
+    this.#expectedBytes = expected;
+    if (whole && expected <= SYNCHRONOUS_BYTES_MAX) {
+      this.#writeSynchronously(part);
       return;
     }
     if (part.length === 1) fs.write(this.#fd, part[0]!, this.#onWritten);
     else fs.writev(this.#fd, part, this.#onWritten);
   }
 
-  #writeDirectly(part: readonly Uint8Array[]): void {
+  #writeSynchronously(part: readonly Uint8Array[]): void {
     let count = 0;
     let fault: Error | null = null;
     try {
@@ -202,20 +198,20 @@ class SystemFile implements DiskFile {
 
   readonly #onWritten = (error: Error | null, count: number): void => {
     if (error === null) this.#size += count;
-    const short = error === null && count < this.#expected;
+    const short = error === null && count < this.#expectedBytes;
     if (error !== null || short) {
-      const cause = error ?? shortWrite(count, this.#expected);
-      this.#finish(new DiskError('write', this.#path, cause));
-    } else if (this.#written < this.#buffers.length) {
-      this.#writeSome();
+      const cause = error ?? shortWriteError(count, this.#expectedBytes);
+      this.#finishAppend(new DiskError('write', this.#path, cause));
+    } else if (this.#nextBuffer < this.#buffers.length) {
+      this.#writeNextBatch();
     } else {
-      this.#finish(null);
+      this.#finishAppend(null);
     }
   };
 
-  #finish(error: Error | null): void {
-    const done = this.#done!;
-    this.#done = null;
+  #finishAppend(error: Error | null): void {
+    const done = this.#onAppendDone!;
+    this.#onAppendDone = null;
     this.#buffers = [];
     done(error);
   }
@@ -231,13 +227,13 @@ class SystemFile implements DiskFile {
 }
 
 /** A regular file accepts only part of a write if the disk or a quota is full. */
-function shortWrite(count: number, expected: number): Error {
+function shortWriteError(count: number, expected: number): Error {
   const error: NodeJS.ErrnoException = new Error(`only ${count} of ${expected} bytes were written`);
   error.code = 'ENOSPC';
   return error;
 }
 
-async function guarded<T>(operation: string, path: string, run: () => Promise<T>): Promise<T> {
+async function wrapErrors<T>(operation: string, path: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
@@ -278,13 +274,13 @@ async function writeSynced(path: string, bytes: Uint8Array, mode?: number): Prom
 }
 
 /** O_NONBLOCK keeps open() from hanging if the path is a FIFO. */
-const READ_ONLY = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK;
+const READ_ONLY_FLAGS = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK;
 
 export const systemDisk: Disk = {
   open: (path, { create, readOnly = false }) =>
-    guarded('open', path, async () => {
+    wrapErrors('open', path, async () => {
       const { O_RDWR, O_APPEND, O_CREAT } = fs.constants;
-      const flags = readOnly ? READ_ONLY : O_RDWR | O_APPEND | (create ? O_CREAT : 0);
+      const flags = readOnly ? READ_ONLY_FLAGS : O_RDWR | O_APPEND | (create ? O_CREAT : 0);
       const fd = await new Promise<number>((resolve, reject) => {
         fs.open(path, flags, 0o640, (error, opened) => {
           if (error !== null) reject(error);
@@ -293,17 +289,17 @@ export const systemDisk: Disk = {
       });
       return new SystemFile(fd, path, fs.fstatSync(fd).size);
     }),
-  readFile: (path) => guarded('read', path, () => fsp.readFile(path)),
+  readFile: (path) => wrapErrors('read', path, () => fsp.readFile(path)),
   replaceFile: (path, bytes, mode) =>
-    guarded('replace', path, () => replaceFile(path, bytes, mode)),
-  rename: (from, to) => guarded('rename', from, () => fsp.rename(from, to)),
-  link: (path, name) => guarded('link', name, () => fsp.link(path, name)),
-  remove: (path) => guarded('remove', path, () => fsp.rm(path, { force: true })),
+    wrapErrors('replace', path, () => replaceFile(path, bytes, mode)),
+  rename: (from, to) => wrapErrors('rename', from, () => fsp.rename(from, to)),
+  link: (path, name) => wrapErrors('link', name, () => fsp.link(path, name)),
+  remove: (path) => wrapErrors('remove', path, () => fsp.rm(path, { force: true })),
   removeDirectory: (path) =>
-    guarded('remove', path, () => fsp.rm(path, { force: true, recursive: true })),
-  list: (directory) => guarded('list', directory, () => fsp.readdir(directory)),
+    wrapErrors('remove', path, () => fsp.rm(path, { force: true, recursive: true })),
+  list: (directory) => wrapErrors('list', directory, () => fsp.readdir(directory)),
   exists: (path) =>
-    guarded('stat', path, async () => {
+    wrapErrors('stat', path, async () => {
       try {
         await fsp.stat(path);
         return true;
@@ -312,11 +308,11 @@ export const systemDisk: Disk = {
         throw error;
       }
     }),
-  modifiedAt: (path) => guarded('stat', path, async () => (await fsp.stat(path)).mtimeMs),
+  modifiedAt: (path) => wrapErrors('stat', path, async () => (await fsp.stat(path)).mtimeMs),
   makeDirectory: async (path) => makeDirectory(path),
-  syncDirectory: (path) => guarded('sync', path, () => syncDirectory(path)),
+  syncDirectory: (path) => wrapErrors('sync', path, () => syncDirectory(path)),
   freeBytes: (directory) =>
-    guarded('statfs', directory, async () => {
+    wrapErrors('statfs', directory, async () => {
       const { bavail, bsize } = await fsp.statfs(directory);
       return bavail * bsize;
     }),

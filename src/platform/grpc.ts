@@ -53,8 +53,7 @@ type RpcDefinition = MethodDefinition<object, object>;
 /** Concurrent calls per connection. Clients queue further calls. */
 const STREAMS_MAX = 100;
 
-/** Maps HTTP status codes to gRPC status codes. */
-const CODES: Readonly<Record<number, status>> = {
+const GRPC_CODE_BY_HTTP_STATUS: Readonly<Record<number, status>> = {
   400: status.INVALID_ARGUMENT,
   401: status.UNAUTHENTICATED,
   403: status.PERMISSION_DENIED,
@@ -79,7 +78,7 @@ export async function listenGrpc(
   // grpc-js identifies a call's connection only by the peer's address and port.
   const byPeer = new Map<string, HttpConnection>();
   const closing = new AbortController();
-  const server = serverFor(services, byPeer, closing.signal, options);
+  const server = createGrpcServer(services, byPeer, closing.signal, options);
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const accept = (socket: Socket): void => {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
@@ -116,7 +115,7 @@ export async function listenGrpc(
   };
 }
 
-function serverFor(
+function createGrpcServer(
   services: readonly GrpcService[],
   byPeer: ReadonlyMap<string, HttpConnection>,
   closing: AbortSignal,
@@ -129,16 +128,16 @@ function serverFor(
     'grpc.max_receive_message_length': Math.max(...services.map(({ messageMax }) => messageMax)),
   });
   for (const service of services) {
-    for (const [name, rpc] of Object.entries(definitionOf(service))) {
+    for (const [name, rpc] of Object.entries(loadDefinition(service))) {
       const serve = async (stream: Stream): Promise<void> => {
         try {
           const connection = byPeer.get(stream.getPeer());
           if (connection === undefined) throw new HttpError(503, 'the connection is closed');
-          stream.write(await service.handle(name, callOf(stream, rpc, connection, closing)));
+          stream.write(await service.handle(name, wrapCall(stream, rpc, connection, closing)));
           stream.end();
         } catch (error) {
           if (!(error instanceof HttpError)) onError?.(error);
-          stream.emit('error', statusOf(error));
+          stream.emit('error', toGrpcStatus(error));
         }
       };
       // On the wire, every call is a bidirectional stream. A stream handler starts before the
@@ -149,13 +148,13 @@ function serverFor(
   return server;
 }
 
-function definitionOf({ file, name }: GrpcService): ServiceDefinition {
+function loadDefinition({ file, name }: GrpcService): ServiceDefinition {
   const path = fileURLToPath(new URL(`../${file}`, import.meta.url));
   const definitions = loadSync(path, { keepCase: true, longs: Number, defaults: true });
   return definitions[name] as ServiceDefinition;
 }
 
-function callOf(
+function wrapCall(
   stream: Stream,
   rpc: RpcDefinition,
   connection: HttpConnection,
@@ -210,11 +209,11 @@ function firstMessage(stream: Stream): Promise<Buffer> {
   }).finally(() => clearTimeout(timer));
 }
 
-function statusOf(error: unknown): Partial<StatusObject> {
+function toGrpcStatus(error: unknown): Partial<StatusObject> {
   if (!(error instanceof HttpError)) return { code: status.INTERNAL, details: 'internal error' };
   const metadata = new Metadata();
   const retryAfter = error.headers['retry-after'];
   if (retryAfter !== undefined) metadata.set('retry-after', retryAfter);
   const details = Buffer.from(error.message).toString('utf8', 0, DETAILS_BYTES_MAX);
-  return { code: CODES[error.status] ?? status.UNKNOWN, details, metadata };
+  return { code: GRPC_CODE_BY_HTTP_STATUS[error.status] ?? status.UNKNOWN, details, metadata };
 }

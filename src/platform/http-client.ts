@@ -42,13 +42,13 @@ export interface HttpReply {
   readonly body: Buffer;
 }
 
-const BYTES_MAX = 64 * 1024;
+const DEFAULT_BYTES_MAX = 64 * 1024;
 /** An unreachable host should not use up a deadline that is sized for a large transfer. */
 const CONNECT_MS = 10_000;
 
 /** Resolves for any status. Rejects if the response is incomplete, too large or too late. */
 export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promise<HttpReply> {
-  const { method, headers, body, timeoutMs, bytesMax = BYTES_MAX, ca, keepAlive } = call;
+  const { method, headers, body, timeoutMs, bytesMax = DEFAULT_BYTES_MAX, ca, keepAlive } = call;
   const request = (url.protocol === 'https:' ? https : http).request({
     ...connectionOptions(url),
     method,

@@ -82,7 +82,7 @@ export interface HttpOptions {
   readonly port: number;
   /** Maximum concurrent connections, excluding long polls. Default: 1,000 */
   readonly connectionsMax?: number;
-  /** For HTTPS. */
+  /** If set, the server speaks HTTPS. */
   readonly tls?: Handshakes | null;
   /** Called when a handler throws anything but an HttpError. */
   readonly onError?: (error: unknown) => void;
@@ -91,12 +91,12 @@ export interface HttpOptions {
 const CONNECTIONS_MAX_DEFAULT = 1000;
 /** Timeouts for receiving a whole request, and for its headers. */
 export const REQUEST_MS_MAX = 30_000;
-const HEAD_MS_MAX = 10_000;
-const CHECK_MS = 2000;
+const HEADERS_TIMEOUT_MS = 10_000;
+const TIMEOUT_CHECK_INTERVAL_MS = 2000;
 /** A connection is closed after this long without traffic in either direction. */
 export const SILENCE_MS_MAX = 120_000;
 /** Exceeds the idle timeout of common proxies, so that they never reuse a closed connection. */
-const IDLE_MS_MAX = 75_000;
+const KEEP_ALIVE_TIMEOUT_MS = 75_000;
 export const CLOSE_MS_MAX = 5000;
 
 /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
@@ -104,15 +104,15 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   const connections = new Connections(options.connectionsMax);
   const limits = {
     requestTimeout: REQUEST_MS_MAX,
-    headersTimeout: HEAD_MS_MAX,
-    connectionsCheckingInterval: CHECK_MS,
-    keepAliveTimeout: IDLE_MS_MAX,
+    headersTimeout: HEADERS_TIMEOUT_MS,
+    connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
+    keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
     noDelay: true,
   };
   const server = createServer(limits, (incoming, outgoing) => {
-    const request = requestOf(incoming, outgoing, connections.of(incoming.socket));
-    answer(request, outgoing, handler).catch((error: unknown) => {
-      fail(outgoing, error);
+    const request = wrapRequest(incoming, outgoing, connections.of(incoming.socket));
+    respond(request, outgoing, handler).catch((error: unknown) => {
+      sendError(outgoing, error);
       if (!(error instanceof HttpError)) options.onError?.(error);
     });
   });
@@ -121,7 +121,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
     if (socket.writable) socket.end(rawErrorResponse(...parserErrorResponse(error.code)));
     else socket.destroy();
   });
-  receive(server, connections, options.tls ?? null);
+  guardConnections(server, connections, options.tls ?? null);
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host: options.host, port: options.port }, () => {
@@ -129,18 +129,18 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
       server.on('error', (error) => options.onError?.(error));
       const address = server.address();
       const port = typeof address === 'object' && address !== null ? address.port : options.port;
-      resolve({ port, close: () => close(server) });
+      resolve({ port, close: () => closeGracefully(server) });
     });
   });
 }
 
 /** Applies TLS and the connection limit before the HTTP server sees a socket. */
-function receive(server: Server, connections: Connections, tls: Handshakes | null): void {
+function guardConnections(server: Server, connections: Connections, tls: Handshakes | null): void {
   const [serve] = server.listeners('connection') as [(socket: Socket) => void];
   server.removeAllListeners('connection');
   const accept = (socket: Socket): void => {
     if (connections.add(socket)) serve.call(server, socket);
-    else refuse(socket);
+    else refuseConnection(socket);
   };
   server.on('connection', (socket) => {
     // Ignore errors until the HTTP server attaches its own listener.
@@ -151,13 +151,13 @@ function receive(server: Server, connections: Connections, tls: Handshakes | nul
 }
 
 /** Replies 503. The socket must be drained, or the client's close would go unnoticed. */
-function refuse(socket: Socket): void {
+function refuseConnection(socket: Socket): void {
   socket.setTimeout(CLOSE_MS_MAX, () => socket.destroy());
   socket.resume();
   socket.end(rawErrorResponse(503, 'too many connections; try again later'));
 }
 
-function close(server: Server): Promise<void> {
+function closeGracefully(server: Server): Promise<void> {
   return new Promise((resolve) => {
     const limit = setTimeout(() => server.closeAllConnections(), CLOSE_MS_MAX);
     server.close(() => {
@@ -172,52 +172,52 @@ function close(server: Server): Promise<void> {
 export class Connections {
   readonly #max: number;
   /** Open connections, oldest first. */
-  readonly #open = new Map<Socket, HttpConnection>();
+  readonly #bySocket = new Map<Socket, HttpConnection>();
   /** Connections exempt from the limit because of a long poll. */
-  readonly #waiting = new Set<Socket>();
+  readonly #longPolls = new Set<Socket>();
 
   constructor(max = CONNECTIONS_MAX_DEFAULT) {
     this.#max = max;
   }
 
   of(socket: Socket): HttpConnection {
-    return this.#open.get(socket) ?? this.#connectionOf(socket);
+    return this.#bySocket.get(socket) ?? this.#wrapSocket(socket);
   }
 
   /** Returns false if the limit is reached and no connection can be evicted. */
   add(socket: Socket): boolean {
-    if (this.#open.size - this.#waiting.size >= this.#max && !this.#makeRoom()) return false;
-    this.#open.set(socket, this.#connectionOf(socket));
+    if (this.#bySocket.size - this.#longPolls.size >= this.#max && !this.#evictOne()) return false;
+    this.#bySocket.set(socket, this.#wrapSocket(socket));
     socket.once('close', () => {
-      this.#open.delete(socket);
-      this.#waiting.delete(socket);
+      this.#bySocket.delete(socket);
+      this.#longPolls.delete(socket);
     });
     return true;
   }
 
-  #mayWait(socket: Socket, max: number): boolean {
-    if (this.#waiting.has(socket)) return true;
-    if (this.#waiting.size >= max) return false;
-    if (this.#open.has(socket)) this.#waiting.add(socket);
+  #tryAdmitLongPoll(socket: Socket, max: number): boolean {
+    if (this.#longPolls.has(socket)) return true;
+    if (this.#longPolls.size >= max) return false;
+    if (this.#bySocket.has(socket)) this.#longPolls.add(socket);
     return true;
   }
 
-  #makeRoom(): boolean {
-    for (const [socket, { trusted }] of this.#open) {
-      if (trusted || this.#waiting.has(socket)) continue;
-      this.#open.delete(socket);
+  #evictOne(): boolean {
+    for (const [socket, { trusted }] of this.#bySocket) {
+      if (trusted || this.#longPolls.has(socket)) continue;
+      this.#bySocket.delete(socket);
       socket.destroy();
       return true;
     }
     return false;
   }
 
-  #connectionOf(socket: Socket): HttpConnection {
+  #wrapSocket(socket: Socket): HttpConnection {
     return {
       remote: remoteOf(socket),
       encrypted: 'encrypted' in socket,
       trusted: false,
-      mayWait: (max) => this.#mayWait(socket, max),
+      mayWait: (max) => this.#tryAdmitLongPoll(socket, max),
       onClose: (run) => {
         if (socket.destroyed) run();
         else socket.once('close', run);
@@ -226,7 +226,7 @@ export class Connections {
   }
 }
 
-function requestOf(
+function wrapRequest(
   incoming: IncomingMessage,
   outgoing: ServerResponse,
   connection: HttpConnection,
@@ -254,7 +254,7 @@ function requestOf(
   };
 }
 
-async function answer(
+async function respond(
   request: HttpRequest,
   outgoing: ServerResponse,
   handler: HttpHandler,
@@ -264,7 +264,7 @@ async function answer(
   if (typeof body === 'function') {
     outgoing.writeHead(status, headers);
     if (headOnly) outgoing.end();
-    else body(streamOver(outgoing));
+    else body(startStream(outgoing));
     return;
   }
   const length = typeof body === 'string' ? Buffer.byteLength(body) : body.length;
@@ -272,7 +272,7 @@ async function answer(
   outgoing.end(headOnly ? undefined : body);
 }
 
-function streamOver(outgoing: ServerResponse): HttpStream {
+function startStream(outgoing: ServerResponse): HttpStream {
   outgoing.flushHeaders();
   return {
     get pendingBytes() {
@@ -303,7 +303,7 @@ async function readBody(incoming: IncomingMessage, max: number): Promise<Buffer>
   return Buffer.concat(chunks);
 }
 
-function fail(outgoing: ServerResponse, error: unknown): void {
+function sendError(outgoing: ServerResponse, error: unknown): void {
   if (outgoing.destroyed || outgoing.headersSent) {
     outgoing.destroy();
     return;
@@ -313,7 +313,7 @@ function fail(outgoing: ServerResponse, error: unknown): void {
   const body = errorBody(message);
   outgoing.writeHead(status, {
     ...headers,
-    ...JSON_TYPE,
+    ...JSON_HEADERS,
     'content-length': Buffer.byteLength(body),
     // Close the connection instead of reading the rest of the request body.
     ...(outgoing.req.complete ? {} : { connection: 'close' }),
@@ -321,7 +321,7 @@ function fail(outgoing: ServerResponse, error: unknown): void {
   outgoing.end(body);
 }
 
-const JSON_TYPE = { 'content-type': 'application/json', 'cache-control': 'no-store' };
+const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
 
 export function errorBody(message: string): string {
   return `${JSON.stringify({ error: message })}\n`;
@@ -334,7 +334,7 @@ function parserErrorResponse(code: string | undefined): [status: number, message
   return [400, 'this is not a valid HTTP request'];
 }
 
-const REASONS: Readonly<Record<number, string>> = {
+const REASON_PHRASES: Readonly<Record<number, string>> = {
   400: 'Bad Request',
   408: 'Request Timeout',
   431: 'Request Header Fields Too Large',
@@ -344,7 +344,7 @@ const REASONS: Readonly<Record<number, string>> = {
 function rawErrorResponse(status: number, message: string): string {
   const body = errorBody(message);
   const head = [
-    `HTTP/1.1 ${status} ${REASONS[status]}`,
+    `HTTP/1.1 ${status} ${REASON_PHRASES[status]}`,
     'Content-Type: application/json',
     `Content-Length: ${body.length}`,
     'Connection: close',

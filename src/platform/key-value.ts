@@ -12,12 +12,10 @@ export interface KeyValue {
   close(): Promise<void>;
 }
 
-/**
- * Opens or creates the database in a directory of its own. Rejects if another process has it open.
- */
+/** Opens or creates a database in its own directory. Rejects if another process has it open. */
 export type OpenKeyValue = (directory: string) => Promise<KeyValue>;
 
-const SYNC = { sync: true };
+const DURABLE_WRITE = { sync: true };
 
 export const openLevel: OpenKeyValue = async (directory) => {
   // Uncompressed tables can be checked before they are opened (store/storage/level-files.ts).
@@ -25,7 +23,7 @@ export const openLevel: OpenKeyValue = async (directory) => {
   await level.open();
   return {
     get: (key) => level.get(key),
-    put: (key, value) => level.put(key, value, SYNC),
+    put: (key, value) => level.put(key, value, DURABLE_WRITE),
     isEmpty: async () => (await level.keys({ limit: 1 }).all()).length === 0,
     close: () => level.close(),
   };

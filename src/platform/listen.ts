@@ -7,7 +7,7 @@ interface Endpoint {
   readonly port: number;
 }
 
-const REASONS: Readonly<Record<string, string>> = {
+const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process uses this port; stop it or choose another port',
   EACCES: 'ports below 1024 need a permission; grant it or choose another port',
   EADDRNOTAVAIL: 'this machine does not have this address',
@@ -33,7 +33,7 @@ export async function listenOrExplain<T>(
     });
   } catch (cause) {
     const { code, message } = cause as { code?: string; message?: string };
-    const reason = REASONS[code ?? ''] ?? message ?? String(cause);
+    const reason = REASON_BY_ERRNO[code ?? ''] ?? message ?? String(cause);
     const at = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
     throw new OperationalError('E_LISTEN', `cannot listen on ${at} (${use}): ${reason}`, { cause });
   }

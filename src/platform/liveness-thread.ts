@@ -12,7 +12,7 @@ export interface WorkerData {
 
 export type WorkerMessage = LivenessOrder | LinkIdentity;
 
-const MEMORY = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
+const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
 
 export class WorkerLiveness implements LivenessThread {
   readonly #ticks = new MainTicks();
@@ -22,7 +22,7 @@ export class WorkerLiveness implements LivenessThread {
   constructor(tickMs: number, identity: LinkIdentity, failed: (error: Error) => void) {
     const workerData: WorkerData = { words: this.#ticks.words, tickMs, identity };
     const program = new URL('./liveness-worker.cjs', import.meta.url);
-    this.#worker = new Worker(program, { workerData, execArgv: [], resourceLimits: MEMORY });
+    this.#worker = new Worker(program, { workerData, execArgv: [], resourceLimits: HEAP_LIMITS });
     this.#worker.on('error', failed);
     this.#worker.unref();
   }

@@ -41,10 +41,10 @@ const BUSY_MS_MAX = 30_000;
 const SCRIPT_MS_MAX = 600_000;
 /** A sleeping main thread may be this many ticks late. */
 const OVERSLEEP_TICKS = 4;
-/** No sleep is this long, unless the wall clock has stepped back. */
+/** An announced sleep longer than this is ignored: the wall clock must have stepped back. */
 const SLEEP_TICKS_MAX = 20;
-const DELAYED = 1;
-const IN_SCRIPT = 2;
+const DELAYED_FLAG = 1;
+const IN_SCRIPT_FLAG = 2;
 /** Connections are closed if they stay unused or unopened for this many polls. */
 const IDLE_POLLS_MAX = 10;
 
@@ -61,11 +61,11 @@ export class MainTicks {
   }
 
   get delayed(): boolean {
-    return (Atomics.load(this.words, 1) & DELAYED) !== 0;
+    return (Atomics.load(this.words, 1) & DELAYED_FLAG) !== 0;
   }
 
   get inScript(): boolean {
-    return (Atomics.load(this.words, 1) & IN_SCRIPT) !== 0;
+    return (Atomics.load(this.words, 1) & IN_SCRIPT_FLAG) !== 0;
   }
 
   sleepUntil(time: number): void {
@@ -79,12 +79,12 @@ export class MainTicks {
 
   enterScript(): void {
     // Only this thread writes the word, so a plain read is current.
-    if ((this.words[1]! & IN_SCRIPT) === 0) Atomics.or(this.words, 1, IN_SCRIPT);
+    if ((this.words[1]! & IN_SCRIPT_FLAG) === 0) Atomics.or(this.words, 1, IN_SCRIPT_FLAG);
   }
 
   tick(delayed: boolean): void {
     Atomics.add(this.words, 0, 1);
-    Atomics.store(this.words, 1, delayed ? DELAYED : 0);
+    Atomics.store(this.words, 1, delayed ? DELAYED_FLAG : 0);
   }
 }
 
@@ -97,20 +97,20 @@ interface HeartbeatLink {
 
 /** The worker thread's polling loop. */
 export class Liveness {
-  readonly #main: MainTicks;
+  readonly #mainTicks: MainTicks;
   readonly #connect: Connect;
   readonly #clock: Clock;
   readonly #tickMs: number;
   readonly #timer: Timer;
   readonly #pollMs: number;
   readonly #links = new Map<string, HeartbeatLink>();
-  #order: LivenessOrder = { frame: new Uint8Array(), to: [] };
-  #ticks = 0;
+  #heartbeat: LivenessOrder = { frame: new Uint8Array(), to: [] };
+  #lastTickCount = 0;
   #pollsWithoutTick = 0;
 
   constructor(main: MainTicks, tickMs: number, clock: Clock, connect: Connect) {
     const pollMs = TICKS_PER_POLL * tickMs;
-    this.#main = main;
+    this.#mainTicks = main;
     this.#connect = connect;
     this.#clock = clock;
     this.#tickMs = tickMs;
@@ -119,7 +119,7 @@ export class Liveness {
   }
 
   order(order: LivenessOrder): void {
-    this.#order = order;
+    this.#heartbeat = order;
   }
 
   stop(): void {
@@ -128,16 +128,16 @@ export class Liveness {
   }
 
   #poll(): void {
-    const { count, delayed, inScript } = this.#main;
+    const { count, delayed, inScript } = this.#mainTicks;
     // The counter wraps around as an int32.
-    const newTicks = (count - this.#ticks) | 0;
-    this.#ticks = count;
+    const newTicks = (count - this.#lastTickCount) | 0;
+    this.#lastTickCount = count;
     this.#pollsWithoutTick = newTicks === 0 ? this.#pollsWithoutTick + 1 : 0;
     const late = delayed || (newTicks < TICKS_PER_POLL / 2 && !this.#isMainAsleep);
     const pollsMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#pollMs);
     if (late && this.#pollsWithoutTick <= pollsMax) {
-      const { frame, scriptFrame = frame } = this.#order;
-      for (const to of this.#order.to)
+      const { frame, scriptFrame = frame } = this.#heartbeat;
+      for (const to of this.#heartbeat.to)
         this.#send(to, inScript && newTicks === 0 ? scriptFrame : frame);
     }
     for (const link of this.#links.values()) {
@@ -146,7 +146,7 @@ export class Liveness {
   }
 
   get #isMainAsleep(): boolean {
-    const ticksLeft = this.#main.sleepMsLeft(this.#clock.now()) / this.#tickMs;
+    const ticksLeft = this.#mainTicks.sleepMsLeft(this.#clock.now()) / this.#tickMs;
     return ticksLeft >= -OVERSLEEP_TICKS && ticksLeft <= SLEEP_TICKS_MAX;
   }
 
@@ -163,7 +163,7 @@ export class Liveness {
     const connection = this.#connect(to, () => {
       link.open = true;
       link.idle = 0;
-      connection.write(this.#order.frame);
+      connection.write(this.#heartbeat.frame);
     });
     const link: HeartbeatLink = { connection, open: false, idle: 0 };
     this.#links.set(name, link);

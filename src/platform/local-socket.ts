@@ -5,7 +5,7 @@ import { lstatSync, unlinkSync } from 'node:fs';
 import { connect, type Server } from 'node:net';
 import { OperationalError } from '../base/errors.js';
 
-const REASONS: Readonly<Record<string, string>> = {
+const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process listens there, or a file has this name',
   // Node also reports EACCES for a missing directory.
   EACCES: 'its directory does not exist, or this user may not write to it',
@@ -20,12 +20,12 @@ export async function listenOnPath(
 ): Promise<void> {
   try {
     await listen(server, path, isPublic).catch(async (error: unknown) => {
-      if (codeOf(error) !== 'EADDRINUSE' || !(await isAbandoned(path))) throw error;
+      if (codeOf(error) !== 'EADDRINUSE' || !(await isStaleSocket(path))) throw error;
       unlinkSync(path);
       await listen(server, path, isPublic);
     });
   } catch (cause) {
-    const reason = REASONS[codeOf(cause)] ?? (cause as Error).message;
+    const reason = REASON_BY_ERRNO[codeOf(cause)] ?? (cause as Error).message;
     throw new OperationalError('E_LISTEN', `cannot listen on ${path}: ${reason}`, { cause });
   }
 }
@@ -40,7 +40,7 @@ function listen(server: Server, path: string, isPublic: boolean): Promise<void> 
   });
 }
 
-function isAbandoned(path: string): Promise<boolean> {
+function isStaleSocket(path: string): Promise<boolean> {
   if (!lstatSync(path).isSocket()) return Promise.resolve(false);
   return new Promise((resolve) => {
     const socket = connect(path);

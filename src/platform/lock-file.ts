@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
 import { DiskError } from './disk-fault.js';
 
-const ATTEMPTS = 5;
+const LOCK_ATTEMPTS_MAX = 5;
 /**
  * How long to wait for the owner to exit. A daemon stops answering shortly before it releases the
  * lock, so its successor may already be starting.
@@ -18,33 +18,33 @@ const OWNER_EXIT_WAIT_MS = 3000;
 const POLL_MS = 50;
 
 /** Paths that this process has locked. The lock file alone cannot distinguish its callers. */
-const held = new Set<string>();
+const lockedPaths = new Set<string>();
 
 /** Takes the lock, or rejects with E_LOCKED and the owner's pid, or with a DiskError. */
 export async function lockFile(path: string): Promise<{ release(): Promise<void> }> {
-  const self = await describe(process.pid);
-  if (held.has(path)) throw locked(path, String(process.pid));
+  const self = await processIdentity(process.pid);
+  if (lockedPaths.has(path)) throw lockedError(path, String(process.pid));
   const deadline = performance.now() + OWNER_EXIT_WAIT_MS;
   while (performance.now() < deadline && (await isAlive(await readOrEmpty(path)))) {
     await sleep(POLL_MS);
   }
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    if (held.has(path)) throw locked(path, String(process.pid));
-    held.add(path);
+  for (let attempt = 0; attempt < LOCK_ATTEMPTS_MAX; attempt++) {
+    if (lockedPaths.has(path)) throw lockedError(path, String(process.pid));
+    lockedPaths.add(path);
     try {
-      if (await createExclusively(path, self)) return heldLock(path);
+      if (await createExclusively(path, self)) return createLockHandle(path);
       const found = await readOrEmpty(path);
       const holder = found.split(' ')[0]!;
-      if (found !== '' && (await isAlive(found))) throw locked(path, holder);
+      if (found !== '' && (await isAlive(found))) throw lockedError(path, holder);
       await removeStale(path, found);
     } catch (error) {
-      held.delete(path);
+      lockedPaths.delete(path);
       if (error instanceof OperationalError) throw error;
       throw new DiskError('lock', path, error as Error);
     }
-    held.delete(path);
+    lockedPaths.delete(path);
   }
-  throw locked(path, 'unknown');
+  throw lockedError(path, 'unknown');
 }
 
 /** Writes another file and links it, so that the lock file is never empty. */
@@ -78,22 +78,22 @@ async function removeStale(path: string, staleContent: string): Promise<void> {
 }
 
 /** Releasing twice is harmless, even if another process has the lock by then. */
-function heldLock(path: string): { release(): Promise<void> } {
+function createLockHandle(path: string): { release(): Promise<void> } {
   let mine = true;
   return {
     async release() {
       if (!mine) return;
       mine = false;
       await fsp.rm(path, { force: true });
-      held.delete(path);
+      lockedPaths.delete(path);
     },
   };
 }
 
 /** `pid starttime bootid`; the boot id is empty without /proc. */
-async function describe(pid: number): Promise<string> {
+async function processIdentity(pid: number): Promise<string> {
   const boot = (await readOrEmpty('/proc/sys/kernel/random/boot_id')).trim();
-  return `${pid} ${await (boot === '' ? startTimeFromPs(pid) : startTime(pid))} ${boot}`;
+  return `${pid} ${await (boot === '' ? startTimeFromPs(pid) : startTimeFromProc(pid))} ${boot}`;
 }
 
 async function isAlive(description: string): Promise<boolean> {
@@ -104,7 +104,7 @@ async function isAlive(description: string): Promise<boolean> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  const current = await describe(pid);
+  const current = await processIdentity(pid);
   // If a start time is unknown, only the pid can be compared.
   if ([current, description].includes(`${pid}  `)) return pid !== process.pid;
   return current === description;
@@ -126,10 +126,8 @@ async function startTimeFromPs(pid: number): Promise<string> {
   });
 }
 
-/**
- * Field 22 of /proc/PID/stat, in clock ticks since boot. The name in field 2 may contain anything.
- */
-async function startTime(pid: number): Promise<string> {
+/** Reads field 22 of /proc/PID/stat, after the process name, which may contain spaces. */
+async function startTimeFromProc(pid: number): Promise<string> {
   const stat = await readOrEmpty(`/proc/${pid}/stat`);
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
 }
@@ -145,7 +143,7 @@ async function readOrEmpty(path: string): Promise<string> {
   }
 }
 
-function locked(path: string, holder: string): OperationalError {
+function lockedError(path: string, holder: string): OperationalError {
   return new OperationalError(
     'E_LOCKED',
     `${path} is held by process ${holder}: another daemon uses this data directory. ` +

@@ -5,19 +5,19 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { OperationalError } from '../base/errors.js';
 
-const BINARY = 'wasmoon-lua5.1/dist/liblua5.1.wasm';
+const BINARY_PATH = 'wasmoon-lua5.1/dist/liblua5.1.wasm';
 /**
  * Fuel, addresses and table order depend on the exact binary, so a member with another one would
  * diverge. All releases use this one, and replaying their logs needs it.
  */
 const SHA256 = 'cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610';
 
-let binary: Uint8Array | null = null;
+let cachedBinary: Uint8Array | null = null;
 
 /** Always returns the same array, so that LuaInterpreter compiles it only once. */
 export function readLuaBinary(): Uint8Array {
-  binary ??= readVerifiedBinary(createRequire(import.meta.url).resolve(BINARY));
-  return binary;
+  cachedBinary ??= readVerifiedBinary(createRequire(import.meta.url).resolve(BINARY_PATH));
+  return cachedBinary;
 }
 
 export function readVerifiedBinary(path: string): Uint8Array {

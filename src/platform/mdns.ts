@@ -22,24 +22,24 @@ export interface MdnsCandidate extends Advertisement {
   readonly host: string;
 }
 
-const GROUP = '224.0.0.251';
+const MULTICAST_GROUP = '224.0.0.251';
 const MDNS_PORT = 5353;
 const SERVICE_TYPE = 'helios';
 /** How long a lookup collects responses. */
 const LOOKUP_MS = 300;
 const CANDIDATES_MAX = 256;
-const WILDCARDS = ['', '0.0.0.0', '::'];
+const WILDCARD_HOSTS = ['', '0.0.0.0', '::'];
 
 /**
  * Opens the library on one interface. With its own socket, the library would send only along the
  * default route, and would crash the process if the port cannot be bound.
  */
-async function openOn(address: string): Promise<Bonjour> {
+async function openOnInterface(address: string): Promise<Bonjour> {
   const { Bonjour } = await import('bonjour-service');
   const socket = createSocket({ type: 'udp4', reuseAddr: true });
   try {
     await once(socket.bind(MDNS_PORT), 'listening');
-    socket.addMembership(GROUP, address);
+    socket.addMembership(MULTICAST_GROUP, address);
     socket.setMulticastInterface(address);
     socket.setMulticastTTL(255);
   } catch (error) {
@@ -53,8 +53,8 @@ async function openOn(address: string): Promise<Bonjour> {
 }
 
 /** Rejects only if none of the interfaces can be used. */
-async function openAll(addresses: readonly string[]): Promise<Bonjour[]> {
-  const results = await Promise.allSettled(addresses.map(openOn));
+async function openOnInterfaces(addresses: readonly string[]): Promise<Bonjour[]> {
+  const results = await Promise.allSettled(addresses.map(openOnInterface));
   const opened = results.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
   if (opened.length > 0) return opened;
   const [first] = results;
@@ -70,7 +70,7 @@ function interfaceAddresses(): string[] {
 
 /** The IPv4 addresses of a server that listens on `hosts`. */
 async function listeningAddresses(hosts: readonly string[]): Promise<string[]> {
-  if (hosts.some((host) => WILDCARDS.includes(host))) {
+  if (hosts.some((host) => WILDCARD_HOSTS.includes(host))) {
     const all = interfaceAddresses();
     const external = all.filter((address) => !address.startsWith('127.'));
     return external.length > 0 ? external : all;
@@ -82,26 +82,26 @@ async function listeningAddresses(hosts: readonly string[]): Promise<string[]> {
 /** Answers queries on the interfaces where the node accepts clients. */
 export class MdnsResponder {
   readonly #advertisement: Advertisement;
-  readonly #hosts: readonly string[];
-  #addresses = '';
-  #opened: readonly Bonjour[] = [];
+  readonly #listenHosts: readonly string[];
+  #advertisedAddresses = '';
+  #responders: readonly Bonjour[] = [];
   #isClosed = false;
 
   constructor(advertisement: Advertisement, listenHosts: readonly string[]) {
     this.#advertisement = advertisement;
-    this.#hosts = listenHosts;
+    this.#listenHosts = listenHosts;
   }
 
   /** Starts advertising. Call it again to pick up changed network interfaces. */
   async update(): Promise<void> {
-    const addresses = await listeningAddresses(this.#hosts);
-    if (this.#opened.length > 0 && addresses.join() === this.#addresses) return;
-    this.#withdraw();
-    this.#opened = await openAll(addresses);
-    this.#addresses = addresses.join();
-    if (this.#isClosed) this.#withdraw();
+    const addresses = await listeningAddresses(this.#listenHosts);
+    if (this.#responders.length > 0 && addresses.join() === this.#advertisedAddresses) return;
+    this.#stopAdvertising();
+    this.#responders = await openOnInterfaces(addresses);
+    this.#advertisedAddresses = addresses.join();
+    if (this.#isClosed) this.#stopAdvertising();
     const { name, port, tlsPort } = this.#advertisement;
-    for (const bonjour of this.#opened) {
+    for (const bonjour of this.#responders) {
       // A random name needs no probing, and cannot conflict with the machine's own responder.
       const instance = `helios-${randomBytes(8).toString('hex')}`;
       bonjour.publish({
@@ -118,25 +118,25 @@ export class MdnsResponder {
 
   close(): void {
     this.#isClosed = true;
-    this.#withdraw();
+    this.#stopAdvertising();
   }
 
-  #withdraw(): void {
-    for (const bonjour of this.#opened) bonjour.unpublishAll(() => bonjour.destroy());
-    this.#opened = [];
+  #stopAdvertising(): void {
+    for (const bonjour of this.#responders) bonjour.unpublishAll(() => bonjour.destroy());
+    this.#responders = [];
   }
 }
 
 /** Queries every interface once. A candidate's host is the source address of its response. */
 export async function findCandidates(names: readonly string[]): Promise<MdnsCandidate[]> {
-  const opened = await openAll(interfaceAddresses());
+  const opened = await openOnInterfaces(interfaceAddresses());
   const found = new Map<string, MdnsCandidate>();
   for (const bonjour of opened) {
     bonjour.find({ type: SERVICE_TYPE }, ({ referer, txt }) => {
       const name = String(txt?.name);
       if (referer === undefined || !names.includes(name) || found.size >= CANDIDATES_MAX) return;
       const host = referer.address;
-      const candidate = { name, host, port: portOf(txt.port), tlsPort: portOf(txt.tls) };
+      const candidate = { name, host, port: parsePort(txt.port), tlsPort: parsePort(txt.tls) };
       found.set(JSON.stringify(candidate), candidate);
     });
   }
@@ -147,7 +147,7 @@ export async function findCandidates(names: readonly string[]): Promise<MdnsCand
   return [...found.values()];
 }
 
-function portOf(text: unknown): number {
+function parsePort(text: unknown): number {
   const port = Number(text);
   return Number.isInteger(port) && port > 0 && port <= 65_535 ? port : 0;
 }

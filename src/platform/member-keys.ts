@@ -42,7 +42,7 @@ export const systemKeys: MemberKeys = {
     return `${pem}${certificateOf(privateKey, 'helios member')}`;
   },
   faultOf(key) {
-    const own = readOr(null, () => createPrivateKey(key));
+    const own = tryOrDefault(null, () => createPrivateKey(key));
     if (own === null) return 'there is no private key in PEM form, or it has a passphrase';
     const certificate = certificateIn(key);
     if (certificate === null) return 'there is no certificate in PEM form';
@@ -50,7 +50,7 @@ export const systemKeys: MemberKeys = {
     // checkPrivateKey compares only the public parts, so also test a signature.
     const text = Buffer.from('helios');
     const signs = (): boolean => verify(null, text, certificate.publicKey, sign(null, text, own));
-    return readOr(false, signs) ? '' : 'the private key is damaged';
+    return tryOrDefault(false, signs) ? '' : 'the private key is damaged';
   },
   fingerprintOf: (key) => fingerprintOf(createPublicKey(createPrivateKey(key))),
   endorse(key, text) {
@@ -61,7 +61,7 @@ export const systemKeys: MemberKeys = {
   },
   endorserOf(endorsement, text) {
     const [der = '', signature = ''] = endorsement.split(' ');
-    return readOr('', () => {
+    return tryOrDefault('', () => {
       const bytes = Buffer.from(der, 'base64');
       const key = createPublicKey({ key: bytes, format: 'der', type: 'spki' });
       const isValid = verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64'));
@@ -72,10 +72,10 @@ export const systemKeys: MemberKeys = {
 
 /** The first certificate in a PEM text; null if there is none. */
 export function certificateIn(text: string): X509Certificate | null {
-  return readOr(null, () => new X509Certificate(text));
+  return tryOrDefault(null, () => new X509Certificate(text));
 }
 
-function readOr<T>(otherwise: T, read: () => T): T {
+function tryOrDefault<T>(otherwise: T, read: () => T): T {
   try {
     return read();
   } catch {

@@ -59,17 +59,17 @@ const BINDING_LABEL = 'EXPORTER-helios-member';
 const BINDING_BYTES = 32;
 
 /** Maximum size of one TLS write. */
-const PIECE_BYTES = 2 ** 18;
+const CHUNK_BYTES = 2 ** 18;
 /** Queued writes need new buffers, which stay below malloc's mmap threshold at this size. */
-const QUEUED_JOIN_BYTES = 120 * 1024;
+const QUEUED_CHUNK_BYTES = 120 * 1024;
 
 /**
  * A TLS socket concatenates all queued buffers before encrypting, which is slow and doubles the
  * memory of large values. This class coalesces small buffers itself and splits large buffers.
  */
 class MemberConnection extends SocketConnection {
-  /** Memory for joining buffers. It is free whenever no write is pending. */
-  #scratch: Buffer | null = null;
+  /** Reusable whenever no write is pending. */
+  #coalesceBuffer: Buffer | null = null;
 
   constructor(socket: TLSSocket, remote?: string) {
     super(socket, remote);
@@ -80,11 +80,11 @@ class MemberConnection extends SocketConnection {
     let group: Uint8Array[] = [];
     let bytes = 0;
     for (const buffer of buffers) {
-      for (let at = 0; at < buffer.length; at += PIECE_BYTES) {
-        const piece = buffer.length > PIECE_BYTES ? buffer.subarray(at, at + PIECE_BYTES) : buffer;
-        const limit = this.pendingBytes === 0 ? PIECE_BYTES : QUEUED_JOIN_BYTES;
+      for (let at = 0; at < buffer.length; at += CHUNK_BYTES) {
+        const piece = buffer.length > CHUNK_BYTES ? buffer.subarray(at, at + CHUNK_BYTES) : buffer;
+        const limit = this.pendingBytes === 0 ? CHUNK_BYTES : QUEUED_CHUNK_BYTES;
         if (bytes > 0 && bytes + piece.length > limit) {
-          this.write(this.#join(group, bytes));
+          this.write(this.#coalesce(group, bytes));
           group = [];
           bytes = 0;
         }
@@ -92,26 +92,26 @@ class MemberConnection extends SocketConnection {
         bytes += piece.length;
       }
     }
-    return bytes === 0 || this.write(this.#join(group, bytes));
+    return bytes === 0 || this.write(this.#coalesce(group, bytes));
   }
 
-  #join(group: readonly Uint8Array[], bytes: number): Uint8Array {
+  #coalesce(group: readonly Uint8Array[], bytes: number): Uint8Array {
     if (group.length === 1) return group[0]!;
     if (this.pendingBytes > 0) return Buffer.concat(group, bytes);
-    this.#scratch ??= Buffer.allocUnsafeSlow(PIECE_BYTES);
+    this.#coalesceBuffer ??= Buffer.allocUnsafeSlow(CHUNK_BYTES);
     let at = 0;
     for (const buffer of group) {
-      this.#scratch.set(buffer, at);
+      this.#coalesceBuffer.set(buffer, at);
       at += buffer.length;
     }
-    return this.#scratch.subarray(0, bytes);
+    return this.#coalesceBuffer.subarray(0, bytes);
   }
 }
 
 export class TlsMemberNet implements MemberNet {
   #identity: LinkIdentity;
   /** The TLS context for outgoing connections, created on first use. */
-  #context: SecureContext | null = null;
+  #clientContext: SecureContext | null = null;
   readonly #servers = new Set<{ setSecureContext(options: object): void }>();
   #liveness: WorkerLiveness | null = null;
 
@@ -121,9 +121,9 @@ export class TlsMemberNet implements MemberNet {
 
   identify(identity: LinkIdentity): void {
     // Throws before anything changes if the key cannot be used.
-    this.#context = createSecureContext(contextOf(identity));
+    this.#clientContext = createSecureContext(tlsOptionsOf(identity));
     this.#identity = identity;
-    for (const server of this.#servers) server.setSecureContext(contextOf(identity));
+    for (const server of this.#servers) server.setSecureContext(tlsOptionsOf(identity));
     this.#liveness?.identify(identity);
   }
 
@@ -132,7 +132,7 @@ export class TlsMemberNet implements MemberNet {
     accept: (connection: Connection, proof: LinkProof) => void,
   ): Promise<Listener> {
     const server = createServer({
-      ...contextOf(this.#identity),
+      ...tlsOptionsOf(this.#identity),
       requestCert: true,
       rejectUnauthorized: false,
       handshakeTimeout: HANDSHAKE_MS_MAX,
@@ -177,11 +177,11 @@ export class TlsMemberNet implements MemberNet {
   }
 
   connect(to: { host: string; port: number }, opened: (proof: LinkProof) => void): Connection {
-    this.#context ??= createSecureContext(contextOf(this.#identity));
+    this.#clientContext ??= createSecureContext(tlsOptionsOf(this.#identity));
     const socket = connectTls({
       host: to.host,
       port: to.port,
-      secureContext: this.#context,
+      secureContext: this.#clientContext,
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
@@ -215,7 +215,7 @@ export class TlsMemberNet implements MemberNet {
   }
 }
 
-function contextOf({ key, authorities }: LinkIdentity): object {
+function tlsOptionsOf({ key, authorities }: LinkIdentity): object {
   return {
     key,
     cert: key,

@@ -13,9 +13,7 @@ export interface Connection {
   readonly pendingBytes: number;
   /** Bytes of the current write that are still unsent. Exact even after a partial write. */
   readonly unsentBytes?: number;
-  /**
-   * Queues bytes; a string is written as latin1. False if the buffer is above the high-water mark.
-   */
+  /** Queues bytes, or a string as latin1. Returns false above the buffer's high-water mark. */
   write(data: string | Uint8Array): boolean;
   /** Queues several buffers for one system call. */
   writev(buffers: readonly Uint8Array[]): boolean;

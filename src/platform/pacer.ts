@@ -4,16 +4,16 @@
 
 import type { Clock } from './clock.js';
 
-/** The clock is read once in this many steps. A step takes a few microseconds. */
-const STEPS_PER_CLOCK_READ = 8;
+/** Tasks check `due` every few microseconds, too often to read the clock each time. */
+const CHECKS_PER_CLOCK_READ = 8;
 
 export class Pacer {
   readonly #clock: Clock;
   sliceMs: number;
-  /** Pause after each slice in ms; 0: only until the event loop has run once. */
+  /** Pause after each slice in ms. With 0, the task only yields to the event loop. */
   restMs: number;
-  #until: number;
-  #steps = 0;
+  #sliceEndsAt: number;
+  #checksSinceClockRead = 0;
   #cancelled = false;
 
   /** `sliceMs`: length of a slice in ms. The first one starts now. */
@@ -21,14 +21,14 @@ export class Pacer {
     this.#clock = clock;
     this.sliceMs = sliceMs;
     this.restMs = restMs;
-    this.#until = clock.monotonic() + sliceMs;
+    this.#sliceEndsAt = clock.monotonic() + sliceMs;
   }
 
-  /** Counts a step. True if the slice is over. */
+  /** True if the current time slice has run out, so the task should await rest(). */
   get due(): boolean {
-    if (++this.#steps < STEPS_PER_CLOCK_READ) return false;
-    this.#steps = 0;
-    return this.#clock.monotonic() >= this.#until;
+    if (++this.#checksSinceClockRead < CHECKS_PER_CLOCK_READ) return false;
+    this.#checksSinceClockRead = 0;
+    return this.#clock.monotonic() >= this.#sliceEndsAt;
   }
 
   /** Cancels the task by making rest() reject. */
@@ -47,8 +47,8 @@ export class Pacer {
     this.begin();
   }
 
-  /** Starts a slice, after the work waited for something else. */
+  /** Starts a new time slice. Call it after the task has waited for something else, such as I/O. */
   begin(): void {
-    this.#until = this.#clock.monotonic() + this.sliceMs;
+    this.#sliceEndsAt = this.#clock.monotonic() + this.sliceMs;
   }
 }

@@ -13,8 +13,8 @@ export interface PageFile {
   readonly gzipped: Uint8Array;
 }
 
-/** Other files are not served. */
-const TYPES: Readonly<Record<string, string>> = {
+/** Files with other extensions are not served. */
+const MIME_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
@@ -24,12 +24,12 @@ const TYPES: Readonly<Record<string, string>> = {
 /** Loads all files, keyed by name. Throws if the dashboard has not been built. */
 export function readPageFiles(): ReadonlyMap<string, PageFile> {
   const folder = new URL('../../dist/dashboard/', import.meta.url);
-  const names = readdirSync(folder).filter((name) => TYPES[extname(name)] !== undefined);
+  const names = readdirSync(folder).filter((name) => MIME_TYPES[extname(name)] !== undefined);
   return new Map(
     names.map((name) => {
       const text = readFileSync(new URL(name, folder));
       const tag = `"${createHash('sha256').update(text).digest('base64url').slice(0, 22)}"`;
-      return [name, { type: TYPES[extname(name)]!, tag, text, gzipped: gzipSync(text) }];
+      return [name, { type: MIME_TYPES[extname(name)]!, tag, text, gzipped: gzipSync(text) }];
     }),
   );
 }

@@ -8,7 +8,7 @@ import { hmac } from './checksum.js';
 const derive = promisify<string, string, number, object, Buffer>(scrypt);
 
 /** scrypt parameters: 32 MB and about 300 ms in the thread pool. */
-const COST = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 2 ** 20 };
+const SCRYPT_COST = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 2 ** 20 };
 const KEY_BYTES = 32;
 
 /** The server's challenge. */
@@ -29,29 +29,31 @@ export interface ProvenRequest {
 
 /** Derives keys from passwords, and caches the latest key. */
 export class PasswordKeys {
-  #from = '';
-  #key: Promise<string> = Promise.resolve('');
+  #cachedInput = '';
+  #cachedKey: Promise<string> = Promise.resolve('');
 
   keyOf(password: string, salt: string): Promise<string> {
     const from = `${salt}\n${password}`;
-    if (from !== this.#from) {
-      this.#from = from;
-      this.#key = derive(password, salt, KEY_BYTES, COST).then((key) => key.toString('hex'));
+    if (from !== this.#cachedInput) {
+      this.#cachedInput = from;
+      this.#cachedKey = derive(password, salt, KEY_BYTES, SCRYPT_COST).then((key) =>
+        key.toString('hex'),
+      );
     }
-    return this.#key;
+    return this.#cachedKey;
   }
 }
 
 export function proofOfRequest(key: string, { nonce, method, path, body }: ProvenRequest): string {
-  return hmac(key, textOf('request', nonce, method, path, body));
+  return hmac(key, encodeFields('request', nonce, method, path, body));
 }
 
 /** Binds a response to the proof of its request. */
 export function proofOfAnswer(key: string, requestProof: string, body: string): string {
-  return hmac(key, textOf('answer', requestProof, body));
+  return hmac(key, encodeFields('answer', requestProof, body));
 }
 
 /** An unambiguous encoding, because a malicious seed node controls the nonce. */
-function textOf(...parts: readonly string[]): string {
+function encodeFields(...parts: readonly string[]): string {
   return JSON.stringify(parts);
 }

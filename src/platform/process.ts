@@ -27,7 +27,7 @@ export interface CpuUse {
   readonly system: number;
 }
 
-/** Facts about the process; tests provide their own. */
+/** Information about this process and its host. Tests substitute their own implementation. */
 export interface ProcessFacts {
   readonly pid: number;
   /** The script, or the runtime if there is none. */
@@ -59,7 +59,7 @@ const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aa
 
 /** Up to this heap size, a full GC takes only tens of milliseconds. */
 export const SMALL_HEAP = 64 * 2 ** 20;
-const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
+const LAST_RESORT_GC = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
 
 export const systemProcess: ProcessFacts = {
   pid: process.pid,
@@ -84,7 +84,7 @@ export const systemProcess: ProcessFacts = {
     if (globalThis.gc === undefined) return false;
     globalThis.gc();
     // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
-    if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT);
+    if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT_GC);
     return true;
   },
   collectOnce: () => void globalThis.gc?.(),
@@ -117,7 +117,6 @@ export function onUncaught(run: (error: unknown) => void): void {
   process.on('unhandledRejection', run);
 }
 
-/** An environment variable; undefined if not set. */
 export function environment(name: string): string | undefined {
   return process.env[name];
 }

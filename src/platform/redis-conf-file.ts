@@ -27,16 +27,13 @@ export const textOfBytes = (bytes: string): string => Buffer.from(bytes, 'latin1
 export class RedisConfReader {
   readonly #report: ReportProblem;
   readonly #isCopy: boolean;
-  /** The chain of files that are being included. */
-  readonly #open: string[] = [];
+  readonly #includeStack: string[] = [];
   #filesRead = 0;
   #mainDirectory = '.';
   /** Redis changes its working directory at each `dir`, and resolves relative paths there. */
   workingDirectory: string;
 
-  /**
-   * Set `isCopy` for files from another machine, to look for includes next to the main file first.
-   */
+  /** Set `isCopy` for files from another machine: includes beside the main file then win. */
   constructor(report: ReportProblem, workingDirectory: string, isCopy = false) {
     this.workingDirectory = resolve(workingDirectory);
     this.#report = report;
@@ -46,13 +43,13 @@ export class RedisConfReader {
   /** Returns the directives of a file, with those of included files in their place. */
   read(path: string, label = path): Directive[] {
     if (this.#filesRead++ === 0) this.#mainDirectory = dirname(path);
-    if (this.#open.includes(resolve(path)) || this.#filesRead > FILES_MAX) {
+    if (this.#includeStack.includes(resolve(path)) || this.#filesRead > FILES_MAX) {
       this.#report(label, `${path} includes itself, or more than ${FILES_MAX} files are included`);
       return [];
     }
-    this.#open.push(resolve(path));
+    this.#includeStack.push(resolve(path));
     const directives = this.expand(this.#parse(path, label, splitQuoted));
-    this.#open.pop();
+    this.#includeStack.pop();
     return directives;
   }
 
@@ -82,7 +79,11 @@ export class RedisConfReader {
     const beside = resolve(this.#mainDirectory, path);
     const isPattern = /[*?[]/.test(path);
     const copied = this.#isCopy && !isPattern ? [resolve(this.#mainDirectory, basename(path))] : [];
-    const candidates = [...copied.filter((file) => !this.#open.includes(file)), asRedis, beside];
+    const candidates = [
+      ...copied.filter((file) => !this.#includeStack.includes(file)),
+      asRedis,
+      beside,
+    ];
     try {
       return (
         candidates.map(filesMatching).find((files) => files.length > 0) ??
@@ -95,7 +96,7 @@ export class RedisConfReader {
   }
 
   #parse(path: string, label: string, split: (line: string) => string[] | null): Directive[] {
-    return linesOf(this.#contentOf(path, label)).flatMap((line, at) => {
+    return linesOf(this.#readContent(path, label)).flatMap((line, at) => {
       if (/^\s*(?:#|$)/.test(line)) return [];
       const place = `${path}:${at + 1}`;
       const [word, ...args] = split(line) ?? [];
@@ -112,7 +113,7 @@ export class RedisConfReader {
   }
 
   /** The bytes without a byte order mark; UTF-16 is converted to UTF-8. */
-  #contentOf(path: string, label: string): string {
+  #readContent(path: string, label: string): string {
     try {
       const bytes = readSmallFile(path, FILE_BYTES_MAX);
       if (bytes !== null) {

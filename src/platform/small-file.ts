@@ -2,10 +2,7 @@
 
 import { closeSync, openSync, readSync } from 'node:fs';
 
-/**
- * The bytes of a file; null if it is longer than `bytesMax`. A pipe or a device may be read too.
- * Throws the system's error.
- */
+/** Reads a file, pipe or device. Returns null above `bytesMax` bytes. Throws on I/O errors. */
 export function readSmallFile(path: string, bytesMax: number): Buffer | null {
   const bytes = Buffer.alloc(bytesMax + 1);
   const file = openSync(path, 'r');

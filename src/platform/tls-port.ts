@@ -47,7 +47,7 @@ export class TlsPort {
   tlsKey = '';
   /** Performs handshakes but does not own the port, so a reload can replace it. */
   #server: TlsServer | null = null;
-  /** The same for gRPC, whose clients require ALPN. The other ports must not offer HTTP/2. */
+  /** A second TLS server for gRPC, which needs ALPN. The other ports must not offer HTTP/2. */
   #http2Server: TlsServer | null = null;
   /** Pending handshakes, keyed by remote address and local port. */
   readonly #handshakes = new Map<string, Handshake>();
@@ -56,8 +56,8 @@ export class TlsPort {
   use(files: TlsFiles): void {
     const { server, expiresAt, tlsKey } = openTls(files);
     const { server: http2Server } = openTls(files, 'h2');
-    server.on('secureConnection', (socket) => this.#secured(socket));
-    http2Server.on('secureConnection', (socket) => this.#secured(socket));
+    server.on('secureConnection', (socket) => this.#onHandshakeDone(socket));
+    http2Server.on('secureConnection', (socket) => this.#onHandshakeDone(socket));
     this.#server = server;
     this.#http2Server = http2Server;
     this.expiresAt = expiresAt;
@@ -100,7 +100,7 @@ export class TlsPort {
     server!.emit('connection', socket);
   }
 
-  #secured(socket: TLSSocket): void {
+  #onHandshakeDone(socket: TLSSocket): void {
     const ends = connectionKey(socket);
     const handshake = this.#handshakes.get(ends);
     clearTimeout(handshake?.timer);

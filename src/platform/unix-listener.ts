@@ -6,9 +6,7 @@ import { resolve } from 'node:path';
 import { listenOnPath } from './local-socket.js';
 import { type Connection, type Listener, SocketConnection } from './net.js';
 
-/**
- * With `mode` 0 the umask applies. Closing the listener removes the file. Rejects with E_LISTEN.
- */
+/** With `mode` 0 the umask applies. close() removes the socket file. Rejects with E_LISTEN. */
 export async function listenUnix(
   path: string,
   mode: number,

@@ -36,7 +36,6 @@ export function jsonText(
   return new Response(status, `${text}\n`, { ...type, ...headers });
 }
 
-/** A stream of events (SSE). */
 export function eventStream(body: (to: HttpStream) => void): Response {
   const type = { 'content-type': 'text/event-stream', 'cache-control': 'no-store' };
   // Without this header nginx buffers the events.

@@ -15,25 +15,25 @@ interface Match<Route> {
 }
 
 /** A node in the tree of path segments. */
-interface Node<Route> {
-  readonly named: Map<string, Node<Route>>;
-  any: Node<Route> | null;
-  /** By method. */
+interface TrieNode<Route> {
+  readonly named: Map<string, TrieNode<Route>>;
+  any: TrieNode<Route> | null;
+  /** The routes that end at this node, by HTTP method. */
   readonly routes: Map<string, Route>;
 }
 
-function newNode<Route>(): Node<Route> {
+function newNode<Route>(): TrieNode<Route> {
   return { named: new Map(), any: null, routes: new Map() };
 }
 
 export class Router<Route extends Routable> {
   readonly #root = newNode<Route>();
-  readonly #notFound: (path: string) => string;
+  readonly #notFoundMessage: (path: string) => string;
 
   /** `notFound` returns the error message for an unknown path. */
   constructor(routes: readonly Route[], notFound: (path: string) => string = () => 'not found') {
-    this.#notFound = notFound;
-    for (const route of routes) this.#add(route);
+    this.#notFoundMessage = notFound;
+    for (const route of routes) this.#addRoute(route);
   }
 
   /** Null if no route matches. Throws an HttpError with status 400 for a malformed parameter. */
@@ -43,7 +43,7 @@ export class Router<Route extends Routable> {
     if (route === undefined) return null;
     const fields: Record<string, string> = {};
     for (const [at, pattern] of segmentsOf(route.path).entries()) {
-      if (pattern.startsWith('{')) fields[pattern.slice(1, -1)] = decoded(segments[at]!);
+      if (pattern.startsWith('{')) fields[pattern.slice(1, -1)] = decodeSegment(segments[at]!);
     }
     return { route, fields };
   }
@@ -53,12 +53,12 @@ export class Router<Route extends Routable> {
     const match = this.match(method, path);
     if (match !== null) return match;
     const allow = [...(this.#nodeAt(segmentsOf(path))?.routes.keys() ?? [])].join(', ');
-    if (allow === '') throw new HttpError(404, this.#notFound(path));
+    if (allow === '') throw new HttpError(404, this.#notFoundMessage(path));
     throw new HttpError(405, `${path} does not support ${method}; expected ${allow}`, { allow });
   }
 
-  #nodeAt(segments: readonly string[]): Node<Route> | null {
-    let at: Node<Route> | null = this.#root;
+  #nodeAt(segments: readonly string[]): TrieNode<Route> | null {
+    let at: TrieNode<Route> | null = this.#root;
     for (const segment of segments) {
       at = at.named.get(segment) ?? at.any;
       if (at === null) break;
@@ -66,7 +66,7 @@ export class Router<Route extends Routable> {
     return at;
   }
 
-  #add(route: Route): void {
+  #addRoute(route: Route): void {
     let at = this.#root;
     for (const segment of segmentsOf(route.path)) {
       if (segment.startsWith('{')) {
@@ -86,7 +86,7 @@ function segmentsOf(path: string): string[] {
   return path.split('/').slice(1);
 }
 
-function decoded(segment: string): string {
+function decodeSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {

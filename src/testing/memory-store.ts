@@ -11,9 +11,9 @@ import type { Reply } from '../store/resp/reply.js';
 import { encodeCommand } from '../store/resp/request.js';
 import { allCommands } from '../store/server/commands/registry.js';
 
-type Raw = Buffer | string | number | null | readonly Raw[];
+type RawReply = Buffer | string | number | null | readonly RawReply[];
 
-const SELF = { node: 'memory', incarnation: 1 };
+const ORIGIN = { node: 'memory', incarnation: 1 };
 
 export class MemoryJobStore extends RedisJobStore {
   readonly isAlone = true;
@@ -28,12 +28,12 @@ export class MemoryJobStore extends RedisJobStore {
    * await clock.advance(60_000);
    */
   constructor(clock: Clock = systemClock) {
-    super(new MemoryClient(new Memory(clock)), clock);
+    super(new MemoryClient(new InMemoryServer(clock)), clock);
   }
 }
 
 /** Applies commands directly to a state machine, without a log. */
-class Memory {
+class InMemoryServer {
   readonly clock: Clock;
   readonly #machine: Machine;
   /** Blocked commands, which are woken after the next non-blocking command. */
@@ -42,14 +42,14 @@ class Memory {
 
   constructor(clock: Clock) {
     this.clock = clock;
-    this.#machine = new Machine(SELF, LuaInterpreter.of(readLuaBinary()), allCommands);
+    this.#machine = new Machine(ORIGIN, LuaInterpreter.of(readLuaBinary()), allCommands);
     this.#machine.beginCluster();
   }
 
   run(args: readonly string[], waits: boolean): Reply {
     let reply: Reply = null;
     this.#seq += 1;
-    const run = { ...SELF, firstSeq: this.#seq, count: 1, watchIndex: 0, user: 0 };
+    const run = { ...ORIGIN, firstSeq: this.#seq, count: 1, watchIndex: 0, user: 0 };
     const index = this.#machine.appliedIndex + 1;
     const entry = { index, term: 1, kind: 'batch', time: this.clock.now(), seed: index } as const;
     this.#machine.apply(
@@ -65,29 +65,29 @@ class Memory {
 }
 
 class MemoryClient implements RedisClient {
-  readonly #memory: Memory;
+  readonly #server: InMemoryServer;
   /** Aborts this connection's blocked commands. */
-  #ending = new AbortController();
+  #disconnectController = new AbortController();
 
-  constructor(memory: Memory) {
-    this.#memory = memory;
+  constructor(memory: InMemoryServer) {
+    this.#server = memory;
   }
 
   async call(command: string, ...args: readonly StoreValue[]): Promise<unknown> {
-    return textsOf(await this.#ask([command, ...args].map(latin1Of)));
+    return decodeBuffers(await this.#execute([command, ...args].map(latin1Of)));
   }
 
   async getBuffer(key: string): Promise<Buffer | null> {
-    return (await this.#ask(['get', latin1Of(key)])) as Buffer | null;
+    return (await this.#execute(['get', latin1Of(key)])) as Buffer | null;
   }
 
   duplicate(): MemoryClient {
-    return new MemoryClient(this.#memory);
+    return new MemoryClient(this.#server);
   }
 
   disconnect(): void {
-    this.#ending.abort();
-    this.#ending = new AbortController();
+    this.#disconnectController.abort();
+    this.#disconnectController = new AbortController();
   }
 
   on(): this {
@@ -95,25 +95,25 @@ class MemoryClient implements RedisClient {
   }
 
   /** Emulates TIME, and the two blocking commands that queues use. */
-  async #ask(args: readonly string[]): Promise<Raw> {
+  async #execute(args: readonly string[]): Promise<RawReply> {
     const [name = ''] = args;
-    if (name === 'time') return this.#time();
+    if (name === 'time') return this.#timeReply();
     if (name === 'bzpopmin') {
-      return this.#wait(['zpopmin', ...args.slice(1, -1)], Number(args.at(-1)) * 1_000);
+      return this.#runBlocking(['zpopmin', ...args.slice(1, -1)], Number(args.at(-1)) * 1_000);
     }
     const block = name === 'xread' ? args.indexOf('BLOCK') : -1;
     if (block < 0) return this.#run(args);
-    return this.#wait(args.toSpliced(block, 2), Number(args[block + 1]));
+    return this.#runBlocking(args.toSpliced(block, 2), Number(args[block + 1]));
   }
 
-  #time(): Raw {
-    const now = this.#memory.clock.now();
+  #timeReply(): RawReply {
+    const now = this.#server.clock.now();
     return [String(Math.floor(now / 1_000)), `${now % 1_000}000`];
   }
 
-  async #wait(args: readonly string[], ms: number): Promise<Raw> {
-    const { clock, waiting } = this.#memory;
-    const { signal } = this.#ending;
+  async #runBlocking(args: readonly string[], ms: number): Promise<RawReply> {
+    const { clock, waiting } = this.#server;
+    const { signal } = this.#disconnectController;
     const deadline = clock.monotonic() + ms;
     for (;;) {
       const found = this.#run(args, true);
@@ -135,15 +135,15 @@ class MemoryClient implements RedisClient {
     }
   }
 
-  #run(args: readonly string[], waits = false): Raw {
-    let answer: Raw = null;
+  #run(args: readonly string[], waits = false): RawReply {
+    let answer: RawReply = null;
     let failure: Error | null = null;
     const parser = new RedisParser({
       returnBuffers: true,
-      returnReply: (reply: Raw) => (answer = reply),
+      returnReply: (reply: RawReply) => (answer = reply),
       returnError: (error: Error) => (failure = error),
     });
-    parser.execute(Buffer.from(encodeReply(this.#memory.run(args, waits), 2), 'latin1'));
+    parser.execute(Buffer.from(encodeReply(this.#server.run(args, waits), 2), 'latin1'));
     if (failure !== null) throw failure;
     return answer;
   }
@@ -154,7 +154,7 @@ function latin1Of(value: StoreValue): string {
   return (typeof value === 'string' ? Buffer.from(value) : value).latin1Slice();
 }
 
-function textsOf(answer: Raw): unknown {
+function decodeBuffers(answer: RawReply): unknown {
   if (Buffer.isBuffer(answer)) return answer.toString();
-  return Array.isArray(answer) ? answer.map(textsOf) : answer;
+  return Array.isArray(answer) ? answer.map(decodeBuffers) : answer;
 }

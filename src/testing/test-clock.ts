@@ -19,7 +19,7 @@ export class TestClock implements Clock {
     (a, b) => a.at < b.at || (a.at === b.at && a.order < b.order),
   );
   #now: number;
-  #order = 0;
+  #nextId = 0;
   /** Counts scheduled timers and callbacks, to detect activity. */
   #scheduledCount = 0;
 
@@ -38,7 +38,7 @@ export class TestClock implements Clock {
 
   after(ms: number, run: () => void): Timer {
     this.#scheduledCount += 1;
-    const alarm = { at: this.#now + Math.max(0, ms), order: this.#order++, run, cancelled: false };
+    const alarm = { at: this.#now + Math.max(0, ms), order: this.#nextId++, run, cancelled: false };
     this.#timers.push(alarm);
     return {
       cancel: () => {
@@ -73,7 +73,7 @@ export class TestClock implements Clock {
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await this.#settle();
-    for (let next = this.#next(end); next !== null; next = this.#next(end)) {
+    for (let next = this.#popDueTimer(end); next !== null; next = this.#popDueTimer(end)) {
       this.#now = Math.max(this.#now, next.at);
       next.run();
       await this.#settle();
@@ -82,7 +82,7 @@ export class TestClock implements Clock {
   }
 
   /** Removes and returns the next timer that is due by `end`. */
-  #next(end: number): FakeTimer | null {
+  #popDueTimer(end: number): FakeTimer | null {
     for (let first = this.#timers.peek(); first !== undefined; first = this.#timers.peek()) {
       if (!first.cancelled && first.at > end) return null;
       this.#timers.pop();

@@ -71,7 +71,6 @@ export function name(text: string): number[] {
   return [...u32(bytes.length), ...bytes];
 }
 
-/** A section: id, length and content. */
 export function section(id: number, content: readonly number[]): number[] {
   return [id, ...u32(content.length), ...content];
 }
@@ -81,8 +80,8 @@ export function vector(elements: readonly (readonly number[])[]): number[] {
   return [...u32(elements.length), ...elements.flat()];
 }
 
-const HEADER = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
+const MODULE_HEADER = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
 
 export function moduleOf(sections: readonly (readonly number[])[]): WebAssembly.Module {
-  return new WebAssembly.Module(Uint8Array.from([...HEADER, ...sections.flat()]));
+  return new WebAssembly.Module(Uint8Array.from([...MODULE_HEADER, ...sections.flat()]));
 }

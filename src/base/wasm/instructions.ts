@@ -1,5 +1,4 @@
-// The WebAssembly instructions that Helios generates, and how to skip those of the Lua
-// interpreter.
+// WebAssembly opcodes that Helios emits, and a decoder that skips over existing instructions.
 
 import { assert } from '../assert.js';
 import type { WasmReader } from './encoding.js';
@@ -38,46 +37,44 @@ export const OP = {
 
 export const VECTOR_OP = { load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] } as const;
 
-/**
- * Functions that skip the immediate arguments of an instruction (core specification, section 5.4).
- */
-const IMMEDIATES = new Map<number, (reader: WasmReader) => void>();
+/** By opcode, a function that skips the immediate arguments (core specification, section 5.4). */
+const IMMEDIATE_SKIPPERS = new Map<number, (reader: WasmReader) => void>();
 
-function immediates(from: number, to: number, skip: (reader: WasmReader) => void): void {
-  for (let opcode = from; opcode <= to; opcode++) IMMEDIATES.set(opcode, skip);
+function setSkipper(from: number, to: number, skip: (reader: WasmReader) => void): void {
+  for (let opcode = from; opcode <= to; opcode++) IMMEDIATE_SKIPPERS.set(opcode, skip);
 }
 
-const oneInteger = (reader: WasmReader): void => reader.skipInteger();
-const twoIntegers = (reader: WasmReader): void => {
+const skipOneInteger = (reader: WasmReader): void => reader.skipInteger();
+const skipTwoIntegers = (reader: WasmReader): void => {
   reader.skipInteger();
   reader.skipInteger();
 };
-const integers = (reader: WasmReader): void => {
+const skipIntegerVector = (reader: WasmReader): void => {
   for (let left = reader.u32(); left > 0; left--) reader.skipInteger();
 };
 
-immediates(0x02, 0x04, oneInteger);
-immediates(0x0c, 0x0d, oneInteger);
-immediates(0x0e, 0x0e, (reader) => {
-  integers(reader);
+setSkipper(0x02, 0x04, skipOneInteger);
+setSkipper(0x0c, 0x0d, skipOneInteger);
+setSkipper(0x0e, 0x0e, (reader) => {
+  skipIntegerVector(reader);
   reader.skipInteger();
 });
-immediates(0x10, 0x10, oneInteger);
-immediates(0x11, 0x11, twoIntegers);
-immediates(0x1c, 0x1c, integers);
-immediates(0x20, 0x26, oneInteger);
-immediates(0x28, 0x3e, twoIntegers);
-immediates(0x3f, 0x42, oneInteger);
-immediates(0x43, 0x43, (reader) => void reader.take(4));
-immediates(0x44, 0x44, (reader) => void reader.take(8));
-immediates(0xd0, 0xd0, oneInteger);
-immediates(0xd2, 0xd2, oneInteger);
-immediates(0xfc, 0xfc, (reader) => {
+setSkipper(0x10, 0x10, skipOneInteger);
+setSkipper(0x11, 0x11, skipTwoIntegers);
+setSkipper(0x1c, 0x1c, skipIntegerVector);
+setSkipper(0x20, 0x26, skipOneInteger);
+setSkipper(0x28, 0x3e, skipTwoIntegers);
+setSkipper(0x3f, 0x42, skipOneInteger);
+setSkipper(0x43, 0x43, (reader) => void reader.take(4));
+setSkipper(0x44, 0x44, (reader) => void reader.take(8));
+setSkipper(0xd0, 0xd0, skipOneInteger);
+setSkipper(0xd2, 0xd2, skipOneInteger);
+setSkipper(0xfc, 0xfc, (reader) => {
   assert(reader.u32() < 8, 'the interpreter has no bulk memory instructions');
 });
-immediates(0xfd, 0xfe, () => assert(false, 'the interpreter has no vector or atomic instructions'));
+setSkipper(0xfd, 0xfe, () => assert(false, 'the interpreter has no vector or atomic instructions'));
 
 /** The reader must be just past the opcode. */
 export function skipImmediates(reader: WasmReader, opcode: number): void {
-  IMMEDIATES.get(opcode)?.(reader);
+  IMMEDIATE_SKIPPERS.get(opcode)?.(reader);
 }

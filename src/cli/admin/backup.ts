@@ -14,7 +14,7 @@ import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './s
 import { bytesText, table } from './table.js';
 
 const TARGET_HELP = 'directory, or s3://bucket/prefix';
-const FROM: SubcommandOption = { flags: '--from <place>', help: TARGET_HELP, isNeeded: true };
+const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: TARGET_HELP, isNeeded: true };
 
 export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -23,22 +23,22 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'back up each shard from a follower (the default subcommand)',
     options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
     isDefault: true,
-    run: (session, _, { to }) => createAll(session, String(to)),
+    run: (session, _, { to }) => backUpAllShards(session, String(to)),
   },
   {
     name: 'backup list',
     args: '',
     help: 'list backups',
-    options: [FROM],
+    options: [FROM_FLAG],
     isDefault: false,
-    run: (session, _, { from }) => list(session, String(from)),
+    run: (session, _, { from }) => showBackups(session, String(from)),
   },
   {
     name: 'backup verify',
     args: '',
     help: 'load backups and check their integrity',
-    options: [FROM],
-    run: (session, _, { from }) => verify(session, String(from)),
+    options: [FROM_FLAG],
+    run: (session, _, { from }) => verifyBackups(session, String(from)),
   },
 ];
 
@@ -47,7 +47,7 @@ export const LOG_SUBCOMMAND: Subcommand = {
   args: '<key>',
   help: 'print the write history of a key',
   options: [
-    { ...FROM, flags: '--from <path>', help: `data directory, or backups: ${TARGET_HELP}` },
+    { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${TARGET_HELP}` },
   ],
   async run({ variable }, [key = ''], { from }) {
     const { keyLog } = await import('../restore/key-log.js');
@@ -59,19 +59,19 @@ export const LOG_SUBCOMMAND: Subcommand = {
 };
 
 /** Fails if slots migrate meanwhile, because their keys may be in neither shard's backup. */
-async function createAll(session: CliSession, to: string): Promise<Answer> {
+async function backUpAllShards(session: CliSession, to: string): Promise<Answer> {
   const owners = async (): Promise<string> => {
     const shards = await askAboutShards(session, 'LIST').catch(() => []);
     return shards.map(({ id, slots }) => `${id} ${slots}`).join();
   };
   const before = await owners();
-  const answer = await atEachShard(session, (shard) => create(shard, to));
+  const answer = await atEachShard(session, (shard) => backUpShard(shard, to));
   if ((await owners()) === before) return answer;
   const why = 'Slots migrated during the backup, so their keys may be missing. Repeat the backup.';
   return { ...answer, lines: [...answer.lines, '', why], status: STATUS.failed };
 }
 
-async function create(session: CliSession, to: string): Promise<Answer> {
+async function backUpShard(session: CliSession, to: string): Promise<Answer> {
   const { terminal } = session;
   const place = await openTarget(to, systemDisk, session.variable);
   // Check the target and its credentials before reading any data.
@@ -103,7 +103,7 @@ async function create(session: CliSession, to: string): Promise<Answer> {
   }
 }
 
-async function list(session: CliSession, from: string): Promise<Answer> {
+async function showBackups(session: CliSession, from: string): Promise<Answer> {
   const place = await openTarget(from, systemDisk, session.variable);
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
@@ -141,7 +141,7 @@ async function list(session: CliSession, from: string): Promise<Answer> {
   return { lines: [...lines, ...broken.map(({ problem }) => problem)], data };
 }
 
-async function verify(session: CliSession, from: string): Promise<Answer> {
+async function verifyBackups(session: CliSession, from: string): Promise<Answer> {
   const { verify: verifyAll } = await import('../restore/verify.js');
   const data = await verifyAll(from, session.variable, (line) => session.terminal.error(line));
   const lines = data.map(({ backup, problem, keys, index, time }) =>

@@ -16,18 +16,17 @@ const REPLY_TIMEOUT_MS = 2_000;
 export class ClusterWatch {
   readonly #session: CliSession;
   readonly #clients = new Map<string, NodeClient>();
-  /** Sections of INFO. */
-  readonly #sections: readonly string[];
+  readonly #infoSections: readonly string[];
 
   constructor(session: CliSession, sections: readonly string[] = []) {
     this.#session = session;
-    this.#sections = sections;
+    this.#infoSections = sections;
   }
 
   /** Rejects if no node is reachable, or if the server is not Helios. */
   async look(): Promise<StoreView> {
     const at = Date.now();
-    const members = await this.#members();
+    const members = await this.#pollMembers();
     members.sort((a, b) => (a.id < b.id ? -1 : 1));
     const leader = members.filter(replicates).find(isLeader)?.id ?? '';
     const term = Math.max(
@@ -42,35 +41,35 @@ export class ClusterWatch {
   }
 
   /** If the connected node is partitioned from the leader, the leader's view takes precedence. */
-  async #members(): Promise<MemberView[]> {
-    const seen = await Promise.all((await this.#peers()).map((peer) => this.#member(peer)));
+  async #pollMembers(): Promise<MemberView[]> {
+    const seen = await Promise.all((await this.#listPeers()).map((peer) => this.#pollMember(peer)));
     const leader = seen.find(
       (each) => isLeader(each) && detachmentOf(each, seen) === 'partitioned',
     );
     if (leader === undefined || seen.filter(replicates).some(isLeader)) return seen;
-    const peers = await this.#peersAt(leader.address);
-    return peers === null ? seen : Promise.all(peers.map((peer) => this.#member(peer)));
+    const peers = await this.#listPeersAt(leader.address);
+    return peers === null ? seen : Promise.all(peers.map((peer) => this.#pollMember(peer)));
   }
 
   /** Lists the members, preferably from the leader, which alone knows their lag. */
-  async #peers(): Promise<Record<string, string>[]> {
-    const peers = peersIn(await this.#ask());
+  async #listPeers(): Promise<Record<string, string>[]> {
+    const peers = parsePeers(await this.#listPeersAtAnyNode());
     const leader = peers.find(({ role }) => role === 'leader');
     if (leader === undefined || leader.state === 'self') return peers;
-    return (await this.#peersAt(leader.resp ?? '')) ?? peers;
+    return (await this.#listPeersAt(leader.resp ?? '')) ?? peers;
   }
 
-  async #peersAt(address: string): Promise<Record<string, string>[] | null> {
+  async #listPeersAt(address: string): Promise<Record<string, string>[] | null> {
     try {
       const client = await this.#clientAt(address);
-      return peersIn(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
+      return parsePeers(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
     } catch {
       return null;
     }
   }
 
   /** Falls back to previously discovered members if the session's node fails. */
-  async #ask(): Promise<unknown> {
+  async #listPeersAtAnyNode(): Promise<unknown> {
     try {
       return await this.#session.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS);
     } catch (error) {
@@ -86,7 +85,7 @@ export class ClusterWatch {
     }
   }
 
-  async #member(peer: Record<string, string>): Promise<MemberView> {
+  async #pollMember(peer: Record<string, string>): Promise<MemberView> {
     const { id = '', role = '', resp: address = '', connected, stopped } = peer;
     const lag = peer.match === '0' ? null : Number(peer.lag);
     const state = {
@@ -94,12 +93,12 @@ export class ClusterWatch {
       isStopped: stopped === 'yes',
       isUnresponsive: peer.unresponsive === 'yes',
     };
-    const known = { id, role, address, ...state, lag, ...placementIn(peer) };
+    const known = { id, role, address, ...state, lag, ...parsePlacement(peer) };
     const silent = { info: null, clockAhead: 0, clockError: 0 };
     try {
       const client = await this.#clientAt(address);
       const before = Date.now();
-      const info = infoOf(await client.ask(['INFO', ...this.#sections], REPLY_TIMEOUT_MS));
+      const info = infoOf(await client.ask(['INFO', ...this.#infoSections], REPLY_TIMEOUT_MS));
       const clockError = (Date.now() - before) / 2;
       const clock = Number(info.get('server_time_usec')) / 1_000;
       return { ...known, info, problem: '', clockAhead: clock - before - clockError, clockError };
@@ -122,7 +121,7 @@ export class ClusterWatch {
   }
 }
 
-function placementIn(
+function parsePlacement(
   peer: Record<string, string>,
 ): Pick<MemberView, 'lagSeconds' | 'zone' | 'priority' | 'wantedRole'> {
   const { lag_seconds: seconds, zone = '', priority = '1', stays, spare } = peer;
@@ -140,6 +139,6 @@ function isLeader({ info, role, isConnected }: MemberView): boolean {
   return info === null ? role === 'leader' && isConnected : info.get('raft_state') === 'Leader';
 }
 
-function peersIn(reply: unknown): Record<string, string>[] {
+function parsePeers(reply: unknown): Record<string, string>[] {
   return (reply as readonly unknown[]).map((line) => peerFields(String(line)));
 }

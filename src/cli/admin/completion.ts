@@ -6,7 +6,7 @@ import type { Subcommand } from './subcommand.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
-/** `options` are those that every subcommand takes. */
+/** `options` lists the global options, which every subcommand accepts. */
 export function completionSubcommand(
   subcommands: readonly Subcommand[],
   options: readonly Option[],
@@ -19,7 +19,7 @@ export function completionSubcommand(
     run: async (_, [shell]) => {
       const known = SHELLS.find((name) => name === shell);
       if (known === undefined) throw new CliError(`${shell}: expected ${SHELLS.join(', ')}`);
-      const script = { bash, zsh, fish }[known](shown, options);
+      const script = { bash: bashScript, zsh: zshScript, fish: fishScript }[known](shown, options);
       return { lines: script.split('\n'), data: script };
     },
   };
@@ -45,7 +45,7 @@ function nextWords(
   return words;
 }
 
-function bash(subcommands: readonly Subcommand[], options: readonly Option[]): string {
+function bashScript(subcommands: readonly Subcommand[], options: readonly Option[]): string {
   const cases = [...nextWords(subcommands, options)].map(
     ([after, words]) => `    ${after}) words='${[...words].join(' ')}' ;;`,
   );
@@ -69,24 +69,24 @@ ${cases.join('\n')}
 complete -o default -F _helios_cli helios-cli`;
 }
 
-function zsh(subcommands: readonly Subcommand[], options: readonly Option[]): string {
+function zshScript(subcommands: readonly Subcommand[], options: readonly Option[]): string {
   return `# eval "$(helios-cli completion zsh)"
 autoload -U +X compinit && compinit
 autoload -U +X bashcompinit && bashcompinit
-${bash(subcommands, options).replace(/^.*\n/, '')}`;
+${bashScript(subcommands, options).replace(/^.*\n/, '')}`;
 }
 
-function fish(subcommands: readonly Subcommand[]): string {
+function fishScript(subcommands: readonly Subcommand[]): string {
   const parents = new Set<string>();
   const lines = subcommands.map(({ name, help }) => {
     const [parent = '', word] = name.split(' ');
     const text = help.replaceAll("'", "\\'");
-    if (word === undefined) return `${FISH_FIRST} ${parent} -d '${text}'`;
+    if (word === undefined) return `${FISH_TOP_LEVEL_PREFIX} ${parent} -d '${text}'`;
     parents.add(parent);
     return `complete -c helios-cli -n '__fish_seen_subcommand_from ${parent}' -f -a ${word} -d '${text}'`;
   });
-  const starts = [...parents].map((parent) => `${FISH_FIRST} ${parent}`);
+  const starts = [...parents].map((parent) => `${FISH_TOP_LEVEL_PREFIX} ${parent}`);
   return ['# helios-cli completion fish | source', ...starts, ...lines].join('\n');
 }
 
-const FISH_FIRST = 'complete -c helios-cli -n __fish_use_subcommand -f -a';
+const FISH_TOP_LEVEL_PREFIX = 'complete -c helios-cli -n __fish_use_subcommand -f -a';

@@ -4,17 +4,27 @@ import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
 export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
-  { name: 'get', args: '<key>', help: 'print the value of a key', run: get },
-  row('set', '<key> <value> [seconds]', 'set a key, optionally with a time to live', setWords),
-  row('del', '<key...>', 'delete keys', (args) => ['DEL', ...args]),
-  row('expire', '<key> <seconds>', 'set the time to live of a key', (args) => ['EXPIRE', ...args]),
-  row('ttl', '<key>', 'print the time to live of a key; -1: unlimited, -2: no such key', (args) => [
-    'TTL',
+  { name: 'get', args: '<key>', help: 'print the value of a key', run: printValue },
+  keySubcommand(
+    'set',
+    '<key> <value> [seconds]',
+    'set a key, optionally with a time to live',
+    buildSetCommand,
+  ),
+  keySubcommand('del', '<key...>', 'delete keys', (args) => ['DEL', ...args]),
+  keySubcommand('expire', '<key> <seconds>', 'set the time to live of a key', (args) => [
+    'EXPIRE',
     ...args,
   ]),
+  keySubcommand(
+    'ttl',
+    '<key>',
+    'print the time to live of a key; -1: unlimited, -2: no such key',
+    (args) => ['TTL', ...args],
+  ),
 ];
 
-function row(
+function keySubcommand(
   name: string,
   args: string,
   help: string,
@@ -29,7 +39,7 @@ function row(
 }
 
 /** Prints raw bytes, because a value may be binary or span several lines. */
-async function get(
+async function printValue(
   session: CliSession,
   [key = '']: readonly string[],
 ): Promise<Answer | undefined> {
@@ -41,7 +51,7 @@ async function get(
   return undefined;
 }
 
-function setWords([key, value, seconds]: readonly string[]): readonly string[] {
+function buildSetCommand([key, value, seconds]: readonly string[]): readonly string[] {
   return ['SET', key!, value!, ...(seconds === undefined ? [] : ['EX', seconds])];
 }
 

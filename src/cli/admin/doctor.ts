@@ -10,21 +10,23 @@ import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
 import { pluralize, wrapText } from './table.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 export const DOCTOR_SUBCOMMAND: Subcommand = {
   name: 'doctor',
   args: '',
   options: [NAMESPACE],
   help: 'diagnose the cluster and suggest fixes; exits with 1 if there is a problem',
-  run: doctor,
+  run: runDoctor,
 };
 
-function doctor(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
-  return atEachShard(session, (there, isFirst) => examine(there, isFirst ? prefixOf(given) : null));
+function runDoctor(session: CliSession, _args: readonly string[], given: Flags): Promise<Answer> {
+  return atEachShard(session, (there, isFirst) =>
+    diagnoseShard(there, isFirst ? prefixOf(given) : null),
+  );
 }
 
-async function examine(session: CliSession, namespace: string | null): Promise<Answer> {
+async function diagnoseShard(session: CliSession, namespace: string | null): Promise<Answer> {
   const watch = new ClusterWatch(session);
   try {
     const view = await watch.look();

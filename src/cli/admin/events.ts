@@ -16,7 +16,7 @@ export const EVENTS_SUBCOMMAND: Subcommand = {
   args: '',
   help: 'print cluster events until Ctrl-C',
   options: [{ flags: '-n, --count <n>', help: 'exit after this many events', read: wholeNumber }],
-  run: events,
+  run: printEvents,
 };
 
 interface ClusterEvent {
@@ -28,7 +28,7 @@ interface ClusterEvent {
 
 const POLL_MS = 1_000;
 
-async function events(
+async function printEvents(
   session: CliSession,
   _args: readonly string[],
   { count = Number.POSITIVE_INFINITY }: { count?: number },
@@ -41,7 +41,7 @@ async function events(
     while (shown < count) {
       await pause(systemClock, POLL_MS);
       const now = await watch.look();
-      for (const event of changes(before, now).slice(0, count - shown)) {
+      for (const event of eventsBetween(before, now).slice(0, count - shown)) {
         const time = new Date(now.at).toISOString();
         const line = `${time} ${event.member || 'cluster'}: ${event.text}`;
         session.terminal.out(session.isJson ? JSON.stringify({ time, ...event }) : line);
@@ -54,7 +54,7 @@ async function events(
   }
 }
 
-function changes(before: StoreView, now: StoreView): ClusterEvent[] {
+function eventsBetween(before: StoreView, now: StoreView): ClusterEvent[] {
   const old = new Map(before.members.map((member) => [member.id, member]));
   const gone = before.members.filter(({ id }) => now.members.every((member) => member.id !== id));
   return [

@@ -25,41 +25,41 @@ export interface Finding {
 type Check = (view: StoreView) => readonly Finding[];
 
 const LAG_SECONDS_MAX = 10;
-const CLOCK_MS_MAX = 500;
-const KEY_TIME_MS_MAX = 1_000;
+const CLOCK_SKEW_MS_MAX = 500;
+const EXPIRY_DRIFT_MS_MAX = 1_000;
 /** Every write waits for an fsync on a quorum. */
-const SYNC_MS_MAX = 20;
+const FSYNC_MS_MAX = 20;
 /** Minimum sample size, because the first fsyncs are slow on any disk. */
 const SYNC_SAMPLES_MIN = 100;
-const FULL = 0.9;
-const NEAR_HARD_LIMIT = 0.8;
+const NEARLY_FULL_RATIO = 0.9;
+const HARD_LIMIT_WARNING_RATIO = 0.8;
 const LEGACY_SCRIPT_BYTES_MAX = 16 * 2 ** 20;
 const LEGACY_SCRIPTS_MAX = 10_000;
-const CERTIFICATE_DAYS = 30;
+const CERTIFICATE_WARNING_DAYS = 30;
 
 const CHECKS: readonly Check[] = [
-  applicants,
-  quorum,
-  unreachableMembers,
-  detachedMembers,
-  digestSplit,
-  perMember(loading),
-  perMember(quarantine),
-  perMember(lag),
-  clocks,
-  perMember(expiryClock),
-  perMember(disk),
-  perMember(slowDisk),
-  dataLimit,
-  hardLimit,
-  perMember(memory),
-  eviction,
-  scriptCache,
-  perMember(connections),
-  perMember(certificate),
-  perMember(snapshots),
-  perMember(backups),
-  versions,
+  checkJoinRequests,
+  checkQuorum,
+  checkUnreachableMembers,
+  checkDetachedMembers,
+  checkDigestAgreement,
+  perMember(checkLoading),
+  perMember(checkQuarantine),
+  perMember(checkReplicationLag),
+  checkClockSkew,
+  perMember(checkExpiryClock),
+  perMember(checkDiskSpace),
+  perMember(checkDiskLatency),
+  checkMaxmemory,
+  checkHardMemoryLimit,
+  perMember(checkMemoryUsage),
+  checkEvictionPolicy,
+  checkScriptCache,
+  perMember(checkClientCount),
+  perMember(checkCertificateExpiry),
+  perMember(checkLastSnapshot),
+  perMember(checkLastBackup),
+  checkMixedVersions,
 ];
 
 export const CHECK_COUNT = CHECKS.length;
@@ -70,10 +70,10 @@ export function findingsIn(view: StoreView): Finding[] {
 }
 
 /** A finding's level, description and advice, or null if the check passed. */
-type Found = readonly [Finding['level'], string, string] | null;
+type CheckResult = readonly [Finding['level'], string, string] | null;
 
 /** Applies a check to each reachable member. */
-function perMember(check: (info: Info, member: MemberView) => Found): Check {
+function perMember(check: (info: Info, member: MemberView) => CheckResult): Check {
   return ({ members }) =>
     members.flatMap((member) => {
       const found = member.info === null ? null : check(member.info, member);
@@ -93,7 +93,7 @@ function numberedFields({ members }: StoreView, name: string): Map<string, strin
   return new Map(texts.map(([, id = '', text = '']) => [id, text]));
 }
 
-function applicants(view: StoreView): Finding[] {
+function checkJoinRequests(view: StoreView): Finding[] {
   return [...numberedFields(view, 'raft_applicant')].map(([id, address]) => ({
     level: 'problem',
     member: '',
@@ -102,7 +102,7 @@ function applicants(view: StoreView): Finding[] {
   }));
 }
 
-function unreachableMembers(view: StoreView): Finding[] {
+function checkUnreachableMembers(view: StoreView): Finding[] {
   const refusals = numberedFields(view, 'raft_refusal');
   const isNew = isForming(view);
   return view.members
@@ -165,17 +165,17 @@ const DIAGNOSES: Record<Exclude<Detachment, 'fenced'>, Pick<Finding, 'what' | 'a
   },
 };
 
-function detachedMembers(view: StoreView): Finding[] {
+function checkDetachedMembers(view: StoreView): Finding[] {
   if (isForming(view)) return [];
   return view.members.flatMap((member): Finding[] => {
     const detachment = detachmentOf(member, view.members);
-    // recovery-findings.ts explains a fence.
+    // Fenced members are reported by recovery-findings.ts.
     if (detachment === null || detachment === 'fenced') return [];
     return [{ level: 'problem', member: member.id, ...DIAGNOSES[detachment] }];
   });
 }
 
-function digestSplit({ members }: StoreView): Finding[] {
+function checkDigestAgreement({ members }: StoreView): Finding[] {
   const isSplit = ({ info }: MemberView): boolean =>
     info?.get('raft_checkpoint_verdict') === 'split';
   if (!members.some(isSplit)) return [];
@@ -184,7 +184,7 @@ function digestSplit({ members }: StoreView): Finding[] {
   return [{ level: 'problem', member: '', what, advice }];
 }
 
-function quorum(view: StoreView): Finding[] {
+function checkQuorum(view: StoreView): Finding[] {
   const { members, leader } = view;
   const about = (what: string, advice: string): Finding[] => [
     { level: 'problem', member: '', what, advice },
@@ -235,14 +235,14 @@ function quorum(view: StoreView): Finding[] {
   return [];
 }
 
-function loading(info: Info): Found {
+function checkLoading(info: Info): CheckResult {
   const isExplained = info.get('raft_quarantined') === '1' || info.get('raft_behind') === '1';
   if (info.get('loading') !== '1' || isExplained) return null;
   const advice = 'If this persists, its log shows what it is waiting for.';
   return ['problem', 'is starting, and refuses clients', advice];
 }
 
-function quarantine(info: Info): Found {
+function checkQuarantine(info: Info): CheckResult {
   if (info.get('raft_quarantined') !== '1') return null;
   return [
     'problem',
@@ -251,7 +251,7 @@ function quarantine(info: Info): Found {
   ];
 }
 
-function lag(info: Info, member: MemberView): Found {
+function checkReplicationLag(info: Info, member: MemberView): CheckResult {
   const isBehind = info.get('raft_behind') === '1';
   const entries = member.lag ?? 0;
   const seconds = member.lagSeconds ?? 0;
@@ -266,13 +266,13 @@ function lag(info: Info, member: MemberView): Found {
   ];
 }
 
-function clocks({ members }: StoreView): Finding[] {
+function checkClockSkew({ members }: StoreView): Finding[] {
   const running = members.filter(({ info }) => info !== null);
   const offsets = running.map(({ clockAhead }) => clockAhead).sort((a, b) => a - b);
   const median = offsets[Math.floor((offsets.length - 1) / 2)] ?? 0;
   return running.flatMap(({ id, clockAhead, clockError }) => {
     const ahead = clockAhead - median;
-    if (Math.abs(ahead) - clockError < CLOCK_MS_MAX) return [];
+    if (Math.abs(ahead) - clockError < CLOCK_SKEW_MS_MAX) return [];
     const shortOffset = Math.abs(ahead) < 10_000 ? `${(Math.abs(ahead) / 1_000).toFixed(1)} s` : '';
     const what = `its clock is ${shortOffset || formatDuration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
     const advice =
@@ -282,9 +282,9 @@ function clocks({ members }: StoreView): Finding[] {
 }
 
 /** Checks the drift of the key expiry clock, which only the leader reports. */
-function expiryClock(info: Info): Found {
+function checkExpiryClock(info: Info): CheckResult {
   const ahead = numberIn(info, 'raft_clocks_ahead_ms');
-  if (info.get('raft_state') !== 'Leader' || Math.abs(ahead) < KEY_TIME_MS_MAX) return null;
+  if (info.get('raft_state') !== 'Leader' || Math.abs(ahead) < EXPIRY_DRIFT_MS_MAX) return null;
   const [place, effect] = ahead > 0 ? ['behind', 'only half'] : ['ahead of', 'twice'];
   return [
     'warning',
@@ -293,7 +293,7 @@ function expiryClock(info: Info): Found {
   ];
 }
 
-function disk(info: Info): Found {
+function checkDiskSpace(info: Info): CheckResult {
   const free = numberIn(info, 'helios_disk_free_bytes');
   const needed = numberIn(info, 'aof_current_size');
   if (info.get('helios_disk_full') === '1') {
@@ -308,11 +308,11 @@ function disk(info: Info): Found {
   ];
 }
 
-function slowDisk(info: Info): Found {
+function checkDiskLatency(info: Info): CheckResult {
   // A full disk holds up syncs, too.
   const stalled = info.get('helios_disk_stalled') === '1' && info.get('helios_disk_full') !== '1';
   const ms = numberIn(info, 'raft_fsync_usec_p50') / 1_000;
-  const isSlow = ms > SYNC_MS_MAX && numberIn(info, 'raft_fsync_usec_count') >= SYNC_SAMPLES_MIN;
+  const isSlow = ms > FSYNC_MS_MAX && numberIn(info, 'raft_fsync_usec_count') >= SYNC_SAMPLES_MIN;
   if (!stalled && !isSlow) return null;
   return [
     stalled ? 'problem' : 'warning',
@@ -323,12 +323,12 @@ function slowDisk(info: Info): Found {
   ];
 }
 
-/** All members have the same data and the same limit. */
-function dataLimit({ members }: StoreView): Finding[] {
+/** Reports one finding for the cluster, because all members share the data and the limit. */
+function checkMaxmemory({ members }: StoreView): Finding[] {
   const info = members.find((member) => member.info !== null)?.info ?? null;
   const limit = numberIn(info, 'maxmemory');
   const data = Math.max(...members.map((member) => numberIn(member.info, 'used_memory_dataset')));
-  if (limit === 0 || data <= limit * FULL) return [];
+  if (limit === 0 || data <= limit * NEARLY_FULL_RATIO) return [];
   const policy = info?.get('maxmemory_policy') ?? '';
   const next = policy === 'noeviction' ? 'writes are refused' : `keys are evicted (${policy})`;
   const what = `the data uses ${bytesText(data)}; above maxmemory (${bytesText(limit)}), ${next}`;
@@ -338,7 +338,7 @@ function dataLimit({ members }: StoreView): Finding[] {
 }
 
 /** The hard limit matters unless maxmemory keeps the data below it. */
-function hardLimit({ members }: StoreView): Finding[] {
+function checkHardMemoryLimit({ members }: StoreView): Finding[] {
   const info = members.find((member) => numberIn(member.info, 'memory_hard_limit') > 0)?.info;
   if (!info) return [];
   const limit = numberIn(info, 'memory_hard_limit');
@@ -353,7 +353,7 @@ function hardLimit({ members }: StoreView): Finding[] {
     return [{ level: 'problem', member: '', what: `${usage}; writes are refused`, advice }];
   }
   const evicts = maxmemory > 0 && info.get('maxmemory_policy') !== 'noeviction';
-  if (!evicts && data > NEAR_HARD_LIMIT * limit) {
+  if (!evicts && data > HARD_LIMIT_WARNING_RATIO * limit) {
     return [{ level: 'warning', member: '', what: usage, advice }];
   }
   if (maxmemory === 0) return [];
@@ -363,7 +363,7 @@ function hardLimit({ members }: StoreView): Finding[] {
   ];
 }
 
-function memory(info: Info): Found {
+function checkMemoryUsage(info: Info): CheckResult {
   const capacity = numberIn(info, 'memory_capacity');
   const isSmall = capacity > 0 && capacity < numberIn(info, 'memory_hard_limit');
   if (isSmall && numberIn(info, 'used_memory_dataset') > capacity) {
@@ -372,7 +372,7 @@ function memory(info: Info): Found {
   }
   const total = numberIn(info, 'total_system_memory');
   const used = numberIn(info, 'used_memory_rss');
-  if (total === 0 || used <= total * FULL) return null;
+  if (total === 0 || used <= total * NEARLY_FULL_RATIO) return null;
   return [
     'problem',
     `it uses ${bytesText(used)} of its machine's ${bytesText(total)} of memory`,
@@ -381,7 +381,7 @@ function memory(info: Info): Found {
 }
 
 /** Evicting queue keys would lose mail. */
-function eviction({ members }: StoreView): Finding[] {
+function checkEvictionPolicy({ members }: StoreView): Finding[] {
   const info = members.find((member) => member.info !== null)?.info ?? null;
   const policy = info?.get('maxmemory_policy') ?? 'noeviction';
   if (numberIn(info, 'maxmemory') === 0 || !policy.startsWith('allkeys')) return [];
@@ -390,7 +390,7 @@ function eviction({ members }: StoreView): Finding[] {
   return [{ level: 'warning', member: '', what, advice }];
 }
 
-function scriptCache({ members }: StoreView): Finding[] {
+function checkScriptCache({ members }: StoreView): Finding[] {
   const largest = (field: string): number =>
     Math.max(...members.map(({ info }) => numberIn(info, field)));
   const count = largest('number_of_legacy_scripts');
@@ -402,22 +402,23 @@ function scriptCache({ members }: StoreView): Finding[] {
       `${countText(count)} scripts from before 0.5.0 take ${bytesText(bytes)} and are never evicted`,
     );
   }
-  if (percent >= 100 * FULL) warnings.push(`SCRIPT LOAD has used ${percent}% of its limit`);
+  if (percent >= 100 * NEARLY_FULL_RATIO)
+    warnings.push(`SCRIPT LOAD has used ${percent}% of its limit`);
   const advice = 'Run redis-cli SCRIPT FLUSH. Clients must then load their scripts again.';
   return warnings.map((what) => ({ level: 'warning', member: '', what, advice }));
 }
 
-function connections(info: Info): Found {
+function checkClientCount(info: Info): CheckResult {
   const clients = numberIn(info, 'connected_clients');
   const maxClients = numberIn(info, 'maxclients');
-  if (maxClients === 0 || clients <= maxClients * FULL) return null;
+  if (maxClients === 0 || clients <= maxClients * NEARLY_FULL_RATIO) return null;
   const what = `has ${countText(clients)} of at most ${countText(maxClients)} clients`;
   return ['warning', what, 'Check CLIENT LIST for a connection leak, or raise maxclients.'];
 }
 
-function certificate(info: Info): Found {
+function checkCertificateExpiry(info: Info): CheckResult {
   const days = Number(info.get('tls_certificate_days_left') ?? Number.NaN);
-  if (!(days < CERTIFICATE_DAYS)) return null;
+  if (!(days < CERTIFICATE_WARNING_DAYS)) return null;
   return [
     days < 0 ? 'problem' : 'warning',
     days < 0
@@ -427,7 +428,7 @@ function certificate(info: Info): Found {
   ];
 }
 
-function snapshots(info: Info): Found {
+function checkLastSnapshot(info: Info): CheckResult {
   if (info.get('rdb_last_bgsave_status') !== 'err') return null;
   const what = 'its last snapshot failed, so its log grows';
   return [
@@ -437,7 +438,7 @@ function snapshots(info: Info): Found {
   ];
 }
 
-function backups(info: Info): Found {
+function checkLastBackup(info: Info): CheckResult {
   if (info.get('backup_last_status') !== 'err') return null;
   return [
     'warning',
@@ -446,7 +447,7 @@ function backups(info: Info): Found {
   ];
 }
 
-function versions({ members }: StoreView): Finding[] {
+function checkMixedVersions({ members }: StoreView): Finding[] {
   const found = members.flatMap(({ id, info }) =>
     info === null ? [] : [[info.get('helios_version') ?? '?', id] as const],
   );

@@ -12,7 +12,7 @@ const SHARDED_TARGET_ERROR =
   'an import needs an unsharded target: remove all shards but one with ' +
   '"shards drain" and "shards remove", and add them again afterwards';
 
-interface Given {
+interface ImportFlags {
   readonly from?: string;
   readonly sentinelMaster?: string;
   readonly cutOver?: boolean;
@@ -41,7 +41,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       cancel = false,
       scan = false,
       users = false,
-    } = given as Given;
+    } = given as ImportFlags;
     const { ImportTarget } = await import('../import/target.js');
     if (cancel) {
       await new ImportTarget(session).cancel();
@@ -51,7 +51,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       throw new CliError(SHARDED_TARGET_ERROR);
     const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
-    const [hosts, access] = sourceOf(from ?? '', session);
+    const [hosts, access] = parseSourceUrl(from ?? '', session);
     const at =
       sentinelMaster === undefined
         ? hosts[0]!
@@ -80,7 +80,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
 };
 
 /** A TLS source uses the same certificate options as the target. */
-function sourceOf(
+function parseSourceUrl(
   url: string,
   session: CliSession,
 ): readonly [readonly NodeAddress[], NodeCredentials] {

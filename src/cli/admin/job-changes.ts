@@ -12,30 +12,30 @@ import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { pluralize } from './table.js';
 import { wordsOf } from './values.js';
 
-type Given = Readonly<Record<string, unknown>>;
-type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
+type Flags = Readonly<Record<string, unknown>>;
+type JobAction = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
-const STATE: SubcommandOption = {
+const STATE_OPTION: SubcommandOption = {
   flags: '--state <state>',
   help: `all jobs in this state: ${JOB_STATES.join(', ')}`,
   read: wordsOf(JOB_STATES),
 };
 
 export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
-  change('run', 'runNow', 'to run now', 'run delayed, held and dead jobs now'),
-  change('hold', 'hold', 'on hold', 'put ready and delayed jobs on hold'),
-  change('release', 'release', 'released', 'release held jobs to workers'),
-  change('delete', 'remove', 'deleted', 'delete jobs, including leased jobs'),
+  bulkSubcommand('run', 'runNow', 'to run now', 'run delayed, held and dead jobs now'),
+  bulkSubcommand('hold', 'hold', 'on hold', 'put ready and delayed jobs on hold'),
+  bulkSubcommand('release', 'release', 'released', 'release held jobs to workers'),
+  bulkSubcommand('delete', 'remove', 'deleted', 'delete jobs, including leased jobs'),
   {
     name: 'jobs move',
     args: '<queue> <to> [id...]',
-    options: [PREFIX, STATE],
+    options: [PREFIX, STATE_OPTION],
     help: 'move jobs to another queue, where they start over',
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new CliError('the target queue must differ from the source');
       const from = await queueNamed(session, name, given);
       const other = new JobQueue(await session.store(), to, { prefix: prefixIn(given) });
-      return changed(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
+      return changeJobs(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
     },
   },
   {
@@ -43,25 +43,25 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue>',
     help: 'delete a queue with its jobs and settings',
     options: [PREFIX],
-    run: drop,
+    run: dropQueue,
   },
   {
     name: 'jobs add',
     args: '<queue> <payload>',
     options: [PREFIX],
-    run: add,
+    run: addJob,
     help: 'add a job; the payload is JSON',
   },
   {
     name: 'jobs test',
     args: '',
     options: [PREFIX],
-    run: test,
+    run: runTestJob,
     help: 'enqueue, lease and acknowledge a test job',
   },
 ];
 
-function change(
+function bulkSubcommand(
   word: string,
   action: 'runNow' | 'hold' | 'release' | 'remove',
   done: string,
@@ -71,21 +71,21 @@ function change(
     name: `jobs ${word}`,
     args: '<queue> [id...]',
     help,
-    options: [PREFIX, STATE],
+    options: [PREFIX, STATE_OPTION],
     run: async (session, [name = '', ...ids], given) => {
       const queue = await queueNamed(session, name, given);
-      return changed(queue, ids, given, done, (some) => queue.admin[action](some));
+      return changeJobs(queue, ids, given, done, (some) => queue.admin[action](some));
     },
   };
 }
 
 /** Applies a change by ids or by --state. Throws if a listed job was not changed. */
-async function changed(
+async function changeJobs(
   { admin }: JobQueue,
   ids: readonly string[],
-  given: Given,
+  given: Flags,
   done: string,
-  run: Change,
+  run: JobAction,
 ): Promise<Answer> {
   const places = given.state as readonly JobState[] | undefined;
   if (ids.length > 0 === (places !== undefined)) throw new CliError('expected ids, or --state');
@@ -100,19 +100,19 @@ async function changed(
   throw new CliError(`${why}\n${text}`);
 }
 
-async function drop(
+async function dropQueue(
   session: CliSession,
   [name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   await (await queueNamed(session, name, given)).delete();
   return { lines: [`${name} was deleted.`], data: 'OK' };
 }
 
-async function add(
+async function addJob(
   session: CliSession,
   [name = '', payload = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const queue = new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
   const id = await queue.enqueue({ payload: new JsonText(payload) });
@@ -122,7 +122,11 @@ async function add(
 /** The temporary queue of `jobs test`. */
 const TEST_QUEUE = 'cli-test';
 
-async function test(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
+async function runTestJob(
+  session: CliSession,
+  _args: readonly string[],
+  given: Flags,
+): Promise<Answer> {
   const queue = new JobQueue(await session.store(), TEST_QUEUE, { prefix: prefixIn(given) });
   const started = systemClock.monotonic();
   await queue.enqueue({ payload: { sent: new Date().toISOString() } });

@@ -11,7 +11,7 @@ import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 import { span, wholeNumber } from './values.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -19,12 +19,12 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue>',
     help: 'list cron and interval jobs with their next run',
     options: [PREFIX],
-    run: list,
+    run: listSchedules,
   },
   {
     name: 'jobs schedule',
     args: '<queue> <name> <payload>',
-    run: schedule,
+    run: addSchedule,
     help: 'schedule a cron or interval job; the payload is JSON',
     options: [
       PREFIX,
@@ -46,12 +46,12 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> <name>',
     help: 'delete a schedule',
     options: [PREFIX],
-    run: unschedule,
+    run: deleteSchedule,
   },
   {
     name: 'jobs result',
     args: '<queue> <id>',
-    run: result,
+    run: showResult,
     help: 'print the stored result of a job, or its progress',
     options: [
       PREFIX,
@@ -60,10 +60,10 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-async function list(
+async function listSchedules(
   session: CliSession,
   [name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const queue = await queueNamed(session, name, given);
   const all = await queue.slots.all();
@@ -79,10 +79,10 @@ async function list(
   return { lines: table(['NAME', 'TIMES', 'LAST', 'NEXT', 'ADDED BY'], rows), data: found };
 }
 
-async function schedule(
+async function addSchedule(
   session: CliSession,
   [queue = '', name = '', payloadText = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { cron, timeZone, every, attempts = 20 } = given as Readonly<Record<string, string>>;
   const usual = { headers: {}, priority: 5, group: '', keepResult: false };
@@ -99,20 +99,20 @@ async function schedule(
   };
 }
 
-async function unschedule(
+async function deleteSchedule(
   session: CliSession,
   [queue = '', name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { slots } = await queueNamed(session, queue, given);
   if (await slots.forget(name)) return { lines: [`Schedule ${name} was deleted.`], data: 'OK' };
   throw new CliError(`${queue} has no schedule named ${name}`);
 }
 
-async function result(
+async function showResult(
   session: CliSession,
   [name = '', id = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const queue = await queueNamed(session, name, given);
   let progress: unknown;

@@ -10,7 +10,7 @@ import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { countText, formatDuration, pluralize, table } from './table.js';
 import { wholeNumber, wordsOf } from './values.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 export const PREFIX: SubcommandOption = {
   flags: '--prefix <text>',
@@ -26,14 +26,14 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     args: '',
     help: 'list all queues, largest dead-letter queue first',
     options: [PREFIX],
-    run: list,
+    run: listQueues,
   },
   {
     name: 'jobs stats',
     args: '<queue>',
     help: 'print the job counts and workers of a queue',
     options: [PREFIX],
-    run: stats,
+    run: showStats,
   },
   {
     name: 'jobs show',
@@ -52,50 +52,50 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
         read: wholeNumber,
       },
     ],
-    run: show,
+    run: showJobs,
   },
   {
     name: 'jobs dead',
     args: '<queue>',
     help: 'list the dead-letter queue',
     options: [PREFIX, { flags: '--limit <n>', help: 'maximum number of jobs', read: wholeNumber }],
-    run: (session, args, given) => show(session, args, { ...given, state: ['dead'] }),
+    run: (session, args, given) => showJobs(session, args, { ...given, state: ['dead'] }),
   },
   {
     name: 'jobs replay',
     args: '<queue> [id...]',
     help: 'retry jobs in the dead-letter queue (default: all)',
     options: [PREFIX],
-    run: replay,
+    run: replayDeadJobs,
   },
   {
     name: 'jobs purge',
     args: '<queue> [id...]',
     help: 'delete jobs from the dead-letter queue (default: all)',
     options: [PREFIX],
-    run: purge,
+    run: purgeDeadJobs,
   },
   {
     name: 'jobs pause',
     args: '<queue>',
     help: 'stop handing out jobs to workers',
     options: [PREFIX],
-    run: pauseWith('pause'),
+    run: pauseOrResumeHandler('pause'),
   },
   {
     name: 'jobs resume',
     args: '<queue>',
     help: 'resume a paused queue',
     options: [PREFIX],
-    run: pauseWith('resume'),
+    run: pauseOrResumeHandler('resume'),
   },
 ];
 
-export function prefixIn({ prefix = 'helios:jobs:' }: Given): string {
+export function prefixIn({ prefix = 'helios:jobs:' }: Flags): string {
   return String(prefix);
 }
 
-async function names(session: CliSession, given: Given): Promise<string[]> {
+async function queueNames(session: CliSession, given: Flags): Promise<string[]> {
   const store = await session.store();
   const members = await store.command('smembers', `${prefixIn(given)}queues`);
   return [...(members as Iterable<string>)].sort();
@@ -105,9 +105,9 @@ async function names(session: CliSession, given: Given): Promise<string[]> {
 export async function queueNamed(
   session: CliSession,
   name: string,
-  given: Given,
+  given: Flags,
 ): Promise<JobQueue> {
-  const known = await names(session, given);
+  const known = await queueNames(session, given);
   if (known.includes(name))
     return new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
   const more =
@@ -117,10 +117,14 @@ export async function queueNamed(
   throw new CliError(`there is no queue ${name}; ${there}`);
 }
 
-async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
+async function listQueues(
+  session: CliSession,
+  _args: readonly string[],
+  given: Flags,
+): Promise<Answer> {
   const store = await session.store();
   const found = await Promise.all(
-    (await names(session, given)).map(async (queue) => {
+    (await queueNames(session, given)).map(async (queue) => {
       const read = async (): Promise<QueueStats> =>
         new JobQueue(store, queue, { prefix: prefixIn(given) }).admin.stats();
       return { queue: shownName(queue), ...(await statsOrProblem(read)) };
@@ -137,10 +141,10 @@ async function list(session: CliSession, _args: readonly string[], given: Given)
   return { lines: table(heading, rows), data: found };
 }
 
-async function stats(
+async function showStats(
   session: CliSession,
   [name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
   const { totals, ...now } = await admin.stats();
@@ -167,10 +171,10 @@ function prefixed(start: string, values: Readonly<Record<string, number>>): Reco
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [start + key, value]));
 }
 
-async function show(
+async function showJobs(
   session: CliSession,
   [name = '', id]: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
   if (id !== undefined) {
@@ -210,10 +214,10 @@ function jobTable(jobs: readonly JobInfo[]): string[] {
   return table(['JOB', 'STATE', ' TRIES', ' AGE', 'LAST ERROR'], rows);
 }
 
-async function replay(
+async function replayDeadJobs(
   session: CliSession,
   [name = '', ...ids]: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
   const count =
@@ -224,10 +228,10 @@ async function replay(
   };
 }
 
-async function purge(
+async function purgeDeadJobs(
   session: CliSession,
   [name = '', ...ids]: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
   const count =
@@ -244,7 +248,7 @@ function requireAllChanged(done: readonly boolean[], ids: readonly string[]): nu
   );
 }
 
-function pauseWith(what: 'pause' | 'resume'): Subcommand['run'] {
+function pauseOrResumeHandler(what: 'pause' | 'resume'): Subcommand['run'] {
   return async (session, [name = ''], given) => {
     const { admin } = await queueNamed(session, name, given);
     await admin[what]();

@@ -15,18 +15,18 @@ export const LEGACY_SUBCOMMANDS: readonly Subcommand[] = [
     'use removepeer',
     'to remove a member, use removepeer <id>',
   ),
-  { name: 'listnodes', args: '', help: 'list the members of this shard', run: nodes },
-  { name: 'nodeforkey', args: '<key>', help: 'print the nodes that store a key', run: nodesFor },
+  { name: 'listnodes', args: '', help: 'list the members of this shard', run: listNodes },
+  { name: 'nodeforkey', args: '<key>', help: 'print the nodes that store a key', run: nodesForKey },
   unsupported(
     'migrate',
     '[args...]',
     'move keys between shards',
     'use shards move <slots> <shard>',
   ),
-  { name: 'clusterstats', args: '', help: 'print node and key counts', run: stats },
+  { name: 'clusterstats', args: '', help: 'print node and key counts', run: showClusterStats },
   unsupported('rebalance', '', 'balance the shards', 'use shards rebalance'),
-  migrations('activemigrations', 'list running migrations'),
-  migrations('allmigrations', 'list all migrations'),
+  migrationListSubcommand('activemigrations', 'list running migrations'),
+  migrationListSubcommand('allmigrations', 'list all migrations'),
   unsupported('cancelmigration', '[args...]', 'cancel a migration', 'use shards stop'),
   unsupported(
     'graphql',
@@ -41,7 +41,7 @@ function unsupported(name: string, args: string, help: string, why: string): Sub
   return { name, args, help, run, isHidden: true };
 }
 
-function migrations(name: string, help: string): Subcommand {
+function migrationListSubcommand(name: string, help: string): Subcommand {
   const run = async (session: CliSession): Promise<Answer> => {
     const data = await askAboutShards(session, 'MOVES');
     const lines = data.map((move) => Object.values(move).join(' '));
@@ -50,30 +50,30 @@ function migrations(name: string, help: string): Subcommand {
   return { name, args: '', help, run, isHidden: true };
 }
 
-async function peers(session: CliSession): Promise<Record<string, string>[]> {
+async function listPeers(session: CliSession): Promise<Record<string, string>[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as string[]).map(peerFields);
 }
 
-async function nodes(session: CliSession): Promise<Answer> {
-  const found = (await peers(session)).map(({ id = '', resp = '' }) => ({ id, address: resp }));
+async function listNodes(session: CliSession): Promise<Answer> {
+  const found = (await listPeers(session)).map(({ id = '', resp = '' }) => ({ id, address: resp }));
   return { lines: found.map(({ id, address }) => `${id} ${address}`.trim()), data: found };
 }
 
-async function nodesFor(session: CliSession, [key = '']: readonly string[]): Promise<Answer> {
+async function nodesForKey(session: CliSession, [key = '']: readonly string[]): Promise<Answer> {
   const shards = new ShardClients(session);
   try {
     const all = await shards.list();
     const slot = keySlot(Buffer.from(key).latin1Slice());
     const owner = all.find(({ slots }) => slots.includes(slot));
-    if (owner === undefined) return await nodes(session);
+    if (owner === undefined) return await listNodes(session);
     return { lines: owner.members, data: owner.members.map((address) => ({ address })) };
   } finally {
     shards.close();
   }
 }
 
-async function stats(session: CliSession): Promise<Answer> {
-  const all = await peers(session);
+async function showClusterStats(session: CliSession): Promise<Answer> {
+  const all = await listPeers(session);
   const info = String(await session.ask(['INFO', 'keyspace']));
   const counts = [...info.matchAll(/^db\d+:keys=(\d+)/gm)].map(([, count]) => Number(count));
   const data = {

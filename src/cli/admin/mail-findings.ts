@@ -11,7 +11,7 @@ import type { Finding } from './findings.js';
 import type { CliSession } from './session.js';
 import { formatDuration, pluralize } from './table.js';
 
-const ADVICE =
+const NO_NODE_ADVICE =
   'Start helios-smtp, or bring a node back into service: helios-cli smtp return NODE. ' +
   'helios-cli queue lists the messages.';
 
@@ -21,8 +21,8 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
   const isServed = nodes.some(({ state }) => state === 'active');
   const failed = nodes
     .filter(({ state }) => state === 'failed')
-    .map((node) => failure(node, isServed));
-  const reported = nodes.filter(({ isRunning }) => isRunning).flatMap(ownProblems);
+    .map((node) => failedNodeFinding(node, isServed));
+  const reported = nodes.filter(({ isRunning }) => isRunning).flatMap(heartbeatFindings);
   if (isServed) return [...failed, ...reported];
   const legacy = new LegacyQueue(store, namespace);
   const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
@@ -36,19 +36,19 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
   const count = (isTaken ? 0 : ready + leased + delayed) + (legacyNodes === 0 ? legacyWaiting : 0);
   if (count === 0) return [...failed, ...reported];
   const what = `${pluralize(count, 'message')} in the mail queue, and no SMTP node in service`;
-  return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...reported];
+  return [{ level: 'problem', member: '', what, advice: NO_NODE_ADVICE }, ...failed, ...reported];
 }
 
 export function pauseFindings(destinations: readonly DestinationStatus[], now: number): Finding[] {
   const faulty = new Set(destinations.flatMap(({ nodes = [] }) => nodes));
   const everywhere = destinations.filter(({ nodes }) => nodes === undefined);
   return [
-    ...[...faulty].map((id) => faultyNode(id, destinations)),
-    ...sharedPauses(everywhere, now),
+    ...[...faulty].map((id) => faultyNodeFinding(id, destinations)),
+    ...clusterPauseFindings(everywhere, now),
   ];
 }
 
-function faultyNode(id: string, destinations: readonly DestinationStatus[]): Finding {
+function faultyNodeFinding(id: string, destinations: readonly DestinationStatus[]): Finding {
   const [first, ...others] = destinations.filter(({ nodes }) => nodes?.includes(id));
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other destination')}`;
   return {
@@ -61,7 +61,7 @@ function faultyNode(id: string, destinations: readonly DestinationStatus[]): Fin
   };
 }
 
-function sharedPauses(destinations: readonly DestinationStatus[], now: number): Finding[] {
+function clusterPauseFindings(destinations: readonly DestinationStatus[], now: number): Finding[] {
   const [first, ...others] = destinations.filter(({ until }) => until !== null && until > now);
   if (first === undefined) return [];
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other destination')}`;
@@ -71,7 +71,7 @@ function sharedPauses(destinations: readonly DestinationStatus[], now: number): 
 }
 
 /** Problems that a node reports in its heartbeat. */
-function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
+function heartbeatFindings({ id, facts: { problems } }: ClusterNode): Finding[] {
   if (!Array.isArray(problems)) return [];
   return problems.map((problem) => {
     const what = `SMTP node ${id}: ${String(problem)}`;
@@ -87,7 +87,7 @@ function adviceFor(problem: string): string {
 }
 
 /** `isServed`: another node delivers mail. */
-function failure({ id, until }: ClusterNode, isServed: boolean): Finding {
+function failedNodeFinding({ id, until }: ClusterNode, isServed: boolean): Finding {
   return {
     level: 'problem',
     member: '',

@@ -14,11 +14,11 @@ export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',
   args: '',
   options: [NAMESPACE],
-  run: show,
+  run: showRejections,
   help: 'show rate limit rejections of the last ten minutes, including Postfix',
 };
 
-async function show(
+async function showRejections(
   session: CliSession,
   _args: readonly string[],
   given: Readonly<Record<string, unknown>>,
@@ -29,7 +29,7 @@ async function show(
     lookAtCluster(store, prefix),
     lookAtCluster(store, policyPrefix(prefix)),
   ]);
-  const refusals = [...refusalsAt('SMTP node', nodes), ...refusalsAt('Postfix', postfix)].sort(
+  const refusals = [...rejectionsAt('SMTP node', nodes), ...rejectionsAt('Postfix', postfix)].sort(
     (a, b) => b.refused - a.refused,
   );
   const isDry = refusals.some(({ wouldRefuse }) => wouldRefuse > 0);
@@ -54,7 +54,7 @@ async function show(
   return { lines, data: { minutes: RECENT_MINUTES, refusals } };
 }
 
-interface Refusal {
+interface RejectionCount {
   readonly limit: string;
   readonly at: string;
   readonly of: 'SMTP node' | 'Postfix';
@@ -63,7 +63,7 @@ interface Refusal {
   readonly wouldRefuse: number;
 }
 
-function refusalsAt(of: Refusal['of'], nodes: readonly ClusterNode[]): Refusal[] {
+function rejectionsAt(of: RejectionCount['of'], nodes: readonly ClusterNode[]): RejectionCount[] {
   return nodes.flatMap((node) => {
     const refused = refusalsOf([node]);
     const warned = refusalsOf([node], 'would_refuse');

@@ -14,14 +14,14 @@ import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { formatDuration, pluralize, table } from './table.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 export const NAMESPACE: SubcommandOption = {
   flags: '--namespace <text>',
   help: 'store.namespace of the mail nodes (default: helios:mail:)',
 };
 /** Longer than the longest drain timeout. */
-const WAIT_MS = 660_000;
+const STATE_CHANGE_TIMEOUT_MS = 660_000;
 const POLL_MS = 250;
 
 export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
@@ -30,24 +30,24 @@ export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '',
     help: 'show the SMTP nodes',
     options: [NAMESPACE],
-    run: show,
+    run: listNodes,
   },
-  change(
+  stateSubcommand(
     'leave',
     'maintenance',
     'put an SMTP node into maintenance mode and wait until it is idle',
   ),
-  change('return', 'active', 'put an SMTP node back into service'),
+  stateSubcommand('return', 'active', 'put an SMTP node back into service'),
   {
     name: 'smtp remove',
     args: '<node>',
     options: [NAMESPACE],
-    run: remove,
+    run: removeNode,
     help: 'remove a permanently lost SMTP node from the list',
   },
 ];
 
-function change(word: string, state: WantedState, help: string): Subcommand {
+function stateSubcommand(word: string, state: WantedState, help: string): Subcommand {
   return {
     name: `smtp ${word}`,
     args: '<node>',
@@ -56,13 +56,13 @@ function change(word: string, state: WantedState, help: string): Subcommand {
     run: async (session, [id = ''], given) => {
       const store = await session.store();
       const prefix = prefixOf(given);
-      if (find(await lookAtCluster(store, prefix), id) === undefined) {
+      if (findNode(await lookAtCluster(store, prefix), id) === undefined) {
         throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
       }
       await wantState(store, prefix, id, state);
-      const deadline = systemClock.monotonic() + WAIT_MS;
+      const deadline = systemClock.monotonic() + STATE_CHANGE_TIMEOUT_MS;
       for (;;) {
-        const node = find(await lookAtCluster(store, prefix), id);
+        const node = findNode(await lookAtCluster(store, prefix), id);
         if (node === undefined || !node.isRunning) {
           throw new CliError(
             `${id} is not running; it will be ${STATE_LABELS[state]} when it starts`,
@@ -79,18 +79,18 @@ function change(word: string, state: WantedState, help: string): Subcommand {
 
 const STATE_LABELS = { active: 'in service', maintenance: 'out of service' } as const;
 
-export function prefixOf({ namespace }: Given): string {
+export function prefixOf({ namespace }: Flags): string {
   return String(namespace ?? 'helios:mail:');
 }
 
-function find({ nodes }: ClusterView, wanted: string): ClusterNode | undefined {
+function findNode({ nodes }: ClusterView, wanted: string): ClusterNode | undefined {
   return nodes.find(({ id }) => id === wanted);
 }
 
-async function remove(
+async function removeNode(
   session: CliSession,
   [id = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const outcome = await forgetNode(await session.store(), prefixOf(given), id);
   if (outcome === 'unknown') throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
@@ -107,7 +107,11 @@ function stateText({ state, isRunning, until }: ClusterNode): string {
   return state === 'failed' ? `failed ${ago} ago` : `${state}, stopped`;
 }
 
-async function show(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
+async function listNodes(
+  session: CliSession,
+  _args: readonly string[],
+  given: Flags,
+): Promise<Answer> {
   const view = await lookAtCluster(await session.store(), prefixOf(given));
   if (view.nodes.length === 0) return { lines: ['There are no SMTP nodes.'], data: view };
   const rows = view.nodes.map((node) => {

@@ -13,7 +13,7 @@ import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -21,7 +21,7 @@ export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '',
     help: 'list rate limit overrides',
     options: [NAMESPACE],
-    run: list,
+    run: listOverrides,
   },
   {
     name: 'smtp set-limit',
@@ -32,18 +32,22 @@ export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
       { flags: '--burst <number>', help: 'the size of a token bucket (default: max)' },
       NAMESPACE,
     ],
-    run: set,
+    run: setOverride,
   },
   {
     name: 'smtp unset-limit',
     args: '<limit> <who>',
     help: 'remove an override',
     options: [NAMESPACE],
-    run: unset,
+    run: removeOverride,
   },
 ];
 
-async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
+async function listOverrides(
+  session: CliSession,
+  _args: readonly string[],
+  given: Flags,
+): Promise<Answer> {
   const overrides = await new OverrideStore(await session.store(), prefixOf(given)).list();
   const rows = overrides.map(({ limit, target, max, per = '-', burst = '-' }) => [
     limit,
@@ -57,10 +61,10 @@ async function list(session: CliSession, _args: readonly string[], given: Given)
   return { lines, data: { overrides } };
 }
 
-async function set(
+async function setOverride(
   session: CliSession,
   [name = '', who = '', max = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { row, outdated } = await findLimit(session, prefixOf(given), name);
   const target = parseTarget(row.by, who);
@@ -77,10 +81,10 @@ async function set(
   return { lines, data: override };
 }
 
-async function unset(
+async function removeOverride(
   session: CliSession,
   [name = '', who = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const store = new OverrideStore(await session.store(), prefixOf(given));
   const overrides = (await store.list()).filter(({ limit }) => limit === name);
@@ -96,7 +100,7 @@ async function unset(
   return { lines: [`Removed the override of ${name} for ${found.target}.`], data: 'OK' };
 }
 
-/** Nodes publish their limits in their heartbeats. `outdated`: the ids of nodes that do not. */
+/** Finds a limit in the nodes' heartbeats. `outdated` lists nodes too old to publish limits. */
 async function findLimit(
   session: CliSession,
   namespace: string,

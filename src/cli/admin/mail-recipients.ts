@@ -15,22 +15,22 @@ export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   args: '[who]',
   help: 'clear the recipient verification cache: all of it, a domain or an address',
   options: [NAMESPACE],
-  run: forget,
+  run: forgetRecipients,
 };
 
 const SCAN_COUNT = 1_000;
 
-async function forget(
+async function forgetRecipients(
   session: CliSession,
   [who]: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  const isSelected = who === undefined ? () => true : selectorFor(who);
+  const isSelected = who === undefined ? () => true : addressMatcherFor(who);
   const prefix = mailKeys(prefixOf(given)).recipient('');
-  return atEachShard(session, (shard) => clear(shard, prefix, isSelected));
+  return atEachShard(session, (shard) => clearShardCache(shard, prefix, isSelected));
 }
 
-async function clear(
+async function clearShardCache(
   session: CliSession,
   prefix: string,
   isSelected: (address: string) => boolean,
@@ -57,7 +57,7 @@ async function clear(
   return { lines: [`Cleared ${pluralize(cleared, 'cached result')}.`], data: { cleared } };
 }
 
-function selectorFor(who: string): (address: string) => boolean {
+function addressMatcherFor(who: string): (address: string) => boolean {
   const at = who.lastIndexOf('@');
   const domain = parseDomainEntry(who.slice(at + 1));
   if (domain === null) throw new CliError(`"${who}" is neither an address nor a domain`);

@@ -20,21 +20,21 @@ export function visitProblems(
   const failed = nodes.filter(({ state }) => state === 'failed');
   return [
     ...failed.map(({ id }) => `${id} has failed. Restart it, or run "smtp remove ${id}".`),
-    ...separateCounters(visits),
-    ...differentLimits(nodes.filter(({ id }) => visits.some(({ node }) => node === id))),
-    ...hiddenClients(visits),
+    ...checkSharedCounter(visits),
+    ...checkEqualLimits(nodes.filter(({ id }) => visits.some(({ node }) => node === id))),
+    ...checkClientAddresses(visits),
   ];
 }
 
 /** With one shared counter, only the first request is allowed. */
-function separateCounters(visits: readonly NodeVisit[]): string[] {
+function checkSharedCounter(visits: readonly NodeVisit[]): string[] {
   const allowed = visits.filter(({ rateLimit }) => rateLimit === 'allowed');
   if (allowed.length <= 1) return [];
   const who = allowed.map(({ node, ratePrefix }) => `${node} (${ratePrefix})`).join(' and ');
   return [`${who} count separately. Give all nodes the same store.rate_limit_prefix.`];
 }
 
-function differentLimits([first, ...others]: readonly ClusterNode[]): string[] {
+function checkEqualLimits([first, ...others]: readonly ClusterNode[]): string[] {
   if (first === undefined) return [];
   const textOf = ({ facts: { limits } }: ClusterNode): string =>
     (Array.isArray(limits) ? limits : [])
@@ -46,7 +46,7 @@ function differentLimits([first, ...others]: readonly ClusterNode[]): string[] {
     .map(({ id }) => `${id} and ${first.id} have different values for the setting "limits".`);
 }
 
-function hiddenClients(visits: readonly NodeVisit[]): string[] {
+function checkClientAddresses(visits: readonly NodeVisit[]): string[] {
   // A translated address on a direct connection is that of a NAT gateway in front of the CLI.
   const translated = visits
     .filter(

@@ -31,24 +31,24 @@ export const MAIL_TEST_SUBCOMMAND: Subcommand = {
     NAMESPACE,
     { flags: '--no-direct', help: 'connect only to the given addresses, not to each node' },
   ],
-  run,
+  run: runSmtpTest,
 };
 
 const SMTP_PORT = 25;
 const IMPLICIT_TLS_PORT = 465;
 const HEADING = ['NODE', 'THROUGH', 'CLIENT SEEN', 'TEST LIMIT OF 1', ' QUEUED'];
 
-/** Makes one connection at a time, so that the test never holds more than one unit of a real limit. */
+/** Connects sequentially, so that the test uses at most one connection of any real limit. */
 class SmtpTest {
   readonly visits: NodeVisit[] = [];
   readonly failures: string[] = [];
   readonly #store: Store;
-  readonly #token = randomBytes(16).toString('hex');
-  readonly #key: string;
+  readonly #probeToken = randomBytes(16).toString('hex');
+  readonly #reportKey: string;
 
   constructor(store: Store, namespace: string) {
     this.#store = store;
-    this.#key = mailKeys(namespace).test(this.#token);
+    this.#reportKey = mailKeys(namespace).test(this.#probeToken);
   }
 
   async visitNode({ id, facts }: ClusterNode): Promise<void> {
@@ -62,33 +62,33 @@ class SmtpTest {
       hasImplicitTls: facts.implicit_tls === true,
       proxyFrom: facts.proxy_from.map(String),
     };
-    const visit = await this.#visit(target, id);
+    const visit = await this.#probe(target, id);
     if (visit === null || visit.node === id) return;
     this.failures.push(`${visit.node} answers at the address of ${id}. Check proxy.address.`);
   }
 
-  /** Stops at the first failure, because only a successful connection is refunded. */
+  /** Stops at the first failure, because failed probes count against the real rate limits. */
   async visitBalancer(target: SmtpTestTarget, nodeCount: number): Promise<void> {
     const reached = new Set<string>();
     for (let tries = 0; tries < 2 * nodeCount && reached.size < nodeCount; tries++) {
-      const visit = await this.#visit(target, null);
+      const visit = await this.#probe(target, null);
       if (visit === null) return;
       reached.add(visit.node);
     }
   }
 
   async close(): Promise<void> {
-    await this.#store.command('del', this.#key);
+    await this.#store.command('del', this.#reportKey);
   }
 
   /** `id` is null for an address from the command line. */
-  async #visit(target: SmtpTestTarget, id: string | null): Promise<NodeVisit | null> {
+  async #probe(target: SmtpTestTarget, id: string | null): Promise<NodeVisit | null> {
     const address = formatEndpoint(target);
-    await this.#store.command('set', this.#key, '', 'PX', PROBE_MS);
+    await this.#store.command('set', this.#reportKey, '', 'PX', PROBE_MS);
     try {
-      const { reply, ...local } = await sendProbe(target, probeAddress(this.#token));
-      const report = await this.#store.command('get', this.#key);
-      if (!report) throw new Error(explain(reply));
+      const { reply, ...local } = await sendProbe(target, probeAddress(this.#probeToken));
+      const report = await this.#store.command('get', this.#reportKey);
+      if (!report) throw new Error(explainMissingReport(reply));
       const visit = {
         ...(JSON.parse(String(report)) as ProbeReport),
         ...local,
@@ -104,14 +104,14 @@ class SmtpTest {
   }
 }
 
-function explain(reply: string): string {
+function explainMissingReport(reply: string): string {
   if (reply.includes(UNKNOWN_TEST.message)) {
     return 'the node uses another queue. Compare store.url and store.namespace.';
   }
   return reply.startsWith('2') ? 'the server is not an SMTP node of Helios 0.4.0 or later.' : reply;
 }
 
-function targetOf(text: string): SmtpTestTarget {
+function parseTarget(text: string): SmtpTestTarget {
   const at = parseEndpoint(/^[^:]*$|\]$/.test(text) ? `${text}:${SMTP_PORT}` : text, false);
   if (at instanceof InvalidValue || /^\d+$/.test(text)) {
     throw new CliError(`${text} is not an address; expected host or host:port`);
@@ -119,12 +119,12 @@ function targetOf(text: string): SmtpTestTarget {
   return { ...at, hasImplicitTls: at.port === IMPLICIT_TLS_PORT, proxyFrom: [] };
 }
 
-async function run(
+async function runSmtpTest(
   session: CliSession,
   addresses: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  const balancers = addresses.map(targetOf);
+  const balancers = addresses.map(parseTarget);
   const isDirect = given.direct !== false;
   if (!isDirect && balancers.length === 0) throw new CliError('--no-direct needs an address');
   const store = await session.store();
@@ -135,10 +135,10 @@ async function run(
   for (const node of isDirect ? active : []) await test.visitNode(node);
   for (const target of balancers) await test.visitBalancer(target, active.length);
   await test.close();
-  return answerOf(test, nodes);
+  return formatTestResult(test, nodes);
 }
 
-function answerOf({ visits, failures }: SmtpTest, nodes: readonly ClusterNode[]): Answer {
+function formatTestResult({ visits, failures }: SmtpTest, nodes: readonly ClusterNode[]): Answer {
   const problems = [...failures, ...visitProblems(visits, nodes)];
   const reached = new Set(visits.map(({ node }) => node));
   const untested = nodes

@@ -7,46 +7,46 @@ import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
-const WAIT = {
+const WAIT_OPTION = {
   flags: '--wait',
   help: 'wait until the node has caught up and has its role',
 } as const;
-const REPLICA = { flags: '--replica', help: 'make it a permanent read replica' } as const;
-const SPARE = {
+const REPLICA_OPTION = { flags: '--replica', help: 'make it a permanent read replica' } as const;
+const SPARE_OPTION = {
   flags: '--spare',
   help: 'make it a read replica that can replace a voter',
 } as const;
 
 export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   {
-    ...raft('addpeer', '<id> <addr>', 'add the node at this Raft address (host:port)'),
-    run: add,
-    options: [WAIT, REPLICA, SPARE],
+    ...raftAction('addpeer', '<id> <addr>', 'add the node at this Raft address (host:port)'),
+    run: addPeer,
+    options: [WAIT_OPTION, REPLICA_OPTION, SPARE_OPTION],
   },
-  raft('removepeer', '<id>', 'remove a member; its data is not deleted'),
-  raft('promote', '<id>', 'promote a learner to voter'),
+  raftAction('removepeer', '<id>', 'remove a member; its data is not deleted'),
+  raftAction('promote', '<id>', 'promote a learner to voter'),
   {
-    ...raft('demote', '<id>', 'make a member a read replica'),
+    ...raftAction('demote', '<id>', 'make a member a read replica'),
     run: async (session, args, options) =>
       formatReply(
         await session.ask(['RAFT.DEMOTE', ...args, ...(await roleOption(session, options))]),
       ),
-    options: [SPARE],
+    options: [SPARE_OPTION],
   },
   {
     name: 'replication',
     args: '[voters]',
     help: 'show or set the replication factor; 0: every member votes',
-    run: replication,
+    run: showOrSetFactor,
   },
-  raft('replace', '<old> <id> <addr>', 'replace a member with a new node'),
-  raft(
+  raftAction('replace', '<old> <id> <addr>', 'replace a member with a new node'),
+  raftAction(
     'readmit',
     '<id> [addr]',
     'readmit a member that lost its disk, optionally at a new address',
   ),
-  raft('transfer', '[id]', 'transfer leadership to this voter, or to the most caught-up one'),
-  raft('reset', '<id>', 'delete the data of the node at --host and --port; <id> must match'),
+  raftAction('transfer', '[id]', 'transfer leadership to this voter, or to the most caught-up one'),
+  raftAction('reset', '<id>', 'delete the data of the node at --host and --port; <id> must match'),
   {
     name: 'recover',
     args: '<id>',
@@ -57,8 +57,8 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
         await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])]),
       ),
   },
-  raft('unfence', '<id>', 'let a fenced node that started a second cluster serve it again'),
-  raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
+  raftAction('unfence', '<id>', 'let a fenced node that started a second cluster serve it again'),
+  raftAction('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
     name: 'snapshot',
     args: '',
@@ -69,11 +69,11 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'listpeers',
     args: '',
     help: 'list the members as the connected node sees them',
-    run: list,
+    run: listPeers,
   },
 ];
 
-function raft(name: string, args: string, help: string): Subcommand {
+function raftAction(name: string, args: string, help: string): Subcommand {
   const command = `RAFT.${name.toUpperCase()}`;
   return {
     name,
@@ -83,7 +83,7 @@ function raft(name: string, args: string, help: string): Subcommand {
   };
 }
 
-async function list(session: CliSession): Promise<Answer> {
+async function listPeers(session: CliSession): Promise<Answer> {
   const lines = await peerLines(session);
   return { lines, data: lines.map(peerFields) };
 }
@@ -92,7 +92,7 @@ async function peerLines(session: CliSession): Promise<string[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
 }
 
-/** The fields of a line of RAFT.LISTPEERS and the like. A value may have spaces. */
+/** Parses a line of `name=value` fields, as in RAFT.LISTPEERS. Values may contain spaces. */
 export function peerFields(line: string): Record<string, string> {
   return Object.fromEntries(
     line.split(/ (?=\w+=)/).map((field) => {
@@ -109,7 +109,7 @@ async function replicationFactor(session: CliSession, feature: string): Promise<
   throw new CliError(`${feature} needs version 0.4.0 or later on all members`);
 }
 
-async function replication(session: CliSession, args: readonly string[]): Promise<Answer> {
+async function showOrSetFactor(session: CliSession, args: readonly string[]): Promise<Answer> {
   const factor = await replicationFactor(session, 'a replication factor');
   if (args.length > 0) return formatReply(await session.ask(['RAFT.REPLICATION', ...args]));
   return { lines: [factor === 0 ? '0 (unset)' : String(factor)], data: factor };
@@ -126,14 +126,14 @@ async function roleOption(
   return roles;
 }
 
-/** A replica of a busy leader always lacks the latest entries. */
-function isCurrentReplica({ stays, state, lag, lag_seconds }: Record<string, string>): boolean {
+/** Tolerates a lag below one second, because a replica of a busy leader never reaches zero. */
+function isCaughtUpReplica({ stays, state, lag, lag_seconds }: Record<string, string>): boolean {
   return stays !== undefined && state === 'replicate' && (lag === '0' || Number(lag_seconds) < 1);
 }
 
 const POLL_MS = 500;
 
-async function add(
+async function addPeer(
   session: CliSession,
   args: readonly string[],
   options: Readonly<Record<string, unknown>>,
@@ -146,7 +146,7 @@ async function add(
     const peer = peers.find(({ id }) => id === args[0]);
     if (peer === undefined) throw new CliError(`${args[0]} is no longer a member`);
     if (peer.role !== 'learner') return { lines: [`${args[0]} is a voter`], data: 'OK' };
-    if (isCurrentReplica(peer)) return { lines: [`${args[0]} is a read replica`], data: 'OK' };
+    if (isCaughtUpReplica(peer)) return { lines: [`${args[0]} is a read replica`], data: 'OK' };
     const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} remaining`;
     if (line !== before) session.progress(line);
     before = line;

@@ -16,7 +16,7 @@ export interface NodeAddress {
 export interface NodeCredentials {
   /** Empty for the default user. */
   readonly username: string;
-  /** Empty for none. */
+  /** Empty if no password is needed. */
   readonly password: string;
   /** Null without TLS. */
   readonly tls: ConnectionOptions | null;
@@ -34,14 +34,14 @@ export class NodeClient {
   readonly at: NodeAddress;
   readonly address: string;
   readonly #redis: Redis;
-  readonly #connectMs: number;
+  readonly #connectTimeoutMs: number;
   #lastError = '';
 
   /** `connectMs` also limits how long the node may take to accept the login. */
   constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
     const { username, password, tls, discoverySecrets: secrets = [] } = access;
     this.at = at;
-    this.#connectMs = connectMs;
+    this.#connectTimeoutMs = connectMs;
     this.address = formatEndpoint(at);
     this.#redis = new Redis({
       ...at,
@@ -67,24 +67,24 @@ export class NodeClient {
   /** Rejects with UnreachableError if the connection or the login fails. */
   async connect(): Promise<void> {
     try {
-      await withTimeout(this.#connectMs, this.#redis.connect());
+      await withTimeout(this.#connectTimeoutMs, this.#redis.connect());
     } catch (error) {
-      throw this.#unreachable(this.#lastError || (error as Error).message);
+      throw this.#connectionError(this.#lastError || (error as Error).message);
     }
   }
 
   /** Resolves with the reply. Rejects with the error of the node, or with UnreachableError. */
   ask([word, ...args]: Words, withinMs = REPLY_TIMEOUT_MS): Promise<unknown> {
-    return this.#reply(withinMs, this.#redis.call(String(word), args));
+    return this.#awaitReply(withinMs, this.#redis.call(String(word), args));
   }
 
   /** Like ask(), but returns binary replies. */
   askBytes([word, ...args]: Words): Promise<Buffer | null> {
     const reply = this.#redis.callBuffer(String(word), ...args);
-    return this.#reply(REPLY_TIMEOUT_MS, reply as Promise<Buffer | null>);
+    return this.#awaitReply(REPLY_TIMEOUT_MS, reply as Promise<Buffer | null>);
   }
 
-  async #reply<Reply>(withinMs: number, reply: Promise<Reply>): Promise<Reply> {
+  async #awaitReply<Reply>(withinMs: number, reply: Promise<Reply>): Promise<Reply> {
     try {
       return await withTimeout(withinMs, reply);
     } catch (error) {
@@ -101,7 +101,7 @@ export class NodeClient {
     this.#redis.disconnect();
   }
 
-  #unreachable(reason: string): UnreachableError {
+  #connectionError(reason: string): UnreachableError {
     if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
       return new LoginRejectedError(this.address);
     }

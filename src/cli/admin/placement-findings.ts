@@ -3,7 +3,7 @@
 import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 
-const CHECKS = [missingZones, zoneLoss, priorities, replicationFactor, ignoredRoles];
+const CHECKS = [checkZonesSet, checkZoneLoss, checkPriorities, checkVoterCount, checkRoles];
 
 export function placementFindings(view: StoreView): Finding[] {
   return CHECKS.flatMap((check) => check(view));
@@ -17,7 +17,7 @@ function votersIn({ members }: StoreView): MemberView[] {
   return members.filter(({ role }) => role !== 'learner');
 }
 
-function missingZones({ members }: StoreView): Finding[] {
+function checkZonesSet({ members }: StoreView): Finding[] {
   const missing = members.filter(({ zone }) => zone === '');
   if (missing.length === members.length) return [];
   const advice = 'Set availability_zone. Members without a zone are treated as sharing one.';
@@ -25,7 +25,7 @@ function missingZones({ members }: StoreView): Finding[] {
 }
 
 /** A cluster that runs in a single zone is not meant to survive its loss. */
-function zoneLoss(view: StoreView): Finding[] {
+function checkZoneLoss(view: StoreView): Finding[] {
   const zones = new Set(view.members.map(({ zone }) => zone));
   if (zones.size < 2) return [];
   const voters = votersIn(view);
@@ -41,7 +41,7 @@ function zoneLoss(view: StoreView): Finding[] {
   });
 }
 
-function priorities(view: StoreView): Finding[] {
+function checkPriorities(view: StoreView): Finding[] {
   const voters = votersIn(view);
   if (voters.length === 0) return [];
   const highest = Math.max(...voters.map(({ priority }) => priority));
@@ -66,7 +66,7 @@ function priorities(view: StoreView): Finding[] {
   ];
 }
 
-function replicationFactor(view: StoreView): Finding[] {
+function checkVoterCount(view: StoreView): Finding[] {
   const { members, leader } = view;
   const info = members.find(({ id }) => id === leader)?.info ?? null;
   const factor = numberIn(info, 'raft_replication_factor');
@@ -89,7 +89,7 @@ function replicationFactor(view: StoreView): Finding[] {
   return found;
 }
 
-function ignoredRoles(view: StoreView): Finding[] {
+function checkRoles(view: StoreView): Finding[] {
   if (view.leader === '') return [];
   return votersIn(view)
     .filter(({ info }) => info?.get('raft_configured_role') === 'replica')

@@ -41,7 +41,7 @@ import { TOP_SUBCOMMAND } from './top.js';
 
 export { terminalOn } from './terminal.js';
 
-const SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
+const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
   ['Cluster:', [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND]],
   ['Members:', MEMBER_SUBCOMMANDS],
   ['Sharding:', SHARD_SUBCOMMANDS],
@@ -62,7 +62,7 @@ const SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subco
   ['Legacy commands:', [...GROUP_ALIASES, ...LEGACY_SUBCOMMANDS]],
 ];
 
-interface Options {
+interface GlobalFlags {
   readonly host?: string;
   readonly port?: number;
   readonly url?: string;
@@ -77,9 +77,9 @@ interface Options {
   readonly insecure?: boolean;
 }
 
-const PORT = 6379;
+const DEFAULT_PORT = 6379;
 
-const GLOBAL: readonly (readonly [flags: string, help: string])[] = [
+const GLOBAL_OPTIONS: readonly (readonly [flags: string, help: string])[] = [
   ['-u, --url <url>', 'connection URL (or VALKEY_URL): valkey://:password@host:port,host:port'],
   ['--user <name>', 'ACL user (default: default)'],
   ['-a, --password <password>', 'password (or HELIOS_PASSWORD)'],
@@ -91,7 +91,7 @@ const GLOBAL: readonly (readonly [flags: string, help: string])[] = [
   ['--json', 'print JSON'],
 ];
 
-const NOTES = `
+const HELP_FOOTER = `
 Without --host, --port or --url, helios-cli connects to VALKEY_URL, or else to 127.0.0.1.
 One node is enough: the other nodes are discovered automatically.
 
@@ -107,25 +107,25 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
   const program = new Command('helios-cli')
     .description('Manages a Helios cluster, its mail queue and its job queues.')
     .option('--host <hosts>', 'node to connect to, or several: host[:port],...')
-    .addOption(new Option('-p, --port <port>', 'client port (default: 6379)').argParser(portOf))
+    .addOption(new Option('-p, --port <port>', 'client port (default: 6379)').argParser(parsePort))
     .version(`helios-cli ${packageVersion()}`, '-v, --version', 'print the version')
     .exitOverride()
     .showSuggestionAfterError()
-    .addHelpText('after', NOTES)
+    .addHelpText('after', HELP_FOOTER)
     .configureOutput({
       writeOut: (text) => text.trimEnd().split('\n').forEach(terminal.out),
       writeErr: (text) => text.trimEnd().split('\n').forEach(terminal.error),
     });
-  for (const [flags, help] of GLOBAL) program.option(flags, help);
-  const subcommands = SECTIONS.flatMap(([, some]) => some);
+  for (const [flags, help] of GLOBAL_OPTIONS) program.option(flags, help);
+  const subcommands = HELP_SECTIONS.flatMap(([, some]) => some);
   const sections = [
-    ...SECTIONS,
+    ...HELP_SECTIONS,
     ['Shell:', [completionSubcommand(subcommands, program.options)]] as const,
   ];
   for (const [heading, some] of sections) {
     for (const subcommand of some) {
       declare(program, subcommand, heading, async (words, given) => {
-        status = await run(subcommand, words, given, program.opts<Options>(), terminal);
+        status = await execute(subcommand, words, given, program.opts<GlobalFlags>(), terminal);
       });
     }
   }
@@ -144,7 +144,7 @@ type Action = (words: readonly string[], given: Readonly<Record<string, unknown>
 
 function declare(program: Command, subcommand: Subcommand, heading: string, action: Action): void {
   const [first = '', second] = subcommand.name.split(' ');
-  const parent = second === undefined ? program : parentOf(program, first, heading);
+  const parent = second === undefined ? program : parentCommand(program, first, heading);
   const kind = {
     hidden: subcommand.isHidden === true,
     isDefault: subcommand.isDefault ?? second === 'list',
@@ -167,7 +167,7 @@ const PARENT_HELP: Readonly<Record<string, string>> = {
   smtp: 'manage SMTP nodes, maintenance mode and rate limits',
 };
 
-function parentOf(program: Command, name: string, heading: string): Command {
+function parentCommand(program: Command, name: string, heading: string): Command {
   const known = program.commands.find((command) => command.name() === name);
   return (
     known ??
@@ -178,16 +178,16 @@ function parentOf(program: Command, name: string, heading: string): Command {
   );
 }
 
-async function run(
+async function execute(
   subcommand: Subcommand,
   words: readonly string[],
   given: Readonly<Record<string, unknown>>,
-  options: Options,
+  options: GlobalFlags,
   terminal: Terminal,
 ): Promise<number> {
   let session: CliSession | null = null;
   try {
-    const at = await addressOf(options, terminal.env.VALKEY_URL);
+    const at = await resolveAddress(options, terminal.env.VALKEY_URL);
     session = openSession(options, terminal, at);
     const answer = await subcommand.run(session, words, given);
     if (answer === undefined) return STATUS.done;
@@ -195,13 +195,13 @@ async function run(
     else for (const line of answer.lines) terminal.out(line);
     return answer.status ?? STATUS.done;
   } catch (error) {
-    return report(error, terminal);
+    return reportError(error, terminal);
   } finally {
     session?.close();
   }
 }
 
-function report(error: unknown, terminal: Terminal): number {
+function reportError(error: unknown, terminal: Terminal): number {
   const text = error instanceof Error ? error.message : String(error);
   const isReply = error instanceof Error && error.name === 'ReplyError';
   const isKnown = error instanceof CliError || error instanceof OperationalError || isReply;
@@ -211,7 +211,7 @@ function report(error: unknown, terminal: Terminal): number {
   return isUnknown ? STATUS.unknown : STATUS.failed;
 }
 
-function openSession(options: Options, terminal: Terminal, at: StoreAddress): CliSession {
+function openSession(options: GlobalFlags, terminal: Terminal, at: StoreAddress): CliSession {
   const { env } = terminal;
   const password = options.password ?? (at.password || (env.HELIOS_PASSWORD ?? ''));
   const urls = commandLine().filter((word) => /:\/\/.*@/.test(word));
@@ -224,13 +224,14 @@ function openSession(options: Options, terminal: Terminal, at: StoreAddress): Cl
 }
 
 /** Precedence: --host, --url, --port, VALKEY_URL. */
-async function addressOf(
-  { host, port, url }: Options,
+async function resolveAddress(
+  { host, port, url }: GlobalFlags,
   fromEnvironment: string | undefined,
 ): Promise<StoreAddress> {
-  const usual = `valkey://127.0.0.1:${port ?? PORT}`;
+  const usual = `valkey://127.0.0.1:${port ?? DEFAULT_PORT}`;
   const others = url ?? (port === undefined && fromEnvironment ? fromEnvironment : usual);
-  const text = host === undefined ? others : `valkey://${hosts(host, port ?? PORT)}`;
+  const text =
+    host === undefined ? others : `valkey://${withDefaultPort(host, port ?? DEFAULT_PORT)}`;
   const found = parseStoreUrl(text);
   if (typeof found !== 'string') {
     const { service } = found;
@@ -244,7 +245,7 @@ async function addressOf(
   throw new CliError(`${name}: ${found}`);
 }
 
-function hosts(text: string, port: number): string {
+function withDefaultPort(text: string, port: number): string {
   const each = text.split(',').map((word) => {
     const host = isIPv6(word) ? `[${word}]` : word;
     return /(?:^[^:]*|\])$/.test(host) ? `${host}:${port}` : host;
@@ -252,7 +253,7 @@ function hosts(text: string, port: number): string {
   return each.join(',');
 }
 
-function tlsOptions({ cacert, cert, key, insecure }: Options): ConnectionOptions {
+function tlsOptions({ cacert, cert, key, insecure }: GlobalFlags): ConnectionOptions {
   const files = Object.entries({ ca: cacert, cert, key }).filter(([, file]) => file !== undefined);
   try {
     const read = files.map(([name, file]) => [name, asciiText(readFileSync(file!))] as const);
@@ -262,7 +263,7 @@ function tlsOptions({ cacert, cert, key, insecure }: Options): ConnectionOptions
   }
 }
 
-function portOf(text: string): number {
+function parsePort(text: string): number {
   const port = Number(text);
   if (Number.isInteger(port) && port >= 1 && port <= 65_535) return port;
   throw new InvalidArgumentError('expected a number from 1 to 65535');

@@ -5,8 +5,8 @@ import type { Finding } from './findings.js';
 import type { CliSession } from './session.js';
 import { bytesText } from './table.js';
 
-const WARNING_SHARE = 0.8;
-const ADVICE =
+const WARNING_RATIO = 0.8;
+const FULL_QUEUE_ADVICE =
   'helios-cli queue shows why mail is waiting. Delivery continues and frees the space. ' +
   'To queue more, raise queue.max_size or give the store more memory and disk space.';
 
@@ -25,11 +25,11 @@ export async function queueSizeFindings(
     }));
   const worst =
     reports.find(({ refusal }) => refusal !== '') ??
-    reports.find(({ bytes, maxBytes }) => maxBytes > 0 && bytes >= WARNING_SHARE * maxBytes);
+    reports.find(({ bytes, maxBytes }) => maxBytes > 0 && bytes >= WARNING_RATIO * maxBytes);
   if (worst === undefined) return [];
   const { bytes, maxBytes, refusal } = worst;
   const size = bytesText(bytes) + (maxBytes > 0 ? ` of ${bytesText(maxBytes)}` : '');
   const state = refusal === '' ? 'the mail queue is nearly full' : `new mail gets 452: ${refusal}`;
   const level = refusal === '' ? 'warning' : 'problem';
-  return [{ level, member: '', what: `${state} (${size} queued)`, advice: ADVICE }];
+  return [{ level, member: '', what: `${state} (${size} queued)`, advice: FULL_QUEUE_ADVICE }];
 }

@@ -21,9 +21,9 @@ import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { bytesText, countText, formatDuration, pluralize, table } from './table.js';
 import { span, wholeNumber, wordsOf } from './values.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
-const FILTER: readonly SubcommandOption[] = [
+const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
     flags: '--state <states>',
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
@@ -34,9 +34,9 @@ const FILTER: readonly SubcommandOption[] = [
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: span },
   NAMESPACE,
 ];
-const ALL: SubcommandOption = { flags: '--all', help: 'all messages' };
+const ALL_OPTION: SubcommandOption = { flags: '--all', help: 'all messages' };
 const DEFAULT_LIMIT = 10_000;
-const LIMIT: SubcommandOption = {
+const LIMIT_OPTION: SubcommandOption = {
   flags: '--limit <n>',
   help: `maximum number of messages to list (default: ${DEFAULT_LIMIT})`,
   read: wholeNumber,
@@ -47,41 +47,41 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'queue list',
     args: '',
     help: 'list messages, the oldest first',
-    options: [...FILTER, LIMIT],
-    run: list,
+    options: [...FILTER_OPTIONS, LIMIT_OPTION],
+    run: listMessages,
   },
   {
     name: 'queue summary',
     args: '',
     help: 'count messages by domain and age in minutes',
-    options: [...FILTER, { flags: '--senders', help: 'group by sender domain' }],
-    run: summary,
+    options: [...FILTER_OPTIONS, { flags: '--senders', help: 'group by sender domain' }],
+    run: showSummary,
   },
   {
     name: 'queue destinations',
     args: '',
     help: 'list destinations that are throttled or paused',
     options: [NAMESPACE],
-    run: destinations,
+    run: listDestinations,
   },
   {
     name: 'queue show',
     args: '<id>',
     help: 'show envelope, header and last reply',
     options: [NAMESPACE],
-    run: show,
+    run: showMessage,
   },
   {
     name: 'queue cat',
     args: '<id>',
     help: 'print a message as it was received',
     options: [NAMESPACE],
-    run: cat,
+    run: printRawMessage,
   },
-  change('retry', 'deliver deferred messages now', 'to be delivered now'),
-  change('hold', 'put messages on hold', 'on hold'),
-  change('release', 'deliver messages that are on hold', 'released'),
-  change('delete', 'delete messages without sending a bounce', 'deleted'),
+  bulkSubcommand('retry', 'deliver deferred messages now', 'to be delivered now'),
+  bulkSubcommand('hold', 'put messages on hold', 'on hold'),
+  bulkSubcommand('release', 'deliver messages that are on hold', 'released'),
+  bulkSubcommand('delete', 'delete messages without sending a bounce', 'deleted'),
   {
     name: 'queue flush',
     args: '',
@@ -91,12 +91,12 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-function change(what: MailChange, help: string, done: string): Subcommand {
+function bulkSubcommand(what: MailChange, help: string, done: string): Subcommand {
   return {
     name: `queue ${what}`,
     args: '[id...]',
     help,
-    options: [...FILTER, ALL],
+    options: [...FILTER_OPTIONS, ALL_OPTION],
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
       if (ids.length > 0 && isChosen) throw new CliError('expected ids or options, not both');
@@ -107,11 +107,11 @@ function change(what: MailChange, help: string, done: string): Subcommand {
   };
 }
 
-async function controlOf(session: CliSession, given: Given): Promise<QueueControl> {
+async function openQueue(session: CliSession, given: Flags): Promise<QueueControl> {
   return new QueueControl(await session.store(), prefixOf(given), systemClock);
 }
 
-function filterOf({ state, from, to, older }: Given): MailFilter {
+function filterOf({ state, from, to, older }: Flags): MailFilter {
   return {
     ...(state === undefined ? {} : { states: state as MailFilter['states'] & object }),
     ...(from === undefined ? {} : { from: String(from) }),
@@ -120,8 +120,12 @@ function filterOf({ state, from, to, older }: Given): MailFilter {
   };
 }
 
-async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
-  const control = await controlOf(session, given);
+async function listMessages(
+  session: CliSession,
+  _args: readonly string[],
+  given: Flags,
+): Promise<Answer> {
+  const control = await openQueue(session, given);
   const found = await control.list(filterOf(given), Number(given.limit ?? DEFAULT_LIMIT));
   const now = Date.now();
   return {
@@ -138,13 +142,13 @@ function entryLines(entry: MailEntry, now: number): string[] {
   const recipients = to.slice(0, RECIPIENTS_SHOWN).join(', ') + more;
   const tried = attempts === 0 ? '' : ` after ${pluralize(attempts, 'attempt')}`;
   const lines = [
-    `${id}  ${state}${tried}${dueText(entry, now)}`,
+    `${id}  ${state}${tried}${nextAttemptText(entry, now)}`,
     `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
   return reason === '' ? lines : [...lines, `    ${reason}`];
 }
 
-function dueText({ state, at }: MailEntry, now: number): string {
+function nextAttemptText({ state, at }: MailEntry, now: number): string {
   return state === 'deferred' && at !== null
     ? `, next in ${formatDuration(Math.max(0, at - now))}`
     : '';
@@ -161,12 +165,12 @@ function totalLine({ total, messages }: MailList): string {
   return `${pluralize(total, 'message')}${most}: ${counts.filter((text) => text !== '').join(', ')}.`;
 }
 
-async function summary(
+async function showSummary(
   session: CliSession,
   _args: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const control = await controlOf(session, given);
+  const control = await openQueue(session, given);
   const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
   const restricted = await control.destinations();
   const below = restricted.length === 0 ? [] : ['', ...destinationLines(restricted)];
@@ -181,12 +185,12 @@ async function summary(
   return { lines: [...table(heading, rows), ...below], data: domains };
 }
 
-async function destinations(
+async function listDestinations(
   session: CliSession,
   _args: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const found = await (await controlOf(session, given)).destinations();
+  const found = await (await openQueue(session, given)).destinations();
   if (found.length === 0) return { lines: ['No destination is throttled or paused.'], data: [] };
   return { lines: destinationLines(found), data: found };
 }
@@ -200,13 +204,13 @@ function destinationLines(found: readonly DestinationStatus[]): string[] {
   return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
 }
 
-async function show(
+async function showMessage(
   session: CliSession,
   [id = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const found = await (await controlOf(session, given)).show(id);
-  if (found === null) throw noMessage(id);
+  const found = await (await openQueue(session, given)).show(id);
+  if (found === null) throw notInQueueError(id);
   return { lines: detailLines(found, Date.now()), data: found };
 }
 
@@ -217,7 +221,7 @@ function detailLines(found: MailDetails, now: number): string[] {
   const login = found.user === '' ? '' : ` as ${found.user}`;
   const rows = [
     ['Queue id', id],
-    ['State', state + dueText(found, now)],
+    ['State', state + nextAttemptText(found, now)],
     ['Received', time],
     ['', `${client}${login} by ${found.node}`],
     ['Size', bytesText(bytes)],
@@ -231,17 +235,17 @@ function detailLines(found: MailDetails, now: number): string[] {
   return header === '' ? lines : [...lines, '', ...header.split(/\r?\n/)];
 }
 
-async function cat(
+async function printRawMessage(
   session: CliSession,
   [id = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<undefined> {
-  const body = await (await controlOf(session, given)).body(id);
-  if (body === null) throw noMessage(id);
+  const body = await (await openQueue(session, given)).body(id);
+  if (body === null) throw notInQueueError(id);
   for await (const bytes of body) session.terminal.write(bytes);
 }
 
-function noMessage(id: string): CliError {
+function notInQueueError(id: string): CliError {
   return new CliError(`${id} is not in the queue: it was delivered, returned or deleted`);
 }
 
@@ -250,13 +254,13 @@ async function changeByIds(
   what: MailChange,
   done: string,
   ids: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const control = await controlOf(session, given);
+  const control = await openQueue(session, given);
   const changed = await control.change(what, ids);
   const count = changed.filter(Boolean).length;
   const others = ids.filter((_, at) => changed[at] !== true);
-  if (others.length === 0) return changedText(count, done);
+  if (others.length === 0) return changedCountAnswer(count, done);
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
   const why = others.map((id, at) => `${id} is ${states[at] ?? 'not in the queue'}`);
   throw new CliError([...why, `${pluralize(count, 'message')} ${done}`].join('\n'));
@@ -266,14 +270,14 @@ async function changeAll(
   session: CliSession,
   what: MailChange,
   done: string,
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const control = await controlOf(session, given);
+  const control = await openQueue(session, given);
   const onProgress = (count: number): void =>
     session.progress(`${pluralize(count, 'message')} ${done}`);
-  return changedText(await control.changeAll(what, filterOf(given), onProgress), done);
+  return changedCountAnswer(await control.changeAll(what, filterOf(given), onProgress), done);
 }
 
-function changedText(count: number, done: string): Answer {
+function changedCountAnswer(count: number, done: string): Answer {
   return { lines: [`${pluralize(count, 'message')} ${done}.`], data: { changed: count } };
 }

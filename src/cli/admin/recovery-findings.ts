@@ -5,14 +5,14 @@ import type { Finding } from './findings.js';
 
 export function recoveryFindings({ members }: StoreView): Finding[] {
   return members.flatMap(({ id, info }): Finding[] => {
-    const found = info && (fence(id, info) ?? splitBrain(info));
+    const found = info && (diagnoseFence(id, info) ?? diagnoseSplitBrain(info));
     return found === null ? [] : [{ level: 'problem', member: id, ...found }];
   });
 }
 
 type Diagnosis = Pick<Finding, 'what' | 'advice'> | null;
 
-function fence(id: string, info: Info): Diagnosis {
+function diagnoseFence(id: string, info: Info): Diagnosis {
   if (info.get('raft_fenced') !== '1') return null;
   const advice = `Copy its data directory if you need the lost writes. Then connect to it and run: helios-cli reset ${id}`;
   if (info.get('raft_fence_cause') !== 'duplicate') {
@@ -24,7 +24,7 @@ function fence(id: string, info: Info): Diagnosis {
   };
 }
 
-function splitBrain(info: Info): Diagnosis {
+function diagnoseSplitBrain(info: Info): Diagnosis {
   const advice = 'Stop one side, and restart its members with empty data directories.';
   const rivals = info.get('raft_split_from') ?? '';
   if (rivals !== '') {

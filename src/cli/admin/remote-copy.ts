@@ -10,7 +10,7 @@ import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
 
-const CONNECT_MS = 5_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 
 export interface RemoteCopy extends DataCopy {
   /** True if the copy comes from the leader because no follower was reachable. */
@@ -30,14 +30,14 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   if (member === undefined) throw new CliError('no member is reachable at its client address');
   const at = parseEndpoint(member.address, false);
   if (at instanceof InvalidValue) throw new CliError(`the address of ${member.id} is not known`);
-  const client = new NodeClient(at, session.access, CONNECT_MS);
+  const client = new NodeClient(at, session.access, CONNECT_TIMEOUT_MS);
   try {
     await client.connect();
-    const facts = await begin(client, () =>
+    const facts = await beginBackup(client, () =>
       session.progress(`${member.id} is taking a snapshot first`),
     );
     const isOfLeader = members.length > 1 && member.id === leader;
-    return { ...copyOf(client, facts), isOfLeader, isCurrent: facts.current === 1 };
+    return { ...streamingCopy(client, facts), isOfLeader, isCurrent: facts.current === 1 };
   } catch (error) {
     client.close();
     if (!/unknown command/i.test((error as Error).message)) throw error;
@@ -53,23 +53,23 @@ function byBackupPreference(a: MemberView, b: MemberView): number {
   return first! - second!;
 }
 
-type Facts = CopyMetadata & { readonly current: number };
+type BeginReply = CopyMetadata & { readonly current: number };
 
-async function begin(client: NodeClient, wait: () => void): Promise<Facts> {
+async function beginBackup(client: NodeClient, wait: () => void): Promise<BeginReply> {
   for (;;) {
     const reply = (await client.ask(['BACKUP', 'BEGIN'])) as readonly unknown[] | null;
-    if (reply !== null) return fieldsOf(reply) as unknown as Facts;
+    if (reply !== null) return pairsToObject(reply) as unknown as BeginReply;
     wait();
   }
 }
 
-function fieldsOf(pairs: readonly unknown[]): Record<string, unknown> {
+function pairsToObject(pairs: readonly unknown[]): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (let at = 0; at < pairs.length; at += 2) fields[String(pairs[at])] = pairs[at + 1];
   return fields;
 }
 
-function copyOf(client: NodeClient, { current: _, ...facts }: Facts): DataCopy {
+function streamingCopy(client: NodeClient, { current: _, ...facts }: BeginReply): DataCopy {
   return {
     facts,
     async *snapshot() {

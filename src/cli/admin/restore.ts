@@ -8,7 +8,7 @@ import { entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
 import type { Subcommand, SubcommandOption } from './subcommand.js';
 
-const AT: SubcommandOption = {
+const RESTORE_POINT_OPTION: SubcommandOption = {
   flags: '--at <time>',
   help: 'point-in-time recovery: a time such as 2026-01-31T12:00:00, or a log index (see "log")',
   read(text) {
@@ -28,7 +28,7 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       help: 'backup or backup location (directory, s3://bucket/prefix), data directory, RDB file, or redis.conf',
       isNeeded: true,
     },
-    AT,
+    RESTORE_POINT_OPTION,
     { flags: '--data-dir <path>', help: 'data directory to create', isNeeded: true },
     {
       flags: '--node-id <id>',

@@ -17,9 +17,9 @@ import { CliError, UnreachableError } from './errors.js';
 import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from './node-client.js';
 import type { Terminal } from './terminal.js';
 
-const CONNECT_MS = 5_000;
-const LOOKUP_PAUSE_MS = 100;
-const PROGRESS_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 5_000;
+const LOOKUP_RETRY_MS = 100;
+const PROGRESS_GAP_MS = 1_000;
 /** Errors after which the command was not executed and another node may succeed. */
 const FAILOVER_ERRORS = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
 
@@ -58,7 +58,6 @@ export class CliSession {
     return new CliSession(this.terminal, this.isJson, address, this.certificates);
   }
 
-  /** The value of an environment variable. */
   readonly variable = (name: string): string | undefined => this.terminal.env[name];
 
   /** Sends a command to the first reachable node. Fails over once if that node is not ready. */
@@ -77,11 +76,11 @@ export class CliSession {
       return await ask(client);
     } catch (error) {
       const isLost = error instanceof UnreachableError;
-      if (isLost) this.#drop(client);
+      if (isLost) this.#disconnect(client);
       const rest = this.#hosts.slice(this.#hosts.indexOf(client.at) + 1);
       if (isLost || rest.length === 0 || !FAILOVER_ERRORS.test((error as Error).message))
         throw error;
-      this.#drop(client);
+      this.#disconnect(client);
       this.#client = await this.#connectToFirst(rest);
       return await ask(this.#client);
     }
@@ -100,12 +99,12 @@ export class CliSession {
     const { discoveryNames: names } = this.#address;
     if (names === undefined) return [];
     const { discoverySecrets: secrets = [], tls } = this.access;
-    const deadline = systemClock.monotonic() + CONNECT_MS;
+    const deadline = systemClock.monotonic() + CONNECT_TIMEOUT_MS;
     for (;;) {
       try {
         return usableHosts(await discoverNodes({ names, secrets, tls }));
       } catch (error) {
-        await pause(systemClock, LOOKUP_PAUSE_MS);
+        await pause(systemClock, LOOKUP_RETRY_MS);
         if (systemClock.monotonic() < deadline) continue;
         throw new CliError(
           `no nodes found for ${describeStore(this.#address)}: ${reasonOf(error)}`,
@@ -127,11 +126,11 @@ export class CliSession {
       address: { ...this.#address, hosts },
       discoverySecrets,
       cluster,
-      commandTimeoutMs: CONNECT_MS,
+      commandTimeoutMs: CONNECT_TIMEOUT_MS,
       tls: {
-        ca: pem(tls?.ca),
-        cert: pem(tls?.cert),
-        key: pem(tls?.key),
+        ca: pemText(tls?.ca),
+        cert: pemText(tls?.cert),
+        key: pemText(tls?.key),
         verify: tls?.rejectUnauthorized ?? true,
       },
       clientName: 'helios-cli',
@@ -139,14 +138,15 @@ export class CliSession {
       log: silentLogger,
       observe: () => {},
     });
-    if (await this.#store.waitUntilUp(CONNECT_MS)) return this.#store;
+    if (await this.#store.waitUntilUp(CONNECT_TIMEOUT_MS)) return this.#store;
     throw new UnreachableError(`${client.address} cannot be reached any more`, false);
   }
 
   /** Prints a progress line at most once per second, and only on a terminal. */
   progress(line: string): void {
     const now = Date.now();
-    if (!this.terminal.isScreen || this.isJson || now - this.#lastProgressAt < PROGRESS_MS) return;
+    if (!this.terminal.isScreen || this.isJson || now - this.#lastProgressAt < PROGRESS_GAP_MS)
+      return;
     this.#lastProgressAt = now;
     this.terminal.error(line);
   }
@@ -156,7 +156,7 @@ export class CliSession {
     this.#store?.close();
   }
 
-  #drop(client: NodeClient): void {
+  #disconnect(client: NodeClient): void {
     client.close();
     this.#client = null;
   }
@@ -164,7 +164,7 @@ export class CliSession {
   async #connectToFirst(hosts: readonly NodeAddress[]): Promise<NodeClient> {
     const failures: string[] = [];
     for (const at of hosts) {
-      const client = new NodeClient(at, this.access, CONNECT_MS);
+      const client = new NodeClient(at, this.access, CONNECT_TIMEOUT_MS);
       try {
         await client.connect();
         return client;
@@ -177,6 +177,6 @@ export class CliSession {
   }
 }
 
-function pem(file: unknown): string | undefined {
+function pemText(file: unknown): string | undefined {
   return file === undefined ? undefined : String(file);
 }

@@ -19,7 +19,7 @@ export interface ProbeConversation {
   readonly localPort: number;
 }
 
-const CONVERSATION_MS = 15_000;
+const PROBE_TIMEOUT_MS = 15_000;
 const REPLY_BYTES_MAX = 16_384;
 
 /** Rejects if the conversation does not get as far as MAIL FROM. */
@@ -28,8 +28,8 @@ export async function sendProbe(
   sender: string,
 ): Promise<ProbeConversation> {
   let socket = connect(target.port, target.host);
-  const late = new Error(`no SMTP reply within ${CONVERSATION_MS / 1_000} s`);
-  const timer = setTimeout(() => socket.destroy(late), CONVERSATION_MS);
+  const late = new Error(`no SMTP reply within ${PROBE_TIMEOUT_MS / 1_000} s`);
+  const timer = setTimeout(() => socket.destroy(late), PROBE_TIMEOUT_MS);
   try {
     await once(socket, 'connect');
     const localAddress = canonicalIp(socket.localAddress ?? '');

@@ -15,7 +15,7 @@ export const STATUS_SUBCOMMAND: Subcommand = {
   args: '',
   options: [NAMESPACE],
   help: 'show the state and health of all members',
-  run: status,
+  run: runStatus,
 };
 
 const HEADING = [
@@ -31,15 +31,17 @@ const HEADING = [
   ' LAG TIME',
 ] as const;
 
-function status(
+function runStatus(
   session: CliSession,
   _args: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  return atEachShard(session, (there, isFirst) => show(there, isFirst ? prefixOf(given) : null));
+  return atEachShard(session, (there, isFirst) =>
+    showShard(there, isFirst ? prefixOf(given) : null),
+  );
 }
 
-async function show(session: CliSession, namespace: string | null): Promise<Answer> {
+async function showShard(session: CliSession, namespace: string | null): Promise<Answer> {
   const watch = new ClusterWatch(session);
   try {
     const view = await watch.look();
@@ -51,13 +53,13 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
       const { id, lagSeconds, zone, priority, wantedRole } = member;
       const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
       const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
-      return [flagged.has(id) ? '!' : '', ...rowOf(member), lag, ...placement];
+      return [flagged.has(id) ? '!' : '', ...memberRow(member), lag, ...placement];
     });
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
     const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
     const lines = [summary(view), '', ...table(heading, rows), ...(notes.length > 0 ? advice : [])];
-    const members = view.members.map(dataOf);
-    const asked = session.isJson ? await ownStatus(session) : {};
+    const members = view.members.map(memberJson);
+    const asked = session.isJson ? await readRaftStatus(session) : {};
     return { lines, data: { ...asked, leader: view.leader, members, findings } };
   } finally {
     watch.close();
@@ -65,11 +67,11 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
 }
 
 /** The connected node's RAFT.STATUS fields. Empty if the command fails. */
-async function ownStatus(session: CliSession): Promise<Record<string, string>> {
+async function readRaftStatus(session: CliSession): Promise<Record<string, string>> {
   return Object.fromEntries(infoOf(await session.ask(['RAFT.STATUS']).catch(() => '')));
 }
 
-/** One line about the whole cluster. */
+/** Summarizes the leader, the quorum and the failure tolerance in one line. */
 export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
   const up = voters.filter(replicates).length;
@@ -98,7 +100,7 @@ function hasPlacement({ zone, priority, wantedRole }: MemberView): boolean {
   return zone !== '' || priority !== 1 || wantedRole !== 'voter';
 }
 
-function rowOf(member: MemberView): string[] {
+function memberRow(member: MemberView): string[] {
   const { id, address, lag, info } = member;
   const known = [id, stateOf(member), address, lag === null ? '-' : countText(lag)];
   if (info === null) return [...known, '-', '-', '-', '-'];
@@ -107,7 +109,7 @@ function rowOf(member: MemberView): string[] {
   return [...known, info.get('raft_term') ?? '?', version, memory, countText(keysIn(info))];
 }
 
-function dataOf(member: MemberView): Record<string, unknown> {
+function memberJson(member: MemberView): Record<string, unknown> {
   const { info, ...rest } = member;
   return { ...rest, state: stateOf(member), info: info === null ? null : Object.fromEntries(info) };
 }

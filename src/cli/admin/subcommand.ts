@@ -28,7 +28,7 @@ export interface Subcommand {
   readonly options?: readonly SubcommandOption[];
   /** Runs when only the parent command is given. Defaults to true for `list`. */
   readonly isDefault?: boolean;
-  /** Not in --help. */
+  /** Omits the subcommand from --help. */
   readonly isHidden?: boolean;
   /** Resolves with undefined if the handler printed its own output. */
   readonly run: (

@@ -15,13 +15,13 @@ export function table(heading: readonly string[], rows: readonly (readonly strin
   );
 }
 
-const UNITS = ['B', 'KB', 'MB', 'GB', 'TB'] as const;
+const BYTE_UNITS = ['B', 'KB', 'MB', 'GB', 'TB'] as const;
 
 /** Formats a size, such as `1.2 GB`. */
 export function bytesText(bytes: number): string {
-  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), UNITS.length - 1);
+  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
   const value = bytes / 2 ** (10 * power);
-  return `${value < 10 && power > 0 ? value.toFixed(1) : Math.round(value)} ${UNITS[power]}`;
+  return `${value < 10 && power > 0 ? value.toFixed(1) : Math.round(value)} ${BYTE_UNITS[power]}`;
 }
 
 /** Adds thousands separators: `1,234,567`. */
@@ -34,7 +34,7 @@ export function pluralize(count: number, what: string): string {
   return `${countText(count)} ${what}${count === 1 ? '' : 's'}`;
 }
 
-const SPANS = [
+const TIME_UNITS = [
   [86_400_000, 'd'],
   [3_600_000, 'h'],
   [60_000, 'm'],
@@ -43,18 +43,18 @@ const SPANS = [
 
 /** Formats a duration in one unit, rounded down, such as `3 h`. */
 export function formatDuration(ms: number): string {
-  const [unit, name] = SPANS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
+  const [unit, name] = TIME_UNITS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
   return `${Math.floor(ms / unit)} ${name}`;
 }
 
-const WIDTH = 80;
+const WRAP_COLUMNS = 80;
 
 /** Wraps text at 80 columns, indenting each line by `indent` spaces. */
 export function wrapText(text: string, indent: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {
     const line = lines.at(-1);
-    if (line !== undefined && line.length + word.length < WIDTH)
+    if (line !== undefined && line.length + word.length < WRAP_COLUMNS)
       lines.push(`${lines.pop()} ${word}`);
     else lines.push(' '.repeat(indent) + word);
   }

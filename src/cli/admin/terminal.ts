@@ -21,7 +21,7 @@ export interface OutputStream {
   write(text: string | Buffer): unknown;
 }
 
-const CLEAR = '\x1b[H\x1b[J';
+const CLEAR_SCREEN = '\x1b[H\x1b[J';
 
 export function terminalOn(
   stdout: OutputStream,
@@ -33,8 +33,8 @@ export function terminalOn(
   /** A trailing CR from the previous chunk, which may be half of a CRLF. */
   let rest = '';
   return {
-    out: (line) => print(stdout, line),
-    error: (line) => print(stderr, line),
+    out: (line) => printLine(stdout, line),
+    error: (line) => printLine(stderr, line),
     write(bytes) {
       if (!isScreen) return void stdout.write(bytes);
       const text = rest + decoder.write(bytes);
@@ -43,13 +43,13 @@ export function terminalOn(
       stdout.write(lines.map(escapeControls).join('\n'));
     },
     clear() {
-      if (isScreen) stdout.write(CLEAR);
+      if (isScreen) stdout.write(CLEAR_SCREEN);
     },
     isScreen,
     env,
   };
 }
 
-function print(to: OutputStream, line: string): void {
+function printLine(to: OutputStream, line: string): void {
   to.write(`${to.isTTY === true ? escapeControls(line) : line}\n`);
 }

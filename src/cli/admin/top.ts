@@ -18,12 +18,12 @@ export const TOP_SUBCOMMAND: Subcommand = {
     { flags: '-n, --count <n>', help: 'exit after this many refreshes', read: wholeNumber },
     { flags: '--every <seconds>', help: 'refresh interval', read: wholeNumber },
   ],
-  run: top,
+  run: runTop,
 };
 
 const COMMANDS_SHOWN = 10;
 
-async function top(
+async function runTop(
   session: CliSession,
   _args: readonly string[],
   { count = Number.POSITIVE_INFINITY, every = 1 }: { count?: number; every?: number },
@@ -34,7 +34,7 @@ async function top(
     for (let shown = 0; shown < count; shown++) {
       await pause(systemClock, every * 1_000);
       const now = await watch.look();
-      const { lines, data } = screen(before, now);
+      const { lines, data } = renderScreen(before, now);
       if (!session.isJson) session.terminal.clear();
       for (const line of session.isJson ? [JSON.stringify(data)] : lines) {
         session.terminal.out(line);
@@ -46,7 +46,7 @@ async function top(
   }
 }
 
-interface Load {
+interface MemberLoad {
   readonly member: string;
   readonly state: string;
   readonly commands: number;
@@ -68,7 +68,7 @@ interface CommandLoad {
   readonly cpu: number;
 }
 
-function screen(before: StoreView, now: StoreView): { lines: string[]; data: unknown } {
+function renderScreen(before: StoreView, now: StoreView): { lines: string[]; data: unknown } {
   const seconds = (now.at - before.at) / 1_000;
   const pairs = now.members.map((member) => {
     const old = before.members.find(({ id }) => id === member.id) ?? member;
@@ -120,7 +120,7 @@ function screen(before: StoreView, now: StoreView): { lines: string[]; data: unk
   return { lines, data: { at: now.at, members, commands } };
 }
 
-function loadOf(old: Info | null, member: MemberView, seconds: number): Load {
+function loadOf(old: Info | null, member: MemberView, seconds: number): MemberLoad {
   const { id, info, lag } = member;
   const perSecond = (name: string): number =>
     info === null || old === null
@@ -150,8 +150,8 @@ function commandLoads(
     if (info === null || old === null) continue;
     for (const [field, value] of info) {
       if (!field.startsWith('cmdstat_')) continue;
-      const now = callsIn(value);
-      const then = callsIn(old.get(field) ?? '');
+      const now = parseCommandStat(value);
+      const then = parseCommandStat(old.get(field) ?? '');
       const sum = sums.get(field.slice(8)) ?? { calls: 0, usec: 0 };
       sums.set(field.slice(8), {
         calls: sum.calls + Math.max(0, now.calls - then.calls),
@@ -171,7 +171,7 @@ function commandLoads(
     }));
 }
 
-function callsIn(text: string): { calls: number; usec: number } {
+function parseCommandStat(text: string): { calls: number; usec: number } {
   const [, calls = 0, usec = 0] = /calls=(\d+),usec=(\d+)/.exec(text) ?? [];
   return { calls: Number(calls), usec: Number(usec) };
 }

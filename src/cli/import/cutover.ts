@@ -11,10 +11,10 @@ import type { Primaries } from './primaries.js';
 import type { ImportTarget } from './target.js';
 import { PAUSE_MS, WriteFence } from './write-fence.js';
 
-/** The part of the pause that is spent on comparing values. */
-const COMPARE_MS = 250;
+/** Time spent comparing values while writes are paused. */
+const COMPARE_MS_MAX = 250;
 /** Stored instead of the replication ID, so that the next attempt makes a new copy. */
-const DIVERGED = 'diverged';
+const DIVERGED_REPLICATION_ID = 'diverged';
 
 export interface Cutover {
   readonly primaries: Primaries;
@@ -41,7 +41,7 @@ export async function cutOver(cutover: Cutover): Promise<CutoverReport> {
   try {
     for (const fence of fences) await fence.pause();
     await catchUp();
-    const keys = await verify(cutover, begun + PAUSE_MS);
+    const keys = await verifyCopy(cutover, begun + PAUSE_MS);
     for (const fence of fences) await fence.close();
     // Writes may have slipped in if the pause expired or someone lifted it.
     await catchUp();
@@ -67,7 +67,7 @@ export async function cutOver(cutover: Cutover): Promise<CutoverReport> {
 }
 
 /** Returns the number of keys. */
-async function verify(cutover: Cutover, pausedUntil: number): Promise<number> {
+async function verifyCopy(cutover: Cutover, pausedUntil: number): Promise<number> {
   const { primaries, target } = cutover;
   await primaries.checkStable();
   const counts = await primaries.keyCounts();
@@ -76,7 +76,7 @@ async function verify(cutover: Cutover, pausedUntil: number): Promise<number> {
   if (Date.now() >= pausedUntil) {
     throw new CliError('the target did not catch up while writes were paused: repeat the command');
   }
-  await target.follow(DIVERGED, target.offset);
+  await target.follow(DIVERGED_REPLICATION_ID, target.offset);
   throw new CliError(`cutover cancelled: ${difference}. Repeat the command to make a new copy`);
 }
 
@@ -92,7 +92,7 @@ async function describeDifference(
     if (there !== here) return `database ${db} has ${there} keys on the source and ${here} here`;
   }
   for (const { source, recentKeys } of feeds) {
-    const found = await findDifference(source, client, recentKeys, COMPARE_MS / feeds.length);
+    const found = await findDifference(source, client, recentKeys, COMPARE_MS_MAX / feeds.length);
     if (found !== null) return `the key ${quoteKey(found.key)} in database ${found.db} differs`;
   }
   return null;

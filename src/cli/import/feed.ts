@@ -13,7 +13,7 @@ import type { KeyCommand } from './target.js';
 import { type SourceRole, translate } from './translate.js';
 
 /** The number of recently changed keys that are remembered for the cutover comparison. */
-const RECENT_KEYS = 2_000;
+const RECENT_KEYS_MAX = 2_000;
 const TIMEOUT_SECONDS_MIN = 60;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -25,7 +25,7 @@ export class Feed {
   readonly #spool: Spool;
   #parser = new StreamParser(0, 0);
   /** Oldest first. */
-  readonly #recent = new Map<string, DatabaseKey>();
+  readonly #recentKeys = new Map<string, DatabaseKey>();
 
   private constructor(
     source: Source,
@@ -65,7 +65,7 @@ export class Feed {
 
   /** Newest first. */
   get recentKeys(): readonly DatabaseKey[] {
-    return [...this.#recent.values()].reverse();
+    return [...this.#recentKeys.values()].reverse();
   }
 
   /** Resumes after `known` if the primary can; otherwise downloads a snapshot to `rdbPath`. */
@@ -73,7 +73,7 @@ export class Feed {
     const start = await this.#link.synchronize(known);
     if (start.isFull) await this.#link.save(this.rdbPath, onBytes);
     this.#parser = new StreamParser(start.offset, start.isFull ? 0 : known!.db);
-    void this.#receive();
+    void this.#spoolStream();
     return start;
   }
 
@@ -96,7 +96,7 @@ export class Feed {
     await this.#spool.close();
   }
 
-  async #receive(): Promise<void> {
+  async #spoolStream(): Promise<void> {
     try {
       for (;;) await this.#spool.write(await this.#link.next());
     } catch (error) {
@@ -108,13 +108,13 @@ export class Feed {
     for (const [db, args] of commands) {
       for (const { at } of keysOf(dataCommands.find(args)?.keys ?? [], args)) {
         const name = `${db} ${args[at]}`;
-        this.#recent.delete(name);
-        this.#recent.set(name, { db, key: args[at]! });
+        this.#recentKeys.delete(name);
+        this.#recentKeys.set(name, { db, key: args[at]! });
       }
     }
-    for (const name of this.#recent.keys()) {
-      if (this.#recent.size <= RECENT_KEYS) break;
-      this.#recent.delete(name);
+    for (const name of this.#recentKeys.keys()) {
+      if (this.#recentKeys.size <= RECENT_KEYS_MAX) break;
+      this.#recentKeys.delete(name);
     }
   }
 }

@@ -24,7 +24,7 @@ export function configNumber(reply: unknown): number | null {
   return value === undefined ? null : Number(value);
 }
 
-/** True for an error reply, as opposed to a lost connection. */
+/** True if the server replied with an error, as opposed to a lost connection. */
 export function isErrorReply(error: unknown): error is Error {
   return error instanceof Error && error.name === 'ReplyError';
 }

@@ -21,7 +21,7 @@ export function requestBytes(args: Args): number {
   return args.reduce((sum, { length }) => sum + length + FRAMING_BYTES, 0);
 }
 
-/** A key as it appears in messages. */
+/** Quotes and truncates a key for an error message. */
 export function quoteKey(key: string): string {
   return JSON.stringify(Buffer.from(key.slice(0, 200), 'latin1').toString());
 }
@@ -42,12 +42,12 @@ export function decodeDump(key: string, payload: string): Value | undefined {
 export function* valueCommands(key: string, value: Value, expireAt: number): Generator<Args> {
   if (typeof value !== 'object' || value.type === 'string') {
     const expiry = expireAt === 0 ? [] : ['PXAT', String(expireAt)];
-    yield* stringPieces(['SET', key, textOf(value), ...expiry]);
+    yield* stringCommands(['SET', key, textOf(value), ...expiry]);
   } else if (valueBytes(value) <= PIECE_BYTES) {
     yield ['RESTORE', key, String(expireAt), dumpValue(value)!, 'REPLACE', 'ABSTTL'];
   } else {
     yield ['DEL', key];
-    yield* collectionPieces(key, value);
+    yield* collectionCommands(key, value);
     if (expireAt > 0) yield ['PEXPIREAT', key, String(expireAt)];
   }
 }
@@ -59,10 +59,10 @@ export function splitCommand(args: Args): Iterable<Args> {
     case 'set':
     case 'setnx':
     case 'append':
-      return stringPieces(args);
+      return stringCommands(args);
     case 'mset':
     case 'msetnx':
-      return [...rowsOf(args, 1, 2)].flatMap((pair) => [...stringPieces(['SET', ...pair])]);
+      return [...argTuples(args, 1, 2)].flatMap((pair) => [...stringCommands(['SET', ...pair])]);
     case 'restore': {
       // Primaries always replicate RESTORE with an absolute expiry.
       const value = decodeDump(key, args[3]!);
@@ -70,7 +70,7 @@ export function splitCommand(args: Args): Iterable<Args> {
     }
     case 'del':
     case 'unlink':
-      return batched([name], rowsOf(args, 1, 1));
+      return batchCommands([name], argTuples(args, 1, 1));
     case 'lpush':
     case 'rpush':
     case 'sadd':
@@ -78,22 +78,22 @@ export function splitCommand(args: Args): Iterable<Args> {
     case 'hdel':
     case 'zrem':
     case 'pfadd':
-      return batched([name, key], rowsOf(args, 2, 1));
+      return batchCommands([name, key], argTuples(args, 2, 1));
     case 'hset':
     case 'hmset':
-      return batched([name, key], rowsOf(args, 2, 2));
+      return batchCommands([name, key], argTuples(args, 2, 2));
     case 'zadd': {
       const first = args.findIndex(
         (word, at) => at > 1 && !/^(?:nx|xx|gt|lt|ch|incr)$/i.test(word),
       );
-      return batched(args.slice(0, first), rowsOf(args, first, 2));
+      return batchCommands(args.slice(0, first), argTuples(args, first, 2));
     }
     default:
       return [args];
   }
 }
 
-function* stringPieces(args: Args): Generator<Args> {
+function* stringCommands(args: Args): Generator<Args> {
   const [, key = '', text = ''] = args;
   yield args.with(2, text.slice(0, PIECE_BYTES));
   for (let at = PIECE_BYTES; at < text.length; at += PIECE_BYTES) {
@@ -101,12 +101,12 @@ function* stringPieces(args: Args): Generator<Args> {
   }
 }
 
-function* rowsOf(args: Args, first: number, width: number): Generator<Args> {
+function* argTuples(args: Args, first: number, width: number): Generator<Args> {
   for (let at = first; at < args.length; at += width) yield args.slice(at, at + width);
 }
 
-/** Repeats a variadic command, each time with as many rows as fit in a piece. */
-function* batched(head: Args, rows: Iterable<Args>): Generator<Args> {
+/** Splits the arguments of a variadic command over several commands of about PIECE_BYTES. */
+function* batchCommands(head: Args, rows: Iterable<Args>): Generator<Args> {
   let command = [...head];
   let bytes = 0;
   for (const row of rows) {
@@ -122,44 +122,44 @@ function* batched(head: Args, rows: Iterable<Args>): Generator<Args> {
   if (bytes > 0) yield command;
 }
 
-function* mapped<Item>(items: Iterable<Item>, rowOf: (item: Item) => Args): Generator<Args> {
+function* mapToArgs<Item>(items: Iterable<Item>, rowOf: (item: Item) => Args): Generator<Args> {
   for (const item of items) yield rowOf(item);
 }
 
-function collectionPieces(key: string, value: CollectionValue): Iterable<Args> {
+function collectionCommands(key: string, value: CollectionValue): Iterable<Args> {
   switch (value.type) {
     case 'list':
-      return batched(
+      return batchCommands(
         ['RPUSH', key],
-        mapped(value, (item) => [item]),
+        mapToArgs(value, (item) => [item]),
       );
     case 'set':
-      return batched(
+      return batchCommands(
         ['SADD', key],
-        mapped(value, (member) => [member]),
+        mapToArgs(value, (member) => [member]),
       );
     case 'zset':
-      return batched(
+      return batchCommands(
         ['ZADD', key],
-        mapped(value, ([member, score]) => [formatDouble(score), member]),
+        mapToArgs(value, ([member, score]) => [formatDouble(score), member]),
       );
     case 'hash':
-      return hashPieces(key, value);
+      return hashCommands(key, value);
     case 'stream':
-      return streamPieces(key, value);
+      return streamCommands(key, value);
   }
 }
 
-function* hashPieces(key: string, hash: HashValue): Generator<Args> {
-  yield* batched(['HSET', key], hash);
+function* hashCommands(key: string, hash: HashValue): Generator<Args> {
+  yield* batchCommands(['HSET', key], hash);
   if (hash.volatileSize === 0) return;
   for (const [field, , expireAt] of hash.withExpiries()) {
     if (expireAt > 0) yield ['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field];
   }
 }
 
-function* streamPieces(key: string, stream: StreamValue): Generator<Args> {
-  yield ['RESTORE', key, '0', dumpValue(groupsOnly(stream))!];
+function* streamCommands(key: string, stream: StreamValue): Generator<Args> {
+  yield ['RESTORE', key, '0', dumpValue(copyWithoutEntries(stream))!];
   for (const { id, items } of stream) yield ['XADD', key, formatId(id), ...items];
   const added = ['ENTRIESADDED', String(stream.added)];
   const deleted = ['MAXDELETEDID', formatId(stream.maxDeletedId)];
@@ -177,11 +177,8 @@ function* streamPieces(key: string, stream: StreamValue): Generator<Args> {
   }
 }
 
-/**
- * An empty stream with the same groups and consumers. It includes the pending IDs of deleted
- * entries, which XCLAIM cannot recreate.
- */
-function groupsOnly(stream: StreamValue): StreamValue {
+/** Keeps groups, consumers, and the pending IDs of deleted entries, which XCLAIM cannot restore. */
+function copyWithoutEntries(stream: StreamValue): StreamValue {
   const empty = new StreamValue();
   for (const group of stream.groups) {
     const copy = empty.addGroup(group.name, group.lastId, group.entriesRead);

@@ -18,13 +18,12 @@ import type { ImportTarget } from './target.js';
 import { WriteFence } from './write-fence.js';
 
 const LAG_CHECK_MS = 250;
-/** How long one step waits for input. */
-const STEP_MS = 20;
+const INPUT_WAIT_MS = 20;
 /** The cutover waits until the replication lag is below this. */
 const LAG_BYTES_MAX = 1024 * 1024;
 /** Stored instead of a replication ID for several primaries, whose offsets are added up. */
-const CLUSTER = 'cluster';
-const STILL_FENCED = 'The source still refuses writes because of an earlier cutover.';
+const CLUSTER_REPLICATION_ID = 'cluster';
+const FENCED_MESSAGE = 'The source still refuses writes because of an earlier cutover.';
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export interface ImportJob {
@@ -44,7 +43,7 @@ export class LiveImport {
   readonly #feeds: Feed[] = [];
   /** Undo hints for the sources that an earlier attempt left fenced. */
   readonly #undoHints: string[] = [];
-  #applied = 0;
+  #appliedSinceReport = 0;
 
   constructor(job: ImportJob) {
     this.#job = job;
@@ -57,7 +56,7 @@ export class LiveImport {
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const hints = this.#undoHints.filter((hint) => !error.message.includes(hint));
-      if (hints.length > 0) error.message = [error.message, STILL_FENCED, ...hints].join('\n');
+      if (hints.length > 0) error.message = [error.message, FENCED_MESSAGE, ...hints].join('\n');
       throw error;
     }
   }
@@ -107,7 +106,7 @@ export class LiveImport {
     }
   }
 
-  get #offset(): number {
+  get #totalOffset(): number {
     return sum(this.#feeds.map(({ offset }) => offset));
   }
 
@@ -124,18 +123,18 @@ export class LiveImport {
     progress('waiting for the source');
     const [start] = await Promise.all(this.#feeds.map((feed) => feed.start(known, onBytes)));
     if (start!.isFull) {
-      await this.#copy();
+      await this.#copySnapshots();
     } else {
       target.resume(known!);
       await onBegun();
       // The replication ID changes only after a failover.
       if (start!.stream === known!.stream) return;
     }
-    await target.follow(isSingle ? start!.stream : CLUSTER, this.#offset);
+    await target.follow(isSingle ? start!.stream : CLUSTER_REPLICATION_ID, this.#totalOffset);
   }
 
   /** The target is not changed until every snapshot has passed its checks. */
-  async #copy(): Promise<void> {
+  async #copySnapshots(): Promise<void> {
     const { name, previous, primaries, target, progress, onBegun } = this.#job;
     const summaries: RdbSummary[] = [];
     for (const { rdbPath, source } of this.#feeds) {
@@ -164,15 +163,15 @@ export class LiveImport {
   }
 
   /** Applies the commands that have arrived, or waits briefly if there are none. */
-  async #step(): Promise<void> {
+  async #applyNextBatch(): Promise<void> {
     const { target } = this.#job;
     const feeds = this.#feeds;
-    const waitMs = feeds.some(({ hasBacklog }) => hasBacklog) ? 0 : STEP_MS;
+    const waitMs = feeds.some(({ hasBacklog }) => hasBacklog) ? 0 : INPUT_WAIT_MS;
     const parts = await Promise.all(feeds.map((feed) => feed.read(waitMs, target.databases)));
-    if (this.#offset === target.offset) return;
+    if (this.#totalOffset === target.offset) return;
     const commands = parts.flat();
-    await target.apply(commands, this.#offset, feeds[0]!.db);
-    this.#applied += commands.length;
+    await target.apply(commands, this.#totalOffset, feeds[0]!.db);
+    this.#appliedSinceReport += commands.length;
     for (const feed of feeds) feed.acknowledge();
   }
 
@@ -182,19 +181,19 @@ export class LiveImport {
 
   async #catchUp(): Promise<void> {
     const ends = await this.#sourceOffsets();
-    while (this.#feeds.some(({ offset }, at) => offset < ends[at]!)) await this.#step();
+    while (this.#feeds.some(({ offset }, at) => offset < ends[at]!)) await this.#applyNextBatch();
   }
 
   async #replicate(mayCutOver: () => boolean): Promise<void> {
     for (let checkedAt = 0; ; ) {
-      await this.#step();
+      await this.#applyNextBatch();
       const now = Date.now();
       if (now - checkedAt < LAG_CHECK_MS) continue;
-      const lag = sum(await this.#sourceOffsets()) - this.#offset;
-      const rate = Math.round((1000 * this.#applied) / (now - checkedAt));
+      const lag = sum(await this.#sourceOffsets()) - this.#totalOffset;
+      const rate = Math.round((1000 * this.#appliedSinceReport) / (now - checkedAt));
       this.#job.progress(`replicating: ${lag} bytes behind, ${rate} commands per second`);
       checkedAt = now;
-      this.#applied = 0;
+      this.#appliedSinceReport = 0;
       if (lag < LAG_BYTES_MAX && mayCutOver()) return;
     }
   }

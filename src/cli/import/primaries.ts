@@ -14,11 +14,11 @@ export const RESHARDING =
 export class Primaries {
   readonly sources: readonly Source[];
   /** The slot owners at the start; null for a standalone server. */
-  readonly #layout: string | null;
+  readonly #initialSlotOwners: string | null;
 
   private constructor(sources: readonly Source[], layout: string | null) {
     this.sources = sources;
-    this.#layout = layout;
+    this.#initialSlotOwners = layout;
   }
 
   static async discover(at: NodeAddress, access: NodeCredentials): Promise<Primaries> {
@@ -28,7 +28,7 @@ export class Primaries {
       if ((info.redis_mode ?? info.server_mode) === 'sentinel') {
         throw new CliError(`${seed.address} is a Sentinel: name its master with --sentinel-master`);
       }
-      if (info.cluster_enabled === '1') return await Primaries.#ofCluster(seed);
+      if (info.cluster_enabled === '1') return await Primaries.#discoverCluster(seed);
       if (info.role === 'slave') {
         const primary = `${info.master_host}:${info.master_port}`;
         throw new CliError(`${seed.address} is a replica: import from its primary, ${primary}`);
@@ -39,7 +39,7 @@ export class Primaries {
     }
   }
 
-  static async #ofCluster(seed: Source): Promise<Primaries> {
+  static async #discoverCluster(seed: Source): Promise<Primaries> {
     const ranges = await slotRanges(seed);
     const sources = new Map<string, Source>();
     for (const [, , [host, port, id]] of ranges) {
@@ -48,7 +48,7 @@ export class Primaries {
         sources.set(id, new Source({ host: host || seed.at.host, port }, seed.access));
     }
     if (sources.size === 0) throw new CliError(`the cluster of ${seed.address} serves no slots`);
-    return new Primaries([...sources.values()], layoutOf(ranges));
+    return new Primaries([...sources.values()], formatSlotOwners(ranges));
   }
 
   async keyCounts(): Promise<ReadonlyMap<number, number>> {
@@ -57,10 +57,10 @@ export class Primaries {
 
   /** A key that moves between primaries could be missed: their streams have no common order. */
   async checkStable(): Promise<void> {
-    if (this.#layout === null) return;
+    if (this.#initialSlotOwners === null) return;
     for (const source of this.sources) {
       const isMigrating = /\[\d+-[<>]-/.test(String(await source.ask(['CLUSTER', 'NODES'])));
-      if (isMigrating || layoutOf(await slotRanges(source)) !== this.#layout) {
+      if (isMigrating || formatSlotOwners(await slotRanges(source)) !== this.#initialSlotOwners) {
         throw new CliError(RESHARDING);
       }
     }
@@ -76,6 +76,6 @@ async function slotRanges(source: Source): Promise<readonly SlotRange[]> {
   return ranges.toSorted(([a], [b]) => a - b);
 }
 
-function layoutOf(ranges: readonly SlotRange[]): string {
+function formatSlotOwners(ranges: readonly SlotRange[]): string {
   return ranges.map(([first, last, [, , id]]) => `${first}-${last} ${id}`).join();
 }

@@ -10,9 +10,9 @@ import { PIECE_BYTES, valueCommands } from './large-values.js';
 import type { ImportTarget, KeyCommand } from './target.js';
 
 /** Bytes of keys and values that are loaded before they are passed on. */
-const HELD_BYTES = 256 * 1024;
+const BATCH_BYTES = 256 * 1024;
 
-type Consume = (keyspace: Keyspace) => Promise<void> | void;
+type BatchConsumer = (keyspace: Keyspace) => Promise<void> | void;
 
 export interface RdbSummary {
   readonly keys: number;
@@ -22,33 +22,33 @@ export interface RdbSummary {
 }
 
 /** Interrupts the loader to pass on and drop the keys loaded so far. */
-class Drain extends Pacer {
+class BatchingPacer extends Pacer {
   readonly keyspace = new Keyspace();
-  readonly #consume: Consume;
+  readonly #consumeBatch: BatchConsumer;
 
-  constructor(consume: Consume) {
+  constructor(consume: BatchConsumer) {
     super(systemClock, 0);
-    this.#consume = consume;
+    this.#consumeBatch = consume;
   }
 
   override get due(): boolean {
-    return this.keyspace.bytes > HELD_BYTES;
+    return this.keyspace.bytes > BATCH_BYTES;
   }
 
   override async rest(): Promise<void> {
-    await this.#consume(this.keyspace);
+    await this.#consumeBatch(this.keyspace);
     for (const db of this.keyspace.databases) if (db.size > 0) db.flush();
   }
 }
 
-async function readInParts(path: string, consume: Consume): Promise<LoadReport> {
-  const drain = new Drain(consume);
+async function readInBatches(path: string, consume: BatchConsumer): Promise<LoadReport> {
+  const drain = new BatchingPacer(consume);
   const report = await loadRdb(systemDisk, path, drain.keyspace, drain);
   await drain.rest();
   return report;
 }
 
-/** The commands for all values of at least `bytesMin`. */
+/** Yields the commands that recreate every value of at least `bytesMin` bytes. */
 function* commandsOf(keyspace: Keyspace, bytesMin: number): Generator<KeyCommand> {
   for (const db of keyspace.databases) {
     for (const key of [...db.unorderedKeys(0)]) {
@@ -62,7 +62,7 @@ function* commandsOf(keyspace: Keyspace, bytesMin: number): Generator<KeyCommand
 /** A dry run: rejects if the file has an unsupported value, or an element that is too large. */
 export async function checkRdb(path: string, target: ImportTarget): Promise<RdbSummary> {
   let bytes = 0;
-  const { keys, libraries } = await readInParts(path, (keyspace) => {
+  const { keys, libraries } = await readInBatches(path, (keyspace) => {
     bytes += keyspace.bytes;
     for (const command of commandsOf(keyspace, PIECE_BYTES)) target.checkSize(command);
   });
@@ -74,7 +74,7 @@ export async function sendRdb(
   target: ImportTarget,
   onSent: (keys: number) => void,
 ): Promise<void> {
-  await readInParts(path, async (keyspace) => {
+  await readInBatches(path, async (keyspace) => {
     await target.copy(commandsOf(keyspace, 0));
     onSent(keyspace.databases.reduce((sum, { size }) => sum + size, 0));
   });

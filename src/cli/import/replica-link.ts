@@ -30,12 +30,12 @@ export interface SyncStart extends ReplicationPosition {
 
 export class ReplicaLink {
   readonly #address: string;
-  readonly #access: NodeCredentials;
+  readonly #credentials: NodeCredentials;
   readonly #timeoutMs: number;
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
-  #rest = EMPTY;
-  #timer: NodeJS.Timeout | undefined;
+  #unreadBytes = EMPTY;
+  #pingTimer: NodeJS.Timeout | undefined;
   /** A newline until the RDB file has arrived, then the last acknowledgement. */
   #keepalive: Buffer = Buffer.from('\n');
 
@@ -43,7 +43,7 @@ export class ReplicaLink {
   constructor(at: NodeAddress, access: NodeCredentials, timeoutMs: number) {
     const { tls } = access;
     this.#address = formatEndpoint(at);
-    this.#access = access;
+    this.#credentials = access;
     this.#timeoutMs = timeoutMs;
     this.#socket =
       tls === null
@@ -56,17 +56,17 @@ export class ReplicaLink {
 
   /** Requests the stream after `known`, or a full synchronization. */
   async synchronize(known: ReplicationPosition | null): Promise<SyncStart> {
-    const { username, password } = this.#access;
-    if (username !== '') await this.#ask(['AUTH', username, password]);
-    else if (password !== '') await this.#ask(['AUTH', password]);
-    await this.#ask(['PING']);
-    await this.#ask(['REPLCONF', 'capa', 'eof', 'capa', 'psync2']);
+    const { username, password } = this.#credentials;
+    if (username !== '') await this.#sendOrThrow(['AUTH', username, password]);
+    else if (password !== '') await this.#sendOrThrow(['AUTH', password]);
+    await this.#sendOrThrow(['PING']);
+    await this.#sendOrThrow(['REPLCONF', 'capa', 'eof', 'capa', 'psync2']);
     // Valkey sends hash field expiries only to replicas that report version 9. Redis rejects the
     // option, which is harmless.
     await this.#send(['REPLCONF', 'version', '9.0.0']);
     const next = known === null ? ['?', '-1'] : [known.stream, String(known.offset + 1)];
-    const [word, stream, offset] = (await this.#ask(['PSYNC', ...next])).split(' ');
-    this.#timer = setInterval(() => this.#socket.write(this.#keepalive), KEEPALIVE_MS).unref();
+    const [word, stream, offset] = (await this.#sendOrThrow(['PSYNC', ...next])).split(' ');
+    this.#pingTimer = setInterval(() => this.#socket.write(this.#keepalive), KEEPALIVE_MS).unref();
     if (word === '+CONTINUE' && known !== null) {
       return { stream: stream ?? known.stream, offset: known.offset, isFull: false };
     }
@@ -76,7 +76,7 @@ export class ReplicaLink {
 
   /** Saves the RDB file. `onBytes` gets the size of each part. */
   async save(path: string, onBytes: (bytes: number) => void): Promise<void> {
-    const header = await this.#line();
+    const header = await this.#readLine();
     const [, size, marker] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(header) ?? [];
     if (size === undefined && marker === undefined) {
       throw new CliError(`${this.#address} sent no snapshot: ${header}`);
@@ -86,7 +86,8 @@ export class ReplicaLink {
     };
     const file = await open(path, 'w', 0o600).catch(fail);
     try {
-      const parts = marker === undefined ? this.#counted(Number(size)) : this.#delimited(marker);
+      const parts =
+        marker === undefined ? this.#readExactly(Number(size)) : this.#readUntil(marker);
       for await (const part of parts) {
         await file.writeFile(part).catch(fail);
         onBytes(part.length);
@@ -98,11 +99,11 @@ export class ReplicaLink {
     this.acknowledge(0);
   }
 
-  /** The next bytes. Rejects when the connection is lost. */
+  /** Reads the next chunk of the stream. Rejects when the connection is lost. */
   async next(): Promise<Buffer> {
-    const rest = this.#rest;
-    this.#rest = EMPTY;
-    return rest.length > 0 ? rest : this.#read();
+    const rest = this.#unreadBytes;
+    this.#unreadBytes = EMPTY;
+    return rest.length > 0 ? rest : this.#readChunk();
   }
 
   /** Reports that everything up to `offset` is committed on the target. */
@@ -112,27 +113,27 @@ export class ReplicaLink {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    clearInterval(this.#pingTimer);
     this.#socket.destroy();
   }
 
-  async *#counted(size: number): AsyncGenerator<Buffer> {
+  async *#readExactly(size: number): AsyncGenerator<Buffer> {
     for (let left = size; left > 0; ) {
       const chunk = await this.next();
       const part = chunk.subarray(0, left);
-      this.#rest = chunk.subarray(part.length);
+      this.#unreadBytes = chunk.subarray(part.length);
       left -= part.length;
       yield part;
     }
   }
 
   /** A diskless transfer ends with a random marker, which may span two chunks. */
-  async *#delimited(marker: string): AsyncGenerator<Buffer> {
+  async *#readUntil(marker: string): AsyncGenerator<Buffer> {
     for (let tail = EMPTY; ; ) {
       const bytes = Buffer.concat([tail, await this.next()]);
       const end = bytes.indexOf(marker, 0, 'latin1');
       if (end >= 0) {
-        this.#rest = bytes.subarray(end + marker.length);
+        this.#unreadBytes = bytes.subarray(end + marker.length);
         yield bytes.subarray(0, end);
         return;
       }
@@ -141,7 +142,7 @@ export class ReplicaLink {
     }
   }
 
-  async #read(): Promise<Buffer> {
+  async #readChunk(): Promise<Buffer> {
     const timer = setTimeout(() => this.#socket.destroy(new Error('timed out')), this.#timeoutMs);
     try {
       const { done, value } = await this.#chunks.next();
@@ -160,27 +161,27 @@ export class ReplicaLink {
   #send(words: readonly string[]): Promise<string> {
     // Passwords are sent as UTF-8, as on the control connection.
     this.#socket.write(encodeCommand(words.map((word) => Buffer.from(word).latin1Slice())));
-    return this.#line();
+    return this.#readLine();
   }
 
-  async #ask(words: readonly string[]): Promise<string> {
+  async #sendOrThrow(words: readonly string[]): Promise<string> {
     const line = await this.#send(words);
     if (!line.startsWith('-')) return line;
     throw new CliError(`${this.#address} refuses ${words[0]}: ${line.slice(1)}\n${SCAN_HINT}`);
   }
 
   /** The next line, skipping the keepalive newlines that a primary sends while it saves. */
-  async #line(): Promise<string> {
+  async #readLine(): Promise<string> {
     for (;;) {
-      const end = this.#rest.indexOf(10);
+      const end = this.#unreadBytes.indexOf(10);
       if (end >= 0) {
-        const line = this.#rest.latin1Slice(0, end).replace(/\r$/, '');
-        this.#rest = this.#rest.subarray(end + 1);
+        const line = this.#unreadBytes.latin1Slice(0, end).replace(/\r$/, '');
+        this.#unreadBytes = this.#unreadBytes.subarray(end + 1);
         if (line !== '') return line;
-      } else if (this.#rest.length > LINE_BYTES_MAX) {
+      } else if (this.#unreadBytes.length > LINE_BYTES_MAX) {
         throw new CliError(`${this.#address} does not speak the replication protocol`);
       } else {
-        this.#rest = Buffer.concat([this.#rest, await this.#read()]);
+        this.#unreadBytes = Buffer.concat([this.#unreadBytes, await this.#readChunk()]);
       }
     }
   }

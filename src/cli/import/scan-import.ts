@@ -16,7 +16,7 @@ import type { ImportTarget, KeyCommand } from './target.js';
 /** Keys per SCAN call. Their values are in memory at the same time. */
 const SCAN_COUNT = 100;
 /** Stored instead of a replication ID. */
-const SCANNED = 'scan';
+const SCAN_REPLICATION_ID = 'scan';
 
 interface DumpedKey {
   readonly key: string;
@@ -35,7 +35,7 @@ export async function importByScan(job: ImportJob): Promise<CutoverReport> {
     await source.ask(['SCAN', 0, 'COUNT', 1]);
     await source.checkDump();
   }
-  const before = await writeCalls(sources);
+  const before = await countWriteCalls(sources);
   const databases = [...(await primaries.keyCounts()).keys()];
   if (databases.length === 0) await target.protectCopy(previous);
   await target.begin(name, databases);
@@ -50,8 +50,8 @@ export async function importByScan(job: ImportJob): Promise<CutoverReport> {
     });
   }
   await primaries.checkStable();
-  await target.follow(SCANNED, 0);
-  const after = await writeCalls(sources);
+  await target.follow(SCAN_REPLICATION_ID, 0);
+  const after = await countWriteCalls(sources);
   if (before === null || after === null) {
     notes.push('The source has no command statistics, so the check for writes was skipped.');
   } else {
@@ -66,7 +66,7 @@ export async function importByScan(job: ImportJob): Promise<CutoverReport> {
 type CallCounts = ReadonlyMap<string, number>;
 
 /** How often each write command has run; null if a source does not report that. */
-async function writeCalls(sources: readonly Source[]): Promise<CallCounts | null> {
+async function countWriteCalls(sources: readonly Source[]): Promise<CallCounts | null> {
   const calls = new Map<string, number>();
   for (const source of sources) {
     const reply = await source

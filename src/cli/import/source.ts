@@ -11,7 +11,7 @@ import {
 } from '../admin/node-client.js';
 import { configNumber, isErrorReply, parseInfo, type SourceInfo } from './info.js';
 
-const CONNECT_MS = 5_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 /** How long the source may be busy with a script. */
 const BUSY_MS_MAX = 60_000;
 const RETRY_MS = 100;
@@ -32,7 +32,7 @@ export class Source {
     this.address = formatEndpoint(at);
   }
 
-  /** The master that Sentinels know under a name. */
+  /** Asks the Sentinels, in order, for the address of the named master. */
   static async masterOf(
     sentinels: readonly NodeAddress[],
     access: NodeCredentials,
@@ -41,7 +41,7 @@ export class Source {
     const failures: string[] = [];
     for (const at of sentinels) {
       try {
-        return await masterAt(at, access, name);
+        return await querySentinel(at, access, name);
       } catch (error) {
         failures.push((error as Error).message);
       }
@@ -58,7 +58,7 @@ export class Source {
     for (;;) {
       if (this.#isClosed) throw new CliError(`the connection to ${this.address} is closed`);
       const isNew = this.#client === null;
-      const client = this.#client ?? new NodeClient(this.at, this.access, CONNECT_MS);
+      const client = this.#client ?? new NodeClient(this.at, this.access, CONNECT_TIMEOUT_MS);
       this.#client = client;
       try {
         if (isNew) await client.connect();
@@ -119,12 +119,12 @@ export class Source {
 }
 
 /** Retries without credentials: Sentinels often do not have the users of the primary. */
-async function masterAt(
+async function querySentinel(
   at: NodeAddress,
   access: NodeCredentials,
   name: string,
 ): Promise<NodeAddress> {
-  const client = new NodeClient(at, access, CONNECT_MS);
+  const client = new NodeClient(at, access, CONNECT_TIMEOUT_MS);
   try {
     await client.connect();
     const found = await client.ask(['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', name]);
@@ -133,7 +133,7 @@ async function masterAt(
   } catch (error) {
     const isRefused = access.password !== '' && error instanceof LoginRejectedError;
     if (!isRefused) throw error;
-    const without = masterAt(at, { ...access, username: '', password: '' }, name);
+    const without = querySentinel(at, { ...access, username: '', password: '' }, name);
     return await without.catch(() => {
       throw error;
     });

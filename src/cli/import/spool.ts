@@ -17,9 +17,9 @@ export function tempFileError(path: string, { message }: Error): CliError {
 export class Spool {
   readonly #path: string;
   readonly #file: FileHandle;
-  #written = 0;
-  #read = 0;
-  #wake: () => void = () => {};
+  #writeOffset = 0;
+  #readOffset = 0;
+  #wakeReader: () => void = () => {};
   #failure: unknown = null;
 
   private constructor(path: string, file: FileHandle) {
@@ -32,46 +32,47 @@ export class Spool {
   }
 
   get hasUnread(): boolean {
-    return this.#read < this.#written;
+    return this.#readOffset < this.#writeOffset;
   }
 
   /** Calls must not overlap. */
   async write(chunk: Buffer): Promise<void> {
     // Truncate here instead of in read(), where it could race with a pending write.
-    if (this.#read === this.#written && this.#written > TRUNCATE_BYTES) {
-      this.#read = 0;
-      this.#written = 0;
+    if (this.#readOffset === this.#writeOffset && this.#writeOffset > TRUNCATE_BYTES) {
+      this.#readOffset = 0;
+      this.#writeOffset = 0;
       await this.#file.truncate(0);
     }
     for (let at = 0; at < chunk.length; ) {
-      const rest = [at, chunk.length - at, this.#written + at] as const;
+      const rest = [at, chunk.length - at, this.#writeOffset + at] as const;
       const { bytesWritten } = await this.#file.write(chunk, ...rest).catch((error: Error) => {
         throw tempFileError(this.#path, error);
       });
       at += bytesWritten;
     }
-    this.#written += chunk.length;
-    this.#wake();
+    this.#writeOffset += chunk.length;
+    this.#wakeReader();
   }
 
   /** Makes read() reject once the buffered data is consumed. */
   fail(failure: unknown): void {
     this.#failure = failure;
-    this.#wake();
+    this.#wakeReader();
   }
 
   /** Waits up to `limitMs` for data. Returns an empty buffer on timeout. */
   async read(limitMs: number): Promise<Buffer> {
-    if (this.#read === this.#written && this.#failure === null) await this.#waitForData(limitMs);
-    const length = Math.min(READ_BYTES, this.#written - this.#read);
+    if (this.#readOffset === this.#writeOffset && this.#failure === null)
+      await this.#waitForData(limitMs);
+    const length = Math.min(READ_BYTES, this.#writeOffset - this.#readOffset);
     if (length === 0 && this.#failure !== null) throw this.#failure;
     const { buffer, bytesRead } = await this.#file.read(
       Buffer.allocUnsafe(length),
       0,
       length,
-      this.#read,
+      this.#readOffset,
     );
-    this.#read += bytesRead;
+    this.#readOffset += bytesRead;
     return buffer.subarray(0, bytesRead);
   }
 
@@ -82,7 +83,7 @@ export class Spool {
   #waitForData(limitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, limitMs);
-      this.#wake = () => {
+      this.#wakeReader = () => {
         clearTimeout(timer);
         resolve();
       };

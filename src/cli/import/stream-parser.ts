@@ -14,10 +14,10 @@ export class StreamParser {
   /** The database that is selected at `offset`. */
   db: number;
   /** The offset of the first byte in `#chunks`, and the database selected there. */
-  #position: number;
-  #selected: number;
+  #parsedOffset: number;
+  #selectedDb: number;
   #chunks: Buffer[] = [];
-  #buffered = 0;
+  #bufferedBytes = 0;
   /** Bytes of the next argument with its CRLF; 0 if a header line comes next. */
   #bulkBytes = 0;
   #missingArguments = 0;
@@ -26,44 +26,44 @@ export class StreamParser {
 
   constructor(offset: number, db: number) {
     this.offset = offset;
-    this.#position = offset;
+    this.#parsedOffset = offset;
     this.db = db;
-    this.#selected = db;
+    this.#selectedDb = db;
   }
 
   /** Returns the commands that this chunk completes, without SELECT, MULTI and EXEC. */
   push(chunk: Buffer): KeyCommand[] {
     const commands: KeyCommand[] = [];
     this.#chunks.push(chunk);
-    this.#buffered += chunk.length;
-    if (this.#buffered < this.#bulkBytes) return commands;
+    this.#bufferedBytes += chunk.length;
+    if (this.#bufferedBytes < this.#bulkBytes) return commands;
     const bytes = Buffer.concat(this.#chunks);
     let at = 0;
     for (;;) {
       const next = this.#bulkBytes > 0 ? this.#readBulk(bytes, at) : this.#readHeader(bytes, at);
       if (next === at) break;
-      this.#position += next - at;
+      this.#parsedOffset += next - at;
       at = next;
       if (this.#missingArguments === 0) this.#endCommand(commands);
     }
     this.#chunks = [bytes.subarray(at)];
-    this.#buffered = bytes.length - at;
+    this.#bufferedBytes = bytes.length - at;
     return commands;
   }
 
   #readHeader(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(LF, at);
-    if ((end < 0 ? bytes.length : end) - at > HEADER_BYTES_MAX) throw this.#invalid();
+    if ((end < 0 ? bytes.length : end) - at > HEADER_BYTES_MAX) throw this.#protocolError();
     if (end < 0) return at;
     const line = bytes.latin1Slice(at, end).trimEnd();
     const number = Number(line.slice(1));
     if (this.#missingArguments > 0) {
-      if (!/^\$\d+$/.test(line)) throw this.#invalid();
+      if (!/^\$\d+$/.test(line)) throw this.#protocolError();
       if (number > STRING_BYTES_MAX)
         throw new CliError('the source sent a string of 512 MB or more');
       this.#bulkBytes = number + 2;
     } else if (line !== '') {
-      if (!/^\*\d+$/.test(line)) throw this.#invalid();
+      if (!/^\*\d+$/.test(line)) throw this.#protocolError();
       this.#missingArguments = number;
     }
     return end + 1;
@@ -72,7 +72,7 @@ export class StreamParser {
   #readBulk(bytes: Buffer, at: number): number {
     const end = at + this.#bulkBytes;
     if (end > bytes.length) return at;
-    if (bytes[end - 1] !== LF) throw this.#invalid();
+    if (bytes[end - 1] !== LF) throw this.#protocolError();
     this.#args.push(bytes.latin1Slice(at, end - 2));
     this.#bulkBytes = 0;
     this.#missingArguments--;
@@ -85,21 +85,21 @@ export class StreamParser {
     this.#args = [];
     const name = args[0]?.toLowerCase();
     if (name === 'select') {
-      this.#selected = Number(args[1]);
+      this.#selectedDb = Number(args[1]);
     } else if (name === 'multi') {
       this.#transaction ??= [];
     } else if (name === 'exec') {
       for (const command of this.#transaction ?? []) commands.push(command);
       this.#transaction = null;
     } else if (name !== undefined) {
-      (this.#transaction ?? commands).push([this.#selected, args]);
+      (this.#transaction ?? commands).push([this.#selectedDb, args]);
     }
     if (this.#transaction !== null) return;
-    this.offset = this.#position;
-    this.db = this.#selected;
+    this.offset = this.#parsedOffset;
+    this.db = this.#selectedDb;
   }
 
-  #invalid(): CliError {
-    return new CliError(`the replication stream is invalid at offset ${this.#position}`);
+  #protocolError(): CliError {
+    return new CliError(`the replication stream is invalid at offset ${this.#parsedOffset}`);
   }
 }

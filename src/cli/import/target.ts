@@ -14,16 +14,16 @@ import { quoteKey, requestBytes, splitCommand } from './large-values.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
 
-const TRANSIENT = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
+const TRANSIENT_ERROR = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
 const RETRY_MS = 100;
 /** How long the cluster may be unavailable. */
 const RETRY_TIMEOUT_MS = 60_000;
 const MB = 2 ** 20;
 const BATCH_BYTES_MAX = 2 * MB;
-/** What IMPORT APPLY adds to a request, and to each command in it. */
+/** The overhead of IMPORT APPLY per request and per command. */
 const HEADER_BYTES = 256;
 const COMMAND_BYTES = 24;
-const NO_MEMORY =
+const OUT_OF_MEMORY_MESSAGE =
   'the target is out of memory. Raise maxmemory or add memory and repeat the command, or delete ' +
   'the partial copy with --cancel';
 
@@ -33,9 +33,9 @@ export class ImportTarget {
   /** The databases that the import owns. */
   databases: readonly number[] = [];
   readonly #session: CliSession;
-  #id = randomUUID() as string;
+  #importId = randomUUID() as string;
   #partialBatches = 0;
-  /** The defaults, for a user who may not run CONFIG GET. */
+  /** The target's request limits. These defaults apply if the user may not run CONFIG GET. */
   #argumentMax = 32 * MB;
   #requestMax = 40 * MB;
 
@@ -45,7 +45,7 @@ export class ImportTarget {
 
   /** The command with which an operator accepts the copy as it is. */
   get endCommand(): string {
-    return `IMPORT END ${this.#id} ${this.offset}`;
+    return `IMPORT END ${this.#importId} ${this.offset}`;
   }
 
   async status(): Promise<ImportStatus | null> {
@@ -71,7 +71,7 @@ export class ImportTarget {
       );
     }
     // No import has this ID, so the command only tests the user's permissions.
-    await this.ask(['IMPORT', 'END', this.#id, 0]).catch((error: Error) => {
+    await this.ask(['IMPORT', 'END', this.#importId, 0]).catch((error: Error) => {
       if (!error.message.startsWith('IMPORTGONE')) throw error;
     });
     const counts = keyCounts([await this.info()]);
@@ -83,8 +83,8 @@ export class ImportTarget {
         throw new CliError(`database ${db} has ${counts.get(db)} keys here: it must be empty`);
       }
     }
-    this.#argumentMax = (await this.#setting('proto-max-bulk-len')) ?? this.#argumentMax;
-    this.#requestMax = (await this.#setting('client-query-buffer-limit')) ?? this.#requestMax;
+    this.#argumentMax = (await this.#readConfig('proto-max-bulk-len')) ?? this.#argumentMax;
+    this.#requestMax = (await this.#readConfig('client-query-buffer-limit')) ?? this.#requestMax;
     return before;
   }
 
@@ -95,8 +95,8 @@ export class ImportTarget {
     const free = Math.max(0, limit - (replacesCopy ? 0 : Number(info.used_memory)));
     if (limit === 0 || needed <= free) return;
     throw new CliError(
-      `the data needs ${megabytes(needed)}, but the target has ${megabytes(free)} free of its ` +
-        `${megabytes(limit)} limit: raise maxmemory or add memory`,
+      `the data needs ${formatMegabytes(needed)}, but the target has ${formatMegabytes(free)} free of its ` +
+        `${formatMegabytes(limit)} limit: raise maxmemory or add memory`,
     );
   }
 
@@ -124,18 +124,18 @@ export class ImportTarget {
   }
 
   async begin(source: string, databases: readonly number[]): Promise<void> {
-    await this.ask(['IMPORT', 'BEGIN', this.#id, source, ...databases]);
+    await this.ask(['IMPORT', 'BEGIN', this.#importId, source, ...databases]);
     this.offset = 0;
     this.databases = (await this.status())?.databases ?? [];
   }
 
   resume({ id, offset, databases }: ImportStatus): void {
-    this.#id = id;
+    this.#importId = id;
     this.offset = offset;
     this.databases = databases;
   }
 
-  /** Applies part of the initial copy, during which offsets only count the parts. */
+  /** Applies a batch of the initial copy. During that phase the offset is just a counter. */
   copy(commands: Iterable<KeyCommand>): Promise<void> {
     return this.apply(commands, this.offset + 1, 0);
   }
@@ -155,7 +155,7 @@ export class ImportTarget {
         this.checkSize([index, args]);
         const size = requestBytes(args) + COMMAND_BYTES;
         if (bytes > 0 && bytes + size > batchMax) {
-          await this.#send(batch, -++this.#partialBatches, db);
+          await this.#sendBatch(batch, -++this.#partialBatches, db);
           batch = [];
           bytes = 0;
         }
@@ -163,11 +163,11 @@ export class ImportTarget {
         bytes += size;
       }
     }
-    await this.#send(batch, to, db);
+    await this.#sendBatch(batch, to, db);
   }
 
   async follow(stream: string, offset: number): Promise<void> {
-    await this.ask(['IMPORT', 'FOLLOW', this.#id, stream, offset]);
+    await this.ask(['IMPORT', 'FOLLOW', this.#importId, stream, offset]);
     this.offset = offset;
   }
 
@@ -185,7 +185,7 @@ export class ImportTarget {
       if (keys === 0 || this.databases.some((db) => counts.has(db))) return true;
       throw new Error('the copied keys are gone: the import may have been cancelled');
     };
-    await this.ask(['IMPORT', 'END', this.#id, this.offset], isDone).catch((error: Error) => {
+    await this.ask(['IMPORT', 'END', this.#importId, this.offset], isDone).catch((error: Error) => {
       throw wasRetried || !isErrorReply(error)
         ? new UnreachableError(reasonOf(error), true)
         : error;
@@ -207,27 +207,27 @@ export class ImportTarget {
         const isTransient =
           error instanceof UnreachableError ||
           error instanceof CliError ||
-          TRANSIENT.test((error as Error).message);
+          TRANSIENT_ERROR.test((error as Error).message);
         if (!isTransient || Date.now() > until) throw error;
         await pause(RETRY_MS);
       }
     }
   }
 
-  async #send(batch: readonly KeyCommand[], to: number, db: number): Promise<void> {
+  async #sendBatch(batch: readonly KeyCommand[], to: number, db: number): Promise<void> {
     const words = batch.flatMap(([at, args]) => [at, args.length, ...args.map(bytesOf)]);
     const isDone = async (): Promise<boolean> => (await this.status())?.offset === to;
     try {
-      await this.ask(['IMPORT', 'APPLY', this.#id, this.offset, to, db, ...words], isDone);
+      await this.ask(['IMPORT', 'APPLY', this.#importId, this.offset, to, db, ...words], isDone);
     } catch (error) {
       throw isErrorReply(error) && error.message.startsWith('OOM')
-        ? new CliError(NO_MEMORY)
+        ? new CliError(OUT_OF_MEMORY_MESSAGE)
         : error;
     }
     this.offset = to;
   }
 
-  async #setting(name: string): Promise<number | null> {
+  async #readConfig(name: string): Promise<number | null> {
     try {
       return configNumber(await this.ask(['CONFIG', 'GET', name]));
     } catch (error) {
@@ -241,6 +241,6 @@ function bytesOf(text: string): Buffer {
   return Buffer.from(text, 'latin1');
 }
 
-function megabytes(bytes: number): string {
+function formatMegabytes(bytes: number): string {
   return `${(bytes / MB).toFixed(1)} MB`;
 }

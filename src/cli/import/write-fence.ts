@@ -8,19 +8,19 @@ export const PAUSE_MS = 10_000;
 const MIN_REPLICAS = 'min-replicas-to-write';
 const MAX_LAG = 'min-replicas-max-lag';
 /** No server has this many replicas, so it refuses all writes. */
-const NO_WRITES = 1_000_000_000;
+const FENCE_REPLICA_COUNT = 1_000_000_000;
 const DEFAULT_MAX_LAG = 10;
 
 export class WriteFence {
   readonly #source: Source;
-  readonly #minReplicas: number;
-  readonly #maxLag: number;
-  #mayBeClosed = false;
+  readonly #savedMinReplicas: number;
+  readonly #savedMaxLag: number;
+  #mayBeFenced = false;
 
   private constructor(source: Source, minReplicas: number, maxLag: number) {
     this.#source = source;
-    this.#minReplicas = minReplicas;
-    this.#maxLag = maxLag;
+    this.#savedMinReplicas = minReplicas;
+    this.#savedMaxLag = maxLag;
   }
 
   /** Remembers the current settings. */
@@ -34,23 +34,23 @@ export class WriteFence {
 
   /** True if an earlier attempt left the source fenced. `reopen` does not lift that fence. */
   get wasClosed(): boolean {
-    return this.#minReplicas === NO_WRITES;
+    return this.#savedMinReplicas === FENCE_REPLICA_COUNT;
   }
 
   /** Tells an operator how to make the source writable again. */
   get undoHint(): string {
     // An earlier attempt may have left the source fenced.
-    const words = this.#undo.map((word) => (word === NO_WRITES ? 0 : word));
+    const words = this.#undoCommand.map((word) => (word === FENCE_REPLICA_COUNT ? 0 : word));
     return `${this.#source.address} accepts writes again after: ${words.join(' ')}`;
   }
 
-  get #undo(): readonly (string | number)[] {
-    return ['CONFIG', 'SET', MIN_REPLICAS, this.#minReplicas, MAX_LAG, this.#maxLag];
+  get #undoCommand(): readonly (string | number)[] {
+    return ['CONFIG', 'SET', MIN_REPLICAS, this.#savedMinReplicas, MAX_LAG, this.#savedMaxLag];
   }
 
   /** Tries the cutover's commands with arguments that change nothing. */
   async check(): Promise<void> {
-    await this.#source.ask(this.#undo);
+    await this.#source.ask(this.#undoCommand);
     await this.#source.ask(['CLIENT', 'PAUSE', 0, 'WRITE']);
   }
 
@@ -65,13 +65,13 @@ export class WriteFence {
 
   /** Refuses all writes, including the paused ones. */
   async close(): Promise<void> {
-    this.#mayBeClosed = true;
+    this.#mayBeFenced = true;
     // A maximum lag of 0 disables min-replicas-to-write.
-    const lag = this.#maxLag || DEFAULT_MAX_LAG;
-    await this.#source.ask(['CONFIG', 'SET', MIN_REPLICAS, NO_WRITES, MAX_LAG, lag]);
+    const lag = this.#savedMaxLag || DEFAULT_MAX_LAG;
+    await this.#source.ask(['CONFIG', 'SET', MIN_REPLICAS, FENCE_REPLICA_COUNT, MAX_LAG, lag]);
   }
 
   async reopen(): Promise<void> {
-    if (this.#mayBeClosed) await this.#source.ask(this.#undo);
+    if (this.#mayBeFenced) await this.#source.ask(this.#undoCommand);
   }
 }

@@ -8,7 +8,7 @@ import { keyHistory } from '../../store/replica/boot/key-history.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import { withAdvice } from './messages.js';
 
-const SHOWN_MAX = 100;
+const ARGUMENT_CHARS_MAX = 100;
 
 export interface ShownEvent extends Omit<KeyEvent, 'time'> {
   readonly time: string;
@@ -23,22 +23,22 @@ export async function keyLog(
   const options = { platform: systemPlatform, env, commands: allCommands };
   const bytes = Buffer.from(key).latin1Slice();
   try {
-    return (await keyHistory(options, from, bytes)).map(shown);
+    return (await keyHistory(options, from, bytes)).map(formatEvent);
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
   }
 }
 
-function shown({ index, time: ms, db, user, command: bytes }: KeyEvent): ShownEvent {
+function formatEvent({ index, time: ms, db, user, command: bytes }: KeyEvent): ShownEvent {
   const time = isoTime(ms);
   const command = bytes.map((word) => Buffer.from(word, 'latin1').toString());
   const by = user === '' ? 'the nodes' : user;
   const where = db === 0 ? '' : `db ${db}, `;
-  const line = `${time} entry ${index} (${where}${by}): ${command.map(shownWord).join(' ')}`;
+  const line = `${time} entry ${index} (${where}${by}): ${command.map(formatArgument).join(' ')}`;
   return { index, time, db, user, command, line };
 }
 
-function shownWord(word: string): string {
-  const text = word.length > SHOWN_MAX ? `${word.slice(0, SHOWN_MAX)}...` : word;
+function formatArgument(word: string): string {
+  const text = word.length > ARGUMENT_CHARS_MAX ? `${word.slice(0, ARGUMENT_CHARS_MAX)}...` : word;
   return /^[^\s"'\p{C}]+$/u.test(text) ? text : JSON.stringify(text);
 }

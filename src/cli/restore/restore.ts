@@ -12,7 +12,7 @@ import { loggerTo, type Warn, withAdvice } from './messages.js';
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
   readonly from: string;
-  /** Environment variables, for a bucket. */
+  /** Environment variables, which supply the S3 credentials. */
   readonly env: Variables;
   /** The recovery point. Later writes are not restored. */
   readonly moment: RestorePoint | null;

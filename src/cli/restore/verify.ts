@@ -31,13 +31,13 @@ export async function verify(
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const results: Verified[] = broken.map(({ folder, problem }) => {
-    return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...NOTHING };
+    return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...EMPTY_STATS };
   });
   for (const backup of backups) results.push(await verifyOne(backup, backups, warn));
   return results;
 }
 
-const NOTHING = { keys: 0, index: 0, time: '' };
+const EMPTY_STATS = { keys: 0, index: 0, time: '' };
 
 async function verifyOne(
   backup: StoredBackup,
@@ -66,6 +66,6 @@ async function verifyOne(
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
     const problem = reasonOf(withAdvice(error, 'Use another backup.'));
-    return { backup: backup.title, problem, ...NOTHING };
+    return { backup: backup.title, problem, ...EMPTY_STATS };
   }
 }

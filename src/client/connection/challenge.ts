@@ -15,13 +15,13 @@ import {
 import { remoteOf } from '../../platform/net.js';
 import type { StoreHost } from './store-url.js';
 
-const CHALLENGE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
-const DISCONNECT_MS = 2_000;
+const DISCONNECT_TIMEOUT_MS = 2_000;
 
 /** Errors of a node with another secret or none, or in protected mode. */
-const FOREIGN = /discovery secret|^DENIED /;
+const FOREIGN_NODE_ERROR = /discovery secret|^DENIED /;
 
 /** The node's reply shows that it does not belong to this cluster. */
 export class ChallengeFailedError extends Error {}
@@ -48,7 +48,7 @@ export async function challengeNode(
     };
     socket.write(`HELLO 2 CHALLENGE ${challenge.nonce} ${clientProofs(secrets, challenge)}\r\n`);
   });
-  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), CHALLENGE_MS);
+  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), TIMEOUT_MS);
   try {
     const line = await readLine(socket);
     const identity = challenge === null ? null : verifyAnswer(secrets, challenge, line.slice(1));
@@ -56,7 +56,7 @@ export async function challengeNode(
     const reason = line.startsWith('-') ? line.slice(1, ERROR_LENGTH_MAX) : 'wrong proof';
     const message = `discovery challenge failed: ${reason.replace(/[^ -~]/g, '?')}`;
     // Other errors, such as too many clients, may come from a member of this cluster.
-    const isForeign = !line.startsWith('-') || FOREIGN.test(reason);
+    const isForeign = !line.startsWith('-') || FOREIGN_NODE_ERROR.test(reason);
     throw isForeign ? new ChallengeFailedError(message) : new Error(message);
   } catch (error) {
     socket.destroy();
@@ -94,7 +94,7 @@ export function challengingConnector(
     readonly #options: RedisOptions;
 
     constructor(options: unknown) {
-      super(DISCONNECT_MS);
+      super(DISCONNECT_TIMEOUT_MS);
       this.#options = options as RedisOptions;
     }
 

@@ -2,34 +2,34 @@
 // the old connection have finished.
 
 export class CommandGate {
-  #running = 0;
+  #commandsInFlight = 0;
   /** Null while the gate is open. */
-  #held: (() => void)[] | null = null;
+  #waiters: (() => void)[] | null = null;
 
   async run<T>(send: () => Promise<T>): Promise<T> {
-    const held = this.#held;
+    const held = this.#waiters;
     if (held !== null) return new Promise((resolve) => held.push(() => resolve(this.run(send))));
-    this.#running += 1;
+    this.#commandsInFlight += 1;
     try {
       return await send();
     } finally {
-      this.#running -= 1;
-      if (this.#running === 0) this.#open();
+      this.#commandsInFlight -= 1;
+      if (this.#commandsInFlight === 0) this.#releaseWaiters();
     }
   }
 
   /** Calls `change` once no command is running, and holds new commands until then. */
   whenIdle<T>(change: () => T): Promise<T> {
     return new Promise((resolve) => {
-      this.#held = [() => resolve(change()), ...(this.#held ?? [])];
-      if (this.#running === 0) this.#open();
+      this.#waiters = [() => resolve(change()), ...(this.#waiters ?? [])];
+      if (this.#commandsInFlight === 0) this.#releaseWaiters();
     });
   }
 
-  #open(): void {
-    const held = this.#held;
+  #releaseWaiters(): void {
+    const held = this.#waiters;
     if (held === null) return;
-    this.#held = null;
+    this.#waiters = null;
     for (const resume of held) resume();
   }
 }

@@ -35,7 +35,7 @@ export interface DiscoveryResult {
 /** Rejects if multicast is unavailable. */
 export async function discoverNodes(query: DiscoveryQuery): Promise<DiscoveryResult> {
   const candidates = await findCandidates(query.names);
-  const checked = await Promise.all(candidates.map((candidate) => check(candidate, query)));
+  const checked = await Promise.all(candidates.map((candidate) => challenge(candidate, query)));
   // A node with several interfaces may respond on each of them.
   const nodes = new Map(
     checked.filter((each) => 'at' in each).map((node) => [node.nodeId + node.key, node]),
@@ -43,7 +43,7 @@ export async function discoverNodes(query: DiscoveryQuery): Promise<DiscoveryRes
   return { nodes: [...nodes.values()], ignored: checked.filter((each) => 'reason' in each) };
 }
 
-async function check(
+async function challenge(
   { host, port, tlsPort }: MdnsCandidate,
   { names, secrets, tls }: DiscoveryQuery,
 ): Promise<DiscoveredNode | IgnoredCandidate> {

@@ -39,8 +39,8 @@ export type ShardRoutes = Map<string, StoreHost>;
 type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
 /** Error replies that make the client fail over to another host. */
-const WRONG_HOST = /^(READONLY|CLUSTERDOWN|MASTERDOWN) /;
-const LOOKUP_PAUSE_MS = 500;
+const FAILOVER_ERROR = /^(READONLY|CLUSTERDOWN|MASTERDOWN) /;
+const LOOKUP_RETRY_MS = 500;
 
 export class StoreClients {
   readonly hosts: StoreHosts;
@@ -53,10 +53,10 @@ export class StoreClients {
   constructor(options: StoreClientOptions) {
     this.#options = options;
     this.tls = options.tls;
-    this.hosts = new StoreHosts(options.address, this.#lookup(), options.log);
+    this.hosts = new StoreHosts(options.address, this.#createHostLookup(), options.log);
   }
 
-  #lookup(): (() => Promise<StoreHost[]>) | null {
+  #createHostLookup(): (() => Promise<StoreHost[]>) | null {
     const { address, dns = [], discoverySecrets: secrets = [] } = this.#options;
     const { service, discoveryNames: names } = address;
     if (service !== undefined) return () => resolveSrvHosts(service, dns);
@@ -85,7 +85,7 @@ export class StoreClients {
     const client: Redis = new Redis({
       ...this.#commonOptions(timeoutMs, () => current?.clusterId),
       lazyConnect: true,
-      reconnectOnError: (error) => hosts.mayHaveOthers && WRONG_HOST.test(error.message),
+      reconnectOnError: (error) => hosts.mayHaveOthers && FAILOVER_ERROR.test(error.message),
       retryStrategy: (times) => {
         void hosts.refresh();
         setTarget(next());
@@ -95,7 +95,7 @@ export class StoreClients {
     const connect = async (): Promise<void> => {
       while (hosts.all.length === 0 && client.status !== 'end') {
         await hosts.refresh();
-        if (hosts.all.length === 0) await pause(clock, LOOKUP_PAUSE_MS);
+        if (hosts.all.length === 0) await pause(clock, LOOKUP_RETRY_MS);
       }
       setTarget(first ?? next());
       // The client reports failures as events, and retries by itself.

@@ -6,7 +6,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
 
-const LOOKUP = { timeout: 1_000, tries: 2 };
+const RESOLVER_OPTIONS = { timeout: 1_000, tries: 2 };
 
 /**
  * Resolves SRV records through the `dns` servers, or the system resolvers if `dns` is empty. Custom
@@ -16,7 +16,7 @@ export async function resolveSrvHosts(
   service: string,
   dns: readonly string[],
 ): Promise<StoreHost[]> {
-  const resolver = new Resolver(LOOKUP);
+  const resolver = new Resolver(RESOLVER_OPTIONS);
   if (dns.length > 0) resolver.setServers([...dns]);
   const found = await resolver.resolveSrv(service);
   found.sort((a, b) => a.priority - b.priority || b.weight - a.weight);
@@ -39,7 +39,7 @@ export class StoreHosts {
   readonly #address: StoreAddress;
   readonly #lookup: (() => Promise<StoreHost[]>) | null;
   readonly #log: Logger;
-  #refreshing: Promise<void> | null = null;
+  #pendingRefresh: Promise<void> | null = null;
   #lastFailure = '';
 
   /** `lookup` is null for a static list. */
@@ -61,10 +61,10 @@ export class StoreHosts {
 
   /** Keeps the previous hosts if the lookup fails. Concurrent calls share one lookup. */
   async refresh(): Promise<void> {
-    this.#refreshing ??= this.#refresh().finally(() => {
-      this.#refreshing = null;
+    this.#pendingRefresh ??= this.#refresh().finally(() => {
+      this.#pendingRefresh = null;
     });
-    await this.#refreshing;
+    await this.#pendingRefresh;
   }
 
   async #refresh(): Promise<void> {

@@ -35,10 +35,10 @@ export interface StoreAddress {
 }
 
 const DEFAULT_PORT = 6379;
-const EXAMPLE = 'such as valkey://:password@host1:6379,host2:6379/0';
+const EXAMPLE_HINT = 'such as valkey://:password@host1:6379,host2:6379/0';
 /** Scheme, user and password, hosts, database, the rest. The last @ ends the password. */
 const URL_PATTERN = /^([a-z][a-z0-9+.-]*):\/\/(?:(.*)@)?([^/?#]*)(\/[^?#]*)?(.*)$/is;
-const ENCODING = 'write / as %2F, # as %23, ? as %3F, @ as %40 and % as %25';
+const ENCODING_HINT = 'write / as %2F, # as %23, ? as %3F, @ as %40 and % as %25';
 const TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
   valkey: false,
   redis: false,
@@ -49,18 +49,18 @@ const TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
 /** Returns an error text if the URL is invalid. */
 export function parseStoreUrl(text: string): StoreAddress | string {
   const shape = URL_PATTERN.exec(text.trim());
-  if (shape === null) return `not a store URL: expected scheme://host:port, ${EXAMPLE}`;
+  if (shape === null) return `not a store URL: expected scheme://host:port, ${EXAMPLE_HINT}`;
   const [scheme = '', lookup] = (shape[1] ?? '').toLowerCase().split('+', 2);
   const tls = TLS_BY_SCHEME[scheme];
   if (tls === undefined || (lookup !== undefined && lookup !== 'srv' && lookup !== 'mdns')) {
     const known = 'valkey, valkeys, redis or rediss, optionally with +srv or +mdns';
-    return `unknown scheme "${shape[1]}": expected ${known}, ${EXAMPLE}`;
+    return `unknown scheme "${shape[1]}": expected ${known}, ${EXAMPLE_HINT}`;
   }
   const [, , login, hostList = '', path = '', more] = shape;
   const user = parseUser(login ?? '');
   if (typeof user === 'string') return user;
   if (more !== '') {
-    const advice = `TLS files are set under store.tls, and in a password ${ENCODING}`;
+    const advice = `TLS files are set under store.tls, and in a password ${ENCODING_HINT}`;
     return `parameters after ? or # are not supported: ${advice}`;
   }
   const db = parseDb(path);
@@ -88,9 +88,7 @@ export function secretsIn(text = ''): string[] {
     .filter(Boolean);
 }
 
-/**
- * Validates the secrets for this address. Returns a message to follow the setting's name, or null.
- */
+/** Returns what is wrong with the secrets, phrased to follow the setting's name, or null. */
 export function discoverySecretProblem(
   { discoveryNames }: StoreAddress,
   secrets: readonly string[],
@@ -118,7 +116,7 @@ export function describeHost(at: StoreHost): string {
 
 function parseUser(text: string): { username: string; password: string } | string {
   if (text === '') return { username: '', password: '' };
-  if (/[/?#]/.test(text)) return `the password contains a reserved character: ${ENCODING}`;
+  if (/[/?#]/.test(text)) return `the password contains a reserved character: ${ENCODING_HINT}`;
   const colon = text.indexOf(':');
   if (colon === -1) {
     return 'a user without a password: write user:password@ or :password@ before the host';
@@ -129,7 +127,7 @@ function parseUser(text: string): { username: string; password: string } | strin
     if (username !== '' && password === '') return 'the password after the user name is empty';
     return { username, password };
   } catch {
-    return `bad percent-encoding in user or password: ${ENCODING}`;
+    return `bad percent-encoding in user or password: ${ENCODING_HINT}`;
   }
 }
 
@@ -147,7 +145,7 @@ function parseHost(text: string): StoreHost | string {
   const { host, port: portText, isBracketed } = splitHostPort(text);
   const hostPattern = isBracketed ? /^[0-9a-fA-F:.]+$/ : /^[^:[\]\s@]+(?::|$)/;
   if (!hostPattern.test(host)) {
-    if (text === '') return `a host is missing: expected host:port, ${EXAMPLE}`;
+    if (text === '') return `a host is missing: expected host:port, ${EXAMPLE_HINT}`;
     return 'bad host: expected host:port, with an IPv6 address in brackets, as [::1]:6379';
   }
   const port = portText === null ? DEFAULT_PORT : Number(portText);
@@ -161,7 +159,7 @@ function parseHost(text: string): StoreHost | string {
 function parseDb(path: string): number | string {
   if (path === '' || path === '/') return 0;
   if (!/^\/\d{1,5}$/.test(path)) {
-    return `bad database: expected a number, as /0 at the end; in a password ${ENCODING}`;
+    return `bad database: expected a number, as /0 at the end; in a password ${ENCODING_HINT}`;
   }
   return Number(path.slice(1));
 }

@@ -47,10 +47,9 @@ export class StoreUnavailableError extends OperationalError {}
 /** Errors that reveal a sharded store. The command was not executed. */
 const SHARDED_ERROR = /^(MOVED|CROSSSLOT) /;
 
-/** Timeout for blocking commands. */
-const WAIT_MS = 10_000;
+const BLOCKING_TIMEOUT_MS = 10_000;
 
-interface WaiterConnection {
+interface BlockingConnection {
   /** The store's client at the time this connection was opened. */
   readonly main: StoreClient;
   readonly client: StoreClient;
@@ -60,7 +59,7 @@ interface WaiterConnection {
 export class Store implements JobStore {
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
-  readonly #zone: ZonePreference | null = null;
+  readonly #zonePreference: ZonePreference | null = null;
   readonly #gate = new CommandGate();
   #client: StoreClient;
   /** The cluster client, while it connects. */
@@ -70,13 +69,13 @@ export class Store implements JobStore {
   /** When the connection switched to cluster mode, in monotonic ms. */
   spreadAt: number | null = null;
   readonly #clock: Clock;
-  #up = false;
+  #isUp = false;
   #downSince: number;
-  #closed = false;
+  #isClosed = false;
   /** Connection errors already logged during the current outage. */
   readonly #loggedErrors = new Set<string>();
   /** Pending waitUntilUp() calls. */
-  readonly #waiting = new Set<() => void>();
+  readonly #connectWaiters = new Set<() => void>();
 
   constructor(options: StoreOptions) {
     const { clock, log, cluster, zone = '' } = options;
@@ -85,47 +84,47 @@ export class Store implements JobStore {
     this.#clock = clock;
     this.#downSince = clock.monotonic();
     this.#clients = clients;
-    this.#client = this.#watch(cluster ? clients.cluster(new Map()) : clients.single());
+    this.#client = this.#attachListeners(cluster ? clients.cluster(new Map()) : clients.single());
     if (zone === '') return;
-    this.#zone = new ZonePreference({
+    this.#zonePreference = new ZonePreference({
       zone,
       clients,
       clock,
       log,
       current: () => this.#client,
-      move: (from, to) => this.#gate.whenIdle(() => this.#move(from, to)),
+      move: (from, to) => this.#gate.whenIdle(() => this.#trySwitchClient(from, to)),
     });
   }
 
-  #move(from: StoreClient, to: StoreClient): boolean {
-    if (this.#closed || from !== this.#client || to.status !== 'ready') return false;
-    this.#use(this.#watch(to));
+  #trySwitchClient(from: StoreClient, to: StoreClient): boolean {
+    if (this.#isClosed || from !== this.#client || to.status !== 'ready') return false;
+    this.#replaceClient(this.#attachListeners(to));
     return true;
   }
 
-  /** Replaces the client with a connected one. */
-  #use(client: StoreClient): void {
+  /** The new client must already be connected. */
+  #replaceClient(client: StoreClient): void {
     const before = this.#client;
     this.#client = client;
     before.disconnect();
-    if (!this.#up) this.#wentUp();
+    if (!this.#isUp) this.#onConnected();
   }
 
-  /** Follows the client's events while it is the one in use. */
-  #watch(client: StoreClient): StoreClient {
+  /** The listeners ignore events while `client` is not the active client. */
+  #attachListeners(client: StoreClient): StoreClient {
     const on = (event: 'ready' | 'close' | 'error', run: (error: unknown) => void): void => {
       client.on(event, (error?: unknown) => {
         if (client === this.#client) run(error);
       });
     };
-    on('ready', () => this.#wentUp());
-    on('close', () => this.#wentDown('connection closed'));
-    on('error', (error) => this.#report(describeFailure(error)));
+    on('ready', () => this.#onConnected());
+    on('close', () => this.#onDisconnected('connection closed'));
+    on('error', (error) => this.#logConnectionError(describeFailure(error)));
     return client;
   }
 
   get up(): boolean {
-    return this.#up;
+    return this.#isUp;
   }
 
   /** True if the store is sharded, so the keys of a script must share a hash tag. */
@@ -135,7 +134,7 @@ export class Store implements JobStore {
 
   /** How long the store has been down; 0 if it is up. */
   get downForMs(): number {
-    return this.#up ? 0 : this.#clock.monotonic() - this.#downSince;
+    return this.#isUp ? 0 : this.#clock.monotonic() - this.#downSince;
   }
 
   /** Applies to new connections, except those of an open cluster client. */
@@ -145,15 +144,15 @@ export class Store implements JobStore {
 
   /** True if the store is up within `ms`. */
   waitUntilUp(ms: number): Promise<boolean> {
-    if (this.#up || this.#closed) return Promise.resolve(this.#up);
+    if (this.#isUp || this.#isClosed) return Promise.resolve(this.#isUp);
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
-        this.#waiting.delete(finish);
-        resolve(this.#up);
+        this.#connectWaiters.delete(finish);
+        resolve(this.#isUp);
       };
       const timer = this.#clock.after(ms, finish);
-      this.#waiting.add(finish);
+      this.#connectWaiters.add(finish);
     });
   }
 
@@ -162,21 +161,22 @@ export class Store implements JobStore {
     const started = this.#clock.monotonic();
     let failed = true;
     try {
-      if (!this.#up) throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
-      const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corked()));
-      const reply = await (this.#zone === null ? attempt() : this.#gate.run(attempt));
+      if (!this.#isUp)
+        throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
+      const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
+      const reply = await (this.#zonePreference === null ? attempt() : this.#gate.run(attempt));
       failed = false;
       return reply;
     } catch (error) {
-      if (isTemporary(error)) this.#zone?.fallBack();
+      if (isTemporary(error)) this.#zonePreference?.fallBack();
       throw classifyError(name, error);
     } finally {
       this.#options.observe(name, this.#clock.monotonic() - started, failed);
     }
   }
 
-  /** Batches one turn's commands into one socket write, so that they share a log entry. */
-  #corked(): StoreClient {
+  /** Corks the socket for this event loop turn, so that its commands share one Raft log entry. */
+  #corkedClient(): StoreClient {
     const client = this.#client;
     if (client instanceof Cluster || client.stream.writableCorked > 0) return client;
     const { stream } = client;
@@ -198,7 +198,7 @@ export class Store implements JobStore {
       () => this.run(script.name, step),
       withinMs,
       this.#clock,
-      async (leftMs) => !this.#closed && (await this.waitUntilUp(leftMs)),
+      async (leftMs) => !this.#isClosed && (await this.waitUntilUp(leftMs)),
     );
   }
 
@@ -215,13 +215,13 @@ export class Store implements JobStore {
   }
 
   openWaiter(): Waiter {
-    let open: WaiterConnection | null = null;
+    let open: BlockingConnection | null = null;
     let isClosed = false;
     const opened = async (): Promise<Waiter> => {
       if (isClosed) throw new StoreUnavailableError('E_STORE_DOWN', 'the connection is closed');
       if (open === null || this.#isOutdated(open)) {
         open?.waiter.close();
-        open = this.#connectWaiter();
+        open = this.#openBlockingConnection();
         await waitForReady(open.client, this.#clock, this.#options.commandTimeoutMs);
       }
       return open.waiter;
@@ -236,20 +236,20 @@ export class Store implements JobStore {
     };
   }
 
-  #connectWaiter(): WaiterConnection {
+  #openBlockingConnection(): BlockingConnection {
     const clients = this.#clients;
     const main = this.#client;
     const client =
       main instanceof Cluster
-        ? clients.cluster(this.#zone?.routes ?? new Map(), WAIT_MS)
-        : clients.single(this.#up ? clients.hostOf(main) : undefined, WAIT_MS);
+        ? clients.cluster(this.#zonePreference?.routes ?? new Map(), BLOCKING_TIMEOUT_MS)
+        : clients.single(this.#isUp ? clients.hostOf(main) : undefined, BLOCKING_TIMEOUT_MS);
     return { main, client, waiter: waiterOn(client as RedisClient, this.#clock) };
   }
 
   /** True if the main client was replaced, or if the waiter may have failed over out of the zone. */
-  #isOutdated({ main, client }: WaiterConnection): boolean {
+  #isOutdated({ main, client }: BlockingConnection): boolean {
     if (main !== this.#client) return true;
-    if (this.#zone === null || !this.#up || this.isCluster) return false;
+    if (this.#zonePreference === null || !this.#isUp || this.isCluster) return false;
     const hostOf = (each: StoreClient): string => describeHost(this.#clients.hostOf(each as Redis));
     return hostOf(client) !== hostOf(main);
   }
@@ -271,30 +271,30 @@ export class Store implements JobStore {
   #switchToClusterMode(): Promise<void> {
     const { address, log } = this.#options;
     log.info('The store is sharded; switching to cluster mode', { store: describeStore(address) });
-    const client = this.#watch(this.#clients.cluster(new Map()));
+    const client = this.#attachListeners(this.#clients.cluster(new Map()));
     this.#nextClient = client;
     return new Promise((resolve) => {
       client.once('ready', () => {
         this.#nextClient = null;
         this.spreadAt = this.#clock.monotonic();
-        if (this.#closed) client.disconnect();
-        else this.#use(client);
+        if (this.#isClosed) client.disconnect();
+        else this.#replaceClient(client);
         resolve();
       });
     });
   }
 
   close(): void {
-    this.#closed = true;
-    this.#zone?.close();
+    this.#isClosed = true;
+    this.#zonePreference?.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Pending waits have timers that would keep the process alive.
-    for (const finish of this.#waiting) finish();
+    for (const finish of this.#connectWaiters) finish();
   }
 
   /** Logs each new reason as a warning, and repeated ones only for debugging. */
-  #report(reason: string): void {
+  #logConnectionError(reason: string): void {
     const { log, address } = this.#options;
     const store = describeStore(address);
     if (this.#loggedErrors.has(reason)) log.debug('Store still unreachable', { store, reason });
@@ -302,19 +302,19 @@ export class Store implements JobStore {
     this.#loggedErrors.add(reason);
   }
 
-  #wentUp(): void {
-    this.#up = true;
+  #onConnected(): void {
+    this.#isUp = true;
     this.#loggedErrors.clear();
-    this.#zone?.connected();
+    this.#zonePreference?.connected();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
-    for (const finish of this.#waiting) finish();
+    for (const finish of this.#connectWaiters) finish();
   }
 
-  #wentDown(reason: string): void {
-    if (!this.#up) return;
-    this.#up = false;
+  #onDisconnected(reason: string): void {
+    if (!this.#isUp) return;
+    this.#isUp = false;
     this.#downSince = this.#clock.monotonic();
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     const store = describeStore(this.#options.address);
     const { whenLost = 'Store lost: mail is refused with 451 until it is up' } = this.#options;
     this.#options.log.warn(whenLost, {

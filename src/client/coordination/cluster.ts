@@ -35,8 +35,8 @@ import {
 
 export interface ClusterOptions<Config = unknown, About = Facts> {
   /** Prefix of all keys. Default: `helios:` */
-  /** Interval between heartbeats. Default: 1,000 */
   readonly prefix: string;
+  /** Interval between heartbeats. Default: 1,000 */
   readonly heartbeatMs: number;
   /** A member fails, and loses leadership, after this long without a heartbeat. Default: 5,000 */
   readonly failureMs: number;
@@ -79,7 +79,7 @@ const DEFAULTS: ClusterOptions = {
   clock: systemClock,
 };
 
-const KINDS: OptionKinds<ClusterOptions> = {
+const OPTION_KINDS: OptionKinds<ClusterOptions> = {
   prefix: aString,
   heartbeatMs: numberFrom(10),
   failureMs: numberFrom(10),
@@ -94,10 +94,10 @@ const KINDS: OptionKinds<ClusterOptions> = {
 };
 
 /** Validated at run time, because the state is published to all members. */
-const STATE: OptionKinds<{ readonly state: NodeState }> = {
+const STATE_VALIDATORS: OptionKinds<{ readonly state: NodeState }> = {
   state: oneOf('initializing', 'joining', 'active', 'draining', 'maintenance'),
 };
-const WANTED: OptionKinds<{ readonly state: WantedState }> = {
+const WANTED_STATE_VALIDATORS: OptionKinds<{ readonly state: WantedState }> = {
   state: oneOf('active', 'maintenance'),
 };
 
@@ -135,7 +135,7 @@ export async function wantState(
   nodeId: string,
   state: WantedState,
 ): Promise<void> {
-  checkOptions('E_CLUSTER', { state }, WANTED);
+  checkOptions('E_CLUSTER', { state }, WANTED_STATE_VALIDATORS);
   await store.script(want, [keyOf(prefix, 'wanted')], [nodeId, state], ADMIN_TIMEOUT_MS);
 }
 
@@ -172,7 +172,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   readonly #instanceId = systemEntropy.uuid();
   #state: NodeState = 'initializing';
   #view = EMPTY_VIEW;
-  #version = '';
+  #configVersion = '';
   #configuration: Config | null = null;
   /** When the cached cluster view expires, in monotonic ms. */
   #viewExpiresAt = Number.NEGATIVE_INFINITY;
@@ -180,10 +180,9 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   /** The last leader that this member has heard of. */
   #lastLeader: Leader | null = null;
   readonly #leaderTasks: LeaderTasks;
-  /** The heartbeat timer. Null before join() and after leave(). */
-  #timer: Timer | null = null;
-  /** Fires when the cached cluster view expires. */
-  #expiry: Timer | null = null;
+  /** Null before join() and after leave(). */
+  #heartbeatTimer: Timer | null = null;
+  #viewExpiryTimer: Timer | null = null;
   #pendingHeartbeat: Promise<void> | null = null;
 
   constructor(
@@ -198,7 +197,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     }
     this.nodeId = nodeId;
     this.#store = store;
-    const given = checkOptions('E_CLUSTER', options, KINDS);
+    const given = checkOptions('E_CLUSTER', options, OPTION_KINDS);
     this.#options = { ...DEFAULTS, ...given } as ClusterOptions<Config, About>;
     const { heartbeatMs, failureMs, clock } = this.#options;
     if (failureMs <= heartbeatMs) {
@@ -248,17 +247,17 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   /** Starts sending heartbeats. Resolves after the first attempt, even if the store is down. */
   async join(state: NodeState = 'active'): Promise<void> {
     const { clock, heartbeatMs } = this.#options;
-    checkOptions('E_CLUSTER', { state }, STATE);
+    checkOptions('E_CLUSTER', { state }, STATE_VALIDATORS);
     this.#state = state;
-    this.#timer?.cancel();
-    this.#timer = clock.every(heartbeatMs, () => void this.#heartbeat());
+    this.#heartbeatTimer?.cancel();
+    this.#heartbeatTimer = clock.every(heartbeatMs, () => void this.#heartbeat());
     await this.#heartbeat();
   }
 
   /** Changes this member's state and publishes it immediately. Does nothing before join(). */
   async announce(state: NodeState): Promise<void> {
-    checkOptions('E_CLUSTER', { state }, STATE);
-    if (this.#timer === null) return;
+    checkOptions('E_CLUSTER', { state }, STATE_VALIDATORS);
+    if (this.#heartbeatTimer === null) return;
     this.#state = state;
     await this.#pendingHeartbeat;
     await this.#heartbeat();
@@ -269,15 +268,15 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
    * store is unreachable; the lease then expires after `failureMs`.
    */
   async leave(): Promise<void> {
-    this.#timer?.cancel();
-    this.#timer = null;
-    this.#expiry?.cancel();
+    this.#heartbeatTimer?.cancel();
+    this.#heartbeatTimer = null;
+    this.#viewExpiryTimer?.cancel();
     this.#leaderTasks.follow(null);
     await this.#pendingHeartbeat;
     this.#viewExpiresAt = Number.NEGATIVE_INFINITY;
     // The next leader must see this member's asynchronous writes.
     await this.shared.flush();
-    const keys = this.#keys('nodes', 'leader');
+    const keys = this.#keysFor('nodes', 'leader');
     const { clock, failureMs } = this.#options;
     const stays = this.#state === 'maintenance' ? 1 : 0;
     const asked = this.#store.script(leave, keys, [this.nodeId, this.#instanceId, stays], 0);
@@ -291,29 +290,29 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const what = `the configuration is ${typeof configuration}; expected a JSON value`;
       throw new OperationalError('E_CLUSTER', what);
     }
-    await this.#store.script(configure, this.#keys('config'), [text], this.#options.failureMs);
+    await this.#store.script(configure, this.#keysFor('config'), [text], this.#options.failureMs);
     await this.announce(this.#state);
   }
 
-  #keys(...names: readonly Parameters<typeof keyOf>[1][]): string[] {
+  #keysFor(...names: readonly Parameters<typeof keyOf>[1][]): string[] {
     return names.map((name) => keyOf(this.#options.prefix, name));
   }
 
   #heartbeat(): Promise<void> {
-    this.#pendingHeartbeat ??= this.#send().finally(() => {
+    this.#pendingHeartbeat ??= this.#sendHeartbeat().finally(() => {
       this.#pendingHeartbeat = null;
     });
     return this.#pendingHeartbeat;
   }
 
-  async #send(): Promise<void> {
+  async #sendHeartbeat(): Promise<void> {
     const { facts, failureMs, forgetMs, minNodes, clock, onError, onWanted } = this.#options;
     const sentAt = clock.monotonic();
     const about = [this.nodeId, this.#instanceId, this.#state, JSON.stringify(facts())];
-    const limits = [failureMs, forgetMs, minNodes, this.#version, this.#isRegistered ? 0 : 1];
+    const limits = [failureMs, forgetMs, minNodes, this.#configVersion, this.#isRegistered ? 0 : 1];
     const last = [this.#lastLeader?.term ?? 0, this.#lastLeader?.start ?? ''];
     try {
-      const keys = this.#keys('nodes', 'leader', 'config', 'wanted', 'clock');
+      const keys = this.#keysFor('nodes', 'leader', 'config', 'wanted', 'clock');
       const asked = this.#store.script(beat, keys, [...about, ...limits, ...last], 0);
       const reply = (await withStoreTimeout(clock, failureMs, asked)) as HeartbeatReply;
       if (reply.length === 0) {
@@ -325,8 +324,8 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const [config, wanted, listing] = reply;
       this.#isRegistered = true;
       this.#viewExpiresAt = sentAt + failureMs;
-      this.#expireAt(this.#viewExpiresAt);
-      this.#update(readView(listing, minNodes));
+      this.#scheduleViewExpiry(this.#viewExpiresAt);
+      this.#updateView(readView(listing, minNodes));
       if (config !== '') this.#applyConfiguration(config);
       onWanted(wanted);
     } catch (error) {
@@ -335,24 +334,24 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     }
   }
 
-  #expireAt(time: number): void {
+  #scheduleViewExpiry(time: number): void {
     const { clock } = this.#options;
-    this.#expiry?.cancel();
-    if (this.#timer === null) return;
-    this.#expiry = clock.after(Math.max(0, time - clock.monotonic()), () =>
+    this.#viewExpiryTimer?.cancel();
+    if (this.#heartbeatTimer === null) return;
+    this.#viewExpiryTimer = clock.after(Math.max(0, time - clock.monotonic()), () =>
       this.#markDisconnected(),
     );
   }
 
   #markDisconnected(): void {
-    this.#update({ ...this.#view, state: 'split-brain', leader: null });
+    this.#updateView({ ...this.#view, state: 'split-brain', leader: null });
   }
 
-  #update(view: ClusterView): void {
+  #updateView(view: ClusterView): void {
     const events = diffViews(this.#view, view);
     this.#view = view;
     this.#lastLeader = view.leader ?? this.#lastLeader;
-    this.#leaderTasks.follow(this.#timer === null ? null : this.term);
+    this.#leaderTasks.follow(this.#heartbeatTimer === null ? null : this.term);
     for (const event of events) this.#emitEvent(event as ClusterEvent<Config, About>);
   }
 
@@ -363,7 +362,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
 
   #applyConfiguration(config: string): void {
     const at = config.indexOf(' ');
-    this.#version = config.slice(0, at);
+    this.#configVersion = config.slice(0, at);
     const configuration = JSON.parse(config.slice(at + 1)) as Config;
     this.#configuration = configuration;
     this.#emitEvent({ event: 'configurationUpdated', configuration });

@@ -40,14 +40,13 @@ interface AcquiredLock {
   readonly until: number;
 }
 
-const WAIT: OptionKinds<WaitOptions> = { waitMs: numberFrom(0), signal: aSignal };
-const HOLD: OptionKinds<HoldOptions> = { ...WAIT, ttlMs: numberFrom(100) };
-const DURATION: OptionKinds<{ readonly ms: number }> = { ms: numberFrom(1) };
+const WAIT_OPTIONS: OptionKinds<WaitOptions> = { waitMs: numberFrom(0), signal: aSignal };
+const HOLD_OPTIONS: OptionKinds<HoldOptions> = { ...WAIT_OPTIONS, ttlMs: numberFrom(100) };
+const TTL_VALIDATOR: OptionKinds<{ readonly ms: number }> = { ms: numberFrom(1) };
 const TIMEOUT_MS = 5_000;
-const TTL_MS = 30_000;
-/** Bounds of the backoff between attempts. */
-const PAUSE_MS_MIN = 20;
-const PAUSE_MS_MAX = 500;
+const DEFAULT_TTL_MS = 30_000;
+const BACKOFF_MS_MIN = 20;
+const BACKOFF_MS_MAX = 500;
 
 export class Locks {
   readonly #store: JobStore;
@@ -71,8 +70,11 @@ export class Locks {
     ms: number,
     options: Partial<WaitOptions> = {},
   ): Promise<Lock | null> {
-    checkOptions('E_LOCK', { ms }, DURATION);
-    return (await this.#acquire(resource, ms, checkOptions('E_LOCK', options, WAIT)))?.lock ?? null;
+    checkOptions('E_LOCK', { ms }, TTL_VALIDATOR);
+    return (
+      (await this.#acquire(resource, ms, checkOptions('E_LOCK', options, WAIT_OPTIONS)))?.lock ??
+      null
+    );
   }
 
   async #acquire(
@@ -82,9 +84,9 @@ export class Locks {
   ): Promise<AcquiredLock | null> {
     const deadline = this.#clock.monotonic() + waitMs;
     for (
-      let pauseMs = PAUSE_MS_MIN;
+      let pauseMs = BACKOFF_MS_MIN;
       ;
-      pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)
+      pauseMs = nextBackoffMs(pauseMs, BACKOFF_MS_MIN, BACKOFF_MS_MAX)
     ) {
       if (signal?.aborted) return null;
       const until = this.#clock.monotonic() + ms;
@@ -111,8 +113,8 @@ export class Locks {
     work: (lock: Lock, signal: AbortSignal) => Promise<T> | T,
     options: Partial<HoldOptions> = {},
   ): Promise<T> {
-    const given = checkOptions('E_LOCK', options, HOLD);
-    const { ttlMs = TTL_MS, waitMs = Number.MAX_SAFE_INTEGER, signal } = given;
+    const given = checkOptions('E_LOCK', options, HOLD_OPTIONS);
+    const { ttlMs = DEFAULT_TTL_MS, waitMs = Number.MAX_SAFE_INTEGER, signal } = given;
     const wait = signal === undefined ? { waitMs } : { waitMs, signal };
     const startedAt = this.#clock.monotonic();
     const taken = await this.#acquire(resource, ttlMs, wait);
@@ -175,7 +177,7 @@ export class Locks {
     return {
       token: Number(token),
       extend: async (left) => {
-        checkOptions('E_LOCK', { ms: left }, DURATION);
+        checkOptions('E_LOCK', { ms: left }, TTL_VALIDATOR);
         return (await setTtl(left)) === 1;
       },
       release: async () => void (await setTtl(0)),

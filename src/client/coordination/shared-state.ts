@@ -54,23 +54,23 @@ export interface WatchOptions {
   readonly signal: AbortSignal;
 }
 
-const CHANGE: OptionKinds<ChangeOptions> = {
+const CHANGE_KINDS: OptionKinds<ChangeOptions> = {
   consistency: oneOf('one', 'two', 'three', 'quorum', 'all'),
   ttlMs: numberFrom(1),
 };
-const SET: OptionKinds<SharedSetOptions> = { ...CHANGE, mode: oneOf('sync', 'async') };
-const WATCH: OptionKinds<WatchOptions> = {
+const SET_KINDS: OptionKinds<SharedSetOptions> = { ...CHANGE_KINDS, mode: oneOf('sync', 'async') };
+const WATCH_KINDS: OptionKinds<WatchOptions> = {
   everyMs: numberFrom(10),
   onError: aFunction,
   signal: aSignal,
 };
 const TIMEOUT_MS = 5_000;
-const COPIES_MS = 1_000;
-/** For an asynchronous write, including the commands that count its copies. */
-const BACKGROUND_MS = 10_000;
+const REPLICATION_TIMEOUT_MS = 1_000;
+/** Includes the time spent waiting for replicas to confirm the write. */
+const ASYNC_WRITE_TIMEOUT_MS = 10_000;
 
 /** Required number of copies for each consistency level. */
-const COPIES = {
+const MIN_COPIES = {
   two: () => 2,
   three: () => 3,
   quorum: (total: number) => Math.floor(total / 2) + 1,
@@ -99,7 +99,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
   readonly #prefix: string;
   readonly #configuredCopies: number | null;
   readonly #clock: Clock;
-  readonly #background: BackgroundWrites;
+  readonly #asyncWrites: BackgroundWrites;
 
   constructor(
     store: JobStore,
@@ -113,14 +113,14 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     this.#prefix = prefix;
     this.#configuredCopies = copies;
     this.#clock = clock;
-    this.#background = new BackgroundWrites((key, error) => {
+    this.#asyncWrites = new BackgroundWrites((key, error) => {
       if (!this.emit('writeFailed', { key, error })) onError(error);
     });
   }
 
   /** Returns the value, or null if the key does not exist. */
   async get(key: string): Promise<string | null> {
-    const pending = this.#background.pending(key);
+    const pending = this.#asyncWrites.pending(key);
     if (pending !== undefined) await pending;
     return (await this.#store.bytes(keyOf(this.#prefix, `value:${key}`)))?.toString() ?? null;
   }
@@ -134,7 +134,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     onChange: (value: string | null) => void,
     options: Partial<WatchOptions> = {},
   ): () => void {
-    const given = checkOptions('E_SHARED', options, WATCH);
+    const given = checkOptions('E_SHARED', options, WATCH_KINDS);
     const { everyMs = 1_000, onError = () => {}, signal } = given;
     let last: string | null | undefined;
     let isPolling = false;
@@ -165,25 +165,25 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
   }
 
   async set(key: string, value: string, options: SharedSetOptions = {}): Promise<void> {
-    const { mode, ...rest } = checkOptions('E_SHARED', options, SET);
+    const { mode, ...rest } = checkOptions('E_SHARED', options, SET_KINDS);
     const what = ['set', encodeValue(value)] as const;
     if (mode === 'async') {
-      await this.#background.add(key, () =>
-        withStoreTimeout(this.#clock, BACKGROUND_MS, this.#send(key, what, rest)),
+      await this.#asyncWrites.add(key, () =>
+        withStoreTimeout(this.#clock, ASYNC_WRITE_TIMEOUT_MS, this.#sendWrite(key, what, rest)),
       );
     } else {
-      await this.#change(key, what, rest);
+      await this.#writeInOrder(key, what, rest);
     }
   }
 
   /** Resolves when every earlier asynchronous write has been acknowledged or reported as failed. */
   flush(): Promise<void> {
-    return this.#background.flush();
+    return this.#asyncWrites.flush();
   }
 
   /** Deletes a key. Returns false if it did not exist. */
   async delete(key: string, options: ChangeOptions = {}): Promise<boolean> {
-    return (await this.#change(key, ['delete', ''], options)) === '1';
+    return (await this.#writeInOrder(key, ['delete', ''], options)) === '1';
   }
 
   /** Sets the key if its value is `expected` (null means absent). Returns whether it was set. */
@@ -194,7 +194,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     options: ChangeOptions = {},
   ): Promise<boolean> {
     const last = expected === null ? [] : [encodeValue(expected)];
-    return (await this.#change(key, ['swap', encodeValue(value)], options, last)) === '1';
+    return (await this.#writeInOrder(key, ['swap', encodeValue(value)], options, last)) === '1';
   }
 
   /** Adds the integer `by` and returns the new value. A missing key counts as 0. */
@@ -202,58 +202,56 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     if (!Number.isSafeInteger(by)) {
       throw new OperationalError('E_SHARED', `the increment is ${String(by)}; expected an integer`);
     }
-    return Number(await this.#change(key, ['add', String(by)], options));
+    return Number(await this.#writeInOrder(key, ['add', String(by)], options));
   }
 
   /** A synchronous write, ordered after the key's asynchronous writes. */
-  async #change(
+  async #writeInOrder(
     key: string,
     what: readonly [string, string | Buffer],
     options: ChangeOptions,
     expected: readonly (string | Buffer)[] = [],
   ): Promise<string> {
-    const pending = this.#background.pending(key);
+    const pending = this.#asyncWrites.pending(key);
     if (pending !== undefined) await pending;
-    return this.#send(key, what, options, expected);
+    return this.#sendWrite(key, what, options, expected);
   }
 
-  async #send(
+  async #sendWrite(
     key: string,
     what: readonly [string, string | Buffer],
     options: ChangeOptions,
     expected: readonly (string | Buffer)[] = [],
   ): Promise<string> {
-    const { consistency = 'one', ttlMs } = checkOptions('E_SHARED', options, CHANGE);
+    const { consistency = 'one', ttlMs } = checkOptions('E_SHARED', options, CHANGE_KINDS);
     const done = keyOf(this.#prefix, `done:${systemEntropy.uuid()}`);
     const keys = [keyOf(this.#prefix, `value:${key}`), done];
     const args = [...what, String(ttlMs ?? ''), ...expected];
     const run = async (): Promise<string> =>
       String(await this.#store.script(change, keys, args, TIMEOUT_MS));
-    return consistency === 'one' ? run() : this.#confirmed(run, consistency);
+    return consistency === 'one' ? run() : this.#writeAndWait(run, consistency);
   }
 
   /** WAIT covers only its own connection's writes, so a reconnect invalidates its result. */
-  async #confirmed(run: () => Promise<string>, level: keyof typeof COPIES): Promise<string> {
-    const [total, before] = await Promise.all([this.#copies(), this.#connection()]);
+  async #writeAndWait(run: () => Promise<string>, level: keyof typeof MIN_COPIES): Promise<string> {
+    const [total, before] = await Promise.all([this.#countStoreNodes(), this.#connectionId()]);
     const reply = await run();
-    const need = COPIES[level](total);
+    const need = MIN_COPIES[level](total);
     const [others, after] = await Promise.all([
-      this.#store.command('wait', need - 1, COPIES_MS),
-      this.#connection(),
+      this.#store.command('wait', need - 1, REPLICATION_TIMEOUT_MS),
+      this.#connectionId(),
     ]);
     const have = before === after ? Number(others) + 1 : 1;
     if (have < need) throw new TooFewCopiesError(have, need, total);
     return reply;
   }
 
-  #connection(): Promise<unknown> {
+  #connectionId(): Promise<unknown> {
     return this.#store.command('client', 'id');
   }
 
-  /**
-   * Helios reports its voter count. Redis reports only connected replicas, so it needs `copies`.
-   */
-  async #copies(): Promise<number> {
+  /** Helios reports its voters. Redis omits disconnected replicas, so it needs `copies`. */
+  async #countStoreNodes(): Promise<number> {
     if (this.#configuredCopies !== null) return this.#configuredCopies;
     const info = String(await this.#store.command('info', 'raft'));
     const [, voters] = /^raft_voters:(\d+)/m.exec(info) ?? [];

@@ -60,7 +60,7 @@ export const EMPTY_VIEW: ClusterView = { state: 'forming', nodes: [], leader: nu
 /** Raw cluster state from the store. `records` alternates node ids and node records. */
 export type Listing = readonly [now: number, leader: string, records: readonly string[]];
 
-const LEADER = /^(\d+) (\d+) (\S+) (.*)$/;
+const LEADER_RECORD = /^(\d+) (\d+) (\S+) (.*)$/;
 
 /** Skips malformed records, which their nodes overwrite on the next heartbeat. */
 export function readView([now, leading, records]: Listing, minNodes = 1): ClusterView {
@@ -70,7 +70,7 @@ export function readView([now, leading, records]: Listing, minNodes = 1): Cluste
     if (node !== null) nodes.push(node);
   }
   nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
-  const [, term = '0', until = '0', start = '', id = ''] = LEADER.exec(leading) ?? [];
+  const [, term = '0', until = '0', start = '', id = ''] = LEADER_RECORD.exec(leading) ?? [];
   const leader = Number(until) > now ? { id, start, term: Number(term) } : null;
   return { state: stateOf(nodes, Number(term), minNodes), nodes, leader };
 }

@@ -38,16 +38,16 @@ export class Attempt<Payload, Result> {
   readonly #queue: JobQueue<Payload, Result>;
   readonly #job: Job<Payload>;
   readonly #options: AttemptOptions<Payload>;
-  readonly #aborting = new AbortController();
+  readonly #abortController = new AbortController();
   readonly #timers: Timer[] = [];
   /** The first reason for which the signal was aborted. */
-  #cause: 'stop' | 'lost lease' | 'time limit' | null = null;
-  #hasReportedLoss = false;
+  #abortCause: 'stop' | 'lost lease' | 'time limit' | null = null;
+  #hasReportedLostLease = false;
   #isAbandoned = false;
   /** When the lease expires unless it is extended, monotonic ms. */
   #leasedUntil: number;
   /** False from sending an extension until the store confirms one. */
-  #isConfirmed = true;
+  #isExtensionConfirmed = true;
 
   constructor(
     queue: JobQueue<Payload, Result>,
@@ -64,14 +64,16 @@ export class Attempt<Payload, Result> {
   async run(handler: Handler<Payload, Result>, onFree: () => void): Promise<void> {
     const { clock, leaseMs, timeLimitMs, onError } = this.#options;
     this.#queue.openLeases.add(this.#job);
-    this.#timers.push(clock.every(leaseMs / 3, () => void this.#extend()));
-    const handled = this.#handle(handler);
-    const outcome = await (timeLimitMs === undefined ? handled : this.#limit(handled, timeLimitMs));
+    this.#timers.push(clock.every(leaseMs / 3, () => void this.#extendLease()));
+    const handled = this.#runHandler(handler);
+    const outcome = await (timeLimitMs === undefined
+      ? handled
+      : this.#withTimeLimit(handled, timeLimitMs));
     try {
-      // The next job is requested in the same turn, so that the store gets both in one step.
-      const recorded = this.#record(outcome);
+      // Request the next job now, so that one script call carries both the ack and the lease.
+      const recorded = this.#recordOutcome(outcome);
       onFree();
-      if (!(await recorded)) this.#reportLoss();
+      if (!(await recorded)) this.#reportLostLease();
     } catch (error) {
       // The lease will expire, and the job runs again.
       onError(error, this.#job);
@@ -83,20 +85,20 @@ export class Attempt<Payload, Result> {
 
   /** Tells the handler that the worker is stopping. */
   stop(): void {
-    this.#cause ??= 'stop';
-    this.#aborting.abort();
+    this.#abortCause ??= 'stop';
+    this.#abortController.abort();
   }
 
   /** Releases the job although its handler still runs. The handler's outcome is then ignored. */
   async abandon(): Promise<void> {
-    if (this.#cause === 'time limit') return;
+    if (this.#abortCause === 'time limit') return;
     this.#cancelTimers();
-    if (!this.#isOpen) return;
+    if (!this.#isLeaseOpen) return;
     this.#isAbandoned = true;
     await this.#queue.release(this.#job).catch((error) => this.#options.onError(error, this.#job));
   }
 
-  get #isOpen(): boolean {
+  get #isLeaseOpen(): boolean {
     return this.#queue.openLeases.has(this.#job);
   }
 
@@ -104,16 +106,16 @@ export class Attempt<Payload, Result> {
     for (const timer of this.#timers) timer.cancel();
   }
 
-  async #handle(handler: Handler<Payload, Result>): Promise<Outcome<Result>> {
+  async #runHandler(handler: Handler<Payload, Result>): Promise<Outcome<Result>> {
     try {
-      return { result: await handler(this.#job, this.#aborting.signal) };
+      return { result: await handler(this.#job, this.#abortController.signal) };
     } catch (error) {
       return { error };
     }
   }
 
   /** After `ms` the attempt has failed, whatever the handler does. */
-  #limit(handled: Promise<Outcome<Result>>, ms: number): Promise<Outcome<Result>> {
+  #withTimeLimit(handled: Promise<Outcome<Result>>, ms: number): Promise<Outcome<Result>> {
     const { clock } = this.#options;
     return new Promise((resolve) => {
       let failure: Outcome<Result> | null = null;
@@ -123,8 +125,8 @@ export class Attempt<Payload, Result> {
           `the time limit of ${ms} ms is exceeded`,
         );
         failure = { error };
-        this.#cause ??= 'time limit';
-        this.#aborting.abort(error);
+        this.#abortCause ??= 'time limit';
+        this.#abortController.abort(error);
         this.#timers.push(clock.after(ABORT_MS, () => resolve({ error })));
       });
       this.#timers.push(timer);
@@ -136,53 +138,53 @@ export class Attempt<Payload, Result> {
   }
 
   /** Resolves with false if the lease turns out to be lost. */
-  async #record(outcome: Outcome<Result>): Promise<boolean> {
+  async #recordOutcome(outcome: Outcome<Result>): Promise<boolean> {
     if (this.#isAbandoned) return true;
     const queue = this.#queue;
     const job = this.#job;
-    const wasEnded = !this.#isOpen;
+    const wasEnded = !this.#isLeaseOpen;
     if ('result' in outcome) {
       const { result } = outcome;
       if (result === LEFT) return true;
       return (await queue.ack(job, job.keepsResult ? (result as Result) : undefined)) || wasEnded;
     }
-    if (this.#cause === 'lost lease') return false;
-    if (this.#cause === 'stop') return wasEnded || queue.release(job);
+    if (this.#abortCause === 'lost lease') return false;
+    if (this.#abortCause === 'stop') return wasEnded || queue.release(job);
     this.#options.onError(outcome.error, job);
     return (await queue.nack(job, { reason: reasonOf(outcome.error) })) !== 'lost' || wasEnded;
   }
 
-  async #extend(): Promise<void> {
+  async #extendLease(): Promise<void> {
     const { clock, leaseMsOf, onError } = this.#options;
     const sentAt = clock.monotonic();
     // The store has been unreachable for a whole lease, so another worker may have the job.
-    if (!this.#isConfirmed && sentAt >= this.#leasedUntil) this.#loseLease();
-    this.#isConfirmed = false;
+    if (!this.#isExtensionConfirmed && sentAt >= this.#leasedUntil) this.#onLeaseLost();
+    this.#isExtensionConfirmed = false;
     try {
       const ms = leaseMsOf(this.#job);
-      this.#isConfirmed = await this.#queue.extend(this.#job, ms);
-      if (this.#isConfirmed) this.#leasedUntil = sentAt + ms;
-      else this.#loseLease();
+      this.#isExtensionConfirmed = await this.#queue.extend(this.#job, ms);
+      if (this.#isExtensionConfirmed) this.#leasedUntil = sentAt + ms;
+      else this.#onLeaseLost();
     } catch (error) {
       onError(error, this.#job);
     }
   }
 
-  #loseLease(): void {
-    if (!this.#isOpen || this.#options.managesLeases) return;
-    this.#cause ??= 'lost lease';
-    this.#aborting.abort(leaseLost());
-    this.#reportLoss();
+  #onLeaseLost(): void {
+    if (!this.#isLeaseOpen || this.#options.managesLeases) return;
+    this.#abortCause ??= 'lost lease';
+    this.#abortController.abort(leaseLostError());
+    this.#reportLostLease();
   }
 
-  #reportLoss(): void {
-    if (this.#hasReportedLoss) return;
-    this.#hasReportedLoss = true;
-    this.#options.onError(leaseLost(), this.#job);
+  #reportLostLease(): void {
+    if (this.#hasReportedLostLease) return;
+    this.#hasReportedLostLease = true;
+    this.#options.onError(leaseLostError(), this.#job);
   }
 }
 
-function leaseLost(): OperationalError {
+function leaseLostError(): OperationalError {
   const text = 'the lease is lost: the job was deleted, or another worker may be running it';
   return new OperationalError('E_JOB_LEASE', text);
 }

@@ -14,10 +14,10 @@ export interface StoredEvent {
   readonly at: number;
 }
 
-type Entry = readonly [id: string, fields: readonly string[]];
+type RawEvent = readonly [id: string, fields: readonly string[]];
 
-const COUNT = 1_000;
-const PAUSE_MS = 200;
+const READ_COUNT = 1_000;
+const RETRY_DELAY_MS = 200;
 const STREAM_START = '0-0';
 
 export class EventFeed {
@@ -25,9 +25,9 @@ export class EventFeed {
   readonly #key: string;
   readonly #clock: Clock;
   #waiter: Waiter | null = null;
-  #closed = false;
+  #isClosed = false;
   /** The id of the last entry that was read; null before the first call. */
-  #last: string | null = null;
+  #lastId: string | null = null;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock) {
     this.#store = store;
@@ -37,7 +37,7 @@ export class EventFeed {
 
   /** Records the current end of the stream. next() returns the events after it. */
   async start(): Promise<void> {
-    this.#last ??= await this.#newest();
+    this.#lastId ??= await this.#readNewestId();
   }
 
   /**
@@ -47,50 +47,50 @@ export class EventFeed {
   async next(): Promise<readonly StoredEvent[]> {
     try {
       await this.start();
-      const entries = await this.#read(pollIntervalMs(this.#store));
-      this.#last = entries.at(-1)?.[0] ?? this.#last;
+      const entries = await this.#readEntries(pollIntervalMs(this.#store));
+      this.#lastId = entries.at(-1)?.[0] ?? this.#lastId;
       if (entries.length === 0) await this.#rewindIfRecreated();
-      return entries.map(eventOf);
+      return entries.map(parseEvent);
     } catch {
-      if (!this.#closed) await pause(this.#clock, PAUSE_MS);
+      if (!this.#isClosed) await pause(this.#clock, RETRY_DELAY_MS);
       return [];
     }
   }
 
   /** Closes the connection, which unblocks next(). */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#waiter?.close();
   }
 
-  async #read(ms: number): Promise<readonly Entry[]> {
-    if (this.#closed) return [];
+  async #readEntries(ms: number): Promise<readonly RawEvent[]> {
+    if (this.#isClosed) return [];
     this.#waiter ??= this.#store.openWaiter();
-    const last = this.#last ?? STREAM_START;
+    const last = this.#lastId ?? STREAM_START;
     if (this.#waiter.ask === undefined) {
-      await pause(this.#clock, Math.min(ms, PAUSE_MS));
-      const range = ['xrange', this.#key, `(${last}`, '+', 'COUNT', COUNT] as const;
-      return (await this.#store.command(...range)) as readonly Entry[];
+      await pause(this.#clock, Math.min(ms, RETRY_DELAY_MS));
+      const range = ['xrange', this.#key, `(${last}`, '+', 'COUNT', READ_COUNT] as const;
+      return (await this.#store.command(...range)) as readonly RawEvent[];
     }
-    const read = ['xread', 'COUNT', COUNT, 'BLOCK', ms, 'STREAMS', this.#key, last] as const;
-    const reply = (await this.#waiter.ask(ms, ...read)) as readonly [[string, Entry[]]] | null;
+    const read = ['xread', 'COUNT', READ_COUNT, 'BLOCK', ms, 'STREAMS', this.#key, last] as const;
+    const reply = (await this.#waiter.ask(ms, ...read)) as readonly [[string, RawEvent[]]] | null;
     return reply?.[0][1] ?? [];
   }
 
   /** Rewinds if the stream was deleted and recreated with lower ids. */
   async #rewindIfRecreated(): Promise<void> {
-    const newest = await this.#newest();
-    if (isBefore(newest, this.#last ?? STREAM_START)) this.#last = newest;
+    const newest = await this.#readNewestId();
+    if (isBefore(newest, this.#lastId ?? STREAM_START)) this.#lastId = newest;
   }
 
-  async #newest(): Promise<string> {
+  async #readNewestId(): Promise<string> {
     const range = ['xrevrange', this.#key, '+', '-', 'COUNT', 1] as const;
-    const entries = (await this.#store.command(...range)) as readonly Entry[];
+    const entries = (await this.#store.command(...range)) as readonly RawEvent[];
     return entries[0]?.[0] ?? STREAM_START;
   }
 }
 
-function eventOf([at, fields]: Entry): StoredEvent {
+function parseEvent([at, fields]: RawEvent): StoredEvent {
   const [, event = '', , id = '', kind, text = ''] = fields;
   return { event, id, text: kind === 'large' ? null : text, at: Number.parseInt(at, 10) };
 }

@@ -9,7 +9,7 @@ import type { QueueKeys } from './keys.js';
 import { decodeResult } from './results.js';
 import type { JobStore } from './store.js';
 
-const EVENTS = [
+const EVENT_NAMES = [
   'added',
   'started',
   'progressed',
@@ -25,7 +25,6 @@ export type JobEventName =
 
 export interface JobEvent<Result = unknown> {
   readonly event: JobEventName;
-  /** The job id. */
   readonly id: string;
   /** Event time in ms, on the store's clock. */
   readonly at: number;
@@ -58,10 +57,10 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
   readonly #clock: Clock;
-  readonly #closing = new AbortController();
+  readonly #closeController = new AbortController();
   /** Stops the reader that feeds on(). Null while there are no listeners. */
-  #emitting: AbortController | null = null;
-  #starts: Promise<unknown> = Promise.resolve();
+  #emitController: AbortController | null = null;
+  #subscriptionsReady: Promise<unknown> = Promise.resolve();
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock) {
     super();
@@ -80,19 +79,19 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
 
   /** Resolves once all current listeners and iterators are subscribed. */
   async ready(): Promise<void> {
-    await this.#starts;
+    await this.#subscriptionsReady;
   }
 
   /** All events from now on, in order. */
   read({ signal }: ReadOptions = {}): AsyncGenerator<JobEvent<Result>, void, void> {
     const feed = new EventFeed(this.#store, this.#keys, this.#clock);
-    const signals = [this.#closing.signal, ...(signal === undefined ? [] : [signal])];
+    const signals = [this.#closeController.signal, ...(signal === undefined ? [] : [signal])];
     const stop = AbortSignal.any(signals);
     const started = this.#renewSubscription()
       .then(() => feed.start())
       .catch(() => {});
-    this.#starts = Promise.all([this.#starts, started]);
-    return this.#follow(feed, started, stop);
+    this.#subscriptionsReady = Promise.all([this.#subscriptionsReady, started]);
+    return this.#tailEvents(feed, started, stop);
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<JobEvent<Result>, void, void> {
@@ -101,10 +100,10 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
 
   /** Stops all listeners and iterators. */
   close(): void {
-    this.#closing.abort();
+    this.#closeController.abort();
   }
 
-  async *#follow(
+  async *#tailEvents(
     feed: EventFeed,
     started: Promise<void>,
     stop: AbortSignal,
@@ -120,7 +119,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
       while (!stop.aborted) {
         for (const event of await feed.next()) {
           if (stop.aborted) return;
-          if (isEvent(event.event)) yield await this.#describe(event, event.event);
+          if (isEvent(event.event)) yield await this.#toJobEvent(event, event.event);
         }
       }
     } finally {
@@ -137,7 +136,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     await writeEvenIfFull(this.#store, 'hset', this.#keys.named('settings'), 'listened', until);
   }
 
-  async #describe({ id, at, text }: StoredEvent, event: JobEventName): Promise<JobEvent<Result>> {
+  async #toJobEvent({ id, at, text }: StoredEvent, event: JobEventName): Promise<JobEvent<Result>> {
     const start = { event, id, at };
     if (event === 'failed' || event === 'died') return { ...start, reason: text ?? '' };
     if (event !== 'completed' && event !== 'progressed') return start;
@@ -150,20 +149,20 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
 
   /** Reads events while there are listeners. */
   #trackListeners(): void {
-    (this as EventEmitter).on('newListener', (name: string) => this.#listen(name));
+    (this as EventEmitter).on('newListener', (name: string) => this.#startEmitting(name));
     (this as EventEmitter).on('removeListener', () => this.#stopIfUnused());
   }
 
-  #listen(name: string): void {
-    if (!isEvent(name) || this.#emitting !== null) return;
-    this.#emitting = new AbortController();
-    void this.#emitAll(this.read({ signal: this.#emitting.signal }));
+  #startEmitting(name: string): void {
+    if (!isEvent(name) || this.#emitController !== null) return;
+    this.#emitController = new AbortController();
+    void this.#emitAll(this.read({ signal: this.#emitController.signal }));
   }
 
   #stopIfUnused(): void {
-    if (EVENTS.some((name) => this.listenerCount(name) > 0)) return;
-    this.#emitting?.abort();
-    this.#emitting = null;
+    if (EVENT_NAMES.some((name) => this.listenerCount(name) > 0)) return;
+    this.#emitController?.abort();
+    this.#emitController = null;
   }
 
   async #emitAll(events: AsyncIterable<JobEvent<Result>>): Promise<void> {
@@ -172,5 +171,5 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
 }
 
 function isEvent(name: string): name is JobEventName {
-  return EVENTS.includes(name as JobEventName);
+  return EVENT_NAMES.includes(name as JobEventName);
 }

@@ -1,10 +1,10 @@
-// Group commit for the steps of a queue. While a step is in flight, further enqueues, acks and
-// leases wait and then leave together. Each step has a fixed cost on every server of the store, so
-// larger batches save CPU time. A queue with nothing in flight sends at the end of the turn.
+// Group commit for a job queue. While a script call is in flight, further enqueues, acks and leases
+// are collected into batches. Each call has a fixed cost on every store node, so larger batches
+// save CPU time. With no call in flight, a batch is sent at the end of the event loop turn.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 
-/** A slow or unreachable store holds later steps back for at most this long. */
+/** The longest time that a batch waits for the reply to an earlier batch. */
 export const GROUP_WAIT_MS = 20;
 
 /** Decides when a batch is sent. */
@@ -21,7 +21,7 @@ export interface QueueTiming {
   readonly blockDelayMs: number;
 }
 
-/** The lowest latency: only the calls of one turn share a step. */
+/** Batches only the calls made in one event loop turn, which gives the lowest latency. */
 export function eachTurn(clock: Clock): QueueTiming {
   const timing: BatchTiming = { schedule: (send) => clock.endOfTurn(send), track() {} };
   return { writes: timing, leases: timing, blockDelayMs: 0 };
@@ -31,43 +31,43 @@ export class GroupCommit implements QueueTiming {
   readonly #clock: Clock;
   readonly #waitingWrites: (() => void)[] = [];
   readonly #waitingLeases: (() => void)[] = [];
-  #inFlight = 0;
-  #deadline: Timer | null = null;
-  readonly writes = this.#timingOf(this.#waitingWrites);
-  readonly leases = this.#timingOf(this.#waitingLeases);
+  #batchesInFlight = 0;
+  #flushTimer: Timer | null = null;
+  readonly writes = this.#createTiming(this.#waitingWrites);
+  readonly leases = this.#createTiming(this.#waitingLeases);
   readonly blockDelayMs = GROUP_WAIT_MS;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  #timingOf(waiting: (() => void)[]): BatchTiming {
+  #createTiming(waiting: (() => void)[]): BatchTiming {
     const settle = (): void => {
-      this.#inFlight -= 1;
-      this.#plan();
+      this.#batchesInFlight -= 1;
+      this.#scheduleFlush();
     };
     return {
       schedule: (send) => {
         waiting.push(send);
-        this.#plan();
+        this.#scheduleFlush();
       },
       track: (reply) => {
-        this.#inFlight += 1;
+        this.#batchesInFlight += 1;
         reply.then(settle, settle);
       },
     };
   }
 
-  #plan(): void {
+  #scheduleFlush(): void {
     if (this.#waitingWrites.length + this.#waitingLeases.length === 0) return;
-    if (this.#inFlight === 0) this.#clock.endOfTurn(() => this.#send());
-    else this.#deadline ??= this.#clock.after(GROUP_WAIT_MS, () => this.#send());
+    if (this.#batchesInFlight === 0) this.#clock.endOfTurn(() => this.#flush());
+    else this.#flushTimer ??= this.#clock.after(GROUP_WAIT_MS, () => this.#flush());
   }
 
-  /** Leases go last, so that they find the new jobs and the room that acks have made. */
-  #send(): void {
-    this.#deadline?.cancel();
-    this.#deadline = null;
+  /** Sends leases last, so that they see the new jobs and the concurrency that acks have freed. */
+  #flush(): void {
+    this.#flushTimer?.cancel();
+    this.#flushTimer = null;
     for (const send of this.#waitingWrites.splice(0)) this.#clock.endOfTurn(send);
     for (const send of this.#waitingLeases.splice(0)) this.#clock.endOfTurn(send);
   }

@@ -1,6 +1,6 @@
 // Leases jobs for one worker. Unlike a caller of JobQueue.lease(), a worker with spare capacity
-// keeps watching the queue. A step that leaves no job behind therefore wakes no other worker, and
-// this worker waits without asking again.
+// keeps watching the queue. A lease that empties the queue therefore wakes no other worker, and
+// this worker waits for a wake-up without polling first.
 
 import type { Clock } from '../../platform/clock.js';
 import type { Job } from './job.js';
@@ -12,27 +12,27 @@ export interface JobFeedParts {
   readonly wakeUps: WakeUps;
   readonly clock: Clock;
   readonly closing: AbortSignal;
-  /** True if an ack is about to be sent, which a lease can join. */
+  /** True if an ack is about to be sent, so a lease request can share its script call. */
   readonly isAcking: () => boolean;
 }
 
-const WAIT_MS = 3_600_000;
+const IDLE_WAIT_MS_MAX = 3_600_000;
 
 export class JobFeed<Payload> {
-  readonly #parts: JobFeedParts;
-  /** Until this monotonic time, only a wake-up can bring a job. */
+  readonly #deps: JobFeedParts;
+  /** The queue is assumed empty until this monotonic time, unless a wake-up arrives. */
   #emptyUntil = Number.NEGATIVE_INFINITY;
 
   constructor(parts: JobFeedParts) {
-    this.#parts = parts;
+    this.#deps = parts;
   }
 
   /** Waits until there may be jobs, and leases up to `max`. The caller must ask again or close(). */
   async next(max: number, leaseMs: number, signal: AbortSignal): Promise<Job<Payload>[]> {
-    const { leases, wakeUps, clock, closing, isAcking } = this.#parts;
+    const { leases, wakeUps, clock, closing, isAcking } = this.#deps;
     const emptyMs = this.#emptyUntil - clock.monotonic();
     if (emptyMs > 0 && !closing.aborted && !isAcking()) {
-      await wakeUps.wait(WAIT_MS, emptyMs, signal);
+      await wakeUps.wait(IDLE_WAIT_MS_MAX, emptyMs, signal);
       if (signal.aborted) return [];
     }
     this.#emptyUntil = Number.NEGATIVE_INFINITY;
@@ -43,6 +43,6 @@ export class JobFeed<Payload> {
 
   /** Wakes another worker if this one was waiting for a delayed job or the end of a lease. */
   close(): void {
-    if (Number.isFinite(this.#emptyUntil)) void this.#parts.wakeUps.ring();
+    if (Number.isFinite(this.#emptyUntil)) void this.#deps.wakeUps.ring();
   }
 }

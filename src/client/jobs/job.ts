@@ -71,18 +71,18 @@ export interface Job<Payload = unknown> extends Required<Lease>, StoredData<Payl
   readonly reason: string;
 }
 
-/** Limits per enqueue step. A single flow may exceed the byte limit. */
-const STEP_JOBS = 1_000;
-const STEP_BYTES = 1024 * 1024;
+/** Limits per call of the enqueue script. A single flow may exceed the byte limit. */
+const BATCH_JOBS_MAX = 1_000;
+const BATCH_BYTES_MAX = 1024 * 1024;
 
-/** Splits flows into enqueue steps, keeping each parent with its children. */
+/** Splits flows into batches for the enqueue script, keeping each parent with its children. */
 export function splitIntoSteps(flows: readonly PreparedJob[][]): PreparedJob[][][] {
   const steps: PreparedJob[][][] = [];
-  let jobs = STEP_JOBS;
+  let jobs = BATCH_JOBS_MAX;
   let bytes = 0;
   for (const flow of flows) {
     const size = flow.reduce((sum, job) => sum + job.size, 0);
-    if (jobs + flow.length > STEP_JOBS || bytes + size > STEP_BYTES) {
+    if (jobs + flow.length > BATCH_JOBS_MAX || bytes + size > BATCH_BYTES_MAX) {
       steps.push([]);
       [jobs, bytes] = [0, 0];
     }
@@ -107,8 +107,8 @@ export interface PreparedJob extends KeysOfJob {
 export const DATA_BYTES_MAX = 256 * 1024;
 export const DELAY_MS_MAX = 10 * 365 * 86_400_000;
 export const PARTS_MAX = 4_000;
-const REASON_LENGTH = 500;
-const WORD = /^[!-~]{1,200}$/;
+const REASON_LENGTH_MAX = 500;
+const IDENTIFIER_PATTERN = /^[!-~]{1,200}$/;
 
 export function invalidJobError(message: string): OperationalError {
   return new OperationalError('E_JOB', message);
@@ -122,7 +122,7 @@ export function integer(what: string, value: number, min: number, max: number): 
 
 /** Throws E_JOB unless `value` is safe in the store's space-separated records. */
 export function checkIdentifier(what: string, value: string): string {
-  if (typeof value === 'string' && WORD.test(value)) return value;
+  if (typeof value === 'string' && IDENTIFIER_PATTERN.test(value)) return value;
   throw invalidJobError(`${what} must be 1 to 200 printable ASCII characters without spaces`);
 }
 
@@ -134,8 +134,8 @@ export interface FailureHistory {
   readonly reason: string;
 }
 
-/** A child's parent job, and the parent's part that receives the child's result. */
-interface Parent {
+/** `part` is the index of the parent's attachment (parts.ts) that receives the child's result. */
+interface ParentLink {
   readonly id: string;
   readonly part: number;
   readonly isTolerant: boolean;
@@ -146,7 +146,7 @@ export function prepareAll(
   job: NewJob,
   now: number,
   resultMs: number,
-  parent?: Parent,
+  parent?: ParentLink,
 ): PreparedJob[] {
   const { children = [], parts = 0, evenIfChildrenDie: isTolerant = false } = job;
   if (children.length === 0 && parent === undefined && job.keepResult !== true) {
@@ -168,8 +168,8 @@ export function prepareAll(
     return prepareAll(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
   });
   const flow = [own, ...others.flat()];
-  if (flow.length <= STEP_JOBS) return flow;
-  throw invalidJobError(`the flow has ${flow.length} jobs; the limit is ${STEP_JOBS}`);
+  if (flow.length <= BATCH_JOBS_MAX) return flow;
+  throw invalidJobError(`the flow has ${flow.length} jobs; the limit is ${BATCH_JOBS_MAX}`);
 }
 
 const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
@@ -214,11 +214,11 @@ function delayOf({ held, delayMs }: NewJob): number {
 
 /** Shortens a failure reason to one line for the job's state record. */
 export function truncateReason(reason: string): string {
-  return reason.replace(/\s+/g, ' ').slice(0, REASON_LENGTH);
+  return reason.replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX);
 }
 
 /** Returns undefined for values without a JSON form, such as functions. */
-function jsonOf(data: unknown): string | undefined {
+function stringifyPayload(data: unknown): string | undefined {
   try {
     return JSON.stringify(data);
   } catch (error) {
@@ -230,7 +230,7 @@ function jsonOf(data: unknown): string | undefined {
 }
 
 export function payloadTextOf(payload: unknown): string {
-  const text = payload instanceof JsonText ? payload.text : jsonOf(payload);
+  const text = payload instanceof JsonText ? payload.text : stringifyPayload(payload);
   if (text === undefined) throw invalidJobError('payload is missing');
   return text;
 }

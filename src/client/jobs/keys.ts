@@ -32,7 +32,7 @@
 // server-side schedules.
 
 /** The Redis types of the keys passed to every script, in KEYS order. Later keys are strings. */
-const TYPES = {
+const KEY_TYPES = {
   seq: 'string',
   state: 'hash',
   ready: 'zset',
@@ -50,54 +50,54 @@ const TYPES = {
 } as const;
 
 /** Rarely used keys. Scripts derive their names, because every key in KEYS costs CPU time. */
-const MORE_TYPES = { links: 'hash', events: 'stream' } as const;
+const RARE_KEY_TYPES = { links: 'hash', events: 'stream' } as const;
 
-export type KeyName = keyof typeof TYPES | keyof typeof MORE_TYPES;
+export type KeyName = keyof typeof KEY_TYPES | keyof typeof RARE_KEY_TYPES;
 
-export const KEY_NAMES = Object.keys(TYPES) as readonly (keyof typeof TYPES)[];
+export const KEY_NAMES = Object.keys(KEY_TYPES) as readonly (keyof typeof KEY_TYPES)[];
 
 /** The fields that determine which keys belong to a job. */
 export interface KeysOfJob {
   readonly id: string;
   /** Number of parts. Default: 0 */
   readonly parts?: number;
-  /** Whether payload and headers are in the state; false by default. */
+  /** True if payload and headers are stored in the job's state record. Default: false */
   readonly isInline?: boolean;
 }
 
 export class QueueKeys {
-  readonly #start: string;
+  readonly #keyPrefix: string;
   /** The first keys of every script. */
   readonly all: readonly string[];
 
   constructor(prefix: string, queue: string) {
-    this.#start = `${prefix}{${queue}}:`;
-    this.all = KEY_NAMES.map((name) => this.#start + name);
+    this.#keyPrefix = `${prefix}{${queue}}:`;
+    this.all = KEY_NAMES.map((name) => this.#keyPrefix + name);
   }
 
   /** The keys of a script with their types. */
   typesOf(keys: readonly string[]): (readonly [key: string, type: string])[] {
-    const more = Object.entries(MORE_TYPES).map(
-      ([name, type]) => [this.#start + name, type] as const,
+    const more = Object.entries(RARE_KEY_TYPES).map(
+      ([name, type]) => [this.#keyPrefix + name, type] as const,
     );
-    const own = keys.map((key, at) => [key, Object.values(TYPES)[at] ?? 'string'] as const);
+    const own = keys.map((key, at) => [key, Object.values(KEY_TYPES)[at] ?? 'string'] as const);
     return [...own, ...more];
   }
 
   named(name: KeyName): string {
-    return this.#start + name;
+    return this.#keyPrefix + name;
   }
 
   get workers(): string {
-    return `${this.#start}workers`;
+    return `${this.#keyPrefix}workers`;
   }
 
   job(id: string): string {
-    return `${this.#start}job:${id}`;
+    return `${this.#keyPrefix}job:${id}`;
   }
 
   part(id: string, part: number): string {
-    return `${this.#start}job:${id}:${part}`;
+    return `${this.#keyPrefix}job:${id}:${part}`;
   }
 
   /** Returns the job's data key, unless the data is inline, followed by its part keys. */
@@ -108,14 +108,14 @@ export class QueueKeys {
   }
 
   result(id: string): string {
-    return `${this.#start}result:${id}`;
+    return `${this.#keyPrefix}result:${id}`;
   }
 
   idempotency(key: string): string {
-    return `${this.#start}key:${key}`;
+    return `${this.#keyPrefix}key:${key}`;
   }
 
   step(caller: string): string {
-    return `${this.#start}step:${caller}`;
+    return `${this.#keyPrefix}step:${caller}`;
   }
 }

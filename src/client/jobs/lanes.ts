@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 /** The property of a new job that holds its lane. It is not part of the public API. */
 export const LANE = Symbol('lane');
 
-/** Turns on lanes for the leases of a queue. */
+/** Enables lanes: sub-queues of a job group that are served round-robin. */
 export interface LanePolicy {
   /** The groups that this process leaves to other workers for now. */
   avoidedGroups(): readonly string[];
@@ -14,12 +14,12 @@ export interface LanePolicy {
   backOff(): Promise<void>;
 }
 
-/** The part of a job's position after its priority. Names whose hashes collide share a turn. */
+/** Encodes a lane as digits of a job's sort key. Names whose hashes collide share a lane. */
 export function laneOf(owner: string, name: string): string {
-  return `9${digitsOf(owner, 7)}${digitsOf(name, 5)}0`;
+  return `9${hashDigits(owner, 7)}${hashDigits(name, 5)}0`;
 }
 
-function digitsOf(text: string, count: number): string {
+function hashDigits(text: string, count: number): string {
   const hash = createHash('sha1').update(text).digest().readUInt32BE();
   return String(hash % 10 ** count).padStart(count, '0');
 }

@@ -27,22 +27,22 @@ export interface Script {
   readonly sha: string;
 }
 
-type Values = Readonly<Record<string, string | number>>;
+type Substitutions = Readonly<Record<string, string | number>>;
 
 /** Replaces each upper-case word in `text` that is a key of `values`. */
-export function script(name: string, text: string, values: Values = {}): Script {
+export function script(name: string, text: string, values: Substitutions = {}): Script {
   const lua = text.trimEnd().replace(/\b[A-Z_]+\b/g, (word) => String(values[word] ?? word));
   return { name, lua, sha: createHash('sha1').update(lua).digest('hex') };
 }
 
-/** KEYS index of the key that records the step's reply. Per-job keys follow it. */
-const STEP_KEY = KEY_NAMES.length + 1;
-export const FIRST_KEY = STEP_KEY + 1;
+/** KEYS index of the key that caches the reply for retries. Per-job keys follow it. */
+const REPLY_KEY_INDEX = KEY_NAMES.length + 1;
+export const FIRST_KEY = REPLY_KEY_INDEX + 1;
 
-const QUEUE_VALUES = {
+const QUEUE_SUBSTITUTIONS = {
   KEY_NAMES: KEY_NAMES.map((name) => name.toUpperCase()).join(', '),
   KEY_COUNT: KEY_NAMES.length,
-  STEP_KEY,
+  STEP_KEY: REPLY_KEY_INDEX,
   FIRST_KEY,
   /** Arguments per job (lua/adding.lua). */
   JOB_ARGS: 6,
@@ -54,16 +54,16 @@ const QUEUE_VALUES = {
   INLINE_BYTES_MAX,
   /** Approximate length limit of the event stream. */
   EVENTS_MAX: 10_000,
-  /** TTL of the event stream. While the stream exists, every step checks for subscribers. */
+  /** TTL of the event stream. While the stream exists, every script checks for subscribers. */
   EVENTS_MS: 600_000,
   /** A larger result is left out of its event and must be read separately. */
   EVENT_BYTES_MAX: 1_000,
 } as const;
 
-/** Values for a step that a store refuses when it is out of memory. */
+/** Substitutions for scripts that add data, so that an out-of-memory store refuses them. */
 export const NEW_WORK = { READ_STEP: 'GET' } as const;
 
-/** A step with the keys of a queue. By default it runs even if the store is out of memory. */
-export function queueScript(name: string, text: string, more: Values = {}): Script {
-  return script(name, text, { ...QUEUE_VALUES, ...more });
+/** Builds a script over a queue's keys. By default it runs even if the store is out of memory. */
+export function queueScript(name: string, text: string, more: Substitutions = {}): Script {
+  return script(name, text, { ...QUEUE_SUBSTITUTIONS, ...more });
 }

@@ -46,7 +46,7 @@ async function moveBatch(
   const lost = new Set(waiting.filter((_, at) => held[at] !== true));
   const ours = jobs.filter((job) => !lost.has(job));
   const now = await from.admin.now();
-  const added = await Promise.allSettled(ours.map((job) => addTo(to, from, job, now)));
+  const added = await Promise.allSettled(ours.map((job) => copyJob(to, from, job, now)));
   const done = ours.filter((_, at) => added[at]?.status === 'fulfilled').map(({ id }) => id);
   await from.admin.remove(done);
   const failure = added.find((each) => each.status === 'rejected');
@@ -60,7 +60,7 @@ async function moveBatch(
   throw new OperationalError('E_JOB', `${reasonOf(failure.reason)}; ${stay}`);
 }
 
-async function addTo(to: JobQueue, from: JobQueue, job: JobInfo, now: number): Promise<void> {
+async function copyJob(to: JobQueue, from: JobQueue, job: JobInfo, now: number): Promise<void> {
   const { id, payloadText, headers, priority, group, attempts, parts, place, at } = job;
   for (let part = 0; part < parts; part += 1) {
     const bytes = await from.parts.get(id, part);

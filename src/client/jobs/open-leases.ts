@@ -4,19 +4,19 @@
 import type { Lease } from './job.js';
 
 export class OpenLeases {
-  /** Job ids by lease token. The jobs of one step share a token. */
-  readonly #ids = new Map<string, Set<string>>();
+  /** Jobs that were leased in one call share a token. */
+  readonly #idsByToken = new Map<string, Set<string>>();
 
   add({ id, token }: Lease): void {
-    this.#ids.set(token, (this.#ids.get(token) ?? new Set<string>()).add(id));
+    this.#idsByToken.set(token, (this.#idsByToken.get(token) ?? new Set<string>()).add(id));
   }
 
   has({ id, token }: Lease): boolean {
-    return this.#ids.get(token)?.has(id) ?? false;
+    return this.#idsByToken.get(token)?.has(id) ?? false;
   }
 
   delete({ id, token }: Lease): void {
-    const ids = this.#ids.get(token);
-    if (ids?.delete(id) && ids.size === 0) this.#ids.delete(token);
+    const ids = this.#idsByToken.get(token);
+    if (ids?.delete(id) && ids.size === 0) this.#idsByToken.delete(token);
   }
 }

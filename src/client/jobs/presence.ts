@@ -18,89 +18,95 @@ type Commands = Pick<JobStore, 'command'>;
 const HEARTBEAT_MS = 10_000;
 /** A worker is considered dead after this long without a heartbeat. */
 const WORKER_TIMEOUT_MS = 3 * HEARTBEAT_MS;
-const JOBS_MAX = 100;
+const LISTED_JOBS_MAX = 100;
 const KEY_TTL_MS = 86_400_000;
 
 export class Presence {
   readonly #store: JobStore;
-  readonly #key: string;
+  readonly #workersKey: string;
   readonly #clock: Clock;
   readonly #name: string;
   /** Tells workers with the same name apart. */
-  readonly #field = systemEntropy.bytes(6).toString('base64url');
-  /** When the lease of each job ends at the latest, monotonic ms. */
-  readonly #jobs = new Map<string, number>();
-  #isBusy = false;
-  #timer: Timer | null = null;
+  readonly #workerId = systemEntropy.bytes(6).toString('base64url');
+  /** The latest possible lease expiry by job id, in monotonic ms. */
+  readonly #leaseExpiries = new Map<string, number>();
+  #tookJobSinceTick = false;
+  #heartbeatTimer: Timer | null = null;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock, name: string) {
     this.#store = store;
-    this.#key = keys.workers;
+    this.#workersKey = keys.workers;
     this.#clock = clock;
     this.#name = name;
   }
 
   /** True if the worker is no longer sending heartbeats. */
   get isIdle(): boolean {
-    return this.#timer === null;
+    return this.#heartbeatTimer === null;
   }
 
   took(id: string, leaseMs: number): void {
-    this.#jobs.set(id, this.#clock.monotonic() + leaseMs);
-    this.#isBusy = true;
-    if (this.#timer !== null) return;
-    this.#timer = this.#clock.every(HEARTBEAT_MS, () => this.#tick());
+    this.#leaseExpiries.set(id, this.#clock.monotonic() + leaseMs);
+    this.#tookJobSinceTick = true;
+    if (this.#heartbeatTimer !== null) return;
+    this.#heartbeatTimer = this.#clock.every(HEARTBEAT_MS, () => this.#tick());
     // Wait until the end of the turn, so that the heartbeat lists the whole batch.
     this.#clock.endOfTurn(() => void this.#heartbeat());
   }
 
   ended(id: string): void {
-    this.#jobs.delete(id);
+    this.#leaseExpiries.delete(id);
   }
 
   close(): void {
-    if (this.#timer === null) return;
-    this.#timer.cancel();
-    this.#timer = null;
-    void this.#send('hdel', this.#field);
+    if (this.#heartbeatTimer === null) return;
+    this.#heartbeatTimer.cancel();
+    this.#heartbeatTimer = null;
+    void this.#tryWrite('hdel', this.#workerId);
   }
 
   #tick(): void {
     const now = this.#clock.monotonic();
-    for (const [id, until] of this.#jobs) if (until <= now) this.#jobs.delete(id);
-    if (!this.#isBusy && this.#jobs.size === 0) {
+    for (const [id, until] of this.#leaseExpiries) if (until <= now) this.#leaseExpiries.delete(id);
+    if (!this.#tookJobSinceTick && this.#leaseExpiries.size === 0) {
       this.close();
       return;
     }
-    this.#isBusy = false;
+    this.#tookJobSinceTick = false;
     void this.#heartbeat();
   }
 
   async #heartbeat(): Promise<void> {
-    const now = await timeOf(this.#store).catch(() => null);
-    if (now === null || this.#timer === null) return;
-    const jobs = [...this.#jobs.keys()].slice(0, JOBS_MAX);
-    await this.#send('hset', this.#field, JSON.stringify({ name: this.#name, at: now, jobs }));
+    const now = await storeNow(this.#store).catch(() => null);
+    if (now === null || this.#heartbeatTimer === null) return;
+    const jobs = [...this.#leaseExpiries.keys()].slice(0, LISTED_JOBS_MAX);
+    await this.#tryWrite(
+      'hset',
+      this.#workerId,
+      JSON.stringify({ name: this.#name, at: now, jobs }),
+    );
     // Crashed workers leave their entries behind, so the key expires after the last heartbeat.
-    await this.#store.command('pexpire', this.#key, KEY_TTL_MS).catch(() => {});
+    await this.#store.command('pexpire', this.#workersKey, KEY_TTL_MS).catch(() => {});
   }
 
   /** Ignores errors: workers do not depend on their registration. */
-  async #send(command: string, ...args: readonly string[]): Promise<void> {
-    await writeEvenIfFull(this.#store, command, this.#key, ...args).catch(() => {});
+  async #tryWrite(command: string, ...args: readonly string[]): Promise<void> {
+    await writeEvenIfFull(this.#store, command, this.#workersKey, ...args).catch(() => {});
   }
 }
 
 export async function workersOf(store: Commands, keys: QueueKeys): Promise<WorkerInfo[]> {
-  const [now, reply] = await Promise.all([timeOf(store), store.command('hgetall', keys.workers)]);
+  const [now, reply] = await Promise.all([storeNow(store), store.command('hgetall', keys.workers)]);
   // ioredis converts HGETALL replies to objects.
   const texts = Array.isArray(reply)
     ? (reply as string[]).filter((_, at) => at % 2 === 1)
     : Object.values(reply as Record<string, string>);
-  return texts.flatMap((text) => read(text, now)).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return texts
+    .flatMap((text) => parseHeartbeat(text, now))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function read(text: string, now: number): WorkerInfo[] {
+function parseHeartbeat(text: string, now: number): WorkerInfo[] {
   try {
     const { name, at, jobs } = JSON.parse(text) as Record<string, unknown>;
     const isFresh = Number(at) > now - WORKER_TIMEOUT_MS;
@@ -110,6 +116,6 @@ function read(text: string, now: number): WorkerInfo[] {
   }
 }
 
-async function timeOf(store: Commands): Promise<number> {
+async function storeNow(store: Commands): Promise<number> {
   return Math.floor((await storeTime(store)) / 1_000) * 1_000;
 }

@@ -22,9 +22,8 @@ export interface Limits {
  */
 export type Scope = 'queue' | 'groups' | 'enqueue' | { readonly group: string };
 
-const STEP_JOBS = 500;
-/** Page size for bulk changes to dead jobs. */
-const PAGE_JOBS = 4 * STEP_JOBS;
+const JOBS_PER_BATCH = 500;
+const DEAD_JOBS_PER_PAGE = 4 * JOBS_PER_BATCH;
 
 export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   readonly #steps: QueueSteps;
@@ -56,7 +55,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     let count = 0;
     let left = 0;
     while (count + left < total) {
-      const limit = Math.min(STEP_JOBS, total - count - left);
+      const limit = Math.min(JOBS_PER_BATCH, total - count - left);
       const ids = await this.ids(place, { offset: left, limit });
       if (ids.length === 0) break;
       const changed = (await change(ids)).filter(Boolean).length;
@@ -98,7 +97,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Retries every job in the dead-letter queue. Returns the number of jobs. */
   retryDead(): Promise<number> {
-    return this.#allDead(0, (ids) => this.retry(ids));
+    return this.#changeDeadJobs(0, (ids) => this.retry(ids));
   }
 
   /** Removes jobs that are dead. */
@@ -108,7 +107,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
   purgeDead({ olderThanMs = 0 } = {}): Promise<number> {
-    return this.#allDead(olderThanMs, (ids) => this.purge(ids));
+    return this.#changeDeadJobs(olderThanMs, (ids) => this.purge(ids));
   }
 
   /** Stops leasing jobs to workers until resume(). Enqueueing still works. */
@@ -130,14 +129,14 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   async limit(scope: Scope, limits: Limits | null): Promise<void> {
     const group = typeof scope === 'object' ? checkIdentifier('group', scope.group) : '';
     await this.#steps.run(configure, [
-      fieldOf(scope),
+      limitField(scope),
       limits === null ? '' : encodeLimits(limits),
       group,
     ]);
   }
 
   async limits(scope: Scope): Promise<Limits | null> {
-    const field = fieldOf(scope);
+    const field = limitField(scope);
     const text = (await this.store.command('hget', this.keys.named('settings'), field)) as
       | string
       | null;
@@ -163,14 +162,14 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   ): Promise<boolean[]> {
     for (const id of ids) checkIdentifier('id', id);
     const steps: Promise<boolean[]>[] = [];
-    for (let at = 0; at < ids.length; at += STEP_JOBS) {
-      steps.push(run(ids.slice(at, at + STEP_JOBS)));
+    for (let at = 0; at < ids.length; at += JOBS_PER_BATCH) {
+      steps.push(run(ids.slice(at, at + JOBS_PER_BATCH)));
     }
     return (await Promise.all(steps)).flat();
   }
 
   /** Works in pages so that the store is never blocked for long. Skips newly dead jobs. */
-  async #allDead(
+  async #changeDeadJobs(
     olderThanMs: number,
     run: (ids: readonly string[]) => Promise<boolean[]>,
   ): Promise<number> {
@@ -179,7 +178,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     let count = 0;
     let left = 0;
     for (;;) {
-      const range = ['-inf', until, 'LIMIT', left, PAGE_JOBS];
+      const range = ['-inf', until, 'LIMIT', left, DEAD_JOBS_PER_PAGE];
       const ids = (await this.store.command('zrangebyscore', dead, ...range)) as string[];
       if (ids.length === 0) return count;
       const done = (await run(ids)).filter(Boolean).length;
@@ -189,7 +188,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 }
 
-function fieldOf(scope: Scope): string {
+function limitField(scope: Scope): string {
   if (typeof scope === 'object') return `limit:${scope.group}`;
   return { queue: 'limit:', groups: 'limit: group', enqueue: 'limit: enqueue' }[scope];
 }

@@ -17,12 +17,12 @@ export function queueName(name: string): string {
   throw invalidJobError(`name of a queue must be ${expected}, not ${shownName(name)}`);
 }
 
-const SHOWN_MAX = 40;
+const SHOWN_CHARS_MAX = 40;
 
 /** Formats a name for display. Invalid names are quoted, escaped and truncated. */
 export function shownName(name: string): string {
   if (isQueueName(name)) return name;
-  const start = name.length > SHOWN_MAX ? `${name.slice(0, SHOWN_MAX)}...` : name;
+  const start = name.length > SHOWN_CHARS_MAX ? `${name.slice(0, SHOWN_CHARS_MAX)}...` : name;
   return JSON.stringify(start).replace(
     /[^ -~]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,

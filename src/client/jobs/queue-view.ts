@@ -22,10 +22,10 @@ export interface QueueStats {
   /** Jobs rejected by the enqueue rate limit in the last ten minutes. */
   readonly refused: number;
   /** Counters since the queue was created. */
-  readonly totals: Readonly<Record<Total, number>>;
+  readonly totals: Readonly<Record<CounterName, number>>;
 }
 
-const TOTALS = [
+const COUNTER_NAMES = [
   'enqueued',
   'refused',
   'leased',
@@ -35,7 +35,7 @@ const TOTALS = [
   'dead',
   'damaged',
 ] as const;
-type Total = (typeof TOTALS)[number];
+type CounterName = (typeof COUNTER_NAMES)[number];
 
 export const NO_STATS: QueueStats = {
   ready: 0,
@@ -45,10 +45,10 @@ export const NO_STATS: QueueStats = {
   dead: 0,
   paused: false,
   refused: 0,
-  totals: Object.fromEntries(TOTALS.map((name) => [name, 0])) as QueueStats['totals'],
+  totals: Object.fromEntries(COUNTER_NAMES.map((name) => [name, 0])) as QueueStats['totals'],
 };
 
-const REFUSED = Array.from({ length: RECENT_MINUTES }, (_, minute) => `refused:${minute}`);
+const REFUSAL_FIELDS = Array.from({ length: RECENT_MINUTES }, (_, minute) => `refused:${minute}`);
 
 export type JobState = 'ready' | 'delayed' | 'held' | 'leased' | 'dead';
 
@@ -86,13 +86,13 @@ const NO_DATA: StoredData = {
   keepsResult: false,
   children: 0,
 };
-const PAGE_JOBS = 500;
-const START_LENGTH = 200;
+const PAGE_SIZE = 500;
+const PREVIEW_LENGTH = 200;
 /** Length of the data suffix that contains the enqueue time. */
-const END_LENGTH = 30;
+const SUFFIX_LENGTH = 30;
 /** Bounds the search for the oldest job. */
-const GROUPS_MAX = 50;
-const PRIORITIES = 10;
+const SEARCHED_GROUPS_MAX = 50;
+const PRIORITY_COUNT = 10;
 
 export interface JobPage {
   readonly jobs: readonly JobOutline[];
@@ -101,7 +101,7 @@ export interface JobPage {
 }
 
 /** The sorted set and score range that hold the jobs of each state. */
-const RANGES = {
+const RANGE_BY_STATE = {
   ready: ['ready', '-inf', '+inf'],
   delayed: ['delayed', '-inf', `(${HELD_UNTIL}`],
   held: ['delayed', HELD_UNTIL, '+inf'],
@@ -123,7 +123,7 @@ export class QueueView<Payload = unknown> {
     const read = (name: string, ...args: (string | number)[]): Promise<unknown> =>
       this.store.command(name, ...args);
     const now = await this.now();
-    // A job whose delay or lease has ended is ready, although it moves only with the next lease.
+    // Jobs with an expired delay or lease count as ready, even before a script requeues them.
     const [waiting, later, due, held, leased, expired, deadCount, paused, counts] =
       await Promise.all([
         read('zcard', key('ready')),
@@ -131,10 +131,12 @@ export class QueueView<Payload = unknown> {
         read('zcount', key('delayed'), '-inf', now),
         read('zcount', key('delayed'), HELD_UNTIL, '+inf'),
         read('zcard', key('tokens')),
-        this.#expired(now),
+        this.#countExpiredLeases(now),
         read('zcard', key('dead')),
         read('hget', key('settings'), 'paused'),
-        read('hmget', key('counts'), ...TOTALS, ...REFUSED) as Promise<(string | null)[]>,
+        read('hmget', key('counts'), ...COUNTER_NAMES, ...REFUSAL_FIELDS) as Promise<
+          (string | null)[]
+        >,
       ]);
     return {
       ready: Number(waiting) + Number(due) + expired,
@@ -144,27 +146,27 @@ export class QueueView<Payload = unknown> {
       leased: Math.max(0, Number(leased) - expired),
       dead: Number(deadCount),
       paused: Number(paused) === 1,
-      refused: refusedSince(now - RECENT_MINUTES * 60_000, counts.slice(TOTALS.length)),
+      refused: refusedSince(now - RECENT_MINUTES * 60_000, counts.slice(COUNTER_NAMES.length)),
       totals: Object.fromEntries(
-        TOTALS.map((name, at) => [name, Number(counts[at])]),
+        COUNTER_NAMES.map((name, at) => [name, Number(counts[at])]),
       ) as QueueStats['totals'],
     };
   }
 
   /** Returns a job, or null if it does not exist. Completed jobs are deleted. */
   async get(id: string): Promise<JobInfo<Payload> | null> {
-    return (await this.#describe([checkIdentifier('id', id)]))[0] ?? null;
+    return (await this.#loadJobs([checkIdentifier('id', id)]))[0] ?? null;
   }
 
   /** Lists the jobs in a state. Dead and delayed jobs are sorted by time, ready jobs by group. */
   async list(place: JobState, range: Range = {}): Promise<JobInfo<Payload>[]> {
-    const jobs = await this.#describe(await this.ids(place, range));
+    const jobs = await this.#loadJobs(await this.ids(place, range));
     return jobs.filter((job) => job.place === place);
   }
 
   /** Like list(), but reads only the start of each payload. */
   async briefs(place: JobState, range: Range = {}): Promise<JobBrief[]> {
-    const found = (await this.#find(await this.ids(place, range))).filter(
+    const found = (await this.#loadOutlines(await this.ids(place, range))).filter(
       ([job]) => job.place === place,
     );
     return Promise.all(
@@ -184,11 +186,11 @@ export class QueueView<Payload = unknown> {
   async oldest(): Promise<number | null> {
     const groups = await Promise.all(
       ['turns', 'held'].map((name) =>
-        this.store.command('zrange', this.keys.named(name as KeyName), 0, GROUPS_MAX - 1),
+        this.store.command('zrange', this.keys.named(name as KeyName), 0, SEARCHED_GROUPS_MAX - 1),
       ),
     );
     const firsts = (groups as string[][]).flat().map((group) => this.#firstIdPerPriority(group));
-    const ids = [...(await Promise.all(firsts)).flat(), ...(await this.#due(0, 1))];
+    const ids = [...(await Promise.all(firsts)).flat(), ...(await this.#dueJobIds(0, 1))];
     const states = await loadStates(this.store, this.keys, ids);
     const ends = ids.map((id, at) => this.#readPreview(id, states[at]?.data ?? null));
     const times = (await Promise.all(ends)).map(({ enqueuedAt }) => enqueuedAt);
@@ -196,10 +198,9 @@ export class QueueView<Payload = unknown> {
     return known.length === 0 ? null : Math.min(...known);
   }
 
-  /** The first job of each priority. */
   async #firstIdPerPriority(group: string): Promise<string[]> {
     const ids: string[] = [];
-    for (let digit = 0; digit < PRIORITIES; digit += 1) {
+    for (let digit = 0; digit < PRIORITY_COUNT; digit += 1) {
       const range = [`[${group} ${digit}`, `(${group}!`, 'LIMIT', 0, 1];
       const [member] = (await this.store.command(
         ...(['zrangebylex', this.keys.named('ready'), ...range] as const),
@@ -217,7 +218,7 @@ export class QueueView<Payload = unknown> {
     const { newestFirst = false } = range;
     const offset = integer('offset', range.offset ?? 0, 0, 2 ** 40);
     const limit = integer('limit', range.limit ?? 100, 1, 1_000);
-    const [key, least, most] = RANGES[place];
+    const [key, least, most] = RANGE_BY_STATE[place];
     const from = place === 'delayed' ? `(${await this.now()}` : least;
     const members = (await this.store.command(
       newestFirst ? 'zrevrangebyscore' : 'zrangebyscore',
@@ -231,11 +232,11 @@ export class QueueView<Payload = unknown> {
     const ids = members.map((member) => member.split(' ')[2] ?? '');
     if (ids.length === limit) return ids;
     const before = Number(await this.store.command('zcard', this.keys.named('ready')));
-    return [...ids, ...(await this.#due(Math.max(0, offset - before), limit - ids.length))];
+    return [...ids, ...(await this.#dueJobIds(Math.max(0, offset - before), limit - ids.length))];
   }
 
-  /** Jobs whose delay or lease has ended: ready, although they move only with the next lease. */
-  async #due(offset: number, limit: number): Promise<string[]> {
+  /** Lists jobs whose delay or lease has expired, but that no script has requeued yet. */
+  async #dueJobIds(offset: number, limit: number): Promise<string[]> {
     const now = await this.now();
     const read = (name: KeyName, ...range: (string | number)[]): Promise<string[]> =>
       this.store.command('zrangebyscore', this.keys.named(name), ...range) as Promise<string[]>;
@@ -257,20 +258,20 @@ export class QueueView<Payload = unknown> {
   ): Promise<Pick<JobBrief, 'enqueuedAt' | 'start'>> {
     const read = (from: number, to: number): Promise<unknown> =>
       this.store.command('getrange', this.keys.job(id), from, to);
-    const length = PAYLOAD_AT + START_LENGTH;
+    const length = PAYLOAD_AT + PREVIEW_LENGTH;
     const [first, last] = (
       data === null
-        ? await Promise.all([read(0, length - 1), read(-END_LENGTH, -1)])
-        : [data, data.slice(-END_LENGTH)]
+        ? await Promise.all([read(0, length - 1), read(-SUFFIX_LENGTH, -1)])
+        : [data, data.slice(-SUFFIX_LENGTH)]
     ) as [string, string];
     const [payload = ''] = first.slice(PAYLOAD_AT).split(',"headers":{');
     const [, time = 0] = /"at":(\d+)}$/.exec(last) ?? [];
-    return { enqueuedAt: Number(time), start: payload.slice(0, START_LENGTH) };
+    return { enqueuedAt: Number(time), start: payload.slice(0, PREVIEW_LENGTH) };
   }
 
   /** Iterates over all jobs like HSCAN: start with cursor '0', and expect duplicates. */
   async scan(from: string): Promise<JobPage> {
-    const page = ['hscan', this.keys.named('state'), from, 'COUNT', PAGE_JOBS] as const;
+    const page = ['hscan', this.keys.named('state'), from, 'COUNT', PAGE_SIZE] as const;
     const [next, pairs] = (await this.store.command(...page)) as [string, string[]];
     const ids = pairs.filter((_, at) => at % 2 === 0);
     return { jobs: await this.outlines(ids), next: String(next) };
@@ -287,27 +288,27 @@ export class QueueView<Payload = unknown> {
   }
 
   /** Counts jobs whose lease has expired but that have not been requeued yet. */
-  async #expired(now: number): Promise<number> {
+  async #countExpiredLeases(now: number): Promise<number> {
     const read = (name: string, key: KeyName, ...args: (string | number)[]): Promise<unknown> =>
       this.store.command(name, this.keys.named(key), ...args);
-    const ended = await read('zrangebyscore', 'leased', '-inf', now, 'LIMIT', 0, PAGE_JOBS);
+    const ended = await read('zrangebyscore', 'leased', '-inf', now, 'LIMIT', 0, PAGE_SIZE);
     const counts = (ended as string[]).map((ending) =>
       ending.startsWith(' ') ? read('zcount', 'tokens', ending.slice(1), ending.slice(1)) : 1,
     );
     return (await Promise.all(counts)).reduce<number>((sum, count) => sum + Number(count), 0);
   }
 
-  /** The clock of the store, ms. */
+  /** Returns the store's current time in Unix ms. */
   now(): Promise<number> {
     return storeTime(this.store);
   }
 
   /** Returns jobs without their payloads and headers, skipping unknown ids. */
   async outlines(ids: readonly string[]): Promise<JobOutline[]> {
-    return (await this.#find(ids)).map(([outline]) => outline);
+    return (await this.#loadOutlines(ids)).map(([outline]) => outline);
   }
 
-  async #find(ids: readonly string[]): Promise<(readonly [JobOutline, JobRecord])[]> {
+  async #loadOutlines(ids: readonly string[]): Promise<(readonly [JobOutline, JobRecord])[]> {
     if (ids.length === 0) return [];
     const scores = (name: KeyName, members = ids): Promise<(string | null)[]> =>
       this.store.command('zmscore', this.keys.named(name), ...members) as Promise<
@@ -338,8 +339,8 @@ export class QueueView<Payload = unknown> {
     });
   }
 
-  async #describe(ids: readonly string[]): Promise<JobInfo<Payload>[]> {
-    const found = await this.#find(ids);
+  async #loadJobs(ids: readonly string[]): Promise<JobInfo<Payload>[]> {
+    const found = await this.#loadOutlines(ids);
     const known = found.map(([{ id }]) => id);
     const states = found.map(([, state]) => state);
     const data = await loadData(this.store, this.keys, known, states);
@@ -351,7 +352,7 @@ export class QueueView<Payload = unknown> {
   }
 }
 
-/** `minutes`: each `<minute> <count>`, or null. */
+/** Sums the rejections after time `ms`. Each item of `minutes` is `<minute> <count>` or null. */
 function refusedSince(ms: number, minutes: readonly (string | null)[]): number {
   return minutes.reduce((sum, text) => {
     const [minute = 0, count = 0] = (text ?? '').split(' ').map(Number);

@@ -1,5 +1,5 @@
-// A job queue in the store. Each call is one atomic step (scripts.ts), and calls in the same turn
-// of the event loop are batched.
+// A job queue in the store. Each operation is one atomic Lua script call (scripts.ts), and
+// operations in the same turn of the event loop are batched.
 
 import { setMaxListeners } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
@@ -129,7 +129,7 @@ const DEFAULTS: Required<QueueOptions> = {
   random: () => systemEntropy.seed48() / 2 ** 48,
 };
 
-function partMissing(id: string): OperationalError {
+function missingPartError(id: string): OperationalError {
   return new OperationalError('E_JOB_PART', `job ${id}: one of its parts is not in the store`);
 }
 
@@ -162,7 +162,7 @@ interface CompletedJob {
   readonly text: string | null;
 }
 
-const KINDS: OptionKinds<QueueOptions> = {
+const OPTION_KINDS: OptionKinds<QueueOptions> = {
   prefix: aString,
   timeoutMs: numberFrom(1),
   idempotencyMs: numberFrom(1),
@@ -206,11 +206,11 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   readonly #leases: SharedLeases;
   readonly #wakeUps: WakeUps;
   readonly #results: JobResults;
-  readonly #added: Batch<PreparedJob, string>;
-  readonly #acked: Batch<CompletedJob, boolean>;
-  readonly #extended: Batch<readonly [Lease, number], boolean>;
-  #registration: Promise<unknown> | null = null;
-  readonly #closing = new AbortController();
+  readonly #enqueueBatch: Batch<PreparedJob, string>;
+  readonly #ackBatch: Batch<CompletedJob, boolean>;
+  readonly #extendBatch: Batch<readonly [Lease, number], boolean>;
+  #queueRegistration: Promise<unknown> | null = null;
+  readonly #closeController = new AbortController();
 
   constructor(
     store: JobStore,
@@ -220,24 +220,29 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     lanes?: LanePolicy,
   ) {
     this.name = queueName(name);
-    // Each schedule listens, and Node.js warns above 10 listeners.
-    setMaxListeners(0, this.#closing.signal);
+    // Each schedule adds an abort listener, and Node.js warns above 10 listeners.
+    setMaxListeners(0, this.#closeController.signal);
     const own = store.clock === undefined ? {} : { clock: store.clock };
-    this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, KINDS) };
+    this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, OPTION_KINDS) };
     const { prefix, clock, timeoutMs } = this.#options;
     const { writes, leases, blockDelayMs } = timing ?? eachTurn(clock);
     this.#store = withCommandTimeouts(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
-    this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found), lanes);
+    this.#leases = new SharedLeases(
+      this.#steps,
+      leases,
+      (...found) => this.#loadJobs(...found),
+      lanes,
+    );
     this.#wakeUps = new WakeUps(store, this.#keys, clock, blockDelayMs);
-    this.#added = new Batch(
+    this.#enqueueBatch = new Batch(
       writes,
       (jobs) => this.#enqueue(jobs),
       (job) => job.size,
     );
-    this.#acked = new Batch(writes, (jobs) => this.#ack(jobs));
-    this.#extended = new Batch(writes, (extensions) =>
+    this.#ackBatch = new Batch(writes, (jobs) => this.#ack(jobs));
+    this.#extendBatch = new Batch(writes, (extensions) =>
       this.#steps.each(
         extend,
         extensions.flatMap(([{ id, token }, ms]) => [id, token, ms]),
@@ -246,7 +251,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const feed = new EventFeed(this.#store, this.#keys, clock);
     this.#results = new JobResults(this.#store, this.#keys, clock, feed);
     this.events = new JobEvents(this.#store, this.#keys, clock);
-    const list = (): Promise<unknown> => (this.#registration ??= this.#register());
+    const list = (): Promise<unknown> => (this.#queueRegistration ??= this.#register());
     const enlist = (): Promise<unknown> => this.#store.command('sadd', `${prefix}schedules`, name);
     this.slots = new JobSlots(this.#store, this.#steps, this.#keys, list, enlist);
     this.parts = new JobParts(this.#store, this.#keys);
@@ -266,9 +271,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const [own] = jobs as [PreparedJob];
     const adding =
       jobs.length === 1 && !evenIfFull
-        ? this.#added.add(own)
+        ? this.#enqueueBatch.add(own)
         : this.#enqueue(jobs, { isAtomic: true, evenIfFull }).then(([first]) => first!);
-    return this.#idOf(own, await unlessAborted(adding, signal));
+    return this.#parseEnqueueReply(own, await unlessAborted(adding, signal));
   }
 
   /**
@@ -290,7 +295,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       );
       let at = 0;
       for (const family of step) {
-        ids.push(this.#idOf(family[0]!, words[at]!));
+        ids.push(this.#parseEnqueueReply(family[0]!, words[at]!));
         at += family.length;
       }
     }
@@ -361,22 +366,20 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       // The script spent its work budget on throttled groups or due jobs, so call it again.
       if (dueMs === 0) continue;
       const left = deadline - clock.monotonic();
-      if (left <= 0 || options.signal?.aborted || this.#closing.signal.aborted) return [];
+      if (left <= 0 || options.signal?.aborted || this.#closeController.signal.aborted) return [];
       await this.#wakeUps.wait(left, Number.isFinite(dueMs) ? dueMs : left, options.signal);
     }
   }
 
   /** Extends a lease to `leaseMs` from now. Returns false if the lease is lost. */
   extend(lease: Lease, leaseMs: number): Promise<boolean> {
-    return this.#extended.add([lease, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX)]);
+    return this.#extendBatch.add([lease, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX)]);
   }
 
-  /**
-   * Completes a job, and stores `result` if the job keeps it. Returns false if the lease is lost.
-   */
+  /** Completes a job and stores `result` if it is wanted. Returns false if the lease is lost. */
   ack(lease: Lease, result?: Result): Promise<boolean> {
     this.openLeases.delete(lease);
-    return this.#acked.add({ lease, text: result === undefined ? null : encodeResult(result) });
+    return this.#ackBatch.add({ lease, text: result === undefined ? null : encodeResult(result) });
   }
 
   /**
@@ -417,8 +420,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       leases: this.#leases,
       wakeUps: this.#wakeUps,
       clock: this.#options.clock,
-      closing: this.#closing.signal,
-      isAcking: () => !this.#acked.isEmpty,
+      closing: this.#closeController.signal,
+      isAcking: () => !this.#ackBatch.isEmpty,
     });
   }
 
@@ -448,20 +451,20 @@ export class JobQueue<Payload = unknown, Result = unknown> {
 
   /** Aborted when the queue is closed. */
   get closing(): AbortSignal {
-    return this.#closing.signal;
+    return this.#closeController.signal;
   }
 
   /** Cancels waits and schedules, and closes blocking connections. The store stays open. */
   close(): void {
-    this.#closing.abort();
+    this.#closeController.abort();
     this.#wakeUps.close();
     this.#results.close();
     this.events.close();
   }
 
-  #idOf({ id }: PreparedJob, reply: string): string {
+  #parseEnqueueReply({ id }: PreparedJob, reply: string): string {
     if (reply === '+') return id;
-    if (reply === '?') throw partMissing(id);
+    if (reply === '?') throw missingPartError(id);
     if (reply.startsWith('!')) throw new EnqueueLimitedError(this.name, Number(reply.slice(1)));
     return reply;
   }
@@ -475,11 +478,11 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     }: { isAtomic?: boolean; evenIfFull?: boolean | undefined } = {},
   ): Promise<string[]> {
     // Register the queue first, so that every queue with jobs is listed.
-    await (evenIfFull ? this.#register(true) : (this.#registration ??= this.#register()));
+    await (evenIfFull ? this.#register(true) : (this.#queueRegistration ??= this.#register()));
     const args = [this.#options.idempotencyMs, ...jobs.flatMap((job) => job.args)];
     if (isAtomic) args.push('all');
     const keys = jobs.flatMap((job) => this.#keysOf(job));
-    // An idle worker in this process leases the job in the same step.
+    // If a worker in this process is idle, the same script call leases the job to it.
     const isTaken = !evenIfFull && jobs.some(({ isReady }) => isReady) && this.#wakeUps.call();
     const adding = isTaken
       ? this.#steps.handOver(args, keys)
@@ -496,7 +499,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       if (evenIfFull) await writeEvenIfFull(this.#store, 'sadd', key, this.name);
       else await this.#store.command('sadd', key, this.name);
     } catch (error) {
-      this.#registration = null;
+      this.#queueRegistration = null;
       throw error;
     }
   }
@@ -541,12 +544,12 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       [...args, ...(next?.args ?? [])],
       [this.#keys.job(id), ...(next === undefined ? [] : this.#keysOf(next))],
     );
-    if (reply === '?') throw partMissing(next?.id ?? '');
+    if (reply === '?') throw missingPartError(next?.id ?? '');
     return reply === 'w' ? 'retry' : reply === 'd' ? 'dead' : 'lost';
   }
 
   /** Loads the data of leased jobs. Jobs with missing or corrupt data are dead-lettered. */
-  async #load(
+  async #loadJobs(
     token: string,
     ids: readonly string[],
     texts: readonly (string | null)[] | null,

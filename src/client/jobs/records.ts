@@ -8,7 +8,7 @@ type Commands = Pick<JobStore, 'command'>;
 
 export interface JobRecord {
   readonly isDead: boolean;
-  /** Bytes of the data. */
+  /** Size of payload and headers in bytes. */
   readonly size: number;
   /** Payload and headers as text; null if they have a key of their own. */
   readonly data: string | null;
@@ -16,13 +16,13 @@ export interface JobRecord {
 }
 
 /** Approximate size limit of one MGET reply. */
-const BYTES_MAX = 1024 * 1024;
+const MGET_BYTES_MAX = 1024 * 1024;
 
-const STATE = /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n]*)(?:\n(.*))?$/s;
+const STATE_RECORD = /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n]*)(?:\n(.*))?$/s;
 
 /** Parses a state record (lua/state.lua). Returns null if it is malformed. */
 export function readState(text: string): JobRecord | null {
-  const found = STATE.exec(text);
+  const found = STATE_RECORD.exec(text);
   if (found === null) return null;
   const [, place, token = '', group = '', digit, tries, attempts, size, parts, ...texts] = found;
   const [reason = '', data = null] = texts;
@@ -49,7 +49,7 @@ export const PAYLOAD_AT = PAYLOAD_PREFIX.length;
 /** Follows the payload. It cannot occur within the headers, whose values are strings. */
 const HEADERS_PREFIX = ',"headers":{';
 
-interface Stored {
+interface RawJobData {
   readonly payload?: unknown;
   readonly headers?: unknown;
   readonly keepsResult?: boolean;
@@ -61,7 +61,7 @@ interface Stored {
 function readData(text: string | null): StoredData | null {
   if (text === null) return null;
   try {
-    const { payload, headers, keepsResult, children, at } = JSON.parse(text) as Stored;
+    const { payload, headers, keepsResult, children, at } = JSON.parse(text) as RawJobData;
     if (payload === undefined || typeof headers !== 'object' || headers === null) return null;
     const isOurs = text.startsWith(PAYLOAD_PREFIX) && text.includes(HEADERS_PREFIX);
     return {
@@ -104,7 +104,7 @@ export async function loadData(
   const large = [...states.keys()].filter((at) => states[at]?.data === null);
   for (let next = 0; next < large.length; ) {
     const wanted: number[] = [];
-    for (let bytes = 0; next < large.length && bytes < BYTES_MAX; next += 1) {
+    for (let bytes = 0; next < large.length && bytes < MGET_BYTES_MAX; next += 1) {
       wanted.push(large[next]!);
       bytes += states[large[next]!]!.size;
     }

@@ -25,7 +25,7 @@ export class NoResultError extends OperationalError {
   declare readonly code: 'E_JOB_DEAD' | 'E_JOB_GONE' | 'E_JOB_LATE';
 }
 
-interface Wait {
+interface ResultWaiter {
   readonly id: string;
   readonly onProgress: ((progress: unknown) => void) | undefined;
   /** The last progress value passed to `onProgress`. */
@@ -60,7 +60,7 @@ export class JobResults {
   readonly #keys: QueueKeys;
   readonly #clock: Clock;
   readonly #feed: EventFeed;
-  readonly #waits = new Map<string, Set<Wait>>();
+  readonly #waitersByJob = new Map<string, Set<ResultWaiter>>();
   #isWatching = false;
   #nextPollAt = 0;
 
@@ -86,10 +86,10 @@ export class JobResults {
       const end = (settle: () => void): void => {
         timer?.cancel();
         signal?.removeEventListener('abort', stop);
-        this.#forget(wait);
+        this.#removeWaiter(wait);
         settle();
       };
-      const wait: Wait = {
+      const wait: ResultWaiter = {
         id,
         onProgress,
         progress: '',
@@ -97,8 +97,8 @@ export class JobResults {
         reject: (error) => end(() => reject(error)),
       };
       signal?.addEventListener('abort', stop);
-      this.#waits.set(id, (this.#waits.get(id) ?? new Set()).add(wait));
-      const begun = this.#begin(id).catch((error: unknown) => {
+      this.#waitersByJob.set(id, (this.#waitersByJob.get(id) ?? new Set()).add(wait));
+      const begun = this.#subscribeAndPoll(id).catch((error: unknown) => {
         if (!isTemporary(error)) wait.reject(error);
       });
       if (timer === null) void begun.then(late);
@@ -106,39 +106,39 @@ export class JobResults {
   }
 
   close(): void {
-    for (const id of this.#waits.keys()) {
-      this.#each(id, (wait) =>
+    for (const id of this.#waitersByJob.keys()) {
+      this.#eachWaiter(id, (wait) =>
         wait.reject(new NoResultError('E_JOB_LATE', 'the queue was closed')),
       );
     }
     this.#feed.close();
   }
 
-  async #begin(id: string): Promise<void> {
+  async #subscribeAndPoll(id: string): Promise<void> {
     // Subscribe before polling, so that no result is missed in between.
     await this.#feed.start();
-    if (!this.#isWatching) void this.#watch();
+    if (!this.#isWatching) void this.#watchEvents();
     await this.#poll([id]);
   }
 
-  async #watch(): Promise<void> {
+  async #watchEvents(): Promise<void> {
     this.#isWatching = true;
-    while (this.#waits.size > 0) {
+    while (this.#waitersByJob.size > 0) {
       const events = await this.#feed.next();
       for (const event of events) await this.#onEvent(event);
       if (events.length > 0 && this.#clock.monotonic() < this.#nextPollAt) continue;
       this.#nextPollAt = this.#clock.monotonic() + pollIntervalMs(this.#store);
-      await this.#poll([...this.#waits.keys()]).catch(() => {});
+      await this.#poll([...this.#waitersByJob.keys()]).catch(() => {});
     }
     this.#isWatching = false;
   }
 
   async #onEvent({ event, id, text }: StoredEvent): Promise<void> {
-    if (!this.#waits.has(id)) return;
+    if (!this.#waitersByJob.has(id)) return;
     if (event === 'died') this.#rejectDead(id, text ?? '');
     else if (event === 'removed') this.#rejectMissing(id);
     else if (text === null) await this.#poll([id]).catch(() => {});
-    else if (event === 'completed' || event === 'progressed') this.#notify(id, text);
+    else if (event === 'completed' || event === 'progressed') this.#notifyWaiters(id, text);
   }
 
   /** Reads states before results, because an ack deletes the state and writes the result. */
@@ -154,7 +154,7 @@ export class JobResults {
     for (const [at, id] of ids.entries()) {
       const state = readState(states[at] ?? '');
       const text = texts[at] ?? '';
-      if (text !== '') this.#notify(id, text);
+      if (text !== '') this.#notifyWaiters(id, text);
       if (text !== '' && !text.startsWith('~')) continue;
       if (state === null) this.#rejectMissing(id);
       else if (state.isDead) this.#rejectDead(id, state.job.reason);
@@ -163,8 +163,8 @@ export class JobResults {
   }
 
   /** Passes an encoded result or progress value to the job's waiters. */
-  #notify(id: string, text: string): void {
-    this.#each(id, (wait) => {
+  #notifyWaiters(id: string, text: string): void {
+    this.#eachWaiter(id, (wait) => {
       try {
         if (!text.startsWith('~')) wait.resolve(decodeResult(id, text));
         else if (wait.progress !== text) {
@@ -178,26 +178,28 @@ export class JobResults {
   }
 
   #rejectDead(id: string, reason: string): void {
-    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_DEAD', `job ${id}: ${reason}`)));
+    this.#eachWaiter(id, (wait) =>
+      wait.reject(new NoResultError('E_JOB_DEAD', `job ${id}: ${reason}`)),
+    );
   }
 
   #rejectMissing(id: string): void {
     const text = `job ${id} was not found: it was deleted, or it finished and its result is not kept`;
-    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
+    this.#eachWaiter(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
   }
 
   #rejectNotKept(id: string): void {
     const text = `the result of job ${id} will not be kept: add such jobs with keepResult`;
-    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
+    this.#eachWaiter(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
   }
 
-  #each(id: string, run: (wait: Wait) => void): void {
-    for (const wait of [...(this.#waits.get(id) ?? [])]) run(wait);
+  #eachWaiter(id: string, run: (wait: ResultWaiter) => void): void {
+    for (const wait of [...(this.#waitersByJob.get(id) ?? [])]) run(wait);
   }
 
-  #forget(wait: Wait): void {
-    const same = this.#waits.get(wait.id);
+  #removeWaiter(wait: ResultWaiter): void {
+    const same = this.#waitersByJob.get(wait.id);
     same?.delete(wait);
-    if (same?.size === 0) this.#waits.delete(wait.id);
+    if (same?.size === 0) this.#waitersByJob.delete(wait.id);
   }
 }

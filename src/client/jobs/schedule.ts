@@ -47,7 +47,7 @@ export type RepeatedJob<Payload = unknown> = Omit<
   'id' | 'idempotencyKey' | 'delayMs' | 'children' | 'evenIfChildrenDie' | 'parts'
 >;
 
-const KINDS: OptionKinds<ScheduleOptions> = {
+const OPTION_KINDS: OptionKinds<ScheduleOptions> = {
   cron: aString,
   timeZone: aString,
   everyMs: numberFrom(100),
@@ -57,24 +57,24 @@ const KINDS: OptionKinds<ScheduleOptions> = {
   clock: anObject,
 };
 
-const LATE_MS = 60_000;
+const MISSED_AFTER_MS = 60_000;
 /** A last run this far in the future was recorded under a wrong clock, and is reset. */
-const AHEAD_MS = 86_400_000;
-const PAUSE_MS = 1_000;
+const FUTURE_RUN_MS_MAX = 86_400_000;
+const RETRY_DELAY_MS = 1_000;
 const WAIT_MS_MAX = 3_600_000;
 
 export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly name: string;
   readonly #queue: JobQueue<Payload, Result>;
-  readonly #job: (at: number) => RepeatedJob<Payload>;
-  readonly #times: Times;
+  readonly #buildJob: (at: number) => RepeatedJob<Payload>;
+  readonly #runTimes: Times;
   readonly #plan: SchedulePlan;
-  readonly #missed: ScheduleOptions['missed'];
+  readonly #missedRunPolicy: ScheduleOptions['missed'];
   readonly #onError: (error: unknown) => void;
   readonly #clock: Clock;
   #timer: Timer | null = null;
-  #stopped = false;
-  readonly #signals: readonly (AbortSignal | undefined)[];
+  #isStopped = false;
+  readonly #stopSignals: readonly (AbortSignal | undefined)[];
   readonly #onAbort = (): void => this.stop();
 
   /**
@@ -96,71 +96,71 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   ) {
     this.name = checkIdentifier('name', name);
     this.#queue = queue;
-    this.#job = typeof job === 'function' ? job : () => job;
-    const given = checkOptions<ScheduleOptions>('E_JOB', options, KINDS);
+    this.#buildJob = typeof job === 'function' ? job : () => job;
+    const given = checkOptions<ScheduleOptions>('E_JOB', options, OPTION_KINDS);
     const { signal, clock, onError, ...plan } = given;
     this.#plan = kept ?? plan;
-    this.#times = timesOf(plan);
-    this.#missed = plan.missed ?? 'latest';
+    this.#runTimes = runTimesOf(plan);
+    this.#missedRunPolicy = plan.missed ?? 'latest';
     this.#clock = clock ?? queue.clock;
     this.#onError =
       onError ??
       ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning'));
     // Validate the template now instead of at the first run.
-    if (typeof job !== 'function') this.#prepare(0);
-    this.#signals = [queue.closing, signal];
-    for (const end of this.#signals) {
+    if (typeof job !== 'function') this.#prepareJob(0);
+    this.#stopSignals = [queue.closing, signal];
+    for (const end of this.#stopSignals) {
       end?.addEventListener('abort', this.#onAbort);
-      if (end?.aborted) this.#stopped = true;
+      if (end?.aborted) this.#isStopped = true;
     }
     void this.#run();
   }
 
   /** Stops the schedule in this process only. */
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
-    for (const end of this.#signals) end?.removeEventListener('abort', this.#onAbort);
+    for (const end of this.#stopSignals) end?.removeEventListener('abort', this.#onAbort);
   }
 
   async #run(): Promise<void> {
-    if (this.#stopped) return;
-    const waitMs = await this.#step().catch((error: unknown) => {
-      if (!this.#stopped) this.#onError(error);
-      return PAUSE_MS;
+    if (this.#isStopped) return;
+    const waitMs = await this.#enqueueIfDue().catch((error: unknown) => {
+      if (!this.#isStopped) this.#onError(error);
+      return RETRY_DELAY_MS;
     });
-    if (this.#stopped || waitMs === null) return;
+    if (this.#isStopped || waitMs === null) return;
     this.#timer = this.#clock.after(Math.min(waitMs, WAIT_MS_MAX), () => void this.#run());
   }
 
-  /** Adds the next job if it is due. Resolves with the ms until there is something to do. */
-  async #step(): Promise<number | null> {
+  /** Resolves with the delay in ms until the next check, or null if the schedule has ended. */
+  async #enqueueIfDue(): Promise<number | null> {
     const { slots } = this.#queue;
     const slot = await slots.look(this.name, this.#plan);
     const { now, last, isOver } = slot;
     if (isOver) return null;
-    if (last === null || last > now + AHEAD_MS) {
+    if (last === null || last > now + FUTURE_RUN_MS_MAX) {
       await slots.take(this.name, last, now);
       return 0;
     }
-    const next = this.#next({ now, last });
+    const next = this.#nextRunTime({ now, last });
     if (next === null) return null;
     if (next > now) return next - now;
-    await slots.take(this.name, last, next, this.#prepare(next));
+    await slots.take(this.name, last, next, this.#prepareJob(next));
     return 0;
   }
 
-  #next({ now, last }: Pick<ScheduleSlot, 'now' | 'last'>): number | null {
-    const next = this.#times.next(last!);
-    const missedUntil = now - LATE_MS;
-    if (next === null || next > missedUntil || this.#missed === 'all') return next;
-    return this.#missed === 'skip'
-      ? this.#times.next(missedUntil)
-      : this.#times.latest(missedUntil);
+  #nextRunTime({ now, last }: Pick<ScheduleSlot, 'now' | 'last'>): number | null {
+    const next = this.#runTimes.next(last!);
+    const missedUntil = now - MISSED_AFTER_MS;
+    if (next === null || next > missedUntil || this.#missedRunPolicy === 'all') return next;
+    return this.#missedRunPolicy === 'skip'
+      ? this.#runTimes.next(missedUntil)
+      : this.#runTimes.latest(missedUntil);
   }
 
-  #prepare(at: number): PreparedJob {
-    const job: NewJob = { ...this.#job(at), id: idAt(this.name, at) };
+  #prepareJob(at: number): PreparedJob {
+    const job: NewJob = { ...this.#buildJob(at), id: jobIdForRun(this.name, at) };
     return prepareAll(job, at, this.#queue.resultMs)[0]!;
   }
 }
@@ -168,7 +168,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
 /** When the next job is due; null if never, or if the expression was damaged. */
 export function nextRunAt({ plan, last }: ListedSlot, now: number): number | null {
   try {
-    return timesOf(plan).next(last ?? now);
+    return runTimesOf(plan).next(last ?? now);
   } catch {
     return null;
   }
@@ -181,13 +181,13 @@ export type PlanTimes = {
 
 /** Builds the plan of a server-side schedule. Throws E_JOB if it is invalid. */
 export function serverSidePlan(name: string, times: PlanTimes, job: KeptJob): SchedulePlan {
-  const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, KINDS);
-  timesOf(plan);
-  prepareAll({ ...repeatedJob(job), id: idAt(checkIdentifier('name', name), 0) }, 0, 1);
+  const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, OPTION_KINDS);
+  runTimesOf(plan);
+  prepareAll({ ...repeatedJob(job), id: jobIdForRun(checkIdentifier('name', name), 0) }, 0, 1);
   return { ...plan, job };
 }
 
-function idAt(name: string, at: number): string {
+function jobIdForRun(name: string, at: number): string {
   return `${name}@${isoTime(at)}`;
 }
 
@@ -195,7 +195,7 @@ export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
   return { ...job, payload: new JsonText(payloadText) };
 }
 
-function timesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): Times {
+function runTimesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): Times {
   if ((cron === undefined) === (everyMs === undefined)) {
     throw invalidJobError('a schedule needs either cron or everyMs');
   }

@@ -1,5 +1,5 @@
-// Calls of lease() in the same turn of the event loop share a step, so that many workers that take
-// one job each cost little more than one that takes many.
+// Merges the lease() calls of one event loop turn into one script call. Many workers that lease one
+// job each then cost little more than one worker that leases many jobs.
 
 import type { BatchTiming } from './group-commit.js';
 import { DATA_BYTES_MAX, type Job } from './job.js';
@@ -16,12 +16,12 @@ interface LeaseRequest {
 
 export interface LeaseReply {
   readonly jobs: Job[];
-  /** The ms after which there may be more jobs; infinite if only a wake-up can bring any. */
+  /** Time in ms until more jobs may be ready. Infinity if no job is due later. */
   readonly dueMs: number;
 }
 
 /** Loads leased jobs. `states` holds their state records if the lease reply included them. */
-type Load = (
+type JobLoader = (
   token: string,
   ids: readonly string[],
   states: readonly (string | null)[] | null,
@@ -31,22 +31,22 @@ const JOBS_MAX = 1_000;
 
 export class SharedLeases {
   readonly #steps: QueueSteps;
-  readonly #load: Load;
+  readonly #loadJobs: JobLoader;
   readonly #lanes: LanePolicy | undefined;
-  readonly #calls: Batch<LeaseRequest, LeaseReply>;
+  readonly #requestBatch: Batch<LeaseRequest, LeaseReply>;
 
-  constructor(steps: QueueSteps, timing: BatchTiming, load: Load, lanes?: LanePolicy) {
+  constructor(steps: QueueSteps, timing: BatchTiming, load: JobLoader, lanes?: LanePolicy) {
     this.#lanes = lanes;
     this.#steps = steps;
-    this.#load = load;
-    this.#calls = new Batch(timing, (asked) => this.#share(asked));
+    this.#loadJobs = load;
+    this.#requestBatch = new Batch(timing, (asked) => this.#leaseForAll(asked));
   }
 
   ask(asked: LeaseRequest): Promise<LeaseReply> {
     const { max, maxBytes = Number.POSITIVE_INFINITY } = asked;
-    // A size limit applies to a whole step, so a call that could reach it needs its own step.
-    if (max * DATA_BYTES_MAX > maxBytes) return this.#take(asked, maxBytes);
-    const reply = this.#calls.add(asked);
+    // The size limit covers a whole script call, so a request that could reach it runs alone.
+    if (max * DATA_BYTES_MAX > maxBytes) return this.#lease(asked, maxBytes);
+    const reply = this.#requestBatch.add(asked);
     const lanes = this.#lanes;
     if (lanes === undefined || lanes.avoidedGroups().length === 0) return reply;
     return reply.then(async (found) => {
@@ -55,15 +55,15 @@ export class SharedLeases {
     });
   }
 
-  async #share(asked: readonly LeaseRequest[]): Promise<readonly LeaseReply[]> {
-    if (asked.length === 1) return [await this.#take(asked[0]!)];
+  async #leaseForAll(asked: readonly LeaseRequest[]): Promise<readonly LeaseReply[]> {
+    if (asked.length === 1) return [await this.#lease(asked[0]!)];
     const replies = new Map<LeaseRequest, LeaseReply>();
     const durations = new Set(asked.map(({ leaseMs }) => leaseMs));
     const step = async (leaseMs: number): Promise<void> => {
       const same = asked.filter((each) => each.leaseMs === leaseMs);
       const wanted = same.reduce((sum, { max }) => sum + max, 0);
       const keepsWatching = same.every((each) => each.keepsWatching);
-      const found = await this.#take({ max: Math.min(wanted, JOBS_MAX), leaseMs, keepsWatching });
+      const found = await this.#lease({ max: Math.min(wanted, JOBS_MAX), leaseMs, keepsWatching });
       for (const each of same) {
         const jobs = found.jobs.splice(0, each.max);
         replies.set(each, { jobs, dueMs: jobs.length < each.max ? found.dueMs : 0 });
@@ -73,7 +73,7 @@ export class SharedLeases {
     return asked.map((each) => replies.get(each)!);
   }
 
-  async #take(
+  async #lease(
     { max, leaseMs, keepsWatching }: LeaseRequest,
     maxBytes?: number,
   ): Promise<LeaseReply> {
@@ -83,13 +83,13 @@ export class SharedLeases {
     const reply = await this.#steps.lease(args);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');
-    if (ids.length === 0) return { jobs: [], dueMs: dueMsOf(firstLine) };
+    if (ids.length === 0) return { jobs: [], dueMs: parseDueMs(firstLine) };
     const [token = '', wait = '0'] = firstLine.split(' ');
-    const jobs = await this.#load(token, ids, states.length === 0 ? null : states);
-    return { jobs, dueMs: dueMsOf(wait) };
+    const jobs = await this.#loadJobs(token, ids, states.length === 0 ? null : states);
+    return { jobs, dueMs: parseDueMs(wait) };
   }
 }
 
-function dueMsOf(wait: string): number {
+function parseDueMs(wait: string): number {
   return wait === '-1' ? Number.POSITIVE_INFINITY : Number(wait);
 }

@@ -8,7 +8,7 @@ import { NEW_WORK, queueScript } from './lua.js';
 import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
-const take = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
+const claimRunScript = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
 
 export interface ScheduleSlot {
   /** The store's current time in ms. */
@@ -44,9 +44,9 @@ export interface ListedSlot {
   readonly last: number | null;
 }
 
-const PLAN = 'schedule:';
+const PLAN_PREFIX = 'schedule:';
 
-function fieldsIn(settings: unknown): Map<string, string> {
+function parseHashReply(settings: unknown): Map<string, string> {
   // ioredis converts HGETALL replies to objects.
   return Array.isArray(settings)
     ? new Map(
@@ -58,19 +58,19 @@ function fieldsIn(settings: unknown): Map<string, string> {
 /** The unparsed plans in the reply to HGETALL, by schedule name. */
 export function planTextsIn(settings: unknown): Map<string, string> {
   const texts = new Map<string, string>();
-  for (const [field, text] of fieldsIn(settings)) {
-    if (field.startsWith(PLAN)) texts.set(field.slice(PLAN.length), text);
+  for (const [field, text] of parseHashReply(settings)) {
+    if (field.startsWith(PLAN_PREFIX)) texts.set(field.slice(PLAN_PREFIX.length), text);
   }
   return texts;
 }
 
 /** The schedules in the reply to HGETALL, without damaged ones. */
 export function plansIn(settings: unknown): ListedSlot[] {
-  const fields = fieldsIn(settings);
+  const fields = parseHashReply(settings);
   return [...fields]
-    .filter(([field]) => field.startsWith(PLAN))
+    .filter(([field]) => field.startsWith(PLAN_PREFIX))
     .flatMap(([field, text]) => {
-      const name = field.slice(PLAN.length);
+      const name = field.slice(PLAN_PREFIX.length);
       const last = fields.get(`slot:${name}`);
       const plan = planOf(text);
       return plan === null ? [] : [{ name, plan, last: last === undefined ? null : Number(last) }];
@@ -90,10 +90,10 @@ export function planOf(text: string): SchedulePlan | null {
 export class JobSlots {
   readonly #store: Pick<JobStore, 'command'>;
   readonly #steps: QueueSteps;
-  readonly #settings: string;
+  readonly #settingsKey: string;
   readonly #keys: QueueKeys;
-  readonly #list: () => Promise<unknown>;
-  readonly #enlist: () => Promise<unknown>;
+  readonly #registerQueue: () => Promise<unknown>;
+  readonly #registerScheduledQueue: () => Promise<unknown>;
 
   /** `list` adds the queue to the `queues` set, and `enlist` adds it to the `schedules` set. */
   constructor(
@@ -106,47 +106,47 @@ export class JobSlots {
     this.#store = store;
     this.#steps = steps;
     this.#keys = keys;
-    this.#settings = keys.named('settings');
-    this.#list = list;
-    this.#enlist = enlist;
+    this.#settingsKey = keys.named('settings');
+    this.#registerQueue = list;
+    this.#registerScheduledQueue = enlist;
   }
 
   /** Reads a schedule's state, and publishes a client-side `plan` so that operators can see it. */
   async look(name: string, plan: SchedulePlan): Promise<ScheduleSlot> {
-    const fields = [`slot:${name}`, PLAN + name];
+    const fields = [`slot:${name}`, PLAN_PREFIX + name];
     const [time, [last, known]] = await Promise.all([
       this.#store.command('time') as Promise<[string, string]>,
-      this.#store.command('hmget', this.#settings, ...fields) as Promise<(string | null)[]>,
+      this.#store.command('hmget', this.#settingsKey, ...fields) as Promise<(string | null)[]>,
     ]);
     const text = JSON.stringify(plan);
     const isOver = plan.job !== undefined && known !== text;
     if (known !== text && !isOver && planOf(known ?? '')?.job === undefined)
-      await this.#store.command('hset', this.#settings, PLAN + name, text);
+      await this.#store.command('hset', this.#settingsKey, PLAN_PREFIX + name, text);
     const now = Number(time[0]) * 1_000 + Math.floor(Number(time[1]) / 1_000);
     return { now, last: last == null ? null : Number(last), isOver };
   }
 
   /** Claims the run at time `at`. Returns false if another process has advanced past `last`. */
   async take(name: string, last: number | null, at: number, job?: PreparedJob): Promise<boolean> {
-    if (job !== undefined) await this.#list();
+    if (job !== undefined) await this.#registerQueue();
     const args = [name, last ?? '', at, ...(job?.args ?? [])];
-    return (await this.#steps.run(take, args, job && this.#keys.of(job))) === '1';
+    return (await this.#steps.run(claimRunScript, args, job && this.#keys.of(job))) === '1';
   }
 
   async all(): Promise<ListedSlot[]> {
-    return plansIn(await this.#store.command('hgetall', this.#settings));
+    return plansIn(await this.#store.command('hgetall', this.#settingsKey));
   }
 
   /** Creates or replaces a server-side schedule. */
   async keep(name: string, plan: SchedulePlan): Promise<void> {
-    await this.#list();
-    await this.#store.command('hset', this.#settings, PLAN + name, JSON.stringify(plan));
-    await this.#enlist();
+    await this.#registerQueue();
+    await this.#store.command('hset', this.#settingsKey, PLAN_PREFIX + name, JSON.stringify(plan));
+    await this.#registerScheduledQueue();
   }
 
   /** Deletes a schedule; false if it is unknown. A running JobSchedule registers itself again. */
   async forget(name: string): Promise<boolean> {
-    const fields = [PLAN + name, `slot:${name}`];
-    return Number(await this.#store.command('hdel', this.#settings, ...fields)) > 0;
+    const fields = [PLAN_PREFIX + name, `slot:${name}`];
+    return Number(await this.#store.command('hdel', this.#settingsKey, ...fields)) > 0;
   }
 }

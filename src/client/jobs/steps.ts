@@ -1,5 +1,5 @@
-// Numbers the steps of this process, so that the store recognizes a step that is repeated after a
-// lost reply, and joins calls of the same turn of the event loop into one step.
+// Sends a queue's script calls ("steps"). Sequence numbers let the store deduplicate a call that is
+// retried after a lost reply. Operations of one event loop turn are batched into one call.
 
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
@@ -18,21 +18,21 @@ export interface StepOptions {
   readonly onDamage: (idOrKey: string, reason: string) => void;
 }
 
-function digitsOf(reply: unknown): boolean[] {
+function parseBooleans(reply: unknown): boolean[] {
   return [...String(reply)].map((digit) => digit === '1');
 }
 
-/** A step that can be combined with a lease request. */
-interface Joinable {
+/** A script, and its variant that also leases jobs. */
+interface CombinableScript {
   readonly alone: Script;
   readonly withLease: Script;
 }
 
-const ACK: Joinable = { alone: ack, withLease: next };
-const ENQUEUE: Joinable = { alone: enqueue, withLease: handOver };
+const ACK: CombinableScript = { alone: ack, withLease: next };
+const ENQUEUE: CombinableScript = { alone: enqueue, withLease: handOver };
 
-interface Pending {
-  readonly step: Joinable;
+interface PendingCall {
+  readonly step: CombinableScript;
   readonly args: readonly StoreValue[];
   readonly moreKeys: readonly string[];
   readonly resolve: (reply: unknown) => void;
@@ -44,14 +44,14 @@ export class QueueSteps {
   readonly #keys: QueueKeys;
   readonly #timeoutMs: number;
   readonly #onDamage: StepOptions['onDamage'];
-  readonly #process = systemEntropy.bytes(9).toString('base64url');
+  readonly #instanceId = systemEntropy.bytes(9).toString('base64url');
   /** Free caller ids. Each id has at most one step in flight. */
   readonly #freeCallerIds: number[] = [];
-  #callers = 0;
-  #number = 0;
+  #callerCount = 0;
+  #sequenceNumber = 0;
   readonly #clock: Clock;
-  /** The step to send with the next lease request, or else at the end of this turn. */
-  #pending: Pending | null = null;
+  /** The call to send with the next lease request, or else at the end of this event loop turn. */
+  #pendingCall: PendingCall | null = null;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock, options: StepOptions) {
     this.#store = store;
@@ -75,9 +75,9 @@ export class QueueSteps {
     args: readonly StoreValue[],
     moreKeys: readonly string[] = [],
   ): Promise<unknown> {
-    const caller = this.#next();
-    const keys = [...this.#keys.all, this.#stepOf(caller), ...moreKeys];
-    const numbered = [(this.#number += 1), ...args];
+    const caller = this.#acquireCallerId();
+    const keys = [...this.#keys.all, this.#replyKeyOf(caller), ...moreKeys];
+    const numbered = [(this.#sequenceNumber += 1), ...args];
     try {
       return await this.#store.script(script, keys, numbered, this.#timeoutMs);
     } catch (error) {
@@ -88,22 +88,22 @@ export class QueueSteps {
     }
   }
 
-  /** Acknowledges jobs. A lease request in the same turn joins this step. */
+  /** Acknowledges jobs. A lease request in the same event loop turn shares the script call. */
   async ack(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<boolean[]> {
     const atEnd = (send: () => void): void => this.#clock.endOfTurn(send);
-    return digitsOf(await this.#join(ACK, args, moreKeys, atEnd));
+    return parseBooleans(await this.#combineWithLease(ACK, args, moreKeys, atEnd));
   }
 
-  /** Adds jobs, in one step with the lease request of a worker that was just woken. */
+  /** Enqueues jobs, sharing one script call with the lease request of a newly woken worker. */
   async handOver(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<string> {
     // The worker requests its lease at the end of this turn, so wait one turn longer.
     const later = (send: () => void): void =>
       this.#clock.endOfTurn(() => this.#clock.endOfTurn(send));
-    return String(await this.#join(ENQUEUE, args, moreKeys, later));
+    return String(await this.#combineWithLease(ENQUEUE, args, moreKeys, later));
   }
 
-  #join(
-    step: Joinable,
+  #combineWithLease(
+    step: CombinableScript,
     args: readonly StoreValue[],
     moreKeys: readonly string[],
     then: (send: () => void) => void,
@@ -111,17 +111,17 @@ export class QueueSteps {
     return new Promise((resolve, reject) => {
       this.#sendPending();
       const pending = { step, args, moreKeys, resolve, reject };
-      this.#pending = pending;
+      this.#pendingCall = pending;
       then(() => {
-        if (this.#pending === pending) this.#sendPending();
+        if (this.#pendingCall === pending) this.#sendPending();
       });
     });
   }
 
   /** Resolves with the reply of lua/lease.lua. */
   async lease(args: readonly StoreValue[]): Promise<unknown> {
-    const pending = this.#pending;
-    this.#pending = null;
+    const pending = this.#pendingCall;
+    this.#pendingCall = null;
     if (pending === null) return this.ask(lease, args);
     const { step, args: own, moreKeys, resolve, reject } = pending;
     try {
@@ -139,19 +139,19 @@ export class QueueSteps {
   }
 
   #sendPending(): void {
-    const pending = this.#pending;
-    this.#pending = null;
+    const pending = this.#pendingCall;
+    this.#pendingCall = null;
     if (pending === null) return;
     const { step, args, moreKeys, resolve, reject } = pending;
     this.ask(step.alone, args, moreKeys).then(resolve, reject);
   }
 
-  #next(): number {
-    return this.#freeCallerIds.pop() ?? (this.#callers += 1);
+  #acquireCallerId(): number {
+    return this.#freeCallerIds.pop() ?? (this.#callerCount += 1);
   }
 
-  #stepOf(caller: number): string {
-    return this.#keys.step(`${this.#process}.${caller}`);
+  #replyKeyOf(caller: number): string {
+    return this.#keys.step(`${this.#instanceId}.${caller}`);
   }
 
   /** After a WRONGTYPE error, renames the overwritten keys and rebuilds the job indexes. */
@@ -163,32 +163,32 @@ export class QueueSteps {
     await eachJob(this.#store, this.#keys, (ids) => this.run(repair, ids));
   }
 
-  /** For a script that returns a digit for each job. */
+  /** Runs a script that replies with a 0 or 1 for each job, and returns them as booleans. */
   async each(
     script: Script,
     args: readonly StoreValue[],
     moreKeys?: readonly string[],
   ): Promise<boolean[]> {
-    return digitsOf(await this.run(script, args, moreKeys));
+    return parseBooleans(await this.run(script, args, moreKeys));
   }
 }
 
-const ITEMS_MAX = 1_000;
-const BYTES_MAX = 1024 * 1024;
+const BATCH_ITEMS_MAX = 1_000;
+const BATCH_BYTES_MAX = 1024 * 1024;
 
-interface Waiting<Item, Result> {
+interface QueuedCall<Item, Result> {
   readonly item: Item;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Collects calls into one step: those of one turn, or more if its timing waits longer. */
+/** Collects items and sends them together, when the batch is full or its BatchTiming says so. */
 export class Batch<Item, Result> {
   readonly #timing: BatchTiming;
   readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
   readonly #sizeOf: (item: Item) => number;
-  #waiting: Waiting<Item, Result>[] = [];
-  #bytes = 0;
+  #queued: QueuedCall<Item, Result>[] = [];
+  #queuedBytes = 0;
 
   constructor(
     timing: BatchTiming,
@@ -201,24 +201,25 @@ export class Batch<Item, Result> {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0;
+    return this.#queued.length === 0;
   }
 
   add(item: Item): Promise<Result> {
     return new Promise((resolve, reject) => {
-      this.#bytes += this.#sizeOf(item);
-      if (this.#waiting.push({ item, resolve, reject }) === 1) {
+      this.#queuedBytes += this.#sizeOf(item);
+      if (this.#queued.push({ item, resolve, reject }) === 1) {
         this.#timing.schedule(() => this.#flush());
       }
-      if (this.#waiting.length >= ITEMS_MAX || this.#bytes >= BYTES_MAX) this.#flush();
+      if (this.#queued.length >= BATCH_ITEMS_MAX || this.#queuedBytes >= BATCH_BYTES_MAX)
+        this.#flush();
     });
   }
 
   #flush(): void {
-    const calls = this.#waiting;
+    const calls = this.#queued;
     if (calls.length === 0) return;
-    this.#waiting = [];
-    this.#bytes = 0;
+    this.#queued = [];
+    this.#queuedBytes = 0;
     const reply = this.#send(calls.map(({ item }) => item));
     this.#timing.track(reply);
     reply.then(

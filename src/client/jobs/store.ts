@@ -69,20 +69,20 @@ export interface RedisClient {
   on(event: 'error', listener: (error: Error) => void): unknown;
 }
 
-/** Error replies after which a step may be repeated: not executed, or outcome unknown. */
-const TEMPORARY =
+/** Error replies after which a script may be retried: not executed, or outcome unknown. */
+const RETRYABLE_ERROR =
   /^(LOADING|CLUSTERDOWN|READONLY|MASTERDOWN|TRYAGAIN|UNKNOWN|CLOSED|BUSY|NOREPLICAS) /;
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 200;
 /** Extra time for a blocking command's reply before the connection is considered dead. */
-const GRACE_MS = 2_000;
+const BLOCKING_GRACE_MS = 2_000;
 
 /** True for connection failures and other errors that a retry may resolve. */
 export function isTemporary(error: unknown): boolean {
   if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) {
     return false;
   }
-  return error.name !== 'ReplyError' || TEMPORARY.test(error.message);
+  return error.name !== 'ReplyError' || RETRYABLE_ERROR.test(error.message);
 }
 
 /** Adds a timeout, because clients may queue commands indefinitely while the store is down. */
@@ -105,7 +105,7 @@ export function withCommandTimeouts(store: JobStore, ms: number, clock: Clock): 
 }
 
 /**
- * Retries a step after temporary errors for up to `withinMs`. `mayRetry` is called before each
+ * Retries a call after temporary errors for up to `withinMs`. `mayRetry` is called before each
  * retry, and can delay or prevent it.
  */
 export async function retryTemporary<T>(
@@ -187,7 +187,7 @@ export function waiterOn(client: RedisClient, clock: Clock): Waiter {
   client.on('error', () => {});
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {
     // Reconnect if no reply arrives, because the connection may have died silently.
-    const timer = clock.after(ms + GRACE_MS, () => client.disconnect(true));
+    const timer = clock.after(ms + BLOCKING_GRACE_MS, () => client.disconnect(true));
     try {
       return await client.call(name, ...args);
     } finally {

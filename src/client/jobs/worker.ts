@@ -57,7 +57,7 @@ const DEFAULTS: Omit<WorkerOptions, 'leaseMsOf' | 'clock'> = {
   },
 };
 
-const KINDS: OptionKinds<WorkerOptions> = {
+const OPTION_KINDS: OptionKinds<WorkerOptions> = {
   concurrency: numberFrom(1),
   leaseMs: numberFrom(1, LEASE_MS_MAX),
   leaseMsOf: aFunction,
@@ -69,21 +69,20 @@ const KINDS: OptionKinds<WorkerOptions> = {
   signal: aSignal,
 };
 
-const PAUSE_MS = 500;
+const RETRY_DELAY_MS = 500;
 
 export class JobWorker<Payload = unknown, Result = unknown> {
   readonly #queue: JobQueue<Payload, Result>;
   readonly #handler: Handler<Payload, Result>;
   readonly #options: WorkerOptions<Payload>;
-  readonly #running = new Map<Attempt<Payload, Result>, Promise<void>>();
-  readonly #stopping = new AbortController();
+  readonly #activeAttempts = new Map<Attempt<Payload, Result>, Promise<void>>();
+  readonly #stopController = new AbortController();
   /** Settles when the jobs that outlasted a stop have been aborted and released. */
-  #aborted: Promise<void> | null = null;
+  #abortCompleted: Promise<void> | null = null;
   readonly #leaseLoop: Promise<void>;
   readonly #presence: Presence;
-  /** Number of running handlers. */
-  #busy = 0;
-  #onFree: () => void = () => {};
+  #runningHandlers = 0;
+  #wakeLeaseLoop: () => void = () => {};
 
   /**
    * Starts processing jobs immediately. The worker renews each lease while the handler runs, and
@@ -101,19 +100,19 @@ export class JobWorker<Payload = unknown, Result = unknown> {
   ) {
     this.#queue = queue;
     this.#handler = handler;
-    const given = checkOptions<WorkerOptions<Payload>>('E_JOB', options, KINDS);
+    const given = checkOptions<WorkerOptions<Payload>>('E_JOB', options, OPTION_KINDS);
     const { leaseMs } = { ...DEFAULTS, ...given };
     const { clock } = queue;
     this.#options = { ...DEFAULTS, clock, leaseMsOf: () => leaseMs, ...given };
     this.#presence = queue.presence(this.#options.name);
     given.signal?.addEventListener('abort', () => void this.stop());
-    if (given.signal?.aborted) this.#stopping.abort();
+    if (given.signal?.aborted) this.#stopController.abort();
     this.#leaseLoop = this.#runLeaseLoop();
   }
 
   /** Number of jobs that are running or being acknowledged. */
   get active(): number {
-    return this.#running.size;
+    return this.#activeAttempts.size;
   }
 
   /**
@@ -121,34 +120,34 @@ export class JobWorker<Payload = unknown, Result = unknown> {
    * released without using up an attempt. Call it again to wait for handlers that still run.
    */
   async stop(drainMs = 10_000): Promise<void> {
-    this.#stopping.abort();
-    this.#onFree();
+    this.#stopController.abort();
+    this.#wakeLeaseLoop();
     const { clock } = this.#options;
     // The wait is bounded because a lease request keeps retrying while the store is down.
     await settledWithin(clock, this.#leaseLoop, ABORT_MS);
-    const ended = Promise.all(this.#running.values()).finally(() => this.#presence.close());
+    const ended = Promise.all(this.#activeAttempts.values()).finally(() => this.#presence.close());
     if (await settledWithin(clock, ended, drainMs)) return;
-    this.#aborted ??= this.#abort(ended);
-    await this.#aborted;
+    this.#abortCompleted ??= this.#abortAttempts(ended);
+    await this.#abortCompleted;
   }
 
-  async #abort(ended: Promise<unknown>): Promise<void> {
+  async #abortAttempts(ended: Promise<unknown>): Promise<void> {
     const { clock, managesLeases } = this.#options;
-    for (const attempt of this.#running.keys()) attempt.stop();
+    for (const attempt of this.#activeAttempts.keys()) attempt.stop();
     if ((await settledWithin(clock, ended, ABORT_MS)) || managesLeases) return;
     this.#presence.close();
-    const released = [...this.#running.keys()].map((attempt) => attempt.abandon());
+    const released = [...this.#activeAttempts.keys()].map((attempt) => attempt.abandon());
     await settledWithin(clock, Promise.all(released), ABORT_MS);
   }
 
   async #runLeaseLoop(): Promise<void> {
     const { concurrency, leaseMs, onError } = this.#options;
-    const { signal } = this.#stopping;
+    const { signal } = this.#stopController;
     const feed = this.#queue.feed();
     while (!signal.aborted) {
-      const max = Math.min(Math.floor(concurrency) - this.#busy, 1_000);
+      const max = Math.min(Math.floor(concurrency) - this.#runningHandlers, 1_000);
       if (max <= 0) {
-        await new Promise<void>((resolve) => (this.#onFree = resolve));
+        await new Promise<void>((resolve) => (this.#wakeLeaseLoop = resolve));
         continue;
       }
       try {
@@ -157,24 +156,24 @@ export class JobWorker<Payload = unknown, Result = unknown> {
         else for (const job of jobs) this.#startAttempt(job);
       } catch (error) {
         onError(error, null);
-        if (!signal.aborted) await pause(this.#options.clock, PAUSE_MS);
+        if (!signal.aborted) await pause(this.#options.clock, RETRY_DELAY_MS);
       }
     }
     feed.close();
   }
 
   #startAttempt(job: Job<Payload>): void {
-    this.#busy += 1;
+    this.#runningHandlers += 1;
     this.#presence.took(job.id, Number.POSITIVE_INFINITY);
     const attempt = new Attempt(this.#queue, job, this.#options);
     const onFree = (): void => {
-      this.#busy -= 1;
-      this.#onFree();
+      this.#runningHandlers -= 1;
+      this.#wakeLeaseLoop();
     };
     const run = attempt.run(this.#handler, onFree).finally(() => {
       this.#presence.ended(job.id);
-      this.#running.delete(attempt);
+      this.#activeAttempts.delete(attempt);
     });
-    this.#running.set(attempt, run);
+    this.#activeAttempts.set(attempt, run);
   }
 }

@@ -23,7 +23,7 @@ export interface ApiCaller extends Login {
 
 export const COOKIE = 'helios_token';
 /** Stands in for the password hash, which a token does not contain. */
-const BY_TOKEN = 'token';
+const TOKEN_PLACEHOLDER_HASH = 'token';
 
 export class Authentication {
   readonly #server: Server;
@@ -58,38 +58,38 @@ export class Authentication {
     this.refuseCrossSite(request);
     const header = request.header('authorization');
     const [scheme = '', value = ''] = (header ?? '').trim().split(/ +/, 2);
-    if (/^basic$/i.test(scheme)) return this.#byPassword(request, value);
-    if (/^bearer$/i.test(scheme)) return this.#byToken(request, value);
-    if (/^proof$/i.test(scheme)) return this.#byProof(request, value);
+    if (/^basic$/i.test(scheme)) return this.#identifyByPassword(request, value);
+    if (/^bearer$/i.test(scheme)) return this.#identifyByToken(request, value);
+    if (/^proof$/i.test(scheme)) return this.#identifyByProof(request, value);
     if (header !== undefined) throw unauthorized('expected "Authorization: Bearer TOKEN" or Basic');
     const cookie = cookieOf(request);
-    const found = cookie && (await this.#findFresh(() => this.#callerOf(cookie)));
-    return found || this.#anonymous(request, cookie !== null);
+    const found = cookie && (await this.#findWithRetry(() => this.#callerForToken(cookie)));
+    return found || this.#identifyAnonymous(request, cookie !== null);
   }
 
   /** Rejects with an HttpError if the credentials are wrong or the client is throttled. */
   async logIn(request: HttpRequest, name: string, password: string): Promise<User> {
     const { access } = this.#server;
     const failureMessage = 'wrong user name or password, or the user is disabled';
-    return this.#attempt(request, name, failureMessage, () =>
-      this.#findFresh(() => access.authenticate(latin1(name), latin1(password))),
+    return this.#throttledLogin(request, name, failureMessage, () =>
+      this.#findWithRetry(() => access.authenticate(toByteString(name), toByteString(password))),
     );
   }
 
   /** Logs in with a one-time code. */
   logInWithCode(request: HttpRequest, code: string): Promise<User> {
     const failureMessage = 'the code has expired or was already used';
-    return this.#attempt(request, '', failureMessage, async () => this.codes.redeem(code));
+    return this.#throttledLogin(request, '', failureMessage, async () => this.codes.redeem(code));
   }
 
-  async #attempt<Found>(
+  async #throttledLogin<Found>(
     { connection: { remote } }: HttpRequest,
     name: string,
     failureMessage: string,
     find: () => Promise<Found | null>,
   ): Promise<Found> {
     const wait = this.#throttle.wait(remote, name);
-    if (wait > 0) throw throttled(wait);
+    if (wait > 0) throw throttledError(wait);
     const found = await find();
     if (found === null) {
       this.#throttle.failed(remote, name);
@@ -107,42 +107,42 @@ export class Authentication {
     return user?.number === number && access.accepts(user, givenHash) ? user : null;
   }
 
-  async #byPassword(request: HttpRequest, value: string): Promise<ApiCaller> {
+  async #identifyByPassword(request: HttpRequest, value: string): Promise<ApiCaller> {
     const [name, ...password] = Buffer.from(value, 'base64').toString().split(':');
     const given = password.join(':');
     const user = await this.logIn(request, name || 'default', given);
     const needsPassword = !this.#server.access.accepts(user, '');
-    return { user, token: null, givenHash: needsPassword ? hashOf(latin1(given)) : '' };
+    return { user, token: null, givenHash: needsPassword ? hashOf(toByteString(given)) : '' };
   }
 
-  async #byProof(request: HttpRequest, value: string): Promise<ApiCaller> {
+  async #identifyByProof(request: HttpRequest, value: string): Promise<ApiCaller> {
     const [nonce = '', proof = ''] = value.split(':');
     if (!this.proofs.isNew({ nonce, proof })) throw unauthorized('the challenge has expired');
     const { default: user } = this.#server.access.users;
-    const proven = await this.#attempt(request, user.name, 'wrong password', () =>
+    const proven = await this.#throttledLogin(request, user.name, 'wrong password', () =>
       this.proofs.check(request, { nonce, proof }),
     );
     return { user, token: null, ...proven };
   }
 
-  async #byToken(request: HttpRequest, text: string): Promise<ApiCaller> {
+  async #identifyByToken(request: HttpRequest, text: string): Promise<ApiCaller> {
     const { remote } = request.connection;
-    const found = await this.#findFresh(() => this.#callerOf(text));
+    const found = await this.#findWithRetry(() => this.#callerForToken(text));
     if (found !== null) return found;
     const wait = this.#throttle.wait(remote, '');
-    if (wait > 0) throw throttled(wait);
+    if (wait > 0) throw throttledError(wait);
     this.#throttle.failed(remote, '');
     throw unauthorized('the token is invalid or has expired; log in again');
   }
 
-  #callerOf(text: string): ApiCaller | null {
+  #callerForToken(text: string): ApiCaller | null {
     const found = this.#tokens.check(text);
     if (found === null) return null;
     const needsPassword = !this.#server.access.accepts(found.user, '');
-    return { ...found, givenHash: needsPassword ? BY_TOKEN : '' };
+    return { ...found, givenHash: needsPassword ? TOKEN_PLACEHOLDER_HASH : '' };
   }
 
-  #anonymous(request: HttpRequest, hadCookie: boolean): ApiCaller {
+  #identifyAnonymous(request: HttpRequest, hadCookie: boolean): ApiCaller {
     const { access, settings } = this.#server;
     if (!access.isOpen) {
       throw unauthorized(
@@ -162,10 +162,8 @@ export class Authentication {
     return { user: access.users.default, token: null, givenHash: '' };
   }
 
-  /**
-   * Retries a failed lookup after a read barrier: another member may have just changed the user.
-   */
-  async #findFresh<T>(find: () => T | null): Promise<T | null> {
+  /** Retries a failed lookup after a read barrier, in case the user was just changed elsewhere. */
+  async #findWithRetry<T>(find: () => T | null): Promise<T | null> {
     const found = find();
     if (found !== null || this.#server.group.canReadNow) return found;
     await upToDate(this.#server.group).catch(() => {});
@@ -173,7 +171,7 @@ export class Authentication {
   }
 }
 
-function latin1(text: string): string {
+function toByteString(text: string): string {
   return Buffer.from(text).latin1Slice();
 }
 
@@ -188,7 +186,7 @@ function unauthorized(message: string): HttpError {
   return new HttpError(401, message, { 'www-authenticate': 'Bearer' });
 }
 
-function throttled(waitMs: number): HttpError {
+function throttledError(waitMs: number): HttpError {
   const seconds = String(Math.ceil(waitMs / 1000));
   return new HttpError(429, `too many failed logins; try again in ${seconds} s`, {
     'retry-after': seconds,

@@ -7,15 +7,15 @@ import type { ApiCaller, Authentication } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';
 
 /** Polling is needed because token expiry triggers no event. */
-const CHECK_MS = 5000;
+const RECHECK_INTERVAL_MS = 5000;
 
 /** Throws an HttpError if the caller has lost access. */
-type Check = () => unknown;
+type AccessCheck = () => unknown;
 
 export class Authorization {
   readonly #server: Server;
   readonly #authentication: Authentication;
-  readonly #watched = new Map<Check, () => void>();
+  readonly #onRevokedByCheck = new Map<AccessCheck, () => void>();
   readonly close: () => void;
 
   constructor(server: Server, authentication: Authentication) {
@@ -24,7 +24,7 @@ export class Authorization {
     this.#authentication = authentication;
     // Deferred, so that the checks do not run inside `apply`.
     group.machine.users.onChange(() => clock.endOfTurn(() => this.#checkAll()));
-    const timer = clock.every(CHECK_MS, () => this.#checkAll());
+    const timer = clock.every(RECHECK_INTERVAL_MS, () => this.#checkAll());
     this.close = () => timer.cancel();
   }
 
@@ -44,18 +44,18 @@ export class Authorization {
   }
 
   /** Calls `lost` once `check` throws. Returns a function that stops watching. */
-  watch(check: Check, lost: () => void): () => void {
-    this.#watched.set(check, lost);
-    return () => this.#watched.delete(check);
+  watch(check: AccessCheck, lost: () => void): () => void {
+    this.#onRevokedByCheck.set(check, lost);
+    return () => this.#onRevokedByCheck.delete(check);
   }
 
   #checkAll(): void {
-    for (const [check, lost] of this.#watched) {
+    for (const [check, lost] of this.#onRevokedByCheck) {
       try {
         check();
       } catch (error) {
         if (!(error instanceof HttpError)) throw error;
-        this.#watched.delete(check);
+        this.#onRevokedByCheck.delete(check);
         lost();
       }
     }

@@ -18,7 +18,7 @@ export class LoginCodes {
   readonly #access: Pick<Access, 'users'>;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
-  readonly #grants = new Map<string, Grant>();
+  readonly #grantsByCode = new Map<string, Grant>();
 
   constructor(access: Pick<Access, 'users'>, clock: Clock, entropy: Entropy) {
     this.#access = access;
@@ -29,16 +29,16 @@ export class LoginCodes {
   issue({ name, number, passwordSince }: User): string {
     const code = this.#entropy.bytes(18).toString('base64url');
     const until = this.#clock.monotonic() + CODE_TTL_MS;
-    this.#grants.set(code, { name, number, passwordSince, until });
-    const [oldest] = this.#grants.keys();
-    if (this.#grants.size > CODES_MAX) this.#grants.delete(oldest!);
+    this.#grantsByCode.set(code, { name, number, passwordSince, until });
+    const [oldest] = this.#grantsByCode.keys();
+    if (this.#grantsByCode.size > CODES_MAX) this.#grantsByCode.delete(oldest!);
     return code;
   }
 
   /** Null if the code was used or has expired, or if its user has changed. */
   redeem(code: string): User | null {
-    const grant = this.#grants.get(code);
-    this.#grants.delete(code);
+    const grant = this.#grantsByCode.get(code);
+    this.#grantsByCode.delete(code);
     if (grant === undefined || grant.until < this.#clock.monotonic()) return null;
     const user = this.#access.users.find(grant.name);
     if (user?.number !== grant.number || user.passwordSince !== grant.passwordSince) return null;

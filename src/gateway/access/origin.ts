@@ -38,10 +38,7 @@ export function corsHeaders(
   };
 }
 
-/**
- * True if this Host value cannot come from DNS rebinding, in which another site points its own
- * public name at this machine.
- */
+/** True if this Host header cannot be another site's public name, as in a DNS rebinding attack. */
 export function isLocalName(host: string, known: readonly string[]): boolean {
   const name = splitHostPort(host).host;
   const isAddress = /^[\d.]+$/.test(name) || name.includes(':');

@@ -14,8 +14,8 @@ import {
 import type { Server } from '../../store/server/server.js';
 import { configuredHash } from '../../store/server/settings/access.js';
 
-const NONCE_MS = 60_000;
-const BODY_MAX = 64 * 1024;
+const NONCE_TTL_MS = 60_000;
+const BODY_BYTES_MAX = 64 * 1024;
 
 export interface Proof {
   readonly nonce: string;
@@ -27,10 +27,9 @@ export class PasswordProofs {
   readonly #entropy: Entropy;
   readonly #keys = new PasswordKeys();
   #nonce = '';
-  /** When the nonce expires, in monotonic ms. */
-  #until = 0;
+  #nonceExpiresAt = 0;
   /** Proofs accepted under the current nonce, kept to prevent replays. */
-  readonly #used = new Set<string>();
+  readonly #usedProofs = new Set<string>();
 
   constructor(server: Server, entropy: Entropy) {
     this.#server = server;
@@ -39,10 +38,10 @@ export class PasswordProofs {
 
   challenge(): Challenge {
     const now = this.#server.clock.monotonic();
-    if (now >= this.#until) {
+    if (now >= this.#nonceExpiresAt) {
       this.#nonce = this.#entropy.bytes(18).toString('base64url');
-      this.#until = now + NONCE_MS;
-      this.#used.clear();
+      this.#nonceExpiresAt = now + NONCE_TTL_MS;
+      this.#usedProofs.clear();
     }
     const salt = sha256(this.#server.group.membership().clusterId);
     return { salt, nonce: this.#nonce };
@@ -50,7 +49,7 @@ export class PasswordProofs {
 
   /** True if the proof is for the current challenge and has not been used. */
   isNew({ nonce, proof }: Proof): boolean {
-    return nonce.startsWith(`${this.challenge().nonce}.`) && !this.#used.has(proof);
+    return nonce.startsWith(`${this.challenge().nonce}.`) && !this.#usedProofs.has(proof);
   }
 
   /**
@@ -65,11 +64,11 @@ export class PasswordProofs {
       throw new HttpError(409, 'requirepass of this node is not the password of the cluster');
     }
     const key = await this.#keys.keyOf(requirepass, this.challenge().salt);
-    const body = (await request.body(BODY_MAX)).toString();
+    const body = (await request.body(BODY_BYTES_MAX)).toString();
     const path = [request.path, ...request.query].join();
     const expected = proofOfRequest(key, { nonce, method: request.method, path, body });
     if (!constantTimeEqual(proof, expected) || !this.isNew({ nonce, proof })) return null;
-    this.#used.add(proof);
+    this.#usedProofs.add(proof);
     return { givenHash: hash, prove: (answer: string) => proofOfAnswer(key, proof, answer) };
   }
 }

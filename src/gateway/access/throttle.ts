@@ -8,15 +8,15 @@ interface Limit {
   readonly refillMs: number;
 }
 
-const BY_ADDRESS: Limit = { burst: 10, refillMs: 6000 };
-const BY_USER: Limit = { burst: 50, refillMs: 2000 };
+const ADDRESS_LIMIT: Limit = { burst: 10, refillMs: 6000 };
+const USER_LIMIT: Limit = { burst: 50, refillMs: 2000 };
 /** Beyond this many entries, the oldest is evicted. */
 const ENTRIES_MAX = 10_000;
 
 export class Throttle {
   readonly #clock: Clock;
   /** When each address's or user's failures expire, in monotonic ms. */
-  readonly #failures = new Map<string, number>();
+  readonly #failureExpiries = new Map<string, number>();
   /** Address-user pairs that have logged in. An attacker's guesses cannot lock them out. */
   readonly #knownLogins = new Set<string>();
 
@@ -26,35 +26,35 @@ export class Throttle {
 
   /** Milliseconds until this client may try again; 0 if it is not throttled. */
   wait(remote: string, user: string): number {
-    const host = hostOf(remote);
-    const own = this.#wait(`from ${host}`, BY_ADDRESS);
+    const host = clientNetworkOf(remote);
+    const own = this.#remainingWaitMs(`from ${host}`, ADDRESS_LIMIT);
     return this.#knownLogins.has(`${host} ${user}`)
       ? own
-      : Math.max(own, this.#wait(user, BY_USER));
+      : Math.max(own, this.#remainingWaitMs(user, USER_LIMIT));
   }
 
   failed(remote: string, user: string): void {
-    this.#add(`from ${hostOf(remote)}`, BY_ADDRESS);
-    this.#add(user, BY_USER);
+    this.#recordFailure(`from ${clientNetworkOf(remote)}`, ADDRESS_LIMIT);
+    this.#recordFailure(user, USER_LIMIT);
   }
 
   succeeded(remote: string, user: string): void {
-    const entry = `${hostOf(remote)} ${user}`;
+    const entry = `${clientNetworkOf(remote)} ${user}`;
     this.#knownLogins.delete(entry);
     this.#knownLogins.add(entry);
     dropOldest(this.#knownLogins);
   }
 
-  #wait(key: string, { burst, refillMs }: Limit): number {
-    const until = this.#failures.get(key) ?? 0;
+  #remainingWaitMs(key: string, { burst, refillMs }: Limit): number {
+    const until = this.#failureExpiries.get(key) ?? 0;
     return Math.max(0, until - this.#clock.monotonic() - (burst - 1) * refillMs);
   }
 
-  #add(key: string, { refillMs }: Limit): void {
-    const until = Math.max(this.#failures.get(key) ?? 0, this.#clock.monotonic());
-    this.#failures.delete(key);
-    this.#failures.set(key, until + refillMs);
-    dropOldest(this.#failures);
+  #recordFailure(key: string, { refillMs }: Limit): void {
+    const until = Math.max(this.#failureExpiries.get(key) ?? 0, this.#clock.monotonic());
+    this.#failureExpiries.delete(key);
+    this.#failureExpiries.set(key, until + refillMs);
+    dropOldest(this.#failureExpiries);
   }
 }
 
@@ -65,7 +65,7 @@ function dropOldest(entries: Map<string, unknown> | Set<string>): void {
 }
 
 /** The IPv4 address, or the /64 prefix for IPv6, where one host has many addresses. */
-function hostOf(remote: string): string {
+function clientNetworkOf(remote: string): string {
   const host = splitHostPort(remote).host.replace(/^::ffff:(?=\d+\.)/, '');
   if (!host.includes(':')) return host;
   const [front = '', back = ''] = host.split('::');

@@ -39,17 +39,17 @@ interface VerifiedToken {
   readonly signer: string;
 }
 
-const PURPOSE = 'helios http token';
+const SIGNING_PURPOSE = 'helios http token';
 export const TOKEN_TTL_MS = 12 * 3600 * 1000;
-const LENGTH_MAX = 4096;
-const VERIFIED_MAX = 10_000;
+const TOKEN_LENGTH_MAX = 4096;
+const CACHED_TOKENS_MAX = 10_000;
 
 export class Tokens {
   readonly #server: Server;
   readonly #signer: Signer;
   readonly #entropy: Entropy;
   /** Caches verified tokens, because verifying a signature takes about 0.1 ms. */
-  readonly #verified = new Map<string, VerifiedToken>();
+  readonly #verifiedTokens = new Map<string, VerifiedToken>();
 
   constructor(server: Server, signer: Signer, entropy: Entropy) {
     this.#server = server;
@@ -64,17 +64,17 @@ export class Tokens {
       user,
       name,
       passwordSince,
-      cluster: this.#cluster,
+      cluster: this.#clusterId,
       expires: Math.ceil(this.#server.group.now()) + TOKEN_TTL_MS,
     };
     const text = Buffer.from(JSON.stringify(token)).toString('base64url');
     // The signature has two parts in base64.
-    return `${text}.${this.#signer.sign(PURPOSE, text).replace(' ', '.')}`;
+    return `${text}.${this.#signer.sign(SIGNING_PURPOSE, text).replace(' ', '.')}`;
   }
 
   /** Returns the token and its user, or null if the token is invalid. */
   check(text: string): { token: Token; user: User } | null {
-    const verified = this.#verified.get(text) ?? this.#verify(text);
+    const verified = this.#verifiedTokens.get(text) ?? this.#verify(text);
     if (verified === null) return null;
     const { token, signer } = verified;
     const user = this.userOf(token);
@@ -85,7 +85,7 @@ export class Tokens {
   userOf(token: Token): User | null {
     const user = this.#server.access.users.find(token.name);
     if (user === undefined || !belongsTo(token, user) || !user.rules.enabled) return null;
-    if (token.expires <= this.#server.group.now() || token.cluster !== this.#cluster) return null;
+    if (token.expires <= this.#server.group.now() || token.cluster !== this.#clusterId) return null;
     return user.endedLogins.has(token.id, token.generation) ? null : user;
   }
 
@@ -109,21 +109,21 @@ export class Tokens {
     return key === this.#signer.key || members.some((member) => member.key === key);
   }
 
-  get #cluster(): string {
+  get #clusterId(): string {
     return this.#server.group.membership().clusterId;
   }
 
   #verify(text: string): VerifiedToken | null {
-    if (text.length > LENGTH_MAX) return null;
+    if (text.length > TOKEN_LENGTH_MAX) return null;
     const [payload = '', ...signature] = text.split('.');
-    const signer = this.#signer.signerOf(signature.join(' '), PURPOSE, payload);
+    const signer = this.#signer.signerOf(signature.join(' '), SIGNING_PURPOSE, payload);
     // A valid signature is not enough: the key must belong to a member.
     if (signer === '' || !this.#isMember(signer)) return null;
     const token = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Token;
     const verified = { token, signer };
-    this.#verified.set(text, verified);
-    const [oldest] = this.#verified.keys();
-    if (this.#verified.size > VERIFIED_MAX) this.#verified.delete(oldest!);
+    this.#verifiedTokens.set(text, verified);
+    const [oldest] = this.#verifiedTokens.keys();
+    if (this.#verifiedTokens.size > CACHED_TOKENS_MAX) this.#verifiedTokens.delete(oldest!);
     return verified;
   }
 }

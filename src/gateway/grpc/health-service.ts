@@ -10,7 +10,7 @@ type ServingStatus = 'SERVING' | 'NOT_SERVING' | 'SERVICE_UNKNOWN';
 
 const POLL_MS = 500;
 const WATCHES_PER_CONNECTION_MAX = 4;
-/** grpc-js buffers an incomplete request up to the size of a job, so their number is limited. */
+/** Bounds memory use: grpc-js may buffer as much as a whole job for each incomplete request. */
 const INCOMPLETE_REQUESTS_MAX = 128;
 
 export class HealthService implements GrpcService {
@@ -18,16 +18,16 @@ export class HealthService implements GrpcService {
   readonly name = 'grpc.health.v1.Health';
   readonly messageMax = 1024;
   readonly #server: Pick<Server, 'clock' | 'readiness'>;
-  readonly #watches = new WeakMap<HttpConnection, number>();
+  readonly #watchCounts = new WeakMap<HttpConnection, number>();
   /** The `reject` function of each call that awaits its request, oldest first. */
-  readonly #incomplete = new Set<(error: HttpError) => void>();
+  readonly #incompleteRequests = new Set<(error: HttpError) => void>();
 
   constructor(server: Pick<Server, 'clock' | 'readiness'>) {
     this.#server = server;
   }
 
   async handle(method: string, call: GrpcCall): Promise<object> {
-    const { service = '' } = await this.#receive(call);
+    const { service = '' } = await this.#receiveRequest(call);
     if (method === 'Watch') return this.#watch(service, call);
     const status = await this.#statusOf(service);
     if (status === 'SERVICE_UNKNOWN') throw new HttpError(404, `unknown service ${service}`);
@@ -35,17 +35,17 @@ export class HealthService implements GrpcService {
   }
 
   /** Drops the oldest incomplete request if needed, so that slow clients cannot block probes. */
-  #receive(call: GrpcCall): Promise<{ readonly service?: string }> {
-    if (this.#incomplete.size >= INCOMPLETE_REQUESTS_MAX) {
-      const [oldest] = this.#incomplete;
-      this.#incomplete.delete(oldest!);
+  #receiveRequest(call: GrpcCall): Promise<{ readonly service?: string }> {
+    if (this.#incompleteRequests.size >= INCOMPLETE_REQUESTS_MAX) {
+      const [oldest] = this.#incompleteRequests;
+      this.#incompleteRequests.delete(oldest!);
       oldest!(new HttpError(429, 'too many incomplete health checks'));
     }
     return new Promise((resolve, reject) => {
-      this.#incomplete.add(reject);
+      this.#incompleteRequests.add(reject);
       call
         .message(this.messageMax)
-        .finally(() => this.#incomplete.delete(reject))
+        .finally(() => this.#incompleteRequests.delete(reject))
         .then(resolve, reject);
     });
   }
@@ -58,11 +58,11 @@ export class HealthService implements GrpcService {
 
   async #watch(service: string, call: GrpcCall): Promise<object> {
     const { connection } = call.request;
-    const watches = this.#watches.get(connection) ?? 0;
+    const watches = this.#watchCounts.get(connection) ?? 0;
     if (watches >= WATCHES_PER_CONNECTION_MAX) {
       throw new HttpError(429, `this connection already has ${watches} health watches`);
     }
-    this.#watches.set(connection, watches + 1);
+    this.#watchCounts.set(connection, watches + 1);
     let sent: ServingStatus | null = null;
     while (call.isOpen()) {
       const status = await this.#statusOf(service);
@@ -70,7 +70,7 @@ export class HealthService implements GrpcService {
       sent = status;
       await pause(this.#server.clock, POLL_MS);
     }
-    this.#watches.set(connection, this.#watches.get(connection)! - 1);
+    this.#watchCounts.set(connection, this.#watchCounts.get(connection)! - 1);
     return { status: 'NOT_SERVING' };
   }
 }

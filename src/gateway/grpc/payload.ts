@@ -6,7 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import { HttpError } from '../../platform/http.js';
 
 /** `base64`, or `json:BEFORE:AFTER` with the white space around a JSON value, in hex. */
-const ENCODING = 'helios-payload-encoding';
+const ENCODING_HEADER = 'helios-payload-encoding';
 
 interface JobContent<Payload> {
   readonly payload: Payload;
@@ -15,24 +15,25 @@ interface JobContent<Payload> {
 
 export type WireContent = JobContent<Buffer>;
 
-/** The payload of the result is JSON text. */
+/** Converts a gRPC payload to the JSON text that the queue stores. */
 export function toStored({ payload, headers }: WireContent): JobContent<string> {
-  if (ENCODING in headers) throw new HttpError(400, `headers: ${ENCODING} is reserved`);
+  if (ENCODING_HEADER in headers)
+    throw new HttpError(400, `headers: ${ENCODING_HEADER} is reserved`);
   const text = isUtf8(payload) ? payload.toString() : '';
   const json = text.trim();
   if (!isJson(json)) {
     const base64 = JSON.stringify(payload.toString('base64'));
-    return { payload: base64, headers: { ...headers, [ENCODING]: 'base64' } };
+    return { payload: base64, headers: { ...headers, [ENCODING_HEADER]: 'base64' } };
   }
   if (json === text) return { payload: json, headers };
   const start = text.length - text.trimStart().length;
   const before = Buffer.from(text.slice(0, start)).toString('hex');
   const after = Buffer.from(text.slice(start + json.length)).toString('hex');
-  return { payload: json, headers: { ...headers, [ENCODING]: `json:${before}:${after}` } };
+  return { payload: json, headers: { ...headers, [ENCODING_HEADER]: `json:${before}:${after}` } };
 }
 
 export function toWire({ payload, headers: stored }: JobContent<string>): WireContent {
-  const { [ENCODING]: encoding = '', ...headers } = stored;
+  const { [ENCODING_HEADER]: encoding = '', ...headers } = stored;
   if (encoding === 'base64' && payload.startsWith('"')) {
     return { payload: Buffer.from(JSON.parse(payload) as string, 'base64'), headers };
   }

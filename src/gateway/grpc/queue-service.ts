@@ -48,18 +48,18 @@ export const QUEUE_SERVICE = 'rivetq.QueueService';
 const LEASE_BYTES_MAX = 3 * 1024 * 1024;
 
 const RPCS: Readonly<Record<string, Rpc>> = {
-  Enqueue: { route: routeAt('POST', '/v1/queues/{queue}/enqueue'), request: enqueueFields },
+  Enqueue: { route: findRoute('POST', '/v1/queues/{queue}/enqueue'), request: enqueueFields },
   Lease: {
-    route: routeAt('POST', '/v1/queues/{queue}/lease'),
+    route: findRoute('POST', '/v1/queues/{queue}/lease'),
     request: leaseFields,
-    response: leasedJobs,
+    response: toLeaseResponse,
   },
-  Ack: { route: routeAt('POST', '/v1/ack') },
-  Nack: { route: routeAt('POST', '/v1/nack') },
-  Stats: { route: routeAt('GET', '/v1/queues/{queue}/stats') },
-  ListQueues: { route: routeAt('GET', '/v1/queues/') },
-  SetRateLimit: { route: routeAt('POST', '/v1/queues/{queue}/rate_limit') },
-  GetRateLimit: { route: routeAt('GET', '/v1/queues/{queue}/rate_limit') },
+  Ack: { route: findRoute('POST', '/v1/ack') },
+  Nack: { route: findRoute('POST', '/v1/nack') },
+  Stats: { route: findRoute('GET', '/v1/queues/{queue}/stats') },
+  ListQueues: { route: findRoute('GET', '/v1/queues/') },
+  SetRateLimit: { route: findRoute('POST', '/v1/queues/{queue}/rate_limit') },
+  GetRateLimit: { route: findRoute('GET', '/v1/queues/{queue}/rate_limit') },
 };
 
 export function queueService(run: RunRoute): GrpcService {
@@ -69,20 +69,20 @@ export function queueService(run: RunRoute): GrpcService {
     messageMax: Math.max(...Object.values(RPCS).map(({ route }) => bodyMaxOf(route))),
     async handle(method, call) {
       const rpc = RPCS[method]!;
-      const { body } = await run(call.request, rpc.route, () => inputOf(call, rpc));
+      const { body } = await run(call.request, rpc.route, () => readRpcInput(call, rpc));
       assert(typeof body === 'string', 'queue routes respond with JSON text');
       return rpc.response?.(body) ?? (JSON.parse(body) as object);
     },
   };
 }
 
-function routeAt(method: Method, path: string): Route {
+function findRoute(method: Method, path: string): Route {
   const found = allRoutes.find((route) => route.method === method && route.path === path);
   assert(found !== undefined, 'every gRPC method has a route');
   return found;
 }
 
-async function inputOf(call: GrpcCall, rpc: Rpc): Promise<Input> {
+async function readRpcInput(call: GrpcCall, rpc: Rpc): Promise<Input> {
   const message: { queue_name?: string } = await call.message(bodyMaxOf(rpc.route));
   const { fields, text = '' } = rpc.request?.(message) ?? { fields: message };
   return validInput(rpc.route, { ...fields, queue: message.queue_name }, text);
@@ -107,7 +107,7 @@ function leaseFields({ max_jobs: max, visibility_ms: leaseMs }: LeaseRequest): R
   };
 }
 
-function leasedJobs(body: string): object {
+function toLeaseResponse(body: string): object {
   const jobs = elementsOf(fieldOf(body, 'jobs')!).map((text) => {
     const job = JSON.parse(text) as { readonly headers?: WireContent['headers'] };
     return {

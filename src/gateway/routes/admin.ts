@@ -7,19 +7,19 @@ import { healthOf, membersOf, stateOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
 
-const path = '/admin/cluster/peers';
-const id = z.string().min(1);
+const PEERS_PATH = '/admin/cluster/peers';
+const nodeIdSchema = z.string().min(1);
 
-const changes: readonly Route[] = [
+const writeRoutes: readonly Route[] = [
   route(
     {
       method: 'POST',
-      path,
+      path: PEERS_PATH,
       permission: 'raft.addpeer',
       success: 201,
       summary: 'Adds a node, which by default becomes a voter when it has caught up',
       input: z.object({
-        id,
+        id: nodeIdSchema,
         address: z.string().min(1).describe('Raft address of the node'),
         role: z
           .enum(['voter', 'replica', 'spare'])
@@ -36,10 +36,10 @@ const changes: readonly Route[] = [
   route(
     {
       method: 'DELETE',
-      path,
+      path: PEERS_PATH,
       permission: 'raft.removepeer',
       summary: 'Removes a member',
-      input: z.object({ id }),
+      input: z.object({ id: nodeIdSchema }),
     },
     async ({ data, input }) => {
       const message = await changeMembers(data, 'raft.removepeer', input.id);
@@ -52,7 +52,7 @@ const changes: readonly Route[] = [
       path: '/admin/cluster/transfer',
       permission: 'raft.transfer',
       summary: 'Transfers leadership to a voter, by default the most up to date',
-      input: z.object({ id: id.optional() }),
+      input: z.object({ id: nodeIdSchema.optional() }),
     },
     async ({ data, input }) => ({
       message: await changeMembers(data, 'raft.transfer', ...(input.id ? [input.id] : [])),
@@ -70,7 +70,7 @@ const changes: readonly Route[] = [
   ),
 ];
 
-const reload = route(
+const reloadRoute = route(
   {
     method: 'POST',
     path: '/admin/config/reload',
@@ -84,11 +84,11 @@ const reload = route(
   },
 );
 
-const reads: readonly Route[] = [
+const readRoutes: readonly Route[] = [
   route(
     {
       method: 'GET',
-      path,
+      path: PEERS_PATH,
       permission: 'raft.listpeers',
       summary: 'Lists the members',
       input: z.object({}),
@@ -165,4 +165,4 @@ const reads: readonly Route[] = [
   ),
 ];
 
-export const adminRoutes: readonly Route[] = [...reads, ...changes, reload];
+export const adminRoutes: readonly Route[] = [...readRoutes, ...writeRoutes, reloadRoute];

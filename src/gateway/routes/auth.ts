@@ -38,7 +38,7 @@ export const authRoutes: readonly Route[] = [
       return json(
         200,
         { ...expires, username: nameOf(user), role: roleOf(server, user) },
-        { 'set-cookie': cookie(request, token, TOKEN_TTL_MS / 1000) },
+        { 'set-cookie': sessionCookie(request, token, TOKEN_TTL_MS / 1000) },
       );
     },
   ),
@@ -76,7 +76,7 @@ export const authRoutes: readonly Route[] = [
     async ({ caller, request, services }) => {
       const { token } = caller!;
       if (token !== null) await services.tokens.revoke(token);
-      return json(200, { success: true }, { 'set-cookie': cookie(request, '', 0) });
+      return json(200, { success: true }, { 'set-cookie': sessionCookie(request, '', 0) });
     },
   ),
   route(
@@ -97,7 +97,7 @@ export const authRoutes: readonly Route[] = [
 ];
 
 /** The session cookie, hidden from scripts and from cross-site requests. */
-function cookie({ connection }: HttpRequest, token: string, seconds: number): string {
+function sessionCookie({ connection }: HttpRequest, token: string, seconds: number): string {
   const secure = connection.encrypted ? '; Secure' : '';
   return `${COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;
 }

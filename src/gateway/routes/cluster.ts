@@ -8,11 +8,11 @@ import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
 import { shardingOf } from '../sharding.js';
 
-const read = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
+const readSpec = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
 
-const reads: readonly Route[] = [
+const readRoutes: readonly Route[] = [
   route(
-    { ...read, path: '/v1/cluster/info', summary: 'Returns the leader and the members' },
+    { ...readSpec, path: '/v1/cluster/info', summary: 'Returns the leader and the members' },
     ({ server }) => {
       const members = membersOf(server);
       return {
@@ -23,12 +23,12 @@ const reads: readonly Route[] = [
       };
     },
   ),
-  route({ ...read, path: '/v1/cluster/members', summary: 'Lists the members' }, ({ server }) =>
+  route({ ...readSpec, path: '/v1/cluster/members', summary: 'Lists the members' }, ({ server }) =>
     membersOf(server),
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/cluster/sharding',
       summary: 'Lists the nodes of the shard that holds a queue, with the leader first',
       input: z.object({ queue: z.string().optional() }),
@@ -37,7 +37,7 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/overview',
       summary: 'All members with their load, memory, disk and latencies; at most a second old',
     },
@@ -45,7 +45,7 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/history',
       summary: 'Operations per second and latencies of the last hour, in steps of ten seconds',
     },
@@ -53,7 +53,7 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/events',
       summary: 'A stream of events (SSE): leader, member, snapshot, action',
     },
@@ -62,7 +62,7 @@ const reads: readonly Route[] = [
         const user = authentication.currentUser(caller!);
         return user !== null && mayRun(server, user, 'acl|log');
       });
-      const check = (): unknown => authorization.check(caller!, read.permission);
+      const check = (): unknown => authorization.check(caller!, readSpec.permission);
       return eventStream((to) => {
         to.onClose(authorization.watch(check, () => to.end()));
         begin(to);
@@ -71,12 +71,12 @@ const reads: readonly Route[] = [
   ),
 ];
 
-const change = { method: 'POST', permission: 'raft.addpeer' } as const;
+const writeSpec = { method: 'POST', permission: 'raft.addpeer' } as const;
 
-const changes: readonly Route[] = [
+const writeRoutes: readonly Route[] = [
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/cluster/join',
       summary: 'Adds a node; beyond the replication factor it becomes a spare replica',
       input: z.object({
@@ -100,7 +100,7 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/cluster/leave',
       summary: 'Removes a member',
       permission: 'raft.removepeer',
@@ -113,4 +113,4 @@ const changes: readonly Route[] = [
   ),
 ];
 
-export const clusterRoutes: readonly Route[] = [...reads, ...changes];
+export const clusterRoutes: readonly Route[] = [...readRoutes, ...writeRoutes];

@@ -8,9 +8,9 @@ import type { Server } from '../../store/server/server.js';
 import { type Call, type Route, route } from '../route.js';
 
 /** Matches gzip in Accept-Encoding, unless `q=0` refuses it. */
-const WANTS_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;
+const ACCEPTS_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;
 
-let files: ReadonlyMap<string, PageFile> | null = null;
+let cachedFiles: ReadonlyMap<string, PageFile> | null = null;
 
 export const dashboardRoutes: readonly Route[] = [
   ...['/', '/cluster'].map((path) =>
@@ -22,7 +22,8 @@ export const dashboardRoutes: readonly Route[] = [
         input: z.object({}),
         summary: 'The dashboard',
       },
-      (call) => send('page.html', call, { 'content-security-policy': policyOf(call.server) }),
+      (call) =>
+        sendFile('page.html', call, { 'content-security-policy': securityPolicy(call.server) }),
     ),
   ),
   route(
@@ -33,13 +34,13 @@ export const dashboardRoutes: readonly Route[] = [
       summary: 'The files of the dashboard',
       input: z.object({ file: z.string() }),
     },
-    (call) => send(call.input.file, call),
+    (call) => sendFile(call.input.file, call),
   ),
 ];
 
-function send(name: string, { request }: Call, more: Record<string, string> = {}): Response {
-  files ??= readPageFiles();
-  const file = files.get(name);
+function sendFile(name: string, { request }: Call, more: Record<string, string> = {}): Response {
+  cachedFiles ??= readPageFiles();
+  const file = cachedFiles.get(name);
   if (file === undefined) throw new HttpError(404, `the dashboard has no file ${name}`);
   const headers = {
     ...more,
@@ -51,14 +52,14 @@ function send(name: string, { request }: Call, more: Record<string, string> = {}
     vary: 'accept-encoding',
   };
   if (request.header('if-none-match') === file.tag) return new Response(304, '', headers);
-  if (!WANTS_GZIP.test(request.header('accept-encoding') ?? '')) {
+  if (!ACCEPTS_GZIP.test(request.header('accept-encoding') ?? '')) {
     return new Response(200, file.text, headers);
   }
   return new Response(200, file.gzipped, { ...headers, 'content-encoding': 'gzip' });
 }
 
 /** The content security policy: assets from this node only, API calls to members only. */
-function policyOf({ group }: Server): string {
+function securityPolicy({ group }: Server): string {
   const members = group.membership().members.map(({ httpUrl }) => httpUrl);
   return [
     "default-src 'none'",

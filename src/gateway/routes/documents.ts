@@ -9,22 +9,22 @@ import { type Route, route } from '../route.js';
 
 const noInput = z.object({});
 
-function probe(path: string, summary: string, handle: Route['handle']): Route {
+function probeRoute(path: string, summary: string, handle: Route['handle']): Route {
   return route({ method: 'GET', path, permission: 'public', input: noInput, summary }, handle);
 }
 
 function readiness(status: string): Route['handle'] {
   return async ({ server }) => {
     const problem = await server.readiness.check();
-    if (problem !== null) throw new HttpError(503, withoutCommand(withHttpAdvice(problem.text)));
+    if (problem !== null) throw new HttpError(503, toProbeText(withHttpAdvice(problem.text)));
     return { status };
   };
 }
 
 const probes: readonly Route[] = [
-  probe('/livez', 'Liveness: whether the process responds', () => ({ status: 'ok' })),
-  probe('/readyz', 'Readiness: whether this node serves reads and writes', readiness('ready')),
-  probe('/healthz', 'The same check as /readyz', readiness('healthy')),
+  probeRoute('/livez', 'Liveness: whether the process responds', () => ({ status: 'ok' })),
+  probeRoute('/readyz', 'Readiness: whether this node serves reads and writes', readiness('ready')),
+  probeRoute('/healthz', 'The same check as /readyz', readiness('healthy')),
 ];
 
 /** `described` lists the other routes, for the OpenAPI document. */
@@ -55,6 +55,6 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
 }
 
 /** The error text is written for commands, but a probe runs no command. */
-function withoutCommand(error: string): string {
+function toProbeText(error: string): string {
   return error.replace(/; the command was not executed/, '');
 }

@@ -15,13 +15,13 @@ import { jobsResponse, jobText } from '../job-text.js';
 import { elementsOf, fieldOf } from '../json-source.js';
 import { type Call, type Route, route } from '../route.js';
 
-const queue = z.string();
+const queueSchema = z.string();
 const BATCH_MAX = 1000;
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const JOB_BYTES_MAX = 512 * 1024;
 const WAIT_MS_MAX = 60_000;
-/** Limits the payload parts in one batch of acknowledgements, since each part is a key. */
-const PARTS_MAX = 10_000;
+/** Limits the attachments that one batch of acks deletes, because each is a separate key. */
+const ACK_PARTS_MAX = 10_000;
 
 export const newJob = z.object({
   payload: z.any().refine((value) => value !== undefined, 'is missing'),
@@ -41,7 +41,7 @@ export const newJob = z.object({
 });
 
 /** `text` is the JSON source of `input`. */
-function jobOf(input: z.output<typeof newJob>, text: string): NewJob {
+function toNewJob(input: z.output<typeof newJob>, text: string): NewJob {
   const { headers, priority, idempotency_key: key, group } = input;
   const job = {
     payload: new JsonText(fieldOf(text, 'payload')!),
@@ -60,9 +60,9 @@ function leaseIdOf({ name }: JobQueue, { token, parts, isInline }: Job): string 
   return `${token}.${isInline ? 'i' : ''}${parts}.${name}`;
 }
 
-const lease = z.object({ job_id: z.string().min(1), lease_id: z.string().min(1) });
+const leaseSchema = z.object({ job_id: z.string().min(1), lease_id: z.string().min(1) });
 
-function readLease({ job_id: id, lease_id: text }: z.output<typeof lease>): {
+function parseLease({ job_id: id, lease_id: text }: z.output<typeof leaseSchema>): {
   readonly name: string;
   readonly held: Lease;
 } {
@@ -72,65 +72,67 @@ function readLease({ job_id: id, lease_id: text }: z.output<typeof lease>): {
   return { name, held: { id, token: token!, parts: Number(parts), isInline: inline === 'i' } };
 }
 
-function leaseOf(
+function resolveLease(
   { caller, services }: Pick<Call, 'caller' | 'services'>,
-  input: z.output<typeof lease>,
+  input: z.output<typeof leaseSchema>,
 ): { readonly queue: JobQueue; readonly held: Lease } {
-  const { name, held } = readLease(input);
+  const { name, held } = parseLease(input);
   return { queue: services.queues.of(caller!, name, 'write'), held };
 }
 
-/** Like `leaseOf`, but also removes the job from the worker's list. */
-function endedLease(call: Call<z.output<typeof lease>>): ReturnType<typeof leaseOf> {
-  const found = leaseOf(call, call.input);
+/** Like `resolveLease`, but also removes the job from the worker's list. */
+function untrackLease(call: Call<z.output<typeof leaseSchema>>): ReturnType<typeof resolveLease> {
+  const found = resolveLease(call, call.input);
   call.services.queues.workers.ended(call, found.queue, found.held.id);
   return found;
 }
 
 const LEASE_LOST = 'the lease has expired, or the job was acknowledged';
 
-function requireHeld(isHeld: boolean): { success: true } {
+function requireLease(isHeld: boolean): { success: true } {
   if (isHeld) return { success: true };
   throw new HttpError(409, LEASE_LOST);
 }
 
-const change = { method: 'POST', permission: 'evalsha' } as const;
+const writeSpec = { method: 'POST', permission: 'evalsha' } as const;
 
 export const jobRoutes: readonly Route[] = [
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/enqueue',
       summary: 'Adds a job',
       bodyMax: JOB_BYTES_MAX,
-      input: newJob.extend({ queue }),
+      input: newJob.extend({ queue: queueSchema }),
     },
     async ({ caller, input, services, text }) => ({
-      job_id: await services.queues.of(caller!, input.queue, 'write').enqueue(jobOf(input, text)),
+      job_id: await services.queues
+        .of(caller!, input.queue, 'write')
+        .enqueue(toNewJob(input, text)),
     }),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/enqueue_batch',
       summary: 'Adds jobs, and returns an ID or an error for each',
       bodyMax: BATCH_BYTES_MAX,
-      input: z.object({ queue, jobs: z.array(newJob).min(1).max(BATCH_MAX) }),
+      input: z.object({ queue: queueSchema, jobs: z.array(newJob).min(1).max(BATCH_MAX) }),
     },
     async ({ caller, input, services, text }) => {
       const to = services.queues.of(caller!, input.queue, 'write');
       const texts = elementsOf(fieldOf(text, 'jobs')!);
-      const jobs = input.jobs.map((job, at) => jobOf(job, texts[at]!));
+      const jobs = input.jobs.map((job, at) => toNewJob(job, texts[at]!));
       return { jobs: await Promise.all(jobs.map((job) => enqueueOrError(to, job))) };
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/lease',
       summary: 'Leases jobs',
       input: z.object({
-        queue,
+        queue: queueSchema,
         max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
         max_bytes: z
           .int()
@@ -153,7 +155,7 @@ export const jobRoutes: readonly Route[] = [
     async ({ caller, input, request, server, services: { queues, authorization } }) => {
       const { left } = request;
       const open = (): JobQueue =>
-        queues.of(authorization.check(caller!, change.permission), input.queue, 'write');
+        queues.of(authorization.check(caller!, writeSpec.permission), input.queue, 'write');
       const from = open();
       const { max_jobs: max, max_bytes: maxBytes, visibility_ms: leaseMs, wait_ms: waitMs } = input;
       if (waitMs > 0) admitLongPoll({ request, server });
@@ -178,11 +180,11 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/ack',
       summary: 'Acknowledges a job',
       bodyMax: JOB_BYTES_MAX,
-      input: lease.extend({
+      input: leaseSchema.extend({
         result: z
           .any()
           .optional()
@@ -190,23 +192,23 @@ export const jobRoutes: readonly Route[] = [
       }),
     },
     async (call) => {
-      const { queue: from, held } = endedLease(call);
-      return requireHeld(await from.ack(held, call.input.result));
+      const { queue: from, held } = untrackLease(call);
+      return requireLease(await from.ack(held, call.input.result));
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/ack_batch',
       bodyMax: BATCH_BYTES_MAX,
       summary: 'Acknowledges jobs, and reports whether each lease was still valid',
-      input: z.object({ leases: z.array(lease).min(1).max(BATCH_MAX) }),
+      input: z.object({ leases: z.array(leaseSchema).min(1).max(BATCH_MAX) }),
     },
     async ({ caller, input, services }) => {
-      const leases = input.leases.map(readLease);
+      const leases = input.leases.map(parseLease);
       const parts = leases.reduce((sum, { held }) => sum + (held.parts ?? 0), 0);
-      if (parts > PARTS_MAX) {
-        throw new HttpError(400, `leases: the jobs have ${parts} parts, at most ${PARTS_MAX}`);
+      if (parts > ACK_PARTS_MAX) {
+        throw new HttpError(400, `leases: the jobs have ${parts} parts, at most ${ACK_PARTS_MAX}`);
       }
       const names = new Set(leases.map(({ name }) => name));
       const queues = new Map(
@@ -219,34 +221,34 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/nack',
       summary: 'Fails an attempt; the job is retried or dead-lettered',
-      input: lease.extend({
+      input: leaseSchema.extend({
         reason: z.string().default(''),
         delay_ms: z.int().min(0).optional().describe('Overrides the exponential backoff'),
       }),
     },
     async (call) => {
       const { input } = call;
-      const { queue: from, held } = endedLease(call);
+      const { queue: from, held } = untrackLease(call);
       const delay = input.delay_ms === undefined ? {} : { delayMs: input.delay_ms };
-      return requireHeld((await from.nack(held, { reason: input.reason, ...delay })) !== 'lost');
+      return requireLease((await from.nack(held, { reason: input.reason, ...delay })) !== 'lost');
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/progress',
       bodyMax: JOB_BYTES_MAX,
       summary: 'Reports the progress of a job',
-      input: lease.extend({
+      input: leaseSchema.extend({
         progress: z.any().refine((value) => value !== undefined, 'is missing'),
       }),
     },
     async (call) => {
-      const { queue: from, held } = leaseOf(call, call.input);
-      return requireHeld(await from.progress(held, call.input.progress));
+      const { queue: from, held } = resolveLease(call, call.input);
+      return requireLease(await from.progress(held, call.input.progress));
     },
   ),
   route(
@@ -256,25 +258,25 @@ export const jobRoutes: readonly Route[] = [
       permission: 'hget',
       summary: 'Returns the result of a job, or its progress',
       input: z.object({
-        queue,
+        queue: queueSchema,
         id: z.string(),
         wait_ms: z.coerce.number().int().min(0).max(WAIT_MS_MAX).default(0),
       }),
     },
-    resultOf,
+    waitForResult,
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/extend',
       summary: 'Extends a lease',
-      input: lease.extend({
+      input: leaseSchema.extend({
         visibility_ms: z.int().min(1).describe('New lease duration, from now'),
       }),
     },
     async (call) => {
-      const { queue: from, held } = leaseOf(call, call.input);
-      return requireHeld(await from.extend(held, call.input.visibility_ms));
+      const { queue: from, held } = resolveLease(call, call.input);
+      return requireLease(await from.extend(held, call.input.visibility_ms));
     },
   ),
 ];
@@ -298,7 +300,7 @@ interface ResultQuery {
   readonly wait_ms: number;
 }
 
-async function resultOf(call: Call<ResultQuery>): Promise<object> {
+async function waitForResult(call: Call<ResultQuery>): Promise<object> {
   const { caller, input, request, services } = call;
   const { id, wait_ms: waitMs } = input;
   const from = services.queues.of(caller!, input.queue, 'read');

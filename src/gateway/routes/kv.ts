@@ -5,18 +5,18 @@ import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';
 import { type Route, route } from '../route.js';
 
-const path = '/api/v1/kv/{key}';
-const key = z.string().min(1);
+const KEY_PATH = '/api/v1/kv/{key}';
+const keySchema = z.string().min(1);
 const VALUE_BYTES_MAX = 1024 * 1024;
 
-const set = {
-  path,
+const setSpec = {
+  path: KEY_PATH,
   permission: 'set',
   summary: 'Sets a value',
   bodyMax: VALUE_BYTES_MAX,
   input: z
     .object({
-      key,
+      key: keySchema,
       value: z
         .string()
         .refine(
@@ -32,7 +32,7 @@ const set = {
     }),
 } as const;
 
-const setValue: Parameters<typeof route<typeof set.input>>[1] = async ({ input, data }) => {
+const setValue: Parameters<typeof route<typeof setSpec.input>>[1] = async ({ input, data }) => {
   const { value, base64, ttl } = input;
   const bytes = value ?? Buffer.from(base64!, 'base64');
   await data.call('set', input.key, bytes, ...(ttl === undefined ? [] : ['ex', ttl]));
@@ -43,10 +43,10 @@ export const kvRoutes: readonly Route[] = [
   route(
     {
       method: 'GET',
-      path,
+      path: KEY_PATH,
       permission: 'get',
       summary: 'Returns a value',
-      input: z.object({ key }),
+      input: z.object({ key: keySchema }),
     },
     async ({ input, data }) => {
       const [value, seconds] = await Promise.all([
@@ -61,15 +61,15 @@ export const kvRoutes: readonly Route[] = [
       return { key: input.key, ...shown, ...ttl };
     },
   ),
-  route({ ...set, method: 'PUT' }, setValue),
-  route({ ...set, method: 'POST' }, setValue),
+  route({ ...setSpec, method: 'PUT' }, setValue),
+  route({ ...setSpec, method: 'POST' }, setValue),
   route(
     {
       method: 'DELETE',
-      path,
+      path: KEY_PATH,
       permission: 'del',
       summary: 'Deletes a key',
-      input: z.object({ key }),
+      input: z.object({ key: keySchema }),
     },
     async ({ input, data }) => {
       if ((await data.call('del', input.key)) === 1) return { success: true };

@@ -16,15 +16,15 @@ import { HttpError } from '../../platform/http.js';
 import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
-const filter = { namespace, ...filterFields };
-const path = '/v1/mail/queue';
-const read = { method: 'GET', permission: 'hget' } as const;
+const filterShape = { namespace, ...filterFields };
+const QUEUE_PATH = '/v1/mail/queue';
+const readSpec = { method: 'GET', permission: 'hget' } as const;
 const messageInput = z.object({ id: z.string(), namespace });
 
-const reads: readonly Route[] = [
+const readRoutes: readonly Route[] = [
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/mail/destinations',
       summary: 'Mail destinations that are throttled or paused',
       input: z.object({ namespace }),
@@ -33,11 +33,11 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
-      path,
+      ...readSpec,
+      path: QUEUE_PATH,
       summary: 'Lists queued mail, oldest first',
       input: z.object({
-        ...filter,
+        ...filterShape,
         limit: limitField(100),
       }),
     },
@@ -45,10 +45,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/mail/summary',
       summary: 'Queued mail by domain and age',
-      input: z.object({ ...filter, by: summaryByField }),
+      input: z.object({ ...filterShape, by: summaryByField }),
     },
     async (call) => ({
       domains: await (await call.services.mail.read(call)).summary(
@@ -59,8 +59,8 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
-      path: `${path}/{id}`,
+      ...readSpec,
+      path: `${QUEUE_PATH}/{id}`,
       summary: 'Returns the envelope, header and last SMTP reply of a message',
       input: messageInput,
     },
@@ -68,8 +68,8 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
-      path: `${path}/{id}/body`,
+      ...readSpec,
+      path: `${QUEUE_PATH}/{id}/body`,
       summary: 'Downloads a message as it was received',
       input: messageInput,
     },
@@ -84,15 +84,15 @@ const SUMMARIES: Readonly<Record<MailChange, string>> = {
   delete: 'Deletes messages without a bounce',
 };
 
-function change(action: MailChange): Route {
+function changeRoute(action: MailChange): Route {
   return route(
     {
       method: 'POST',
-      path: `${path}/${action}`,
+      path: `${QUEUE_PATH}/${action}`,
       permission: 'evalsha',
       summary: SUMMARIES[action],
       input: z.object({
-        ...filter,
+        ...filterShape,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
         ids: z.array(z.string()).min(1).max(1000).optional(),
         all: z
@@ -115,4 +115,4 @@ function change(action: MailChange): Route {
   );
 }
 
-export const mailQueueRoutes: readonly Route[] = [...reads, ...MAIL_CHANGES.map(change)];
+export const mailQueueRoutes: readonly Route[] = [...readRoutes, ...MAIL_CHANGES.map(changeRoute)];

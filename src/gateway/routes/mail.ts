@@ -41,14 +41,13 @@ async function refusalsBy(of: Refusals['of'], call: MailCall, prefix: string): P
   return [...sums].map(([name, refused]) => ({ of, name, refused }));
 }
 
-/** Records the action in the audit log. */
 function recordAction({ caller, request, services }: Call, action: string): void {
   const who = { user: nameOf(caller!.user), from: request.connection.remote };
   services.audit.note({ ...who, action, result: 'OK' });
 }
 
 /** The mail node sees the request at its next heartbeat, so its HTTP port need not be reachable. */
-function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string): Route {
+function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: string): Route {
   return route(
     {
       method: 'POST',
@@ -109,8 +108,8 @@ export const mailRoutes: readonly Route[] = [
       return { success: true };
     },
   ),
-  maintenance('enter', 'maintenance', 'Takes a mail node out of service'),
-  maintenance('exit', 'active', 'Puts a mail node back into service'),
+  maintenanceRoute('enter', 'maintenance', 'Takes a mail node out of service'),
+  maintenanceRoute('exit', 'active', 'Puts a mail node back into service'),
   route(
     {
       method: 'GET',

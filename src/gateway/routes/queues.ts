@@ -12,20 +12,19 @@ import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types
 import { jobsResponse, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
 
-const queue = z.string();
-const ids = z.array(z.string()).min(1).max(1000).optional().describe('All by default');
-const page = {
+const queueSchema = z.string();
+const jobIdsSchema = z.array(z.string()).min(1).max(1000).optional().describe('All by default');
+const pagingFields = {
   offset: z.coerce.number().int().min(0).default(0),
   limit: z.coerce.number().int().min(1).max(1000).default(100),
 };
 
-const place = z.enum(['ready', 'delayed', 'held', 'leased', 'dead']);
-const flag = z.enum(['true', 'false']).default('false');
-/** The maximum number of queues in one response. */
-const STATS_MAX = 1000;
+const jobStateSchema = z.enum(['ready', 'delayed', 'held', 'leased', 'dead']);
+const booleanParam = z.enum(['true', 'false']).default('false');
+const LISTED_QUEUES_MAX = 1000;
 
-const read = { method: 'GET', permission: 'hget' } as const;
-const change = { method: 'POST', permission: 'evalsha' } as const;
+const readSpec = { method: 'GET', permission: 'hget' } as const;
+const writeSpec = { method: 'POST', permission: 'evalsha' } as const;
 
 type QueueCall<More = object> = Call<{ readonly queue: string } & More>;
 
@@ -38,7 +37,7 @@ function writableQueue({ caller, input, services }: QueueCall): JobQueue {
 }
 
 /** `ready`, `inflight` and `dlq` are RivetQ's field names. */
-function counts({ leased, dead, ...more }: QueueStats): Omit<Queue, 'name' | 'oldest_at'> {
+function toApiCounts({ leased, dead, ...more }: QueueStats): Omit<Queue, 'name' | 'oldest_at'> {
   const { ready, ...others } = more;
   return { ready, inflight: leased, dlq: dead, ...others };
 }
@@ -48,10 +47,10 @@ function listedJobText(job: JobInfo): string {
   return jobText({ ...more, max_retries: attempts, enqueued_at: enqueuedAt } satisfies ApiJob, job);
 }
 
-const reads: readonly Route[] = [
+const readRoutes: readonly Route[] = [
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/',
       summary: 'The names of the queues, or their statistics',
       input: z.object({
@@ -60,7 +59,7 @@ const reads: readonly Route[] = [
           .number()
           .int()
           .min(1)
-          .max(STATS_MAX)
+          .max(LISTED_QUEUES_MAX)
           .optional()
           .describe(
             'Returns this many queues, ranked by dead and waiting jobs; by default the first 1,000',
@@ -70,10 +69,13 @@ const reads: readonly Route[] = [
     },
     async ({ caller, input: { stats: withStats, limit, find }, services: { queues } }) => {
       if (withStats === 'false') return { queues: await queues.names(caller!) };
-      const shown = ([name, stats]: readonly [string, QueueStats]) => ({ name, ...counts(stats) });
+      const shown = ([name, stats]: readonly [string, QueueStats]) => ({
+        name,
+        ...toApiCounts(stats),
+      });
       if (limit === undefined) {
         const { time, queues: all } = await queues.stats(caller!);
-        return { time, queues: all.slice(0, STATS_MAX).map(shown) };
+        return { time, queues: all.slice(0, LISTED_QUEUES_MAX).map(shown) };
       }
       const { queues: selection, oldest, ...more } = await queues.ranked(caller!, limit, find);
       return {
@@ -84,23 +86,23 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/stats',
       summary: 'Counts the jobs in each state',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
     },
     async (call) => {
       const { admin } = readableQueue(call);
       const [stats, oldest] = await Promise.all([admin.stats(), admin.oldest()]);
-      return { ...counts(stats), oldest_at: oldest };
+      return { ...toApiCounts(stats), oldest_at: oldest };
     },
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/workers',
       summary: 'Lists the workers that hold leases',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
     },
     async (call) => ({
       workers: (await readableQueue(call).admin.workers()) satisfies readonly Worker[],
@@ -108,15 +110,15 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/jobs',
       summary: 'Lists the jobs in one state',
       input: z.object({
-        queue,
-        ...page,
-        place: place.default('ready'),
-        newest: flag.describe('Newest first'),
-        brief: flag.describe('Truncates the payloads'),
+        queue: queueSchema,
+        ...pagingFields,
+        place: jobStateSchema.default('ready'),
+        newest: booleanParam.describe('Newest first'),
+        brief: booleanParam.describe('Truncates the payloads'),
       }),
     },
     async (call) => {
@@ -139,10 +141,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/jobs/{id}',
       summary: 'Returns an unfinished job',
-      input: z.object({ queue, id: z.string() }),
+      input: z.object({ queue: queueSchema, id: z.string() }),
     },
     async (call) => {
       const job = await readableQueue(call).admin.get(call.input.id);
@@ -152,10 +154,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/dlq',
       summary: 'Lists the dead-letter queue, newest first',
-      input: z.object({ queue, ...page }),
+      input: z.object({ queue: queueSchema, ...pagingFields }),
     },
     async (call) => {
       const { offset, limit } = call.input;
@@ -165,10 +167,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/queues/{queue}/rate_limit',
       summary: 'Returns the enqueue rate limit',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
     },
     async (call) => {
       const rate = (await readableQueue(call).admin.limits('enqueue'))?.rate;
@@ -179,7 +181,11 @@ const reads: readonly Route[] = [
 ];
 
 /** Runs an operation on a whole queue, and records its outcome in the audit log. */
-async function audited(call: QueueCall, verb: string, run: () => Promise<void>): Promise<object> {
+async function runAudited(
+  call: QueueCall,
+  verb: string,
+  run: () => Promise<void>,
+): Promise<object> {
   const { caller, input, request, services } = call;
   const note = (result: string): void =>
     services.audit.note(
@@ -199,7 +205,7 @@ async function audited(call: QueueCall, verb: string, run: () => Promise<void>):
     throw error;
   }
   note('OK');
-  return success();
+  return successBody();
 }
 
 async function deleteQueue({
@@ -214,7 +220,7 @@ async function deleteQueue({
   throw new HttpError(404, `there is no queue ${name}; it may have been deleted`);
 }
 
-const changes: readonly Route[] = [
+const writeRoutes: readonly Route[] = [
   route(
     {
       method: 'DELETE',
@@ -222,11 +228,11 @@ const changes: readonly Route[] = [
       permission: 'evalsha',
       summary: 'Deletes a queue with its jobs and settings',
       input: z.object({
-        queue,
-        only_empty: flag.describe('Refuses to delete a queue that has jobs'),
+        queue: queueSchema,
+        only_empty: booleanParam.describe('Refuses to delete a queue that has jobs'),
       }),
     },
-    (call) => audited(call, 'delete', () => deleteQueue(call)),
+    (call) => runAudited(call, 'delete', () => deleteQueue(call)),
   ),
   route(
     {
@@ -234,7 +240,7 @@ const changes: readonly Route[] = [
       path: '/v1/queues/{queue}/jobs/{id}',
       permission: 'evalsha',
       summary: 'Cancels a job, even if it is leased',
-      input: z.object({ queue, id: z.string() }),
+      input: z.object({ queue: queueSchema, id: z.string() }),
     },
     async (call) => {
       const [removed] = await writableQueue(call).admin.remove([call.input.id]);
@@ -244,10 +250,10 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/dlq/replay',
       summary: 'Requeues dead jobs and resets their attempts',
-      input: z.object({ queue, job_ids: ids }),
+      input: z.object({ queue: queueSchema, job_ids: jobIdsSchema }),
     },
     async (call) => {
       const { admin } = writableQueue(call);
@@ -262,10 +268,10 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/dlq/purge',
       summary: 'Deletes dead jobs',
-      input: z.object({ queue, older_than_ms: z.int().min(0).default(0) }),
+      input: z.object({ queue: queueSchema, older_than_ms: z.int().min(0).default(0) }),
     },
     async (call) => ({
       count: await writableQueue(call).admin.purgeDead({ olderThanMs: call.input.older_than_ms }),
@@ -273,29 +279,29 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/pause',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
       summary: 'Pauses leasing; jobs can still be added',
     },
-    (call) => audited(call, 'pause', () => writableQueue(call).admin.pause()),
+    (call) => runAudited(call, 'pause', () => writableQueue(call).admin.pause()),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/resume',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
       summary: 'Resumes leasing',
     },
-    (call) => audited(call, 'resume', () => writableQueue(call).admin.resume()),
+    (call) => runAudited(call, 'resume', () => writableQueue(call).admin.resume()),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/rate_limit',
       summary: 'Sets the enqueue rate limit: a burst size and a rate per second',
       input: z.object({
-        queue,
+        queue: queueSchema,
         capacity: z.number().min(1).max(1e9),
         refill_rate: z.number().positive().max(1e9),
       }),
@@ -303,16 +309,16 @@ const changes: readonly Route[] = [
     (call) => {
       const { capacity, refill_rate: perSecond } = call.input;
       const rate = { capacity: Math.floor(capacity), perSecond };
-      return writableQueue(call).admin.limit('enqueue', { rate }).then(success);
+      return writableQueue(call).admin.limit('enqueue', { rate }).then(successBody);
     },
   ),
 ];
 
 /** Selects jobs by ID or by state. */
 const selection = z.object({
-  queue,
-  job_ids: ids.describe('Selects jobs by ID, instead of place'),
-  place: place.optional().describe('Selects all jobs in this state'),
+  queue: queueSchema,
+  job_ids: jobIdsSchema.describe('Selects jobs by ID, instead of place'),
+  place: jobStateSchema.optional().describe('Selects all jobs in this state'),
 });
 
 type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
@@ -334,15 +340,15 @@ const JOB_CHANGES = {
   delete: ['remove', 'Deletes jobs, even if they are leased'],
 } as const;
 
-const jobChanges: readonly Route[] = [
+const bulkJobRoutes: readonly Route[] = [
   ...Object.entries(JOB_CHANGES).map(([word, [verb, summary]]) =>
-    route({ ...change, path: `/v1/queues/{queue}/${word}`, summary, input: selection }, (call) =>
+    route({ ...writeSpec, path: `/v1/queues/{queue}/${word}`, summary, input: selection }, (call) =>
       changeJobs(call, (named) => writableQueue(call).admin[verb](named)),
     ),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       path: '/v1/queues/{queue}/move',
       summary: 'Moves unleased jobs to another queue, where they start over',
       input: selection.extend({ to: z.string().describe('Name of the target queue') }),
@@ -356,7 +362,7 @@ const jobChanges: readonly Route[] = [
   ),
 ];
 
-function success(): object {
+function successBody(): object {
   return { success: true };
 }
 
@@ -364,4 +370,4 @@ function countChanged(done: readonly boolean[]): number {
   return done.filter(Boolean).length;
 }
 
-export const queueRoutes: readonly Route[] = [...reads, ...changes, ...jobChanges];
+export const queueRoutes: readonly Route[] = [...readRoutes, ...writeRoutes, ...bulkJobRoutes];

@@ -13,14 +13,17 @@ import { queueDistribution, queueSlot, rebalanceStatus } from '../sharding.js';
 
 const PATH = '/v1/cluster/rebalance';
 /** The status must stay readable while the shard that lists the queues is unavailable. */
-const QUEUE_NAMES_MS = 3000;
+const NAMES_TIMEOUT_MS = 3000;
 
-const read = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
-const change = { permission: 'groups|rebalance', input: z.object({}) } as const;
-const shard = z.string().min(1).describe('A prefix of the shard ID, or the address of a member');
+const readSpec = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
+const writeSpec = { permission: 'groups|rebalance', input: z.object({}) } as const;
+const shardSchema = z
+  .string()
+  .min(1)
+  .describe('A prefix of the shard ID, or the address of a member');
 
 /** Resolves with the status after the change. */
-async function control(
+async function runAction(
   { data, server }: Call,
   ...action: readonly string[]
 ): Promise<RebalanceStatus> {
@@ -37,7 +40,7 @@ async function control(
 export const rebalanceRoutes: readonly Route[] = [
   route(
     {
-      ...read,
+      ...readSpec,
       path: '/v1/cluster/shards',
       summary: 'All shards with their slots, memory, load and migrations; cached for a second',
     },
@@ -45,28 +48,28 @@ export const rebalanceRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...read,
+      ...readSpec,
       path: PATH,
       summary: 'The progress and the plan of rebalancing, and the shard of each queue',
     },
     async ({ server, services, caller }) => {
       const [status, names] = await Promise.all([
         rebalanceStatus(server),
-        within(server.clock, services.queues.names(caller!), QUEUE_NAMES_MS).catch(() => null),
+        within(server.clock, services.queues.names(caller!), NAMES_TIMEOUT_MS).catch(() => null),
       ]);
       return names === null ? status : { ...status, ...queueDistribution(server, status, names) };
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'POST',
       path: PATH,
       summary: 'Starts or previews a rebalance; `drain` also marks a shard for removal',
       success: 202,
       // Strict, because a misspelt `preview` would start a rebalance.
       input: z.strictObject({
-        drain: shard.optional(),
+        drain: shardSchema.optional(),
         preview: z.boolean().default(false).describe('Returns the plan and changes nothing'),
       }),
     },
@@ -77,63 +80,63 @@ export const rebalanceRoutes: readonly Route[] = [
       }
       if (preview) return rebalanceStatus(call.server, drain);
       const action = drain === undefined ? ['START'] : ['DRAIN', drain];
-      return json(202, await control(call, ...action));
+      return json(202, await runAction(call, ...action));
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'PUT',
       path: PATH,
       summary: 'Turns automatic rebalancing on or off',
       input: z.object({ auto: z.boolean() }),
     },
-    (call) => control(call, 'AUTO', call.input.auto ? 'ON' : 'OFF'),
+    (call) => runAction(call, 'AUTO', call.input.auto ? 'ON' : 'OFF'),
   ),
   route(
-    { ...change, method: 'DELETE', path: PATH, summary: 'Stops the running rebalance' },
-    (call) => control(call, 'STOP'),
+    { ...writeSpec, method: 'DELETE', path: PATH, summary: 'Stops the running rebalance' },
+    (call) => runAction(call, 'STOP'),
   ),
   route(
-    { ...change, method: 'POST', path: `${PATH}/pause`, summary: 'Pauses rebalancing' },
-    (call) => control(call, 'PAUSE'),
+    { ...writeSpec, method: 'POST', path: `${PATH}/pause`, summary: 'Pauses rebalancing' },
+    (call) => runAction(call, 'PAUSE'),
   ),
   route(
-    { ...change, method: 'POST', path: `${PATH}/resume`, summary: 'Resumes rebalancing' },
-    (call) => control(call, 'RESUME'),
+    { ...writeSpec, method: 'POST', path: `${PATH}/resume`, summary: 'Resumes rebalancing' },
+    (call) => runAction(call, 'RESUME'),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'POST',
       path: `${PATH}/undrain`,
       summary: 'Lets a shard that is marked for removal receive slots again',
-      input: z.object({ shard }),
+      input: z.object({ shard: shardSchema }),
     },
-    (call) => control(call, 'UNDRAIN', call.input.shard),
+    (call) => runAction(call, 'UNDRAIN', call.input.shard),
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'PUT',
       path: '/v1/queues/{queue}/shard',
       summary: 'Migrates a queue to a shard in the background and pins it there',
       success: 202,
-      input: z.object({ queue: z.string(), shard }),
+      input: z.object({ queue: z.string(), shard: shardSchema }),
     },
     async (call) => {
       const slot = queueSlot(queueName(call.input.queue));
-      return json(202, await control(call, 'PIN', String(slot), call.input.shard));
+      return json(202, await runAction(call, 'PIN', String(slot), call.input.shard));
     },
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'DELETE',
       path: '/v1/queues/{queue}/shard',
       summary: 'Unpins a queue, so that rebalancing may move it',
       input: z.object({ queue: z.string() }),
     },
-    (call) => control(call, 'UNPIN', String(queueSlot(queueName(call.input.queue)))),
+    (call) => runAction(call, 'UNPIN', String(queueSlot(queueName(call.input.queue)))),
   ),
 ];

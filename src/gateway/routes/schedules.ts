@@ -10,13 +10,13 @@ import { fieldOf } from '../json-source.js';
 import { type Route, route } from '../route.js';
 import { newJob } from './jobs.js';
 
-const queue = z.string();
-const change = { permission: 'evalsha' } as const;
-const path = '/v1/queues/{queue}/schedules/{name}';
+const queueSchema = z.string();
+const writeSpec = { permission: 'evalsha' } as const;
+const SCHEDULE_PATH = '/v1/queues/{queue}/schedules/{name}';
 const JOB_BYTES_MAX = 512 * 1024;
 
-const schedule = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
-  queue,
+const scheduleSchema = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
+  queue: queueSchema,
   name: z.string(),
   cron: z.string().optional().describe('minute hour day month weekday'),
   time_zone: z.string().optional().describe('Such as Europe/Berlin; UTC by default'),
@@ -44,7 +44,7 @@ export const scheduleRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/schedules',
       permission: 'hget',
       summary: 'Lists schedules; a schedule without a payload belongs to a library client',
-      input: z.object({ queue }),
+      input: z.object({ queue: queueSchema }),
     },
     async ({ caller, input, services, server }) => {
       const all = await services.queues.of(caller!, input.queue, 'read').slots.all();
@@ -57,12 +57,12 @@ export const scheduleRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'PUT',
-      path,
+      path: SCHEDULE_PATH,
       summary: 'Creates or replaces a schedule',
       bodyMax: JOB_BYTES_MAX,
-      input: schedule,
+      input: scheduleSchema,
     },
     async ({ caller, input, services, text }) => {
       const { name, cron, time_zone: timeZone, every_ms: everyMs, missed } = input;
@@ -80,11 +80,11 @@ export const scheduleRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...change,
+      ...writeSpec,
       method: 'DELETE',
-      path,
+      path: SCHEDULE_PATH,
       summary: 'Deletes a schedule',
-      input: z.object({ queue, name: z.string() }),
+      input: z.object({ queue: queueSchema, name: z.string() }),
     },
     async ({ caller, input, services }) => {
       const { slots } = services.queues.of(caller!, input.queue, 'write');

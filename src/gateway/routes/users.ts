@@ -6,7 +6,7 @@ import { json } from '../../service/response.js';
 import { nameOf, ROLES, RULES, roleOf } from '../access/roles.js';
 import { type Route, route } from '../route.js';
 
-const username = z.string().regex(/^[^\s\0]+$/, 'expected a name without spaces');
+const usernameSchema = z.string().regex(/^[^\s\0]+$/, 'expected a name without spaces');
 
 export const userRoutes: readonly Route[] = [
   route(
@@ -33,7 +33,7 @@ export const userRoutes: readonly Route[] = [
       success: 201,
       summary: 'Creates a user',
       input: z.object({
-        username,
+        username: usernameSchema,
         password: z.string().min(8),
         role: z.enum(ROLES).default('user'),
       }),
@@ -53,7 +53,7 @@ export const userRoutes: readonly Route[] = [
       path: '/api/v1/users/{username}',
       permission: 'acl|deluser',
       summary: 'Deletes a user and revokes their tokens',
-      input: z.object({ username }),
+      input: z.object({ username: usernameSchema }),
     },
     async ({ data, input }) => {
       if ((await data.call('acl', 'deluser', input.username)) === 1) return { success: true };

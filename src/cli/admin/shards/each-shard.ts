@@ -6,10 +6,10 @@ import { pluralize } from '../table.js';
 import { addressOf, askAboutShards } from './shard-view.js';
 
 /** Cluster-wide information should be shown only if `isFirst` is true. */
-type Run = (session: CliSession, isFirst: boolean) => Promise<Answer>;
+type ShardHandler = (session: CliSession, isFirst: boolean) => Promise<Answer>;
 
 /** JSON output has the first shard's data, plus every shard's data in `groups` if sharded. */
-export async function atEachShard(session: CliSession, run: Run): Promise<Answer> {
+export async function atEachShard(session: CliSession, run: ShardHandler): Promise<Answer> {
   const shards = await askAboutShards(session, 'LIST').catch(() => []);
   if (shards.length < 2) return run(session, true);
   const answers: (Answer & { readonly id: string })[] = [];

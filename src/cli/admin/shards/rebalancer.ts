@@ -14,11 +14,11 @@ import { nameOf, ShardClients } from './shard-view.js';
 
 const POLL_MS = 200;
 /** A waiting command tolerates a blocked rebalance for this long, which covers a failover. */
-const BLOCKED_MS = 10_000;
-/** A node waits for unavailable shards before it replies. */
-const REPLY_MS = 30_000;
-const TOO_OLD = /unknown (?:sub)?command|needs feature level/;
-const PAUSED = 'Rebalancing is paused: run "shards resume".';
+const BLOCKED_TIMEOUT_MS = 10_000;
+/** Generous, because a node waits for unavailable shards before it replies. */
+const REPLY_TIMEOUT_MS = 30_000;
+const OLD_VERSION_ERROR = /unknown (?:sub)?command|needs feature level/;
+const PAUSED_MESSAGE = 'Rebalancing is paused: run "shards resume".';
 
 export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -33,26 +33,26 @@ export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<on|off>',
     help: 'rebalance automatically whenever a shard is added',
     run: (session, [value = '']) =>
-      confirm(session, ['AUTO', value], `Automatic rebalancing is ${value.toLowerCase()}.`),
+      sendAction(session, ['AUTO', value], `Automatic rebalancing is ${value.toLowerCase()}.`),
   },
   {
     name: 'shards pause',
     args: '',
     help: 'pause background rebalancing',
-    run: (session) => confirm(session, ['PAUSE'], 'Rebalancing is paused.'),
+    run: (session) => sendAction(session, ['PAUSE'], 'Rebalancing is paused.'),
   },
   {
     name: 'shards resume',
     args: '',
     help: 'resume background rebalancing',
-    run: (session) => confirm(session, ['RESUME'], 'Rebalancing is no longer paused.'),
+    run: (session) => sendAction(session, ['RESUME'], 'Rebalancing is no longer paused.'),
   },
   {
     name: 'shards undrain',
     args: '<shard>',
     help: 'let a shard that is marked for removal receive slots again',
     run: (session, [shard = '']) =>
-      confirm(session, ['UNDRAIN', shard], 'The shard is no longer marked for removal.'),
+      sendAction(session, ['UNDRAIN', shard], 'The shard is no longer marked for removal.'),
   },
   {
     name: 'shards move-queue',
@@ -65,7 +65,7 @@ export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue>',
     help: 'let rebalancing move a pinned queue again',
     run: (session, [queue = '']) =>
-      confirm(session, ['UNPIN', String(slotOf(queue))], `Queue ${queue} is no longer pinned.`),
+      sendAction(session, ['UNPIN', String(slotOf(queue))], `Queue ${queue} is no longer pinned.`),
   },
 ];
 
@@ -75,9 +75,9 @@ function slotOf(queue: string): number {
 
 async function askRebalancer(session: CliSession, words: readonly string[]): Promise<string> {
   try {
-    return String(await session.ask(['GROUPS', ...words], REPLY_MS));
+    return String(await session.ask(['GROUPS', ...words], REPLY_TIMEOUT_MS));
   } catch (error) {
-    if (!TOO_OLD.test((error as Error).message)) throw error;
+    if (!OLD_VERSION_ERROR.test((error as Error).message)) throw error;
     throw new CliError('background rebalancing needs version 0.4.0 or later on all nodes');
   }
 }
@@ -99,10 +99,10 @@ async function readStatus(
 /** Null if the node has no rebalancer, or if the user's ACL rules do not cover it. */
 export async function statusIfSupported(session: CliSession): Promise<RebalanceStatus | null> {
   try {
-    return JSON.parse(String(await session.ask(['GROUPS', 'PLAN'], REPLY_MS)));
+    return JSON.parse(String(await session.ask(['GROUPS', 'PLAN'], REPLY_TIMEOUT_MS)));
   } catch (error) {
     const { message } = error as Error;
-    if (TOO_OLD.test(message) || message.includes('NOPERM')) return null;
+    if (OLD_VERSION_ERROR.test(message) || message.includes('NOPERM')) return null;
     throw error;
   }
 }
@@ -111,7 +111,7 @@ export function isRebalancing(status: RebalanceStatus | null): boolean {
   return status?.state === 'running' || status?.state === 'blocked';
 }
 
-async function confirm(
+async function sendAction(
   session: CliSession,
   action: readonly string[],
   line: string,
@@ -120,7 +120,7 @@ async function confirm(
   return { lines: [line], data: 'OK' };
 }
 
-/** `--background` of `rebalance`, and of `drain` if `drained` names a shard. */
+/** Implements `rebalance --background`, or `drain --background` if `drained` names a shard. */
 export async function startInBackground(
   session: CliSession,
   drained: string | null,
@@ -136,7 +136,7 @@ export async function startInBackground(
   const status = await readStatus(session);
   const marked = drained === null ? [] : [`Shard ${nameOf(drained)} is marked for removal.`];
   const started = 'The cluster is rebalancing in the background: see "shards status".';
-  return { lines: [...marked, status.state === 'paused' ? PAUSED : started], data: status };
+  return { lines: [...marked, status.state === 'paused' ? PAUSED_MESSAGE : started], data: status };
 }
 
 /** Keeps a paused or automatic rebalance from refilling a shard that is drained manually. */
@@ -147,7 +147,7 @@ export async function markIfRefillable(session: CliSession, shard: string): Prom
 }
 
 /** Polls until `isDone`, or until the rebalancer is idle, paused or persistently blocked. */
-async function waitFor(
+async function pollStatusUntil(
   session: CliSession,
   isDone: (status: RebalanceStatus) => boolean,
 ): Promise<RebalanceStatus> {
@@ -155,8 +155,8 @@ async function waitFor(
     const status = await readStatus(session);
     if (isDone(status) || !isRebalancing(status)) return status;
     if (status.state === 'running') progressAt = systemClock.monotonic();
-    if (systemClock.monotonic() - progressAt > BLOCKED_MS) return status;
-    session.progress(headline(status));
+    if (systemClock.monotonic() - progressAt > BLOCKED_TIMEOUT_MS) return status;
+    session.progress(statusHeadline(status));
   }
 }
 
@@ -170,14 +170,14 @@ async function moveQueue(
   const hasArrived = ({ shards }: RebalanceStatus): boolean =>
     shards.some(({ id, slots }) => id === shard && parseSlots(slots)?.includes(slot) === true);
   await controlRebalancer(session, ['PIN', String(slot), shard]);
-  const status = await waitFor(session, hasArrived);
+  const status = await pollStatusUntil(session, hasArrived);
   const data = { queue, slot, shard, moved: hasArrived(status) };
   if (data.moved) {
     return { lines: [`Queue ${queue} (slot ${slot}) is pinned to shard ${nameOf(shard)}.`], data };
   }
   if (status.state === 'idle') throw new CliError('the migration was cancelled');
   const pending = `The queue has not moved yet. "shards unpin-queue ${queue}" cancels the request.`;
-  return { lines: [headline(status), pending], data, status: STATUS.failed };
+  return { lines: [statusHeadline(status), pending], data, status: STATUS.failed };
 }
 
 async function showStatus(
@@ -185,7 +185,7 @@ async function showStatus(
   _args: readonly string[],
   { wait }: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  const status = await waitFor(session, () => wait !== true);
+  const status = await pollStatusUntil(session, () => wait !== true);
   const { state, auto, shards, migrations, pinned_slots: pinned } = status;
   const rows = shards.map(({ id, state, count, usage }) => [
     nameOf(id),
@@ -195,7 +195,7 @@ async function showStatus(
     usage === null ? '?' : countText(usage.ops_per_second),
   ]);
   const lines = [
-    headline(status),
+    statusHeadline(status),
     `Automatic rebalancing is ${auto ? 'on' : 'off'}.`,
     ...(pinned.length === 0 ? [] : [`Pinned slots: ${formatSlots(pinned)}`]),
     ...migrations.map((migration) => `${transferText(migration)}, ${migration.state}`),
@@ -206,7 +206,7 @@ async function showStatus(
   return { lines, data: status, status: hasFailed ? STATUS.failed : STATUS.done };
 }
 
-function headline({ state, problem, remaining_slots }: RebalanceStatus): string {
+function statusHeadline({ state, problem, remaining_slots }: RebalanceStatus): string {
   const left = `${pluralize(remaining_slots, 'slot')} left`;
   switch (state) {
     case 'idle':

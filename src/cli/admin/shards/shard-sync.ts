@@ -10,17 +10,17 @@ import { type Answer, STATUS } from '../subcommand.js';
 import { addressOf, type ShardClients, type ShardView } from './shard-view.js';
 
 type Fields = Readonly<Record<string, string>>;
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 /** A long timeout, because the shard tries each unreachable member of the other shards. */
-const START_MS = 60_000;
-const CONFIRM_MS = 10_000;
+const ROTATE_TIMEOUT_MS = 60_000;
+const CONFIRM_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
 
-const CHECK_LINK =
+const LINK_HINT =
   'Check that both shards are up and can reach each other. If they share no secret, run "shards ' +
   'rotate-secret". If a shard is permanently lost, restore or remove it.';
-const STALE_ACCESS = `Deleted users and old passwords may still work. ${CHECK_LINK}`;
+const REVOKE_ADVICE = `Deleted users and old passwords may still work. ${LINK_HINT}`;
 
 export const REMOVED_ADVICE =
   'It only redirects clients. Shut it down, or run "shards add" at the cluster to use it again.';
@@ -35,7 +35,7 @@ export const SHARD_USER = {
 } as const;
 
 /** The AUTH option with which a shard logs in to the others. */
-export function shardLogin(session: CliSession, given: Given): readonly string[] {
+export function shardLogin(session: CliSession, given: Flags): readonly string[] {
   const username = String(given.shardUser ?? session.access.username);
   const password = session.terminal.env.HELIOS_SHARD_PASSWORD ?? session.access.password;
   return password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
@@ -45,15 +45,15 @@ export async function rotateSecret(
   session: CliSession,
   clients: ShardClients,
   all: readonly ShardView[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const command = ['GROUPS', 'ROTATESECRET', ...shardLogin(session, given)];
-  const generation = Number(await session.ask(command, START_MS));
+  const generation = Number(await session.ask(command, ROTATE_TIMEOUT_MS));
   const isDone = async (shard: ShardView): Promise<boolean> => {
     const [state] = await statusOf(clients.ask(shard, ['GROUPS', 'STATUS']));
     return state?.secret === 'sealed' && Number(state.generation) >= generation;
   };
-  const deadline = systemClock.monotonic() + CONFIRM_MS;
+  const deadline = systemClock.monotonic() + CONFIRM_TIMEOUT_MS;
   do {
     if ((await Promise.all(all.map(isDone))).every(Boolean)) {
       const line = 'All shards use the new secret. The old one is no longer valid.';
@@ -80,7 +80,7 @@ export async function shardSyncFindings(session: CliSession, view: StoreView): P
   }
 }
 
-/** Empty for a shard that is unavailable or too old to know the command. */
+/** Parses a GROUPS STATUS reply. Empty if the shard is unavailable or too old to support it. */
 export function statusOf(reply: Promise<unknown>): Promise<readonly Fields[]> {
   return reply.then(
     (text) => String(text).split('\n').map(peerFields),
@@ -101,15 +101,15 @@ function findingOf({ secret, failing, shard = '', error, lost, removed }: Fields
   const cause = `shard ${shard.slice(0, 8)}: ${error}`;
   switch (failing ?? secret) {
     case 'users':
-      return finding('problem', `users and settings cannot be sent to ${cause}`, STALE_ACCESS);
+      return finding('problem', `users and settings cannot be sent to ${cause}`, REVOKE_ADVICE);
     case 'functions':
-      return finding('problem', `functions cannot be sent to ${cause}`, CHECK_LINK);
+      return finding('problem', `functions cannot be sent to ${cause}`, LINK_HINT);
     case 'receive':
-      return finding('problem', `users and functions do not arrive from ${cause}`, STALE_ACCESS);
+      return finding('problem', `users and functions do not arrive from ${cause}`, REVOKE_ADVICE);
     case 'rotation':
-      return finding('warning', `the old shard secret stays valid because of ${cause}`, CHECK_LINK);
+      return finding('warning', `the old shard secret stays valid because of ${cause}`, LINK_HINT);
     case 'policy':
-      return finding('warning', `the rebalancing policy cannot be sent to ${cause}`, CHECK_LINK);
+      return finding('warning', `the rebalancing policy cannot be sent to ${cause}`, LINK_HINT);
     case 'rebalance':
       return finding(
         'warning',

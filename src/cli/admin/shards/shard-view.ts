@@ -29,7 +29,6 @@ export interface CrossSlotUsage {
   readonly keys: readonly string[];
 }
 
-/** The resource usage of a shard. */
 export interface ShardUsage {
   readonly keys: number;
   /** Memory use of the largest member, in bytes. */
@@ -38,9 +37,9 @@ export interface ShardUsage {
   readonly cpu: number;
 }
 
-const CONNECT_MS = 2_000;
+const CONNECT_TIMEOUT_MS = 2_000;
 /** Errors from a node whose version does not support sharding. */
-const NO_SHARDING = /unknown (?:sub)?command|needs feature level/;
+const NO_SHARDING_ERROR = /unknown (?:sub)?command|needs feature level/;
 
 /** The fields of each line of GROUPS LIST or MOVES. */
 export async function askAboutShards(
@@ -53,7 +52,7 @@ export async function askAboutShards(
       .map(peerFields);
   } catch (error) {
     const { message } = error as Error;
-    if (NO_SHARDING.test(message)) return [];
+    if (NO_SHARDING_ERROR.test(message)) return [];
     if (message.includes('NOPERM') && (await isUnsharded(session))) return [];
     throw error;
   }
@@ -118,14 +117,14 @@ export class ShardClients {
     return [...found.values()].sort((a, b) => b.count - a.count);
   }
 
-  /** Asks a member of the shard. */
+  /** Sends a command to the first reachable member of the shard. */
   async ask(shard: ShardView, words: Words): Promise<unknown> {
-    return (await this.#clientOf(shard)).ask(words);
+    return (await this.#clientForShard(shard)).ask(words);
   }
 
   /** Tells `shard` to remove the shard `id`, if it still lists that shard. */
   async forget(shard: ShardView, id: string, withinMs: number): Promise<void> {
-    const client = await this.#clientOf(shard);
+    const client = await this.#clientForShard(shard);
     const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
     const known = lines.map(String).map(peerFields);
     // Another shard may have taken over the address of a lost shard.
@@ -183,7 +182,7 @@ export class ShardClients {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async #clientOf({ id, members }: ShardView): Promise<NodeClient> {
+  async #clientForShard({ id, members }: ShardView): Promise<NodeClient> {
     const failures: string[] = [];
     for (const member of members) {
       try {
@@ -198,7 +197,7 @@ export class ShardClients {
   async #clientAt(address: string): Promise<NodeClient> {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
-    const client = new NodeClient(addressOf(address), this.#session.access, CONNECT_MS);
+    const client = new NodeClient(addressOf(address), this.#session.access, CONNECT_TIMEOUT_MS);
     await client.connect();
     this.#clients.set(address, client);
     return client;

@@ -42,7 +42,7 @@ import {
   type ShardView,
 } from './shard-view.js';
 
-type Given = Readonly<Record<string, unknown>>;
+type Flags = Readonly<Record<string, unknown>>;
 
 interface ShardContext {
   readonly session: CliSession;
@@ -51,50 +51,50 @@ interface ShardContext {
   readonly all: readonly ShardView[];
 }
 
-type Work = (known: ShardContext, args: readonly string[], given: Given) => Promise<Answer>;
+type ShardHandler = (known: ShardContext, args: readonly string[], given: Flags) => Promise<Answer>;
 
-const MEASURES = ['slots', 'memory', 'load'] as const;
-type Measure = (typeof MEASURES)[number];
+const BALANCE_METRICS = ['slots', 'memory', 'load'] as const;
+type BalanceMetric = (typeof BALANCE_METRICS)[number];
 
 /** How long `--by load` samples CPU time. */
-const LOAD_MS = 10_000;
+const CPU_SAMPLE_MS = 10_000;
 const POLL_MS = 25;
 /** A migration that is stuck for this long is reported. */
-const PROBLEM_MS = 3000;
+const STUCK_WARNING_MS = 3000;
 /** Timeout for commands in which the server tries every member of an unreachable shard. */
-const SILENCE_MS = 60_000;
+const LONG_TIMEOUT_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'print the plan without migrating any slots' } as const;
 
 const UNCONSTRAINED: PlanConstraints = { draining: [], pinned: [] };
 
 const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
-  subcommand('list', '', 'list the shards with their slots, keys and migrations', list),
+  subcommand('list', '', 'list the shards with their slots, keys and migrations', listShards),
   subcommand(
     'add',
     '<addr>',
     'add an empty cluster as a shard, given one member (host:port)',
-    add,
+    runAdd,
     [{ flags: '--force', help: 'ignore lagging read replicas, or take back a recovered shard' }],
   ),
   subcommand('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
     {
       flags: '--by <measure>',
       help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
-      read: wordsOf(MEASURES),
+      read: wordsOf(BALANCE_METRICS),
     },
     { flags: '--background', help: 'let the cluster migrate the slots, and return at once' },
     PREVIEW,
   ]),
-  subcommand('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', move, [
+  subcommand('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', moveSlots, [
     PREVIEW,
   ]),
-  subcommand('drain', '<shard>', 'migrate all slots of a shard to the other shards', drain, [
+  subcommand('drain', '<shard>', 'migrate all slots of a shard to the other shards', drainShard, [
     { flags: '--background', help: 'mark the shard for removal, and let the cluster drain it' },
     PREVIEW,
   ]),
-  subcommand('stop', '', 'stop rebalancing and cancel the running slot migrations', stop),
-  subcommand('remove', '<shard>', 'remove a drained shard', remove),
+  subcommand('stop', '', 'stop rebalancing and cancel the running slot migrations', stopMigrations),
+  subcommand('remove', '<shard>', 'remove a drained shard', removeShard),
   subcommand('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
     {
       flags: '--force',
@@ -103,7 +103,7 @@ const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
     { flags: '--with <addr>', help: 'a member of another restored shard (host:port)' },
     SHARD_USER,
   ]),
-  subcommand('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
+  subcommand('rotate-secret', '', 'replace the secret between shards', runRotate, [SHARD_USER]),
 ];
 
 export const SHARD_SUBCOMMANDS = [...ALIASED_SUBCOMMANDS, ...REBALANCER_SUBCOMMANDS];
@@ -141,7 +141,7 @@ function subcommand(
   name: string,
   args: string,
   help: string,
-  work: Work,
+  work: ShardHandler,
   options: Subcommand['options'] = [],
 ): Subcommand {
   const run: Subcommand['run'] = async (session, words, given) => {
@@ -155,11 +155,11 @@ function subcommand(
   return { name: `shards ${name}`, args, help, options, run };
 }
 
-async function list({ session, clients, all }: ShardContext): Promise<Answer> {
+async function listShards({ session, clients, all }: ShardContext): Promise<Answer> {
   if (all.length === 0) return listUnsharded(session, clients);
   const shown = await Promise.all(
     all.map(async (shard) => {
-      const moves = await ifReached(clients.migrationsOf(shard));
+      const moves = await catchUnreachable(clients.migrationsOf(shard));
       if (moves instanceof UnreachableError) return { ...shard, problem: moves.message };
       return { ...shard, ...(await clients.useOf(shard)), moves };
     }),
@@ -206,7 +206,7 @@ async function listUnsharded(session: CliSession, clients: ShardClients): Promis
 }
 
 /** Returns UnreachableError as a value, so that the caller can continue with the other shards. */
-function ifReached<T>(asked: Promise<T>): Promise<T | UnreachableError> {
+function catchUnreachable<T>(asked: Promise<T>): Promise<T | UnreachableError> {
   return asked.catch((error: unknown) => {
     if (error instanceof UnreachableError) return error;
     throw error;
@@ -224,10 +224,10 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
   return `${count} ${state}${other ?? ''}`;
 }
 
-async function add(
+async function runAdd(
   { session, all }: ShardContext,
   [address = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const id = await addShard(session, address, given.force === true);
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
@@ -254,7 +254,7 @@ async function addShard(session: CliSession, address: string, force = false): Pr
 }
 
 /** Removes a drained shard from every other shard's topology. */
-async function remove(
+async function removeShard(
   { clients, all }: ShardContext,
   [name = '']: readonly string[],
 ): Promise<Answer> {
@@ -269,7 +269,7 @@ async function remove(
   const problems: string[] = [];
   // The connected shard goes last, so that an interrupted removal can be retried there.
   for (const other of all.filter((shard) => shard.id !== id).reverse()) {
-    const asked = await ifReached(clients.forget(other, id, SILENCE_MS));
+    const asked = await catchUnreachable(clients.forget(other, id, LONG_TIMEOUT_MS));
     if (asked instanceof UnreachableError && other.slots.length > 0) problems.push(asked.message);
   }
   return withProblems({ lines: [`Shard ${nameOf(id)} was removed.`], data: 'OK' }, problems);
@@ -278,7 +278,7 @@ async function remove(
 async function claim(
   { session }: ShardContext,
   args: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const words = ['GROUPS', 'CLAIM', ...args];
   if (given.force === true) words.push('FORCE');
@@ -286,7 +286,7 @@ async function claim(
   // Nodes of 0.3.0 know neither GROUPS STATUS nor the AUTH option, and need no login.
   const status = await session.ask(['GROUPS', 'STATUS']).catch(() => null);
   if (status !== null) words.push(...shardLogin(session, given));
-  const slots = String(await session.ask(words, SILENCE_MS));
+  const slots = String(await session.ask(words, LONG_TIMEOUT_MS));
   const claimed =
     slots === '' ? 'no slots' : `${pluralize(parseSlots(slots)!.length, 'slot')} (${slots})`;
   const line = `Claimed ${claimed}. Remove lost shards with "shards remove".`;
@@ -300,16 +300,16 @@ async function claim(
   return withProblems({ lines: [line], data: { slots, lost } }, problems);
 }
 
-function rotate(
+function runRotate(
   { session, clients, all }: ShardContext,
   _args: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   return rotateSecret(session, clients, all, given);
 }
 
 /** Stops the rebalancer first, because it would restart a cancelled migration. */
-async function stop(known: ShardContext): Promise<Answer> {
+async function stopMigrations(known: ShardContext): Promise<Answer> {
   const status = await statusIfSupported(known.session);
   const hasWork = isRebalancing(status) || (status?.remaining_slots ?? 0) > 0;
   if (!hasWork) return cancelMigrations(known);
@@ -325,9 +325,9 @@ async function stop(known: ShardContext): Promise<Answer> {
 async function cancelMigrations({ clients, all }: ShardContext): Promise<Answer> {
   const ended = await Promise.all(
     all.map(async (shard) => {
-      const moves = await ifReached(clients.migrationsOf(shard));
+      const moves = await catchUnreachable(clients.migrationsOf(shard));
       if (moves instanceof UnreachableError) return moves.message;
-      if (!moves.some(isOpen)) return 0;
+      if (!moves.some(isCancellable)) return 0;
       await clients.ask(shard, ['GROUPS', 'CANCEL']);
       return 1;
     }),
@@ -345,7 +345,7 @@ async function cancelMigrations({ clients, all }: ShardContext): Promise<Answer>
 /** Throws if the cluster is rebalancing, because the two plans would interfere. */
 async function manualConstraints(
   { session }: ShardContext,
-  given: Given,
+  given: Flags,
 ): Promise<PlanConstraints> {
   const status = await statusIfSupported(session);
   if (status === null) return UNCONSTRAINED;
@@ -356,10 +356,10 @@ async function manualConstraints(
   return { draining, pinned: status.pinned_slots };
 }
 
-async function move(
+async function moveSlots(
   known: ShardContext,
   [text = '', name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { clients, all } = known;
   const wanted = new Set(parseSlots(text));
@@ -377,10 +377,10 @@ async function move(
   return executePlan(known, moves, given);
 }
 
-async function drain(
+async function drainShard(
   known: ShardContext,
   [name = '']: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
   const { session, clients, all } = known;
   const drained = clients.find(all, name).id;
@@ -395,9 +395,9 @@ async function drain(
 async function rebalance(
   known: ShardContext,
   _args: readonly string[],
-  given: Given,
+  given: Flags,
 ): Promise<Answer> {
-  const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
+  const [by = 'slots'] = (given.by ?? []) as readonly BalanceMetric[];
   if (given.background === true) {
     if (by !== 'slots') throw new CliError('--background balances by slots only');
     return startInBackground(known.session, null, given.preview === true);
@@ -405,21 +405,21 @@ async function rebalance(
   const constraints = await manualConstraints(known, given);
   if (by === 'slots') return executePlan(known, evenSlotsPlan(known.all, constraints), given);
   const pinned = new Set(constraints.pinned);
-  const loads = (await loadsOf(known, by))
+  const loads = (await measureLoads(known, by))
     .filter(({ id }) => !constraints.draining.includes(id))
     .map((shard) => ({ ...shard, slots: shard.slots.filter((slot) => !pinned.has(slot)) }));
   return executePlan(known, rebalancePlan(loads), given);
 }
 
-async function loadsOf(
+async function measureLoads(
   { clients, all }: ShardContext,
-  by: Exclude<Measure, 'slots'>,
+  by: Exclude<BalanceMetric, 'slots'>,
 ): Promise<readonly ShardLoad[]> {
   const uses = (): Promise<readonly ShardUsage[]> =>
     Promise.all(all.map((shard) => clients.useOf(shard)));
   const before = await uses();
   if (by === 'memory') return all.map((shard, at) => ({ ...shard, load: before[at]!.memory }));
-  await pause(systemClock, LOAD_MS);
+  await pause(systemClock, CPU_SAMPLE_MS);
   const after = await uses();
   return all.map((shard, at) => ({ ...shard, load: after[at]!.cpu - before[at]!.cpu }));
 }
@@ -427,7 +427,7 @@ async function loadsOf(
 async function executePlan(
   { session, clients, all }: ShardContext,
   moves: readonly PlannedMigration[],
-  { preview }: Given,
+  { preview }: Flags,
 ): Promise<Answer> {
   const planned = moves.filter(({ slots }) => slots.length > 0);
   const data = planned.map((each) => ({ ...each, slots: formatSlots(each.slots) }));
@@ -440,7 +440,7 @@ async function executePlan(
     return { lines, data };
   }
   for (const to of new Set(planned.map((each) => each.to))) {
-    await warnOfReplicas(session, clients, clients.find(all, to));
+    await warnOfLaggingReplicas(session, clients, clients.find(all, to));
   }
   let done = 0;
   for (const { from, to, slots } of planned) {
@@ -456,7 +456,7 @@ async function executePlan(
   return { lines: [`${pluralize(total, 'slot')} moved.`], data };
 }
 
-async function warnOfReplicas(
+async function warnOfLaggingReplicas(
   session: CliSession,
   clients: ShardClients,
   target: ShardView,
@@ -491,9 +491,9 @@ async function migrateBatch(
     const moves = await clients.migrationsOf(source);
     const move = moves.find((each) => each.to === to && each.slots === text);
     if (move === undefined) break;
-    const warning = warningAbout(move);
+    const warning = stallWarning(move);
     if (warning === '') since = Date.now();
-    if (!hasWarned && Date.now() - since > PROBLEM_MS) {
+    if (!hasWarned && Date.now() - since > STUCK_WARNING_MS) {
       hasWarned = true;
       session.terminal.error(`The migration to ${nameOf(to)} is stuck: ${warning}`);
     }
@@ -505,13 +505,12 @@ async function migrateBatch(
 }
 
 /** Empty while a migration makes progress. */
-function warningAbout({ state, problem }: MigrationStatus): string {
+function stallWarning({ state, problem }: MigrationStatus): string {
   if (state === 'given') return 'the target has not confirmed the handover. Run "doctor".';
   if (problem === undefined) return '';
   return `${problem}. The source keeps the slots and retries. "shards stop" cancels the migration.`;
 }
 
-/** True while the source can still cancel the migration. */
-function isOpen({ state }: MigrationStatus): boolean {
+function isCancellable({ state }: MigrationStatus): boolean {
   return state === 'copying' || state === 'deciding';
 }

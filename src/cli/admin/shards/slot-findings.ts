@@ -11,7 +11,7 @@ import { type MigrationStatus, ShardClients, type ShardView } from './shard-view
 export interface ShardReport {
   readonly id: string;
   readonly address: string;
-  /** If the shard does not answer, `slots` is what the asked node believes. */
+  /** False if the shard is unreachable. `slots` then comes from the connected node's slot map. */
   readonly answers: boolean;
   readonly slots: ReadonlySet<number>;
   readonly moves: readonly MigrationStatus[];
@@ -20,7 +20,7 @@ export interface ShardReport {
 type Survey = readonly ShardReport[];
 
 /** A healthy handover looks wrong for a moment, so a finding must last this long. */
-const CONFIRM_MS = 2500;
+const RECHECK_DELAY_MS = 2500;
 const ALL_SLOTS = Array.from({ length: SLOTS }, (_, slot) => slot);
 
 export async function slotFindings(session: CliSession): Promise<Finding[]> {
@@ -30,18 +30,18 @@ export async function slotFindings(session: CliSession): Promise<Finding[]> {
     const shards = await clients.list().catch(() => []);
     if (shards.length === 0) return [];
     const survey = (): Promise<Survey> =>
-      Promise.all(shards.map((each) => reportOf(clients, each)));
+      Promise.all(shards.map((each) => queryShard(clients, each)));
     const before = await survey();
     const isIdle = before.every(({ moves }) => moves.length === 0);
     if (isIdle && lastingFindings(before, before).length === 0) return [];
-    await pause(systemClock, CONFIRM_MS);
+    await pause(systemClock, RECHECK_DELAY_MS);
     return lastingFindings(before, await survey());
   } finally {
     clients.close();
   }
 }
 
-async function reportOf(clients: ShardClients, shard: ShardView): Promise<ShardReport> {
+async function queryShard(clients: ShardClients, shard: ShardView): Promise<ShardReport> {
   const { id } = shard;
   const address = shard.members[0] ?? '';
   try {
@@ -52,7 +52,7 @@ async function reportOf(clients: ShardClients, shard: ShardView): Promise<ShardR
   }
 }
 
-/** What is wrong in both surveys, which list the same shards in the same order. */
+/** Reports problems that persist across two polls, which must list the shards in the same order. */
 export function lastingFindings(before: Survey, now: Survey): Finding[] {
   const both = [before, now];
   const unowned = ALL_SLOTS.filter((slot) => both.every((shards) => isUnowned(shards, slot)));
@@ -68,7 +68,7 @@ export function lastingFindings(before: Survey, now: Survey): Finding[] {
   const orphans = unowned.filter((slot) => !explained.has(slot));
   const findings = stuck.map(({ shard, move }) => stuckFinding(shard, move, now));
   if (orphans.length > 0) findings.push(unownedFinding(formatSlots(orphans)));
-  if (doubled.length > 0) findings.push(doubledFinding(doubled, now));
+  if (doubled.length > 0) findings.push(multipleOwnersFinding(doubled, now));
   return findings;
 }
 
@@ -84,7 +84,7 @@ function isStuck(earlier: MigrationStatus, move: MigrationStatus, shards: Survey
   if (move.state === 'deleting' || earlier.slots !== move.slots) return false;
   if (move.state === 'given') return earlier.state === 'given';
   if (move.state === 'arriving') {
-    // A source that still has the migration reports it itself.
+    // If the source still lists the migration, the check of the source reports it.
     const source = shards.find(({ id }) => id === move.from);
     const isActive = source?.moves.some(({ slots }) => slots === move.slots) === true;
     return earlier.number === move.number && !isActive;
@@ -95,55 +95,55 @@ function isStuck(earlier: MigrationStatus, move: MigrationStatus, shards: Survey
 
 function stuckFinding(shard: ShardReport, move: MigrationStatus, shards: Survey): Finding {
   const { state, slots = '', to = '', from = '' } = move;
-  const route = `from shard ${nameOf(from || shard.id)} to ${nameOf(to || shard.id)}`;
+  const route = `from shard ${shortId(from || shard.id)} to ${shortId(to || shard.id)}`;
   const migration = `the migration of slots ${slots} ${route}`;
   if (state === 'arriving') {
-    return problem(
+    return problemFinding(
       `${migration} is stuck: the target does not hear from the source`,
       'Start the source, and check that the shards can reach each other. If the source is ' +
         `permanently lost, send GROUPS CANCEL to ${shard.address}.`,
     );
   }
   if (state !== 'given') {
-    return problem(
+    return problemFinding(
       `${migration} is stuck: ${move.problem ?? 'it had to restart'}`,
       'The source still serves the slots and keeps retrying; the log of its leader has the ' +
         'details. Fix the cause, or cancel with "helios-cli shards stop".',
     );
   }
   const target = shards.find(({ id }) => id === to);
-  if (target !== undefined && hasDiscarded(target, move)) {
-    return problem(
+  if (target !== undefined && hasLostMigratedKeys(target, move)) {
+    return problemFinding(
       `slots ${slots} have no owner: the target lost their keys in a migration ${route}`,
       `Run "helios-cli shards claim ${slots}" at ${target.address} to serve the slots again. To ` +
         'recover the keys, open a backup from before the migration with "helios-cli restore --alone".',
     );
   }
-  return problem(
+  return problemFinding(
     `${migration} is stuck: the target has not confirmed the handover`,
     'Start the target, and check that the shards can reach each other. The handover then ' +
       'finishes by itself. Do not claim the slots at another shard: the target has their keys.',
   );
 }
 
-function hasDiscarded(target: ShardReport, { slots = '' }: MigrationStatus): boolean {
+function hasLostMigratedKeys(target: ShardReport, { slots = '' }: MigrationStatus): boolean {
   const waits = target.moves.some((move) => move.state === 'arriving' && move.slots === slots);
   const serves = parseSlots(slots)?.every((slot) => target.slots.has(slot));
   return target.answers && !waits && !serves;
 }
 
 function unownedFinding(slots: string): Finding {
-  return problem(
+  return problemFinding(
     `slots ${slots} have no owner`,
     'If a restored shard has their keys, run "helios-cli shards claim" there. Otherwise ' +
       `"helios-cli shards claim ${slots}" makes any shard serve them, without their keys.`,
   );
 }
 
-function doubledFinding(slots: readonly number[], shards: Survey): Finding {
+function multipleOwnersFinding(slots: readonly number[], shards: Survey): Finding {
   const owners = new Set(slots.flatMap((slot) => ownersOf(shards, slot)));
-  const names = [...owners].map(({ id, address }) => `${nameOf(id)} (${address})`).join(' and ');
-  return problem(
+  const names = [...owners].map(({ id, address }) => `${shortId(id)} (${address})`).join(' and ');
+  return problemFinding(
     `slots ${formatSlots(slots)} have more than one owner: shards ${names}`,
     'This split brain follows "shards claim --force" while the previous owner was still running. ' +
       'Back up both shards and stop the previous owner. If the shards reconnect instead, the ' +
@@ -151,10 +151,10 @@ function doubledFinding(slots: readonly number[], shards: Survey): Finding {
   );
 }
 
-function problem(what: string, advice: string): Finding {
+function problemFinding(what: string, advice: string): Finding {
   return { level: 'problem', member: '', what, advice };
 }
 
-function nameOf(id: string): string {
+function shortId(id: string): string {
   return id.slice(0, 8);
 }
