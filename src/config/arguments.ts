@@ -9,7 +9,7 @@ import type { Problems } from './problem.js';
  * The arguments of an option: one value, an optional boolean, or all words up to the next option.
  * Secrets may start with a dash, and never appear in error messages.
  */
-export type Takes = 'value' | 'boolean' | 'words' | 'secret' | 'secrets';
+export type FlagArgument = 'value' | 'boolean' | 'words' | 'secret' | 'secrets';
 
 /**
  * Maps option names, without dashes, to their values. The last occurrence wins. Invalid arguments
@@ -17,7 +17,7 @@ export type Takes = 'value' | 'boolean' | 'words' | 'secret' | 'secrets';
  */
 export function readArguments(
   argv: readonly string[],
-  options: ReadonlyMap<string, Takes>,
+  options: ReadonlyMap<string, FlagArgument>,
   problems: Problems,
 ): Map<string, string> {
   const given = new Map<string, string>();
@@ -58,12 +58,12 @@ export function readArguments(
 
 interface Match {
   readonly name: string;
-  readonly takes: Takes;
+  readonly takes: FlagArgument;
   /** Written as --no-name. */
   readonly negated: boolean;
 }
 
-function findOption(typed: string, options: ReadonlyMap<string, Takes>): Match | null {
+function findOption(typed: string, options: ReadonlyMap<string, FlagArgument>): Match | null {
   const name = typed.toLowerCase().replaceAll('_', '-');
   const takes = options.get(name);
   if (takes !== undefined) return { name, takes, negated: false };
@@ -74,10 +74,10 @@ function findOption(typed: string, options: ReadonlyMap<string, Takes>): Match |
 }
 
 function takeValues(
-  takes: Takes,
+  takes: FlagArgument,
   argv: readonly string[],
   at: number,
-  options: ReadonlyMap<string, Takes>,
+  options: ReadonlyMap<string, FlagArgument>,
 ): string[] {
   const next = argv[at];
   if (takes === 'secrets') return takeSecretWords(argv, at, options);
@@ -94,7 +94,7 @@ function takeValues(
 function takeSecretWords(
   argv: readonly string[],
   at: number,
-  options: ReadonlyMap<string, Takes>,
+  options: ReadonlyMap<string, FlagArgument>,
 ): string[] {
   const isOption = (word: string): boolean => {
     const name = /^--?([A-Za-z][A-Za-z0-9._-]*)(?:=|$)/.exec(word)?.[1];

@@ -51,14 +51,14 @@ export interface Setting<T = unknown> {
   readonly isLegacy?: boolean;
 }
 
-export type Extra = Omit<Setting, 'path' | 'kind' | 'fallback' | 'help'>;
+export type SettingOptions = Omit<Setting, 'path' | 'kind' | 'fallback' | 'help'>;
 
 export function setting<T>(
   path: string,
   kind: Kind<T>,
   fallback: string,
   help: string,
-  extra: Extra = {},
+  extra: SettingOptions = {},
 ): Setting<T> {
   return { path, kind, fallback, help, ...extra };
 }

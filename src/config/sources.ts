@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { reasonOf } from '../base/errors.js';
 import { nearest } from '../base/suggest.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
-import { readArguments, type Takes } from './arguments.js';
+import { type FlagArgument, readArguments } from './arguments.js';
 import { InvalidValue, Problems, shown } from './problem.js';
 import { readSecret } from './secret-file.js';
 import { isKubernetesServiceVariable } from './service-variables.js';
@@ -47,7 +47,7 @@ export interface Rule<R extends Rows> {
 }
 
 /** Defaults computed from other settings, evaluated in declaration order. */
-export type Derived<R extends Rows> = {
+export type DerivedDefaults<R extends Rows> = {
   readonly [K in keyof R]?: (loaded: Loaded<R>) => string;
 };
 
@@ -72,7 +72,7 @@ export function readCommand<R extends Rows, T>(
   return { do: options.get('check-config') === 'true' ? 'check' : 'run', config };
 }
 
-const COMMON_OPTIONS: ReadonlyMap<string, Takes> = new Map([
+const COMMON_OPTIONS: ReadonlyMap<string, FlagArgument> = new Map([
   ['config', 'value'],
   ...['check-config', 'help', 'version'].map((name) => [name, 'boolean'] as const),
 ]);
@@ -91,7 +91,7 @@ export class Sources<R extends Rows> {
 
   /** Parses the command line into raw values by option name. */
   readOptions(argv: readonly string[]): Map<string, string> {
-    const takes = (row: Setting): Takes => {
+    const takes = (row: Setting): FlagArgument => {
       if (row.kind.name === 'true|false') return 'boolean';
       if (row.secret === true) return row.kind.isList ? 'secrets' : 'secret';
       return row.kind.isList ? 'words' : 'value';
@@ -243,7 +243,7 @@ export class Sources<R extends Rows> {
   }
 
   /** Throws ConfigError with all problems. */
-  finish(rules: readonly Rule<R>[], derived: Derived<R>): Loaded<R> {
+  finish(rules: readonly Rule<R>[], derived: DerivedDefaults<R>): Loaded<R> {
     const values: Record<string, unknown> = {};
     const origins: Record<string, SettingSource> = {};
     const isBad = (key: PropertyKey): boolean =>

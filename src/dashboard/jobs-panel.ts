@@ -16,7 +16,13 @@ import { button, byId, setText } from './element.js';
 import { count, duration, list, relativeTime } from './format.js';
 import type { TableColumn } from './item-table.js';
 import { payloadIn, RawPayload } from './payload.js';
-import { type Action, type ActionTarget, type Changed, pluralize, WorkList } from './work-list.js';
+import {
+  type Action,
+  type ActionTarget,
+  type BulkChangeResult,
+  pluralize,
+  WorkList,
+} from './work-list.js';
 
 const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
   ['dead', 'Failed'],
@@ -248,7 +254,7 @@ export class JobsPanel {
     name: ActionName,
     chosen: ActionTarget,
     values: Readonly<Record<string, string>>,
-  ): Promise<Changed> {
+  ): Promise<BulkChangeResult> {
     const some = 'ids' in chosen ? { job_ids: chosen.ids } : { place: chosen.state };
     const { count: changed, unchanged = [] } = await this.#connection.change<{
       count: number;

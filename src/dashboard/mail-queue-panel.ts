@@ -16,7 +16,7 @@ import { ItemTable, type TableColumn } from './item-table.js';
 import {
   type Action,
   type ActionTarget,
-  type Changed,
+  type BulkChangeResult,
   pluralize,
   type SearchFilter,
   WorkList,
@@ -190,7 +190,7 @@ export class MailQueuePanel {
     ];
   }
 
-  #applyAction(name: ActionName, chosen: ActionTarget): Promise<Changed> {
+  #applyAction(name: ActionName, chosen: ActionTarget): Promise<BulkChangeResult> {
     if ('ids' in chosen) return this.#connection.change(name, chosen);
     const { state, sought } = chosen;
     // The Waiting tab spans several states. The server picks those that the action applies to.

@@ -14,7 +14,7 @@ export type ActionTarget =
   | { readonly ids: readonly string[] }
   | { readonly state: string; readonly sought: SearchFilter };
 
-export interface Changed {
+export interface BulkChangeResult {
   readonly changed: number;
   /** Ids of the selected items that were not changed. */
   readonly unchanged?: readonly string[];
@@ -33,7 +33,7 @@ export interface Action {
   readonly run: (
     chosen: ActionTarget,
     values: Readonly<Record<string, string>>,
-  ) => Promise<Changed>;
+  ) => Promise<BulkChangeResult>;
 }
 
 export interface WorkListOptions<Item> {
@@ -125,7 +125,7 @@ export class WorkList<Item> {
     this.#updateControls();
   }
 
-  #reportResult({ changed, unchanged = [] }: Changed, done: string): void {
+  #reportResult({ changed, unchanged = [] }: BulkChangeResult, done: string): void {
     const { what, notify } = this.#options;
     const others = unchanged.length === 0 ? '' : ` ${conflictText(unchanged.length)}`;
     const isLate = changed === 0 && others !== '';

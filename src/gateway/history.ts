@@ -1,9 +1,9 @@
 // Merges the members' statistics of the last hour, for the dashboard's charts.
 
 import {
+  type ChartSeries,
   type HourReport,
   LINES,
-  type Line,
   STEP_SECONDS,
   STEPS,
 } from '../store/server/info/last-hour.js';
@@ -21,7 +21,7 @@ export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
     );
     return [line, values];
   });
-  const all = Object.fromEntries(lines) as Record<Line, (number | null)[]>;
+  const all = Object.fromEntries(lines) as Record<ChartSeries, (number | null)[]>;
   return { step: STEP_SECONDS, until: until * STEP_SECONDS, ...all };
 }
 

@@ -4,7 +4,7 @@
 
 import { Cron } from 'croner';
 
-export interface Times {
+export interface CronTimes {
   /** The first run time after `ms`, or null if there is none. */
   next(ms: number): number | null;
   /** The last run time at or before `ms`, or null if there is none. */
@@ -15,7 +15,7 @@ export interface Times {
 const knownZones = new Set<string>();
 
 /** Throws if the expression or the time zone, such as Europe/Berlin, is invalid. */
-export function cronTimes(expression: string, timeZone: string): Times {
+export function cronTimes(expression: string, timeZone: string): CronTimes {
   try {
     if (!knownZones.has(timeZone.toLowerCase())) new Intl.DateTimeFormat('en', { timeZone });
     knownZones.add(timeZone.toLowerCase());
@@ -53,7 +53,7 @@ function expandStepRanges(expression: string): string {
 }
 
 /** Aligns runs to the Unix epoch, so that all processes compute the same times. */
-export function intervalTimes(everyMs: number): Times {
+export function intervalTimes(everyMs: number): CronTimes {
   const latest = (ms: number): number => Math.floor(ms / everyMs) * everyMs;
   return { next: (ms) => latest(ms) + everyMs, latest };
 }

@@ -25,7 +25,7 @@ export interface NodeCredentials {
 }
 
 /** A command name and its arguments. */
-export type Words = readonly (string | number | Buffer)[];
+export type CommandWords = readonly (string | number | Buffer)[];
 
 /** Longer than any administrative command takes (store/replica/membership/administration.ts). */
 const REPLY_TIMEOUT_MS = 40_000;
@@ -74,12 +74,12 @@ export class NodeClient {
   }
 
   /** Resolves with the reply. Rejects with the error of the node, or with UnreachableError. */
-  ask([word, ...args]: Words, withinMs = REPLY_TIMEOUT_MS): Promise<unknown> {
+  ask([word, ...args]: CommandWords, withinMs = REPLY_TIMEOUT_MS): Promise<unknown> {
     return this.#awaitReply(withinMs, this.#redis.call(String(word), args));
   }
 
   /** Like ask(), but returns binary replies. */
-  askBytes([word, ...args]: Words): Promise<Buffer | null> {
+  askBytes([word, ...args]: CommandWords): Promise<Buffer | null> {
     const reply = this.#redis.callBuffer(String(word), ...args);
     return this.#awaitReply(REPLY_TIMEOUT_MS, reply as Promise<Buffer | null>);
   }

@@ -14,7 +14,12 @@ import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { CliError, UnreachableError } from './errors.js';
-import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from './node-client.js';
+import {
+  type CommandWords,
+  type NodeAddress,
+  NodeClient,
+  type NodeCredentials,
+} from './node-client.js';
 import type { Terminal } from './terminal.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -61,12 +66,12 @@ export class CliSession {
   readonly variable = (name: string): string | undefined => this.terminal.env[name];
 
   /** Sends a command to the first reachable node. Fails over once if that node is not ready. */
-  ask(words: Words, withinMs?: number): Promise<unknown> {
+  ask(words: CommandWords, withinMs?: number): Promise<unknown> {
     return this.#withFailover((client) => client.ask(words, withinMs));
   }
 
   /** Like ask(), but returns binary replies. */
-  askBytes(words: Words): Promise<Buffer | null> {
+  askBytes(words: CommandWords): Promise<Buffer | null> {
     return this.#withFailover((client) => client.askBytes(words));
   }
 

@@ -4,10 +4,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { CliError, LoginRejectedError, UnreachableError } from '../admin/errors.js';
 import {
+  type CommandWords,
   type NodeAddress,
   NodeClient,
   type NodeCredentials,
-  type Words,
 } from '../admin/node-client.js';
 import { configNumber, isErrorReply, parseInfo, type SourceInfo } from './info.js';
 
@@ -78,7 +78,7 @@ export class Source {
   }
 
   /** Rejects with a CliError that names this server and the command. */
-  ask(words: Words): Promise<unknown> {
+  ask(words: CommandWords): Promise<unknown> {
     return this.withClient((client) => client.ask(words)).catch((error: unknown) => {
       if (!isErrorReply(error)) throw error;
       throw new CliError(`${this.address} refuses ${words[0]}: ${error.message}`);

@@ -7,7 +7,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
-import type { NodeClient, Words } from '../admin/node-client.js';
+import type { CommandWords, NodeClient } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
 import { configNumber, isErrorReply, keyCounts, parseInfo, type SourceInfo } from './info.js';
 import { quoteKey, requestBytes, splitCommand } from './large-values.js';
@@ -197,7 +197,7 @@ export class ImportTarget {
   }
 
   /** Retries while the cluster is unavailable, unless `isDone` finds that an attempt succeeded. */
-  async ask(words: Words, isDone = async (): Promise<boolean> => false): Promise<unknown> {
+  async ask(words: CommandWords, isDone = async (): Promise<boolean> => false): Promise<unknown> {
     const until = Date.now() + RETRY_TIMEOUT_MS;
     for (let attempt = 0; ; attempt++) {
       try {

@@ -11,7 +11,7 @@ import {
   type OptionKinds,
   oneOf,
 } from '../../base/options.js';
-import { cronTimes, intervalTimes, type Times } from '../../platform/calendar.js';
+import { type CronTimes, cronTimes, intervalTimes } from '../../platform/calendar.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { isoTime } from '../../platform/iso-time.js';
 import {
@@ -67,7 +67,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly name: string;
   readonly #queue: JobQueue<Payload, Result>;
   readonly #buildJob: (at: number) => RepeatedJob<Payload>;
-  readonly #runTimes: Times;
+  readonly #runTimes: CronTimes;
   readonly #plan: SchedulePlan;
   readonly #missedRunPolicy: ScheduleOptions['missed'];
   readonly #onError: (error: unknown) => void;
@@ -195,7 +195,7 @@ export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
   return { ...job, payload: new JsonText(payloadText) };
 }
 
-function runTimesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): Times {
+function runTimesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): CronTimes {
   if ((cron === undefined) === (everyMs === undefined)) {
     throw invalidJobError('a schedule needs either cron or everyMs');
   }

@@ -6,14 +6,14 @@ import { parseDomainEntry } from './domains.js';
 import { isInNetworks, type Network, parseNetwork } from './networks.js';
 
 /** A network, or a lower-case ASCII domain that also matches its subdomains. */
-export type Listed = Network | string;
+export type AccessListEntry = Network | string;
 
 const DOMAIN = /^(?=.*[a-z])[a-z0-9-]+(?:\.[a-z0-9-]+)*$/i;
 
 /** RFC 1035 section 2.3.4. */
 const DOMAIN_LENGTH_MAX = 255;
 
-export const listed: Kind<Listed> = kind(
+export const listed: Kind<AccessListEntry> = kind(
   'network|domain',
   'addresses, networks such as 10.0.0.0/8, or domains such as example.org',
   (text) => {
@@ -26,7 +26,7 @@ export const listed: Kind<Listed> = kind(
 );
 
 /** A warning if smtp.allow contains domains, which any client can put into MAIL FROM. */
-export function allowWarnings(allow: readonly Listed[]): string[] {
+export function allowWarnings(allow: readonly AccessListEntry[]): string[] {
   const domains = allow.filter((entry) => typeof entry === 'string');
   if (domains.length === 0) return [];
   const which =
@@ -41,7 +41,7 @@ export class AccessList {
   readonly #networks: readonly Network[];
   readonly #domains: ReadonlySet<string>;
 
-  constructor(entries: readonly Listed[]) {
+  constructor(entries: readonly AccessListEntry[]) {
     this.#networks = entries.filter((entry) => typeof entry !== 'string');
     this.#domains = new Set(entries.filter((entry) => typeof entry === 'string'));
   }

@@ -7,7 +7,7 @@ import { joined, refusedBy, type SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import type { Outgoing } from './smtp/sending.js';
 
-export interface Tried {
+export interface AttemptResult {
   readonly is: 'tried';
   readonly result: SentTo;
   /** A server may have the message, so no other server may get it in this attempt. */
@@ -25,7 +25,7 @@ export class Dispatcher {
     this.#nextHops = nextHops;
   }
 
-  async send(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
+  async send(request: DeliveryRequest, content: MessageContent): Promise<AttemptResult | Wait> {
     const first = await this.#sendWithPermit(request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
@@ -47,7 +47,10 @@ export class Dispatcher {
     return { ...second, result: joined([settled, second.result]) };
   }
 
-  async #sendWithPermit(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
+  async #sendWithPermit(
+    request: DeliveryRequest,
+    content: MessageContent,
+  ): Promise<AttemptResult | Wait> {
     const { to, recipients } = request;
     let permit: Permit | null = null;
     let result: SentTo;

@@ -7,10 +7,10 @@ import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Unit } from './leases.js';
 import { takeUnits } from './scripts.js';
-import type { Use } from './uses.js';
+import type { ApplicableLimit } from './uses.js';
 
 /** An event's charge to one limit. */
-export type UsedUnit = Use & Unit;
+export type UsedUnit = ApplicableLimit & Unit;
 
 export interface LimitDecision {
   /** The first unit whose limit is exceeded; undefined if all were taken. */

@@ -6,7 +6,7 @@ import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 
-export interface Renamed {
+export interface CounterRename {
   readonly before: string;
   readonly key: string;
   /** How long the old counter stays relevant. */
@@ -27,7 +27,7 @@ export class CounterMigration {
   }
 
   /** Migrates these counters if necessary. Never rejects. */
-  async carry(counters: readonly Renamed[]): Promise<void> {
+  async carry(counters: readonly CounterRename[]): Promise<void> {
     const { spreadAt } = this.#store;
     if (spreadAt === null) return;
     const now = this.#clock.monotonic();
@@ -36,7 +36,7 @@ export class CounterMigration {
     await Promise.all(recent.map((counter) => this.#migrateOnce(counter)));
   }
 
-  #migrateOnce(counter: Renamed): Promise<void> {
+  #migrateOnce(counter: CounterRename): Promise<void> {
     const known = this.#migrations.get(counter.key);
     if (known !== undefined) return known;
     const carried = this.#moveCounter(counter).catch((error: unknown) => {
@@ -48,7 +48,7 @@ export class CounterMigration {
   }
 
   /** Safe to race: a slower node finds that the new key exists or that the old key is gone. */
-  async #moveCounter({ before, key }: Renamed): Promise<void> {
+  async #moveCounter({ before, key }: CounterRename): Promise<void> {
     const store = this.#store;
     const [value, ms] = await Promise.all([
       store.run('dump', (client) => client.dumpBuffer(before)),

@@ -6,7 +6,7 @@ import { asciiText } from '../../base/text-encoding.js';
 import type { Kind } from '../../config/kinds.js';
 import { ConfigError, InvalidValue } from '../../config/problem.js';
 import { readSmallFile } from '../../platform/small-file.js';
-import { AccessList, type Listed } from '../address/access-list.js';
+import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { tagPrefixes } from '../address/tags.js';
 import { formatWarnings, type LineWarning, listLines } from '../list-file.js';
@@ -20,7 +20,7 @@ export const EXEMPTION_FILES = {
 type FileSetting = keyof typeof EXEMPTION_FILES;
 
 interface ExemptionSettings extends Readonly<Record<FileSetting, readonly string[]>> {
-  readonly greylistClients: readonly (Listed | RegExp)[];
+  readonly greylistClients: readonly (AccessListEntry | RegExp)[];
 }
 
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
@@ -41,7 +41,7 @@ export class GreylistExemptions {
       ...this.#readEntries(config, 'greylistClientFiles', exemptClient),
     ];
     this.#clients = new AccessList(
-      clients.filter((one): one is Listed => !(one instanceof RegExp)),
+      clients.filter((one): one is AccessListEntry => !(one instanceof RegExp)),
     );
     this.#clientPatterns = clients.filter((one) => one instanceof RegExp);
     const recipients = this.#readEntries(config, 'greylistRecipientFiles', exemptRecipient);

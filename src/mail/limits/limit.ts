@@ -55,13 +55,13 @@ export interface Limit {
  */
 export interface LimitRow {
   readonly name: string;
-  readonly of: Word<Counted>;
-  readonly by: Word<Subject>;
+  readonly of: SuggestedString<Counted>;
+  readonly by: SuggestedString<Subject>;
   readonly max: number | string;
   /** The period that `max` applies to, such as `1h`. Required except for `open-connections`. */
   readonly per?: string | undefined;
   /** Default: `token-bucket` for bytes, otherwise `sliding-window` */
-  readonly algorithm?: Word<Algorithm> | undefined;
+  readonly algorithm?: SuggestedString<Algorithm> | undefined;
   /** The capacity of a token bucket. Default: `max` */
   readonly burst?: number | string | undefined;
   /** How long all requests are rejected once the limit is exceeded. Default: no lockout */
@@ -72,11 +72,11 @@ export interface LimitRow {
    * Behaviour during a store outage: fail `open`, fail `closed`, or let each node enforce an equal
    * `share` of the limit. Default: share
    */
-  readonly when_store_is_away?: Word<Limit['whenStoreIsAway']> | undefined;
+  readonly when_store_is_away?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
 }
 
 /** Accepts any string, but lets editors suggest the values of T. Validated at run time. */
-export type Word<T extends string> = T | (string & Record<never, never>);
+export type SuggestedString<T extends string> = T | (string & Record<never, never>);
 
 /** The open connections of a crashed node stop counting after this time. */
 export const LEASE_MS = 60_000;

@@ -16,7 +16,7 @@ import { LocalLimiter } from './local-limiter.js';
 import type { OverrideCache } from './override-cache.js';
 import { exceedsCapacity, limitUnavailable, reached } from './refusal.js';
 import { refundUnits, returnUnits } from './scripts.js';
-import { type Caller, type Use, usesOf } from './uses.js';
+import { type ApplicableLimit, type Caller, usesOf } from './uses.js';
 
 /** The result of charging an event to the rate limits. */
 export interface Taken {
@@ -184,7 +184,9 @@ export class RateLimits {
       .then(
         (reply) => reply as MessageOutcome,
         (error: unknown) => {
-          log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
+          log.debug('Rate limit adjustment failed; the message counts as sent', {
+            reason: reasonOf(error),
+          });
           return null;
         },
       );
@@ -247,7 +249,7 @@ export class RateLimits {
       member: nameOf?.(use.limit.of) ?? own,
     }));
     // Sliding windows detect duplicates, so the script must check them first.
-    const isWindow = ({ limit }: Use): boolean => limit.algorithm === 'sliding-window';
+    const isWindow = ({ limit }: ApplicableLimit): boolean => limit.algorithm === 'sliding-window';
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
 
@@ -299,7 +301,7 @@ export class RateLimits {
     return this.#options.reached ?? reached;
   }
 
-  #refuse({ limit, key, subject }: Use, refusal: SmtpReply): Receipt {
+  #refuse({ limit, key, subject }: ApplicableLimit, refusal: SmtpReply): Receipt {
     const { onReached, log, clock, logsRefusals = true } = this.#options;
     onReached(limit.name);
     if (

@@ -2,11 +2,11 @@
 
 import { type Kind, kind, list } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
-import type { Listed } from '../address/access-list.js';
+import type { AccessListEntry } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { parseLooseNetwork, parseNetwork } from '../address/networks.js';
 
-export const exemptClient: Kind<Listed | RegExp> = kind(
+export const exemptClient: Kind<AccessListEntry | RegExp> = kind(
   'domain|network|/regex/',
   'a domain of client names, an address or network, or a /regular expression/',
   (text) => {

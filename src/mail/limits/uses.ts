@@ -17,7 +17,7 @@ export interface Caller {
 }
 
 /** A limit that applies to an event. */
-export interface Use {
+export interface ApplicableLimit {
   readonly limit: Limit;
   readonly subject: string;
   readonly key: string;
@@ -37,7 +37,7 @@ export function usesOf(
   of: readonly Counted[],
   caller: Caller,
   overrides?: Pick<OverrideCache, 'limitFor'>,
-): Use[] {
+): ApplicableLimit[] {
   if (!limits.some((row) => of.includes(row.of))) return [];
   return limits.flatMap((row) => {
     const subject = of.includes(row.of) ? subjectOf(row, caller) : '';

@@ -8,7 +8,7 @@ import { NodeLink, type NodeLinkOptions } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import { isLeaving, type NodeReply } from './reply.js';
 
-export interface Greeted {
+export interface GreetedLink {
   readonly link: NodeLink;
   readonly greeting: NodeReply;
 }
@@ -42,7 +42,7 @@ export class NodeConnector {
   }
 
   /** The link counts as a session of the node until it is closed. Rejects with LinkLostError. */
-  open(node: ProxyNode, hello: ProxiedClient): Promise<Greeted> {
+  open(node: ProxyNode, hello: ProxiedClient): Promise<GreetedLink> {
     const onData = (): void => {
       node.hasSentData = true;
     };
@@ -54,7 +54,7 @@ export class NodeConnector {
     node: ProxyNode,
     hello: ProxiedClient,
     about: Pick<NodeLinkOptions, 'links' | 'onData'>,
-  ): Promise<Greeted> {
+  ): Promise<GreetedLink> {
     const { key, pool, clock, replyTimeoutMs: replyMs } = this.#options;
     const { connectTimeoutMs, farTimeoutMs } = this.#options;
     const connectMs = pool.isFar(node) ? farTimeoutMs : connectTimeoutMs;

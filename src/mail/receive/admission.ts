@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import type { UserList } from '../access/auth.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
-import { AccessList, type Listed } from '../address/access-list.js';
+import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
 import type { Dnsbls } from '../filter/dnsbl.js';
@@ -26,8 +26,8 @@ export interface ClientIdentity {
 }
 
 export interface AdmissionOptions {
-  readonly allow: readonly Listed[];
-  readonly deny: readonly Listed[];
+  readonly allow: readonly AccessListEntry[];
+  readonly deny: readonly AccessListEntry[];
   /** Addresses of load balancers that use the PROXY protocol. */
   readonly proxyFrom: readonly string[];
   readonly limits: RateLimits;

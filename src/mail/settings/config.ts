@@ -4,7 +4,7 @@
 import { discoverySecretProblem } from '../../client/connection/store-url.js';
 import { InvalidValue } from '../../config/problem.js';
 import {
-  type Derived,
+  type DerivedDefaults,
   type Invocation,
   type Loaded,
   type ParsedInvocation,
@@ -70,7 +70,7 @@ function splitNextHopPort(sources: Sources<MailSettings>): void {
   if (found.port !== null) sources.give(nextHopPort, { ...given, text: String(found.port) });
 }
 
-function computedDefaults(machineName: string): Derived<MailSettings> {
+function computedDefaults(machineName: string): DerivedDefaults<MailSettings> {
   return {
     nodeId: () => machineName,
     hostname: () => machineName,

@@ -1,11 +1,11 @@
 // Settings of version 0.1.0 that have been replaced. legacy-translation.ts converts them.
 
 import { choice, duration, integer, list, text } from '../../config/kinds.js';
-import { type Extra, setting } from '../../config/setting.js';
+import { type SettingOptions, setting } from '../../config/setting.js';
 
 const domain = text('domain', 'a domain such as example.org');
 const address = text('address', 'an IP address');
-const legacy: Extra = { isLegacy: true };
+const legacy: SettingOptions = { isLegacy: true };
 
 export const legacySettings = {
   recipientDomains: setting('smtp.recipient_domains', list(domain), '', '', legacy),

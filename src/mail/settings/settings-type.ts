@@ -1,7 +1,7 @@
 // The type of SharedMail's settings. `npx vitest run test/unit/config -u` generates the members of
 // the interface from settings.ts.
 
-import type { LimitRow, Word } from '../limits/limit.js';
+import type { LimitRow, SuggestedString } from '../limits/limit.js';
 import type { DeliveryRows } from './setting-rows.js';
 
 /** A duration with units, such as `1h30m`. */
@@ -158,7 +158,7 @@ export interface SharedMailSettings {
      * With a larger queue, new mail gets 452; auto: half of the store's memory limit; 0: no limit.
      * Default: auto
      */
-    readonly max_size?: Word<'size' | 'auto'> | undefined;
+    readonly max_size?: SuggestedString<'size' | 'auto'> | undefined;
     /** Time in the queue after which the sender gets one delay warning. Default: 4h */
     readonly delay_warning?: Duration | undefined;
     /** A worker that does not renew its lease within this time is considered dead. Default: 60s */
@@ -208,7 +208,7 @@ export interface SharedMailSettings {
      * Recipient verification for untrusted clients and domains without a list; always: 450 if the
      * next hop is unavailable. Default: if-reachable
      */
-    readonly ask_next_hop?: Word<'never' | 'if-reachable' | 'always'> | undefined;
+    readonly ask_next_hop?: SuggestedString<'never' | 'if-reachable' | 'always'> | undefined;
     /**
      * Sender of recipient verification probes; the default domain is smtp.hostname; <>: the null
      * sender. Default: double-bounce
@@ -219,7 +219,7 @@ export interface SharedMailSettings {
     /** HTTP address of an rspamd that checks each message, such as http://127.0.0.1:11333. */
     readonly url?: string | undefined;
     /** What to do with mail while rspamd is unavailable; defer: 451. Default: defer */
-    readonly when_away?: Word<'defer' | 'accept'> | undefined;
+    readonly when_away?: SuggestedString<'defer' | 'accept'> | undefined;
     /** How long rspamd may take; less than nodes.reply_timeout of helios-proxy. Default: 20s */
     readonly timeout?: Duration | undefined;
     /** Larger messages pass unchecked; keep it at or below max_message of rspamd. Default: 50mb */
@@ -236,7 +236,7 @@ export interface SharedMailSettings {
      * Outbound TLS policy; opportunistic: if the server offers it, with any certificate. Default:
      * opportunistic
      */
-    readonly tls?: Word<'none' | 'opportunistic' | 'required' | 'implicit'> | undefined;
+    readonly tls?: SuggestedString<'none' | 'opportunistic' | 'required' | 'implicit'> | undefined;
     /** TLS policy by recipient domain or next hop: bank.example:required. */
     readonly tls_rules?: Items<'domain' | 'tls'> | undefined;
     /** Check the certificate when TLS is required or implicit. Default: true */
@@ -309,8 +309,8 @@ export interface SharedMailSettings {
   };
   readonly log?: {
     /** Minimum log level. Default: info */
-    readonly level?: Word<'debug' | 'info' | 'warn' | 'error' | 'silent'> | undefined;
+    readonly level?: SuggestedString<'debug' | 'info' | 'warn' | 'error' | 'silent'> | undefined;
     /** Log format. Default: text */
-    readonly format?: Word<'text' | 'json'> | undefined;
+    readonly format?: SuggestedString<'text' | 'json'> | undefined;
   };
 }

@@ -6,7 +6,7 @@ import type { Peer } from '../../config/peers.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { Setting } from '../../config/setting.js';
 import {
-  type Derived,
+  type DerivedDefaults,
   type Invocation,
   type Loaded,
   type ParsedInvocation,
@@ -120,7 +120,7 @@ function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unk
 
 const LOCAL = '127.0.0.1';
 
-const DERIVED: Derived<AtlasSettings> = {
+const DERIVED: DerivedDefaults<AtlasSettings> = {
   raftAddr: ({ values }) => (values.discoveryMdns ? ':7000' : ATLASD.rows.raftAddr.fallback),
   listen: ({ values, origins }) =>
     defaultListenAddress(values, origins.gatewayListen.label === '--http-addr'),

@@ -3,7 +3,7 @@
 // promise behaviour that Helios lacks, only the default is accepted.
 
 import { ANY, boolean, choice, integer, type Kind, kind, size } from '../../config/kinds.js';
-import { type Extra, type Setting, setting } from '../../config/setting.js';
+import { type Setting, type SettingOptions, setting } from '../../config/setting.js';
 import { savePoints } from './redis-kinds.js';
 
 type Known = readonly [kind: Kind<unknown>, fallback: string];
@@ -11,7 +11,11 @@ type Known = readonly [kind: Kind<unknown>, fallback: string];
 type KnownOrFixed = Known | readonly [...Known, fixed: string];
 
 /** Each key of `rows` is a parameter name, optionally followed by its legacy alias. */
-function known(common: Extra, rows: Readonly<Record<string, KnownOrFixed>>, help = ''): Setting[] {
+function known(
+  common: SettingOptions,
+  rows: Readonly<Record<string, KnownOrFixed>>,
+  help = '',
+): Setting[] {
   return Object.entries(rows).map(([names, [of, fallback, fixed]]) => {
     const [redis, alias] = names.split(' ') as [string, string?];
     const more = { ...(alias === undefined ? {} : { alias }), ...(fixed ? { fixed } : {}) };

@@ -138,7 +138,9 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(isAllowed(await send(limits, 15_000))).toBe(true);
     expect((await send(limits, 6_000)).refusal?.responseCode).toBe(452);
     expect(isAllowed(await send(limits, 5_000))).toBe(true);
-    expect(String((await send(limits, 20_481)).refusal)).toMatch(/5\.3\.4 This is more than the l/);
+    expect(String((await send(limits, 20_481)).refusal)).toMatch(
+      /5\.3\.4 Request exceeds the entire/,
+    );
   });
 
   it('allows events again after the window has passed', async () => {

@@ -6,7 +6,7 @@ import { InvalidValue } from '../../../config/problem.js';
 import { type Info, infoOf, keysIn, numberIn } from '../cluster-view.js';
 import { CliError, UnreachableError } from '../errors.js';
 import { peerFields } from '../members.js';
-import { type NodeAddress, NodeClient, type Words } from '../node-client.js';
+import { type CommandWords, type NodeAddress, NodeClient } from '../node-client.js';
 import type { CliSession } from '../session.js';
 
 export interface ShardView {
@@ -118,7 +118,7 @@ export class ShardClients {
   }
 
   /** Sends a command to the first reachable member of the shard. */
-  async ask(shard: ShardView, words: Words): Promise<unknown> {
+  async ask(shard: ShardView, words: CommandWords): Promise<unknown> {
     return (await this.#clientForShard(shard)).ask(words);
   }
 

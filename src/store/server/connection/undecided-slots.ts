@@ -4,7 +4,7 @@
 import type { Timer } from '../../../platform/clock.js';
 import { movedTo, type Undecided } from '../../machine/sharding/slot-guard.js';
 import type { ErrorReply } from '../../resp/reply.js';
-import { type Connected, reachedBy } from '../instruments/client-port.js';
+import { type ConnectedClient, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 
 /** After this time, clients get TRYAGAIN. */
@@ -44,7 +44,7 @@ export class UndecidedSlots {
   }
 
   /** Rewrites MOVED to name the host and port that this client can reach. */
-  errorFor(client: Connected, error: ErrorReply): ErrorReply {
+  errorFor(client: ConnectedClient, error: ErrorReply): ErrorReply {
     const { settings, group } = this.#server;
     const { map } = group.machine.slots;
     if (map === null || error.code !== 'MOVED') return error;

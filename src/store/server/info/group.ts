@@ -3,7 +3,7 @@
 
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies } from '../../replica/group.js';
-import { type Connected, hostFor } from '../instruments/client-port.js';
+import { type ConnectedClient, hostFor } from '../instruments/client-port.js';
 import type { Topology } from '../instruments/topology.js';
 import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
@@ -13,7 +13,7 @@ import type { InfoField } from './format.js';
  * there are Redis replicas, offsets are bytes of their stream, and a member lags by one byte per
  * missing entry.
  */
-export function replicationFields(server: Server, client: Connected): InfoField[] {
+export function replicationFields(server: Server, client: ConnectedClient): InfoField[] {
   const { group, topology, instruments, replication } = server;
   const status = group.status();
   const isMaster = topology.isMasterFor(client);
@@ -38,7 +38,7 @@ export function replicationFields(server: Server, client: Connected): InfoField[
 /** Lists this node's Redis replicas and, on the master, the other members. */
 export function replicasOf(
   { group, topology, replication }: Server,
-  client: Connected,
+  client: ConnectedClient,
 ): ReplicaStatus[] {
   const members = topology.isMaster ? topology.members.filter(({ isSelf }) => !isSelf) : [];
   const ahead = replication === null ? 0 : replication.offset - group.status().lastIndex;
@@ -53,7 +53,7 @@ export function replicasOf(
   ];
 }
 
-function replicaFields(server: Server, client: Connected): InfoField[] {
+function replicaFields(server: Server, client: ConnectedClient): InfoField[] {
   const rows = replicasOf(server, client);
   const members = server.topology.isMaster ? server.topology.members : [];
   const away = members.filter(({ isSelf, connected }) => !isSelf && !connected).length;
@@ -66,7 +66,11 @@ function replicaFields(server: Server, client: Connected): InfoField[] {
   ];
 }
 
-function masterFields({ leader }: Topology, status: GroupStatus, client: Connected): InfoField[] {
+function masterFields(
+  { leader }: Topology,
+  status: GroupStatus,
+  client: ConnectedClient,
+): InfoField[] {
   // After a reconnect some clients (node-redis 3) send nothing before the link is up.
   const down = status.leaderId === '' || status.behind || status.unsure;
   return [

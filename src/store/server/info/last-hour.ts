@@ -9,10 +9,10 @@ export const STEPS = 360;
 
 /** Requests per second, then median latencies in µs, which only the leader records. */
 export const LINES = ['writes', 'reads', 'queue', 'fsync', 'commit', 'apply'] as const;
-export type Line = (typeof LINES)[number];
+export type ChartSeries = (typeof LINES)[number];
 
 /** The series in wire format, ending at step `until`. Null marks a missing value. */
-export type HourReport = Readonly<Record<Line, readonly (number | null)[]>> & {
+export type HourReport = Readonly<Record<ChartSeries, readonly (number | null)[]>> & {
   /** Steps since 1970. */
   readonly until: number;
 };
@@ -61,7 +61,7 @@ export class LastHour {
       );
       return [name, ordered.map((value) => (Number.isNaN(value) ? null : Math.round(value)))];
     });
-    return { until, ...(Object.fromEntries(lines) as Record<Line, (number | null)[]>) };
+    return { until, ...(Object.fromEntries(lines) as Record<ChartSeries, (number | null)[]>) };
   }
 
   #now(): number {
@@ -78,11 +78,11 @@ export class LastHour {
     [this.#writes, this.#reads, this.#since] = [writes, reads, now];
     if (!this.#group.leads) return;
     for (const [name, { count, p50 }] of Object.entries(this.#group.latencies())) {
-      if (count > 0) this.#note(name as Line, p50);
+      if (count > 0) this.#note(name as ChartSeries, p50);
     }
   }
 
-  #note(line: Line, value: number): void {
+  #note(line: ChartSeries, value: number): void {
     this.#values.get(line)![this.#step % STEPS] = value;
   }
 }

@@ -3,7 +3,7 @@
 
 import { isWildcard } from '../../../config/endpoint.js';
 import { hasPlainPort } from '../../settings/client-ports.js';
-import { type Connected, modeFor } from '../instruments/client-port.js';
+import { type ConnectedClient, modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
 import type { Server } from '../server.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
@@ -17,7 +17,7 @@ export function daysLeft({ clock, instruments }: Server): number {
   return end === 0 ? Number.NaN : Math.floor((end - clock.now()) / (1000 * DAY_SECONDS));
 }
 
-export function serverFields(server: Server, client: Connected): InfoField[] {
+export function serverFields(server: Server, client: ConnectedClient): InfoField[] {
   const { identity, process } = server.instruments;
   const now = server.clock.now();
   const uptime = Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000);

@@ -1,14 +1,14 @@
 // The text of INFO. A section is one row in SECTIONS. The sections with counters are made here, the
 // others in group.ts and process.ts.
 
-import type { Connected } from '../instruments/client-port.js';
+import type { ConnectedClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { formatSections, type InfoField, type SectionTitle } from './format.js';
 import { keyspaceFields, persistenceFields, raftFields, replicationFields } from './group.js';
 import { clientFields, cpuFields, memoryFields, serverFields } from './process.js';
 
 interface Section extends SectionTitle {
-  readonly fields: (server: Server, client: Connected) => readonly InfoField[];
+  readonly fields: (server: Server, client: ConnectedClient) => readonly InfoField[];
 }
 
 const SECTIONS: readonly Section[] = [
@@ -37,7 +37,11 @@ function clusterFields({ settings, group }: Server): InfoField[] {
 }
 
 /** The sections named, in the order of the table. Unknown names are ignored. */
-export function infoText(server: Server, client: Connected, asked: readonly string[]): string {
+export function infoText(
+  server: Server,
+  client: ConnectedClient,
+  asked: readonly string[],
+): string {
   return formatSections(SECTIONS, asked, ({ fields }) => fields(server, client));
 }
 

@@ -4,13 +4,13 @@ import { splitHostPort } from '../../../base/host-port.js';
 import type { MemberLocation } from '../../machine/sharding/slot-map.js';
 import type { Settings } from '../settings/settings.js';
 
-export interface Connected {
+export interface ConnectedClient {
   /** `address:port`. */
   readonly local: string;
 }
 
 /** True if the client connected to `port`. Always false for port 0. */
-export function cameThrough({ local }: Connected, port: number): boolean {
+export function cameThrough({ local }: ConnectedClient, port: number): boolean {
   return port !== 0 && local.endsWith(`:${port}`);
 }
 
@@ -28,7 +28,7 @@ export function hostOf(address: string): string {
 type Reachable = Pick<MemberLocation, 'host' | 'port' | 'tlsPort' | 'usesReachedHost'>;
 
 /** Replaces a default loopback host with the address on which the client reached this machine. */
-export function hostFor({ local }: Connected, { host, usesReachedHost }: Reachable): string {
+export function hostFor({ local }: ConnectedClient, { host, usesReachedHost }: Reachable): string {
   if (!usesReachedHost || !isLocalhost(host)) return host;
   const reached = hostOf(local);
   return isLocalhost(reached) ? host : reached;
@@ -36,7 +36,7 @@ export function hostFor({ local }: Connected, { host, usesReachedHost }: Reachab
 
 /** A member with the address that this client can reach. A TLS client gets the TLS port. */
 export function reachedBy<M extends Reachable>(
-  client: Connected,
+  client: ConnectedClient,
   { values }: Settings,
   member: M,
 ): M {
@@ -45,7 +45,7 @@ export function reachedBy<M extends Reachable>(
 }
 
 /** The mode in HELLO and INFO. StackExchange.Redis requires a Sentinel to report `sentinel`. */
-export function modeFor(client: Connected, { values }: Settings, isSharded: boolean): string {
+export function modeFor(client: ConnectedClient, { values }: Settings, isSharded: boolean): string {
   if (cameThrough(client, values.sentinelPort)) return 'sentinel';
   return values.clusterEnabled || isSharded ? 'cluster' : 'standalone';
 }

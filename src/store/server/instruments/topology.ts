@@ -6,7 +6,7 @@ import { InvalidValue } from '../../../config/problem.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
-import { type Connected, isLocalhost, reachedBy } from './client-port.js';
+import { type ConnectedClient, isLocalhost, reachedBy } from './client-port.js';
 
 /** A member with its client address. */
 export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connected' | 'match'> {
@@ -85,7 +85,7 @@ export class Topology {
   }
 
   /** The role that a client sees. Metrics, which have no address, always get the real role. */
-  isMasterFor({ local }: Connected): boolean {
+  isMasterFor({ local }: ConnectedClient): boolean {
     return (this.#settings.values.reportPrimary && local !== '') || this.isMaster;
   }
 
@@ -99,7 +99,7 @@ export class Topology {
   }
 
   /** The primary and the members, with the addresses that this client can reach. */
-  seenBy(client: Connected): TopologyView {
+  seenBy(client: ConnectedClient): TopologyView {
     const seen = (member: TopologyMember): TopologyMember =>
       reachedBy(client, this.#settings, member);
     return { leader: seen(this.primary), members: this.members.map(seen) };

@@ -4,7 +4,7 @@
 import { SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { MemberLocation, SlotMap } from '../../machine/sharding/slot-map.js';
-import { type Connected, reachedBy } from '../instruments/client-port.js';
+import { type ConnectedClient, reachedBy } from '../instruments/client-port.js';
 import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { leaderFirst } from './addresses.js';
@@ -28,7 +28,7 @@ export interface ViewedShard {
 }
 
 /** In slot order, so that every node gives the same reply. */
-export function shardsSeenBy(server: Server, client: Connected): readonly ViewedShard[] {
+export function shardsSeenBy(server: Server, client: ConnectedClient): readonly ViewedShard[] {
   const { topology, settings, group } = server;
   const { map, self } = group.machine.slots;
   const view = (

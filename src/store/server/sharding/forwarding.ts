@@ -155,7 +155,8 @@ class Forwarding {
     const shards = this.#shards;
     const { slots } = shards;
     // Until then, the client's user is one from before this shard was added.
-    if (slots.common.versions.users === 0) throw new Error('its users have not arrived here');
+    if (slots.common.versions.users === 0)
+      throw new Error('ACL users have not been replicated to this shard yet');
     const owner = this.#inDoubt?.owner ?? (slots.commonElsewhere || slots.self);
     if (owner === slots.self) return this.#send(owner, shards.server.group.now(), null);
     // On the shared link, a slow change would delay gossip, migrations and other changes.

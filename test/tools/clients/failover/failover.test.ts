@@ -15,7 +15,8 @@ import {
 } from './systems.js';
 
 /**
- * These clients fail commands when a connection breaks. In Cluster mode, node-redis looks for another master
+ * These clients fail commands when a connection breaks. In Cluster mode, node-redis looks
+ * for another master
  * after 5 s, when waiting commands have timed out, and redis-py 4.3 never finds one.
  */
 const GIVES_UP: readonly (readonly [Mode, ClientName, readonly Event[]])[] = [

@@ -159,7 +159,10 @@ describe('the machine', () => {
     );
     expect(replies.get(3)).toMatchObject({ code: 'OOM' });
     expect(replies.get(4)).toBe(1);
-    expect(replies.get(5)).toMatchObject({ code: 'EXECABORT', text: /: OOM command not allowed/ });
+    expect(replies.get(5)).toMatchObject({
+      code: 'EXECABORT',
+      text: expect.stringMatching(/: OOM command not allowed/),
+    });
     expect(replies.get(6)).toEqual([1]);
     expect(d.machine.keyspace.size).toBe(0);
     d.outOfMemory = false;
