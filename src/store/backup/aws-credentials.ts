@@ -42,21 +42,21 @@ export async function findCredentials(
   }
   // An incomplete key pair is a mistake. Falling back would run the backup under another identity.
   if (accessKeyId || secretAccessKey) return null;
-  if (env('AWS_WEB_IDENTITY_TOKEN_FILE')) return webIdentity(env, disk, clock);
+  if (env('AWS_WEB_IDENTITY_TOKEN_FILE')) return webIdentitySource(env, disk, clock);
   const profile = env('AWS_PROFILE') || 'default';
   const named = env('AWS_SHARED_CREDENTIALS_FILE');
-  if (named) return sharedFile(disk, named, profile);
+  if (named) return sharedFileSource(disk, named, profile);
   const path = `${env('HOME')}/.aws/credentials`;
-  return env('HOME') && (await disk.exists(path)) ? sharedFile(disk, path, profile) : null;
+  return env('HOME') && (await disk.exists(path)) ? sharedFileSource(disk, path, profile) : null;
 }
 
 /** Reads the file for every request, so a rotated key takes effect at once. */
-function sharedFile(disk: Disk, path: string, profile: string): CredentialSource {
+function sharedFileSource(disk: Disk, path: string, profile: string): CredentialSource {
   const where = `profile [${profile}] in ${path}`;
   return {
     names: { key: `the key of ${where}`, token: `the session token of ${where}` },
     async get() {
-      const values = sectionOf(await readText(disk, path), profile);
+      const values = parseIniSection(await readText(disk, path), profile);
       const accessKeyId = values.get('aws_access_key_id');
       const secretAccessKey = values.get('aws_secret_access_key');
       if (!accessKeyId || !secretAccessKey) {
@@ -67,7 +67,7 @@ function sharedFile(disk: Disk, path: string, profile: string): CredentialSource
   };
 }
 
-function sectionOf(ini: string, wanted: string): ReadonlyMap<string, string> {
+function parseIniSection(ini: string, wanted: string): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   let section = '';
   for (const raw of linesOf(ini)) {
@@ -87,7 +87,7 @@ interface RoleSession {
   readonly expiresAt: number;
 }
 
-function webIdentity(env: Variables, disk: Disk, clock: Clock): CredentialSource {
+function webIdentitySource(env: Variables, disk: Disk, clock: Clock): CredentialSource {
   const role = env('AWS_ROLE_ARN');
   if (!role) throw bucketError('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
   let session: RoleSession | null = null;

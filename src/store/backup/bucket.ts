@@ -22,15 +22,14 @@ import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './ta
 export type { Variables };
 
 /** Minimum part size. Larger files use a multipart upload, which S3 limits to 10,000 parts. */
-const PART_BYTES = 8 * 2 ** 20;
+const PART_BYTES_MIN = 8 * 2 ** 20;
 const PARTS_MAX = 10_000;
-/** Size of each range request. */
-const READ_BYTES = 8 * 2 ** 20;
+const RANGE_REQUEST_BYTES = 8 * 2 ** 20;
 /** Delete markers can produce empty pages. This limit stops an endless listing. */
 const EMPTY_PAGES_MAX = 1_000;
 
 /** The body of a PUT with its checksum, which the store verifies and Object Lock requires. */
-interface Payload {
+interface UploadPayload {
   readonly body: Buffer;
   readonly headers: { readonly 'content-md5': string };
 }
@@ -81,11 +80,11 @@ class Bucket implements BackupTarget {
   }
 
   async files(folder: string): Promise<readonly StoredFile[]> {
-    return (await this.#list(this.#key(pathIn(folder, '')))).files;
+    return (await this.#list(this.#objectKey(pathIn(folder, '')))).files;
   }
 
   async open(name: string): Promise<FileToRead> {
-    const key = this.#key(name);
+    const key = this.#objectKey(name);
     const size = await this.#client.send({ method: 'HEAD', key }, sizeOf);
     let window: Buffer = Buffer.alloc(0);
     let from = 0;
@@ -94,7 +93,7 @@ class Bucket implements BackupTarget {
       while (done < room.length && position + done < size) {
         const at = position + done;
         if (at < from || at >= from + window.length) {
-          window = await this.#download(key, at, size);
+          window = await this.#downloadRange(key, at, size);
           from = at;
         }
         done += window.copy(room, done, at - from);
@@ -105,16 +104,16 @@ class Bucket implements BackupTarget {
   }
 
   async write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const key = this.#key(name);
-    if (bytes > PART_BYTES) return this.#uploadInParts(key, bytes, chunks);
-    for await (const payload of inParts(chunks, bytes, bytes)) {
+    const key = this.#objectKey(name);
+    if (bytes > PART_BYTES_MIN) return this.#uploadInParts(key, bytes, chunks);
+    for await (const payload of splitIntoParts(chunks, bytes, bytes)) {
       await this.#client.send({ method: 'PUT', key, ...payload }, expectNoBody);
     }
   }
 
   async remove(folder: string, files: readonly StoredFile[]): Promise<void> {
     for (const { name } of files) {
-      const key = this.#key(pathIn(folder, name));
+      const key = this.#objectKey(pathIn(folder, name));
       await this.#client.send({ method: 'DELETE', key }, expectNoBody);
     }
   }
@@ -125,11 +124,11 @@ class Bucket implements BackupTarget {
     const uploads = await this.#client.send({ method: 'GET', key: '', query }, openUploadsOf);
     for (const { key, uploadId, initiated } of uploads) {
       const [folder = ''] = key.slice(this.#prefix.length).split('/');
-      if (initiated < before && isBackupName(folder)) await this.#abort(key, uploadId);
+      if (initiated < before && isBackupName(folder)) await this.#abortUpload(key, uploadId);
     }
   }
 
-  #key(name: string): string {
+  #objectKey(name: string): string {
     return this.#prefix + name;
   }
 
@@ -139,23 +138,23 @@ class Bucket implements BackupTarget {
     chunks: AsyncIterable<Uint8Array>,
   ): Promise<void> {
     const client = this.#client;
-    const partBytes = Math.max(PART_BYTES, Math.ceil(bytes / PARTS_MAX));
+    const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(bytes / PARTS_MAX));
     const uploadId = await client.send({ method: 'POST', key, query: { uploads: '' } }, uploadIdOf);
     try {
       const parts: string[] = [];
-      for await (const payload of inParts(chunks, bytes, partBytes)) {
+      for await (const payload of splitIntoParts(chunks, bytes, partBytes)) {
         const query = { partNumber: String(parts.length + 1), uploadId };
         const etag = await client.send({ method: 'PUT', key, query, ...payload }, etagOf);
         parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${etag}</ETag></Part>`);
       }
-      await this.#complete(key, uploadId, parts, bytes);
+      await this.#completeUpload(key, uploadId, parts, bytes);
     } catch (error) {
-      await this.#abort(key, uploadId).catch(() => {});
+      await this.#abortUpload(key, uploadId).catch(() => {});
       throw error;
     }
   }
 
-  async #complete(
+  async #completeUpload(
     key: string,
     uploadId: string,
     parts: readonly string[],
@@ -172,12 +171,12 @@ class Bucket implements BackupTarget {
     }
   }
 
-  #abort(key: string, uploadId: string): Promise<void> {
+  #abortUpload(key: string, uploadId: string): Promise<void> {
     return this.#client.send({ method: 'DELETE', key, query: { uploadId } }, expectNoBody);
   }
 
-  #download(key: string, from: number, objectBytes: number): Promise<Buffer> {
-    const to = Math.min(objectBytes, from + READ_BYTES);
+  #downloadRange(key: string, from: number, objectBytes: number): Promise<Buffer> {
+    const to = Math.min(objectBytes, from + RANGE_REQUEST_BYTES);
     const headers = { range: `bytes=${from}-${to - 1}` };
     return this.#client.send({ method: 'GET', key, headers, objectBytes }, (reply) =>
       rangeOf(reply, from, to, objectBytes),
@@ -212,16 +211,16 @@ class Bucket implements BackupTarget {
  * Regroups `bytes` of data into parts; the last part may be shorter. Each chunk is hashed as it
  * arrives, because hashing a whole part would block the event loop.
  */
-async function* inParts(
+async function* splitIntoParts(
   chunks: AsyncIterable<Uint8Array>,
   bytes: number,
   partBytes: number,
-): AsyncGenerator<Payload> {
+): AsyncGenerator<UploadPayload> {
   const part = Buffer.allocUnsafeSlow(partBytes);
   let md5 = createHash('md5');
   let length = 0;
   let total = 0;
-  const payload = (): Payload => ({
+  const payload = (): UploadPayload => ({
     body: part.subarray(0, length),
     headers: { 'content-md5': md5.digest('base64') },
   });

@@ -72,7 +72,7 @@ export async function listBackups(place: BackupTarget): Promise<BackupCatalogue>
       const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
       const subject = BACKUP_ERROR_CODES.has(error.code)
         ? ''
-        : `${titleOf(place, folder)} is unreadable: `;
+        : `${backupLocation(place, folder)} is unreadable: `;
       broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
     }
   }
@@ -83,7 +83,7 @@ const BACKUP_ERROR_CODES: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_V
 
 const DESCRIPTION_BYTES_MAX = 2 ** 20;
 
-function titleOf(place: BackupTarget, folder: string): string {
+function backupLocation(place: BackupTarget, folder: string): string {
   return folder === '' ? place.title : `${place.title}/${folder}`;
 }
 
@@ -92,7 +92,7 @@ async function readBackup(
   folder: string,
   files: readonly StoredFile[],
 ): Promise<StoredBackup> {
-  const title = titleOf(place, folder);
+  const title = backupLocation(place, folder);
   const sizeOf = (wanted: string): number => files.find(({ name }) => name === wanted)?.bytes ?? -1;
   if (sizeOf(DESCRIPTION) < 0) {
     throw new OperationalError('E_BACKUP', `${title} is not complete: it has no ${DESCRIPTION}`);

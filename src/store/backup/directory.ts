@@ -7,7 +7,7 @@ import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupFile, isBackupName } from './names.js';
 import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
 
-const TEMPORARY = 'temp-';
+const TEMP_FILE_PREFIX = 'temp-';
 
 export class Directory implements BackupTarget {
   readonly title: string;
@@ -29,14 +29,14 @@ export class Directory implements BackupTarget {
   }
 
   async folders(): Promise<readonly string[]> {
-    return (await this.#names(this.title)).filter(isBackupName);
+    return (await this.#listDirectory(this.title)).filter(isBackupName);
   }
 
   async files(folder: string): Promise<readonly StoredFile[]> {
-    const names = await this.#names(this.#path(folder));
+    const names = await this.#listDirectory(this.#resolvePath(folder));
     const files = await Promise.all(
       names.filter(isBackupFile).map(async (name) => {
-        const bytes = await this.#sizeOf(pathIn(folder, name));
+        const bytes = await this.#fileSize(pathIn(folder, name));
         return bytes === null ? [] : [{ name, bytes }];
       }),
     );
@@ -44,7 +44,7 @@ export class Directory implements BackupTarget {
   }
 
   /** Null if another member has just removed the file. */
-  async #sizeOf(name: string): Promise<number | null> {
+  async #fileSize(name: string): Promise<number | null> {
     try {
       const file = await this.open(name);
       await file.close();
@@ -56,15 +56,15 @@ export class Directory implements BackupTarget {
   }
 
   open(name: string): Promise<FileToRead> {
-    return this.#disk.open(this.#path(name), { create: false, readOnly: true });
+    return this.#disk.open(this.#resolvePath(name), { create: false, readOnly: true });
   }
 
   async write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const disk = this.#disk;
-    const path = this.#path(name);
+    const path = this.#resolvePath(name);
     const at = path.lastIndexOf('/');
     const directory = path.slice(0, at);
-    const sink = new SnapshotSink(disk, `${directory}/${TEMPORARY}${path.slice(at + 1)}`);
+    const sink = new SnapshotSink(disk, `${directory}/${TEMP_FILE_PREFIX}${path.slice(at + 1)}`);
     try {
       await disk.makeDirectory(directory);
       for await (const chunk of chunks) await sink.write([chunk]);
@@ -82,15 +82,15 @@ export class Directory implements BackupTarget {
   async remove(folder: string): Promise<void> {
     if (!isBackupName(folder)) return;
     // Remove backup.json first, so that a concurrent reader never sees a partial backup.
-    await this.#disk.remove(this.#path(pathIn(folder, DESCRIPTION)));
-    await this.#disk.removeDirectory(this.#path(folder));
+    await this.#disk.remove(this.#resolvePath(pathIn(folder, DESCRIPTION)));
+    await this.#disk.removeDirectory(this.#resolvePath(folder));
   }
 
-  #path(name: string): string {
+  #resolvePath(name: string): string {
     return name === '' ? this.title : `${this.title}/${name}`;
   }
 
-  async #names(directory: string): Promise<readonly string[]> {
+  async #listDirectory(directory: string): Promise<readonly string[]> {
     try {
       return await this.#disk.list(directory);
     } catch (error) {

@@ -20,13 +20,13 @@ export function isWithin({ index, time }: TimedIndex, moment: RestorePoint | nul
   return 'index' in moment ? index <= moment.index : time <= moment.time;
 }
 
-const TIME =
+const ISO_TIME_PATTERN =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,6}))?)? ?(Z|[+-]\d\d:?\d\d)?$/i;
 
 /** Parses a log index or an ISO 8601 time, which defaults to the local zone. Null if invalid. */
 export function parseRestorePoint(text: string): RestorePoint | null {
   if (/^\d{1,15}$/.test(text)) return { index: Number(text) };
-  const match = TIME.exec(text.trim());
+  const match = ISO_TIME_PATTERN.exec(text.trim());
   if (match === null) return null;
   const [, date, clock = '00:00', seconds = ':00', fraction = '', zone = ''] = match;
   const time = parseIsoTime(`${date}T${clock}${seconds}${zone.toUpperCase()}`);

@@ -14,8 +14,8 @@ import type { StoredFile } from './target.js';
 export const SNAPSHOT = 'snapshot.rdb';
 export const DESCRIPTION = 'backup.json';
 
-const BACKUP = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
-const SEGMENT_FILE = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
+const BACKUP_NAME_PATTERN = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
+const SEGMENT_FILE_PATTERN = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
 
 /** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
 export interface Piece extends Position {
@@ -38,11 +38,11 @@ export function startOf(name: string): number {
 }
 
 export function isBackupName(name: string): boolean {
-  return BACKUP.test(name);
+  return BACKUP_NAME_PATTERN.test(name);
 }
 
 export function isBackupFile(name: string): boolean {
-  return name === SNAPSHOT || name === DESCRIPTION || SEGMENT_FILE.test(name);
+  return name === SNAPSHOT || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name);
 }
 
 export function segmentFileName({ first, index, term, time }: Piece): string {
@@ -52,7 +52,7 @@ export function segmentFileName({ first, index, term, time }: Piece): string {
 /** Returns the log segments among `files`, sorted by index. */
 export function parseSegmentFiles(files: readonly StoredFile[]): readonly StoredSegment[] {
   const pieces = files.flatMap((file) => {
-    const numbers = SEGMENT_FILE.exec(file.name)?.slice(1).map(Number);
+    const numbers = SEGMENT_FILE_PATTERN.exec(file.name)?.slice(1).map(Number);
     if (numbers === undefined) return [];
     const [first = 0, index = 0, term = 0, time = 0] = numbers;
     return [{ ...file, first, index, term, time }];

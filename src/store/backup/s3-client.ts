@@ -31,37 +31,34 @@ export interface S3Request {
   readonly objectBytes?: number;
 }
 
-const ATTEMPTS = 5;
+const ATTEMPTS_MAX = 5;
 const BACKOFF_MS_MIN = 400;
 const BACKOFF_MS_MAX = 3_200;
 
 /** BadDigest and IncompleteBody mean that the request was damaged in transit. */
-const TRANSIENT =
+const TRANSIENT_CODES =
   /^(?:RequestTimeout|InternalError|SlowDown|ServiceUnavailable|OperationAborted|BadDigest|IncompleteBody)$/;
-const STALE_CREDENTIALS = /^(?:ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId)$/;
-const FULL = /^(?:QuotaExceeded|XMinioStorageFull)$/;
+const STALE_KEY_CODES = /^(?:ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId)$/;
+const STORAGE_FULL_CODES = /^(?:QuotaExceeded|XMinioStorageFull)$/;
 
 export class S3Client {
   readonly #options: S3Options;
   readonly #region: string;
-  readonly #base: string;
+  readonly #bucketUrl: string;
 
   constructor(options: S3Options) {
     this.#options = options;
     this.#region = regionOf(options.env);
-    this.#base = baseOf(options.bucket, this.#region, customEndpoint(options.env, 'S3'));
+    this.#bucketUrl = bucketUrl(options.bucket, this.#region, customEndpoint(options.env, 'S3'));
   }
 
-  /**
-   * `parse` receives a successful reply, and throws if it is malformed. Rejects with an
-   * OperationalError that names the cause.
-   */
+  /** `parse` must throw if a successful reply is malformed. Rejects with OperationalError. */
   async send<T>(request: S3Request, parse: (reply: HttpReply) => T): Promise<T> {
     const { clock, title, credentials } = this.#options;
     let hasRefreshed = false;
     let backoffMs = 0;
     for (let attempt = 1; ; attempt++) {
-      const isLast = attempt === ATTEMPTS;
+      const isLast = attempt === ATTEMPTS_MAX;
       try {
         const reply = await this.#sendOnce(request);
         if (isSuccess(request, reply)) return parse(reply);
@@ -71,13 +68,13 @@ export class S3Client {
           hasRefreshed = true;
           continue;
         }
-        if (isLast || !isTransient(reply.status, code)) throw this.#refusal(reply, code);
+        if (isLast || !isTransient(reply.status, code)) throw this.#replyError(reply, code);
       } catch (error) {
         if (error instanceof OperationalError) throw error;
         if (isLast) {
-          const { host } = new URL(this.#base);
+          const { host } = new URL(this.#bucketUrl);
           throw bucketError(
-            `a request to ${host} for ${title} failed ${ATTEMPTS} times: ${reasonOf(error)}`,
+            `a request to ${host} for ${title} failed ${ATTEMPTS_MAX} times: ${reasonOf(error)}`,
           );
         }
       }
@@ -92,7 +89,7 @@ export class S3Client {
     const words = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join('='));
     const signed = await new AwsV4Signer({
       ...(await this.#options.credentials.get(false)),
-      url: `${this.#base}/${path}${words.length === 0 ? '' : `?${words.join('&')}`}`,
+      url: `${this.#bucketUrl}/${path}${words.length === 0 ? '' : `?${words.join('&')}`}`,
       method,
       headers,
       region: this.#region,
@@ -105,16 +102,16 @@ export class S3Client {
     );
   }
 
-  #refusal(reply: HttpReply, code: string): OperationalError {
-    const isFull = reply.status === 507 || FULL.test(code);
-    const why = isFull ? 'it is full, or the quota is used up' : this.#explain(reply, code);
+  #replyError(reply: HttpReply, code: string): OperationalError {
+    const isFull = reply.status === 507 || STORAGE_FULL_CODES.test(code);
+    const why = isFull ? 'it is full, or the quota is used up' : this.#explainError(reply, code);
     return new OperationalError(
       isFull ? 'E_BACKUP_FULL' : 'E_BACKUP_PLACE',
       `the object store refuses ${this.#options.title}: ${why}`,
     );
   }
 
-  #explain({ status, headers, body }: HttpReply, code: string): string {
+  #explainError({ status, headers, body }: HttpReply, code: string): string {
     const { bucket, credentials } = this.#options;
     const xml = body.toString();
     const region = headers['x-amz-bucket-region'] ?? textOf(xml, 'Region');
@@ -154,17 +151,20 @@ function isSuccess({ objectBytes }: S3Request, { status, body }: HttpReply): boo
 
 function isTransient(status: number, code: string): boolean {
   return (
-    TRANSIENT.test(code) || status === 408 || status === 429 || (status >= 500 && status !== 507)
+    TRANSIENT_CODES.test(code) ||
+    status === 408 ||
+    status === 429 ||
+    (status >= 500 && status !== 507)
   );
 }
 
 /** The reply to HEAD has no body, and so no error code. */
 function mayBeStaleKey(status: number, code: string): boolean {
-  return code === '' ? status === 400 || status === 403 : STALE_CREDENTIALS.test(code);
+  return code === '' ? status === 400 || status === 403 : STALE_KEY_CODES.test(code);
 }
 
 /** Custom endpoints use path-style addressing. */
-function baseOf(bucket: string, region: string, endpoint: string | null): string {
+function bucketUrl(bucket: string, region: string, endpoint: string | null): string {
   if (endpoint !== null) return `${endpoint}/${bucket}`;
   // Amazon's wildcard certificate does not cover bucket names with dots.
   return bucket.includes('.')

@@ -21,7 +21,7 @@ export interface OpenUpload {
   readonly initiated: number;
 }
 
-function notS3({ status, headers }: HttpReply): Error {
+function notS3Error({ status, headers }: HttpReply): Error {
   const type = headers['content-type'] ?? 'no content type';
   return new Error(
     `the reply (${status}, ${type}) is not a valid S3 reply; check the endpoint and any proxy`,
@@ -30,35 +30,35 @@ function notS3({ status, headers }: HttpReply): Error {
 
 function xmlOf(reply: HttpReply): string {
   const xml = reply.body.toString();
-  if (rootOf(xml) === '') throw notS3(reply);
+  if (rootOf(xml) === '') throw notS3Error(reply);
   return xml;
 }
 
 export function expectNoBody(reply: HttpReply): void {
-  if (reply.body.toString().trim() !== '') throw notS3(reply);
+  if (reply.body.toString().trim() !== '') throw notS3Error(reply);
 }
 
 export function expectCompleted(reply: HttpReply): void {
-  if (!rootOf(reply.body.toString()).startsWith('CompleteMultipartUpload')) throw notS3(reply);
+  if (!rootOf(reply.body.toString()).startsWith('CompleteMultipartUpload')) throw notS3Error(reply);
 }
 
 export function etagOf(reply: HttpReply): string {
   expectNoBody(reply);
   const etag = reply.headers.etag;
-  if (etag === undefined) throw notS3(reply);
+  if (etag === undefined) throw notS3Error(reply);
   return etag;
 }
 
 export function uploadIdOf(reply: HttpReply): string {
   const uploadId = textOf(xmlOf(reply), 'UploadId');
-  if (uploadId === '') throw notS3(reply);
+  if (uploadId === '') throw notS3Error(reply);
   return uploadId;
 }
 
 export function sizeOf(reply: HttpReply): number {
   const length = reply.headers['content-length'];
   if (length === undefined || reply.headers['content-type']?.startsWith('text/html'))
-    throw notS3(reply);
+    throw notS3Error(reply);
   return Number(length);
 }
 
@@ -72,7 +72,7 @@ export function rangeOf({ body }: HttpReply, from: number, to: number, size: num
 
 export function listingPageOf(reply: HttpReply): ListingPage {
   const xml = reply.body.toString();
-  if (!rootOf(xml).startsWith('List')) throw notS3(reply);
+  if (!rootOf(xml).startsWith('List')) throw notS3Error(reply);
   const truncated = textOf(xml, 'IsTruncated');
   const token = truncated === 'false' ? '' : textOf(xml, 'NextContinuationToken');
   if (truncated === 'true' && token === '') {

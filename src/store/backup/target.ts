@@ -19,10 +19,7 @@ export interface BackupTarget {
   files(folder: string): Promise<readonly StoredFile[]>;
   /** `name` includes the folder. */
   open(name: string): Promise<FileToRead>;
-  /**
-   * Atomically writes a file of `bytes` bytes. The producer may reuse a chunk's memory once the
-   * next chunk is requested.
-   */
+  /** Atomically writes a file. A chunk may be reused once the next one is requested. */
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
   /** Buckets only: aborts the multipart uploads of backups that began before this time (ms). */

@@ -5,22 +5,22 @@ import type { Description } from './description.js';
 
 type TimelineTag = Pick<Description, 'timeline' | 'ancestors'>;
 
-interface Described {
+interface DescribedBackup {
   readonly about: Description;
 }
 
 /** The number of recoveries before a timeline. Version 0.4.0 recorded only that there was one. */
-function depthOf({ timeline, ancestors }: TimelineTag): number {
+function timelineDepth({ timeline, ancestors }: TimelineTag): number {
   if (timeline === undefined) return 0;
   return 1 + (ancestors ? ancestors.split(',').length : 0);
 }
 
 /** Sorts backups by timeline, then by their last log index at creation. */
-export function oldestFirst<Backup extends Described>(backups: readonly Backup[]): Backup[] {
+export function oldestFirst<Backup extends DescribedBackup>(backups: readonly Backup[]): Backup[] {
   const keyed = backups.map((backup) => {
     const { timeline, through, made } = backup.about;
     const siblings = backups.map(({ about }) => about).filter((it) => it.timeline === timeline);
-    const depth = Math.max(...siblings.map(depthOf));
+    const depth = Math.max(...siblings.map(timelineDepth));
     const began = Math.min(...siblings.map((it) => it.made));
     return { backup, depth, began, through, made };
   });
@@ -42,7 +42,7 @@ export function leadsTo(backup: TimelineTag, tip: TimelineTag): boolean {
  * Selects the backups that lead to the newest one, and marks where a recovery abandoned their logs.
  * `sorted` is from oldestFirst().
  */
-export function survivingHistory<Backup extends Described>(
+export function survivingHistory<Backup extends DescribedBackup>(
   sorted: readonly Backup[],
 ): (Backup & { readonly abandonedAfter: number; readonly isForkUnknown: boolean })[] {
   const tip = sorted.at(-1)!.about;

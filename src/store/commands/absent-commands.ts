@@ -2,12 +2,12 @@
 // name them, so that existing ACL files load unchanged.
 
 const NO_MODULES = 'There are no modules.';
-const GROUPS = '[`GROUPS MOVE`](../operate/sharding.md) moves slots.';
-const SLOWLOG = '`SLOWLOG` has the slow commands; large requests and replies are not recorded.';
+const USE_GROUPS_MOVE = '[`GROUPS MOVE`](../operate/sharding.md) moves slots.';
+const USE_SLOWLOG = '`SLOWLOG` has the slow commands; large requests and replies are not recorded.';
 
-const REASONS: Readonly<Record<string, readonly string[]>> = {
+const COMMANDS_BY_REASON: Readonly<Record<string, readonly string[]>> = {
   [NO_MODULES]: ['module|load', 'module|loadex', 'module|unload'],
-  [GROUPS]: [
+  [USE_GROUPS_MOVE]: [
     'restore-asking',
     'cluster|cancelslotmigrations',
     'cluster|getslotmigrations',
@@ -17,7 +17,7 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
   'Run `SCAN` on each shard.': ['clusterscan'],
   '`CLUSTER GETKEYSINSLOT` lists the keys to delete.': ['cluster|flushslot'],
   'Helios keeps no per-slot statistics.': ['cluster|slot-stats'],
-  [SLOWLOG]: [
+  [USE_SLOWLOG]: [
     'commandlog',
     'commandlog|get',
     'commandlog|help',
@@ -30,7 +30,7 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
 
 /** Maps a command name to the reason. Subcommands are named `parent|child`. */
 export const absentCommands: ReadonlyMap<string, string> = new Map(
-  Object.entries(REASONS).flatMap(([reason, names]) =>
+  Object.entries(COMMANDS_BY_REASON).flatMap(([reason, names]) =>
     names.map((name) => [name, reason] as const),
   ),
 );

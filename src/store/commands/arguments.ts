@@ -19,7 +19,7 @@ export function int64(text: string, error: ErrorReply = NOT_INTEGER): number | b
   return value;
 }
 
-/** Parses an int64 index, count or offset, clamped to +-(2^53 - 1). No value is that long. */
+/** Parses an int64 index, count or offset. Clamps it to +-(2^53 - 1), beyond any real length. */
 export function integer(text: string, error: ErrorReply = NOT_INTEGER): number {
   const small = parseSafeInteger(text);
   if (small !== null) return small;
@@ -47,18 +47,18 @@ export function argument(args: readonly string[], at: number): string {
   return value;
 }
 
-const INT32_RANGE = new ErrorReply(
+const OUT_OF_INT32_RANGE = new ErrorReply(
   'ERR value is out of range, value must between -2147483648 and 2147483647',
 );
 
-/** A 32-bit integer. `rangeError` is thrown for a larger one. */
+/** Parses a 32-bit integer. Throws `rangeError` if it is out of range. */
 export function int32(
   text: string,
   error: ErrorReply = NOT_INTEGER,
   rangeError?: ErrorReply,
 ): number {
   const value = integer(text, error);
-  if (value < -(2 ** 31) || value >= 2 ** 31) throw rangeError ?? INT32_RANGE;
+  if (value < -(2 ** 31) || value >= 2 ** 31) throw rangeError ?? OUT_OF_INT32_RANGE;
   return value;
 }
 
@@ -86,7 +86,7 @@ export function milliseconds(text: string): number {
 export function databaseIndex(text: string): number | ErrorReply {
   const value = parseInt64(text);
   if (value === null) return NOT_INTEGER;
-  if (value < -(2 ** 31) || value >= 2 ** 31) return INT32_RANGE;
+  if (value < -(2 ** 31) || value >= 2 ** 31) return OUT_OF_INT32_RANGE;
   return value >= 0 && value < DATABASE_COUNT ? Number(value) : DATABASE_OUT_OF_RANGE;
 }
 

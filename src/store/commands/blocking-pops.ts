@@ -25,9 +25,9 @@ import { editList, editSortedSet } from './typed-lookup.js';
 
 // Wait conditions. All commands that block on the same value type share a wait queue.
 
-type Supplier = Pick<KeyWait, 'queue' | 'supply'>;
+type WaitSource = Pick<KeyWait, 'queue' | 'supply'>;
 
-const LISTS: Supplier = {
+const LIST_SOURCE: WaitSource = {
   queue: 'list',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -36,7 +36,7 @@ const LISTS: Supplier = {
   },
 };
 
-const SORTED_SETS: Supplier = {
+const SORTED_SET_SOURCE: WaitSource = {
   queue: 'sorted set',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -46,7 +46,7 @@ const SORTED_SETS: Supplier = {
 };
 
 /** `key [key ...] timeout` */
-function waitsForAny(supplier: Supplier): Waits {
+function waitsForAnyKey(supplier: WaitSource): Waits {
   return (args) => {
     const name = args[0]!;
     const timeout = args.at(-1)!;
@@ -60,7 +60,7 @@ function waitsForAny(supplier: Supplier): Waits {
 }
 
 /** `timeout numkeys key [key ...] end [COUNT count]` */
-function waitsForCounted(supplier: Supplier, ends: readonly string[]): Waits {
+function waitsForMultiPop(supplier: WaitSource, ends: readonly string[]): Waits {
   return (args) => {
     const { keys } = parsePop(args, 2, ends);
     const rest = args.slice(3 + keys.length);
@@ -76,7 +76,7 @@ function waitsForCounted(supplier: Supplier, ends: readonly string[]): Waits {
 /** `source destination [end end] timeout` */
 const waitsForSource: Waits = (args) => {
   if (args.length > 4) endsOf(args);
-  return { ...LISTS, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
+  return { ...LIST_SOURCE, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
 };
 
 // Each function below makes one non-blocking attempt.
@@ -130,56 +130,56 @@ function brpoplpush(context: CommandContext, args: Args): Reply {
 const listRow = rowsOf('list');
 const sortedSetRow = rowsOf('sorted-set');
 
-const ANY_KEYS = [keysFrom(1, 'RW access delete', { lastKey: -2 })];
-const COUNTED_KEYS = [countedKeys(2, 'RW access delete')];
-const MOVE_KEYS = [key(1, 'RW access delete'), key(2, 'RW insert')];
+const POP_KEY_SPECS = [keysFrom(1, 'RW access delete', { lastKey: -2 })];
+const MULTI_POP_KEY_SPECS = [countedKeys(2, 'RW access delete')];
+const MOVE_KEY_SPECS = [key(1, 'RW access delete'), key(2, 'RW insert')];
 
 export const blockingPopCommands: readonly Command[] = [
   listRow('blpop', -3, ['write', 'blocking'], popList('left'), {
-    keys: ANY_KEYS,
-    waits: waitsForAny(LISTS),
+    keys: POP_KEY_SPECS,
+    waits: waitsForAnyKey(LIST_SOURCE),
     effects: asPop('LPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the head of a list, or waits for an element.'],
   }),
   listRow('brpop', -3, ['write', 'blocking'], popList('right'), {
-    keys: ANY_KEYS,
-    waits: waitsForAny(LISTS),
+    keys: POP_KEY_SPECS,
+    waits: waitsForAnyKey(LIST_SOURCE),
     effects: asPop('RPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the tail of a list, or waits for an element.'],
   }),
   listRow('blmpop', -5, ['write', 'blocking'], blmpop, {
-    keys: COUNTED_KEYS,
-    waits: waitsForCounted(LISTS, LIST_ENDS),
+    keys: MULTI_POP_KEY_SPECS,
+    waits: waitsForMultiPop(LIST_SOURCE, LIST_ENDS),
     effects: asPopFrom(2, LIST_POPS),
     docs: ['7.0.0', 'O(N+M) for N keys and M elements', 'LMPOP, or waits for an element.'],
   }),
   listRow('blmove', 6, ['write', 'denyoom', 'blocking'], blmove, {
-    keys: MOVE_KEYS,
+    keys: MOVE_KEY_SPECS,
     waits: waitsForSource,
     effects: asCommand('LMOVE', 1, -1),
     docs: ['6.2.0', 'O(1)', 'LMOVE, or waits for an element.'],
   }),
   listRow('brpoplpush', 4, ['write', 'denyoom', 'blocking'], brpoplpush, {
-    keys: MOVE_KEYS,
+    keys: MOVE_KEY_SPECS,
     waits: waitsForSource,
     effects: asCommand('RPOPLPUSH', 1, -1),
     docs: ['2.2.0', 'O(1)', 'RPOPLPUSH, or waits for an element.'],
   }),
   sortedSetRow('bzpopmin', -3, ['write', 'fast', 'blocking'], popSortedSet('min'), {
-    keys: ANY_KEYS,
-    waits: waitsForAny(SORTED_SETS),
+    keys: POP_KEY_SPECS,
+    waits: waitsForAnyKey(SORTED_SET_SOURCE),
     effects: asPop('ZPOPMIN'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the lowest score, or waits for one.'],
   }),
   sortedSetRow('bzpopmax', -3, ['write', 'fast', 'blocking'], popSortedSet('max'), {
-    keys: ANY_KEYS,
-    waits: waitsForAny(SORTED_SETS),
+    keys: POP_KEY_SPECS,
+    waits: waitsForAnyKey(SORTED_SET_SOURCE),
     effects: asPop('ZPOPMAX'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the highest score, or waits for one.'],
   }),
   sortedSetRow('bzmpop', -5, ['write', 'blocking'], bzmpop, {
-    keys: COUNTED_KEYS,
-    waits: waitsForCounted(SORTED_SETS, SCORE_ENDS),
+    keys: MULTI_POP_KEY_SPECS,
+    waits: waitsForMultiPop(SORTED_SET_SOURCE, SCORE_ENDS),
     effects: asPopFrom(2, SCORE_POPS),
     docs: ['7.0.0', 'O(K)+O(M*log(N)) for K keys and M members', 'ZMPOP, or waits for a member.'],
   }),

@@ -12,18 +12,18 @@ import {
   rowsOf,
 } from './spec.js';
 
-/** Spellings remembered by `find`; clients use one or two for each command. */
-const SPELLINGS_MAX = 4096;
+/** `find` caches names in the client's letter case. Clients use one or two forms per command. */
+const LOOKUP_CACHE_SIZE_MAX = 4096;
 
 export class Catalogue implements CommandLookup {
   /** By lower-case name; subcommands come right after their parent. */
-  readonly #rows = new Map<string, Command>();
-  readonly #children = new Map<Command, readonly Command[]>();
-  readonly #categories = new Map<Category, readonly Command[]>();
-  readonly #byLevel = new Map<number, Catalogue>();
-  readonly #spellings = new Map<string, Command>();
+  readonly #commandsByName = new Map<string, Command>();
+  readonly #subcommands = new Map<Command, readonly Command[]>();
+  readonly #commandsByCategory = new Map<Category, readonly Command[]>();
+  readonly #cataloguesByLevel = new Map<number, Catalogue>();
+  readonly #lookupCache = new Map<string, Command>();
   /** Caches the last lookup, because pipelines often repeat one command. */
-  #lastWord = '';
+  #lastName = '';
   #lastCommand: Command | null = null;
 
   constructor(rows: Iterable<Command>) {
@@ -35,61 +35,61 @@ export class Catalogue implements CommandLookup {
       else family.push(row);
     }
     for (const [word, family] of families) {
-      const parent = family.find(({ name }) => name === word) ?? parentOf(word, family);
+      const parent = family.find(({ name }) => name === word) ?? containerCommand(word, family);
       const children = family.filter((row) => row !== parent);
-      this.#children.set(parent, children);
+      this.#subcommands.set(parent, children);
       for (const row of [parent, ...children]) {
-        assert(!this.#rows.has(row.name), `command ${row.name} has one row`);
-        this.#rows.set(row.name, row);
+        assert(!this.#commandsByName.has(row.name), `command ${row.name} has one row`);
+        this.#commandsByName.set(row.name, row);
       }
     }
   }
 
   /** Every command and subcommand. */
   get rows(): readonly Command[] {
-    return [...this.#rows.values()];
+    return [...this.#commandsByName.values()];
   }
 
   /** The commands that are not subcommands. */
   get firstWords(): readonly Command[] {
-    return [...this.#children.keys()];
+    return [...this.#subcommands.keys()];
   }
 
   upTo(level: number): CommandLookup {
-    let found = this.#byLevel.get(level);
+    let found = this.#cataloguesByLevel.get(level);
     if (found === undefined) {
       found = new Catalogue(this.rows.filter((row) => row.level <= level));
-      this.#byLevel.set(level, found);
+      this.#cataloguesByLevel.set(level, found);
     }
     return found;
   }
 
   childrenOf(command: Command): readonly Command[] {
-    return this.#children.get(command) ?? [];
+    return this.#subcommands.get(command) ?? [];
   }
 
   /** The commands and subcommands of an ACL category. */
   inCategory(category: Category): readonly Command[] {
-    let found = this.#categories.get(category);
+    let found = this.#commandsByCategory.get(category);
     if (found === undefined) {
       found = this.rows.filter((row) => categoriesOf(row).includes(category));
-      this.#categories.set(category, found);
+      this.#commandsByCategory.set(category, found);
     }
     return found;
   }
 
   /** Case-insensitive lookup. Subcommands are named `parent|child`. */
   get(name: string): Command | undefined {
-    return this.#rows.get(name.toLowerCase());
+    return this.#commandsByName.get(name.toLowerCase());
   }
 
   /** The command that a request names. A parent takes its subcommand from args[1]. */
   find(args: readonly string[]): Command | null {
     const word = args[0]!;
-    if (word === this.#lastWord) return this.#lastCommand;
-    const known = this.#spellings.get(word);
+    if (word === this.#lastName) return this.#lastCommand;
+    const known = this.#lookupCache.get(word);
     if (known !== undefined) {
-      this.#lastWord = word;
+      this.#lastName = word;
       this.#lastCommand = known;
       return known;
     }
@@ -98,13 +98,13 @@ export class Catalogue implements CommandLookup {
     if (this.childrenOf(command).length > 0) {
       return args.length === 1 ? command : (this.get(`${word}|${args[1]}`) ?? null);
     }
-    if (this.#spellings.size < SPELLINGS_MAX) this.#spellings.set(word, command);
+    if (this.#lookupCache.size < LOOKUP_CACHE_SIZE_MAX) this.#lookupCache.set(word, command);
     return command;
   }
 }
 
 /** Creates the row of a container command, such as CONFIG, that requires a subcommand. */
-function parentOf(word: string, children: readonly Command[]): Command {
+function containerCommand(word: string, children: readonly Command[]): Command {
   const [oldest] = children.toSorted((a, b) => versionNumber(a.since) - versionNumber(b.since));
   const { group, since } = oldest!;
   return rowsOf(group)(word, -2, [], () => NOT_FROM_SCRIPTS, {
@@ -118,7 +118,7 @@ export function versionNumber(version: string): number {
   return version.split('.').reduce((sum, part) => 100 * sum + Number(part), 0);
 }
 
-/** `count` includes the name. */
+/** `count` is the number of arguments, including the command name. */
 export function arityMatches({ arity }: { readonly arity: number }, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }

@@ -11,16 +11,16 @@ import { NO_NUMKEYS, NOT_POSITIVE, SYNTAX } from './errors.js';
 import type { CommandContext } from './spec.js';
 
 /**
- * DIVERGES: a negative count asks for that many elements with repeats. Redis sends up to 2^63; here
- * a reply is built before it is sent, so more than this is refused.
+ * DIVERGES: limits a negative count, which requests random elements with repeats. Redis allows up
+ * to 2^63, but Helios builds the whole reply in memory.
  */
 export const REPEATS_MAX = 1_048_576;
 
-const INT64_LIMIT = 2n ** 63n - 1n;
-const NO_COUNT = new ErrorReply('ERR count should be greater than 0');
+const INT64_MAX = 2n ** 63n - 1n;
+const COUNT_NOT_POSITIVE = new ErrorReply('ERR count should be greater than 0');
 const OUT_OF_RANGE = new ErrorReply('ERR value is out of range');
 const OUT_OF_COUNT_RANGE = new ErrorReply(
-  `ERR value is out of range, value must between -${INT64_LIMIT} and ${INT64_LIMIT}`,
+  `ERR value is out of range, value must between -${INT64_MAX} and ${INT64_MAX}`,
 );
 
 /** A count of zero or more; throws `error` for anything else. */
@@ -39,7 +39,7 @@ export function atLeastOne(text: string, error: ErrorReply): number {
 
 /** An int64 that Redis may negate (LPOS RANK, HRANDFIELD count): the minimum is refused. */
 export function negatableInteger(text: string): number {
-  if (int64(text) < -INT64_LIMIT) throw OUT_OF_COUNT_RANGE;
+  if (int64(text) < -INT64_MAX) throw OUT_OF_COUNT_RANGE;
   return integer(text);
 }
 
@@ -47,7 +47,7 @@ export function negatableInteger(text: string): number {
 export function randomCount(text: string, pairs: boolean): number {
   const count = negatableInteger(text);
   if (count < -REPEATS_MAX) throw OUT_OF_RANGE;
-  if (pairs && int64(text) > INT64_LIMIT / 2n) throw OUT_OF_RANGE;
+  if (pairs && int64(text) > INT64_MAX / 2n) throw OUT_OF_RANGE;
   return count;
 }
 
@@ -65,7 +65,7 @@ export function randomPositions(rng: Rng, size: number, count: number): number[]
     for (let i = 0; i < size; i++) positions.push(i);
     return positions;
   }
-  if (count * 3 > size) return shuffledHead(rng, size, count);
+  if (count * 3 > size) return partialShuffle(rng, size, count);
   const chosen = new Set<number>();
   while (chosen.size < count) chosen.add(rng.below(size));
   for (const position of chosen) positions.push(position);
@@ -73,7 +73,7 @@ export function randomPositions(rng: Rng, size: number, count: number): number[]
 }
 
 /** The first `count` positions of a random permutation (Fisher-Yates). */
-function shuffledHead(rng: Rng, size: number, count: number): number[] {
+function partialShuffle(rng: Rng, size: number, count: number): number[] {
   const positions = Array.from({ length: size }, (_, i) => i);
   for (let i = 0; i < count; i++) {
     const other = i + rng.below(size - i);
@@ -103,7 +103,7 @@ export function parsePop<End extends string>(
   const keys = args.slice(at + 1, endAt);
   if (args.length === endAt + 1) return { keys, end, count: 1 };
   if (args[endAt + 1]!.toLowerCase() !== 'count') throw SYNTAX;
-  const count = atLeastOne(argument(args, endAt + 2), NO_COUNT);
+  const count = atLeastOne(argument(args, endAt + 2), COUNT_NOT_POSITIVE);
   if (args.length > endAt + 3) throw SYNTAX;
   return { keys, end, count };
 }

@@ -9,7 +9,7 @@ import { encodingOf } from './keys/object.js';
 import { type Args, type Command, type CommandContext, type CommandFlag, rowsOf } from './spec.js';
 
 const NOT_LISTPACK = new ErrorReply('ERR Not a listpack encoded object.');
-const LISTPACK_SEEN = new SimpleString('The value is a listpack');
+const IS_LISTPACK_REPLY = new SimpleString('The value is a listpack');
 
 function digest(context: CommandContext): Reply {
   return new SimpleString(hexadecimal(keyspaceDigest(context.keyspace)));
@@ -20,7 +20,7 @@ function digestValue(context: CommandContext, args: Args): Reply {
 }
 
 /** Reports the memory estimate as `serializedlength`, instead of serializing the value. */
-function object(context: CommandContext, args: Args): Reply {
+function debugObject(context: CommandContext, args: Args): Reply {
   const { table } = context.db;
   const slot = table.find(args[2]!);
   if (slot < 0) throw NO_SUCH_KEY;
@@ -35,44 +35,44 @@ function object(context: CommandContext, args: Args): Reply {
   );
 }
 
-function listpack(context: CommandContext, args: Args): Reply {
+function debugListpack(context: CommandContext, args: Args): Reply {
   const value = context.db.peek(args[2]!, context.now);
   if (value === undefined) throw NO_SUCH_KEY;
   if (encodingOf(value, context.inScript) !== 'listpack') throw NOT_LISTPACK;
-  return LISTPACK_SEEN;
+  return IS_LISTPACK_REPLY;
 }
 
-const accepted = (): Reply => OK;
+const replyOk = (): Reply => OK;
 
 const row = rowsOf('server');
-const FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
+const DEBUG_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
 
 export const debugCommands: readonly Command[] = [
-  row('debug|digest', 2, FLAGS, digest, {
+  row('debug|digest', 2, DEBUG_FLAGS, digest, {
     docs: ['1.0.0', 'O(N)', 'Returns a digest of all data.'],
   }),
-  row('debug|digest-value', -2, FLAGS, digestValue, {
+  row('debug|digest-value', -2, DEBUG_FLAGS, digestValue, {
     docs: ['1.0.0', 'O(N)', 'Returns the digests of values.'],
   }),
-  row('debug|object', 3, FLAGS, object, {
+  row('debug|object', 3, DEBUG_FLAGS, debugObject, {
     docs: ['1.0.0', 'O(1)', 'Describes the value at a key.'],
   }),
-  row('debug|listpack', 3, FLAGS, listpack, {
+  row('debug|listpack', 3, DEBUG_FLAGS, debugListpack, {
     docs: ['1.0.0', 'O(1)', 'Fails unless the encoding of a value is listpack.'],
   }),
-  row('debug|quicklist-packed-threshold', 3, FLAGS, accepted, {
+  row('debug|quicklist-packed-threshold', 3, DEBUG_FLAGS, replyOk, {
     docs: ['1.0.0', 'O(1)', 'Does nothing.'],
   }),
-  row('debug|stringmatch-len', 4, FLAGS, accepted, {
+  row('debug|stringmatch-len', 4, DEBUG_FLAGS, replyOk, {
     docs: ['1.0.0', 'O(1)', 'Does nothing.'],
   }),
-  row('debug|jmap', -2, FLAGS, accepted, {
+  row('debug|jmap', -2, DEBUG_FLAGS, replyOk, {
     docs: ['1.0.0', 'O(1)', 'Does nothing.'],
   }),
-  row('debug|pause-cron', 3, FLAGS, accepted, {
+  row('debug|pause-cron', 3, DEBUG_FLAGS, replyOk, {
     docs: ['7.2.0', 'O(1)', 'Does nothing.'],
   }),
-  row('debug|change-repl-id', 2, FLAGS, accepted, {
+  row('debug|change-repl-id', 2, DEBUG_FLAGS, replyOk, {
     docs: ['1.0.0', 'O(1)', 'Does nothing.'],
   }),
 ];

@@ -1,6 +1,6 @@
-// DEBUG DIGEST, compatible with Redis 7.2. `xor` combines unordered parts, and `mix` ordered parts.
-// As in Redis, expired keys count until they are reclaimed. Snapshots use a faster digest
-// (keyspace/digest.ts).
+// DEBUG DIGEST, compatible with Redis 7.2. `xorDigest` combines unordered parts, and `mixDigest`
+// ordered parts. As in Redis, expired keys count until they are reclaimed. Snapshots use a faster
+// digest (keyspace/digest.ts).
 
 import { assertNever } from '../../base/assert.js';
 import { formatShortest } from '../../base/numbers.js';
@@ -28,11 +28,11 @@ function xorInto(digest: Uint8Array, other: Uint8Array): void {
   for (let i = 0; i < DIGEST_BYTES; i++) digest[i] = digest[i]! ^ other[i]!;
 }
 
-function xor(digest: Uint8Array, text: string): void {
+function xorDigest(digest: Uint8Array, text: string): void {
   xorInto(digest, sha1(text));
 }
 
-function mix(digest: Uint8Array, text: string): void {
+function mixDigest(digest: Uint8Array, text: string): void {
   xorInto(digest, sha1(text));
   digest.set(sha1Bytes(digest));
 }
@@ -44,27 +44,27 @@ function bigEndian(value: number): string {
 
 function mixEntry(digest: Uint8Array, first: string, second: string, expires = false): void {
   const entry = new Uint8Array(DIGEST_BYTES);
-  mix(entry, first);
-  mix(entry, second);
-  if (expires) xor(entry, '!!hexpire!!');
+  mixDigest(entry, first);
+  mixDigest(entry, second);
+  if (expires) xorDigest(entry, '!!hexpire!!');
   xorInto(digest, sha1Bytes(entry));
 }
 
 function mixCollection(digest: Uint8Array, value: CollectionValue): void {
   switch (value.type) {
     case 'list':
-      for (const element of value) mix(digest, element);
+      for (const element of value) mixDigest(digest, element);
       break;
     case 'set':
-      for (const member of value) xor(digest, member);
+      for (const member of value) xorDigest(digest, member);
       break;
     case 'hash':
       for (const [field, text] of value) mixEntry(digest, field, text, value.expireAt(field) > 0);
       break;
     case 'stream':
       for (const { id, items } of value) {
-        mix(digest, `${id.ms}.${id.seq}`);
-        for (const item of items) mix(digest, item);
+        mixDigest(digest, `${id.ms}.${id.seq}`);
+        for (const item of items) mixDigest(digest, item);
       }
       break;
     case 'zset':
@@ -76,10 +76,10 @@ function mixCollection(digest: Uint8Array, value: CollectionValue): void {
 }
 
 function mixValue(digest: Uint8Array, value: Value, expireAt: number): void {
-  mix(digest, bigEndian(TYPE_NUMBERS[typeName(value)]));
-  if (typeof value !== 'object' || value instanceof RawString) mix(digest, textOf(value));
+  mixDigest(digest, bigEndian(TYPE_NUMBERS[typeName(value)]));
+  if (typeof value !== 'object' || value instanceof RawString) mixDigest(digest, textOf(value));
   else mixCollection(digest, value);
-  if (expireAt !== 0) xor(digest, '!!expire!!');
+  if (expireAt !== 0) xorDigest(digest, '!!expire!!');
 }
 
 /** The digest of a value, its type and whether it expires; zeros if there is no key. */
@@ -95,13 +95,13 @@ export function keyspaceDigest(keyspace: Keyspace): Uint8Array {
   const total = new Uint8Array(DIGEST_BYTES);
   for (const database of keyspace.databases) {
     if (database.size === 0) continue;
-    mix(total, bigEndian(database.index));
+    mixDigest(total, bigEndian(database.index));
     const { table } = database;
     for (let slot = 0; slot < table.slotCount; slot++) {
       const key = table.keyAt(slot);
       if (key === undefined) continue;
       const digest = new Uint8Array(DIGEST_BYTES);
-      mix(digest, key);
+      mixDigest(digest, key);
       mixValue(digest, table.valueAt(slot)!, table.expireAt(slot));
       // Redis hashes the digest of each key once more here.
       xorInto(total, sha1Bytes(digest));

@@ -29,7 +29,7 @@ export function propagateValues(
   forEachDistinctKey(keys, (db, key) => {
     const value = db.peek(key, now);
     if (!(value instanceof HashValue) || value.volatileSize === 0) {
-      propagate(commandFor(db, key, value), db);
+      propagate(commandToRecreate(db, key, value), db);
       return;
     }
     propagate(['DEL', key], db);
@@ -93,7 +93,7 @@ function forEachDistinctKey(
   }
 }
 
-function commandFor(db: Database, key: string, value: Value | undefined): readonly string[] {
+function commandToRecreate(db: Database, key: string, value: Value | undefined): readonly string[] {
   if (value === undefined) return ['DEL', key];
   const at = String(db.expireAt(key));
   if (typeof value !== 'object' || value.type === 'string') {

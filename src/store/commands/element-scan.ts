@@ -25,7 +25,7 @@ export interface ElementScan {
 }
 
 /** Maps each names-only option to the command that accepts it. */
-const NAMES_ONLY = new Map([
+const NAMES_ONLY_OPTIONS = new Map([
   ['novalues', 'HSCAN'],
   ['noscores', 'ZSCAN'],
 ]);
@@ -37,7 +37,7 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
   let namesOnly = false;
   for (let i = 3; i < args.length; i += 2) {
     const word = args[i]!.toLowerCase();
-    const owner = level < SCAN_NAMES_ONLY_LEVEL ? undefined : NAMES_ONLY.get(word);
+    const owner = level < SCAN_NAMES_ONLY_LEVEL ? undefined : NAMES_ONLY_OPTIONS.get(word);
     if (owner !== undefined) {
       if (args[0]!.toUpperCase() !== owner) {
         throw new ErrorReply(`ERR ${word.toUpperCase()} option can only be used in ${owner}`);
@@ -62,7 +62,7 @@ export function matchesScanPattern(scan: ElementScan, element: string): boolean 
   return scan.pattern === null || matches(scan.pattern, element);
 }
 
-/** globMatches, with its work counted. */
+/** Matches a glob pattern and charges the cost to the work counter. */
 export function matches(pattern: string, text: string): boolean {
   countBytes(16 + (pattern.length * text.length) / 8);
   return globMatches(pattern, text);

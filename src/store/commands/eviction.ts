@@ -1,5 +1,5 @@
 // The command that evicts keys because of maxmemory. Only the memory policy writes it to the log.
-// It has no row, so it does not exist for clients and scripts.
+// It is not in the command table, so clients and scripts cannot call it.
 
 import type { CommandContext } from './spec.js';
 

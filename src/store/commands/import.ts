@@ -26,8 +26,8 @@ const IMPORT_UNAVAILABLE = new ErrorReply('ERR IMPORT is not available here');
 const NEEDS_ALL_KEYS = new ErrorReply(
   'NOPERM IMPORT requires permission to read and RESTORE every key in every database',
 );
-/** The position of the first carried command in IMPORT APPLY. */
-const COMMANDS_AT = 6;
+/** Index of the argument of IMPORT APPLY at which the imported commands start. */
+const FIRST_COMMAND_INDEX = 6;
 
 /**
  * Returns the error for a restricted user who may not run this IMPORT subcommand, or null. An
@@ -46,7 +46,7 @@ export function importRefusal(
   }
   if (name !== 'import|apply') return null;
   try {
-    for (const carried of parseCommands(args.slice(COMMANDS_AT))) {
+    for (const carried of parseCommands(args.slice(FIRST_COMMAND_INDEX))) {
       const command = catalogue.find(carried.args);
       if (command === null || !arityMatches(command, carried.args.length)) continue;
       const denial = user.denial(command, carried.args, carried.db);
@@ -59,7 +59,7 @@ export function importRefusal(
   }
 }
 
-function hostOf({ imports }: CommandContext): ImportHost {
+function importHostOf({ imports }: CommandContext): ImportHost {
   if (imports === undefined) throw IMPORT_UNAVAILABLE;
   return imports;
 }
@@ -88,7 +88,7 @@ export const importCommands: readonly Command[] = [
     FLAGS,
     (context, [, , id, source, ...needed]) => {
       if (context.keyspace.isShared) throw SHARDED_CLUSTER;
-      return hostOf(context).begin(
+      return importHostOf(context).begin(
         id!,
         source!,
         needed.map((text) => integer(text)),
@@ -105,7 +105,7 @@ export const importCommands: readonly Command[] = [
     [...FLAGS, 'denyoom'],
     (context, [, , id, from, to, db, ...commands]) => {
       const read = parseCommands(commands);
-      return hostOf(context).apply(
+      return importHostOf(context).apply(
         id!,
         integer(from!),
         { offset: integer(to!), db: integer(db!) },
@@ -122,7 +122,7 @@ export const importCommands: readonly Command[] = [
     5,
     FLAGS,
     (context, [, , id, stream, offset]) => {
-      return hostOf(context).follow(id!, stream!, integer(offset!));
+      return importHostOf(context).follow(id!, stream!, integer(offset!));
     },
     {
       level: IMPORT_LEVEL,
@@ -133,20 +133,20 @@ export const importCommands: readonly Command[] = [
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Completes the import and allows client writes.'],
   }),
-  row('import|cancel', 2, FLAGS, (context) => hostOf(context).cancel(), {
+  row('import|cancel', 2, FLAGS, (context) => importHostOf(context).cancel(), {
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(N) for N keys', 'Cancels the import and flushes its databases.'],
   }),
-  row('import|status', 2, ['readonly', 'admin', 'noscript'], statusOf, {
+  row('import|status', 2, ['readonly', 'admin', 'noscript'], importStatus, {
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Returns the progress of the import as JSON.'],
   }),
 ];
 
 function endImport(context: CommandContext, id: string, offset: string): Reply {
-  return hostOf(context).end(id, integer(offset));
+  return importHostOf(context).end(id, integer(offset));
 }
 
-function statusOf(context: CommandContext): Reply {
-  return JSON.stringify(hostOf(context).status);
+function importStatus(context: CommandContext): Reply {
+  return JSON.stringify(importHostOf(context).status);
 }

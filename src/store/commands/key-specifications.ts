@@ -43,7 +43,7 @@ export interface KeySpecification {
   readonly find: (args: Args) => readonly number[] | null;
 }
 
-/** One key. `useIn` is given if the use is `variable_flags`. */
+/** Specifies a single key at argument `at`. Pass `useIn` if the flags depend on the arguments. */
 export function key(
   at: number,
   use: KeyUse,
@@ -133,12 +133,12 @@ const cachedPositions = new Array<readonly number[] | undefined>(
 );
 
 function positions(first: number, last: number, step: number): readonly number[] {
-  if (step !== 1 || last < first || last >= CACHED_INDEX_MAX) return listOf(first, last, step);
-  cachedPositions[first * CACHED_INDEX_MAX + last] ??= listOf(first, last, step);
+  if (step !== 1 || last < first || last >= CACHED_INDEX_MAX) return indexList(first, last, step);
+  cachedPositions[first * CACHED_INDEX_MAX + last] ??= indexList(first, last, step);
   return cachedPositions[first * CACHED_INDEX_MAX + last]!;
 }
 
-function listOf(first: number, last: number, step: number): readonly number[] {
+function indexList(first: number, last: number, step: number): readonly number[] {
   const found: number[] = [];
   for (let at = first; at <= last; at += step) found.push(at);
   return found;

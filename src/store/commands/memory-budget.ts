@@ -7,15 +7,15 @@ import { KEY_BYTES } from '../keyspace/memory.js';
 import { OUT_OF_MEMORY } from './errors.js';
 
 /**
- * How far one script or transaction may grow the data past the limit, in addition to an allowance
- * for its arguments. It must exceed every queue step, because half a step would lose jobs.
+ * How far one script or transaction may grow the data past the limit, besides an allowance for its
+ * arguments. Every job queue script must fit, because stopping one halfway would lose jobs.
  */
 export const RESERVE_BYTES = 32 * 2 ** 20;
 /** Covers the key or collection element that one argument can create. */
 const ARGUMENT_OVERHEAD_BYTES = 128;
-/** A script may always pass this much to one call, or return it. */
+/** A script may always pass this many bytes to one redis.call, or return them. */
 const SCRIPT_COPY_BYTES_MIN = 64 * 2 ** 20;
-/** One stopped script leaves the data below this margin over the hard limit; a second does not. */
+/** Margin over the hard limit. It absorbs one script that used up its reserve, but not two. */
 const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
 /** The first key of the queue and coordination scripts of all versions. */
 const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|settings|lock))$/;
@@ -26,7 +26,7 @@ export class MemoryBudget {
   limits: MemoryLimits | null = null;
   readonly #keyspace: Keyspace;
   #bytesAtStart = 0;
-  #reserve = RESERVE_BYTES;
+  #reserveBytes = RESERVE_BYTES;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -36,25 +36,25 @@ export class MemoryBudget {
   beginWrite(): boolean {
     if (this.limits === null) return false;
     this.#bytesAtStart = this.#keyspace.bytes;
-    this.#reserve = RESERVE_BYTES;
+    this.#reserveBytes = RESERVE_BYTES;
     return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
   }
 
   /** Extends the reserve, so that a write is never interrupted for storing what its client sent. */
   allowFor(args: readonly string[]): void {
-    for (const arg of args) this.#reserve += 2 * arg.length + ARGUMENT_OVERHEAD_BYTES;
+    for (const arg of args) this.#reserveBytes += 2 * arg.length + ARGUMENT_OVERHEAD_BYTES;
   }
 
   /** Whether the current write has grown the data past the limit by more than its reserve. */
   get isSpent(): boolean {
     if (this.limits === null) return false;
     const limit = Math.min(this.limits.refuseAbove, this.limits.hard);
-    return this.#keyspace.bytes > this.#ceilingOver(limit);
+    return this.#keyspace.bytes > this.#limitWithReserve(limit);
   }
 
   /**
    * As in Redis, a script that deletes first may keep writing in a full store. Repeating it would
-   * grow the data without bound, so far past the hard limit only queue steps may write at all.
+   * grow the data without bound, so far past the hard limit only job queue scripts may write.
    */
   deniesAllWrites(scriptKeys: readonly string[]): boolean {
     if (this.limits === null) return false;
@@ -75,10 +75,11 @@ export class MemoryBudget {
    */
   checkAllocation(bytes: number): void {
     if (bytes <= RESERVE_BYTES || this.limits === null) return;
-    if (this.#keyspace.bytes + bytes > this.#ceilingOver(this.limits.hard)) throw OUT_OF_MEMORY;
+    if (this.#keyspace.bytes + bytes > this.#limitWithReserve(this.limits.hard))
+      throw OUT_OF_MEMORY;
   }
 
-  #ceilingOver(limit: number): number {
-    return Math.max(limit, this.#bytesAtStart) + this.#reserve;
+  #limitWithReserve(limit: number): number {
+    return Math.max(limit, this.#bytesAtStart) + this.#reserveBytes;
   }
 }

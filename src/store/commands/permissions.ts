@@ -19,7 +19,7 @@ export function denialInScript(
 }
 
 /** Omits key and channel names, so that a client cannot probe for them. */
-function textOf({ userName }: Permissions, command: Command, { reason }: Denial): string {
+function denialText({ userName }: Permissions, command: Command, { reason }: Denial): string {
   if (reason === 'command') {
     return `User ${userName} has no permissions to run the '${command.name}' command`;
   }
@@ -27,7 +27,7 @@ function textOf({ userName }: Permissions, command: Command, { reason }: Denial)
 }
 
 export function noPermission(user: Permissions, command: Command, denial: Denial): ErrorReply {
-  return new ErrorReply(`NOPERM ${textOf(user, command, denial)}`);
+  return new ErrorReply(`NOPERM ${denialText(user, command, denial)}`);
 }
 
 export function noPermissionInScript(
@@ -35,7 +35,7 @@ export function noPermissionInScript(
   command: Command,
   denial: Denial,
 ): ErrorReply {
-  return new ErrorReply(`ERR ACL failure in script: ${textOf(user, command, denial)}`);
+  return new ErrorReply(`ERR ACL failure in script: ${denialText(user, command, denial)}`);
 }
 
 const REASONS_IN_EXEC: Readonly<Record<Denial['reason'], string>> = {
@@ -61,6 +61,6 @@ export function describeDenial(
   denial: Denial,
 ): string {
   const { reason, at } = denial;
-  if (reason === 'command' || reason === 'database') return textOf(user, command, denial);
+  if (reason === 'command' || reason === 'database') return denialText(user, command, denial);
   return `User ${user.userName} has no permissions to access the '${args[at]}' ${reason}`;
 }

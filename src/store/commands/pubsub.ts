@@ -6,7 +6,7 @@ import { asRequest } from './effects.js';
 import { shardChannels } from './key-specifications.js';
 import { type Command, type CommandContext, rowsOf } from './spec.js';
 
-function publisher(toShard: boolean) {
+function publishCommand(toShard: boolean) {
   return (context: CommandContext, [, channel, message]: readonly string[]): Reply => {
     const receivers = context.publish(channel!, message!, toShard);
     // Subscriber counts differ between members, and scripts must be deterministic.
@@ -15,19 +15,19 @@ function publisher(toShard: boolean) {
 }
 
 const row = rowsOf('pubsub');
-const FLAGS = ['pubsub', 'loading', 'stale', 'fast'] as const;
+const PUBLISH_FLAGS = ['pubsub', 'loading', 'stale', 'fast'] as const;
 const differs =
   'In a script, it sends the message but returns 0, because subscribers are not replicated.';
 
 export const pubsubCommands: readonly Command[] = [
-  row('publish', 3, FLAGS, publisher(false), {
+  row('publish', 3, PUBLISH_FLAGS, publishCommand(false), {
     channels: { which: 'first', arePatterns: false },
     logged: true,
     effects: asRequest,
     differs,
     docs: ['2.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a channel.'],
   }),
-  row('spublish', 3, FLAGS, publisher(true), {
+  row('spublish', 3, PUBLISH_FLAGS, publishCommand(true), {
     channels: { which: 'first', arePatterns: false },
     keys: [shardChannels(1, 0)],
     logged: true,

@@ -97,11 +97,10 @@ export interface ChannelArguments {
   readonly arePatterns: boolean;
 }
 
-/** Metadata that most commands leave at the default. */
-interface OptionalFacts {
+interface OptionalMetadata {
   /** Where the keys are and what is done to them. */
   readonly keys: readonly KeySpecification[];
-  /** Channels that it publishes to or subscribes to; null if there are none. */
+  /** The channels that the command publishes or subscribes to; null if there are none. */
   readonly channels: ChannelArguments | null;
   /** ACL categories added to (+) or removed from (-) those derived from the flags and group. */
   readonly categories: readonly `${'+' | '-'}${Category}`[];
@@ -121,7 +120,7 @@ interface OptionalFacts {
     args: readonly string[],
     isSecret: (name: string) => boolean,
   ) => boolean;
-  /** Its arguments that are Unix times; null if it has none. */
+  /** Finds the arguments that are Unix timestamps; null if the command has none. */
   readonly times: ClientTimes | null;
   /** The feature level that all members need before the command may be used. */
   readonly level: number;
@@ -164,7 +163,7 @@ export type Effects = (change: Change, propagate: Propagate) => void;
 /** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
 export const FEATURE_LEVEL = 5;
 
-export interface Command extends OptionalFacts {
+export interface Command extends OptionalMetadata {
   /** Lower case; `parent|child` for a subcommand. */
   readonly name: string;
   /** Argument count, including the command name. A negative arity -n means at least n. */
@@ -185,7 +184,7 @@ export interface Command extends OptionalFacts {
   readonly summary: string;
 }
 
-const DEFAULTS: OptionalFacts = {
+const DEFAULT_METADATA: OptionalMetadata = {
   keys: [],
   channels: null,
   categories: [],
@@ -202,11 +201,11 @@ const DEFAULTS: OptionalFacts = {
   effects: null,
 };
 
-export interface CommandFacts extends Partial<OptionalFacts> {
+export interface CommandFacts extends Partial<OptionalMetadata> {
   readonly docs: readonly [since: string, complexity: string, summary: string];
 }
 
-type MakeRow = (
+type CommandFactory = (
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
@@ -214,8 +213,8 @@ type MakeRow = (
   facts: CommandFacts,
 ) => Command;
 
-/** Returns the function that makes the rows of one group. */
-export function rowsOf(group: CommandGroup): MakeRow {
+/** Returns a factory for the command definitions of one group, such as `hash`. */
+export function rowsOf(group: CommandGroup): CommandFactory {
   return (name, arity, flags, run, { docs: [since, complexity, summary], ...facts }) => {
     const hasMovableKeys = facts.keys?.some(({ place }) => place.type !== 'range') === true;
     return {
@@ -231,7 +230,7 @@ export function rowsOf(group: CommandGroup): MakeRow {
       since,
       complexity,
       summary,
-      ...DEFAULTS,
+      ...DEFAULT_METADATA,
       ...facts,
     };
   };

@@ -26,11 +26,11 @@ export interface SyntaxNode {
   readonly multiple_token: boolean;
 }
 
-const LEXEME = /\[|\]|<|>|\||\.\.\.|[^\s[\]<>|]+/g;
-const CLOSING: Readonly<Record<string, string>> = { '[': ']', '<': '>' };
+const TOKEN_PATTERN = /\[|\]|<|>|\||\.\.\.|[^\s[\]<>|]+/g;
+const CLOSING_BRACKETS: Readonly<Record<string, string>> = { '[': ']', '<': '>' };
 
 /** Infers an argument's type from its name. The default is `string`. */
-const TYPES: ReadonlyArray<readonly [type: SyntaxType, name: RegExp]> = [
+const TYPES_BY_NAME: ReadonlyArray<readonly [type: SyntaxType, name: RegExp]> = [
   ['key', /^(?:(?:dest|source|new)?key[12]?|source|destination|src|dst)$/],
   ['pattern', /pattern$/],
   ['unix-time', /^unix-time/],
@@ -38,48 +38,54 @@ const TYPES: ReadonlyArray<readonly [type: SyntaxType, name: RegExp]> = [
   ['integer', /^(?:num.*|.*seconds|ms|count|db|cursor|offset|index[12]?|port|bits?|slot|weight)$/],
 ];
 
-const PLAIN = { parts: [], token: '', optional: false, multiple: false, multiple_token: false };
+const NODE_DEFAULTS = {
+  parts: [],
+  token: '',
+  optional: false,
+  multiple: false,
+  multiple_token: false,
+};
 
 function wordNode(word: string): SyntaxNode {
   if (!/[a-z]/.test(word)) {
-    return { ...PLAIN, name: word.toLowerCase(), type: 'pure-token', token: word };
+    return { ...NODE_DEFAULTS, name: word.toLowerCase(), type: 'pure-token', token: word };
   }
-  const type = TYPES.find(([, name]) => name.test(word))?.[0] ?? 'string';
-  return { ...PLAIN, name: word, type };
+  const type = TYPES_BY_NAME.find(([, name]) => name.test(word))?.[0] ?? 'string';
+  return { ...NODE_DEFAULTS, name: word, type };
 }
 
 /** Wraps several nodes in a group. A single node is returned unwrapped. */
-function group(type: 'oneof' | 'block', parts: readonly SyntaxNode[]): SyntaxNode {
+function groupNode(type: 'oneof' | 'block', parts: readonly SyntaxNode[]): SyntaxNode {
   if (parts.length === 1) return parts[0]!;
-  return { ...PLAIN, name: parts.map(({ name }) => name).join('-'), type, parts };
+  return { ...NODE_DEFAULTS, name: parts.map(({ name }) => name).join('-'), type, parts };
 }
 
 class SyntaxReader {
-  readonly #words: readonly string[];
-  #at = 0;
+  readonly #tokens: readonly string[];
+  #position = 0;
 
   constructor(text: string) {
-    this.#words = text.match(LEXEME) ?? [];
+    this.#tokens = text.match(TOKEN_PATTERN) ?? [];
   }
 
   get atEnd(): boolean {
-    return this.#at === this.#words.length;
+    return this.#position === this.#tokens.length;
   }
 
   /** Parses `a b | c d`. Returns a plain sequence if there is no `|`, or else one `oneof` node. */
   alternatives(): readonly SyntaxNode[] {
-    const first = this.#sequence();
-    if (this.#words[this.#at] !== '|') return first;
-    const choices = [group('block', first)];
-    while (this.#take('|')) choices.push(group('block', this.#sequence()));
-    return [group('oneof', choices)];
+    const first = this.#parseSequence();
+    if (this.#tokens[this.#position] !== '|') return first;
+    const choices = [groupNode('block', first)];
+    while (this.#consume('|')) choices.push(groupNode('block', this.#parseSequence()));
+    return [groupNode('oneof', choices)];
   }
 
-  #sequence(): readonly SyntaxNode[] {
+  #parseSequence(): readonly SyntaxNode[] {
     const nodes: SyntaxNode[] = [];
-    while (!this.atEnd && !['|', ']', '>'].includes(this.#words[this.#at]!)) {
-      let node = this.#node();
-      if (this.#take('...')) {
+    while (!this.atEnd && !['|', ']', '>'].includes(this.#tokens[this.#position]!)) {
+      let node = this.#parseNode();
+      if (this.#consume('...')) {
         node = { ...node, multiple: true, multiple_token: node.optional && node.token !== '' };
       }
       nodes.push(node);
@@ -88,27 +94,29 @@ class SyntaxReader {
     return nodes;
   }
 
-  #node(): SyntaxNode {
-    const word = this.#words[this.#at++]!;
-    const end = CLOSING[word];
+  #parseNode(): SyntaxNode {
+    const word = this.#tokens[this.#position++]!;
+    const end = CLOSING_BRACKETS[word];
     if (end !== undefined) {
-      const node = group('block', this.alternatives());
-      assert(this.#take(end), `a syntax has ${end} after ${word}`);
+      const node = groupNode('block', this.alternatives());
+      assert(this.#consume(end), `a syntax has ${end} after ${word}`);
       return word === '[' ? { ...node, optional: true } : node;
     }
     const node = wordNode(word);
-    return node.type === 'pure-token' && this.#hasValue() ? { ...this.#node(), token: word } : node;
+    return node.type === 'pure-token' && this.#isValueNext()
+      ? { ...this.#parseNode(), token: word }
+      : node;
   }
 
   /** Whether the next token is a value or group, which belongs to the preceding keyword. */
-  #hasValue(): boolean {
-    const next = this.#words[this.#at] ?? '|';
+  #isValueNext(): boolean {
+    const next = this.#tokens[this.#position] ?? '|';
     return next === '<' || /[a-z]/.test(next);
   }
 
-  #take(word: string): boolean {
-    if (this.#words[this.#at] !== word) return false;
-    this.#at++;
+  #consume(word: string): boolean {
+    if (this.#tokens[this.#position] !== word) return false;
+    this.#position++;
     return true;
   }
 }

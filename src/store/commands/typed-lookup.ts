@@ -12,11 +12,11 @@ import { countCopy } from '../keyspace/work.js';
 import { WRONG_TYPE } from './errors.js';
 import type { CommandContext } from './spec.js';
 
-type Kind<T extends CollectionValue> = abstract new () => T;
+type ValueClass<T extends CollectionValue> = abstract new () => T;
 
-function expectKind<T extends CollectionValue>(
+function expectClass<T extends CollectionValue>(
   value: Value | undefined,
-  kind: Kind<T>,
+  kind: ValueClass<T>,
 ): T | undefined {
   if (value === undefined || value instanceof kind) return value;
   throw WRONG_TYPE;
@@ -47,7 +47,7 @@ export function editString(context: CommandContext, key: string): StringValue | 
 
 /** Returns the hash including any expired fields. */
 export function readStoredHash(context: CommandContext, key: string): HashValue | undefined {
-  return expectKind(context.db.lookup(key, context.now), HashValue);
+  return expectClass(context.db.lookup(key, context.now), HashValue);
 }
 
 export function readHash(context: CommandContext, key: string): HashValue | undefined {
@@ -58,42 +58,42 @@ export function readHash(context: CommandContext, key: string): HashValue | unde
 }
 
 export function editHash(context: CommandContext, key: string): HashValue | undefined {
-  const hash = expectKind(context.db.lookupWrite(key, context.now), HashValue);
+  const hash = expectClass(context.db.lookupWrite(key, context.now), HashValue);
   if (hash === undefined || hash.nextExpiry > context.now) return hash;
   context.db.expireFields(key, hash, context.now);
   return hash.size === 0 ? undefined : hash;
 }
 
 export function readList(context: CommandContext, key: string): ListValue | undefined {
-  return expectKind(context.db.lookup(key, context.now), ListValue);
+  return expectClass(context.db.lookup(key, context.now), ListValue);
 }
 
 export function editList(context: CommandContext, key: string): ListValue | undefined {
-  return expectKind(context.db.lookupWrite(key, context.now), ListValue);
+  return expectClass(context.db.lookupWrite(key, context.now), ListValue);
 }
 
 export function readSet(context: CommandContext, key: string): SetValue | undefined {
-  return expectKind(context.db.lookup(key, context.now), SetValue);
+  return expectClass(context.db.lookup(key, context.now), SetValue);
 }
 
 export function editSet(context: CommandContext, key: string): SetValue | undefined {
-  return expectKind(context.db.lookupWrite(key, context.now), SetValue);
+  return expectClass(context.db.lookupWrite(key, context.now), SetValue);
 }
 
 export function readSortedSet(context: CommandContext, key: string): SortedSetValue | undefined {
-  return expectKind(context.db.lookup(key, context.now), SortedSetValue);
+  return expectClass(context.db.lookup(key, context.now), SortedSetValue);
 }
 
 export function editSortedSet(context: CommandContext, key: string): SortedSetValue | undefined {
-  return expectKind(context.db.lookupWrite(key, context.now), SortedSetValue);
+  return expectClass(context.db.lookupWrite(key, context.now), SortedSetValue);
 }
 
 export function readStream(context: CommandContext, key: string): StreamValue | undefined {
-  return expectKind(context.db.lookup(key, context.now), StreamValue);
+  return expectClass(context.db.lookup(key, context.now), StreamValue);
 }
 
 export function editStream(context: CommandContext, key: string): StreamValue | undefined {
-  return expectKind(context.db.lookupWrite(key, context.now), StreamValue);
+  return expectClass(context.db.lookupWrite(key, context.now), StreamValue);
 }
 
 export function lengthOf(value: StringValue): number {

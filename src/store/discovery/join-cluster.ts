@@ -7,7 +7,7 @@ import { formatEndpoint } from '../../config/endpoint.js';
 import type { AtlasValues } from '../settings/atlas-settings.js';
 
 /** The member replies once the membership change is committed. */
-const ANSWER_MS = 20_000;
+const REPLY_TIMEOUT_MS = 20_000;
 
 /** `key` is the fingerprint of this node's member key. Rejects if the node was not added. */
 export async function joinThrough(
@@ -23,7 +23,7 @@ export async function joinThrough(
     Connector: challengingConnector(secrets, () => seed.clusterId),
     password: requirepass,
     connectionName: 'helios-discovery',
-    commandTimeout: ANSWER_MS,
+    commandTimeout: REPLY_TIMEOUT_MS,
     enableReadyCheck: false,
     retryStrategy: () => null,
   });

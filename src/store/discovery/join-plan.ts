@@ -21,15 +21,15 @@ export function planJoin(self: JoiningNode, found: DiscoveryResult): JoinPlan {
   const seeds = found.nodes.filter(({ state }) => state === 'member');
   if (seeds.length === 0) return planBootstrap(self, found);
   if (seeds.some(({ clusterId }) => clusterId !== seeds[0]!.clusterId)) {
-    return wait('several clusters have this discovery name and secret');
+    return waitPlan('several clusters have this discovery name and secret');
   }
   const { nodeId } = self;
   const rows = seeds.map(({ members }) => members.find(({ id }) => id === nodeId));
   // A member that is behind may still list a removed node, so ask those that do not list it.
   const unaware = seeds.filter((_, at) => rows[at] === undefined);
   if (unaware.length > 0) return { action: 'join', seeds: unaware };
-  if (rows.some((row) => row?.key === self.key)) return wait('');
-  return wait(
+  if (rows.some((row) => row?.key === self.key)) return waitPlan('');
+  return waitPlan(
     `the cluster already has a member ${nodeId}. If this node replaces it, set cluster_secret ` +
       `on all members or run: helios-cli readmit ${nodeId} ADDRESS. Otherwise choose another node ID`,
   );
@@ -37,19 +37,19 @@ export function planJoin(self: JoiningNode, found: DiscoveryResult): JoinPlan {
 
 function planBootstrap(self: JoiningNode, { nodes, ignored }: DiscoveryResult): JoinPlan {
   if (!self.mayBootstrap) {
-    return wait('no member found; a new cluster needs exactly one node with -raft-bootstrap');
+    return waitPlan('no member found; a new cluster needs exactly one node with -raft-bootstrap');
   }
   const loading = nodes.find(({ state }) => state === 'loading');
-  if (loading !== undefined) return wait(`${loading.nodeId} is starting and may have data`);
+  if (loading !== undefined) return waitPlan(`${loading.nodeId} is starting and may have data`);
   const unverified = ignored.find(({ isForeign }) => !isForeign);
   if (unverified !== undefined) {
-    return wait(`${unverified.address} has the same discovery name and cannot be verified`);
+    return waitPlan(`${unverified.address} has the same discovery name and cannot be verified`);
   }
   const rival = nodes.find(({ state, key }) => state === 'founder' && key < self.key);
   if (rival === undefined) return { action: 'bootstrap' };
-  return wait(`${rival.nodeId} has -raft-bootstrap too, and starts the cluster`);
+  return waitPlan(`${rival.nodeId} has -raft-bootstrap too, and starts the cluster`);
 }
 
-function wait(reason: string): JoinPlan {
+function waitPlan(reason: string): JoinPlan {
   return { action: 'wait', reason };
 }

@@ -32,31 +32,31 @@ export interface NodeDiscoveryParts {
 
 const POLL_MS = 700;
 /** During a search, the pause between lookups grows to this limit. */
-const SEARCH_MS_MAX = 10_000;
+const SEARCH_INTERVAL_MS_MAX = 10_000;
 /** The pause while all members are connected. These lookups detect a second cluster. */
-const IDLE_MS = 60_000;
+const IDLE_INTERVAL_MS = 60_000;
 /** Multicast is lossy, so a bootstrap needs this many empty lookups in a row. */
 const EMPTY_LOOKUPS_MIN = 3;
 
 export class NodeDiscovery {
-  readonly #parts: NodeDiscoveryParts;
+  readonly #deps: NodeDiscoveryParts;
   readonly #responder: MdnsResponder;
   readonly #hints = new AddressHints();
   /** Monotonic ms. */
   readonly #startedAt: number;
   #searchingSince: number;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #lastLookupAt = Number.NEGATIVE_INFINITY;
   #emptyLookups = 0;
   #hasSeenCluster = false;
   #timer: Timer | null = null;
   #isStopped = false;
   /** The fields last logged with each message, to suppress repeats. */
-  readonly #logged = new Map<string, string>();
+  readonly #lastLoggedFields = new Map<string, string>();
 
   constructor(parts: NodeDiscoveryParts) {
     const { discoveryName: name, listen, tlsPort, bind } = parts.config;
     const hosts = (bind.length > 0 ? bind : [listen]).map(({ host }) => host);
-    this.#parts = parts;
+    this.#deps = parts;
     this.#responder = new MdnsResponder({ name, port: listen.port, tlsPort }, hosts);
     this.#startedAt = parts.clock.monotonic();
     this.#searchingSince = this.#startedAt;
@@ -70,15 +70,15 @@ export class NodeDiscovery {
     this.#responder.close();
   }
 
-  get #self(): ProvenIdentity {
-    return identityOf(this.#parts.member, this.#parts.config);
+  get #identity(): ProvenIdentity {
+    return identityOf(this.#deps.member, this.#deps.config);
   }
 
   /** True while the node looks for a cluster. A node with configured peers never does. */
-  get #isSeeking(): boolean {
-    const { state } = this.#self;
+  get #needsCluster(): boolean {
+    const { state } = this.#identity;
     return (
-      (state === 'founder' || state === 'outside') && this.#parts.config.raftMembers.length === 0
+      (state === 'founder' || state === 'outside') && this.#deps.config.raftMembers.length === 0
     );
   }
 
@@ -88,31 +88,33 @@ export class NodeDiscovery {
       if (this.#isLookupDue()) await this.#lookUp();
     } catch (error) {
       this.#emptyLookups = 0;
-      this.#log('warn', 'Multicast discovery failed; retrying', { reason: reasonOf(error) });
+      this.#logIfChanged('warn', 'Multicast discovery failed; retrying', {
+        reason: reasonOf(error),
+      });
     }
-    if (!this.#isStopped) this.#timer = this.#parts.clock.after(POLL_MS, () => void this.#poll());
+    if (!this.#isStopped) this.#timer = this.#deps.clock.after(POLL_MS, () => void this.#poll());
   }
 
   #isLookupDue(): boolean {
-    const now = this.#parts.clock.monotonic();
-    const pausedMs = now - this.#lookedAt;
-    if (!this.#isSeeking && this.#unreachable().length === 0) {
+    const now = this.#deps.clock.monotonic();
+    const pausedMs = now - this.#lastLookupAt;
+    if (!this.#needsCluster && this.#unreachableIds().length === 0) {
       this.#searchingSince = now;
-      return this.#self.state === 'member' && pausedMs >= IDLE_MS;
+      return this.#identity.state === 'member' && pausedMs >= IDLE_INTERVAL_MS;
     }
     // Exponential backoff, because each lookup connects to every node.
-    return pausedMs >= Math.min((now - this.#searchingSince) / 4, SEARCH_MS_MAX);
+    return pausedMs >= Math.min((now - this.#searchingSince) / 4, SEARCH_INTERVAL_MS_MAX);
   }
 
-  #unreachable(): string[] {
-    const { members, nodeId } = this.#self;
-    const links = this.#parts.member.parts?.links;
+  #unreachableIds(): string[] {
+    const { members, nodeId } = this.#identity;
+    const links = this.#deps.member.parts?.links;
     return members.map(({ id }) => id).filter((id) => id !== nodeId && !links?.isUp(id));
   }
 
-  #query(): DiscoveryQuery {
+  #buildQuery(): DiscoveryQuery {
     const { discoveryName, discoverySecret, tlsPort, tlsCertFile, tlsKeyFile } =
-      this.#parts.settings();
+      this.#deps.settings();
     // The proof authenticates the other node's key. The configured CA is the one for clients.
     const tls =
       tlsPort === 0
@@ -122,33 +124,33 @@ export class NodeDiscovery {
   }
 
   async #lookUp(): Promise<void> {
-    const { clock, member } = this.#parts;
-    const { nodes: all, ignored } = await discoverNodes(this.#query());
-    this.#lookedAt = clock.monotonic();
+    const { clock, member } = this.#deps;
+    const { nodes: all, ignored } = await discoverNodes(this.#buildQuery());
+    this.#lastLookupAt = clock.monotonic();
     if (this.#isStopped) return;
     if (ignored.length > 0) {
       const reasons = ignored.map(({ address, reason }) => `${address}: ${reason}`);
-      this.#log('warn', 'Ignoring discovered nodes', { nodes: reasons.sort().join('; ') });
+      this.#logIfChanged('warn', 'Ignoring discovered nodes', { nodes: reasons.sort().join('; ') });
     }
     const nodes = all.filter(({ key }) => key !== member.key);
-    if (this.#isSeeking) await this.#seek({ nodes, ignored });
-    else if (this.#self.state === 'member') this.#follow(nodes);
+    if (this.#needsCluster) await this.#joinOrBootstrap({ nodes, ignored });
+    else if (this.#identity.state === 'member') this.#updateAddressHints(nodes);
   }
 
-  async #seek(found: DiscoveryResult): Promise<void> {
-    const { config, member, clock, logger } = this.#parts;
+  async #joinOrBootstrap(found: DiscoveryResult): Promise<void> {
+    const { config, member, clock, logger } = this.#deps;
     const keys = found.nodes.flatMap(({ members }) => members.map(({ key }) => key));
     if (keys.length > 0) {
       this.#hasSeenCluster = true;
       member.acceptInvitationsFrom(keys);
     }
-    const self = this.#self;
+    const self = this.#identity;
     const mayBootstrap = self.state === 'founder' && !this.#hasSeenCluster;
     const plan = planJoin({ ...self, mayBootstrap }, found);
     this.#emptyLookups = plan.action === 'bootstrap' ? this.#emptyLookups + 1 : 0;
     if (plan.action !== 'bootstrap') {
       const reason = plan.action === 'join' ? await this.#join(plan.seeds) : plan.reason;
-      if (reason !== '') this.#log('warn', 'Waiting to join a cluster', { reason });
+      if (reason !== '') this.#logIfChanged('warn', 'Waiting to join a cluster', { reason });
       return;
     }
     const isGraceOver = clock.monotonic() - this.#startedAt >= config.raftBootstrapGrace;
@@ -159,12 +161,12 @@ export class NodeDiscovery {
 
   /** Resolves with the refusals, or with an empty string once a seed has added this node. */
   async #join(seeds: readonly DiscoveredNode[]): Promise<string> {
-    const { config, member, logger } = this.#parts;
+    const { config, member, logger } = this.#deps;
     const refusals = new Set<string>();
     for (const seed of seeds) {
       if (this.#isStopped) return '';
       try {
-        await joinThrough(seed, this.#query(), config, member.key);
+        await joinThrough(seed, this.#buildQuery(), config, member.key);
         logger.info('Joined the discovered cluster', { through: seed.nodeId });
         return '';
       } catch (error) {
@@ -175,17 +177,17 @@ export class NodeDiscovery {
   }
 
   /** The addresses are only hints: member links authenticate their peers by key. */
-  #follow(nodes: readonly DiscoveredNode[]): void {
-    const { clusterId } = this.#self;
-    const unreachable = this.#unreachable();
+  #updateAddressHints(nodes: readonly DiscoveredNode[]): void {
+    const { clusterId } = this.#identity;
+    const unreachable = this.#unreachableIds();
     const moved = nodes.filter(
       ({ nodeId, state }) => unreachable.includes(nodeId) && state !== 'removed',
     );
     const found = new Map(moved.map((node) => [node.nodeId, node.raftAddress]));
-    this.#parts.member.parts?.members.alsoDial(this.#hints.update(found, this.#lookedAt));
+    this.#deps.member.parts?.members.alsoDial(this.#hints.update(found, this.#lastLookupAt));
     const rivals = nodes.filter((node) => node.state === 'member' && node.clusterId !== clusterId);
     if (rivals.length === 0) return;
-    this.#log('error', 'Another cluster has the same discovery name and secret', {
+    this.#logIfChanged('error', 'Another cluster has the same discovery name and secret', {
       nodes: rivals
         .map(({ nodeId, at }) => `${nodeId} (${at.host})`)
         .sort()
@@ -194,9 +196,9 @@ export class NodeDiscovery {
     });
   }
 
-  #log(level: 'warn' | 'error', message: string, fields: LogFields): void {
+  #logIfChanged(level: 'warn' | 'error', message: string, fields: LogFields): void {
     const text = JSON.stringify(fields);
-    if (this.#logged.get(message) !== text) this.#parts.logger[level](message, fields);
-    this.#logged.set(message, text);
+    if (this.#lastLoggedFields.get(message) !== text) this.#deps.logger[level](message, fields);
+    this.#lastLoggedFields.set(message, text);
   }
 }

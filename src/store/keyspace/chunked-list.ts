@@ -14,16 +14,13 @@ export const CHUNK_MAX = 256;
 export type OnMatch = (distance: number) => boolean;
 
 export class ChunkedList {
-  /**
-   * Replaced when the first chunk is added: an array literal allocates one element, a push into an
-   * empty array seventeen.
-   */
+  /** Replaced on the first insert: a literal allocates 1 element, but a push allocates 17. */
   #chunks: string[][] = [];
   #length = 0;
   /** Chunk and offset of the position last passed to #locate. */
-  #chunk = 0;
-  #offset = 0;
-  #shared: WeakSet<string[]> | null = null;
+  #locatedChunk = 0;
+  #locatedOffset = 0;
+  #sharedChunks: WeakSet<string[]> | null = null;
 
   get length(): number {
     return this.#length;
@@ -33,16 +30,16 @@ export class ChunkedList {
   get(at: number): string | undefined {
     if (at < 0 || at >= this.#length) return undefined;
     this.#locate(at);
-    return this.#chunks[this.#chunk]![this.#offset];
+    return this.#chunks[this.#locatedChunk]![this.#locatedOffset];
   }
 
   /** Replaces the element at a position in [0, length) and returns the old one. */
   set(at: number, value: string): string {
     assert(at >= 0 && at < this.#length, 'list position in range');
     this.#locate(at);
-    const chunk = this.#writableChunk(this.#chunk);
-    const old = chunk[this.#offset]!;
-    chunk[this.#offset] = value;
+    const chunk = this.#writableChunk(this.#locatedChunk);
+    const old = chunk[this.#locatedOffset]!;
+    chunk[this.#locatedOffset] = value;
     return old;
   }
 
@@ -90,10 +87,10 @@ export class ChunkedList {
 
   #insertInside(at: number, value: string): void {
     this.#locate(at);
-    const chunk = this.#writableChunk(this.#chunk);
-    chunk.splice(this.#offset, 0, value);
+    const chunk = this.#writableChunk(this.#locatedChunk);
+    chunk.splice(this.#locatedOffset, 0, value);
     if (chunk.length > CHUNK_MAX) {
-      this.#chunks.splice(this.#chunk + 1, 0, chunk.splice(CHUNK_MAX >> 1));
+      this.#chunks.splice(this.#locatedChunk + 1, 0, chunk.splice(CHUNK_MAX >> 1));
     }
     this.#length++;
   }
@@ -104,17 +101,14 @@ export class ChunkedList {
     if (at === 0) return this.popHead()!;
     if (at === this.#length - 1) return this.popTail()!;
     this.#locate(at);
-    const chunk = this.#writableChunk(this.#chunk);
-    const [removed] = chunk.splice(this.#offset, 1);
-    if (chunk.length < CHUNK_MAX >> 2) this.#join(this.#chunk);
+    const chunk = this.#writableChunk(this.#locatedChunk);
+    const [removed] = chunk.splice(this.#locatedOffset, 1);
+    if (chunk.length < CHUNK_MAX >> 2) this.#mergeWithNeighbour(this.#locatedChunk);
     this.#length--;
     return removed!;
   }
 
-  /**
-   * Removes up to `limit` elements equal to `value`, starting from the head or the tail. Returns
-   * their number.
-   */
+  /** Removes up to `limit` occurrences of `value`. Returns the number removed. */
   removeEqual(value: string, limit: number, fromTail: boolean): number {
     const chunks = this.#chunks;
     let removed = 0;
@@ -148,13 +142,13 @@ export class ChunkedList {
       return;
     }
     this.#locate(end - 1);
-    const last = this.#chunk;
-    this.#writableChunk(last).length = this.#offset + 1;
+    const last = this.#locatedChunk;
+    this.#writableChunk(last).length = this.#locatedOffset + 1;
     this.#chunks.length = last + 1;
     this.#length = end;
     this.#locate(start);
-    this.#writableChunk(this.#chunk).splice(0, this.#offset);
-    this.#chunks.splice(0, this.#chunk);
+    this.#writableChunk(this.#locatedChunk).splice(0, this.#locatedOffset);
+    this.#chunks.splice(0, this.#locatedChunk);
     this.#length = end - start;
   }
 
@@ -164,8 +158,8 @@ export class ChunkedList {
     const length = end - start;
     const result = preallocateArray<string>(length);
     this.#locate(start);
-    let offset = this.#offset;
-    for (let i = this.#chunk, at = 0; at < length; i++) {
+    let offset = this.#locatedOffset;
+    for (let i = this.#locatedChunk, at = 0; at < length; i++) {
       const chunk = this.#chunks[i]!;
       const stop = Math.min(chunk.length, offset + length - at);
       for (; offset < stop; offset++) result[at++] = chunk[offset]!;
@@ -199,36 +193,36 @@ export class ChunkedList {
 
   copy(): ChunkedList {
     const copy = new ChunkedList();
-    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    copy.#sharedChunks = this.#sharedChunks = new WeakSet(this.#chunks);
     copy.#chunks = this.#chunks.slice();
     copy.#length = this.#length;
     return copy;
   }
 
   #writableChunk(number: number): string[] {
-    return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+    return copyOnWrite(this.#chunks, number, this.#sharedChunks, (chunk) => chunk.slice());
   }
 
-  /** Sets #chunk and #offset for a position in [0, length), starting from the nearer end. */
+  /** Sets #locatedChunk and #locatedOffset for a position, searching from the nearer end. */
   #locate(at: number): void {
     countReads(Math.min(at, this.#length - at) >> 10);
     if (at < this.#length >> 1) {
       let chunk = 0;
       let offset = at;
       while (offset >= this.#chunks[chunk]!.length) offset -= this.#chunks[chunk++]!.length;
-      this.#chunk = chunk;
-      this.#offset = offset;
+      this.#locatedChunk = chunk;
+      this.#locatedOffset = offset;
       return;
     }
     let chunk = this.#chunks.length - 1;
     let start = this.#length - this.#chunks[chunk]!.length;
     while (start > at) start -= this.#chunks[--chunk]!.length;
-    this.#chunk = chunk;
-    this.#offset = at - start;
+    this.#locatedChunk = chunk;
+    this.#locatedOffset = at - start;
   }
 
   /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
-  #join(at: number): void {
+  #mergeWithNeighbour(at: number): void {
     const chunk = this.#writableChunk(at);
     if (chunk.length === 0) {
       this.#chunks.splice(at, 1);

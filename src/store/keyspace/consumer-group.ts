@@ -6,14 +6,14 @@ import { NameMap } from './name-map.js';
 import { isBefore, type StreamId } from './stream-id.js';
 
 /** Column offsets of a pending entry. The first two columns take two words each. */
-const DELIVERED_AT = 0;
-const DELIVERIES = 2;
-const OWNER = 4;
-const COLUMNS = 5;
-/** The words of a pending entry that are equal on all members: id, delivery time and count. */
-export const PENDING_WORDS = ID_WORDS + OWNER;
+const DELIVERED_AT_COLUMN = 0;
+const DELIVERIES_COLUMN = 2;
+const OWNER_COLUMN = 4;
+const COLUMN_COUNT = 5;
+/** Number of 32-bit words of a pending entry that are replicated: id, delivery time and count. */
+export const PENDING_WORDS = ID_WORDS + OWNER_COLUMN;
 
-/** The owner of a loaded entry, until its consumer is loaded. */
+/** Placeholder owner of a pending entry while an RDB file is being loaded. */
 const NO_OWNER = 2 ** 32 - 1;
 
 /** Estimated sizes, including a share of the chunks' spare capacity. */
@@ -57,24 +57,23 @@ export class ConsumerGroup {
   lastId: StreamId;
   /** Entries of the stream that were read, deleted ones included; null if that is not known. */
   entriesRead: number | null;
-  readonly #tally: Tally;
+  readonly #streamSize: Tally;
   readonly #pending: IdTable;
   readonly #consumers = new NameMap<Consumer>();
-  /** Indexed by Consumer.number. */
-  readonly #owners: (Consumer | null)[] = [];
-  readonly #freeNumbers: number[] = [];
+  readonly #consumersByNumber: (Consumer | null)[] = [];
+  readonly #freeConsumerNumbers: number[] = [];
 
   constructor(
     name: string,
     lastId: StreamId,
     entriesRead: number | null,
     tally: Tally,
-    pending = new IdTable(COLUMNS),
+    pending = new IdTable(COLUMN_COUNT),
   ) {
     this.name = name;
     this.lastId = lastId;
     this.entriesRead = entriesRead;
-    this.#tally = tally;
+    this.#streamSize = tally;
     this.#pending = pending;
     tally.bytes += GROUP_BYTES + name.length + pending.size * PENDING_BYTES;
   }
@@ -97,7 +96,9 @@ export class ConsumerGroup {
   }
 
   addConsumer(name: string, now: number): Consumer {
-    return this.#add(new Consumer(name, this.#freeNumbers.pop() ?? this.#owners.length, now));
+    return this.#registerConsumer(
+      new Consumer(name, this.#freeConsumerNumbers.pop() ?? this.#consumersByNumber.length, now),
+    );
   }
 
   /** Removes a consumer and its pending entries. */
@@ -106,27 +107,27 @@ export class ConsumerGroup {
     for (let at = 0; at < pending.end; at = pending.next(at)) {
       this.#pending.remove(this.#pending.find(pending.idAt(at)));
     }
-    this.#tally.bytes -= CONSUMER_BYTES + name.length + pending.size * PENDING_BYTES;
-    this.#owners[number] = null;
-    this.#freeNumbers.push(number);
+    this.#streamSize.bytes -= CONSUMER_BYTES + name.length + pending.size * PENDING_BYTES;
+    this.#consumersByNumber[number] = null;
+    this.#freeConsumerNumbers.push(number);
     this.#consumers.delete(name);
   }
 
   ownerAt(position: number): Consumer {
-    return this.#owners[this.#pending.get(position, OWNER)]!;
+    return this.#consumersByNumber[this.#pending.get(position, OWNER_COLUMN)]!;
   }
 
   deliveredAt(position: number): number {
-    return this.#pending.getWide(position, DELIVERED_AT);
+    return this.#pending.getWide(position, DELIVERED_AT_COLUMN);
   }
 
   deliveriesAt(position: number): number {
-    return this.#pending.getWide(position, DELIVERIES);
+    return this.#pending.getWide(position, DELIVERIES_COLUMN);
   }
 
   setDelivery(position: number, time: number, deliveries: number): void {
-    this.#pending.setWide(position, DELIVERED_AT, time);
-    this.#pending.setWide(position, DELIVERIES, deliveries);
+    this.#pending.setWide(position, DELIVERED_AT_COLUMN, time);
+    this.#pending.setWide(position, DELIVERIES_COLUMN, deliveries);
   }
 
   /** Assigns an entry to a consumer, replacing any previous owner. Returns its position. */
@@ -137,9 +138,9 @@ export class ConsumerGroup {
       return position;
     }
     position = this.#pending.insert(id);
-    this.#tally.bytes += PENDING_BYTES;
+    this.#streamSize.bytes += PENDING_BYTES;
     consumer.pending.insert(id);
-    this.#pending.set(position, OWNER, consumer.number);
+    this.#pending.set(position, OWNER_COLUMN, consumer.number);
     return position;
   }
 
@@ -149,7 +150,7 @@ export class ConsumerGroup {
     if (owner === consumer) return;
     owner.pending.remove(owner.pending.find(id));
     consumer.pending.insert(id);
-    this.#pending.set(position, OWNER, consumer.number);
+    this.#pending.set(position, OWNER_COLUMN, consumer.number);
   }
 
   /** Removes an entry from the pending list. Returns false if it was not pending. */
@@ -159,7 +160,7 @@ export class ConsumerGroup {
     const { pending } = this.ownerAt(position);
     pending.remove(pending.find(id));
     this.#pending.remove(position);
-    this.#tally.bytes -= PENDING_BYTES;
+    this.#streamSize.bytes -= PENDING_BYTES;
     return true;
   }
 
@@ -168,17 +169,17 @@ export class ConsumerGroup {
     const isLast = this.#pending.size === 0 || isBefore(this.#pending.lastId, id);
     if (!isLast && this.#pending.find(id) >= 0) return false;
     const position = this.#pending.insert(id);
-    this.#pending.set(position, OWNER, NO_OWNER);
+    this.#pending.set(position, OWNER_COLUMN, NO_OWNER);
     this.setDelivery(position, deliveredAt, deliveries);
-    this.#tally.bytes += PENDING_BYTES;
+    this.#streamSize.bytes += PENDING_BYTES;
     return true;
   }
 
   /** Sets a loaded entry's owner. Returns false if the entry is missing or already has one. */
   own(id: StreamId, consumer: Consumer): boolean {
     const position = this.#pending.find(id);
-    if (position < 0 || this.#pending.get(position, OWNER) !== NO_OWNER) return false;
-    this.#pending.set(position, OWNER, consumer.number);
+    if (position < 0 || this.#pending.get(position, OWNER_COLUMN) !== NO_OWNER) return false;
+    this.#pending.set(position, OWNER_COLUMN, consumer.number);
     consumer.pending.insert(id);
     return true;
   }
@@ -186,9 +187,9 @@ export class ConsumerGroup {
   /** Subtracts the group's size from its stream when the group is deleted. */
   close(): void {
     for (const { name } of this.#consumers.sorted) {
-      this.#tally.bytes -= CONSUMER_BYTES + name.length;
+      this.#streamSize.bytes -= CONSUMER_BYTES + name.length;
     }
-    this.#tally.bytes -= GROUP_BYTES + this.name.length + this.#pending.size * PENDING_BYTES;
+    this.#streamSize.bytes -= GROUP_BYTES + this.name.length + this.#pending.size * PENDING_BYTES;
   }
 
   copy(tally: Tally): ConsumerGroup {
@@ -204,15 +205,15 @@ export class ConsumerGroup {
     const { name, lastId, entriesRead } = this;
     const copy = new ConsumerGroup(name, lastId, entriesRead, tally, copyOf(this.#pending));
     for (const { name, number, seenAt, activeAt, pending } of this.consumers) {
-      copy.#add(new Consumer(name, number, seenAt, activeAt, copyOf(pending)));
+      copy.#registerConsumer(new Consumer(name, number, seenAt, activeAt, copyOf(pending)));
     }
     return copy;
   }
 
-  #add(consumer: Consumer): Consumer {
-    this.#owners[consumer.number] = consumer;
+  #registerConsumer(consumer: Consumer): Consumer {
+    this.#consumersByNumber[consumer.number] = consumer;
     this.#consumers.add(consumer.name, consumer);
-    this.#tally.bytes += CONSUMER_BYTES + consumer.name.length;
+    this.#streamSize.bytes += CONSUMER_BYTES + consumer.name.length;
     return consumer;
   }
 }

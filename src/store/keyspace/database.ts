@@ -56,7 +56,7 @@ export class Database {
   readonly #keyspace: DatabaseOwner;
   #table: KeyTable;
   /** Every slot with an expiry, including expired ones. */
-  #deadlines: DeadlineQueue;
+  #expiryQueue: DeadlineQueue;
   #expiringHashes = new ExpiringHashes();
 
   constructor(index: number, keyspace: DatabaseOwner) {
@@ -64,7 +64,7 @@ export class Database {
     this.#keyspace = keyspace;
     this.#table = new KeyTable(keyspace.limits);
     this.#table.countIn(keyspace.total);
-    this.#deadlines = new DeadlineQueue(this.#table);
+    this.#expiryQueue = new DeadlineQueue(this.#table);
   }
 
   /** Number of keys, including expired keys not deleted yet (as for DBSIZE). */
@@ -73,7 +73,7 @@ export class Database {
   }
 
   get volatileSize(): number {
-    return this.#deadlines.size;
+    return this.#expiryQueue.size;
   }
 
   /** Number of hashes with fields that expire. */
@@ -100,7 +100,7 @@ export class Database {
   lookup(key: string, now: number): Value | undefined {
     const slot = this.#liveSlot(key, now);
     if (slot < 0) {
-      this.#missed(key);
+      this.#recordMiss(key);
       return undefined;
     }
     this.#keyspace.stats.hits++;
@@ -122,11 +122,11 @@ export class Database {
   exists(key: string, now: number): boolean {
     const exists = this.has(key, now);
     if (exists) this.#keyspace.stats.hits++;
-    else this.#missed(key);
+    else this.#recordMiss(key);
     return exists;
   }
 
-  #missed(key: string): void {
+  #recordMiss(key: string): void {
     this.#keyspace.stats.misses++;
     this.#keyspace.onMiss?.(this.index, key);
   }
@@ -141,7 +141,7 @@ export class Database {
     return slot < 0 ? undefined : this.#table.valueAt(slot);
   }
 
-  /** As lookupWrite, for a command that does not need the value: whether the key exists. */
+  /** Like `lookupWrite`, but returns only whether the key exists. */
   hasForWrite(key: string, now: number): boolean {
     return this.#slotForWrite(key, now) >= 0;
   }
@@ -155,7 +155,7 @@ export class Database {
       this.#keyspace.observer?.beforeChange(this.#table, slot);
       this.#table.setValue(slot, value);
       this.#keyspace.noteAccess(this.#table, slot);
-      this.#noteFields(key, value);
+      this.#trackFieldExpiry(key, value);
     }
     this.#changeExpiry(slot, expireAt);
     this.#keyspace.changed(this.index, key, event);
@@ -171,7 +171,7 @@ export class Database {
       this.#insert(key, value);
     } else {
       this.#table.setValue(slot, value);
-      this.#noteFields(key, value);
+      this.#trackFieldExpiry(key, value);
     }
     this.#keyspace.changed(this.index, key, event);
   }
@@ -193,10 +193,7 @@ export class Database {
     if (event !== null) this.notify(key, event);
   }
 
-  /**
-   * Deletes a key; true when it existed. An expired key counts as existing unless lookupWrite was
-   * called first.
-   */
+  /** Returns true if the key existed. Call lookupWrite first to exclude an expired key. */
   delete(key: string, event: EventName = 'del'): boolean {
     const slot = this.#table.find(key);
     if (slot < 0) return false;
@@ -216,10 +213,7 @@ export class Database {
     return slot < 0 ? 0 : this.#table.expireAt(slot);
   }
 
-  /**
-   * Sets the expiry (ms since 1970, > 0) of an existing key. If it is in the past, the key has
-   * expired.
-   */
+  /** Sets an existing key's expiry to a positive Unix time in ms, which may be in the past. */
   setExpireAt(key: string, at: number): void {
     const slot = this.#table.find(key);
     assert(slot >= 0 && at > 0, 'expiry needs an existing key and a positive time');
@@ -246,7 +240,7 @@ export class Database {
   }
 
   #nextKeyDeadline(): number {
-    const slot = this.#deadlines.first();
+    const slot = this.#expiryQueue.first();
     return slot < 0 ? Number.POSITIVE_INFINITY : this.#table.expireAt(slot);
   }
 
@@ -258,7 +252,7 @@ export class Database {
     if (this.isImporting) return 0;
     let removed = 0;
     while (removed < budget && this.#nextKeyDeadline() <= now) {
-      this.#expire(this.#deadlines.first());
+      this.#expireSlot(this.#expiryQueue.first());
       removed++;
     }
     while (removed < budget) {
@@ -286,10 +280,7 @@ export class Database {
     return removed;
   }
 
-  /**
-   * A random key that has not expired, or undefined. Tries a limited number of random slots, then
-   * all in order.
-   */
+  /** Picks a random live key. Falls back to a linear scan if random probes find none. */
   randomKey(rng: Rng, now: number): string | undefined {
     const slots = this.#table.slotCount;
     for (let tries = 0; tries < 100 && this.size > 0; tries++) {
@@ -334,13 +325,13 @@ export class Database {
     this.#table.countIn({ bytes: 0 });
     this.#table = new KeyTable(this.#keyspace.limits);
     this.#table.countIn(this.#keyspace.total);
-    this.#deadlines = new DeadlineQueue(this.#table);
+    this.#expiryQueue = new DeadlineQueue(this.#table);
     this.#expiringHashes = new ExpiringHashes();
   }
 
   canonicalize(): void {
     const renumbering = this.#table.canonicalize();
-    this.#deadlines.renumber(renumbering.newSlots);
+    this.#expiryQueue.renumber(renumbering.newSlots);
     this.#keyspace.observer?.afterRenumbering(this.#table, renumbering);
   }
 
@@ -349,28 +340,26 @@ export class Database {
     [this.#table, other.#table] = [other.#table, this.#table];
     this.#table.countIn(this.#keyspace.total);
     other.#table.countIn(other.#keyspace.total);
-    [this.#deadlines, other.#deadlines] = [other.#deadlines, this.#deadlines];
+    [this.#expiryQueue, other.#expiryQueue] = [other.#expiryQueue, this.#expiryQueue];
     const hashes = this.#expiringHashes;
     this.#expiringHashes = other.#expiringHashes;
     other.#expiringHashes = hashes;
   }
 
-  /**
-   * Adds a key while a snapshot is loaded, without recording a change. `expireAt` 0 for none. False
-   * when the key already exists.
-   */
+  /** Adds a key from a snapshot without recording a change. Returns false for a duplicate. */
   load(key: Span, value: Value, expireAt: number): boolean {
     const slot = this.#table.insertBytes(key, value);
-    if (slot >= 0 && hasExpiringFields(value)) this.#noteFields(this.#table.keyAt(slot)!, value);
-    return this.#loaded(slot, expireAt);
+    if (slot >= 0 && hasExpiringFields(value))
+      this.#trackFieldExpiry(this.#table.keyAt(slot)!, value);
+    return this.#finishLoad(slot, expireAt);
   }
 
   /** Like `load`, but takes a string or packed collection as raw bytes. */
   loadRecord(key: Span, kind: ByteKind, value: Span, expireAt: number): boolean {
-    return this.#loaded(this.#table.insertRecord(key, kind, value), expireAt);
+    return this.#finishLoad(this.#table.insertRecord(key, kind, value), expireAt);
   }
 
-  #loaded(slot: number, expireAt: number): boolean {
+  #finishLoad(slot: number, expireAt: number): boolean {
     if (slot < 0) return false;
     this.#keyspace.noteAccess(this.#table, slot);
     this.#changeExpiry(slot, expireAt);
@@ -382,7 +371,7 @@ export class Database {
     if (slot < 0) return -1;
     const at = this.#table.expireAt(slot);
     if (this.#isExpired(at, now)) {
-      this.#expire(slot);
+      this.#expireSlot(slot);
       return -1;
     }
     this.#keyspace.noteAccess(this.#table, slot);
@@ -415,18 +404,18 @@ export class Database {
     this.#keyspace.noteAccess(this.#table, slot);
     this.#keyspace.observer?.afterInsert(this.#table, slot);
     this.#keyspace.notify(this.index, key, 'new');
-    this.#noteFields(key, value);
+    this.#trackFieldExpiry(key, value);
     return slot;
   }
 
   /** Updates the index of hashes with expiring fields after a value has changed. */
-  #noteFields(key: string, value: Value): void {
+  #trackFieldExpiry(key: string, value: Value): void {
     const expires = hasExpiringFields(value);
     if (!expires && this.#expiringHashes.size === 0) return;
     this.#expiringHashes.note(key, expires ? value.nextExpiry : Number.POSITIVE_INFINITY);
   }
 
-  #expire(slot: number): void {
+  #expireSlot(slot: number): void {
     const key = this.#table.keyAt(slot)!;
     this.#removeSlot(slot, key);
     this.#keyspace.stats.expired++;
@@ -435,7 +424,7 @@ export class Database {
 
   #removeSlot(slot: number, key: string): void {
     this.#keyspace.observer?.beforeChange(this.#table, slot);
-    if (this.#table.expireAt(slot) !== 0) this.#deadlines.remove(slot);
+    if (this.#table.expireAt(slot) !== 0) this.#expiryQueue.remove(slot);
     if (this.#expiringHashes.size > 0) this.#expiringHashes.note(key, Number.POSITIVE_INFINITY);
     this.#table.remove(slot);
   }
@@ -444,10 +433,10 @@ export class Database {
   #changeExpiry(slot: number, at: number): void {
     if (at !== 0) {
       this.#table.setExpireAt(slot, at);
-      this.#deadlines.update(slot);
+      this.#expiryQueue.update(slot);
     } else if (this.#table.expireAt(slot) !== 0) {
       this.#table.setExpireAt(slot, 0);
-      this.#deadlines.remove(slot);
+      this.#expiryQueue.remove(slot);
     }
   }
 }

@@ -14,8 +14,8 @@ export interface DeadlineOwner {
 
 export class DeadlineQueue {
   readonly #table: DeadlineOwner;
-  /** The heap, in [0, size). */
-  #slots: Int32Array = new Int32Array(0);
+  /** Slot numbers in heap order. Only the first `size` elements are valid. */
+  #heap: Int32Array = new Int32Array(0);
   /** For each slot, its index in the heap plus one; 0 when it is not in the heap. */
   #heapIndexes: Int32Array = new Int32Array(0);
   #size = 0;
@@ -30,30 +30,27 @@ export class DeadlineQueue {
 
   /** The slot that expires first, or -1. */
   first(): number {
-    return this.#size === 0 ? -1 : this.#slots[0]!;
+    return this.#size === 0 ? -1 : this.#heap[0]!;
   }
 
   /** Copies the queue for a copy of its table. */
   copy(table: DeadlineOwner): DeadlineQueue {
     const copy = new DeadlineQueue(table);
-    copy.#slots = this.#slots.slice(0, this.#size);
+    copy.#heap = this.#heap.slice(0, this.#size);
     copy.#heapIndexes = this.#heapIndexes.slice();
     copy.#size = this.#size;
     return copy;
   }
 
-  /**
-   * Adds a slot, or moves it after its expiry has changed. Call it after setting the expiry in the
-   * table.
-   */
+  /** Adds or repositions a slot. Call it after setting the slot's expiry in the table. */
   update(slot: number): void {
     if (slot >= this.#heapIndexes.length)
-      this.#heapIndexes = grown(this.#heapIndexes, this.#table.slotCount);
+      this.#heapIndexes = growArray(this.#heapIndexes, this.#table.slotCount);
     let at = this.#heapIndexes[slot]! - 1;
     if (at < 0) {
       at = this.#size++;
-      if (at === this.#slots.length) this.#slots = grown(this.#slots, this.#size);
-      this.#place(at, slot);
+      if (at === this.#heap.length) this.#heap = growArray(this.#heap, this.#size);
+      this.#setHeapEntry(at, slot);
     }
     this.#sift(at, slot);
   }
@@ -63,7 +60,7 @@ export class DeadlineQueue {
     const at = this.#heapIndexes[slot]! - 1;
     assert(at >= 0, 'a slot with an expiry is in the queue');
     this.#heapIndexes[slot] = 0;
-    const last = this.#slots[--this.#size]!;
+    const last = this.#heap[--this.#size]!;
     if (last !== slot) this.#sift(at, last);
   }
 
@@ -71,7 +68,7 @@ export class DeadlineQueue {
   renumber(newSlots: Int32Array): void {
     if (this.#size === 0) return;
     this.#heapIndexes = new Int32Array(this.#table.slotCount);
-    for (let at = 0; at < this.#size; at++) this.#place(at, newSlots[this.#slots[at]!]!);
+    for (let at = 0; at < this.#size; at++) this.#setHeapEntry(at, newSlots[this.#heap[at]!]!);
   }
 
   /** Moves the slot at `at` up or down to its position. */
@@ -84,11 +81,11 @@ export class DeadlineQueue {
     let at = start;
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      if (!this.#before(slot, this.#slots[parent]!)) break;
-      this.#place(at, this.#slots[parent]!);
+      if (!this.#expiresBefore(slot, this.#heap[parent]!)) break;
+      this.#setHeapEntry(at, this.#heap[parent]!);
       at = parent;
     }
-    this.#place(at, slot);
+    this.#setHeapEntry(at, slot);
     return at;
   }
 
@@ -97,20 +94,21 @@ export class DeadlineQueue {
     let at = start;
     for (let child = 2 * at + 1; child < size; child = 2 * at + 1) {
       const right = child + 1;
-      if (right < size && this.#before(this.#slots[right]!, this.#slots[child]!)) child = right;
-      if (!this.#before(this.#slots[child]!, slot)) break;
-      this.#place(at, this.#slots[child]!);
+      if (right < size && this.#expiresBefore(this.#heap[right]!, this.#heap[child]!))
+        child = right;
+      if (!this.#expiresBefore(this.#heap[child]!, slot)) break;
+      this.#setHeapEntry(at, this.#heap[child]!);
       at = child;
     }
-    this.#place(at, slot);
+    this.#setHeapEntry(at, slot);
   }
 
-  #place(at: number, slot: number): void {
-    this.#slots[at] = slot;
+  #setHeapEntry(at: number, slot: number): void {
+    this.#heap[at] = slot;
     this.#heapIndexes[slot] = at + 1;
   }
 
-  #before(a: number, b: number): boolean {
+  #expiresBefore(a: number, b: number): boolean {
     const atA = this.#table.expireAt(a);
     const atB = this.#table.expireAt(b);
     if (atA !== atB) return atA < atB;
@@ -118,7 +116,7 @@ export class DeadlineQueue {
   }
 }
 
-function grown(old: Int32Array, needed: number): Int32Array {
+function growArray(old: Int32Array, needed: number): Int32Array {
   const next = new Int32Array(Math.max(4, needed, Math.ceil(old.length * 1.5)));
   next.set(old);
   return next;

@@ -2,8 +2,8 @@
 // name, type, value, expiry) and for each other part of the state. A sum does not depend on the
 // order, so a snapshot, a load and a separate count give the same result. The hash covers only what
 // commands can see, not encodings or memory. It detects errors, not attacks. It uses 32-bit
-// arithmetic without bigint, and allocates nothing for a string key. A large value is added in
-// steps.
+// arithmetic without bigint, and allocates nothing for a string key. Large values are hashed by
+// generators, which yield so that the event loop is not blocked.
 
 import { assertNever } from '../../base/assert.js';
 import { putInteger, type Span } from '../../base/latin1.js';
@@ -29,10 +29,10 @@ import {
 } from './value.js';
 
 /** Odd constants that mix bits well (the golden ratio and the primes of xxHash32). */
-const M1 = 0x9e3779b1 | 0;
-const M2 = 0x85ebca77 | 0;
-const M3 = 0xc2b2ae3d | 0;
-const M4 = 0x27d4eb2f | 0;
+const PRIME_1 = 0x9e3779b1 | 0;
+const PRIME_2 = 0x85ebca77 | 0;
+const PRIME_3 = 0xc2b2ae3d | 0;
+const PRIME_4 = 0x27d4eb2f | 0;
 
 const SEED_A = 0x243f6a88;
 const SEED_B = 0x13198a2e;
@@ -43,10 +43,9 @@ const TEXT_TAG = 255;
 const SLOT_TAG = 254;
 const FREE_SLOTS_TAG = 253;
 
-/** From this length on, copying a text to bytes first is faster. */
-const COPIED_MIN = 24;
+const COPY_THRESHOLD_BYTES = 24;
 /** From this length on, reading whole words pays for the allocation of a DataView. */
-const VIEWED_MIN = 1024;
+const DATA_VIEW_THRESHOLD_BYTES = 1024;
 const SCRATCH_BYTES = 64 * 1024;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
@@ -54,17 +53,17 @@ const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 let a = 0;
 let b = 0;
 
-const double = new Float64Array(1);
-const words = new Int32Array(double.buffer);
+const doubleScratch = new Float64Array(1);
+const doubleWords = new Int32Array(doubleScratch.buffer);
 
 export class Digest {
-  #low = 0;
-  #high = 0;
-  #keys = 0;
+  #sumLow = 0;
+  #sumHigh = 0;
+  #keyCount = 0;
 
   /** Number of keys added. */
   get keys(): number {
-    return this.#keys;
+    return this.#keyCount;
   }
 
   /** Adds a key. `expireAt`: ms since 1970, 0 for none. */
@@ -81,13 +80,13 @@ export class Digest {
     this.#addKey();
   }
 
-  /** As `add`, in steps. The value must not change before the last one. */
+  /** Like `add`, but yields periodically. The value must not change until the generator ends. */
   *addLarge(db: number, key: string | Span, value: LargeValue, expireAt: number): Steps {
     beginKey(value.type, db, key, expireAt);
     switch (value.type) {
       case 'list':
-        word(value.length);
-        yield* inSteps(value, absorb);
+        absorbWord(value.length);
+        yield* forEachYielding(value, absorb);
         break;
       case 'stream':
         yield* absorbStream(value);
@@ -110,10 +109,7 @@ export class Digest {
     this.#addKey();
   }
 
-  /**
-   * Starts a key whose value is streamed. Add each element to the result, then call `end`. Only
-   * lists need `length`.
-   */
+  /** Starts a streamed value. Add each element, then call `end`. Only lists need `length`. */
   addElements(
     db: number,
     key: Span,
@@ -127,19 +123,19 @@ export class Digest {
 
   /** Adds a part of the state that is not a key. */
   addText(name: string, text: string): void {
-    begin(TEXT_TAG, 0);
+    beginHash(TEXT_TAG, 0);
     absorb(name);
     absorb(text);
-    this.#sum();
+    this.#accumulateHash();
   }
 
-  /** Like `addText` for the concatenated pieces, in steps. */
+  /** Like `addText` for the concatenated pieces, but yields periodically. */
   *addPieces(name: string, pieces: Iterable<string>): Steps {
-    begin(TEXT_TAG, 0);
+    beginHash(TEXT_TAG, 0);
     absorb(name);
     let length = 0;
     let rest = '';
-    yield* inSteps(pieces, (piece) => {
+    yield* forEachYielding(pieces, (piece) => {
       const text = rest + piece;
       const whole = text.length - (text.length % 8);
       absorbUnterminated(text.slice(0, whole));
@@ -147,45 +143,45 @@ export class Digest {
       length += piece.length;
     });
     absorbUnterminated(rest);
-    word(length);
-    this.#sum();
+    absorbWord(length);
+    this.#accumulateHash();
   }
 
   /** Adds everything that another digest covers. */
   merge(other: Digest): void {
-    this.#low = (this.#low + other.#low) | 0;
-    this.#high = (this.#high + other.#high) | 0;
+    this.#sumLow = (this.#sumLow + other.#sumLow) | 0;
+    this.#sumHigh = (this.#sumHigh + other.#sumHigh) | 0;
   }
 
   /** Adds the position of a key in its table. */
   addSlot(db: number, slot: number, key: Span): void {
-    begin(SLOT_TAG, db);
-    word(slot);
+    beginHash(SLOT_TAG, db);
+    absorbWord(slot);
     absorbSpan(key.bytes, key.start, key.end);
-    this.#sum();
+    this.#accumulateHash();
   }
 
   /** Adds a table's list of free slots. */
   addFreeSlots(db: number, list: Uint8Array): void {
-    begin(FREE_SLOTS_TAG, db);
+    beginHash(FREE_SLOTS_TAG, db);
     absorbSpan(list, 0, list.length);
-    this.#sum();
+    this.#accumulateHash();
   }
 
   /** Returns sixteen hexadecimal digits. */
   toString(): string {
-    return hex(this.#high) + hex(this.#low);
+    return hex32(this.#sumHigh) + hex32(this.#sumLow);
   }
 
   #addKey(): void {
-    this.#keys++;
-    this.#sum();
+    this.#keyCount++;
+    this.#accumulateHash();
   }
 
-  #sum(): void {
-    finish();
-    this.#low = (this.#low + a) | 0;
-    this.#high = (this.#high + b) | 0;
+  #accumulateHash(): void {
+    finalizeHash();
+    this.#sumLow = (this.#sumLow + a) | 0;
+    this.#sumHigh = (this.#sumHigh + b) | 0;
   }
 }
 
@@ -193,9 +189,9 @@ export class Digest {
 export class ElementsDigest {
   readonly #isList: boolean;
   readonly #addKey: () => void;
-  #a: number;
-  #b: number;
-  #size = 0;
+  #savedHashA: number;
+  #savedHashB: number;
+  #elementCount = 0;
   #sumA = 0;
   #sumB = 0;
 
@@ -203,40 +199,40 @@ export class ElementsDigest {
   constructor(length: number | null, addKey: () => void) {
     this.#isList = length !== null;
     this.#addKey = addKey;
-    if (length !== null) word(length);
-    this.#a = a;
-    this.#b = b;
+    if (length !== null) absorbWord(length);
+    this.#savedHashA = a;
+    this.#savedHashB = b;
   }
 
   /** Adds an element of a list. */
   push({ bytes, start, end }: Span): void {
-    a = this.#a;
-    b = this.#b;
+    a = this.#savedHashA;
+    b = this.#savedHashB;
     absorbSpan(bytes, start, end);
-    this.#a = a;
-    this.#b = b;
+    this.#savedHashA = a;
+    this.#savedHashB = b;
   }
 
   /** Adds a member, or a field with its value and expiry. */
   add(name: Span, content?: Span | number, expireAt = 0): void {
-    begin(0, 0);
+    beginHash(0, 0);
     absorbSpan(name.bytes, name.start, name.end);
     if (typeof content === 'number') absorbDouble(content);
     else if (content !== undefined) absorbSpan(content.bytes, content.start, content.end);
     if (expireAt !== 0) absorbDouble(expireAt);
-    finish();
+    finalizeHash();
     this.#sumA = (this.#sumA + a) | 0;
     this.#sumB = (this.#sumB + b) | 0;
-    this.#size++;
+    this.#elementCount++;
   }
 
   end(): void {
-    a = this.#a;
-    b = this.#b;
+    a = this.#savedHashA;
+    b = this.#savedHashB;
     if (!this.#isList) {
-      word(this.#size);
-      word(this.#sumA);
-      word(this.#sumB);
+      absorbWord(this.#elementCount);
+      absorbWord(this.#sumA);
+      absorbWord(this.#sumB);
     }
     this.#addKey();
   }
@@ -247,22 +243,23 @@ export function isDigest(text: string): boolean {
   return /^[0-9a-f]{16}$/.test(text);
 }
 
-function hex(half: number): string {
+function hex32(half: number): string {
   return (half >>> 0).toString(16).padStart(8, '0');
 }
 
 function beginKey(type: TypeName, db: number, key: string | Span, expireAt: number): void {
-  begin(TYPE_TAGS[type], db);
+  beginHash(TYPE_TAGS[type], db);
   if (typeof key === 'string') absorb(key);
   else absorbSpan(key.bytes, key.start, key.end);
-  time(expireAt);
+  absorbTime(expireAt);
 }
 
 function absorbPacked(value: PackableValue): void {
   const { packed } = value;
   if (value instanceof ListValue) {
-    word(value.length);
-    for (let at = value.packed!.first; at < value.packed!.end; ) at = entry(value.packed!, at);
+    absorbWord(value.length);
+    for (let at = value.packed!.first; at < value.packed!.end; )
+      at = absorbEntry(value.packed!, at);
     return;
   }
   const outer = beginSum();
@@ -275,13 +272,13 @@ function* absorbElements(value: HashValue | SetValue | SortedSetValue): Steps {
   const outer = beginSum();
   switch (value.type) {
     case 'set':
-      yield* inSteps(value, (member) => addElement(member));
+      yield* forEachYielding(value, (member) => addElement(member));
       break;
     case 'zset':
-      yield* inSteps(value, (item) => addElement(...item));
+      yield* forEachYielding(value, (item) => addElement(...item));
       break;
     case 'hash':
-      yield* inSteps(value.withExpiries(), (item) => addElement(...item));
+      yield* forEachYielding(value.withExpiries(), (item) => addElement(...item));
       break;
     default:
       assertNever(value, 'value type');
@@ -294,7 +291,7 @@ function* absorbStream(stream: StreamValue): Steps {
   const { nodes, groups, added } = stream;
   const ids = [stream.firstId, stream.lastId, stream.maxDeletedId].map(formatId);
   absorb([nodes.length, groups.length, added, ...ids].join());
-  yield* inSteps(nodes, ({ id, pack }) => {
+  yield* forEachYielding(nodes, ({ id, pack }) => {
     absorb(formatId(id));
     absorbSpan(pack.view(), 0, pack.length);
   });
@@ -310,33 +307,33 @@ function* absorbStream(stream: StreamValue): Steps {
   }
 }
 
-/** Adds the first words of each row. */
+/** Hashes the first `count` 32-bit words of each row. */
 function* absorbRows(table: IdTable, count: number): Steps {
-  word(table.size);
-  yield* inSteps(table.chunks(), ({ words, width, rows }) => {
-    absorbed += rows * width;
+  absorbWord(table.size);
+  yield* forEachYielding(table.chunks(), ({ words, width, rows }) => {
+    lengthSinceYield += rows * width;
     for (let at = 0; at < rows * width; at += width) {
-      for (let i = 0; i < count; i++) word(words[at + i]!);
+      for (let i = 0; i < count; i++) absorbWord(words[at + i]!);
     }
   });
 }
 
 /** Characters and words hashed before yielding. */
-const STEP_LENGTH = 4096;
+const YIELD_AFTER_LENGTH = 4096;
 /** The fixed cost of an element, in characters. */
-const ELEMENT_LENGTH = 32;
-let absorbed = 0;
+const ELEMENT_OVERHEAD = 32;
+let lengthSinceYield = 0;
 
-/** Calls `absorbItem` for each item. Other digests may be computed between two steps. */
-function* inSteps<T>(items: Iterable<T>, absorbItem: (item: T) => void): Steps {
+/** Calls `absorbItem` for each item. Saves the global hash state across each yield. */
+function* forEachYielding<T>(items: Iterable<T>, absorbItem: (item: T) => void): Steps {
   for (const item of items) {
     absorbItem(item);
-    absorbed += ELEMENT_LENGTH;
-    if (absorbed < STEP_LENGTH) continue;
+    lengthSinceYield += ELEMENT_OVERHEAD;
+    if (lengthSinceYield < YIELD_AFTER_LENGTH) continue;
     const state = [a, b, sumA, sumB] as const;
     yield;
     [a, b, sumA, sumB] = state;
-    absorbed = 0;
+    lengthSinceYield = 0;
   }
 }
 
@@ -353,13 +350,13 @@ function beginSum(): readonly [a: number, b: number] {
 
 function endSum(outer: readonly [a: number, b: number], size: number): void {
   [a, b] = outer;
-  word(size);
-  word(sumA);
-  word(sumB);
+  absorbWord(size);
+  absorbWord(sumA);
+  absorbWord(sumB);
 }
 
 function addElement(name: string, content?: string | number, expireAt = 0): void {
-  begin(0, 0);
+  beginHash(0, 0);
   absorb(name);
   if (typeof content === 'string') absorb(content);
   else if (content !== undefined) absorbDouble(content);
@@ -368,7 +365,7 @@ function addElement(name: string, content?: string | number, expireAt = 0): void
 }
 
 function addToSum(): void {
-  finish();
+  finalizeHash();
   sumA = (sumA + a) | 0;
   sumB = (sumB + b) | 0;
 }
@@ -376,10 +373,10 @@ function addToSum(): void {
 /** Adds the elements of a listpack without making strings of them. */
 function addEntries(pack: Listpack, type: 'set' | 'hash' | 'zset'): void {
   for (let at = pack.first; at < pack.end; ) {
-    begin(0, 0);
-    at = entry(pack, at);
+    beginHash(0, 0);
+    at = absorbEntry(pack, at);
     if (type === 'hash') {
-      at = entry(pack, at);
+      at = absorbEntry(pack, at);
     } else if (type === 'zset') {
       absorbDouble(pack.number(at));
       at = pack.next(at);
@@ -388,49 +385,49 @@ function addEntries(pack: Listpack, type: 'set' | 'hash' | 'zset'): void {
   }
 }
 
-const digits = Buffer.allocUnsafeSlow(20);
+const digitBuffer = Buffer.allocUnsafeSlow(20);
 
 function addIntegers(intset: Intset): void {
   const { count } = intset;
   for (let i = 0; i < count; i++) {
-    begin(0, 0);
-    absorbSpan(digits, 0, putInteger(digits, 0, intset.at(i)));
+    beginHash(0, 0);
+    absorbSpan(digitBuffer, 0, putInteger(digitBuffer, 0, intset.at(i)));
     addToSum();
   }
 }
 
-const span: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const entrySpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 /** Adds the text of an entry and returns the offset of the next one. */
-function entry(pack: Listpack, at: number): number {
-  pack.span(at, span);
-  absorbSpan(span.bytes, span.start, span.end);
+function absorbEntry(pack: Listpack, at: number): number {
+  pack.span(at, entrySpan);
+  absorbSpan(entrySpan.bytes, entrySpan.start, entrySpan.end);
   return pack.next(at);
 }
 
-function begin(tag: number, db: number): void {
+function beginHash(tag: number, db: number): void {
   a = SEED_A;
   b = SEED_B;
-  word(tag | (db << 8));
+  absorbWord(tag | (db << 8));
 }
 
-function word(value: number): void {
-  a ^= Math.imul(value, M1);
-  a = (Math.imul((a << 13) | (a >>> 19), M2) + b) | 0;
-  b ^= Math.imul(value, M3);
-  b = (Math.imul((b << 15) | (b >>> 17), M4) + a) | 0;
+function absorbWord(value: number): void {
+  a ^= Math.imul(value, PRIME_1);
+  a = (Math.imul((a << 13) | (a >>> 19), PRIME_2) + b) | 0;
+  b ^= Math.imul(value, PRIME_3);
+  b = (Math.imul((b << 15) | (b >>> 17), PRIME_4) + a) | 0;
 }
 
-function time(ms: number): void {
-  word(ms | 0);
-  word(Math.floor(ms / 2 ** 32));
+function absorbTime(ms: number): void {
+  absorbWord(ms | 0);
+  absorbWord(Math.floor(ms / 2 ** 32));
 }
 
 /** Adding 0 makes -0 equal to 0. */
 function absorbDouble(score: number): void {
-  double[0] = score + 0;
-  word(words[0]!);
-  word(words[1]!);
+  doubleScratch[0] = score + 0;
+  absorbWord(doubleWords[0]!);
+  absorbWord(doubleWords[1]!);
 }
 
 /**
@@ -440,13 +437,13 @@ function absorbDouble(score: number): void {
  */
 function absorb(text: string): void {
   absorbUnterminated(text);
-  word(text.length);
+  absorbWord(text.length);
 }
 
 function absorbUnterminated(text: string): void {
   const { length } = text;
-  absorbed += length;
-  if (length < COPIED_MIN) {
+  lengthSinceYield += length;
+  if (length < COPY_THRESHOLD_BYTES) {
     absorbCharacters(text);
   } else {
     for (let at = 0; at < length; at += SCRATCH_BYTES) {
@@ -459,18 +456,18 @@ function absorbUnterminated(text: string): void {
 
 /** Like `absorb`, for bytes. */
 function absorbSpan(bytes: Uint8Array, start: number, end: number): void {
-  absorbed += end - start;
+  lengthSinceYield += end - start;
   const whole = start + ((end - start) & ~7);
   absorbBytes(bytes, start, whole);
   let x = a;
   let y = b;
-  // An inlined `word` for each remaining byte, and then for the length.
+  // An inlined `absorbWord` for each remaining byte, and then for the length.
   for (let at = whole; at <= end; at++) {
     const value = at < end ? bytes[at]! : end - start;
-    x ^= Math.imul(value, M1);
-    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
-    y ^= Math.imul(value, M3);
-    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+    x ^= Math.imul(value, PRIME_1);
+    x = (Math.imul((x << 13) | (x >>> 19), PRIME_2) + y) | 0;
+    y ^= Math.imul(value, PRIME_3);
+    y = (Math.imul((y << 15) | (y >>> 17), PRIME_4) + x) | 0;
   }
   a = x;
   b = y;
@@ -492,33 +489,33 @@ function absorbCharacters(text: string): void {
       (text.charCodeAt(at + 5) << 8) |
       (text.charCodeAt(at + 6) << 16) |
       (text.charCodeAt(at + 7) << 24);
-    x ^= Math.imul(k, M1);
-    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
-    y ^= Math.imul(l, M3);
-    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+    x ^= Math.imul(k, PRIME_1);
+    x = (Math.imul((x << 13) | (x >>> 19), PRIME_2) + y) | 0;
+    y ^= Math.imul(l, PRIME_3);
+    y = (Math.imul((y << 15) | (y >>> 17), PRIME_4) + x) | 0;
   }
   a = x;
   b = y;
-  for (; at < length; at++) word(text.charCodeAt(at));
+  for (; at < length; at++) absorbWord(text.charCodeAt(at));
 }
 
 /** Adds bytes. Their number must be a multiple of eight except at the end of a text. */
 function absorbBytes(bytes: Uint8Array, start: number, end: number): void {
-  let at = end - start < VIEWED_MIN ? start : absorbWords(bytes, start, end);
+  let at = end - start < DATA_VIEW_THRESHOLD_BYTES ? start : absorbWords(bytes, start, end);
   let x = a;
   let y = b;
   for (; at + 8 <= end; at += 8) {
     const k = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
     const l =
       bytes[at + 4]! | (bytes[at + 5]! << 8) | (bytes[at + 6]! << 16) | (bytes[at + 7]! << 24);
-    x ^= Math.imul(k, M1);
-    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
-    y ^= Math.imul(l, M3);
-    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+    x ^= Math.imul(k, PRIME_1);
+    x = (Math.imul((x << 13) | (x >>> 19), PRIME_2) + y) | 0;
+    y ^= Math.imul(l, PRIME_3);
+    y = (Math.imul((y << 15) | (y >>> 17), PRIME_4) + x) | 0;
   }
   a = x;
   b = y;
-  for (; at < end; at++) word(bytes[at]!);
+  for (; at < end; at++) absorbWord(bytes[at]!);
 }
 
 /** The loop of `absorbBytes` for long texts. Returns the offset of the bytes that are left. */
@@ -528,10 +525,10 @@ function absorbWords(bytes: Uint8Array, start: number, end: number): number {
   let y = b;
   let at = start;
   for (; at + 8 <= end; at += 8) {
-    x ^= Math.imul(view.getInt32(at, true), M1);
-    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
-    y ^= Math.imul(view.getInt32(at + 4, true), M3);
-    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+    x ^= Math.imul(view.getInt32(at, true), PRIME_1);
+    x = (Math.imul((x << 13) | (x >>> 19), PRIME_2) + y) | 0;
+    y ^= Math.imul(view.getInt32(at + 4, true), PRIME_3);
+    y = (Math.imul((y << 15) | (y >>> 17), PRIME_4) + x) | 0;
   }
   a = x;
   b = y;
@@ -539,14 +536,14 @@ function absorbWords(bytes: Uint8Array, start: number, end: number): number {
 }
 
 /** Mixes both halves, so that every bit depends on all others. */
-function finish(): void {
+function finalizeHash(): void {
   a = (a + b) | 0;
   b = (b + a) | 0;
-  a = Math.imul(a ^ (a >>> 16), M2);
-  a = Math.imul(a ^ (a >>> 13), M3);
+  a = Math.imul(a ^ (a >>> 16), PRIME_2);
+  a = Math.imul(a ^ (a >>> 13), PRIME_3);
   a ^= a >>> 16;
-  b = Math.imul(b ^ (b >>> 15), M4);
-  b = Math.imul(b ^ (b >>> 13), M1);
+  b = Math.imul(b ^ (b >>> 15), PRIME_4);
+  b = Math.imul(b ^ (b >>> 13), PRIME_1);
   b ^= b >>> 16;
   a = (a + b) | 0;
   b = (b + a) | 0;

@@ -7,9 +7,9 @@ import { EntryMap } from './entry-map.js';
 import { stringBytes } from './memory.js';
 import { TextColumn } from './text-column.js';
 
-/** The object, its two columns and the index, including spare capacity. */
+/** Estimated memory of an empty table, including spare array capacity. */
 const BASE_BYTES = 264;
-/** Two array elements and an entry of the index. */
+/** Estimated overhead per field: two array elements and an index entry. */
 const ENTRY_BYTES = 56;
 /** Size of a field's expiry time and its queue entry. */
 const EXPIRY_BYTES = 16;
@@ -18,7 +18,7 @@ export class FieldTable {
   bytes = BASE_BYTES;
   readonly #fields: TextColumn;
   readonly #values: TextColumn;
-  #index = new EntryMap<number>();
+  #positionsByField = new EntryMap<number>();
   /** Null while no field expires. */
   #expiry: FieldExpiry | null = null;
 
@@ -32,24 +32,24 @@ export class FieldTable {
   }
 
   has(field: string): boolean {
-    return this.#index.get(field) !== undefined;
+    return this.#positionsByField.get(field) !== undefined;
   }
 
   get(field: string): string | undefined {
-    const at = this.#index.get(field);
+    const at = this.#positionsByField.get(field);
     return at === undefined ? undefined : this.#values.get(at);
   }
 
   /** Returns true when the field is new. */
   set(field: string, value: string): boolean {
-    const at = this.#index.get(field);
+    const at = this.#positionsByField.get(field);
     if (at !== undefined) {
       this.bytes += stringBytes(value) - stringBytes(this.#values.get(at));
       this.#values.set(at, value);
       return false;
     }
     this.bytes += ENTRY_BYTES + stringBytes(field) + stringBytes(value);
-    this.#index.set(field, this.#fields.length);
+    this.#positionsByField.set(field, this.#fields.length);
     this.#fields.push(field);
     this.#values.push(value);
     return true;
@@ -57,24 +57,24 @@ export class FieldTable {
 
   /** Returns true when the field existed. */
   delete(field: string): boolean {
-    const at = this.#index.get(field);
+    const at = this.#positionsByField.get(field);
     if (at === undefined) return false;
     this.bytes -= ENTRY_BYTES + stringBytes(field) + stringBytes(this.#values.get(at));
     const movedExpiry = this.#expiry === null ? 0 : this.#removeExpiries(at);
     const lastField = this.#fields.pop();
     const lastValue = this.#values.pop();
-    this.#index.delete(field);
+    this.#positionsByField.delete(field);
     if (at === this.#fields.length) return true;
     this.#fields.set(at, lastField);
     this.#values.set(at, lastValue);
-    this.#index.set(lastField, at);
+    this.#positionsByField.set(lastField, at);
     if (movedExpiry !== 0) this.setExpireAt(at, movedExpiry);
     return true;
   }
 
   /** The position of a field, or -1. */
   find(field: string): number {
-    return this.#index.get(field) ?? -1;
+    return this.#positionsByField.get(field) ?? -1;
   }
 
   /** The number of fields that expire. */
@@ -141,7 +141,7 @@ export class FieldTable {
 
   copy(): FieldTable {
     const copy = this.freeze();
-    copy.#index = this.#index.copy();
+    copy.#positionsByField = this.#positionsByField.copy();
     copy.bytes = this.bytes;
     return copy;
   }

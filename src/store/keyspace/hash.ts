@@ -15,16 +15,16 @@ export type HashEncoding = 'listpack' | 'hashtable';
 export class HashValue extends MutableValue {
   readonly type = 'hash';
   readonly #limits: Readonly<PackingLimits>;
-  #pack: Listpack | null;
+  #listpack: Listpack | null;
   /** Null while the hash is packed. */
   #table: FieldTable | null = null;
   /** Caches the result of `liveAt` until the next write. */
-  #live: { readonly hash: HashValue; readonly since: number } | null = null;
+  #unexpiredCopy: { readonly hash: HashValue; readonly since: number } | null = null;
 
   constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
     super();
     this.#limits = limits;
-    this.#pack = pack;
+    this.#listpack = pack;
   }
 
   /** Rebuilds a hash from distinct fields in order, ignoring the packing limits. */
@@ -41,36 +41,36 @@ export class HashValue extends MutableValue {
   }
 
   copy(): HashValue {
-    if (this.#pack !== null) return HashValue.restore(this, 'listpack', this.#limits);
+    if (this.#listpack !== null) return HashValue.restore(this, 'listpack', this.#limits);
     countEdits(this.size);
-    return this.#with(this.#table!.copy());
+    return this.#withTable(this.#table!.copy());
   }
 
   /** Null for a hashtable. */
   get packed(): Listpack | null {
-    return this.#pack;
+    return this.#listpack;
   }
 
   get bytes(): number {
-    return this.#pack === null ? this.#table!.bytes : this.#pack.length;
+    return this.#listpack === null ? this.#table!.bytes : this.#listpack.length;
   }
 
   get size(): number {
-    return this.#pack === null ? this.#table!.size : this.#pack.count >> 1;
+    return this.#listpack === null ? this.#table!.size : this.#listpack.count >> 1;
   }
 
   get encoding(): HashEncoding {
-    return this.#pack === null ? 'hashtable' : 'listpack';
+    return this.#listpack === null ? 'hashtable' : 'listpack';
   }
 
   has(field: string): boolean {
-    return this.#pack === null ? this.#table!.has(field) : this.#find(field) >= 0;
+    return this.#listpack === null ? this.#table!.has(field) : this.#findInListpack(field) >= 0;
   }
 
   get(field: string): string | undefined {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) return this.#table!.get(field);
-    const at = this.#find(field);
+    const at = this.#findInListpack(field);
     return at < 0 ? undefined : pack.text(pack.next(at));
   }
 
@@ -80,9 +80,9 @@ export class HashValue extends MutableValue {
     if (field.length > limits.hashValueBytes || value.length > limits.hashValueBytes) {
       this.convertToHashtable();
     }
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) return this.#table!.set(field, value);
-    const at = this.#find(field);
+    const at = this.#findInListpack(field);
     if (at >= 0) {
       pack.replace(pack.next(at), value);
       return false;
@@ -94,9 +94,9 @@ export class HashValue extends MutableValue {
 
   /** Returns true when the field existed. */
   delete(field: string): boolean {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) return this.#table!.delete(field);
-    const at = this.#find(field);
+    const at = this.#findInListpack(field);
     if (at >= 0) pack.remove(at, pack.next(pack.next(at)), 2);
     return at >= 0;
   }
@@ -131,16 +131,13 @@ export class HashValue extends MutableValue {
     this.#table!.setExpireAt(this.#table!.find(field), at);
   }
 
-  /**
-   * Deletes up to `budget` fields expired at `now`, by expiry, then by name. Returns their number;
-   * `onDelete` gets their names.
-   */
+  /** Deletes up to `budget` expired fields, ordered by expiry and name. Returns the count. */
   deleteExpired(
     now: number,
     budget = Number.POSITIVE_INFINITY,
     onDelete: ((field: string) => void) | null = null,
   ): number {
-    this.#live = null;
+    this.#unexpiredCopy = null;
     let removed = 0;
     for (; removed < budget && this.nextExpiry <= now; removed++) {
       const table = this.#table!;
@@ -166,17 +163,17 @@ export class HashValue extends MutableValue {
   /** Returns this hash, or a copy without the fields that have expired at `now`. */
   liveAt(now: number): HashValue {
     if (this.nextExpiry > now) return this;
-    const known = this.#live;
+    const known = this.#unexpiredCopy;
     if (known !== null && known.since <= now && known.hash.nextExpiry > now) return known.hash;
     const hash = this.copy();
     hash.deleteExpired(now);
-    this.#live = { hash, since: now };
+    this.#unexpiredCopy = { hash, since: now };
     return hash;
   }
 
   /** Field and value at a position in [0, size). */
   at(position: number): [field: string, value: string] {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) return this.#table!.at(position);
     assert(position < this.size, 'hash position in range');
     const at = pack.seek(2 * position);
@@ -212,42 +209,42 @@ export class HashValue extends MutableValue {
     for (let i = 0; i < this.size; i++) yield [...this.at(i), this.expireAtPosition(i)];
   }
 
-  /** See `frozen` in value.ts. The hash must not be packed. */
+  /** Returns a read-only copy-on-write view. The hash must not be packed. */
   freeze(): HashValue {
-    return this.#with(this.#table!.freeze());
+    return this.#withTable(this.#table!.freeze());
   }
 
-  #with(table: FieldTable): HashValue {
+  #withTable(table: FieldTable): HashValue {
     const hash = new HashValue(this.#limits);
-    hash.#pack = null;
+    hash.#listpack = null;
     hash.#table = table;
     return hash;
   }
 
   /** Changes to the encoding for large hashes, which is permanent. */
   convertToHashtable(): void {
-    if (this.#pack === null) return;
+    if (this.#listpack === null) return;
     const items = this.toArray();
     this.#table = new FieldTable();
-    this.#pack = null;
+    this.#listpack = null;
     for (let i = 0; i < items.length; i += 2) this.#table.set(items[i]!, items[i + 1]!);
   }
 
-  #find(field: string): number {
-    return this.#pack!.find(field, this.#pack!.first, 2);
+  #findInListpack(field: string): number {
+    return this.#listpack!.find(field, this.#listpack!.first, 2);
   }
 
   #append(field: string, value: string): void {
-    if (this.#pack === null) {
+    if (this.#listpack === null) {
       this.#table!.set(field, value);
     } else {
-      this.#pack.push(field);
-      this.#pack.push(value);
+      this.#listpack.push(field);
+      this.#listpack.push(value);
     }
   }
 
   #collect(fields: boolean, values: boolean): string[] {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) return this.#table!.toArray(fields, values);
     const items: string[] = [];
     for (let at = pack.first; at < pack.end; ) {

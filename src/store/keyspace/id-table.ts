@@ -9,8 +9,7 @@ import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './
 
 const CHUNK_BITS = 7;
 const CHUNK_ROWS = 2 ** CHUNK_BITS;
-/** The initial capacity of a chunk. */
-const ROWS_MIN = 4;
+const INITIAL_CHUNK_ROWS = 4;
 export const ID_WORDS = 4;
 
 interface Chunk {
@@ -18,7 +17,7 @@ interface Chunk {
   rows: number;
 }
 
-function copyOf({ words, rows }: Chunk): Chunk {
+function copyChunk({ words, rows }: Chunk): Chunk {
   return { words: words.slice(), rows };
 }
 
@@ -33,7 +32,7 @@ function setSearchId({ ms, seq }: StreamId): void {
 }
 
 /** Compares the id at an offset with the searched id: negative if lower, 0 if equal. */
-function compareAt(words: Uint32Array, at: number): number {
+function compareWithSearchId(words: Uint32Array, at: number): number {
   for (let i = 0; i < ID_WORDS; i++) {
     if (words[at + i] !== searchId[i]) return words[at + i]! < searchId[i]! ? -1 : 1;
   }
@@ -41,15 +40,14 @@ function compareAt(words: Uint32Array, at: number): number {
 }
 
 export class IdTable {
-  /** Words per row. */
-  readonly #width: number;
+  readonly #rowWords: number;
   #chunks: Chunk[] = [];
   #size = 0;
-  #shared: WeakSet<Chunk> | null = null;
+  #sharedChunks: WeakSet<Chunk> | null = null;
 
   /** `columns` is the number of words per row after the id. */
   constructor(columns: number) {
-    this.#width = ID_WORDS + columns;
+    this.#rowWords = ID_WORDS + columns;
   }
 
   get size(): number {
@@ -77,7 +75,9 @@ export class IdTable {
   find(id: StreamId): number {
     const position = this.seek(id);
     if (position === this.end) return -1;
-    return compareAt(this.#wordsAt(position), this.#offsetOf(position)) === 0 ? position : -1;
+    return compareWithSearchId(this.#wordsAt(position), this.#offsetOf(position)) === 0
+      ? position
+      : -1;
   }
 
   next(position: number): number {
@@ -85,7 +85,7 @@ export class IdTable {
   }
 
   idAt(position: number): StreamId {
-    return { ms: this.#wideAt(position, 0), seq: this.#wideAt(position, 2) };
+    return { ms: this.#uint64At(position, 0), seq: this.#uint64At(position, 2) };
   }
 
   /** Column 0 is the first word after the id. */
@@ -101,7 +101,7 @@ export class IdTable {
 
   /** Reads a safe integer that spans two columns. */
   getWide(position: number, column: number): number {
-    return Number(this.#wideAt(position, ID_WORDS + column));
+    return Number(this.#uint64At(position, ID_WORDS + column));
   }
 
   setWide(position: number, column: number, value: number): void {
@@ -125,7 +125,7 @@ export class IdTable {
         row -= kept;
       }
     }
-    this.#makeRow(this.#writableChunk(number), row);
+    this.#insertRow(this.#writableChunk(number), row);
     this.#size++;
     return (number << CHUNK_BITS) + row;
   }
@@ -134,21 +134,21 @@ export class IdTable {
     const number = position >> CHUNK_BITS;
     const chunk = this.#writableChunk(number);
     const at = this.#offsetOf(position);
-    chunk.words.copyWithin(at, at + this.#width, chunk.rows * this.#width);
+    chunk.words.copyWithin(at, at + this.#rowWords, chunk.rows * this.#rowWords);
     chunk.rows--;
     this.#size--;
     if (chunk.rows > CHUNK_ROWS / 4) return;
     if (chunk.rows === 0) {
       this.#chunks.splice(number, 1);
     } else {
-      this.#joinWithNext(number);
-      if (number > 0) this.#joinWithNext(number - 1);
+      this.#mergeWithNext(number);
+      if (number > 0) this.#mergeWithNext(number - 1);
     }
   }
 
   /** Iterates over the raw chunks. Each row has `width` words. */
   *chunks(): IterableIterator<Readonly<Chunk & { width: number }>> {
-    for (const { words, rows } of this.#chunks) yield { words, rows, width: this.#width };
+    for (const { words, rows } of this.#chunks) yield { words, rows, width: this.#rowWords };
   }
 
   /** Iterates over the positions of all rows. */
@@ -157,24 +157,24 @@ export class IdTable {
   }
 
   copy(): IdTable {
-    return this.#with(this.#chunks.map(copyOf));
+    return this.#withChunks(this.#chunks.map(copyChunk));
   }
 
   /** Returns a read-only view that later changes do not affect. */
   freeze(): IdTable {
-    this.#shared = new WeakSet(this.#chunks);
-    return this.#with(this.#chunks.slice());
+    this.#sharedChunks = new WeakSet(this.#chunks);
+    return this.#withChunks(this.#chunks.slice());
   }
 
-  #with(chunks: Chunk[]): IdTable {
-    const table = new IdTable(this.#width - ID_WORDS);
+  #withChunks(chunks: Chunk[]): IdTable {
+    const table = new IdTable(this.#rowWords - ID_WORDS);
     table.#chunks = chunks;
     table.#size = this.#size;
     return table;
   }
 
   #writableChunk(number: number): Chunk {
-    return copyOnWrite(this.#chunks, number, this.#shared, copyOf);
+    return copyOnWrite(this.#chunks, number, this.#sharedChunks, copyChunk);
   }
 
   /** Returns the last chunk that starts at or before the searched id, or else the first chunk. */
@@ -183,10 +183,10 @@ export class IdTable {
     let low = 0;
     let high = chunks.length;
     // Fast path: the oldest entries are usually acknowledged first.
-    if (high > 1 && compareAt(chunks[1]!.words, 0) > 0) return 0;
+    if (high > 1 && compareWithSearchId(chunks[1]!.words, 0) > 0) return 0;
     while (high - low > 1) {
       const middle = (low + high) >> 1;
-      if (compareAt(chunks[middle]!.words, 0) <= 0) low = middle;
+      if (compareWithSearchId(chunks[middle]!.words, 0) <= 0) low = middle;
       else high = middle;
     }
     return low;
@@ -199,11 +199,11 @@ export class IdTable {
     let low = 0;
     let high = chunk.rows;
     // Fast path for appends.
-    if (compareAt(chunk.words, (high - 1) * this.#width) < 0) return high;
-    if (compareAt(chunk.words, 0) >= 0) return 0;
+    if (compareWithSearchId(chunk.words, (high - 1) * this.#rowWords) < 0) return high;
+    if (compareWithSearchId(chunk.words, 0) >= 0) return 0;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (compareAt(chunk.words, middle * this.#width) < 0) low = middle + 1;
+      if (compareWithSearchId(chunk.words, middle * this.#rowWords) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -220,29 +220,29 @@ export class IdTable {
   }
 
   #offsetOf(position: number): number {
-    return (position & (CHUNK_ROWS - 1)) * this.#width;
+    return (position & (CHUNK_ROWS - 1)) * this.#rowWords;
   }
 
-  #wideAt(position: number, word: number): Uint64 {
+  #uint64At(position: number, word: number): Uint64 {
     const words = this.#wordsAt(position);
     const at = this.#offsetOf(position) + word;
     return joinHalves(words[at]!, words[at + 1]!);
   }
 
   #newChunk(): Chunk {
-    return { words: new Uint32Array(ROWS_MIN * this.#width), rows: 0 };
+    return { words: new Uint32Array(INITIAL_CHUNK_ROWS * this.#rowWords), rows: 0 };
   }
 
   /** Moves the rows from `kept` on into a new chunk. */
   #split(number: number, kept: number): void {
     const chunk = this.#writableChunk(number);
     const next = this.#newChunk();
-    this.#append(next, chunk.words.subarray(kept * this.#width), chunk.rows - kept);
+    this.#append(next, chunk.words.subarray(kept * this.#rowWords), chunk.rows - kept);
     chunk.rows = kept;
     this.#chunks.splice(number + 1, 0, next);
   }
 
-  #joinWithNext(number: number): void {
+  #mergeWithNext(number: number): void {
     const chunk = this.#chunks[number]!;
     const next = this.#chunks[number + 1];
     if (next === undefined || chunk.rows + next.rows > CHUNK_ROWS / 2) return;
@@ -251,25 +251,25 @@ export class IdTable {
   }
 
   #append(chunk: Chunk, words: Uint32Array, rows: number): void {
-    this.#makeRoom(chunk, chunk.rows + rows);
-    chunk.words.set(words.subarray(0, rows * this.#width), chunk.rows * this.#width);
+    this.#ensureCapacity(chunk, chunk.rows + rows);
+    chunk.words.set(words.subarray(0, rows * this.#rowWords), chunk.rows * this.#rowWords);
     chunk.rows += rows;
   }
 
-  /** Inserts a row with the sought id. */
-  #makeRow(chunk: Chunk, row: number): void {
-    this.#makeRoom(chunk, chunk.rows + 1);
+  /** Inserts a row whose id is `searchId`. */
+  #insertRow(chunk: Chunk, row: number): void {
+    this.#ensureCapacity(chunk, chunk.rows + 1);
     const { words } = chunk;
-    const at = row * this.#width;
-    if (row < chunk.rows) words.copyWithin(at + this.#width, at, chunk.rows * this.#width);
+    const at = row * this.#rowWords;
+    if (row < chunk.rows) words.copyWithin(at + this.#rowWords, at, chunk.rows * this.#rowWords);
     for (let i = 0; i < ID_WORDS; i++) words[at + i] = searchId[i]!;
     chunk.rows++;
   }
 
-  #makeRoom(chunk: Chunk, rows: number): void {
-    const room = chunk.words.length / this.#width;
+  #ensureCapacity(chunk: Chunk, rows: number): void {
+    const room = chunk.words.length / this.#rowWords;
     if (rows <= room) return;
-    const words = new Uint32Array(Math.min(CHUNK_ROWS, Math.max(rows, 2 * room)) * this.#width);
+    const words = new Uint32Array(Math.min(CHUNK_ROWS, Math.max(rows, 2 * room)) * this.#rowWords);
     words.set(chunk.words);
     chunk.words = words;
   }

@@ -12,7 +12,7 @@ const HEADER_BYTES = 8;
 const EMPTY = Buffer.from([2, 0, 0, 0, 0, 0, 0, 0]);
 
 export class Intset extends PackedBytes {
-  /** The intset at an offset of a buffer, which may take `room` bytes there. */
+  /** Wraps the intset at `start`. It may grow in place to `room` bytes. */
   constructor(bytes: Buffer = EMPTY, start = 0, room = EMPTY.length) {
     super(bytes, start, HEADER_BYTES + bytes[start]! * (int32At(bytes, start + 4) >>> 0), room);
   }
@@ -25,12 +25,12 @@ export class Intset extends PackedBytes {
   /** The integer at a position in [0, count). */
   at(position: number): Int64 {
     assert(position >= 0 && position < this.count, 'intset position in range');
-    return this.#read(position, this.#width);
+    return this.#read(position, this.#integerBytes);
   }
 
   /** The position of an integer, or of the first one above it. */
   place(value: Int64): number {
-    const width = this.#width;
+    const width = this.#integerBytes;
     let low = 0;
     let high = this.count;
     while (low < high) {
@@ -43,13 +43,13 @@ export class Intset extends PackedBytes {
 
   /** Whether an integer is at the position that `place` returned for it. */
   isAt(position: number, value: Int64): boolean {
-    return position < this.count && this.#read(position, this.#width) === value;
+    return position < this.count && this.#read(position, this.#integerBytes) === value;
   }
 
   insert(position: number, value: Int64): void {
-    const width = this.#width;
+    const width = this.#integerBytes;
     if (widthOf(value) > width) {
-      this.#insertWider(position, value, widthOf(value));
+      this.#widenAndInsert(position, value, widthOf(value));
     } else {
       const at = HEADER_BYTES + position * width;
       this.splice(at, 0, width);
@@ -59,17 +59,17 @@ export class Intset extends PackedBytes {
   }
 
   remove(position: number): void {
-    const width = this.#width;
+    const width = this.#integerBytes;
     this.splice(HEADER_BYTES + position * width, width, 0);
     this.bytes.writeUInt32LE(this.count - 1, this.start + 4);
   }
 
   toArray(): string[] {
-    const width = this.#width;
+    const width = this.#integerBytes;
     return Array.from({ length: this.count }, (_, i) => String(this.#read(i, width)));
   }
 
-  get #width(): number {
+  get #integerBytes(): number {
     return this.bytes[this.start]!;
   }
 
@@ -84,9 +84,9 @@ export class Intset extends PackedBytes {
   }
 
   /** Resizes before writing the width, so that the shared EMPTY buffer is never modified. */
-  #insertWider(position: number, value: Int64, width: number): void {
+  #widenAndInsert(position: number, value: Int64, width: number): void {
     const { count } = this;
-    const old = this.#width;
+    const old = this.#integerBytes;
     const values = Array.from({ length: count }, (_, i) => this.#read(i, old));
     values.splice(position, 0, value);
     this.splice(HEADER_BYTES, count * old, values.length * width);
@@ -118,12 +118,12 @@ export function checkIntset({ bytes, start, end }: Span): string | null {
   const isSorted =
     width === 8
       ? isAscending(new Intset(bytes, start, end - start))
-      : areAscending(bytes, first, end, width);
+      : isAscendingNarrow(bytes, first, end, width);
   return isSorted ? null : 'an intset is not sorted';
 }
 
 /** A fast path for 16- and 32-bit integers, since a snapshot can hold millions. */
-function areAscending(bytes: Buffer, start: number, end: number, width: 2 | 4): boolean {
+function isAscendingNarrow(bytes: Buffer, start: number, end: number, width: 2 | 4): boolean {
   // The last two bytes of an integer have its sign.
   const skipped = 4 - width;
   let last = -(2 ** 31) - 1;

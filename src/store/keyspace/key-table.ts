@@ -27,9 +27,9 @@ import { LookupKey } from './sought-key.js';
 import { kindOf, openPacked, type Value, valueBytes } from './value.js';
 
 /** Longer strings are kept as JavaScript strings. */
-const TEXT_BYTES_MAX = 16_384;
-/** Larger packed collections keep their own bytes, so that an edit does not copy them twice. */
-const PACKED_BYTES_MAX = 2048;
+const INLINE_TEXT_BYTES_MAX = 16_384;
+/** A larger packed collection gets a separate buffer, so that an edit does not copy it twice. */
+const INLINE_PACKED_BYTES_MAX = 2048;
 
 /** What a record holds: the bytes of the key and of the value, if the value has any. */
 export interface StoredKey {
@@ -52,10 +52,10 @@ export interface Renumbering {
 }
 
 type StoredObject = Exclude<Value, number>;
-/** Kinds whose bytes can come from a file. */
+/** Record kinds that can be loaded from an RDB file as raw bytes. */
 export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
 
-/** Equals no key, since keys are latin1. With null instead, V8 would compare more slowly. */
+/** A sentinel that no latin1 key can equal. V8 compares it faster than null. */
 const NO_KEY = '\u0100';
 
 const lookupKey = new LookupKey();
@@ -67,16 +67,16 @@ export class KeyTable implements RecordOwner {
   /** Two words per slot: its record's position (0 if the slot is free) and its access stamp. */
   #slots = new Column(Uint32Array);
   /** In ms since 1970, 0 for none. */
-  #expires = new Column(Float64Array);
+  #expiryTimes = new Column(Float64Array);
   /** The free slots in [0, freeCount), in reverse order of reuse. */
-  #free = new Uint32Array(0);
+  #freeSlots = new Uint32Array(0);
   #freeCount = 0;
   #slotCount = 0;
-  #renumberings = 0;
-  readonly #objects: (StoredObject | undefined)[] = [];
-  readonly #freeObjects: number[] = [];
+  #layoutVersion = 0;
+  readonly #heapValues: (StoredObject | undefined)[] = [];
+  readonly #freeHeapIndexes: number[] = [];
   #bytes = 0;
-  #total: ByteTotal = { bytes: 0 };
+  #keyspaceTotal: ByteTotal = { bytes: 0 };
   /** Caches the last successful `find`. NO_KEY if that key was removed. */
   #lastKey = NO_KEY;
   #lastSlot = -1;
@@ -100,10 +100,10 @@ export class KeyTable implements RecordOwner {
     return this.#bytes;
   }
 
-  /** Moves this table's size from its present total to another. */
+  /** Subtracts this table's size from its current byte counter, and counts it in `total`. */
   countIn(total: ByteTotal): void {
-    this.#total.bytes -= this.#bytes;
-    this.#total = total;
+    this.#keyspaceTotal.bytes -= this.#bytes;
+    this.#keyspaceTotal = total;
     total.bytes += this.#bytes;
   }
 
@@ -134,7 +134,7 @@ export class KeyTable implements RecordOwner {
     return lookupKey.matches(words, keyWordOf(position));
   }
 
-  /** The slots in use, in no defined order. Free slots take no time. */
+  /** The used slots, in no defined order. The cost does not depend on the number of free slots. */
   slots(): IterableIterator<number> {
     return this.#index.slots();
   }
@@ -144,10 +144,10 @@ export class KeyTable implements RecordOwner {
    * that exists throughout. It restarts if the slots are renumbered.
    */
   *walk(): IterableIterator<number> {
-    const renumberings = this.#renumberings;
+    const renumberings = this.#layoutVersion;
     for (let slot = 0; slot < this.#slotCount; slot++) {
       yield slot;
-      if (renumberings !== this.#renumberings) return yield* this.walk();
+      if (renumberings !== this.#layoutVersion) return yield* this.walk();
     }
   }
 
@@ -169,11 +169,11 @@ export class KeyTable implements RecordOwner {
     }
     this.#index.renumber(newSlots);
     this.#slots = slots;
-    this.#expires = expires;
+    this.#expiryTimes = expires;
     this.#slotCount = oldSlots.length;
     this.#freeCount = 0;
     this.#lastKey = NO_KEY;
-    this.#renumberings++;
+    this.#layoutVersion++;
     return { oldSlots, newSlots };
   }
 
@@ -199,7 +199,7 @@ export class KeyTable implements RecordOwner {
     const start = 4 * keyWordOf(position) + (head >>> 3);
     const kind = (head & 7) as RecordKind;
     if (kind === KIND.text) return latin1(bytes, start, start + size);
-    if (kind === KIND.reference) return this.#objects[size];
+    if (kind === KIND.reference) return this.#heapValues[size];
     if (kind === KIND.number) return integerAt(bytes, start, start + size);
     return openPacked(kind, this.#limits, bytes, start, size >>> 16);
   }
@@ -251,26 +251,26 @@ export class KeyTable implements RecordOwner {
 
   /** Like `insert`, but takes the key as bytes. Returns -1 if the key exists. */
   insertBytes(key: Span, value: Value): number {
-    return this.#seek(key) ? -1 : this.#insertLookupKey(value);
+    return this.#hasKeyBytes(key) ? -1 : this.#insertLookupKey(value);
   }
 
   /** Like `insertBytes`, but also takes the string or packed collection as bytes. */
   insertRecord(key: Span, kind: ByteKind, value: Span): number {
-    if (this.#seek(key)) return -1;
+    if (this.#hasKeyBytes(key)) return -1;
     const { bytes, start, end } = value;
     const length = end - start;
-    if (length > (kind === KIND.text ? TEXT_BYTES_MAX : PACKED_BYTES_MAX)) {
+    if (length > (kind === KIND.text ? INLINE_TEXT_BYTES_MAX : INLINE_PACKED_BYTES_MAX)) {
       return this.#insertLookupKey(
         kind === KIND.text
           ? latin1(bytes, start, end)
           : openPacked(kind, this.#limits, bytes, start, length),
       );
     }
-    const slot = this.#takeSlot();
-    const position = this.#place(slot, kind, length);
+    const slot = this.#allocateSlot();
+    const position = this.#createRecord(slot, kind, length);
     const { bytes: target, words } = this.#records.pageOf(position);
     if (kind !== KIND.text) words[wordOf(position) + 2] = length | (length << 16);
-    this.#account(KEY_BYTES + lookupKey.length + length);
+    this.#addBytes(KEY_BYTES + lookupKey.length + length);
     copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + lookupKey.length);
     this.#compactIfDue();
     return slot;
@@ -282,10 +282,10 @@ export class KeyTable implements RecordOwner {
     const word = wordOf(old);
     const keyLength = words[word + 1]! >>> 3;
     const oldRoom = roomAt(words, word);
-    this.#account(-this.#valueBytesAt(old));
-    if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
+    this.#addBytes(-this.#valueBytesAt(old));
+    if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     const kind = storedKind(value);
-    const room = roomFor(kind, value, oldRoom);
+    const room = capacityFor(kind, value, oldRoom);
     const units = unitsOf(keyLength, room);
     let position = old;
     if (units !== unitsOf(keyLength, oldRoom)) {
@@ -309,19 +309,19 @@ export class KeyTable implements RecordOwner {
       lookupKey.setBytes(bytes, start, start + keyLength);
     }
     this.#index.remove(isLast ? this.#lastHash : lookupKey.hash, slot);
-    this.#account(-this.bytesAt(slot));
-    if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
+    this.#addBytes(-this.bytesAt(slot));
+    if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
     this.#slots.set(2 * slot, 0);
-    if (this.#expires.get(slot) !== 0) this.#expires.set(slot, 0);
+    if (this.#expiryTimes.get(slot) !== 0) this.#expiryTimes.set(slot, 0);
     if (isLast) this.#lastKey = NO_KEY;
-    this.#pushFree(slot);
+    this.#pushFreeSlot(slot);
     this.#compactIfDue();
   }
 
   /** The free slots, in reverse order of reuse. */
   get freeSlots(): Uint32Array {
-    return this.#free.subarray(0, this.#freeCount);
+    return this.#freeSlots.subarray(0, this.#freeCount);
   }
 
   /**
@@ -334,9 +334,10 @@ export class KeyTable implements RecordOwner {
     const isFree = new Uint8Array(slotCount);
     for (const slot of free) {
       isFree[slot] = 1;
-      this.#pushFree(slot);
+      this.#pushFreeSlot(slot);
     }
-    for (let slot = slotCount - 1; slot >= 0; slot--) if (isFree[slot] === 0) this.#pushFree(slot);
+    for (let slot = slotCount - 1; slot >= 0; slot--)
+      if (isFree[slot] === 0) this.#pushFreeSlot(slot);
     this.#slotCount = slotCount;
   }
 
@@ -346,11 +347,11 @@ export class KeyTable implements RecordOwner {
   }
 
   expireAt(slot: number): number {
-    return this.#expires.get(slot);
+    return this.#expiryTimes.get(slot);
   }
 
   setExpireAt(slot: number, at: number): void {
-    this.#expires.set(slot, at);
+    this.#expiryTimes.set(slot, at);
   }
 
   /** Access stamps (Keyspace.markAccess) are not replicated. */
@@ -366,46 +367,46 @@ export class KeyTable implements RecordOwner {
     this.#slots.set(2 * slot, position);
   }
 
-  #account(bytes: number): void {
+  #addBytes(bytes: number): void {
     this.#bytes += bytes;
-    this.#total.bytes += bytes;
+    this.#keyspaceTotal.bytes += bytes;
   }
 
   #compactIfDue(): void {
     if (this.#records.isDue) this.#records.compact(this);
   }
 
-  #seek({ bytes, start, end }: Span): boolean {
+  #hasKeyBytes({ bytes, start, end }: Span): boolean {
     lookupKey.setBytes(bytes, start, end);
     return this.#index.find(lookupKey.hash, this) >= 0;
   }
 
   #insertLookupKey(value: Value): number {
     const kind = storedKind(value);
-    const slot = this.#takeSlot();
-    const room = roomFor(kind, value, 0);
-    const position = this.#place(slot, kind, room);
-    this.#account(KEY_BYTES + lookupKey.length);
+    const slot = this.#allocateSlot();
+    const room = capacityFor(kind, value, 0);
+    const position = this.#createRecord(slot, kind, room);
+    this.#addBytes(KEY_BYTES + lookupKey.length);
     this.#writeValue(position, kind, lookupKey.length, value, room);
     this.#compactIfDue();
     return slot;
   }
 
-  #takeSlot(): number {
-    return this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotCount++;
+  #allocateSlot(): number {
+    return this.#freeCount > 0 ? this.#freeSlots[--this.#freeCount]! : this.#slotCount++;
   }
 
-  #pushFree(slot: number): void {
-    if (this.#freeCount === this.#free.length) {
+  #pushFreeSlot(slot: number): void {
+    if (this.#freeCount === this.#freeSlots.length) {
       const grown = new Uint32Array(Math.max(64, 2 * this.#freeCount));
-      grown.set(this.#free);
-      this.#free = grown;
+      grown.set(this.#freeSlots);
+      this.#freeSlots = grown;
     }
-    this.#free[this.#freeCount++] = slot;
+    this.#freeSlots[this.#freeCount++] = slot;
   }
 
   /** Creates a record for the current lookup key, and indexes it. */
-  #place(slot: number, kind: RecordKind, size: number): number {
+  #createRecord(slot: number, kind: RecordKind, size: number): number {
     const { length } = lookupKey;
     const position = this.#records.reserve(unitsOf(length, size));
     const { words } = this.#records.pageOf(position);
@@ -441,7 +442,7 @@ export class KeyTable implements RecordOwner {
     const at = 4 * keyWordOf(position) + keyLength;
     words[word + 1] = (keyLength << 3) | kind;
     if (kind === KIND.reference) {
-      words[word + 2] = this.#keepObject(value as StoredObject);
+      words[word + 2] = this.#storeHeapValue(value as StoredObject);
     } else if (typeof value === 'object') {
       words[word + 2] = length | (room << 16);
       value.packed!.store(bytes, at, room);
@@ -449,7 +450,7 @@ export class KeyTable implements RecordOwner {
       words[word + 2] = length;
       putLatin1(bytes, at, String(value));
     }
-    this.#account(length);
+    this.#addBytes(length);
   }
 
   #valueBytesAt(position: number): number {
@@ -458,23 +459,23 @@ export class KeyTable implements RecordOwner {
     const size = words[word + 2]!;
     const kind = words[word + 1]! & 7;
     if (kind !== KIND.reference) return kind < KIND.reference ? size : size & 0xffff;
-    const object = this.#objects[size]!;
+    const object = this.#heapValues[size]!;
     return typeof object === 'string' ? object.length : object.accounted;
   }
 
-  #keepObject(value: StoredObject): number {
+  #storeHeapValue(value: StoredObject): number {
     if (typeof value === 'object') {
       value.accounted = value.bytes;
       value.packed?.keep();
     }
-    const number = this.#freeObjects.pop() ?? this.#objects.length;
-    this.#objects[number] = value;
+    const number = this.#freeHeapIndexes.pop() ?? this.#heapValues.length;
+    this.#heapValues[number] = value;
     return number;
   }
 
-  #dropObject(number: number): void {
-    this.#objects[number] = undefined;
-    this.#freeObjects.push(number);
+  #releaseHeapValue(number: number): void {
+    this.#heapValues[number] = undefined;
+    this.#freeHeapIndexes.push(number);
   }
 }
 
@@ -488,7 +489,7 @@ function integerAt(bytes: Buffer, start: number, end: number): number {
 }
 
 /** Returns the capacity to reserve for a value, given the record's current capacity `room`. */
-function roomFor(kind: RecordKind, value: Value, room: number): number {
+function capacityFor(kind: RecordKind, value: Value, room: number): number {
   if (kind === KIND.reference) return 0;
   const length = valueBytes(value);
   if (kind < KIND.reference || room === 0) return length;
@@ -499,9 +500,9 @@ function roomFor(kind: RecordKind, value: Value, room: number): number {
 /** Short strings and small collections are stored inline, and other values by reference. */
 function storedKind(value: Value): RecordKind {
   if (typeof value === 'string') {
-    return value.length <= TEXT_BYTES_MAX ? KIND.text : KIND.reference;
+    return value.length <= INLINE_TEXT_BYTES_MAX ? KIND.text : KIND.reference;
   }
   if (typeof value === 'number') return KIND.number;
-  if (value.packed === null || value.packed.length > PACKED_BYTES_MAX) return KIND.reference;
+  if (value.packed === null || value.packed.length > INLINE_PACKED_BYTES_MAX) return KIND.reference;
   return kindOf(value);
 }

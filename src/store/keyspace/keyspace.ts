@@ -22,11 +22,9 @@ export type AccessMarker = (stamp: number) => number;
  * WATCH of an absent key is not affected, as in Redis. For larger databases it counts as a change
  * to every possible key.
  */
-const CHANGED_EACH_MAX = 512;
+const PER_KEY_EVENTS_MAX = 512;
 
-/**
- * The meaning of an access stamp: seconds since the last use, or the use counter of an LFU policy.
- */
+/** A decoded access stamp: idle time in seconds, or an LFU counter. */
 export type AccessReading =
   | { readonly kind: 'idle'; readonly seconds: number }
   | { readonly kind: 'frequency'; readonly count: number };
@@ -35,7 +33,7 @@ export class Keyspace implements DatabaseOwner {
   /** Shared with the state machine, which updates the limits when settings change. */
   readonly limits: Readonly<PackingLimits>;
   readonly databases: readonly Database[];
-  /** See `bytes`. */
+  /** The estimated size of all databases, which their key tables update. */
   readonly total = { bytes: 0 };
   readonly touches = new RecentTouches();
   /** Counters of this node for INFO, not replicated. */
@@ -51,17 +49,11 @@ export class Keyspace implements DatabaseOwner {
   onDirty: DatabaseOwner['onDirty'] = null;
   /** Set while a snapshot is written. */
   observer: ChangeObserver | null = null;
-  /**
-   * Computes a new access stamp from the old one. Set by the server, which knows the clock and the
-   * policy.
-   */
+  /** Updates an access stamp. Set by the server, which knows the clock and eviction policy. */
   markAccess: AccessMarker = (stamp) => stamp;
   /** Interprets a stamp for OBJECT IDLETIME and FREQ. Set by the server. */
   readAccess: (stamp: number) => AccessReading = () => ({ kind: 'idle', seconds: 0 });
-  /**
-   * Computes the stamp for an idle time (s) or use counter given to RESTORE, -1 if not given. Set
-   * by the server.
-   */
+  /** Converts RESTORE's IDLETIME or FREQ (-1 if absent) to an access stamp. Set by the server. */
   restoreAccess: (stamp: number, idleSeconds: number, frequency: number) => number = (stamp) =>
     stamp;
 
@@ -136,19 +128,19 @@ export class Keyspace implements DatabaseOwner {
     for (const listener of this.#listeners) listener.flushing?.();
     for (const database of databases) {
       if (database.table.slotCount === 0) continue;
-      const keys = keysOf([database]);
+      const keys = sortedKeysIfFew([database]);
       if (keys === null) this.dirty += database.size;
       database.flush();
-      this.#changedAll([database], keys, 'flushdb');
+      this.#recordBulkChange([database], keys, 'flushdb');
     }
   }
 
   /** Swaps the contents of two databases. `changesAll` reports one change to every possible key. */
   swap(a: Database, b: Database, changesAll = false): void {
-    const keys = changesAll ? null : keysOf([a, b]);
+    const keys = changesAll ? null : sortedKeysIfFew([a, b]);
     a.swapWith(b);
     this.dirty++;
-    this.#changedAll([a, b], keys, 'swapdb');
+    this.#recordBulkChange([a, b], keys, 'swapdb');
   }
 
   /** Gives the key tables a layout that depends only on their keys, not on this node's history. */
@@ -194,7 +186,7 @@ export class Keyspace implements DatabaseOwner {
   }
 
   /** Null `keys` stands for every possible key. */
-  #changedAll(
+  #recordBulkChange(
     databases: readonly Database[],
     keys: readonly string[] | null,
     event: 'flushdb' | 'swapdb',
@@ -214,12 +206,9 @@ export class Keyspace implements DatabaseOwner {
   }
 }
 
-/**
- * The keys of the databases, or null when there are too many. Sorted, because slots differ between
- * members.
- */
-function keysOf(databases: readonly Database[]): string[] | null {
-  if (databases.reduce((sum, { size }) => sum + size, 0) > CHANGED_EACH_MAX) return null;
+/** Null if there are too many keys. Sorted, because slot order differs between members. */
+function sortedKeysIfFew(databases: readonly Database[]): string[] | null {
+  if (databases.reduce((sum, { size }) => sum + size, 0) > PER_KEY_EVENTS_MAX) return null;
   const keys = new Set<string>();
   for (const { table } of databases) {
     for (const slot of table.slots()) keys.add(table.keyAt(slot)!);

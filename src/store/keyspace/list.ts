@@ -15,27 +15,26 @@ import { countLookups, countReads } from './work.js';
 
 export type ListEncoding = 'listpack' | 'quicklist';
 
-/** The object, its chunk table and one chunk, including spare array capacity. */
+/** Estimated memory of an empty quicklist, including spare array capacity. */
 const BASE_BYTES = 296;
-/** An array element in a chunk. */
+/** Estimated overhead per quicklist element. */
 const ENTRY_BYTES = 8;
-/** A listpack without elements. */
-const EMPTY_BYTES = 7;
+const EMPTY_LISTPACK_BYTES = 7;
 
 export class ListValue extends MutableValue {
   readonly type = 'list';
   readonly #limits: Readonly<PackingLimits>;
-  #pack: Listpack | null;
+  #listpack: Listpack | null;
   /** Empty while the list is packed. */
-  #items = new ChunkedList();
+  #quicklist = new ChunkedList();
   /** Estimated size of the quicklist, and that of a listpack with the same elements. */
-  #itemBytes = BASE_BYTES;
-  #packedBytes = EMPTY_BYTES;
+  #quicklistBytes = BASE_BYTES;
+  #bytesIfPacked = EMPTY_LISTPACK_BYTES;
 
   constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
     super();
     this.#limits = limits;
-    this.#pack = pack;
+    this.#listpack = pack;
   }
 
   /** Rebuilds a list from its elements in order, ignoring the packing limits. */
@@ -45,7 +44,7 @@ export class ListValue extends MutableValue {
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
   ): ListValue {
     const list = new ListValue(limits);
-    if (encoding === 'quicklist') list.#pack = null;
+    if (encoding === 'quicklist') list.#listpack = null;
     for (const value of values) list.#insert(list.length, value);
     countLookups(list.length);
     return list;
@@ -53,44 +52,41 @@ export class ListValue extends MutableValue {
 
   /** Null for a quicklist. */
   get packed(): Listpack | null {
-    return this.#pack;
+    return this.#listpack;
   }
 
   get bytes(): number {
-    return this.#pack === null ? this.#itemBytes : this.#pack.length;
+    return this.#listpack === null ? this.#quicklistBytes : this.#listpack.length;
   }
 
   get length(): number {
-    return this.#pack === null ? this.#items.length : this.#pack.count;
+    return this.#listpack === null ? this.#quicklist.length : this.#listpack.count;
   }
 
   get encoding(): ListEncoding {
-    return this.#pack === null ? 'quicklist' : 'listpack';
+    return this.#listpack === null ? 'quicklist' : 'listpack';
   }
 
   /** The element at a position from the head; undefined outside [0, length). */
   get(at: number): string | undefined {
-    const pack = this.#pack;
-    if (pack === null) return this.#items.get(at);
+    const pack = this.#listpack;
+    if (pack === null) return this.#quicklist.get(at);
     return at < 0 || at >= pack.count ? undefined : pack.text(pack.seek(at));
   }
 
   /** Replaces the element at a position in [0, length). */
   set(at: number, value: string): void {
     this.willGrow(value.length, 1);
-    if (this.#pack !== null) {
-      this.#pack.replace(this.#pack.seek(at), value);
+    if (this.#listpack !== null) {
+      this.#listpack.replace(this.#listpack.seek(at), value);
       return;
     }
-    this.#count(this.#items.set(at, value), -1);
-    this.#count(value, 1);
-    this.#shrink();
+    this.#adjustSizes(this.#quicklist.set(at, value), -1);
+    this.#adjustSizes(value, 1);
+    this.#packIfSmall();
   }
 
-  /**
-   * Pushes values[from...] one by one. Like Redis, it chooses the encoding from their total size
-   * first.
-   */
+  /** Pushes values[from...]. Like Redis, first chooses the encoding from their total size. */
   pushAll(values: readonly string[], from: number, end: 'head' | 'tail'): void {
     let characters = 0;
     for (let i = from; i < values.length; i++) characters += values[i]!.length;
@@ -124,39 +120,36 @@ export class ListValue extends MutableValue {
 
   /** Removes and returns the element at a position in [0, length). */
   removeAt(at: number): string {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack !== null) {
       const from = pack.seek(at);
       const value = pack.text(from);
       pack.remove(from, pack.next(from), 1);
       return value;
     }
-    const value = this.#items.removeAt(at);
-    this.#count(value, -1);
-    this.#shrink();
+    const value = this.#quicklist.removeAt(at);
+    this.#adjustSizes(value, -1);
+    this.#packIfSmall();
     return value;
   }
 
-  /**
-   * Removes up to `limit` elements equal to `value`, starting from the head or the tail. Returns
-   * their number.
-   */
+  /** Removes up to `limit` occurrences of `value`. Returns the number removed. */
   removeEqual(value: string, limit: number, fromTail: boolean): number {
-    if (this.#pack !== null) return removeFromPack(this.#pack, value, limit, fromTail);
-    const removed = this.#items.removeEqual(value, limit, fromTail);
-    this.#itemBytes -= removed * (ENTRY_BYTES + stringBytes(value));
-    this.#packedBytes -= removed * listpackEntryBytes(value);
-    if (removed > 0) this.#shrink();
+    if (this.#listpack !== null) return removeFromPack(this.#listpack, value, limit, fromTail);
+    const removed = this.#quicklist.removeEqual(value, limit, fromTail);
+    this.#quicklistBytes -= removed * (ENTRY_BYTES + stringBytes(value));
+    this.#bytesIfPacked -= removed * listpackEntryBytes(value);
+    if (removed > 0) this.#packIfSmall();
     return removed;
   }
 
   /** Removes all elements outside [start, end), which must be within [0, length]. */
   keep(start: number, end: number): void {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     const removed = this.length - Math.max(0, end - start);
     if (removed === 0) return;
     if (pack === null) {
-      this.#keepItems(start, end);
+      this.#trimQuicklist(start, end);
     } else if (start >= end) {
       pack.remove(pack.first, pack.end, pack.count);
     } else {
@@ -169,8 +162,8 @@ export class ListValue extends MutableValue {
   slice(start: number, end: number): string[] {
     const from = Math.max(0, start);
     const to = Math.min(end, this.length);
-    const pack = this.#pack;
-    if (pack === null) return this.#items.slice(from, to);
+    const pack = this.#listpack;
+    if (pack === null) return this.#quicklist.slice(from, to);
     const values: string[] = [];
     if (from >= to) return values;
     let at = pack.seek(from);
@@ -180,93 +173,90 @@ export class ListValue extends MutableValue {
 
   /** From head to tail. The list must not change during the iteration. */
   [Symbol.iterator](): IterableIterator<string> {
-    if (this.#pack === null) return this.#items.forward();
+    if (this.#listpack === null) return this.#quicklist.forward();
     return this.slice(0, this.length)[Symbol.iterator]();
   }
 
-  /** See `frozen` in value.ts. The list must not be packed. */
+  /** Returns a read-only copy-on-write view. The list must not be packed. */
   freeze(): ListValue {
     const copy = new ListValue(this.#limits);
-    copy.#pack = null;
-    copy.#items = this.#items.copy();
-    copy.#itemBytes = this.#itemBytes;
-    copy.#packedBytes = this.#packedBytes;
+    copy.#listpack = null;
+    copy.#quicklist = this.#quicklist.copy();
+    copy.#quicklistBytes = this.#quicklistBytes;
+    copy.#bytesIfPacked = this.#bytesIfPacked;
     return copy;
   }
 
   copy(): ListValue {
-    if (this.#pack !== null) return ListValue.restore(this, 'listpack', this.#limits);
+    if (this.#listpack !== null) return ListValue.restore(this, 'listpack', this.#limits);
     countLookups(this.length);
     return this.freeze();
   }
 
   /** Looks for `value` in up to `limit` elements from one end. Returns how many it has read. */
   search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
-    if (this.#pack === null) return this.#items.search(value, fromTail, limit, onMatch);
-    return searchPack(this.#pack, value, fromTail, limit, onMatch);
+    if (this.#listpack === null) return this.#quicklist.search(value, fromTail, limit, onMatch);
+    return searchPack(this.#listpack, value, fromTail, limit, onMatch);
   }
 
-  /**
-   * Adjusts the encoding before elements with this total length are added. Methods that add
-   * elements call it themselves.
-   */
+  /** Converts to a quicklist if the new elements would not fit. Insert methods call this. */
   willGrow(characters: number, elements: number): void {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     const { listBytes, listEntries } = this.#limits;
     if (pack === null) return;
     if (pack.length + characters <= listBytes && pack.count + elements <= listEntries) return;
     const values = this.slice(0, this.length);
-    this.#pack = null;
+    this.#listpack = null;
     for (const value of values) this.#insert(this.length, value);
   }
 
   #insert(at: number, value: string): void {
-    const pack = this.#pack;
+    const pack = this.#listpack;
     if (pack === null) {
-      this.#count(value, 1);
-      this.#items.insertAt(at, value);
+      this.#adjustSizes(value, 1);
+      this.#quicklist.insertAt(at, value);
     } else {
       pack.insert(pack.seek(at), value);
     }
   }
 
-  #keepItems(start: number, end: number): void {
+  #trimQuicklist(start: number, end: number): void {
     const kept = Math.max(0, end - start);
     const removed = this.length - kept;
     // Update the sizes from the kept or the removed elements, whichever are fewer.
     if (kept < removed) {
-      const rest = this.#items.slice(start, end);
-      this.#itemBytes = BASE_BYTES;
-      this.#packedBytes = EMPTY_BYTES;
-      for (const value of rest) this.#count(value, 1);
+      const rest = this.#quicklist.slice(start, end);
+      this.#quicklistBytes = BASE_BYTES;
+      this.#bytesIfPacked = EMPTY_LISTPACK_BYTES;
+      for (const value of rest) this.#adjustSizes(value, 1);
     } else {
-      for (const value of this.#items.slice(0, start)) this.#count(value, -1);
-      for (const value of this.#items.slice(end, this.length)) this.#count(value, -1);
+      for (const value of this.#quicklist.slice(0, start)) this.#adjustSizes(value, -1);
+      for (const value of this.#quicklist.slice(end, this.length)) this.#adjustSizes(value, -1);
     }
     countReads(Math.min(kept, removed));
-    this.#items.keep(start, end);
-    this.#shrink();
+    this.#quicklist.keep(start, end);
+    this.#packIfSmall();
   }
 
-  #shrink(): void {
+  #packIfSmall(): void {
     const { listBytes, listEntries } = this.#limits;
-    if (this.#packedBytes > listBytes / 2 || this.#items.length > listEntries / 2) return;
+    if (this.#bytesIfPacked > listBytes / 2 || this.#quicklist.length > listEntries / 2) return;
     const pack = new Listpack();
-    for (const value of this.#items.forward()) pack.push(value);
-    assert(pack.length === this.#packedBytes, 'the size of the listpack was counted right');
-    this.#pack = pack;
-    this.#items = new ChunkedList();
-    this.#itemBytes = BASE_BYTES;
-    this.#packedBytes = EMPTY_BYTES;
+    for (const value of this.#quicklist.forward()) pack.push(value);
+    assert(pack.length === this.#bytesIfPacked, 'the size of the listpack was counted right');
+    this.#listpack = pack;
+    this.#quicklist = new ChunkedList();
+    this.#quicklistBytes = BASE_BYTES;
+    this.#bytesIfPacked = EMPTY_LISTPACK_BYTES;
   }
 
-  #count(value: string, sign: 1 | -1): void {
-    this.#itemBytes += sign * (ENTRY_BYTES + stringBytes(value));
-    this.#packedBytes += sign * listpackEntryBytes(value);
+  #adjustSizes(value: string, sign: 1 | -1): void {
+    this.#quicklistBytes += sign * (ENTRY_BYTES + stringBytes(value));
+    this.#bytesIfPacked += sign * listpackEntryBytes(value);
   }
 }
 
-const element: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const elementSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 function searchPack(
   pack: Listpack,
@@ -279,8 +269,8 @@ function searchPack(
   let at = fromTail ? pack.end : pack.first;
   for (let read = 0; read < count; read++) {
     if (fromTail) at = pack.previous(at);
-    pack.span(at, element);
-    if (spanEquals(element, value) && onMatch(read)) return read + 1;
+    pack.span(at, elementSpan);
+    if (spanEquals(elementSpan, value) && onMatch(read)) return read + 1;
     if (!fromTail) at = pack.next(at);
   }
   return count;

@@ -13,28 +13,28 @@ import { int32At, PackedBytes } from './packed-bytes.js';
 import { countReads } from './work.js';
 
 const HEADER_BYTES = 6;
-const END = 255;
-const EMPTY = Buffer.from([7, 0, 0, 0, 0, 0, END]);
+const TERMINATOR = 255;
+const EMPTY = Buffer.from([7, 0, 0, 0, 0, 0, TERMINATOR]);
 /** The count has 16 bits, and its highest value means "unknown". */
 export const ENTRIES_MAX = 65_534;
-const UNKNOWN = 65_535;
+const UNKNOWN_COUNT = 65_535;
 
-const INT64 = 0xf4;
+const INT64_ENCODING = 0xf4;
 /** Bytes of the entries that begin with 0xf1 to 0xf4. */
 const INTEGER_SIZES = [4, 5, 6, 10] as const;
 
 /** Bounds of the scratch buffer. It shrinks again after a very long entry. */
-const ROOM_MIN = 1024;
-const ROOM_KEPT = 65_536;
+const SCRATCH_BYTES_MIN = 1024;
+const SCRATCH_SHRINK_BYTES = 65_536;
 
 /** Scratch space for the entry being searched or inserted. */
-const entry = { bytes: Buffer.allocUnsafeSlow(ROOM_MIN), size: 0 };
+const scratch = { bytes: Buffer.allocUnsafeSlow(SCRATCH_BYTES_MIN), size: 0 };
 
 /** Entries per search step. Hash fields are every second entry. */
 export type Stride = 1 | 2;
 
 export class Listpack extends PackedBytes {
-  /** The listpack at an offset of a buffer, which may take `room` bytes there. */
+  /** Wraps the listpack at `start`. It may grow in place to `room` bytes. */
   constructor(bytes: Buffer = EMPTY, start = 0, room = EMPTY.length) {
     super(bytes, start, int32At(bytes, start), room);
   }
@@ -55,7 +55,7 @@ export class Listpack extends PackedBytes {
   }
 
   next(at: number): number {
-    return at + sizeAt(this.bytes, this.start + at);
+    return at + entryBytesAt(this.bytes, this.start + at);
   }
 
   previous(at: number): number {
@@ -91,7 +91,7 @@ export class Listpack extends PackedBytes {
     const first = bytes[from]!;
     if (first < 0x80) return String(first);
     if (first < 0xc0) return latin1(bytes, from + 1, from + 1 + (first & 63));
-    const head = headAt(bytes, from);
+    const head = headerBytesAt(bytes, from);
     if (head === 0) return String(integerAt(bytes, from));
     return latin1(bytes, from + head, from + head + textLength(bytes, from));
   }
@@ -100,7 +100,7 @@ export class Listpack extends PackedBytes {
   span(at: number, span: Span): void {
     const { bytes } = this;
     const from = this.start + at;
-    const head = headAt(bytes, from);
+    const head = headerBytesAt(bytes, from);
     if (head === 0) {
       span.bytes = digitBytes;
       span.start = 0;
@@ -115,7 +115,7 @@ export class Listpack extends PackedBytes {
   /** Returns an entry as a number, or NaN if it is not numeric. */
   number(at: number): number {
     const from = this.start + at;
-    if (headAt(this.bytes, from) === 0) return Number(integerAt(this.bytes, from));
+    if (headerBytesAt(this.bytes, from) === 0) return Number(integerAt(this.bytes, from));
     return parseDouble(this.text(at)) ?? Number.NaN;
   }
 
@@ -128,13 +128,13 @@ export class Listpack extends PackedBytes {
   find(text: string, at: number, step: Stride): number {
     encode(text);
     const { bytes, start } = this;
-    const first = entry.bytes[0]!;
+    const first = scratch.bytes[0]!;
     let from = start + at;
     let read = 0;
-    for (let byte = bytes[from]!; byte !== END; byte = bytes[from]!) {
-      if (byte === first && isEntry(bytes, from)) return from - start;
-      from += sizeAt(bytes, from);
-      if (step === 2) from += sizeAt(bytes, from);
+    for (let byte = bytes[from]!; byte !== TERMINATOR; byte = bytes[from]!) {
+      if (byte === first && equalsScratch(bytes, from)) return from - start;
+      from += entryBytesAt(bytes, from);
+      if (step === 2) from += entryBytesAt(bytes, from);
       read++;
     }
     countReads(read >> 2);
@@ -143,7 +143,7 @@ export class Listpack extends PackedBytes {
 
   /** Whether an entry equals the text most recently searched or written. */
   isSame(at: number): boolean {
-    return isEntry(this.bytes, this.start + at);
+    return equalsScratch(this.bytes, this.start + at);
   }
 
   hasText(at: number, text: string): boolean {
@@ -153,13 +153,13 @@ export class Listpack extends PackedBytes {
 
   insert(at: number, text: string): void {
     encode(text);
-    this.#write(at, 0, 1);
+    this.#spliceEntry(at, 0, 1);
   }
 
   insertNumber(at: number, value: number): void {
-    if (Number.isSafeInteger(value)) setEntrySize(encodeInteger(value));
+    if (Number.isSafeInteger(value)) finishEntry(encodeInteger(value));
     else encode(formatDouble(value));
-    this.#write(at, 0, 1);
+    this.#spliceEntry(at, 0, 1);
   }
 
   push(text: string): void {
@@ -167,18 +167,18 @@ export class Listpack extends PackedBytes {
   }
 
   pushInteger(value: number | bigint): void {
-    setEntrySize(encodeInteger(value));
-    this.#write(this.end, 0, 1);
+    finishEntry(encodeInteger(value));
+    this.#spliceEntry(this.end, 0, 1);
   }
 
   replaceInteger(at: number, value: number): void {
-    setEntrySize(encodeInteger(value));
-    this.#write(at, sizeAt(this.bytes, this.start + at), 0);
+    finishEntry(encodeInteger(value));
+    this.#spliceEntry(at, entryBytesAt(this.bytes, this.start + at), 0);
   }
 
   replace(at: number, text: string): void {
     encode(text);
-    this.#write(at, sizeAt(this.bytes, this.start + at), 0);
+    this.#spliceEntry(at, entryBytesAt(this.bytes, this.start + at), 0);
   }
 
   /** Removes the entries between two offsets, of which there are `count`. */
@@ -187,13 +187,13 @@ export class Listpack extends PackedBytes {
     this.#setHeader(this.count - count);
   }
 
-  /** Puts the encoded entry in the place of `removed` bytes. */
-  #write(at: number, removed: number, added: number): void {
-    const { size } = entry;
+  /** Replaces `removed` bytes with the entry in `scratch`. */
+  #spliceEntry(at: number, removed: number, added: number): void {
+    const { size } = scratch;
     this.splice(at, removed, size);
     const { bytes, start } = this;
-    for (let i = 0; i < size; i++) bytes[start + at + i] = entry.bytes[i]!;
-    this.#setHeader(Math.min(this.count + added, UNKNOWN));
+    for (let i = 0; i < size; i++) bytes[start + at + i] = scratch.bytes[i]!;
+    this.#setHeader(Math.min(this.count + added, UNKNOWN_COUNT));
   }
 
   #setHeader(count: number): void {
@@ -209,7 +209,7 @@ export class Listpack extends PackedBytes {
 
 /** Builds a listpack from raw byte strings. */
 export class ListpackBuilder {
-  #bytes = Buffer.allocUnsafeSlow(ROOM_MIN);
+  #bytes = Buffer.allocUnsafeSlow(SCRATCH_BYTES_MIN);
   #end = HEADER_BYTES;
   #count = 0;
 
@@ -223,7 +223,7 @@ export class ListpackBuilder {
     const mayBe = end > start && mayBeInteger(from[start]!, from[end - 1]!, end - start);
     if (mayBe) encode(latin1(from, start, end));
     else encodeSpan(text);
-    const { bytes, size } = entry;
+    const { bytes, size } = scratch;
     // Leave room for the terminator.
     if (this.#end + size >= this.#bytes.length) {
       const grown = Buffer.allocUnsafeSlow(2 * (this.#end + size));
@@ -238,7 +238,7 @@ export class ListpackBuilder {
   /** Sets the span to the listpack, which is valid until the next call of `begin`. */
   finish(span: Span): void {
     assert(this.#count <= ENTRIES_MAX, 'a listpack has at most 65534 entries');
-    this.#bytes[this.#end++] = END;
+    this.#bytes[this.#end++] = TERMINATOR;
     this.#bytes.writeUInt32LE(this.#end, 0);
     this.#bytes.writeUInt16LE(this.#count, 4);
     span.bytes = this.#bytes;
@@ -249,26 +249,26 @@ export class ListpackBuilder {
 
 const digitBytes = Buffer.allocUnsafeSlow(20);
 
-/** Compares the entry at an offset with `entry`. A different length shows in the first bytes. */
-function isEntry(bytes: Buffer, from: number): boolean {
-  const { bytes: wanted, size } = entry;
+/** Compares the entry at an offset with `scratch`. A different length shows in the first bytes. */
+function equalsScratch(bytes: Buffer, from: number): boolean {
+  const { bytes: wanted, size } = scratch;
   for (let i = 0; i < size; i++) if (bytes[from + i] !== wanted[i]) return false;
   return true;
 }
 
-/** Bytes of an entry with its back length. */
-function sizeAt(bytes: Buffer, at: number): number {
+/** The size of an entry, including its trailing length field. */
+function entryBytesAt(bytes: Buffer, at: number): number {
   const first = bytes[at]!;
   if (first < 0x80) return 2;
   if (first < 0xc0) return first - 0x80 + 2;
   if (first < 0xe0) return 3;
   if (first > 0xf0) return INTEGER_SIZES[first - 0xf1]!;
-  const size = headAt(bytes, at) + textLength(bytes, at);
+  const size = headerBytesAt(bytes, at) + textLength(bytes, at);
   return size + backLengthBytes(size);
 }
 
-/** Bytes before the characters of a text; 0 for an integer. */
-function headAt(bytes: Buffer, at: number): 0 | 1 | 2 | 5 {
+/** The size of a string entry's header; 0 for an integer. */
+function headerBytesAt(bytes: Buffer, at: number): 0 | 1 | 2 | 5 {
   const first = bytes[at]!;
   if (first < 0x80 || first > 0xf0) return 0;
   if (first < 0xc0) return 1;
@@ -289,52 +289,52 @@ function integerAt(bytes: Buffer, at: number): number | bigint {
     const value = ((first & 31) << 8) | bytes[at + 1]!;
     return value >= 4096 ? value - 8192 : value;
   }
-  if (first !== INT64) {
+  if (first !== INT64_ENCODING) {
     // Read the four bytes that end with the integer, then shift to sign-extend it.
     const missing = 0xf3 - first;
     return int32At(bytes, at + 1 - missing) >> (8 * missing);
   }
   const high = int32At(bytes, at + 5);
-  // Within the safe integers.
+  // Avoid a bigint if the value is a safe integer.
   if (high >= -(2 ** 21) && high < 2 ** 21) return high * 2 ** 32 + (int32At(bytes, at + 1) >>> 0);
   return bytes.readBigInt64LE(at + 1);
 }
 
-/** Encodes a text into `entry`. */
+/** Encodes a text into `scratch`. */
 function encode(text: string): void {
   const { length } = text;
-  makeRoom(length);
-  const integer = integerIn(text);
+  resizeScratch(length);
+  const integer = tryParseInteger(text);
   if (integer !== null) {
-    setEntrySize(encodeInteger(integer));
+    finishEntry(encodeInteger(integer));
     return;
   }
   const at = encodeLength(length);
-  putLatin1(entry.bytes, at, text);
-  setEntrySize(at + length);
+  putLatin1(scratch.bytes, at, text);
+  finishEntry(at + length);
 }
 
 /** Like `encode`, for bytes that are known not to be an integer. */
 function encodeSpan({ bytes, start, end }: Span): void {
-  makeRoom(end - start);
+  resizeScratch(end - start);
   const at = encodeLength(end - start);
-  copyBytes(bytes, start, end, entry.bytes, at);
-  setEntrySize(at + end - start);
+  copyBytes(bytes, start, end, scratch.bytes, at);
+  finishEntry(at + end - start);
 }
 
-function makeRoom(length: number): void {
-  const { length: room } = entry.bytes;
-  if (length + 16 > room || (room > ROOM_KEPT && length < ROOM_KEPT / 2)) {
-    entry.bytes = Buffer.allocUnsafeSlow(Math.max(ROOM_MIN, length + 16));
+function resizeScratch(length: number): void {
+  const { length: room } = scratch.bytes;
+  if (length + 16 > room || (room > SCRATCH_SHRINK_BYTES && length < SCRATCH_SHRINK_BYTES / 2)) {
+    scratch.bytes = Buffer.allocUnsafeSlow(Math.max(SCRATCH_BYTES_MIN, length + 16));
   }
 }
 
-/** Appends the back length to `entry`. `size` covers its header and data. */
-function setEntrySize(size: number): void {
-  entry.size = size + putBackLength(entry.bytes, size);
+/** Appends the back length to `scratch`. `size` covers its header and data. */
+function finishEntry(size: number): void {
+  scratch.size = size + putBackLength(scratch.bytes, size);
 }
 
-function integerIn(text: string): number | bigint | null {
+function tryParseInteger(text: string): number | bigint | null {
   const { length } = text;
   const mayBe = length > 0 && mayBeInteger(text.charCodeAt(0), text.charCodeAt(length - 1), length);
   return mayBe ? parseInt64(text) : null;
@@ -351,7 +351,7 @@ function isDigit(code: number): boolean {
 
 /** Writes a string's header and returns the offset of its data. */
 function encodeLength(length: number): number {
-  const { bytes } = entry;
+  const { bytes } = scratch;
   let at = 1;
   if (length < 64) {
     bytes[0] = 0x80 | length;
@@ -366,9 +366,9 @@ function encodeLength(length: number): number {
 }
 
 function encodeInteger(value: number | bigint): number {
-  const { bytes } = entry;
+  const { bytes } = scratch;
   if (typeof value === 'bigint') {
-    bytes[0] = INT64;
+    bytes[0] = INT64_ENCODING;
     return bytes.writeBigInt64LE(value, 1);
   }
   if (value >= 0 && value < 128) {
@@ -387,7 +387,7 @@ function encodeInteger(value: number | bigint): number {
     for (let i = 0; i < size; i++) bytes[1 + i] = value >> (8 * i);
     return 1 + size;
   }
-  bytes[0] = INT64;
+  bytes[0] = INT64_ENCODING;
   const high = Math.floor(value / 2 ** 32);
   bytes.writeUInt32LE(value - high * 2 ** 32, 1);
   return bytes.writeInt32LE(high, 5);
@@ -417,7 +417,7 @@ function backLengthBytes(size: number): number {
 /** Bytes that a text takes in a listpack. */
 export function listpackEntryBytes(text: string): number {
   const { length } = text;
-  const integer = integerIn(text);
+  const integer = tryParseInteger(text);
   const head = length < 64 ? 1 : length < 4096 ? 2 : 5;
   const size = integer === null ? head + length : encodeInteger(integer);
   return size + backLengthBytes(size);
@@ -430,17 +430,19 @@ export function listpackEntryBytes(text: string): number {
 export function checkListpack({ bytes, start, end }: Span): string | null {
   const length = end - start;
   const last = end - 1;
-  if (length < EMPTY.length || int32At(bytes, start) !== length || bytes[last] !== END) {
+  if (length < EMPTY.length || int32At(bytes, start) !== length || bytes[last] !== TERMINATOR) {
     return 'a listpack has the wrong size or no terminator';
   }
   let count = 0;
   let at = start + HEADER_BYTES;
   for (; at < last; count++) {
-    if (bytes[at]! > INT64) return 'a listpack entry has an unknown encoding';
-    if (at + Math.max(headAt(bytes, at), 1) >= last) break;
-    at += sizeAt(bytes, at);
+    if (bytes[at]! > INT64_ENCODING) return 'a listpack entry has an unknown encoding';
+    if (at + Math.max(headerBytesAt(bytes, at), 1) >= last) break;
+    at += entryBytesAt(bytes, at);
   }
   if (at !== last) return 'a listpack entry extends past the end';
   const known = bytes[start + 4]! | (bytes[start + 5]! << 8);
-  return count === known || known === UNKNOWN ? null : 'a listpack has the wrong number of entries';
+  return count === known || known === UNKNOWN_COUNT
+    ? null
+    : 'a listpack has the wrong number of entries';
 }

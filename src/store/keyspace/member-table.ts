@@ -5,20 +5,20 @@ import { EntryMap } from './entry-map.js';
 import { stringBytes } from './memory.js';
 import { TextColumn } from './text-column.js';
 
-/** The object, its column and the index, including spare capacity. */
+/** Estimated memory of an empty table, including spare array capacity. */
 const BASE_BYTES = 168;
-/** An array element and an entry of the index. */
+/** Estimated overhead per member: an array element and an index entry. */
 const ENTRY_BYTES = 48;
 
 export class MemberTable {
   bytes = BASE_BYTES;
   readonly #members: TextColumn;
-  #index: EntryMap<number>;
+  #positionsByMember: EntryMap<number>;
 
   /** `expected`: the number of members it will soon have. */
   constructor(expected = 0, members = new TextColumn()) {
     this.#members = members;
-    this.#index = new EntryMap(expected);
+    this.#positionsByMember = new EntryMap(expected);
   }
 
   get members(): Pick<TextColumn, 'length' | 'get' | 'toArray' | typeof Symbol.iterator> {
@@ -26,7 +26,7 @@ export class MemberTable {
   }
 
   has(member: string): boolean {
-    return this.#index.get(member) !== undefined;
+    return this.#positionsByMember.get(member) !== undefined;
   }
 
   /** Returns true when the member is new. */
@@ -39,20 +39,20 @@ export class MemberTable {
   /** The member must not exist yet. */
   push(member: string): void {
     this.bytes += ENTRY_BYTES + stringBytes(member);
-    this.#index.set(member, this.#members.length);
+    this.#positionsByMember.set(member, this.#members.length);
     this.#members.push(member);
   }
 
   /** Returns true when the member existed. */
   delete(member: string): boolean {
-    const at = this.#index.get(member);
+    const at = this.#positionsByMember.get(member);
     if (at === undefined) return false;
     this.bytes -= ENTRY_BYTES + stringBytes(member);
     const last = this.#members.pop();
-    this.#index.delete(member);
+    this.#positionsByMember.delete(member);
     if (at === this.#members.length) return true;
     this.#members.set(at, last);
-    this.#index.set(last, at);
+    this.#positionsByMember.set(last, at);
     return true;
   }
 
@@ -63,7 +63,7 @@ export class MemberTable {
 
   copy(): MemberTable {
     const copy = this.freeze();
-    copy.#index = this.#index.copy();
+    copy.#positionsByMember = this.#positionsByMember.copy();
     copy.bytes = this.bytes;
     return copy;
   }

@@ -1,12 +1,12 @@
 // Estimates the memory of keys and values, for maxmemory, MEMORY USAGE and used_memory_dataset. The
 // estimates depend only on lengths, so that they are equal on every member.
 
-/** A slot, an index entry and the header of a record, with a share of the gaps between records. */
+/** Overhead per key: its slot, index entry and record header, plus average fragmentation. */
 export const KEY_BYTES = 44;
 /** Header and padding of a one-byte V8 string. */
 const STRING_HEADER_BYTES = 16;
 
-/** A key without its value. */
+/** Estimated memory of a key, excluding its value. */
 export function keyBytes(key: string): number {
   return KEY_BYTES + key.length;
 }

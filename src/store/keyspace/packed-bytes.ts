@@ -4,46 +4,45 @@
 
 import { copyBytes } from '../../base/latin1.js';
 
-const EDIT_BYTES = 4096;
-/** Null while an edit uses it, or when a collection that used it was not stored. */
-let editMemory: Buffer | null = null;
+const SCRATCH_BYTES = 4096;
+/** The shared scratch buffer; null while a collection holds it, or if it was never returned. */
+let idleScratch: Buffer | null = null;
 
 export abstract class PackedBytes {
   protected bytes: Buffer;
   /** Where the collection begins in `bytes`. Offsets count from here. */
   protected start: number;
   length: number;
-  /** The capacity at the current location. */
-  #room: number;
-  #memory: 'borrowed' | 'edit' | 'kept' = 'borrowed';
+  #capacity: number;
+  #bufferKind: 'borrowed' | 'edit' | 'kept' = 'borrowed';
 
   constructor(bytes: Buffer, start: number, length: number, room: number) {
     this.bytes = bytes;
     this.start = start;
     this.length = length;
-    this.#room = room;
+    this.#capacity = room;
   }
 
   /** Moves the bytes to an offset in `target`. */
   store(target: Buffer, at: number, room: number): void {
     if (this.bytes === target && this.start === at) return;
     this.copyTo(target, at);
-    if (this.#memory === 'edit') editMemory = this.bytes;
-    this.#memory = 'borrowed';
-    this.#moveTo(target, at, room);
+    if (this.#bufferKind === 'edit') idleScratch = this.bytes;
+    this.#bufferKind = 'borrowed';
+    this.#setBuffer(target, at, room);
   }
 
-  /** Gives the collection memory of its own, for as long as it exists. */
+  /** Moves the bytes to a dedicated buffer, so that the collection stays valid indefinitely. */
   keep(): void {
-    if (this.#memory !== 'kept') this.reserve(this.length >> 3);
+    if (this.#bufferKind !== 'kept') this.reserve(this.length >> 3);
   }
 
   /** Like `keep`, with `more` bytes of spare capacity. */
   reserve(more: number): void {
     const room = this.length + more;
-    if (this.#memory === 'kept' && room <= this.#room) return;
+    if (this.#bufferKind === 'kept' && room <= this.#capacity) return;
     this.store(Buffer.allocUnsafeSlow(room), 0, room);
-    this.#memory = 'kept';
+    this.#bufferKind = 'kept';
   }
 
   copyTo(target: Buffer, at: number): void {
@@ -60,37 +59,37 @@ export abstract class PackedBytes {
     if (added === removed) return;
     const { bytes, start, length } = this;
     const next = length + added - removed;
-    if (next <= this.#room) {
+    if (next <= this.#capacity) {
       // An addition at the end moves only the terminator, for which a native copy takes too long.
       if (at + removed === length - 1) bytes[start + next - 1] = bytes[start + length - 1]!;
       else bytes.copyWithin(start + at + added, start + at + removed, start + length);
     } else {
-      const target = this.#moreMemory(next + (next >> 2));
+      const target = this.#allocateLarger(next + (next >> 2));
       copyBytes(bytes, start, start + at, target, 0);
       copyBytes(bytes, start + at + removed, start + length, target, at + added);
-      this.#moveTo(target, 0, target.length);
+      this.#setBuffer(target, 0, target.length);
     }
     this.length = next;
   }
 
-  #moreMemory(bytes: number): Buffer {
-    if (this.#memory === 'borrowed' && bytes <= EDIT_BYTES) {
-      const taken = editMemory ?? Buffer.allocUnsafeSlow(EDIT_BYTES);
-      editMemory = null;
-      this.#memory = 'edit';
+  #allocateLarger(bytes: number): Buffer {
+    if (this.#bufferKind === 'borrowed' && bytes <= SCRATCH_BYTES) {
+      const taken = idleScratch ?? Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+      idleScratch = null;
+      this.#bufferKind = 'edit';
       return taken;
     }
-    if (this.#memory === 'edit') {
-      editMemory = this.bytes;
-      this.#memory = 'borrowed';
+    if (this.#bufferKind === 'edit') {
+      idleScratch = this.bytes;
+      this.#bufferKind = 'borrowed';
     }
     return Buffer.allocUnsafeSlow(bytes);
   }
 
-  #moveTo(target: Buffer, at: number, room: number): void {
+  #setBuffer(target: Buffer, at: number, room: number): void {
     this.bytes = target;
     this.start = at;
-    this.#room = room;
+    this.#capacity = room;
   }
 }
 

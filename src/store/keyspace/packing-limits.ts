@@ -21,8 +21,7 @@ export interface PackingLimits {
   sparseSketchBytes: number;
 }
 
-/** Parameters of CONFIG and what they limit. */
-const PARAMETERS = {
+const LIMITS_BY_PARAMETER = {
   'hash-max-listpack-entries': 'hashEntries',
   'hash-max-listpack-value': 'hashValueBytes',
   'set-max-intset-entries': 'setIntegers',
@@ -36,9 +35,9 @@ const PARAMETERS = {
 const STREAM_NODE_BYTES_MAX = 2 ** 20;
 
 /** Beyond this size, the dense encoding is smaller. */
-const SKETCH_BYTES_MAX = 12_304;
+const SPARSE_HLL_BYTES_MAX = 12_304;
 
-const LIST_SIZE = 'list-max-listpack-size';
+const LIST_SIZE_PARAMETER = 'list-max-listpack-size';
 /** The byte limits that list-max-listpack-size -1 to -5 select. */
 const LIST_BYTES = [4096, 8192, 16_384, 32_768, 65_536] as const;
 /** The byte limit if list-max-listpack-size is an element count. */
@@ -49,16 +48,16 @@ const VALUE_BYTES_MAX = 4096;
 /** Derives the limits from the CONFIG parameters, which `value` looks up. */
 export function packingLimits(value: (name: string) => number): PackingLimits {
   const limits = Object.fromEntries(
-    Object.entries(PARAMETERS).map(([name, limit]) => {
+    Object.entries(LIMITS_BY_PARAMETER).map(([name, limit]) => {
       const most = name.endsWith('entries') ? ENTRIES_MAX / 2 : VALUE_BYTES_MAX;
       return [limit, Math.min(value(name), most)];
     }),
   ) as Omit<PackingLimits, keyof ListLimits | keyof StreamLimits | 'sparseSketchBytes'>;
   return {
     ...limits,
-    ...listLimits(value(LIST_SIZE)),
+    ...listLimits(value(LIST_SIZE_PARAMETER)),
     ...streamLimits(value),
-    sparseSketchBytes: Math.min(value('hll-sparse-max-bytes'), SKETCH_BYTES_MAX),
+    sparseSketchBytes: Math.min(value('hll-sparse-max-bytes'), SPARSE_HLL_BYTES_MAX),
   };
 }
 

@@ -4,12 +4,12 @@
 // bytes. The first pair of each chunk is also in two flat arrays, so that finding a chunk reads
 // little memory. The caller knows the score of each member.
 // Invariants: no chunk is empty, except the only chunk of an empty order, and none is longer than
-// CHUNK_MAX; pairs are distinct and ascending; `#tree` is null or has the current sums.
+// CHUNK_LENGTH_MAX; pairs are distinct and ascending; `#fenwickTree` is null or up to date.
 
 import { assert } from '../../base/assert.js';
 import { copyOnWrite } from './copy-on-write.js';
 
-const CHUNK_MAX = 256;
+const CHUNK_LENGTH_MAX = 256;
 
 interface Chunk {
   readonly members: string[];
@@ -23,8 +23,8 @@ export class RankedMembers {
   #firstScores: number[] = [0];
   #size = 0;
   /** Fenwick tree, indexed from 1; null when chunks were added or removed since it was built. */
-  #tree: Int32Array | null = null;
-  #shared: WeakSet<Chunk> | null = null;
+  #fenwickTree: Int32Array | null = null;
+  #sharedChunks: WeakSet<Chunk> | null = null;
 
   get size(): number {
     return this.#size;
@@ -38,9 +38,9 @@ export class RankedMembers {
     chunk.members.splice(offset, 0, member);
     chunk.scores.splice(offset, 0, score);
     this.#size++;
-    if (offset === 0) this.#noteFirst(at);
-    if (chunk.members.length > CHUNK_MAX) this.#split(at);
-    else if (this.#tree !== null) addToTree(this.#tree, at, 1);
+    if (offset === 0) this.#cacheFirstPair(at);
+    if (chunk.members.length > CHUNK_LENGTH_MAX) this.#split(at);
+    else if (this.#fenwickTree !== null) addToTree(this.#fenwickTree, at, 1);
   }
 
   /** Removes an existing pair. */
@@ -52,16 +52,16 @@ export class RankedMembers {
     chunk.members.splice(offset, 1);
     chunk.scores.splice(offset, 1);
     this.#size--;
-    if (offset === 0 && chunk.members.length > 0) this.#noteFirst(at);
-    if (this.#tree !== null) addToTree(this.#tree, at, -1);
-    if (chunk.members.length < CHUNK_MAX >> 2) this.#join(at);
+    if (offset === 0 && chunk.members.length > 0) this.#cacheFirstPair(at);
+    if (this.#fenwickTree !== null) addToTree(this.#fenwickTree, at, -1);
+    if (chunk.members.length < CHUNK_LENGTH_MAX >> 2) this.#mergeIfSmall(at);
   }
 
   /** Removes the pairs at ranks [start, end), which must be within [0, size]. */
   removeRange(start: number, end: number): void {
     if (start >= end) return;
-    const from = this.#chunkAt(start);
-    let offset = start - this.#before(from);
+    const from = this.#chunkAtRank(start);
+    let offset = start - this.#countBefore(from);
     let to = from;
     for (let left = end - start; left > 0; to++) {
       const { length } = this.#chunks[to]!.members;
@@ -78,23 +78,26 @@ export class RankedMembers {
       offset = 0;
     }
     this.#size -= end - start;
-    this.#dropEmpty(from, to);
+    this.#dropEmptyChunks(from, to);
     const short = this.#chunks[from];
-    if (short !== undefined && short.members.length < CHUNK_MAX >> 2) this.#join(from);
+    if (short !== undefined && short.members.length < CHUNK_LENGTH_MAX >> 2)
+      this.#mergeIfSmall(from);
   }
 
   /** The rank of an existing pair, from 0. */
   rank(member: string, score: number): number {
     const at = this.#chunkFor(member, score);
-    return this.#before(at) + lowerBound(this.#chunks[at]!, member, score);
+    return this.#countBefore(at) + lowerBound(this.#chunks[at]!, member, score);
   }
 
   /** The number of pairs with a lower score or, if `inclusive`, one that is not higher. */
   countBelow(score: number, inclusive: boolean): number {
     if (this.#size === 0) return 0;
-    const chunk = partition(this.#firstScores, score, inclusive) - 1;
+    const chunk = countScoresBelow(this.#firstScores, score, inclusive) - 1;
     if (chunk < 0) return 0;
-    return this.#before(chunk) + partition(this.#chunks[chunk]!.scores, score, inclusive);
+    return (
+      this.#countBefore(chunk) + countScoresBelow(this.#chunks[chunk]!.scores, score, inclusive)
+    );
   }
 
   /**
@@ -119,14 +122,11 @@ export class RankedMembers {
     return chunk.members[offset]!;
   }
 
-  /**
-   * Appends the members and scores at ranks [start, end), which must be within [0, size], to the
-   * arrays.
-   */
+  /** Appends the members and scores at ranks [start, end). The range must be in bounds. */
   collect(start: number, end: number, members: string[], scores: number[]): void {
     if (start >= end) return;
-    let at = this.#chunkAt(start);
-    let offset = start - this.#before(at);
+    let at = this.#chunkAtRank(start);
+    let offset = start - this.#countBefore(at);
     for (let left = end - start; left > 0; at++) {
       const chunk = this.#chunks[at]!;
       const stop = Math.min(chunk.members.length, offset + left);
@@ -147,7 +147,7 @@ export class RankedMembers {
 
   copy(): RankedMembers {
     const copy = new RankedMembers();
-    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    copy.#sharedChunks = this.#sharedChunks = new WeakSet(this.#chunks);
     copy.#chunks = this.#chunks.slice();
     copy.#firstMembers = this.#firstMembers.slice();
     copy.#firstScores = this.#firstScores.slice();
@@ -156,7 +156,7 @@ export class RankedMembers {
   }
 
   #writableChunk(at: number): Chunk {
-    return copyOnWrite(this.#chunks, at, this.#shared, ({ members, scores }) => ({
+    return copyOnWrite(this.#chunks, at, this.#sharedChunks, ({ members, scores }) => ({
       members: members.slice(),
       scores: scores.slice(),
     }));
@@ -179,7 +179,7 @@ export class RankedMembers {
     return low - 1;
   }
 
-  #noteFirst(at: number): void {
+  #cacheFirstPair(at: number): void {
     const { members, scores } = this.#chunks[at]!;
     this.#firstMembers[at] = members[0]!;
     this.#firstScores[at] = scores[0]!;
@@ -189,36 +189,35 @@ export class RankedMembers {
     this.#chunks.splice(at, 0, chunk);
     this.#firstMembers.splice(at, 0, chunk.members[0]!);
     this.#firstScores.splice(at, 0, chunk.scores[0]!);
-    this.#tree = null;
+    this.#fenwickTree = null;
   }
 
   #removeChunk(at: number): void {
     this.#chunks.splice(at, 1);
     this.#firstMembers.splice(at, 1);
     this.#firstScores.splice(at, 1);
-    this.#tree = null;
+    this.#fenwickTree = null;
   }
 
   /** Removes the empty chunks in [from, to). Only the first and last can be non-empty. */
-  #dropEmpty(from: number, to: number): void {
+  #dropEmptyChunks(from: number, to: number): void {
     const kept = this.#chunks.slice(from, to).filter(({ members }) => members.length > 0);
     if (kept.length === 0 && to - from === this.#chunks.length) kept.push(this.#chunks[from]!);
     this.#chunks.splice(from, to - from, ...kept);
     this.#firstMembers.splice(from, to - from, ...kept.map(({ members }) => members[0]!));
     this.#firstScores.splice(from, to - from, ...kept.map(({ scores }) => scores[0]!));
-    this.#tree = null;
+    this.#fenwickTree = null;
   }
 
   #locate(rank: number): { chunk: Chunk; offset: number } {
     assert(rank >= 0 && rank < this.#size, 'rank in range');
-    const at = this.#chunkAt(rank);
-    return { chunk: this.#chunks[at]!, offset: rank - this.#before(at) };
+    const at = this.#chunkAtRank(rank);
+    return { chunk: this.#chunks[at]!, offset: rank - this.#countBefore(at) };
   }
 
-  /** The chunk that contains a rank in [0, size). */
-  #chunkAt(rank: number): number {
+  #chunkAtRank(rank: number): number {
     if (this.#chunks.length === 1) return 0;
-    const tree = this.#sums();
+    const tree = this.#ensureTree();
     let at = 0;
     let left = rank;
     for (let step = 2 ** (31 - Math.clz32(tree.length - 1)); step > 0; step >>= 1) {
@@ -231,17 +230,16 @@ export class RankedMembers {
     return at;
   }
 
-  /** The number of pairs before a chunk. */
-  #before(chunk: number): number {
+  #countBefore(chunk: number): number {
     if (chunk === 0) return 0;
-    const tree = this.#sums();
+    const tree = this.#ensureTree();
     let sum = 0;
     for (let i = chunk; i > 0; i &= i - 1) sum += tree[i]!;
     return sum;
   }
 
-  #sums(): Int32Array {
-    if (this.#tree !== null) return this.#tree;
+  #ensureTree(): Int32Array {
+    if (this.#fenwickTree !== null) return this.#fenwickTree;
     const chunks = this.#chunks;
     const tree = new Int32Array(chunks.length + 1);
     for (let i = 1; i < tree.length; i++) {
@@ -249,30 +247,28 @@ export class RankedMembers {
       const parent = i + (i & -i);
       if (parent < tree.length) tree[parent]! += tree[i]!;
     }
-    this.#tree = tree;
+    this.#fenwickTree = tree;
     return tree;
   }
 
-  /**
-   * Splits a chunk in two. The last chunk keeps most of its pairs, because new members are often
-   * added at the end.
-   */
+  /** Splits a chunk in two. The last chunk stays nearly full, because appends are common. */
   #split(at: number): void {
     const { members, scores } = this.#writableChunk(at);
     const last = at === this.#chunks.length - 1;
-    const cut = last ? CHUNK_MAX - (CHUNK_MAX >> 3) : CHUNK_MAX >> 1;
+    const cut = last ? CHUNK_LENGTH_MAX - (CHUNK_LENGTH_MAX >> 3) : CHUNK_LENGTH_MAX >> 1;
     this.#insertChunk(at + 1, { members: members.splice(cut), scores: scores.splice(cut) });
   }
 
   /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
-  #join(at: number): void {
+  #mergeIfSmall(at: number): void {
     const chunk = this.#writableChunk(at);
     const next = this.#chunks[at + 1];
     if (chunk.members.length === 0 && this.#chunks.length > 1) {
       this.#removeChunk(at);
       return;
     }
-    if (next === undefined || chunk.members.length + next.members.length > CHUNK_MAX >> 1) return;
+    if (next === undefined || chunk.members.length + next.members.length > CHUNK_LENGTH_MAX >> 1)
+      return;
     for (const member of next.members) chunk.members.push(member);
     for (const score of next.scores) chunk.scores.push(score);
     this.#removeChunk(at + 1);
@@ -305,7 +301,7 @@ function memberIsBelow(member: string, limit: string, inclusive: boolean): boole
   return inclusive ? member <= limit : member < limit;
 }
 
-function partition(scores: readonly number[], limit: number, inclusive: boolean): number {
+function countScoresBelow(scores: readonly number[], limit: number, inclusive: boolean): number {
   let low = 0;
   let high = scores.length;
   while (low < high) {

@@ -5,26 +5,26 @@ import { stringBytes } from './memory.js';
 import { RankedMembers } from './ranked-members.js';
 import { ScanOrder, type ScanPart } from './scan-order.js';
 
-/** The object, its order, one chunk and two arrays, including spare array capacity. */
+/** Estimated memory of an empty set, including spare array capacity. */
 const BASE_BYTES = 528;
-/** Two array elements for member and score, an entry of the score index and its boxed number. */
+/** Estimated overhead per member: two array elements, an index entry and a boxed score. */
 const ENTRY_BYTES = 68;
 
-const HASHES = 2 ** 32;
+const HASH_SPACE_SIZE = 2 ** 32;
 
 export class RankedSet {
   bytes = BASE_BYTES;
-  readonly #order: RankedMembers;
+  readonly #rankedMembers: RankedMembers;
   #scores = new EntryMap<number>();
   /** The index for the hash range that ZSCAN last reached; null if there is none. */
   #scanOrder: ScanOrder | null = null;
 
   constructor(order = new RankedMembers()) {
-    this.#order = order;
+    this.#rankedMembers = order;
   }
 
   get size(): number {
-    return this.#order.size;
+    return this.#rankedMembers.size;
   }
 
   score(member: string): number | undefined {
@@ -33,7 +33,7 @@ export class RankedSet {
 
   /** The member must not exist yet. */
   add(member: string, score: number): void {
-    this.#order.insert(member, score);
+    this.#rankedMembers.insert(member, score);
     this.#scores.set(member, score);
     this.bytes += ENTRY_BYTES + stringBytes(member);
     this.#scanOrder?.add(member);
@@ -44,7 +44,7 @@ export class RankedSet {
   remove(member: string): boolean {
     const score = this.#scores.get(member);
     if (score === undefined) return false;
-    this.#order.remove(member, score);
+    this.#rankedMembers.remove(member, score);
     this.#scores.delete(member);
     this.bytes -= ENTRY_BYTES + stringBytes(member);
     this.#scanOrder?.delete(member);
@@ -55,13 +55,13 @@ export class RankedSet {
   /** Removes the members at ranks [start, end). */
   removeRange(start: number, end: number): void {
     if (end - start > this.size / 2) {
-      this.#order.removeRange(start, end);
+      this.#rankedMembers.removeRange(start, end);
       this.#rebuildIndex();
       return;
     }
     const removed: string[] = [];
-    this.#order.collect(start, end, removed, []);
-    this.#order.removeRange(start, end);
+    this.#rankedMembers.collect(start, end, removed, []);
+    this.#rankedMembers.removeRange(start, end);
     for (const member of removed) {
       this.#scores.delete(member);
       this.bytes -= ENTRY_BYTES + stringBytes(member);
@@ -75,7 +75,7 @@ export class RankedSet {
     this.bytes = BASE_BYTES;
     this.#scores = new EntryMap(this.size);
     this.#scanOrder = null;
-    for (const [member, score] of this.#order.forward()) {
+    for (const [member, score] of this.#rankedMembers.forward()) {
       this.#scores.set(member, score);
       this.bytes += ENTRY_BYTES + stringBytes(member);
     }
@@ -83,31 +83,31 @@ export class RankedSet {
 
   /** The member must exist. */
   rank(member: string): number {
-    return this.#order.rank(member, this.#scores.get(member)!);
+    return this.#rankedMembers.rank(member, this.#scores.get(member)!);
   }
 
   /** The number of members with a lower score or, if `inclusive`, one that is not higher. */
   countBelow(score: number, inclusive: boolean): number {
-    return this.#order.countBelow(score, inclusive);
+    return this.#rankedMembers.countBelow(score, inclusive);
   }
 
   /** Like countBelow, by member. Meaningful only when all scores are equal. */
   countMembersBelow(member: string, inclusive: boolean): number {
-    return this.#order.countMembersBelow(member, inclusive);
+    return this.#rankedMembers.countMembersBelow(member, inclusive);
   }
 
   /** Appends the members and scores at ranks [start, end) to the arrays. */
   collect(start: number, end: number, members: string[], scores: number[]): void {
-    this.#order.collect(start, end, members, scores);
+    this.#rankedMembers.collect(start, end, members, scores);
   }
 
   forward(): IterableIterator<[member: string, score: number]> {
-    return this.#order.forward();
+    return this.#rankedMembers.forward();
   }
 
   /** Returns a read-only view that later changes do not affect. It has no lookup by name. */
   freeze(): RankedSet {
-    return new RankedSet(this.#order.copy());
+    return new RankedSet(this.#rankedMembers.copy());
   }
 
   copy(): RankedSet {
@@ -117,15 +117,15 @@ export class RankedSet {
     return copy;
   }
 
-  /** As SortedSetValue.scan. */
+  /** Returns about `count` members from `cursor` on. See `SortedSetValue.scan`. */
   scan(cursor: number, count: number): ScanPart {
     const members: string[] = [];
     let hash = cursor;
-    while (members.length < count && hash < HASHES) {
+    while (members.length < count && hash < HASH_SPACE_SIZE) {
       if (!this.#scanOrder?.has(hash)) this.#scanOrder = new ScanOrder(this.#scores.partAt(hash));
       hash = this.#scanOrder.collect(hash, count, members);
     }
-    return { cursor: hash < HASHES ? hash : 0, members };
+    return { cursor: hash < HASH_SPACE_SIZE ? hash : 0, members };
   }
 
   #dropStaleScanOrder(): void {

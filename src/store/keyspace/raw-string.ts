@@ -25,9 +25,7 @@ export class RawString extends MutableValue {
     return raw;
   }
 
-  /**
-   * Excludes spare capacity: a member that loaded this value from a snapshot must count the same.
-   */
+  /** Excludes spare capacity, which differs on a member that loaded a snapshot. */
   get bytes(): number {
     return this.#length;
   }

@@ -5,17 +5,11 @@
 // Because of the window, a restored member gives the same answers as the others, although dump()
 // omits older changes.
 
-/**
- * Number of changes kept. Between the check of WATCH and the apply there are only a few entries,
- * each with a few hundred writes.
- */
+/** Enough changes for the few log entries between a WATCH check and its transaction. */
 export const TOUCHES_MAX = 16_384;
-/** Length of the keys of all changes kept, from feature level 2 on. */
-const KEYS_LENGTH_MAX = 4 * 2 ** 20;
-/**
- * The maximum number of entries between the check of WATCH and the position of the transaction in
- * the log.
- */
+/** Limit on the total length of the remembered keys, from feature level 2 on. */
+const KEY_BYTES_MAX = 4 * 2 ** 20;
+/** Maximum number of log entries between a WATCH check and its transaction. */
 export const TOUCHES_WINDOW = 256;
 
 /** Database number that stands for all keys of all databases. */
@@ -31,34 +25,33 @@ export class RecentTouches {
   readonly name = 'touches';
   readonly #keys: string[] = new Array(TOUCHES_MAX).fill('');
   /** Reading the length of an old key would miss the CPU cache. */
-  readonly #lengths = new Int32Array(TOUCHES_MAX);
+  readonly #keyLengths = new Int32Array(TOUCHES_MAX);
   readonly #dbs = new Uint8Array(TOUCHES_MAX);
-  readonly #indexes = new Float64Array(TOUCHES_MAX);
-  /** Changes recorded so far, and the number of those that are no longer known. */
-  #count = 0;
-  #dropped = 0;
-  #keysLength = 0;
-  #keysLengthMax = Number.POSITIVE_INFINITY;
+  readonly #logIndexes = new Float64Array(TOUCHES_MAX);
+  #recordedCount = 0;
+  #droppedCount = 0;
+  #keyBytes = 0;
+  #keyBytesMax = Number.POSITIVE_INFINITY;
   /** Changes by entries up to this index are no longer known. */
-  #floor = 0;
+  #lastDroppedIndex = 0;
 
   /** Records a change by the entry at `index`. Indexes never decrease. */
   record(db: number, key: string, index: number): void {
-    if (this.#count - this.#dropped === TOUCHES_MAX) this.#dropOldest();
-    const at = this.#count % TOUCHES_MAX;
+    if (this.#recordedCount - this.#droppedCount === TOUCHES_MAX) this.#dropOldest();
+    const at = this.#recordedCount % TOUCHES_MAX;
     this.#keys[at] = key;
-    this.#lengths[at] = key.length;
+    this.#keyLengths[at] = key.length;
     this.#dbs[at] = db;
-    this.#indexes[at] = index;
-    this.#count++;
-    this.#keysLength += key.length;
-    while (this.#keysLength > this.#keysLengthMax) this.#dropOldest();
+    this.#logIndexes[at] = index;
+    this.#recordedCount++;
+    this.#keyBytes += key.length;
+    while (this.#keyBytes > this.#keyBytesMax) this.#dropOldest();
   }
 
   /** Enables the size limit, which drops the oldest changes. */
   limitLength(): void {
-    this.#keysLengthMax = KEYS_LENGTH_MAX;
-    while (this.#keysLength > KEYS_LENGTH_MAX) this.#dropOldest();
+    this.#keyBytesMax = KEY_BYTES_MAX;
+    while (this.#keyBytes > KEY_BYTES_MAX) this.#dropOldest();
   }
 
   /** Records that every key may have changed (FLUSHALL, SWAPDB). */
@@ -66,15 +59,12 @@ export class RecentTouches {
     this.record(EVERY_DB, '', index);
   }
 
-  /**
-   * Whether an entry after `since` has changed the key, or may have. `index` is that of the
-   * transaction.
-   */
+  /** True if the key may have changed after entry `since`. `index` is the transaction's entry. */
   touchedSince(db: number, key: string, since: number, index: number): boolean {
-    if (since < this.#floor || since < index - TOUCHES_WINDOW) return true;
-    for (let i = this.#count - 1; i >= this.#dropped; i--) {
+    if (since < this.#lastDroppedIndex || since < index - TOUCHES_WINDOW) return true;
+    for (let i = this.#recordedCount - 1; i >= this.#droppedCount; i--) {
       const at = i % TOUCHES_MAX;
-      if (this.#indexes[at]! <= since) return false;
+      if (this.#logIndexes[at]! <= since) return false;
       const touchedDb = this.#dbs[at]!;
       if (touchedDb === EVERY_DB || (touchedDb === db && this.#keys[at] === key)) return true;
     }
@@ -85,25 +75,25 @@ export class RecentTouches {
   dump(index: number): { floor: number; marks: TouchMark[] } {
     const marks: TouchMark[] = [];
     const since = index - TOUCHES_WINDOW;
-    for (let i = this.#dropped; i < this.#count; i++) {
+    for (let i = this.#droppedCount; i < this.#recordedCount; i++) {
       const at = i % TOUCHES_MAX;
-      if (this.#indexes[at]! <= since) continue;
-      marks.push({ db: this.#dbs[at]!, key: this.#keys[at]!, index: this.#indexes[at]! });
+      if (this.#logIndexes[at]! <= since) continue;
+      marks.push({ db: this.#dbs[at]!, key: this.#keys[at]!, index: this.#logIndexes[at]! });
     }
-    return { floor: Math.max(this.#floor, since, 0), marks };
+    return { floor: Math.max(this.#lastDroppedIndex, since, 0), marks };
   }
 
   load(dump: { floor: number; marks: readonly TouchMark[] }): void {
-    while (this.#dropped < this.#count) this.#dropOldest();
-    this.#floor = dump.floor;
+    while (this.#droppedCount < this.#recordedCount) this.#dropOldest();
+    this.#lastDroppedIndex = dump.floor;
     for (const mark of dump.marks) this.record(mark.db, mark.key, mark.index);
   }
 
   #dropOldest(): void {
-    const at = this.#dropped % TOUCHES_MAX;
-    this.#floor = this.#indexes[at]!;
-    this.#keysLength -= this.#lengths[at]!;
+    const at = this.#droppedCount % TOUCHES_MAX;
+    this.#lastDroppedIndex = this.#logIndexes[at]!;
+    this.#keyBytes -= this.#keyLengths[at]!;
     this.#keys[at] = '';
-    this.#dropped++;
+    this.#droppedCount++;
   }
 }

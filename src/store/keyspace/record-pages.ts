@@ -39,18 +39,17 @@ const PAGE_UNITS = 2 ** PAGE_BITS;
  * Usable units per page. With malloc's header, a page fits 2 MB, so Linux can map it as one huge
  * page (bin/node-with-heap) instead of faulting in each 4 KB.
  */
-const PAGE_ROOM = PAGE_UNITS - 512;
+const USABLE_UNITS = PAGE_UNITS - 512;
 const PAGES_MAX = 2 ** (32 - PAGE_BITS);
 /** With more pages than this, a database takes no more data (`isFull`). */
-const PAGES_FULL = (7 / 8) * PAGES_MAX;
+const FULL_THRESHOLD_PAGES = (7 / 8) * PAGES_MAX;
 /** The first page grows up to the full size, so that an empty database needs little. */
 const FIRST_PAGE_UNITS = 512;
-/** Units that are reserved or freed between two calls of `compact`. */
-const CHANGED_MIN = 2 ** 14;
-/** Compaction starts when gaps exceed 1/GAP_PARTS of the memory. */
-const GAP_PARTS = 4;
-/** Long records are cheap to move for the memory that it frees, so they are packed more tightly. */
-const GAP_PARTS_LONG = 8;
+const COMPACTION_INTERVAL_UNITS = 2 ** 14;
+/** Compaction starts when gaps exceed 1/GAP_DIVISOR of the memory. */
+const GAP_DIVISOR = 4;
+/** Long records are cheap to move per byte reclaimed, so compaction starts earlier for them. */
+const GAP_DIVISOR_LONG_RECORDS = 8;
 const LONG_RECORD_UNITS = 64;
 
 export interface Page {
@@ -58,7 +57,7 @@ export interface Page {
   readonly words: Int32Array;
   /** Where the next record begins, in units. Unit 0 is not used. */
   end: number;
-  /** Units of freed records. */
+  /** Total size of the freed records, in 8-byte units. */
   freed: number;
 }
 
@@ -67,7 +66,7 @@ function newPage(units: number): Page {
   return { bytes: Buffer.from(memory), words: new Int32Array(memory), end: 1, freed: 0 };
 }
 
-/** The length of a record in units. */
+/** The length of a record in 8-byte units. */
 export function unitsOf(keyLength: number, valueLength: number): number {
   return (HEADER_BYTES + keyLength + valueLength + 7) >>> 3;
 }
@@ -86,15 +85,13 @@ export interface RecordOwner {
 
 export class RecordPages {
   readonly #pages: (Page | null)[] = [];
-  /** Numbers of pages that were released. */
-  readonly #vacant: number[] = [];
+  readonly #freePageNumbers: number[] = [];
   /** The page that new records are appended to. */
-  #current = -1;
-  #units = 0;
-  #freed = 0;
-  #records = 0;
-  /** Units reserved and freed since the last call of `compact`. */
-  #changed = 0;
+  #currentPage = -1;
+  #totalUnits = 0;
+  #freedUnits = 0;
+  #recordCount = 0;
+  #unitsSinceCompaction = 0;
 
   pageOf(position: number): Page {
     return this.#pages[position >>> PAGE_BITS]!;
@@ -102,27 +99,27 @@ export class RecordPages {
 
   /** Whether the 32 GB address space is nearly exhausted. */
   get isFull(): boolean {
-    return this.#pages.length - this.#vacant.length > PAGES_FULL;
+    return this.#pages.length - this.#freePageNumbers.length > FULL_THRESHOLD_PAGES;
   }
 
   /** Whether it is time to call `compact`. */
   get isDue(): boolean {
-    return this.#changed >= CHANGED_MIN;
+    return this.#unitsSinceCompaction >= COMPACTION_INTERVAL_UNITS;
   }
 
   /** Reserves units for a record and returns its position. The caller writes it. */
   reserve(units: number): number {
-    let number = this.#current;
+    let number = this.#currentPage;
     let page = number < 0 ? null : this.#pages[number]!;
     if (page === null || page.end + units > page.words.length >> 1) {
-      number = this.#makeRoom(units);
+      number = this.#findPageWithRoom(units);
       page = this.#pages[number]!;
     }
     const position = number * PAGE_UNITS + page.end;
     page.end += units;
-    this.#units += units;
-    this.#records++;
-    this.#changed += units;
+    this.#totalUnits += units;
+    this.#recordCount++;
+    this.#unitsSinceCompaction += units;
     return position;
   }
 
@@ -131,35 +128,39 @@ export class RecordPages {
     const page = this.#pages[number]!;
     page.words[wordOf(position)] = FREED;
     page.freed += units;
-    this.#freed += units;
-    this.#records--;
-    this.#changed += units;
-    if (number !== this.#current) this.#releaseIfEmpty(number);
+    this.#freedUnits += units;
+    this.#recordCount--;
+    this.#unitsSinceCompaction += units;
+    if (number !== this.#currentPage) this.#releaseIfEmpty(number);
   }
 
   /** Moves records while gaps take too much of the memory. */
   compact(owner: RecordOwner): void {
-    const areLong = this.#units - this.#freed >= LONG_RECORD_UNITS * this.#records;
-    const parts = areLong ? GAP_PARTS_LONG : GAP_PARTS;
+    const areLong = this.#totalUnits - this.#freedUnits >= LONG_RECORD_UNITS * this.#recordCount;
+    const parts = areLong ? GAP_DIVISOR_LONG_RECORDS : GAP_DIVISOR;
     // Moving `parts - 1` units for each changed one would only keep the gaps from growing.
-    let left = parts * this.#changed;
-    while (left > 0 && this.#freed >= PAGE_ROOM && parts * this.#freed >= this.#units) {
-      const sparsest = this.#sparsest();
+    let left = parts * this.#unitsSinceCompaction;
+    while (
+      left > 0 &&
+      this.#freedUnits >= USABLE_UNITS &&
+      parts * this.#freedUnits >= this.#totalUnits
+    ) {
+      const sparsest = this.#sparsestPage();
       if (sparsest < 0) break;
       const page = this.#pages[sparsest]!;
       left -= page.end - page.freed;
       this.#moveRecords(page, owner);
-      this.#release(sparsest);
+      this.#releasePage(sparsest);
     }
-    this.#changed = 0;
+    this.#unitsSinceCompaction = 0;
   }
 
   /** The number of the page with the most gaps, or -1. */
-  #sparsest(): number {
+  #sparsestPage(): number {
     let sparsest = -1;
     let most = 0;
     this.#pages.forEach((page, number) => {
-      if (page === null || number === this.#current || page.freed <= most) return;
+      if (page === null || number === this.#currentPage || page.freed <= most) return;
       sparsest = number;
       most = page.freed;
     });
@@ -168,15 +169,15 @@ export class RecordPages {
 
   #releaseIfEmpty(number: number): void {
     const { end, freed } = this.#pages[number]!;
-    if (freed === end - 1) this.#release(number);
+    if (freed === end - 1) this.#releasePage(number);
   }
 
-  #release(number: number): void {
+  #releasePage(number: number): void {
     const { end, freed } = this.#pages[number]!;
-    this.#units -= end - 1;
-    this.#freed -= freed;
+    this.#totalUnits -= end - 1;
+    this.#freedUnits -= freed;
     this.#pages[number] = null;
-    this.#vacant.push(number);
+    this.#freePageNumbers.push(number);
   }
 
   #moveRecords({ words, end }: Page, owner: RecordOwner): void {
@@ -189,36 +190,36 @@ export class RecordPages {
       const to = wordOf(position);
       if (units >= LONG_RECORD_UNITS) target.set(words.subarray(2 * unit, 2 * (unit + units)), to);
       else for (let i = 0; i < 2 * units; i++) target[to + i] = words[2 * unit + i]!;
-      this.#records--;
+      this.#recordCount--;
       owner.moved(slot, position);
     }
   }
 
   /** Returns the number of a page with room, maybe a new one. */
-  #makeRoom(units: number): number {
-    const current = this.#current;
+  #findPageWithRoom(units: number): number {
+    const current = this.#currentPage;
     const page = current < 0 ? null : this.#pages[current]!;
-    if (page !== null && page.words.length < 2 * PAGE_ROOM && page.end + units <= PAGE_ROOM) {
-      this.#pages[current] = enlarged(page, units);
+    if (page !== null && page.words.length < 2 * USABLE_UNITS && page.end + units <= USABLE_UNITS) {
+      this.#pages[current] = growPage(page, units);
       return current;
     }
-    const number = this.#vacant.pop() ?? this.#pages.length;
+    const number = this.#freePageNumbers.pop() ?? this.#pages.length;
     assert(number < PAGES_MAX, 'the keys and short values of a database take up to 32 GB');
-    const first = this.#pages.length === 0 ? FIRST_PAGE_UNITS : PAGE_ROOM;
+    const first = this.#pages.length === 0 ? FIRST_PAGE_UNITS : USABLE_UNITS;
     this.#pages[number] = newPage(Math.max(first, units + 1));
     // Keep appending to a nearly empty page after an oversized record.
     if (page === null || page.end > units) {
-      this.#current = number;
+      this.#currentPage = number;
       if (page !== null) this.#releaseIfEmpty(current);
     }
     return number;
   }
 }
 
-function enlarged(page: Page, units: number): Page {
+function growPage(page: Page, units: number): Page {
   let size = page.words.length;
   while (page.end + units > size) size *= 2;
-  const copy = newPage(Math.min(PAGE_ROOM, size));
+  const copy = newPage(Math.min(USABLE_UNITS, size));
   copy.words.set(page.words);
   copy.end = page.end;
   copy.freed = page.freed;

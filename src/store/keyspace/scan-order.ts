@@ -14,37 +14,31 @@ export interface ScanPart {
   readonly members: readonly string[];
 }
 
-/**
- * Average number of members per bucket when the index is built, and the limit at which it is
- * rebuilt.
- */
+/** Average members per bucket in a new index, and the average that triggers a rebuild. */
 const BUCKET_FILL = 16;
 const BUCKET_FILL_MAX = 64;
 
 export class ScanOrder {
-  /** This index covers the hashes in [from, to). */
-  readonly #from: number;
-  readonly #to: number;
+  readonly #startHash: number;
+  readonly #endHash: number;
   readonly #buckets: string[][];
-  /** The width of one bucket's hash range. */
-  readonly #step: number;
+  readonly #bucketWidth: number;
   #size = 0;
-  /** Edits since the last scan. */
-  #idleEdits = 0;
+  #editsSinceScan = 0;
 
   constructor({ keys, from, to }: HashedPart) {
     const range = to - from;
     const bits = Math.max(1, Math.ceil(Math.log2(keys.length / BUCKET_FILL)));
     const count = Math.min(2 ** bits, range);
-    this.#from = from;
-    this.#to = to;
-    this.#step = range / count;
+    this.#startHash = from;
+    this.#endHash = to;
+    this.#bucketWidth = range / count;
     this.#buckets = Array.from({ length: count }, () => []);
     for (const key of keys) this.add(key);
   }
 
   has(hash: number): boolean {
-    return hash >= this.#from && hash < this.#to;
+    return hash >= this.#startHash && hash < this.#endHash;
   }
 
   add(member: string): void {
@@ -52,7 +46,7 @@ export class ScanOrder {
     if (bucket === undefined) return;
     bucket.push(member);
     this.#size++;
-    this.#idleEdits++;
+    this.#editsSinceScan++;
   }
 
   delete(member: string): void {
@@ -60,29 +54,26 @@ export class ScanOrder {
     if (bucket === undefined) return;
     bucket.splice(bucket.indexOf(member), 1);
     this.#size--;
-    this.#idleEdits++;
+    this.#editsSinceScan++;
   }
 
-  /**
-   * Whether updating the index without any scan has cost as much as rebuilding it, or the buckets
-   * are too full.
-   */
+  /** True if the buckets are too full, or upkeep since the last scan has cost a full rebuild. */
   get isStale(): boolean {
-    if (this.#idleEdits > 1024 + this.#size) return true;
+    if (this.#editsSinceScan > 1024 + this.#size) return true;
     return this.#size > BUCKET_FILL_MAX * this.#buckets.length;
   }
 
   /** Appends whole buckets, starting at `hash`, until `count` is reached. Returns the cursor. */
   collect(hash: number, count: number, members: string[]): number {
-    this.#idleEdits = 0;
-    let at = Math.floor((hash - this.#from) / this.#step);
+    this.#editsSinceScan = 0;
+    let at = Math.floor((hash - this.#startHash) / this.#bucketWidth);
     for (; at < this.#buckets.length && members.length < count; at++) {
       for (const member of this.#buckets[at]!) members.push(member);
     }
-    return this.#from + at * this.#step;
+    return this.#startHash + at * this.#bucketWidth;
   }
 
   #bucketOf(member: string): string[] | undefined {
-    return this.#buckets[Math.floor((textHash(member) - this.#from) / this.#step)];
+    return this.#buckets[Math.floor((textHash(member) - this.#startHash) / this.#bucketWidth)];
   }
 }

@@ -4,7 +4,7 @@
 import type { Span } from '../../base/latin1.js';
 import { Listpack } from './listpack.js';
 
-const other: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const memberSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class ScorePack {
   readonly listpack: Listpack;
@@ -30,7 +30,7 @@ export class ScorePack {
   add(member: string, score: number): void {
     const { listpack } = this;
     const kept = score === 0 ? 0 : score;
-    const at = this.#placeFor(member, kept);
+    const at = this.#insertionOffset(member, kept);
     listpack.insert(at, member);
     listpack.insertNumber(listpack.next(at), kept);
   }
@@ -77,8 +77,8 @@ export class ScorePack {
     const { listpack } = this;
     let count = 0;
     for (let at = listpack.first; at < listpack.end; count++) {
-      listpack.span(at, other);
-      if (compare(other, member) >= (inclusive ? 1 : 0)) break;
+      listpack.span(at, memberSpan);
+      if (compareBytes(memberSpan, member) >= (inclusive ? 1 : 0)) break;
       at = listpack.next(listpack.next(at));
     }
     return count;
@@ -101,7 +101,7 @@ export class ScorePack {
   }
 
   /** Finds the insertion offset, searching backwards because rate limiters append. */
-  #placeFor(member: string, score: number): number {
+  #insertionOffset(member: string, score: number): number {
     const { listpack } = this;
     let at = listpack.end;
     while (at > listpack.first) {
@@ -116,7 +116,7 @@ export class ScorePack {
 }
 
 /** Positive if the bytes come after the text, 0 if they are equal. */
-function compare({ bytes, start, end }: Span, text: string): number {
+function compareBytes({ bytes, start, end }: Span, text: string): number {
   const common = Math.min(end - start, text.length);
   for (let i = 0; i < common; i++) {
     const difference = bytes[start + i]! - text.charCodeAt(i);

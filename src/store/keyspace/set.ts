@@ -18,7 +18,7 @@ export type SetEncoding = 'intset' | 'listpack' | 'hashtable';
 export class SetValue extends MutableValue {
   readonly type = 'set';
   readonly #limits: Readonly<PackingLimits>;
-  #pack: Intset | Listpack | null;
+  #packed: Intset | Listpack | null;
   /** Null while the set is packed. */
   #table: MemberTable | null = null;
 
@@ -28,7 +28,7 @@ export class SetValue extends MutableValue {
   ) {
     super();
     this.#limits = limits;
-    this.#pack = pack;
+    this.#packed = pack;
   }
 
   /** Rebuilds a set from distinct members in order, ignoring the packing limits. */
@@ -48,31 +48,31 @@ export class SetValue extends MutableValue {
   }
 
   copy(): SetValue {
-    if (this.#pack !== null) return SetValue.restore(this, this.encoding, this.#limits);
+    if (this.#packed !== null) return SetValue.restore(this, this.encoding, this.#limits);
     countEdits(this.size);
-    return this.#with(this.#table!.copy());
+    return this.#withTable(this.#table!.copy());
   }
 
   /** Null for a hashtable. */
   get packed(): Intset | Listpack | null {
-    return this.#pack;
+    return this.#packed;
   }
 
   get bytes(): number {
-    return this.#pack === null ? this.#table!.bytes : this.#pack.length;
+    return this.#packed === null ? this.#table!.bytes : this.#packed.length;
   }
 
   get size(): number {
-    return this.#pack === null ? this.#table!.members.length : this.#pack.count;
+    return this.#packed === null ? this.#table!.members.length : this.#packed.count;
   }
 
   get encoding(): SetEncoding {
-    if (this.#pack === null) return 'hashtable';
-    return this.#pack instanceof Intset ? 'intset' : 'listpack';
+    if (this.#packed === null) return 'hashtable';
+    return this.#packed instanceof Intset ? 'intset' : 'listpack';
   }
 
   has(member: string): boolean {
-    const pack = this.#pack;
+    const pack = this.#packed;
     if (pack === null) return this.#table!.has(member);
     if (pack instanceof Listpack) return pack.find(member, pack.first, 1) >= 0;
     const value = parseInt64(member);
@@ -81,8 +81,8 @@ export class SetValue extends MutableValue {
 
   /** Returns true when the member is new. */
   add(member: string): boolean {
-    if (this.#pack === null) return this.#table!.add(member);
-    if (this.#pack instanceof Intset) {
+    if (this.#packed === null) return this.#table!.add(member);
+    if (this.#packed instanceof Intset) {
       const value = parseInt64(member);
       if (value !== null) {
         const isNew = this.#addInteger(value);
@@ -99,7 +99,7 @@ export class SetValue extends MutableValue {
 
   /** Returns true when the member existed. */
   delete(member: string): boolean {
-    const pack = this.#pack;
+    const pack = this.#packed;
     if (pack === null) return this.#table!.delete(member);
     if (pack instanceof Listpack) {
       const at = pack.find(member, pack.first, 1);
@@ -116,14 +116,14 @@ export class SetValue extends MutableValue {
   /** The member at a position in [0, size). */
   at(position: number): string {
     assert(position >= 0 && position < this.size, 'set position in range');
-    const pack = this.#pack;
+    const pack = this.#packed;
     if (pack === null) return this.#table!.members.get(position);
     return pack instanceof Intset ? String(pack.at(position)) : pack.text(pack.seek(position));
   }
 
   /** All members by position, in a new array. */
   toArray(): string[] {
-    const pack = this.#pack;
+    const pack = this.#packed;
     if (pack === null) return this.#table!.members.toArray();
     if (pack instanceof Intset) return pack.toArray();
     const members: string[] = [];
@@ -133,28 +133,28 @@ export class SetValue extends MutableValue {
 
   /** In order of position. The set must not change during the iteration. */
   [Symbol.iterator](): IterableIterator<string> {
-    const members = this.#pack === null ? this.#table!.members : this.toArray();
+    const members = this.#packed === null ? this.#table!.members : this.toArray();
     return members[Symbol.iterator]();
   }
 
-  /** See `frozen` in value.ts. The set must not be packed. */
+  /** Returns a read-only copy-on-write view. The set must not be packed. */
   freeze(): SetValue {
-    return this.#with(this.#table!.freeze());
+    return this.#withTable(this.#table!.freeze());
   }
 
-  #with(table: MemberTable): SetValue {
+  #withTable(table: MemberTable): SetValue {
     const set = new SetValue(this.#limits);
-    set.#pack = null;
+    set.#packed = null;
     set.#table = table;
     return set;
   }
 
   /** Upgrades the encoding; it never downgrades. `expected` is a size hint. */
   convertTo(encoding: SetEncoding, expected = 0): void {
-    const pack = this.#pack;
+    const pack = this.#packed;
     if (pack === null || encoding === 'intset' || encoding === this.encoding) return;
     const members = this.toArray();
-    this.#pack = encoding === 'listpack' ? new Listpack() : null;
+    this.#packed = encoding === 'listpack' ? new Listpack() : null;
     if (encoding === 'hashtable') this.#table = new MemberTable(expected);
     for (const member of members) this.#append(member);
   }
@@ -164,7 +164,7 @@ export class SetValue extends MutableValue {
   }
 
   #addInteger(value: Int64): boolean {
-    const intset = this.#pack as Intset;
+    const intset = this.#packed as Intset;
     const position = intset.place(value);
     if (intset.isAt(position, value)) return false;
     intset.insert(position, value);
@@ -172,7 +172,7 @@ export class SetValue extends MutableValue {
   }
 
   #append(member: string): void {
-    if (this.#pack === null) this.#table!.push(member);
-    else (this.#pack as Listpack).push(member);
+    if (this.#packed === null) this.#table!.push(member);
+    else (this.#packed as Listpack).push(member);
   }
 }

@@ -6,7 +6,7 @@
 const BUCKETS_MAX = 4096;
 const BUCKETS_MIN = 16;
 /** Keys per preallocated segment, leaving headroom for an uneven distribution. */
-const KEYS_RESERVED = 3200;
+const KEYS_PER_SEGMENT = 3200;
 /** Only colliding hashes would need a deeper split, and the keyed hash prevents forging them. */
 const DEPTH_MAX = 22;
 
@@ -69,7 +69,7 @@ export class SlotIndex {
   /** Indexed by hash prefix. Several prefixes can share a segment. */
   #segments: Segment[];
   /** The shift that extracts a hash's prefix, which has at least one bit. */
-  #shift = 31;
+  #prefixShift = 31;
 
   constructor() {
     const first = new Segment(BUCKETS_MIN, 0);
@@ -78,15 +78,15 @@ export class SlotIndex {
 
   /** Preallocates an empty index for this many keys, to avoid rehashing. */
   reserve(keys: number): void {
-    const depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(keys / KEYS_RESERVED)));
+    const depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(keys / KEYS_PER_SEGMENT)));
     if (depth < 1) return;
     this.#segments = Array.from({ length: 2 ** depth }, () => new Segment(BUCKETS_MAX, depth));
-    this.#shift = 32 - depth;
+    this.#prefixShift = 32 - depth;
   }
 
   /** The slot with this hash that holds the key, or -1. */
   find(hash: number, keys: KeyHolder): number {
-    const { buckets } = this.#segments[hash >>> this.#shift]!;
+    const { buckets } = this.#segments[hash >>> this.#prefixShift]!;
     const mask = (buckets.length >> 1) - 1;
     for (let at = hash & mask; ; at = (at + 1) & mask) {
       const entry = buckets[2 * at + 1]!;
@@ -96,17 +96,17 @@ export class SlotIndex {
   }
 
   add(hash: number, slot: number): void {
-    let segment = this.#segments[hash >>> this.#shift]!;
+    let segment = this.#segments[hash >>> this.#prefixShift]!;
     while (5 * (segment.count + 1) > 4 * (segment.mask + 1)) {
-      this.#extend(segment, hash);
-      segment = this.#segments[hash >>> this.#shift]!;
+      this.#growOrSplit(segment, hash);
+      segment = this.#segments[hash >>> this.#prefixShift]!;
     }
     segment.add(hash, slot + 1);
   }
 
   /** The entry must exist. */
   remove(hash: number, slot: number): void {
-    const segment = this.#segments[hash >>> this.#shift]!;
+    const segment = this.#segments[hash >>> this.#prefixShift]!;
     const { buckets, mask } = segment;
     let at = hash & mask;
     while (buckets[2 * at + 1] !== slot + 1) at = (at + 1) & mask;
@@ -135,16 +135,16 @@ export class SlotIndex {
     }
   }
 
-  #extend(segment: Segment, hash: number): void {
+  #growOrSplit(segment: Segment, hash: number): void {
     const buckets = segment.mask + 1;
     if (buckets < BUCKETS_MAX || segment.depth >= DEPTH_MAX) segment.resize(2 * buckets);
     else this.#split(segment, hash);
   }
 
   #split(segment: Segment, hash: number): void {
-    if (segment.depth === 32 - this.#shift) {
+    if (segment.depth === 32 - this.#prefixShift) {
       this.#segments = this.#segments.flatMap((each) => [each, each]);
-      this.#shift--;
+      this.#prefixShift--;
     }
     const depth = segment.depth + 1;
     const halves = [new Segment(BUCKETS_MAX, depth), new Segment(BUCKETS_MAX, depth)] as const;
@@ -154,8 +154,8 @@ export class SlotIndex {
       halves[(buckets[at]! >>> (32 - depth)) & 1]!.add(buckets[at]!, buckets[at + 1]!);
     }
     // The segment covers a run of prefixes. The next bit is 0 in the first half of that run.
-    const run = 2 ** (32 - this.#shift - depth);
-    const prefix = hash >>> this.#shift;
+    const run = 2 ** (32 - this.#prefixShift - depth);
+    const prefix = hash >>> this.#prefixShift;
     const first = prefix - (prefix % (2 * run));
     this.#segments.fill(halves[0], first, first + run);
     this.#segments.fill(halves[1], first + run, first + 2 * run);

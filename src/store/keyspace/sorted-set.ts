@@ -87,7 +87,7 @@ export class SortedSetValue extends MutableValue {
     assert(!Number.isNaN(score), 'a score is a number');
     if (old === score) return;
     if (old !== undefined) this.#members.remove(member);
-    else if (this.#outgrows(member)) this.convertToSkiplist();
+    else if (this.#exceedsListpackLimits(member)) this.convertToSkiplist();
     this.#members.add(member, score);
   }
 
@@ -150,10 +150,7 @@ export class SortedSetValue extends MutableValue {
     return this.#members.countMembersBelow(member, true);
   }
 
-  /**
-   * Appends the members and scores at ranks [start, end), limited to the size, to the arrays in
-   * ascending order.
-   */
+  /** Appends the members and scores at ranks [start, end), clamped to the set's size. */
   collect(start: number, end: number, members: string[], scores: number[]): void {
     const from = Math.max(0, start);
     const to = Math.min(end, this.size);
@@ -172,7 +169,7 @@ export class SortedSetValue extends MutableValue {
     for (let i = 0; i < members.length; i++) yield [members[i]!, scores[i]!];
   }
 
-  /** See `frozen` in value.ts. The sorted set must not be packed. */
+  /** Returns a read-only copy-on-write view. The sorted set must not be packed. */
   freeze(): SortedSetValue {
     const copy = new SortedSetValue(this.#limits);
     copy.#members = (this.#members as RankedSet).freeze();
@@ -199,8 +196,7 @@ export class SortedSetValue extends MutableValue {
     this.#members = table;
   }
 
-  /** Whether a new member does not fit in the listpack. */
-  #outgrows(member: string): boolean {
+  #exceedsListpackLimits(member: string): boolean {
     const { sortedSetEntries, sortedSetValueBytes } = this.#limits;
     return this.size >= sortedSetEntries || member.length > sortedSetValueBytes;
   }

@@ -3,11 +3,10 @@
 
 import { putLatin1 } from '../../base/latin1.js';
 
-const FIRST_BYTES = 4096;
-/** The buffer shrinks again if a long key grew it beyond this size. */
-const KEPT_BYTES = 65_536;
+const INITIAL_BYTES = 4096;
+const SHRINK_ABOVE_BYTES = 65_536;
 
-/** The secret of this process. */
+/** The SipHash key of this process. */
 let secretA = 0x2545f491;
 let secretB = 0x3c6ef372;
 
@@ -21,7 +20,7 @@ export class LookupKey {
   length = 0;
   hash = 0;
   /** The key, followed by zeros up to the end of its last word. */
-  bytes = Buffer.from(new ArrayBuffer(FIRST_BYTES));
+  bytes = Buffer.from(new ArrayBuffer(INITIAL_BYTES));
   #words = new Int32Array(this.bytes.buffer);
   /** The current key, if `setText` set it. */
   #text: string | null = null;
@@ -29,17 +28,17 @@ export class LookupKey {
   setText(text: string): void {
     // A key that is not found is often inserted next.
     if (text === this.#text) return;
-    this.#begin(text.length);
+    this.#resetBuffer(text.length);
     this.#text = text;
     putLatin1(this.bytes, 0, text);
-    this.hash = this.#hash();
+    this.hash = this.#computeHash();
   }
 
   setBytes(bytes: Uint8Array, start: number, end: number): void {
-    this.#begin(end - start);
+    this.#resetBuffer(end - start);
     const own = this.bytes;
     for (let i = start; i < end; i++) own[i - start] = bytes[i]!;
-    this.hash = this.#hash();
+    this.hash = this.#computeHash();
   }
 
   /** Whether the bytes at word offset `at` start with this key. */
@@ -57,10 +56,10 @@ export class LookupKey {
     for (let i = 0; 4 * i < this.length; i++) words[at + i] = own[i]!;
   }
 
-  #begin(length: number): void {
+  #resetBuffer(length: number): void {
     const room = this.bytes.length;
-    if (length + 4 > room || room > KEPT_BYTES) {
-      this.bytes = Buffer.from(new ArrayBuffer((Math.max(FIRST_BYTES, 2 * length) + 7) & ~3));
+    if (length + 4 > room || room > SHRINK_ABOVE_BYTES) {
+      this.bytes = Buffer.from(new ArrayBuffer((Math.max(INITIAL_BYTES, 2 * length) + 7) & ~3));
       this.#words = new Int32Array(this.bytes.buffer);
     }
     this.#words[length >> 2] = 0;
@@ -68,14 +67,14 @@ export class LookupKey {
     this.#text = null;
   }
 
-  #hash(): number {
+  #computeHash(): number {
     const words = this.#words;
     const last = this.length >> 2;
     let a = secretA;
     let b = secretB;
     let c = secretA ^ 0x6c796765;
     let d = secretB ^ 0x74656462;
-    // One round for each word, the last with the length, and two for the end.
+    // One round per word, where the last word includes the length, then two finalization rounds.
     for (let i = 0; i <= last + 2; i++) {
       let word = 0;
       if (i < last) word = words[i]!;

@@ -15,14 +15,14 @@ export const SAME_FIELDS = 2;
 /** Elements of an entry besides fields, values and the number of fields. */
 const FIXED_ELEMENTS = 3;
 /** Maximum encoding overhead of one element. */
-const ELEMENT_BYTES = 11;
+const ELEMENT_OVERHEAD = 11;
 
 export class StreamNode {
   /** The id of the first entry added, even if that entry was deleted. */
   readonly id: StreamId;
   readonly pack: Listpack;
   readonly #fieldCount: number;
-  #first: number;
+  #firstEntryOffset: number;
 
   /** The listpack must be a valid node. */
   constructor(id: StreamId, pack: Listpack) {
@@ -31,7 +31,7 @@ export class StreamNode {
     let at = pack.next(pack.next(pack.first));
     this.#fieldCount = Number(pack.integer(at));
     for (let left = this.#fieldCount + 2; left > 0; left--) at = pack.next(at);
-    this.#first = at;
+    this.#firstEntryOffset = at;
   }
 
   /** Creates an empty node, whose shared field names come from args.slice(from). */
@@ -56,7 +56,7 @@ export class StreamNode {
 
   /** Where the first entry begins, or `end`. */
   get first(): number {
-    return this.#first;
+    return this.#firstEntryOffset;
   }
 
   get end(): number {
@@ -85,7 +85,7 @@ export class StreamNode {
 
   idAt(at: number): StreamId {
     const ms = this.pack.next(at);
-    return { ms: this.#ms(ms), seq: this.#seq(this.pack.next(ms)) };
+    return { ms: this.#idMsAt(ms), seq: this.#idSeqAt(this.pack.next(ms)) };
   }
 
   /** The id of the last entry, even if it is deleted. */
@@ -120,13 +120,13 @@ export class StreamNode {
   }
 
   /** Returns the offset of the first entry, deleted or not, at or after this id; else `end`. */
-  seek({ ms, seq }: StreamId, from = this.#first): number {
+  seek({ ms, seq }: StreamId, from = this.#firstEntryOffset): number {
     const { pack } = this;
     let at = from;
     for (; at < pack.end; at = this.after(at)) {
       const msAt = pack.next(at);
-      const entryMs = this.#ms(msAt);
-      if (entryMs > ms || (entryMs === ms && this.#seq(pack.next(msAt)) >= seq)) break;
+      const entryMs = this.#idMsAt(msAt);
+      if (entryMs > ms || (entryMs === ms && this.#idSeqAt(pack.next(msAt)) >= seq)) break;
     }
     return at;
   }
@@ -134,8 +134,8 @@ export class StreamNode {
   /** Appends an entry with the fields and values in args[from] and later. */
   append(id: StreamId, args: readonly string[], from: number): void {
     const { pack } = this;
-    const hasSameFields = this.#hasFields(args, from);
-    let bytes = (args.length - from + FIXED_ELEMENTS + 2) * ELEMENT_BYTES;
+    const hasSameFields = this.#matchesNodeFields(args, from);
+    let bytes = (args.length - from + FIXED_ELEMENTS + 2) * ELEMENT_OVERHEAD;
     for (let i = from; i < args.length; i++) bytes += args[i]!.length;
     pack.reserve(Math.max(bytes, pack.length));
     pack.pushInteger(hasSameFields ? SAME_FIELDS : 0);
@@ -150,7 +150,7 @@ export class StreamNode {
       for (let i = from; i < args.length; i++) pack.push(args[i]!);
       pack.pushInteger(2 * fieldCount + 1 + FIXED_ELEMENTS);
     }
-    this.#count(1, 0);
+    this.#adjustCounts(1, 0);
   }
 
   /** Marks an entry as deleted. Call `countDeleted` afterwards. */
@@ -160,7 +160,7 @@ export class StreamNode {
 
   /** Completes the deletion of marked entries. Offsets change. */
   countDeleted(entries: number): void {
-    this.#count(-entries, entries);
+    this.#adjustCounts(-entries, entries);
   }
 
   copy(): StreamNode {
@@ -170,19 +170,19 @@ export class StreamNode {
     return new StreamNode(this.id, pack);
   }
 
-  #count(live: number, deleted: number): void {
+  #adjustCounts(live: number, deleted: number): void {
     const { pack } = this;
     const before = pack.length;
     pack.replaceInteger(pack.first, this.live + live);
     if (deleted > 0) pack.replaceInteger(pack.next(pack.first), this.deleted + deleted);
-    this.#first += pack.length - before;
+    this.#firstEntryOffset += pack.length - before;
   }
 
   #hasSameFields(at: number): boolean {
     return (Number(this.pack.integer(at)) & SAME_FIELDS) !== 0;
   }
 
-  #hasFields(args: readonly string[], from: number): boolean {
+  #matchesNodeFields(args: readonly string[], from: number): boolean {
     const { pack } = this;
     if ((args.length - from) / 2 !== this.#fieldCount) return false;
     let at = pack.next(pack.next(pack.next(pack.first)));
@@ -193,11 +193,11 @@ export class StreamNode {
     return true;
   }
 
-  #ms(at: number): Uint64 {
+  #idMsAt(at: number): Uint64 {
     return addUint64(this.id.ms, this.pack.integer(at));
   }
 
-  #seq(at: number): Uint64 {
+  #idSeqAt(at: number): Uint64 {
     return addUint64(this.id.seq, this.pack.integer(at));
   }
 }

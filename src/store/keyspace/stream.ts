@@ -15,8 +15,7 @@ import { countCopy, countReads } from './work.js';
 const BASE_BYTES = 400;
 const NODE_BYTES = 300;
 
-/** The work charged for finding an entry in a node. */
-const NODE_READS = 100;
+const NODE_SEEK_COST = 100;
 
 /** An entry's location, valid until the next change. */
 interface EntryLocation {
@@ -63,10 +62,10 @@ export class StreamValue extends MutableValue {
   /** Entries that were ever added. */
   added = 0;
   readonly #limits: Readonly<PackingLimits>;
-  readonly #tally: Tally = { bytes: BASE_BYTES };
+  readonly #memory: Tally = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
   #nodes: StreamNode[] = [];
-  #shared: WeakSet<StreamNode> | null = null;
+  #sharedNodes: WeakSet<StreamNode> | null = null;
   #size = 0;
 
   constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
@@ -75,7 +74,7 @@ export class StreamValue extends MutableValue {
   }
 
   get bytes(): number {
-    return this.#tally.bytes;
+    return this.#memory.bytes;
   }
 
   get size(): number {
@@ -96,7 +95,7 @@ export class StreamValue extends MutableValue {
   }
 
   addGroup(name: string, lastId: StreamId, entriesRead: number | null): ConsumerGroup {
-    const group = new ConsumerGroup(name, lastId, entriesRead, this.#tally);
+    const group = new ConsumerGroup(name, lastId, entriesRead, this.#memory);
     this.#groups.add(name, group);
     return group;
   }
@@ -109,7 +108,7 @@ export class StreamValue extends MutableValue {
   /** Adds an entry with the fields and values in args[from] and later. Its id is after `lastId`. */
   append(id: StreamId, args: readonly string[], from: number): void {
     let node = this.#nodes.at(-1);
-    if (node === undefined || this.#isFull(node, args, from)) {
+    if (node === undefined || this.#isNodeFull(node, args, from)) {
       node = StreamNode.begin(id, args, from);
       this.addNode(node);
     } else {
@@ -117,7 +116,7 @@ export class StreamValue extends MutableValue {
     }
     const before = node.pack.length;
     node.append(id, args, from);
-    this.#tally.bytes += node.pack.length - before;
+    this.#memory.bytes += node.pack.length - before;
     this.#size++;
     this.added++;
     this.lastId = id;
@@ -127,7 +126,7 @@ export class StreamValue extends MutableValue {
   addNode(node: StreamNode): void {
     this.#nodes.push(node);
     this.#size += node.live;
-    this.#tally.bytes += NODE_BYTES + node.pack.length;
+    this.#memory.bytes += NODE_BYTES + node.pack.length;
   }
 
   /** Returns up to `limit` entries between `start` and `end`, inclusive. */
@@ -146,7 +145,7 @@ export class StreamValue extends MutableValue {
   visit({ start, end, limit, isReverse }: EntryRange, take: (entry: StreamEntry) => void): void {
     let entries = 0;
     let elements = 0;
-    for (const { node, at } of isReverse ? this.#upTo(end) : this.#from(start)) {
+    for (const { node, at } of isReverse ? this.#entriesBackFrom(end) : this.#entriesFrom(start)) {
       const id = node.idAt(at);
       if (isReverse ? isBefore(id, start) : isBefore(end, id)) break;
       const items = node.itemsAt(at);
@@ -154,7 +153,7 @@ export class StreamValue extends MutableValue {
       take({ id, items });
       if (++entries >= limit) break;
     }
-    countReads(NODE_READS + 4 * entries + elements);
+    countReads(NODE_SEEK_COST + 4 * entries + elements);
   }
 
   *[Symbol.iterator](): IterableIterator<StreamEntry> {
@@ -183,7 +182,7 @@ export class StreamValue extends MutableValue {
 
   /** The id of the last entry that is not deleted; ID_MIN if there is none. */
   get lastEntryId(): StreamId {
-    for (const { node, at } of this.#upTo(ID_MAX)) return node.idAt(at);
+    for (const { node, at } of this.#entriesBackFrom(ID_MAX)) return node.idAt(at);
     return ID_MIN;
   }
 
@@ -216,7 +215,7 @@ export class StreamValue extends MutableValue {
         break;
       }
       this.#size -= live;
-      this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      this.#memory.bytes -= NODE_BYTES + node.pack.length;
       nodes++;
     }
     this.#nodes.splice(0, nodes);
@@ -250,9 +249,9 @@ export class StreamValue extends MutableValue {
       if (removed.length + live > limit || isBefore(last, id)) break;
       isWhole = length === null ? isBefore(lastId, first) : this.#size - live >= length;
       const node = this.#writableNode(visited);
-      countReads(NODE_READS + 10 * live);
+      countReads(NODE_SEEK_COST + 10 * live);
       this.#trimNode(node, trimming, select);
-      if (isWhole && node.live === 0) this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      if (isWhole && node.live === 0) this.#memory.bytes -= NODE_BYTES + node.pack.length;
       else this.#nodes[kept++] = node;
     }
     this.#nodes.splice(kept, visited - kept);
@@ -263,7 +262,7 @@ export class StreamValue extends MutableValue {
   /** Sets `firstId`. To be called after nodes were loaded. */
   findFirst(): void {
     this.firstId = ID_MIN;
-    for (const { node, at } of this.#from(ID_MIN)) {
+    for (const { node, at } of this.#entriesFrom(ID_MIN)) {
       this.firstId = node.idAt(at);
       return;
     }
@@ -271,21 +270,21 @@ export class StreamValue extends MutableValue {
 
   copy(): StreamValue {
     const copy = new StreamValue(this.#limits);
-    copy.#shared = this.#shared = new WeakSet(this.#nodes);
+    copy.#sharedNodes = this.#sharedNodes = new WeakSet(this.#nodes);
     for (const node of this.#nodes) copy.addNode(node);
-    for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#tally));
+    for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#memory));
     copy.#copyCounters(this);
     countCopy(this.bytes);
     return copy;
   }
 
-  /** See `frozen` in value.ts. */
+  /** Returns a read-only copy-on-write view, which later changes do not affect. */
   freeze(): StreamValue {
-    this.#shared = new WeakSet(this.#nodes);
+    this.#sharedNodes = new WeakSet(this.#nodes);
     const copy = new StreamValue(this.#limits);
     copy.#nodes = this.#nodes.slice();
     copy.#size = this.#size;
-    for (const group of this.groups) copy.#groups.add(group.name, group.freeze(copy.#tally));
+    for (const group of this.groups) copy.#groups.add(group.name, group.freeze(copy.#memory));
     copy.#copyCounters(this);
     return copy;
   }
@@ -298,11 +297,11 @@ export class StreamValue extends MutableValue {
   }
 
   #writableNode(number: number): StreamNode {
-    return copyOnWrite(this.#nodes, number, this.#shared, (node) => node.copy());
+    return copyOnWrite(this.#nodes, number, this.#sharedNodes, (node) => node.copy());
   }
 
   /** Like Redis, ignores the new entry's encoding overhead. */
-  #isFull(node: StreamNode, args: readonly string[], from: number): boolean {
+  #isNodeFull(node: StreamNode, args: readonly string[], from: number): boolean {
     const { streamNodeBytes, streamNodeEntries } = this.#limits;
     let bytes = node.pack.length;
     for (let i = from; i < args.length; i++) bytes += args[i]!.length;
@@ -310,8 +309,8 @@ export class StreamValue extends MutableValue {
   }
 
   /** The entries from an id on that are not deleted. */
-  *#from(id: StreamId): IterableIterator<EntryLocation> {
-    const first = this.#nodeOf(id);
+  *#entriesFrom(id: StreamId): IterableIterator<EntryLocation> {
+    const first = this.#nodeIndexOf(id);
     for (let number = first; number < this.#nodes.length; number++) {
       const node = this.#nodes[number]!;
       let at = number === first ? node.seek(id) : node.first;
@@ -322,9 +321,9 @@ export class StreamValue extends MutableValue {
   }
 
   /** The entries up to an id that are not deleted, in reverse order. */
-  *#upTo(id: StreamId): IterableIterator<EntryLocation> {
+  *#entriesBackFrom(id: StreamId): IterableIterator<EntryLocation> {
     const next = idAfter(id);
-    const last = this.#nodeOf(id);
+    const last = this.#nodeIndexOf(id);
     for (let number = last; number >= 0; number--) {
       const node = this.#nodes[number];
       if (node === undefined) return;
@@ -337,7 +336,7 @@ export class StreamValue extends MutableValue {
   }
 
   /** The last node that does not begin after an id, or the first one. */
-  #nodeOf(id: StreamId): number {
+  #nodeIndexOf(id: StreamId): number {
     let low = 0;
     let high = this.#nodes.length;
     while (high - low > 1) {
@@ -350,8 +349,8 @@ export class StreamValue extends MutableValue {
 
   /** `before` is a search hint: the location of an entry at or before `id`. */
   #find(id: StreamId, before?: EntryLocation): EntryLocation | undefined {
-    countReads(NODE_READS);
-    const number = this.#nodeOf(id);
+    countReads(NODE_SEEK_COST);
+    const number = this.#nodeIndexOf(id);
     const node = this.#nodes[number];
     if (node === undefined || isBefore(id, this.firstId)) return undefined;
     const at = node.seek(id, node === before?.node ? before.at : node.first);
@@ -362,7 +361,7 @@ export class StreamValue extends MutableValue {
   #delete({ number, node, at }: EntryLocation): void {
     this.#size--;
     if (node.live === 1) {
-      this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      this.#memory.bytes -= NODE_BYTES + node.pack.length;
       this.#nodes.splice(number, 1);
     } else {
       const writableNode = this.#writableNode(number);
@@ -393,6 +392,6 @@ export class StreamValue extends MutableValue {
   #countDeleted(node: StreamNode, deleted: number): void {
     const before = node.pack.length;
     node.countDeleted(deleted);
-    this.#tally.bytes += node.pack.length - before;
+    this.#memory.bytes += node.pack.length - before;
   }
 }

@@ -5,12 +5,12 @@ import { preallocateArray } from '../../base/long-array.js';
 import { copyOnWrite } from './copy-on-write.js';
 
 const CHUNK_BITS = 10;
-const CHUNK = 2 ** CHUNK_BITS;
+const CHUNK_LENGTH = 2 ** CHUNK_BITS;
 
 export class TextColumn {
   readonly #chunks: string[][];
   #length: number;
-  #shared: WeakSet<string[]> | null = null;
+  #sharedChunks: WeakSet<string[]> | null = null;
 
   constructor(chunks: string[][] = [], length = 0) {
     this.#chunks = chunks;
@@ -23,11 +23,11 @@ export class TextColumn {
 
   /** The text at a position in [0, length). */
   get(at: number): string {
-    return this.#chunks[at >>> CHUNK_BITS]![at & (CHUNK - 1)]!;
+    return this.#chunks[at >>> CHUNK_BITS]![at & (CHUNK_LENGTH - 1)]!;
   }
 
   set(at: number, text: string): void {
-    this.#writableChunk(at >>> CHUNK_BITS)[at & (CHUNK - 1)] = text;
+    this.#writableChunk(at >>> CHUNK_BITS)[at & (CHUNK_LENGTH - 1)] = text;
   }
 
   push(text: string): void {
@@ -60,11 +60,11 @@ export class TextColumn {
 
   copy(): TextColumn {
     const copy = new TextColumn(this.#chunks.slice(), this.#length);
-    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    copy.#sharedChunks = this.#sharedChunks = new WeakSet(this.#chunks);
     return copy;
   }
 
   #writableChunk(number: number): string[] {
-    return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+    return copyOnWrite(this.#chunks, number, this.#sharedChunks, (chunk) => chunk.slice());
   }
 }

@@ -33,8 +33,8 @@ export function typeName(value: Value): TypeName {
 export type LargeValue = CollectionValue & { readonly packed: null };
 
 /**
- * Whether a value may have millions of elements. Callers iterate over such a value in steps, and
- * use a frozen copy if other commands can run in between.
+ * Whether a value may have millions of elements. Callers yield while iterating over such a value,
+ * and use a frozen copy if other commands can run in between.
  */
 export function isLarge(value: Value): value is LargeValue {
   return typeof value === 'object' && !(value instanceof RawString) && value.packed === null;
@@ -70,7 +70,7 @@ export function kindOf(value: PackableValue): PackedKind {
   }
 }
 
-/** The collection whose packed form is at an offset of a buffer, with `room` bytes for it there. */
+/** Wraps the packed collection at `start`. It may grow in place to `room` bytes. */
 export function openPacked(
   kind: PackedKind,
   limits: Readonly<PackingLimits>,

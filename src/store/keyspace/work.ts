@@ -3,7 +3,7 @@
 // same, so a count depends on elements and bytes, never on chunks or spare capacity, which differ.
 // `npm run tool -- bench-scripts` compares it with real time.
 
-/** Units that take about one millisecond: a unit is a step of the Lua interpreter. */
+/** Work units per millisecond of CPU time, roughly. One unit is one Lua instruction. */
 export const WORK_PER_MS = 80_000;
 
 /** A process-wide counter. Only differences are meaningful. */

@@ -5,23 +5,23 @@ import type { Library } from './library.js';
 import type { LuaVm } from './lua-vm.js';
 
 /** Adding this leaves the nearest integer (ties to even) in the low bits of the mantissa. */
-const MAGIC = 2 ** 52 + 2 ** 51;
-const word = new DataView(new ArrayBuffer(8));
+const ROUNDING_BIAS = 2 ** 52 + 2 ** 51;
+const doubleView = new DataView(new ArrayBuffer(8));
 
-function toBits(value: number): number {
-  word.setFloat64(0, value + MAGIC);
-  return word.getInt32(4);
+function toInt32(value: number): number {
+  doubleView.setFloat64(0, value + ROUNDING_BIAS);
+  return doubleView.getInt32(4);
 }
 
-type Fold = (a: number, b: number) => number;
+type BinaryOperation = (a: number, b: number) => number;
 
-const FOLDS: Readonly<Record<string, Fold>> = {
+const VARIADIC_OPERATIONS: Readonly<Record<string, BinaryOperation>> = {
   band: (a, b) => a & b,
   bor: (a, b) => a | b,
   bxor: (a, b) => a ^ b,
 };
 
-const SHIFTS: Readonly<Record<string, Fold>> = {
+const SHIFTS: Readonly<Record<string, BinaryOperation>> = {
   lshift: (a, n) => a << n,
   rshift: (a, n) => a >>> n,
   arshift: (a, n) => a >> n,
@@ -29,7 +29,7 @@ const SHIFTS: Readonly<Record<string, Fold>> = {
   ror: (a, n) => (a >>> n) | (a << (32 - n)),
 };
 
-const SINGLES: Readonly<Record<string, (a: number) => number>> = {
+const UNARY_OPERATIONS: Readonly<Record<string, (a: number) => number>> = {
   tobit: (a) => a,
   bnot: (a) => ~a,
   bswap: (a) => (a >>> 24) | ((a >>> 8) & 0xff00) | ((a & 0xff00) << 8) | (a << 24),
@@ -37,13 +37,13 @@ const SINGLES: Readonly<Record<string, (a: number) => number>> = {
 
 export function bit(vm: LuaVm): Library {
   const argument = (state: number, index: number, name: string): number =>
-    toBits(vm.numberArgument(state, index, name));
+    toInt32(vm.numberArgument(state, index, name));
   const pushResult = (state: number, value: number): number => {
     vm.lua.lua_pushnumber(state, value | 0);
     return 1;
   };
   const functions: Record<string, HostFunction> = {};
-  for (const [name, run] of Object.entries(SINGLES)) {
+  for (const [name, run] of Object.entries(UNARY_OPERATIONS)) {
     functions[name] = (state) => pushResult(state, run(argument(state, 1, name)));
   }
   for (const [name, run] of Object.entries(SHIFTS)) {
@@ -53,7 +53,7 @@ export function bit(vm: LuaVm): Library {
       return pushResult(state, places === 0 ? value : run(value, places));
     };
   }
-  for (const [name, run] of Object.entries(FOLDS)) {
+  for (const [name, run] of Object.entries(VARIADIC_OPERATIONS)) {
     functions[name] = (state) => {
       let value = argument(state, 1, name);
       for (let i = vm.lua.lua_gettop(state); i > 1; i--)

@@ -6,11 +6,11 @@ import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_TOKEN = 30;
 const FUEL_PER_LEVEL = 100;
-const NUMBER =
+const NUMBER_PATTERN =
   /[-+]?(?:0x(?:[0-9a-f]+\.?[0-9a-f]*|\.[0-9a-f]+)(?:p[-+]?\d+)?|inf(?:inity)?|nan|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 const INVALID_JSON_NUMBER = /\+|-?(?:0[x0-9]|inf|nan)/iy;
 const HEX4 = /[0-9a-fA-F]{4}/y;
-const ESCAPED: Readonly<Record<string, string>> = {
+const ESCAPE_CHARACTERS: Readonly<Record<string, string>> = {
   '"': '"',
   '\\': '\\',
   '/': '/',
@@ -35,7 +35,7 @@ type Token =
   | 'T_END'
   | 'T_ERROR';
 
-const SINGLE: Readonly<Record<string, Token>> = {
+const TOKENS_BY_CHAR: Readonly<Record<string, Token>> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
   '[': 'T_ARR_BEGIN',
@@ -52,9 +52,12 @@ const ZERO = 0x30;
 const EXACT_DIGITS = 15;
 
 /** The tokens of one character, by character code. */
-const PUNCTUATION = Array.from({ length: 256 }, (_, code) => SINGLE[String.fromCharCode(code)]);
+const PUNCTUATION = Array.from(
+  { length: 256 },
+  (_, code) => TOKENS_BY_CHAR[String.fromCharCode(code)],
+);
 
-const WORDS: readonly (readonly [text: string, token: Token, value: number])[] = [
+const KEYWORDS: readonly (readonly [text: string, token: Token, value: number])[] = [
   ['true', 'T_BOOLEAN', 1],
   ['false', 'T_BOOLEAN', 0],
   ['null', 'T_NULL', 0],
@@ -62,151 +65,159 @@ const WORDS: readonly (readonly [text: string, token: Token, value: number])[] =
 
 export class JsonDecoder {
   readonly #vm: LuaVm;
-  readonly #state: number;
+  readonly #luaState: number;
   readonly #settings: JsonSettings;
   /** The addresses of the Lua string and of its bytes. */
-  readonly #source: number;
-  readonly #start: number;
-  #copy: string | null = null;
-  #at = 0;
-  /** Position and value of the last token. */
-  #index = 0;
+  readonly #sourceAddress: number;
+  readonly #bytesAddress: number;
+  #cachedText: string | null = null;
+  #offset = 0;
+  #tokenStart = 0;
   /** Null for a string without escapes, which is still in the source. */
-  #string: string | null = null;
-  #number = 0;
+  #tokenString: string | null = null;
+  #tokenNumber = 0;
 
   /** `source` must stay on the Lua stack. */
   constructor(vm: LuaVm, state: number, settings: JsonSettings, source: number) {
     this.#vm = vm;
-    this.#state = state;
+    this.#luaState = state;
     this.#settings = settings;
-    this.#source = source;
-    this.#start = vm.memory.startOf(source);
+    this.#sourceAddress = source;
+    this.#bytesAddress = vm.memory.startOf(source);
   }
 
   /** The source as a JavaScript string, which only the less common tokens need. */
   get #text(): string {
-    this.#copy ??= this.#vm.memory.textOf(this.#source);
-    return this.#copy;
+    this.#cachedText ??= this.#vm.memory.textOf(this.#sourceAddress);
+    return this.#cachedText;
   }
 
   /** Decodes the whole text and pushes the value. */
   decode(): void {
-    const length = this.#vm.memory.lengthOf(this.#source);
+    const length = this.#vm.memory.lengthOf(this.#sourceAddress);
     if (length >= 2 && (this.#codeAt(0) === 0 || this.#codeAt(1) === 0)) {
-      this.#vm.raise(this.#state, 'JSON parser does not support UTF-16 or UTF-32');
+      this.#vm.raise(this.#luaState, 'JSON parser does not support UTF-16 or UTF-32');
     }
-    this.#value(this.#next(), 0);
-    const token = this.#next();
-    if (token !== 'T_END') this.#unexpected('the end', token);
+    this.#parseValue(this.#nextToken(), 0);
+    const token = this.#nextToken();
+    if (token !== 'T_END') this.#raiseUnexpected('the end', token);
   }
 
-  #value(token: Token, depth: number): void {
+  #parseValue(token: Token, depth: number): void {
     const { lua } = this.#vm;
-    const state = this.#state;
+    const state = this.#luaState;
     switch (token) {
       case 'T_STRING':
         this.#pushString();
         return;
       case 'T_NUMBER':
-        lua.lua_pushnumber(state, this.#number);
+        lua.lua_pushnumber(state, this.#tokenNumber);
         return;
       case 'T_BOOLEAN':
-        lua.lua_pushboolean(state, this.#number);
+        lua.lua_pushboolean(state, this.#tokenNumber);
         return;
       case 'T_NULL':
         lua.lua_pushlightuserdata(state, 0);
         return;
       case 'T_OBJ_BEGIN':
-        this.#object(depth + 1);
+        this.#parseObject(depth + 1);
         return;
       case 'T_ARR_BEGIN':
-        this.#array(depth + 1);
+        this.#parseArray(depth + 1);
         return;
       default:
-        this.#unexpected('value', token);
+        this.#raiseUnexpected('value', token);
     }
   }
 
   #pushString(): void {
     const vm = this.#vm;
-    const start = this.#start;
-    if (this.#string !== null) vm.pushString(this.#state, this.#string);
-    else vm.pushBytes(this.#state, vm.memory.bytes, start + this.#index + 1, start + this.#at - 1);
+    const start = this.#bytesAddress;
+    if (this.#tokenString !== null) vm.pushString(this.#luaState, this.#tokenString);
+    else
+      vm.pushBytes(
+        this.#luaState,
+        vm.memory.bytes,
+        start + this.#tokenStart + 1,
+        start + this.#offset - 1,
+      );
   }
 
-  #descend(depth: number): void {
+  #checkDepth(depth: number): void {
     this.#vm.charge(FUEL_PER_LEVEL);
-    if (depth <= this.#settings.decodeDepth && this.#vm.lua.lua_checkstack(this.#state, 3) !== 0) {
+    if (
+      depth <= this.#settings.decodeDepth &&
+      this.#vm.lua.lua_checkstack(this.#luaState, 3) !== 0
+    ) {
       return;
     }
-    const message = `Found too many nested data structures (${depth}) at character ${this.#at}`;
-    this.#vm.raise(this.#state, message);
+    const message = `Found too many nested data structures (${depth}) at character ${this.#offset}`;
+    this.#vm.raise(this.#luaState, message);
   }
 
-  #object(depth: number): void {
+  #parseObject(depth: number): void {
     const { lua } = this.#vm;
-    this.#descend(depth);
-    lua.lua_createtable(this.#state, 0, 0);
-    let token = this.#next();
+    this.#checkDepth(depth);
+    lua.lua_createtable(this.#luaState, 0, 0);
+    let token = this.#nextToken();
     if (token === 'T_OBJ_END') return;
     for (;;) {
-      if (token !== 'T_STRING') this.#unexpected('object key string', token);
+      if (token !== 'T_STRING') this.#raiseUnexpected('object key string', token);
       this.#pushString();
-      token = this.#next();
-      if (token !== 'T_COLON') this.#unexpected('colon', token);
-      this.#value(this.#next(), depth);
-      lua.lua_rawset(this.#state, -3);
-      token = this.#next();
+      token = this.#nextToken();
+      if (token !== 'T_COLON') this.#raiseUnexpected('colon', token);
+      this.#parseValue(this.#nextToken(), depth);
+      lua.lua_rawset(this.#luaState, -3);
+      token = this.#nextToken();
       if (token === 'T_OBJ_END') return;
-      if (token !== 'T_COMMA') this.#unexpected('comma or object end', token);
-      token = this.#next();
+      if (token !== 'T_COMMA') this.#raiseUnexpected('comma or object end', token);
+      token = this.#nextToken();
     }
   }
 
-  #array(depth: number): void {
+  #parseArray(depth: number): void {
     const { lua } = this.#vm;
-    this.#descend(depth);
-    lua.lua_createtable(this.#state, 0, 0);
-    let token = this.#next();
+    this.#checkDepth(depth);
+    lua.lua_createtable(this.#luaState, 0, 0);
+    let token = this.#nextToken();
     if (token === 'T_ARR_END') return;
     for (let i = 1; ; i++) {
-      this.#value(token, depth);
-      lua.lua_rawseti(this.#state, -2, i);
-      token = this.#next();
+      this.#parseValue(token, depth);
+      lua.lua_rawseti(this.#luaState, -2, i);
+      token = this.#nextToken();
       if (token === 'T_ARR_END') return;
-      if (token !== 'T_COMMA') this.#unexpected('comma or array end', token);
-      token = this.#next();
+      if (token !== 'T_COMMA') this.#raiseUnexpected('comma or array end', token);
+      token = this.#nextToken();
     }
   }
 
-  #unexpected(expected: string, token: Token): never {
-    const found = token === 'T_ERROR' ? this.#string : token;
+  #raiseUnexpected(expected: string, token: Token): never {
+    const found = token === 'T_ERROR' ? this.#tokenString : token;
     return this.#vm.raise(
-      this.#state,
-      `Expected ${expected} but found ${found} at character ${this.#index + 1}`,
+      this.#luaState,
+      `Expected ${expected} but found ${found} at character ${this.#tokenStart + 1}`,
     );
   }
 
-  #error(message: string): Token {
-    this.#string = message;
-    this.#index = this.#at;
+  #errorToken(message: string): Token {
+    this.#tokenString = message;
+    this.#tokenStart = this.#offset;
     return 'T_ERROR';
   }
 
   #match(pattern: RegExp): string | null {
-    pattern.lastIndex = this.#at;
+    pattern.lastIndex = this.#offset;
     return pattern.exec(this.#text)?.[0] ?? null;
   }
 
-  #next(): Token {
+  #nextToken(): Token {
     this.#vm.charge(FUEL_PER_TOKEN);
-    let code = this.#codeAt(this.#at);
-    while (isBlank(code)) code = this.#codeAt(++this.#at);
-    this.#index = this.#at;
+    let code = this.#codeAt(this.#offset);
+    while (isBlank(code)) code = this.#codeAt(++this.#offset);
+    this.#tokenStart = this.#offset;
     const single = PUNCTUATION[code];
     if (single !== undefined) {
-      this.#at++;
+      this.#offset++;
       return single;
     }
     if (code === QUOTE) return this.#readString();
@@ -216,7 +227,7 @@ export class JsonDecoder {
 
   /** lua-cjson reads C strings, so NUL and the end of the text mean the same. */
   #codeAt(at: number): number {
-    return this.#vm.memory.bytes[this.#start + at]!;
+    return this.#vm.memory.bytes[this.#bytesAddress + at]!;
   }
 
   #readWord(first: number): Token {
@@ -224,29 +235,29 @@ export class JsonDecoder {
     const { decodeInvalid } = this.#settings;
     if (isNumber) {
       if (!decodeInvalid && this.#match(INVALID_JSON_NUMBER) !== null) {
-        return this.#error('invalid number');
+        return this.#errorToken('invalid number');
       }
       return this.#readNumber();
     }
-    for (const [word, token, value] of WORDS) {
-      if (this.#text.startsWith(word, this.#at)) {
-        this.#at += word.length;
-        this.#number = value;
+    for (const [word, token, value] of KEYWORDS) {
+      if (this.#text.startsWith(word, this.#offset)) {
+        this.#offset += word.length;
+        this.#tokenNumber = value;
         return token;
       }
     }
     if (decodeInvalid && this.#match(INVALID_JSON_NUMBER) !== null) return this.#readNumber();
-    return this.#error('invalid token');
+    return this.#errorToken('invalid token');
   }
 
   /** The common case of #readNumber: a few digits, followed by punctuation. */
   #readSmallInteger(): boolean {
     let value = 0;
-    for (let at = this.#at; at <= this.#at + EXACT_DIGITS; at++) {
+    for (let at = this.#offset; at <= this.#offset + EXACT_DIGITS; at++) {
       const code = this.#codeAt(at);
       if (PUNCTUATION[code] !== undefined) {
-        this.#at = at;
-        this.#number = value;
+        this.#offset = at;
+        this.#tokenNumber = value;
         return true;
       }
       if (code < ZERO || code > ZERO + 9) break;
@@ -257,28 +268,28 @@ export class JsonDecoder {
 
   #readNumber(): Token {
     if (this.#readSmallInteger()) return 'T_NUMBER';
-    const word = this.#match(NUMBER);
-    if (word === null) return this.#error('invalid number');
-    this.#at += word.length;
-    this.#number = numberOf(word.toLowerCase());
+    const word = this.#match(NUMBER_PATTERN);
+    if (word === null) return this.#errorToken('invalid number');
+    this.#offset += word.length;
+    this.#tokenNumber = parseNumber(word.toLowerCase());
     return 'T_NUMBER';
   }
 
   /** The position of the next quote, backslash or NUL. */
-  #endOfPlain(): number {
+  #endOfUnescaped(): number {
     const { bytes } = this.#vm.memory;
-    for (let at = this.#start + this.#at; ; at++) {
+    for (let at = this.#bytesAddress + this.#offset; ; at++) {
       const code = bytes[at]!;
-      if (code === QUOTE || code === BACKSLASH || code === 0) return at - this.#start;
+      if (code === QUOTE || code === BACKSLASH || code === 0) return at - this.#bytesAddress;
     }
   }
 
   #readString(): Token {
-    const start = ++this.#at;
-    const end = this.#endOfPlain();
+    const start = ++this.#offset;
+    const end = this.#endOfUnescaped();
     if (this.#codeAt(end) !== QUOTE) return this.#readEscapedString();
-    this.#at = end + 1;
-    this.#string = null;
+    this.#offset = end + 1;
+    this.#tokenString = null;
     this.#vm.charge((end - start) >> 3);
     return 'T_STRING';
   }
@@ -286,46 +297,48 @@ export class JsonDecoder {
   #readEscapedString(): Token {
     let text = '';
     for (;;) {
-      const end = this.#endOfPlain();
-      text += this.#text.slice(this.#at, end);
-      this.#at = end;
-      const char = this.#text[this.#at];
+      const end = this.#endOfUnescaped();
+      text += this.#text.slice(this.#offset, end);
+      this.#offset = end;
+      const char = this.#text[this.#offset];
       if (char === '"') {
-        this.#at++;
-        this.#string = text;
+        this.#offset++;
+        this.#tokenString = text;
         this.#vm.charge(text.length >> 3);
         return 'T_STRING';
       }
-      if (char !== '\\') return this.#error('unexpected end of string');
+      if (char !== '\\') return this.#errorToken('unexpected end of string');
       const escaped = this.#readEscape();
       if (escaped === null) {
-        const unicode = this.#text[this.#at + 1] === 'u';
-        return this.#error(unicode ? 'invalid unicode escape code' : 'invalid escape code');
+        const unicode = this.#text[this.#offset + 1] === 'u';
+        return this.#errorToken(unicode ? 'invalid unicode escape code' : 'invalid escape code');
       }
       text += escaped;
     }
   }
 
-  /** Decodes and skips the escape at #at. If it is invalid, returns null without moving. */
+  /** Decodes and skips the escape at #offset. If it is invalid, returns null without moving. */
   #readEscape(): string | null {
-    const char = this.#text[this.#at + 1] ?? '';
+    const char = this.#text[this.#offset + 1] ?? '';
     if (char === 'u') return this.#readUnicode();
-    const plain = ESCAPED[char];
-    if (plain !== undefined) this.#at += 2;
+    const plain = ESCAPE_CHARACTERS[char];
+    if (plain !== undefined) this.#offset += 2;
     return plain ?? null;
   }
 
   #readUnicode(): string | null {
-    const unit = this.#hexAt(this.#at + 2);
+    const unit = this.#hexAt(this.#offset + 2);
     if (unit === null) return null;
     if ((unit & 0xf800) !== 0xd800) {
-      this.#at += 6;
-      return utf8(unit);
+      this.#offset += 6;
+      return encodeUtf8(unit);
     }
-    const low = this.#text.startsWith('\\u', this.#at + 6) ? this.#hexAt(this.#at + 8) : null;
+    const low = this.#text.startsWith('\\u', this.#offset + 6)
+      ? this.#hexAt(this.#offset + 8)
+      : null;
     if ((unit & 0x400) !== 0 || low === null || (low & 0xfc00) !== 0xdc00) return null;
-    this.#at += 12;
-    return utf8(0x10000 + ((unit & 0x3ff) << 10) + (low & 0x3ff));
+    this.#offset += 12;
+    return encodeUtf8(0x10000 + ((unit & 0x3ff) << 10) + (low & 0x3ff));
   }
 
   #hexAt(at: number): number | null {
@@ -340,15 +353,15 @@ function isBlank(code: number): boolean {
   return code <= 32 && (code === 32 || code === 9 || code === 10 || code === 13);
 }
 
-/** Parses a word matched by NUMBER, like strtod. */
-function numberOf(word: string): number {
+/** Parses a word matched by NUMBER_PATTERN, like strtod. */
+function parseNumber(word: string): number {
   const negative = word.startsWith('-');
   const body = word.replace(/^[-+]/, '');
-  const size = magnitude(body);
+  const size = parseUnsigned(body);
   return negative ? -size : size;
 }
 
-function magnitude(body: string): number {
+function parseUnsigned(body: string): number {
   if (body.startsWith('inf')) return Number.POSITIVE_INFINITY;
   if (body === 'nan') return Number.NaN;
   if (!body.startsWith('0x')) return Number(body);
@@ -360,7 +373,7 @@ function magnitude(body: string): number {
 }
 
 /** The UTF-8 encoding of a code point as latin1 characters. */
-function utf8(code: number): string {
+function encodeUtf8(code: number): string {
   if (code < 0x80) return String.fromCharCode(code);
   if (code < 0x800) return String.fromCharCode(0xc0 | (code >> 6), 0x80 | (code & 0x3f));
   const tail = [0x80 | ((code >> 6) & 0x3f), 0x80 | (code & 0x3f)];

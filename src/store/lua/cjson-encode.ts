@@ -18,45 +18,45 @@ const FUEL_PER_VALUE = 20;
 
 export class JsonEncoder {
   readonly #vm: LuaVm;
-  readonly #state: number;
+  readonly #luaState: number;
   readonly #settings: JsonSettings;
   readonly #out = new JsonOutput();
 
   constructor(vm: LuaVm, state: number, settings: JsonSettings) {
     this.#vm = vm;
-    this.#state = state;
+    this.#luaState = state;
     this.#settings = settings;
   }
 
   /** Encodes the value on top of the stack, and pushes the JSON text. */
   encode(): void {
-    this.#value(0);
-    this.#vm.pushBytes(this.#state, this.#out.bytes, 0, this.#out.length);
+    this.#encodeValue(0);
+    this.#vm.pushBytes(this.#luaState, this.#out.bytes, 0, this.#out.length);
   }
 
-  #value(depth: number): void {
+  #encodeValue(depth: number): void {
     const { lua, memory } = this.#vm;
     this.#vm.charge(FUEL_PER_VALUE);
     this.#vm.countCopy();
-    const type = memory.typeAt(this.#state, -1);
+    const type = memory.typeAt(this.#luaState, -1);
     switch (type) {
       case LUA_TSTRING:
-        this.#string();
+        this.#encodeString();
         return;
       case LUA_TNUMBER:
-        this.#number();
+        this.#encodeNumber();
         return;
       case LUA_TBOOLEAN:
-        this.#out.putText(lua.lua_toboolean(this.#state, -1) !== 0 ? 'true' : 'false');
+        this.#out.putText(lua.lua_toboolean(this.#luaState, -1) !== 0 ? 'true' : 'false');
         return;
       case LUA_TTABLE:
-        this.#table(depth + 1);
+        this.#encodeTable(depth + 1);
         return;
       case LUA_TNIL:
         this.#out.putText('null');
         return;
       default:
-        if (type === LUA_TLIGHTUSERDATA && lua.lua_touserdata(this.#state, -1) === 0) {
+        if (type === LUA_TLIGHTUSERDATA && lua.lua_touserdata(this.#luaState, -1) === 0) {
           this.#out.putText('null');
           return;
         }
@@ -65,20 +65,20 @@ export class JsonEncoder {
   }
 
   #fail(type: number, reason: string): never {
-    return this.#vm.raise(this.#state, `Cannot serialise ${TYPE_NAMES[type]}: ${reason}`);
+    return this.#vm.raise(this.#luaState, `Cannot serialise ${TYPE_NAMES[type]}: ${reason}`);
   }
 
-  #string(): void {
+  #encodeString(): void {
     const vm = this.#vm;
-    const string = vm.readString(this.#state, -1);
+    const string = vm.readString(this.#luaState, -1);
     const start = vm.memory.startOf(string);
     const length = vm.memory.lengthOf(string);
     vm.charge(length >> 2);
     this.#out.putQuoted(vm.memory.bytes, start, start + length);
   }
 
-  #number(): void {
-    const value = this.#vm.memory.numberAt(this.#state, -1);
+  #encodeNumber(): void {
+    const value = this.#vm.memory.numberAt(this.#luaState, -1);
     const { encodeInvalid, precision } = this.#settings;
     if (!Number.isFinite(value)) {
       if (encodeInvalid === false) this.#fail(LUA_TNUMBER, 'must not be NaN or Inf');
@@ -90,14 +90,14 @@ export class JsonEncoder {
     this.#out.putText(formatGeneral(value, precision));
   }
 
-  #table(depth: number): void {
+  #encodeTable(depth: number): void {
     const { lua } = this.#vm;
-    if (depth > this.#settings.encodeDepth || lua.lua_checkstack(this.#state, 3) === 0) {
-      this.#vm.raise(this.#state, `Cannot serialise, excessive nesting (${depth})`);
+    if (depth > this.#settings.encodeDepth || lua.lua_checkstack(this.#luaState, 3) === 0) {
+      this.#vm.raise(this.#luaState, `Cannot serialise, excessive nesting (${depth})`);
     }
     const length = this.#arrayLength();
-    if (length > 0) this.#array(length, depth);
-    else this.#object(depth);
+    if (length > 0) this.#encodeArray(length, depth);
+    else this.#encodeObject(depth);
   }
 
   /**
@@ -105,7 +105,7 @@ export class JsonEncoder {
    * and the table becomes an object.
    */
   #arrayLength(): number {
-    const keys = this.#vm.integerKeys(this.#state, FUEL_PER_VALUE);
+    const keys = this.#vm.integerKeys(this.#luaState, FUEL_PER_VALUE);
     if (keys === null) return -1;
     const { largest, count } = keys;
     const { sparseRatio, sparseSafe, sparseConvert } = this.#settings;
@@ -116,36 +116,36 @@ export class JsonEncoder {
     return largest;
   }
 
-  #array(length: number, depth: number): void {
+  #encodeArray(length: number, depth: number): void {
     const { lua, memory } = this.#vm;
     this.#out.putChar('[');
     for (let i = 1; i <= length; i++) {
       if (i > 1) this.#out.putChar(',');
-      lua.lua_rawgeti(this.#state, -1, i);
-      this.#value(depth);
-      memory.pop(this.#state);
+      lua.lua_rawgeti(this.#luaState, -1, i);
+      this.#encodeValue(depth);
+      memory.pop(this.#luaState);
     }
     this.#out.putChar(']');
   }
 
-  #object(depth: number): void {
+  #encodeObject(depth: number): void {
     const { lua, memory } = this.#vm;
-    const state = this.#state;
+    const state = this.#luaState;
     this.#out.putChar('{');
     lua.lua_pushnil(state);
     for (let count = 0; lua.lua_next(state, -2) !== 0; count++) {
       if (count > 0) this.#out.putChar(',');
-      this.#key();
-      this.#value(depth);
+      this.#encodeKey();
+      this.#encodeValue(depth);
       memory.pop(state);
     }
     this.#out.putChar('}');
   }
 
   /** Encodes the key below the value on top of the stack. */
-  #key(): void {
+  #encodeKey(): void {
     const { lua, memory } = this.#vm;
-    const state = this.#state;
+    const state = this.#luaState;
     const type = memory.typeAt(state, -2);
     if (type !== LUA_TSTRING && type !== LUA_TNUMBER) {
       this.#fail(type, 'table key must be a number or string');
@@ -153,10 +153,10 @@ export class JsonEncoder {
     // All versions must write this stack slot; see lua-memory.ts.
     lua.lua_pushvalue(state, -2);
     if (type === LUA_TSTRING) {
-      this.#string();
+      this.#encodeString();
     } else {
       this.#out.putChar('"');
-      this.#number();
+      this.#encodeNumber();
       this.#out.putChar('"');
     }
     memory.pop(state);

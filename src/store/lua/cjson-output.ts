@@ -2,9 +2,9 @@
 
 import { putLatin1, STRING_BYTES_MAX } from '../../base/latin1.js';
 
-const KEPT_BYTES = 64 * 1024;
+const SHARED_BUFFER_BYTES = 64 * 1024;
 const QUOTE = 0x22;
-const DELETE = 0x7f;
+const ASCII_DEL = 0x7f;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
   '\\': '\\\\',
@@ -18,17 +18,17 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = {
 
 /** The escape sequence for each byte value; empty if the byte needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
-  const isControl = byte < 0x20 || byte === DELETE;
+  const isControl = byte < 0x20 || byte === ASCII_DEL;
   const unicode = isControl ? `\\u${byte.toString(16).padStart(4, '0')}` : '';
   return SHORT_ESCAPES[String.fromCharCode(byte)] ?? unicode;
 });
 const ESCAPE_LENGTHS = Uint8Array.from(ESCAPES, (text) => text.length);
 
 /** Shared by all outputs. LuaVm.pushBytes copies the result before a finalizer can run. */
-const kept = Buffer.allocUnsafeSlow(KEPT_BYTES);
+const sharedBuffer = Buffer.allocUnsafeSlow(SHARED_BUFFER_BYTES);
 
 export class JsonOutput {
-  bytes = kept;
+  bytes = sharedBuffer;
   length = 0;
 
   putChar(char: string): void {
@@ -46,17 +46,17 @@ export class JsonOutput {
   putQuoted(source: Buffer, start: number, end: number): void {
     this.#reserve(end - start + 2);
     this.bytes[this.length++] = QUOTE;
-    let at = this.#putPlain(source, start, end);
+    let at = this.#putUnescaped(source, start, end);
     while (at < end) {
       this.putText(ESCAPES[source[at]!]!);
       this.#reserve(end - at);
-      at = this.#putPlain(source, at + 1, end);
+      at = this.#putUnescaped(source, at + 1, end);
     }
     this.bytes[this.length++] = QUOTE;
   }
 
   /** Copies up to the first byte that needs an escape, and returns its position. */
-  #putPlain(source: Buffer, start: number, end: number): number {
+  #putUnescaped(source: Buffer, start: number, end: number): number {
     const { bytes } = this;
     const shift = this.length - start;
     let at = start;

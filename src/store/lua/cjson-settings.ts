@@ -42,7 +42,7 @@ interface Parameter {
 
 const INT_MAX = 2 ** 31 - 1;
 
-const FUNCTIONS: Readonly<Record<string, readonly Parameter[]>> = {
+const PARAMETERS_BY_FUNCTION: Readonly<Record<string, readonly Parameter[]>> = {
   encode_sparse_array: [
     { setting: 'sparseConvert' },
     { setting: 'sparseRatio', range: [0, INT_MAX] },
@@ -62,7 +62,7 @@ export function settingFunctions(
   onChange: () => void,
 ): Record<string, HostFunction> {
   const functions: Record<string, HostFunction> = {};
-  for (const [name, parameters] of Object.entries(FUNCTIONS)) {
+  for (const [name, parameters] of Object.entries(PARAMETERS_BY_FUNCTION)) {
     functions[name] = (state) => {
       const given = vm.lua.lua_gettop(state);
       if (given > parameters.length) {
@@ -75,7 +75,7 @@ export function settingFunctions(
         Object.assign(settings, { [parameter.setting]: value });
         onChange();
       }
-      for (const { setting } of parameters) push(vm, state, settings[setting]);
+      for (const { setting } of parameters) pushSetting(vm, state, settings[setting]);
       return parameters.length;
     };
   }
@@ -104,7 +104,7 @@ function readSetting(vm: LuaVm, state: number, { at, name, parameter }: SettingA
   return vm.raise(state, `bad argument #${at} to '${name}' (invalid option '${text}')`);
 }
 
-function push(vm: LuaVm, state: number, value: Setting): void {
+function pushSetting(vm: LuaVm, state: number, value: Setting): void {
   if (value === 'null') vm.pushString(state, value);
   else if (typeof value === 'number') vm.lua.lua_pushnumber(state, value);
   else vm.lua.lua_pushboolean(state, value ? 1 : 0);

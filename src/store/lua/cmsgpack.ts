@@ -73,7 +73,7 @@ function packAll(vm: LuaVm, state: number): number {
   let bytes = '';
   for (let i = 1; i <= count; i++) {
     vm.lua.lua_pushvalue(state, i);
-    bytes += packed(vm, state, 0);
+    bytes += packValue(vm, state, 0);
     vm.lua.lua_settop(state, -2);
   }
   vm.pushString(state, bytes);
@@ -81,19 +81,19 @@ function packAll(vm: LuaVm, state: number): number {
 }
 
 /** Packs the value on top of the stack, without popping it. */
-function packed(vm: LuaVm, state: number, level: number): string {
+function packValue(vm: LuaVm, state: number, level: number): string {
   vm.charge(FUEL_PER_VALUE);
   vm.countCopy();
   const { lua } = vm;
   const type = lua.lua_type(state, -1);
-  if (type === LUA_TSTRING) return packedString(vm.toText(state, -1) ?? '');
-  if (type === LUA_TNUMBER) return packedNumber(lua.lua_tonumber(state, -1));
+  if (type === LUA_TSTRING) return packString(vm.toText(state, -1) ?? '');
+  if (type === LUA_TNUMBER) return packNumber(lua.lua_tonumber(state, -1));
   if (type === LUA_TBOOLEAN) return lua.lua_toboolean(state, -1) !== 0 ? '\xc3' : '\xc2';
   if (type !== LUA_TTABLE || level === NESTING_MAX) return '\xc0';
   vm.ensureStack(state, 4);
   const keys = vm.integerKeys(state, FUEL_PER_VALUE);
   const isArray = keys !== null && keys.largest === keys.count;
-  return isArray ? packedArray(vm, state, level, keys.count) : packedMap(vm, state, level);
+  return isArray ? packArray(vm, state, level, keys.count) : packMap(vm, state, level);
 }
 
 function uint16(value: number): string {
@@ -104,7 +104,7 @@ function uint32(value: number): string {
   return uint16(value >>> 16) + uint16(value & 0xffff);
 }
 
-function packedString(text: string): string {
+function packString(text: string): string {
   const length = text.length;
   if (length < 32) return String.fromCharCode(0xa0 | length) + text;
   if (length <= 0xff) return `\xd9${String.fromCharCode(length)}${text}`;
@@ -112,9 +112,9 @@ function packedString(text: string): string {
   return `\xdb${uint32(length)}${text}`;
 }
 
-function packedNumber(value: number): string {
+function packNumber(value: number): string {
   if (Number.isInteger(value) && value >= -(2 ** 63) && value < 2 ** 63) {
-    return value >= 0 ? packedNatural(value) : packedNegative(value);
+    return value >= 0 ? packUnsigned(value) : packNegative(value);
   }
   if (Math.fround(value) === value) {
     scratch.setFloat32(0, value);
@@ -124,7 +124,7 @@ function packedNumber(value: number): string {
   return `\xcb${scratchText(8)}`;
 }
 
-function packedNatural(value: number): string {
+function packUnsigned(value: number): string {
   if (value <= 0x7f) return String.fromCharCode(value);
   if (value <= 0xff) return `\xcc${String.fromCharCode(value)}`;
   if (value <= 0xffff) return `\xcd${uint16(value)}`;
@@ -133,7 +133,7 @@ function packedNatural(value: number): string {
   return `\xcf${scratchText(8)}`;
 }
 
-function packedNegative(value: number): string {
+function packNegative(value: number): string {
   if (value >= -32) return String.fromCharCode(256 + value);
   if (value >= -128) return `\xd0${String.fromCharCode(256 + value)}`;
   if (value >= -32768) return `\xd1${uint16(value & 0xffff)}`;
@@ -148,34 +148,34 @@ function scratchText(count: number): string {
   return text;
 }
 
-function header(count: number, small: number, wide: string): string {
+function containerHeader(count: number, small: number, wide: string): string {
   if (count <= 15) return String.fromCharCode(small | count);
   const next = String.fromCharCode(wide.charCodeAt(0) + 1);
   return count <= 0xffff ? wide + uint16(count) : next + uint32(count);
 }
 
-function packedArray(vm: LuaVm, state: number, level: number, length: number): string {
-  let bytes = header(length, 0x90, '\xdc');
+function packArray(vm: LuaVm, state: number, level: number, length: number): string {
+  let bytes = containerHeader(length, 0x90, '\xdc');
   for (let i = 1; i <= length; i++) {
     vm.lua.lua_rawgeti(state, -1, i);
-    bytes += packed(vm, state, level + 1);
+    bytes += packValue(vm, state, level + 1);
     vm.lua.lua_settop(state, -2);
   }
   return bytes;
 }
 
-function packedMap(vm: LuaVm, state: number, level: number): string {
+function packMap(vm: LuaVm, state: number, level: number): string {
   const { lua } = vm;
   let count = 0;
   let bytes = '';
   lua.lua_pushnil(state);
   while (lua.lua_next(state, -2) !== 0) {
     lua.lua_pushvalue(state, -2);
-    bytes += packed(vm, state, level + 1);
+    bytes += packValue(vm, state, level + 1);
     lua.lua_settop(state, -2);
-    bytes += packed(vm, state, level + 1);
+    bytes += packValue(vm, state, level + 1);
     lua.lua_settop(state, -2);
     count++;
   }
-  return header(count, 0x80, '\xde') + bytes;
+  return containerHeader(count, 0x80, '\xde') + bytes;
 }

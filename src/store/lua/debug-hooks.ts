@@ -7,18 +7,15 @@ const STATE_PARAMETER = 0;
 const MASK_LOCAL = 2;
 const ALIGNMENT = 0;
 /** The offset of `hookmask` in lua_State. */
-const HOOK_MASK = 56;
+const HOOK_MASK_OFFSET = 56;
 /** LUA_MASKLINE | LUA_MASKCOUNT. */
 const STEP_HOOKS = 12;
 
-const LOAD_MASK = [OP.localGet, STATE_PARAMETER, OP.loadByte, ALIGNMENT, HOOK_MASK];
+const LOAD_MASK = [OP.localGet, STATE_PARAMETER, OP.loadByte, ALIGNMENT, HOOK_MASK_OFFSET];
 const TEST_MASK = [OP.localTee, MASK_LOCAL, OP.const, STEP_HOOKS, OP.and, OP.isZero];
 const HOOK_TEST = Buffer.from([...LOAD_MASK, ...TEST_MASK]);
 
-/**
- * Replaces the mask by a constant 0, so that V8 drops the test. Returns null for any function but
- * luaV_execute.
- */
+/** Replaces the hook mask by 0, so V8 drops the test. Null unless `body` is luaV_execute. */
 export function withoutHookTest(body: Uint8Array): Uint8Array | null {
   const at = Buffer.from(body.buffer, body.byteOffset, body.length).indexOf(HOOK_TEST);
   if (at < 0) return null;

@@ -23,11 +23,10 @@ export const DEPTH_MAX = 500;
 
 const HEADER_BYTES = 8;
 /** A new global: type, mutability, initial value 0. */
-const COUNTER = [I32, MUTABLE, OP.const, 0, OP.end];
+const COUNTER_GLOBAL = [I32, MUTABLE, OP.const, 0, OP.end];
 /** The number of parameters of luaV_execute. Its local variables are numbered after them. */
 const EXECUTE_PARAMETERS = 2;
 
-/** The metering instructions for each insertion point. */
 interface Meters {
   readonly atLoop: readonly number[];
   /** These are also inserted before a `return`. */
@@ -52,10 +51,10 @@ export function meterFuel(binary: Uint8Array): Uint8Array {
       imported = new WasmReader(content).u32();
     } else if (id === SECTION.globals) {
       firstGlobal = new WasmReader(content).u32();
-      written = appended(content, [COUNTER, COUNTER]);
+      written = appendToVector(content, [COUNTER_GLOBAL, COUNTER_GLOBAL]);
     } else if (id === SECTION.exports) {
       assert(firstGlobal >= 0, 'the global section is before the export section');
-      written = appended(content, [
+      written = appendToVector(content, [
         [...name(FUEL_EXPORT), KIND.global, ...u32(firstGlobal)],
         [...name(DEPTH_EXPORT), KIND.global, ...u32(firstGlobal + 1)],
       ]);
@@ -68,8 +67,7 @@ export function meterFuel(binary: Uint8Array): Uint8Array {
   return out.bytes();
 }
 
-/** Appends elements to a vector section. */
-function appended(content: Uint8Array, elements: readonly (readonly number[])[]): Uint8Array {
+function appendToVector(content: Uint8Array, elements: readonly (readonly number[])[]): Uint8Array {
   const reader = new WasmReader(content);
   const count = reader.u32();
   const more = elements.flat();
@@ -112,7 +110,7 @@ function meteredCode(content: Uint8Array, firstIndex: number, fuel: number): Uin
     const original = reader.take(reader.u32());
     const execute = withoutHookTest(original);
     if (execute === null) writeFunction(body, original, firstIndex + i, meters);
-    else writeExecute(body, execute, firstIndex + i, fuel);
+    else writeInterpreterLoop(body, execute, firstIndex + i, fuel);
     out.write(u32(body.length));
     out.write(body.bytes());
   }
@@ -130,7 +128,7 @@ function writeFunction(out: ByteWriter, body: Uint8Array, self: number, meters: 
  * luaV_execute loops once per Lua instruction, so it keeps the fuel in a local variable. It updates
  * the global whenever other code can read it: at calls, at the trap, and when it returns.
  */
-function writeExecute(out: ByteWriter, body: Uint8Array, self: number, fuel: number): void {
+function writeInterpreterLoop(out: ByteWriter, body: Uint8Array, self: number, fuel: number): void {
   const reader = new WasmReader(body);
   const local = u32(EXECUTE_PARAMETERS + readLocals(reader));
   const load = [OP.globalGet, ...u32(fuel), OP.localSet, ...local];
@@ -138,7 +136,7 @@ function writeExecute(out: ByteWriter, body: Uint8Array, self: number, fuel: num
   const step = [OP.localGet, ...local, OP.const, 1, OP.subtract, OP.localTee, ...local];
   const trap = [OP.const, 0, OP.lessThan, OP.if, NO_RESULT, ...store, OP.unreachable, OP.end];
   const meters = { atLoop: [...step, ...trap], beforeCall: store, afterCall: load };
-  out.write(appended(body.subarray(0, reader.at), [[1, I32]]));
+  out.write(appendToVector(body.subarray(0, reader.at), [[1, I32]]));
   // The function's own `end` closes this block, so every branch out of it reaches the store.
   out.write([...load, OP.block, NO_RESULT]);
   writeInstructions(out, reader, self, { ...metersFor(fuel), ...meters });

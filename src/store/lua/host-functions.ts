@@ -8,7 +8,7 @@ import { FUNCTION_TYPE, I32 } from '../../base/wasm/instructions.js';
 /** A lua_CFunction: gets the lua_State and returns the number of results on its stack. */
 export type HostFunction = (state: number) => number;
 
-function bridge(count: number): WebAssembly.Module {
+function bridgeModule(count: number): WebAssembly.Module {
   const indexes = Array.from({ length: count }, (_, i) => i);
   const type = [FUNCTION_TYPE, 1, I32, 1, I32];
   const imports = indexes.map((i) => [...name('h'), ...name(`f${i}`), KIND.function, 0]);
@@ -26,7 +26,7 @@ export function installHostFunctions(
   functions: readonly HostFunction[],
 ): number {
   const imports = Object.fromEntries(functions.map((f, i) => [`f${i}`, f]));
-  const instance = new WebAssembly.Instance(bridge(functions.length), { h: imports });
+  const instance = new WebAssembly.Instance(bridgeModule(functions.length), { h: imports });
   const first = table.grow(functions.length);
   functions.forEach((_, i) => {
     table.set(first + i, instance.exports[`f${i}`]);

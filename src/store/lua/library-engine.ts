@@ -7,9 +7,9 @@ import { LIBRARY_PRELUDE } from './library-prelude.js';
 import { ERROR_FUEL, LuaEngine, type RunHandlers, type RunInput } from './lua-engine.js';
 import type { Image, LuaInterpreter } from './lua-vm.js';
 
-/** Positions on the Lua stack of every image. */
-const CALLBACKS = 3;
-const RUN = 4;
+/** Lua stack indexes of the prelude's results. */
+const CALLBACKS_INDEX = 3;
+const LOADER_INDEX = 4;
 /** Half a second, as in Redis. */
 const LOAD_FUEL = 40_000_000;
 /** Libraries are limited in size because every call copies the library's heap. */
@@ -28,36 +28,43 @@ export class LibraryEngine extends LuaEngine {
   lastLoadFuel = 0;
 
   constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[]) {
-    super(interpreter, makers, { code: LIBRARY_PRELUDE, results: RUN, errorFuel: ERROR_FUEL });
+    super(interpreter, makers, {
+      code: LIBRARY_PRELUDE,
+      results: LOADER_INDEX,
+      errorFuel: ERROR_FUEL,
+    });
   }
 
-  /** Runs a library and caches its image as `name`. Returns its functions or an error message. */
+  /** Runs a library and caches the VM's memory as `name`. Returns its functions or an error. */
   load(name: string, code: string): readonly RegisteredFunction[] | string {
     const { vm } = this;
     vm.restore(this.base, LOAD_FUEL);
     const { lua, state } = vm;
     try {
-      lua.lua_pushvalue(state, RUN);
+      lua.lua_pushvalue(state, LOADER_INDEX);
       if (!vm.load(state, code, '@user_function')) {
         return `Error compiling function: ${vm.toText(state, -1)}`;
       }
-      if (lua.lua_pcall(state, 1, 2, 0) !== 0) return failed(`ERR ${vm.toText(state, -1)}`);
-      if (lua.lua_toboolean(state, -2) === 0) return failed(vm.toText(state, -1) ?? '');
-      const functions = this.#registered(state);
-      lua.lua_settop(state, CALLBACKS);
+      if (lua.lua_pcall(state, 1, 2, 0) !== 0)
+        return registrationError(`ERR ${vm.toText(state, -1)}`);
+      if (lua.lua_toboolean(state, -2) === 0) return registrationError(vm.toText(state, -1) ?? '');
+      const functions = this.#readRegistrations(state);
+      lua.lua_settop(state, CALLBACKS_INDEX);
       const image = vm.capture();
-      if (image.heap.length > LIBRARY_BYTES_MAX) return failed('ERR not enough memory');
+      if (image.heap.length > LIBRARY_BYTES_MAX) return registrationError('ERR not enough memory');
       this.remember(name, image);
       return functions;
     } catch (error) {
       const isLong = this.reasonOf(error) === 'fuel';
-      return failed(isLong ? 'ERR FUNCTION LOAD timeout' : 'ERR the library cannot be run');
+      return registrationError(
+        isLong ? 'ERR FUNCTION LOAD timeout' : 'ERR the library cannot be run',
+      );
     } finally {
       this.lastLoadFuel = LOAD_FUEL - vm.fuel;
     }
   }
 
-  /** Calls a function of a library. Loads the library again if its image is gone. */
+  /** Calls a function of a library. Reloads the library if it was evicted from the cache. */
   run<T>(
     library: { readonly name: string; readonly code: string },
     functionName: string,
@@ -66,16 +73,16 @@ export class LibraryEngine extends LuaEngine {
   ): T {
     const prepare = (state: number): number => {
       this.vm.charge(Math.ceil(image.heap.length / BYTES_PER_FUEL));
-      this.vm.getField(state, CALLBACKS, functionName);
+      this.vm.getField(state, CALLBACKS_INDEX, functionName);
       this.pushTexts(state, keys);
       this.pushTexts(state, args);
       return 2;
     };
-    const image = this.#imageOf(library);
+    const image = this.#getOrLoadImage(library);
     return this.call(image, fuel, prepare, handlers);
   }
 
-  #imageOf({ name, code }: { readonly name: string; readonly code: string }): Image {
+  #getOrLoadImage({ name, code }: { readonly name: string; readonly code: string }): Image {
     const known = this.imageOf(name);
     if (known !== undefined) return known;
     this.load(name, code);
@@ -83,7 +90,7 @@ export class LibraryEngine extends LuaEngine {
   }
 
   /** Reads the flat list of (name, description or false, flags) on top of the stack. */
-  #registered(state: number): readonly RegisteredFunction[] {
+  #readRegistrations(state: number): readonly RegisteredFunction[] {
     const { lua } = this.vm;
     const item = (place: number): string | null => {
       lua.lua_rawgeti(state, -1, place);
@@ -105,6 +112,6 @@ export class LibraryEngine extends LuaEngine {
   }
 }
 
-function failed(why: string): string {
+function registrationError(why: string): string {
   return `Error registering functions: ${why}`;
 }

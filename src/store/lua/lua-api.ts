@@ -3,7 +3,7 @@
 
 import type { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
 
-/** What Emscripten and the meters export. */
+/** Exports added by Emscripten and by fuel-metering.ts. */
 interface WasmExports {
   readonly memory: WebAssembly.Memory;
   readonly __indirect_function_table: WebAssembly.Table;

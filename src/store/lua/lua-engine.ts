@@ -14,12 +14,12 @@ import { type Image, type LuaInterpreter, LuaVm, OutOfFuel, OutOfMemory } from '
 import { mathRandom, RandomSequence } from './math-random.js';
 import { struct } from './struct.js';
 
-const IMAGES_BYTES_MAX = 64 * 2 ** 20;
+const IMAGE_CACHE_BYTES_MAX = 64 * 2 ** 20;
 const PER_STRING_FUEL = 8;
 /** The extra cost of raising an error, from feature level 3 on. */
 export const ERROR_FUEL = 250;
 
-/** Stack positions in every image. The prelude's other results follow them. */
+/** Lua stack indexes of the prelude's first two results. */
 export const GLOBALS = 1;
 export const HANDLER = 2;
 
@@ -53,10 +53,10 @@ export class LuaEngine {
   readonly random = new RandomSequence();
   /** The limit of LuaVm.countCopy for the next run. */
   copyBytesMax = Number.POSITIVE_INFINITY;
-  /** The image after the prelude, before any user code. */
+  /** A copy of the VM's memory after the prelude, before any user code. */
   protected readonly base: Image;
   /** Least recently used first. */
-  readonly #images = new Map<string, Image>();
+  readonly #memoryImages = new Map<string, Image>();
   #newestImage: Image | undefined;
   #imageBytes = 0;
   readonly #resetHooks: (() => void)[] = [];
@@ -76,38 +76,38 @@ export class LuaEngine {
     this.base = this.vm.capture();
   }
 
-  /** Total size of the cached images. */
+  /** Total size of the cached VM memory images, one per compiled script or library. */
   get imageBytes(): number {
     return this.#imageBytes;
   }
 
   forgetImages(): void {
-    this.#images.clear();
+    this.#memoryImages.clear();
     this.#imageBytes = 0;
   }
 
   protected imageOf(name: string): Image | undefined {
-    const known = this.#images.get(name);
+    const known = this.#memoryImages.get(name);
     if (known === undefined || known === this.#newestImage) return known;
     this.#newestImage = known;
-    this.#images.delete(name);
-    this.#images.set(name, known);
+    this.#memoryImages.delete(name);
+    this.#memoryImages.set(name, known);
     return known;
   }
 
   protected remember(name: string, image: Image): void {
     const bytes = image.data.length + image.heap.length;
-    this.#images.set(name, image);
+    this.#memoryImages.set(name, image);
     this.#newestImage = image;
     this.#imageBytes += bytes;
-    for (const [oldest, { data, heap }] of this.#images) {
-      if (this.#imageBytes <= IMAGES_BYTES_MAX || oldest === name) break;
-      this.#images.delete(oldest);
+    for (const [oldest, { data, heap }] of this.#memoryImages) {
+      if (this.#imageBytes <= IMAGE_CACHE_BYTES_MAX || oldest === name) break;
+      this.#memoryImages.delete(oldest);
       this.#imageBytes -= data.length + heap.length;
     }
   }
 
-  /** Restores an image. `prepare` pushes a function and returns its argument count. */
+  /** Resets the VM to `image`. `prepare` pushes a function and returns its argument count. */
   protected call<T>(
     image: Image,
     fuel: number,

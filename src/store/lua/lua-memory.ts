@@ -23,7 +23,7 @@ const TABLE_HASH = 16;
 
 export class LuaMemory {
   readonly #memory: WebAssembly.Memory;
-  readonly #texts = new TextCache();
+  readonly #textCache = new TextCache();
   bytes: Buffer;
   words: Int32Array;
   #doubles: Float64Array;
@@ -92,7 +92,7 @@ export class LuaMemory {
 
   textOf(string: number): string {
     const hash = this.words[(string + STRING_HASH) >> 2]!;
-    return this.#texts.textAt(this, this.startOf(string), this.lengthOf(string), hash);
+    return this.#textCache.textAt(this, this.startOf(string), this.lengthOf(string), hash);
   }
 
   /** True if the table has nothing outside its array part. May be false after deletions. */

@@ -20,7 +20,7 @@ import { instantiate, type LuaInstance } from './wasm-imports.js';
 /** Limit for linear memory in bytes, including the interpreter and its stack. */
 export const MEMORY_MAX = 160 * 2 ** 20;
 /** WebAssembly memory cannot shrink, so a larger instance is replaced before the next run. */
-const MEMORY_KEPT = 32 * 2 ** 20;
+const REUSED_MEMORY_BYTES_MAX = 32 * 2 ** 20;
 /** Start of the static data in every Emscripten binary. */
 const CONSTANTS_START = 1024;
 /** The static data below this address is read-only (.rodata ends at 26,112 in this binary). */
@@ -31,19 +31,19 @@ const FUEL_UNLIMITED = 2 ** 31 - 1;
 const BYTES_PER_FUEL = 64;
 /** Approximate heap cost of one converted Lua value, without its text. */
 const VALUE_BYTES = 48;
-const CHARGE_BATCH = 2048;
+const FUEL_BATCH_SIZE = 2048;
 const NOT_ENOUGH_MEMORY = 'not enough memory';
 
 /** The compiled, metered interpreter. It is stateless, so all VMs of a process share it. */
 export class LuaInterpreter {
-  static readonly #known = new WeakMap<Uint8Array, LuaInterpreter>();
+  static readonly #byBinary = new WeakMap<Uint8Array, LuaInterpreter>();
   readonly #binary: Uint8Array;
   #module: WebAssembly.Module | null = null;
 
   /** Returns the cached interpreter for this binary. */
   static of(binary: Uint8Array): LuaInterpreter {
-    const known = LuaInterpreter.#known.get(binary) ?? new LuaInterpreter(binary);
-    LuaInterpreter.#known.set(binary, known);
+    const known = LuaInterpreter.#byBinary.get(binary) ?? new LuaInterpreter(binary);
+    LuaInterpreter.#byBinary.set(binary, known);
     return known;
   }
 
@@ -73,23 +73,23 @@ export class OutOfMemory {}
 
 export class LuaVm {
   readonly #interpreter: LuaInterpreter;
-  /** See `instantiate`. */
+  /** Extra fuel charged for each Lua error. */
   readonly #errorFuel: number;
-  readonly #functions: readonly HostFunction[];
+  readonly #hostFunctions: readonly HostFunction[];
   /** The main lua_State. */
   readonly state: number;
   #instance: LuaInstance;
-  readonly #constants: Uint8Array;
+  readonly #readOnlyData: Uint8Array;
   #lastImage: Image | null = null;
   readonly #dataEnd: number;
   readonly #heapStart: number;
   readonly #stackTop: number;
-  readonly #scratch: number;
+  readonly #scratchAddress: number;
   /** Address of the variable in which the C library keeps the end of the heap. */
   readonly #breakAddress: number;
-  #firstFunction = 0;
+  #firstFunctionIndex = 0;
   /** Fuel charged but not subtracted yet. */
-  #owed = 0;
+  #pendingFuel = 0;
   /** Length of the string in the scratch area that Lua has yet to copy. */
   #pendingBytes = 0;
   /** True from SAFE_FINALIZERS_LEVEL on. */
@@ -105,18 +105,18 @@ export class LuaVm {
   ) {
     this.#interpreter = interpreter;
     this.#errorFuel = errorFuel;
-    this.#functions = makeFunctions(this).map((run) => (state) => {
+    this.#hostFunctions = makeFunctions(this).map((run) => (state) => {
       this.resetCopies();
       const isInFinalizer = this.#pendingBytes > 0;
       return isInFinalizer && this.protectsScratch ? this.#runInFinalizer(run, state) : run(state);
     });
     this.#instance = this.#instantiate();
-    this.#constants = new Uint8Array(this.memory.bytes.subarray(CONSTANTS_START, DATA_START));
+    this.#readOnlyData = new Uint8Array(this.memory.bytes.subarray(CONSTANTS_START, DATA_START));
     this.#dataEnd = this.lua.emscripten_stack_get_end();
     this.#heapStart = this.lua.emscripten_stack_get_base();
     this.#stackTop = this.lua.stackSave();
-    this.#scratch = (this.#dataEnd + 4095) & -4096;
-    const candidates = this.#wordsEqualTo(this.#heapStart);
+    this.#scratchAddress = (this.#dataEnd + 4095) & -4096;
+    const candidates = this.#findStaticWords(this.#heapStart);
     this.lua.__wasm_call_ctors();
     this.state = this.lua.luaL_newstate();
     assert(this.state !== 0, 'a new interpreter has memory for its state');
@@ -145,19 +145,19 @@ export class LuaVm {
 
   /** Restores the memory from an image and sets the available fuel. */
   restore(image: Image, fuel: number, copyBytesMax = Number.POSITIVE_INFINITY): void {
-    if (this.memory.bytes.length > MEMORY_KEPT) this.#instance = this.#instantiate();
+    if (this.memory.bytes.length > REUSED_MEMORY_BYTES_MAX) this.#instance = this.#instantiate();
     const { wasm, memory } = this.#instance;
     const missing = this.#heapStart + image.heap.length - memory.bytes.length;
     if (missing > 0) memory.grow(Math.ceil(missing / 65536));
     // Only a bug in the interpreter could change its constants. That must not reach another script.
-    if (image !== this.#lastImage) memory.bytes.set(this.#constants, CONSTANTS_START);
+    if (image !== this.#lastImage) memory.bytes.set(this.#readOnlyData, CONSTANTS_START);
     this.#lastImage = image;
     memory.bytes.set(image.data, DATA_START);
     memory.bytes.set(image.heap, this.#heapStart);
     wasm.stackRestore(this.#stackTop);
     this.#instance.fuel.set(fuel);
     this.#instance.depth.set(0);
-    this.#owed = 0;
+    this.#pendingFuel = 0;
     this.#pendingBytes = 0;
     this.#copyBytesMax = copyBytesMax;
     this.resetCopies();
@@ -187,10 +187,10 @@ export class LuaVm {
    * because access to the meter is slower than an addition.
    */
   charge(units: number): void {
-    this.#owed += units;
-    if (this.#owed < CHARGE_BATCH) return;
-    const left = this.fuel - this.#owed;
-    this.#owed = 0;
+    this.#pendingFuel += units;
+    if (this.#pendingFuel < FUEL_BATCH_SIZE) return;
+    const left = this.fuel - this.#pendingFuel;
+    this.#pendingFuel = 0;
     this.#instance.fuel.set(Math.max(left, -1));
     if (left < 0) throw new OutOfFuel();
   }
@@ -211,26 +211,26 @@ export class LuaVm {
   pushString(state: number, text: string): void {
     const length = text.length;
     if (length > SCRATCH_BYTES) {
-      this.#pushLong(state, text);
+      this.#pushLongString(state, text);
       return;
     }
-    putLatin1(this.memory.bytes, this.#scratch, text);
+    putLatin1(this.memory.bytes, this.#scratchAddress, text);
     this.#pushScratch(state, length);
   }
 
   /** Like pushString, and at the same cost, for source[start, end). */
   pushBytes(state: number, source: Buffer, start: number, end: number): void {
     if (end - start > SCRATCH_BYTES) {
-      this.#pushLong(state, source.latin1Slice(start, end));
+      this.#pushLongString(state, source.latin1Slice(start, end));
       return;
     }
-    copyBytes(source, start, end, this.memory.bytes, this.#scratch);
+    copyBytes(source, start, end, this.memory.bytes, this.#scratchAddress);
     this.#pushScratch(state, end - start);
   }
 
   #pushScratch(state: number, length: number): void {
     this.#pendingBytes = length;
-    this.lua.lua_pushlstring(state, this.#scratch, length);
+    this.lua.lua_pushlstring(state, this.#scratchAddress, length);
     this.#pendingBytes = 0;
   }
 
@@ -240,25 +240,28 @@ export class LuaVm {
    */
   #runInFinalizer(run: HostFunction, state: number): number {
     const length = this.#pendingBytes;
-    const saved = this.memory.bytes.latin1Slice(this.#scratch, this.#scratch + length);
+    const saved = this.memory.bytes.latin1Slice(
+      this.#scratchAddress,
+      this.#scratchAddress + length,
+    );
     this.charge(Math.ceil(length / BYTES_PER_FUEL));
     try {
       return run(state);
     } finally {
-      putLatin1(this.memory.bytes, this.#scratch, saved);
+      putLatin1(this.memory.bytes, this.#scratchAddress, saved);
       this.#pendingBytes = length;
     }
   }
 
   /** Returns a string or number as text, null for other types. */
   toText(state: number, index: number): string | null {
-    return this.#makeString(state, index)
+    return this.#coerceToString(state, index)
       ? this.memory.textOf(this.readString(state, index))
       : null;
   }
 
   /** Converts a number in place. False if the value is neither a string nor a number. */
-  #makeString(state: number, index: number): boolean {
+  #coerceToString(state: number, index: number): boolean {
     return this.isString(state, index) || this.lua.lua_tolstring(state, index, 0) !== 0;
   }
 
@@ -281,9 +284,9 @@ export class LuaVm {
       return false;
     }
     this.memory.bytes.latin1Write(text, at, text.length);
-    const name = this.memory.bytes.latin1Write(`${chunkName}\0`, this.#scratch);
+    const name = this.memory.bytes.latin1Write(`${chunkName}\0`, this.#scratchAddress);
     assert(name === chunkName.length + 1, 'a chunk name is short');
-    const failed = wasm.luaL_loadbuffer(state, at, text.length, this.#scratch);
+    const failed = wasm.luaL_loadbuffer(state, at, text.length, this.#scratchAddress);
     wasm.free(at);
     return failed === 0;
   }
@@ -291,8 +294,8 @@ export class LuaVm {
   /** Pushes the function that string.dump produced. False if it is invalid or too long. */
   loadBytecode(state: number, bytecode: string): boolean {
     if (bytecode.length > SCRATCH_BYTES) return false;
-    putLatin1(this.memory.bytes, this.#scratch, bytecode);
-    return this.lua.luaL_loadbuffer(state, this.#scratch, bytecode.length, 0) === 0;
+    putLatin1(this.memory.bytes, this.#scratchAddress, bytecode);
+    return this.lua.luaL_loadbuffer(state, this.#scratchAddress, bytecode.length, 0) === 0;
   }
 
   /** Pops a value and stores it in a field of the table at `index`, with metamethods. */
@@ -318,7 +321,7 @@ export class LuaVm {
 
   /** Pushes a host function. `place`: its position in the list from the constructor. */
   pushFunction(state: number, place: number): void {
-    this.lua.lua_pushcclosure(state, this.#firstFunction + place, 0);
+    this.lua.lua_pushcclosure(state, this.#firstFunctionIndex + place, 0);
   }
 
   /** Makes sure that the stack has space for `extra` more values, or raises a Lua error. */
@@ -343,7 +346,7 @@ export class LuaVm {
   /** An argument of a host function as a number; raises an error like luaL_checknumber. */
   numberArgument(state: number, index: number, functionName: string): number {
     if (this.lua.lua_isnumber(state, index) !== 0) return this.lua.lua_tonumber(state, index);
-    return this.#raiseArgument(state, index, functionName, 'number');
+    return this.#raiseBadArgument(state, index, functionName, 'number');
   }
 
   /** An argument of a host function as text; raises an error like luaL_checklstring. */
@@ -353,14 +356,11 @@ export class LuaVm {
 
   /** Like textArgument, but returns the address of the string. */
   stringArgument(state: number, index: number, functionName: string): number {
-    if (this.#makeString(state, index)) return this.readString(state, index);
-    return this.#raiseArgument(state, index, functionName, 'string');
+    if (this.#coerceToString(state, index)) return this.readString(state, index);
+    return this.#raiseBadArgument(state, index, functionName, 'string');
   }
 
-  /**
-   * The largest key and the number of keys of the table on top of the stack; null unless all keys
-   * are positive integers.
-   */
+  /** Inspects the table on top of the stack. Null unless all its keys are positive integers. */
   integerKeys(state: number, fuelPerKey: number): { largest: number; count: number } | null {
     const wasm = this.lua;
     const { memory } = this;
@@ -382,7 +382,7 @@ export class LuaVm {
   }
 
   /** Raises an error like luaL_checktype: `bad argument #1 to 'f' (number expected, got nil)`. */
-  #raiseArgument(state: number, index: number, functionName: string, expected: string): never {
+  #raiseBadArgument(state: number, index: number, functionName: string, expected: string): never {
     const type = this.memory.typeAt(state, index);
     const got = type < 0 ? 'no value' : TYPE_NAMES[type];
     return this.raise(
@@ -400,11 +400,11 @@ export class LuaVm {
   #instantiate(): LuaInstance {
     const instance = instantiate(this.#interpreter.module, MEMORY_MAX, this.#errorFuel);
     const table = instance.wasm.__indirect_function_table;
-    this.#firstFunction = installHostFunctions(table, this.#functions);
+    this.#firstFunctionIndex = installHostFunctions(table, this.#hostFunctions);
     return instance;
   }
 
-  #wordsEqualTo(value: number): number[] {
+  #findStaticWords(value: number): number[] {
     const found: number[] = [];
     for (let at = DATA_START; at < this.#dataEnd; at += 4) {
       if (this.memory.words[at >>> 2] === value) found.push(at);
@@ -412,7 +412,7 @@ export class LuaVm {
     return found;
   }
 
-  #pushLong(state: number, text: string): void {
+  #pushLongString(state: number, text: string): void {
     const wasm = this.lua;
     const at = wasm.malloc(text.length);
     if (at === 0) {
@@ -427,7 +427,7 @@ export class LuaVm {
 
   /** Writes a C string to the scratch area. It is valid only for the next API call. */
   #cString(text: string): number {
-    const at = this.#scratch;
+    const at = this.#scratchAddress;
     putLatin1(this.memory.bytes, at, text);
     this.memory.bytes[at + text.length] = 0;
     return at;

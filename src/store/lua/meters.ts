@@ -11,7 +11,7 @@ export interface Meter {
 
 const NO_LOCALS = 0;
 
-function accessors(): WebAssembly.Module {
+function accessorModule(): WebAssembly.Module {
   const types = [
     [FUNCTION_TYPE, 0, 1, I32],
     [FUNCTION_TYPE, 1, I32, 0],
@@ -33,5 +33,6 @@ function accessors(): WebAssembly.Module {
 }
 
 export function meterOf(global: WebAssembly.Global): Meter {
-  return new WebAssembly.Instance(accessors(), { host: { global } }).exports as unknown as Meter;
+  return new WebAssembly.Instance(accessorModule(), { host: { global } })
+    .exports as unknown as Meter;
 }

@@ -10,22 +10,22 @@ import { scriptPrelude } from './prelude.js';
 const COMPILE_FUEL = 50_000_000;
 /** A larger heap has too much bytecode for LuaVm.loadBytecode. */
 const COMPACTED_BYTES_MAX = 512 * 1024;
-/** Part of compact images, so that a run need not create these globals. */
-const EMPTY_INPUT = 'KEYS, ARGV = {}, {}';
+/** Defines both globals in advance, so that a run without keys or arguments can skip them. */
+const EMPTY_KEYS_AND_ARGV = 'KEYS, ARGV = {}, {}';
 
 export class ScriptEngine extends LuaEngine {
   readonly #isStrict: boolean;
-  readonly #isCompact: boolean;
+  readonly #usesCompactImages: boolean;
 
   /** `level`: the feature level of the cluster. */
   constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], level: number) {
     const isStrict = level >= STRICT_LUA_LEVEL;
     const isCompact = level >= COMPACT_IMAGE_LEVEL;
     const errorFuel = isStrict ? ERROR_FUEL : 0;
-    const code = (isCompact ? EMPTY_INPUT : '') + scriptPrelude(isStrict);
+    const code = (isCompact ? EMPTY_KEYS_AND_ARGV : '') + scriptPrelude(isStrict);
     super(interpreter, makers, { code, results: 2, errorFuel, isCompact });
     this.#isStrict = isStrict;
-    this.#isCompact = isCompact;
+    this.#usesCompactImages = isCompact;
   }
 
   /** Returns the compiled script or an error message. The result depends only on `text`. */
@@ -38,7 +38,7 @@ export class ScriptEngine extends LuaEngine {
       if (!vm.load(vm.state, text, '@user_script')) return vm.toText(vm.state, -1) ?? '';
       // Otherwise every run would collect the compiler's garbage again.
       if (this.#isStrict) vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
-      const image = this.#capture();
+      const image = this.#captureImage();
       this.remember(sha, image);
       return image;
     } catch (error) {
@@ -48,11 +48,11 @@ export class ScriptEngine extends LuaEngine {
     }
   }
 
-  /** The image with the script that was just compiled. */
-  #capture(): Image {
+  /** Copies the VM's memory after compiling a script, compacting the heap first if possible. */
+  #captureImage(): Image {
     const { vm } = this;
     const plain = vm.capture();
-    if (!this.#isCompact || plain.heap.length > COMPACTED_BYTES_MAX) return plain;
+    if (!this.#usesCompactImages || plain.heap.length > COMPACTED_BYTES_MAX) return plain;
     vm.addFuel(COMPILE_FUEL);
     if (!this.reloadCompactly(this.base)) return plain;
     vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
@@ -61,15 +61,15 @@ export class ScriptEngine extends LuaEngine {
 
   run<T>(image: Image, { keys, args, fuel }: RunInput, handlers: RunHandlers<T>): T {
     const prepare = (state: number): number => {
-      this.#setInput(state, 'KEYS', keys);
-      this.#setInput(state, 'ARGV', args);
+      this.#setGlobalArray(state, 'KEYS', keys);
+      this.#setGlobalArray(state, 'ARGV', args);
       return 0;
     };
     return this.call(image, fuel, prepare, handlers);
   }
 
-  #setInput(state: number, name: string, values: readonly string[]): void {
-    if (this.#isCompact && values.length === 0) return;
+  #setGlobalArray(state: number, name: string, values: readonly string[]): void {
+    if (this.#usesCompactImages && values.length === 0) return;
     this.pushTexts(state, values);
     this.vm.setField(state, GLOBALS, name);
   }

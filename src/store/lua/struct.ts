@@ -11,7 +11,7 @@ const FUEL_PER_CALL = 60;
 const FUEL_PER_ITEM = 30;
 const TOO_SHORT = "bad argument #2 to 'unpack' (data string too short)";
 
-const SIZES: Readonly<Record<string, number>> = {
+const OPTION_SIZES: Readonly<Record<string, number>> = {
   b: 1,
   B: 1,
   h: 2,
@@ -26,7 +26,7 @@ const SIZES: Readonly<Record<string, number>> = {
 
 const scratch = new DataView(new ArrayBuffer(8));
 
-interface Item {
+interface FormatItem {
   readonly option: string;
   readonly size: number;
   readonly little: boolean;
@@ -35,76 +35,77 @@ interface Item {
 }
 
 /** Parses a format. The caller passes the position in the data, because alignment depends on it. */
-class Format {
+class FormatParser {
   readonly #vm: LuaVm;
-  readonly #state: number;
-  readonly #name: string;
-  readonly #text: string;
-  #at = 0;
-  #little = true;
-  #align = 1;
+  readonly #luaState: number;
+  readonly #functionName: string;
+  readonly #format: string;
+  #offset = 0;
+  #isLittleEndian = true;
+  #alignment = 1;
 
   constructor(vm: LuaVm, state: number, name: string) {
     this.#vm = vm;
-    this.#state = state;
-    this.#name = name;
+    this.#luaState = state;
+    this.#functionName = name;
     vm.charge(FUEL_PER_CALL);
-    this.#text = vm.textArgument(state, 1, name);
+    this.#format = vm.textArgument(state, 1, name);
   }
 
   /** The next item, at position `place` in the data; null at the end of the format. */
-  next(place: number): Item | null {
+  next(place: number): FormatItem | null {
     for (;;) {
-      const option = this.#text[this.#at];
+      const option = this.#format[this.#offset];
       if (option === undefined || option === '\0') return null;
-      this.#at++;
+      this.#offset++;
       this.#vm.charge(FUEL_PER_ITEM);
       const size = this.#sizeOf(option);
       if (size === null) {
-        this.#control(option);
+        this.#applyModifier(option);
         continue;
       }
       const padding = this.#paddingOf(option, size, place);
-      return { option, size, little: this.#little, padding };
+      return { option, size, little: this.#isLittleEndian, padding };
     }
   }
 
-  #number(missing: number): number {
+  #readNumber(missing: number): number {
     let digits = '';
-    for (; /[0-9]/.test(this.#text[this.#at] ?? ''); this.#at++) digits += this.#text[this.#at];
+    for (; /[0-9]/.test(this.#format[this.#offset] ?? ''); this.#offset++)
+      digits += this.#format[this.#offset];
     const value = digits === '' ? missing : Number(digits);
-    if (value >= 2 ** 31) this.#vm.raise(this.#state, 'integral size overflow');
+    if (value >= 2 ** 31) this.#vm.raise(this.#luaState, 'integral size overflow');
     return value;
   }
 
   #sizeOf(option: string): number | null {
     if (option === 's') return 0;
-    if (option === 'c') return this.#number(1);
-    if (option !== 'i' && option !== 'I') return SIZES[option] ?? null;
-    const size = this.#number(4);
+    if (option === 'c') return this.#readNumber(1);
+    if (option !== 'i' && option !== 'I') return OPTION_SIZES[option] ?? null;
+    const size = this.#readNumber(4);
     if (size <= INTEGER_SIZE_MAX) return size;
     const limit = `limit of ${INTEGER_SIZE_MAX}`;
-    return this.#vm.raise(this.#state, `integral size ${size} is larger than ${limit}`);
+    return this.#vm.raise(this.#luaState, `integral size ${size} is larger than ${limit}`);
   }
 
-  #control(option: string): void {
+  #applyModifier(option: string): void {
     if (option === '<' || option === '>') {
-      this.#little = option === '<';
+      this.#isLittleEndian = option === '<';
     } else if (option === '!') {
-      const align = this.#number(ALIGN_DEFAULT);
+      const align = this.#readNumber(ALIGN_DEFAULT);
       if (align <= 0 || (align & (align - 1)) !== 0) {
-        this.#vm.raise(this.#state, 'alignment is not a power of 2');
+        this.#vm.raise(this.#luaState, 'alignment is not a power of 2');
       }
-      this.#align = align;
+      this.#alignment = align;
     } else if (option !== ' ') {
-      const place = `bad argument #1 to '${this.#name}'`;
-      this.#vm.raise(this.#state, `${place} (invalid format option '${option}')`);
+      const place = `bad argument #1 to '${this.#functionName}'`;
+      this.#vm.raise(this.#luaState, `${place} (invalid format option '${option}')`);
     }
   }
 
   #paddingOf(option: string, size: number, place: number): number {
     if (size === 0 || option === 'c') return 0;
-    const unit = Math.min(size, this.#align);
+    const unit = Math.min(size, this.#alignment);
     return unit > 1 ? (unit - (place & (unit - 1))) & (unit - 1) : 0;
   }
 }
@@ -121,7 +122,7 @@ export function struct(vm: LuaVm): Library {
 }
 
 function pack(vm: LuaVm, state: number): number {
-  const format = new Format(vm, state, 'pack');
+  const format = new FormatParser(vm, state, 'pack');
   let bytes = '';
   let argument = 2;
   for (let item = format.next(0); item !== null; item = format.next(bytes.length)) {
@@ -142,7 +143,7 @@ function pack(vm: LuaVm, state: number): number {
 }
 
 function unpack(vm: LuaVm, state: number): number {
-  const format = new Format(vm, state, 'unpack');
+  const format = new FormatParser(vm, state, 'unpack');
   const data = vm.textArgument(state, 2, 'unpack');
   const start =
     vm.lua.lua_gettop(state) < 3 ? 1 : Math.trunc(vm.numberArgument(state, 3, 'unpack'));
@@ -169,13 +170,13 @@ function unpack(vm: LuaVm, state: number): number {
 }
 
 /** Returns the number of bytes read. */
-function pushNumber(vm: LuaVm, state: number, item: Item, data: string, at: number): number {
-  vm.lua.lua_pushnumber(state, numberOf(item, data.slice(at, at + item.size)));
+function pushNumber(vm: LuaVm, state: number, item: FormatItem, data: string, at: number): number {
+  vm.lua.lua_pushnumber(state, decodeNumber(item, data.slice(at, at + item.size)));
   return item.size;
 }
 
 /** Returns the number of bytes read. */
-function pushText(vm: LuaVm, state: number, item: Item, data: string, at: number): number {
+function pushText(vm: LuaVm, state: number, item: FormatItem, data: string, at: number): number {
   if (item.option === 's') {
     const end = data.indexOf('\0', at);
     if (end < 0) vm.raise(state, 'unfinished string in data');
@@ -196,7 +197,7 @@ function pushText(vm: LuaVm, state: number, item: Item, data: string, at: number
 }
 
 function size(vm: LuaVm, state: number): number {
-  const format = new Format(vm, state, 'size');
+  const format = new FormatParser(vm, state, 'size');
   let at = 0;
   for (let item = format.next(at); item !== null; item = format.next(at)) {
     if (item.size === 0) {
@@ -209,7 +210,7 @@ function size(vm: LuaVm, state: number): number {
   return 1;
 }
 
-function numberBytes(item: Item, value: number): string {
+function numberBytes(item: FormatItem, value: number): string {
   const { option, size, little } = item;
   if (option === 'f' || option === 'd') {
     if (option === 'f') scratch.setFloat32(0, value, little);
@@ -234,7 +235,7 @@ function integerBytes(value: number, size: number, little: boolean): string {
   return (little ? bytes : bytes.reverse()).join('');
 }
 
-function numberOf(item: Item, bytes: string): number {
+function decodeNumber(item: FormatItem, bytes: string): number {
   const { option, size, little } = item;
   if (option === 'f' || option === 'd') {
     for (let i = 0; i < size; i++) scratch.setUint8(i, bytes.charCodeAt(i));

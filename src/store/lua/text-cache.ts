@@ -4,25 +4,25 @@
 
 import { latin1 } from '../../base/latin1.js';
 
-const ENTRIES = 256;
+const CACHE_SIZE = 256;
 const ENTRY_WORDS = 16;
 
-interface Views {
+interface MemoryViews {
   readonly bytes: Buffer;
   readonly words: Int32Array;
 }
 
 export class TextCache {
-  readonly #texts: string[] = Array.from({ length: ENTRIES }, () => '');
+  readonly #texts: string[] = Array.from({ length: CACHE_SIZE }, () => '');
   /** For each text: one word with its length and its last 0 to 3 bytes, then its whole words. */
-  readonly #words = new Int32Array(ENTRIES * ENTRY_WORDS);
+  readonly #words = new Int32Array(CACHE_SIZE * ENTRY_WORDS);
 
   /** `start` is a multiple of four. `hash` selects the entry. */
-  textAt({ bytes, words }: Views, start: number, length: number, hash: number): string {
+  textAt({ bytes, words }: MemoryViews, start: number, length: number, hash: number): string {
     const whole = length >> 2;
     if (whole >= ENTRY_WORDS) return bytes.latin1Slice(start, start + length);
     const cached = this.#words;
-    const entry = hash & (ENTRIES - 1);
+    const entry = hash & (CACHE_SIZE - 1);
     const from = start >> 2;
     const to = entry * ENTRY_WORDS;
     const tail = (words[from + whole]! & ((1 << (8 * (length & 3))) - 1)) | (length << 24);

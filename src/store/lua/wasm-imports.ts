@@ -11,8 +11,8 @@ import { type Meter, meterOf } from './meters.js';
 const LONGJMP = Number.POSITIVE_INFINITY;
 const ENOSYS = -52;
 const BYTES_PER_FUEL = 64;
-const PAGE = 65536;
-const GROWTH = 1.25;
+const WASM_PAGE_BYTES = 65536;
+const GROWTH_FACTOR = 1.25;
 
 export interface LuaInstance {
   readonly wasm: LuaExports;
@@ -23,7 +23,7 @@ export interface LuaInstance {
 
 type ProtectedFunction = (state: number, data: number) => void;
 
-const ENV_UNUSED = [
+const UNUSED_ENV_IMPORTS = [
   'exit',
   'strftime',
   'emscripten_date_now',
@@ -42,9 +42,9 @@ const ENV_UNUSED = [
   '_localtime_js',
   '_gmtime_js',
 ];
-const WASI_UNUSED = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'];
+const UNUSED_WASI_IMPORTS = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'];
 
-function refusing(names: readonly string[]): Record<string, unknown> {
+function enosysStubs(names: readonly string[]): Record<string, unknown> {
   return Object.fromEntries(names.map((name) => [name, () => ENOSYS]));
 }
 
@@ -57,7 +57,7 @@ export function instantiate(
   // Caches lookups in the function table, which are slow.
   const protectedFunctions: ProtectedFunction[] = [];
   const env = {
-    ...refusing(ENV_UNUSED),
+    ...enosysStubs(UNUSED_ENV_IMPORTS),
     _emscripten_throw_longjmp: () => {
       if (errorFuel > 0) fuel.set(fuel.get() - errorFuel);
       throw LONGJMP;
@@ -82,7 +82,7 @@ export function instantiate(
     emscripten_resize_heap: (bytes: number) => growTo(memory, bytes >>> 0, memoryMax),
   };
   const wasi = {
-    ...refusing(WASI_UNUSED),
+    ...enosysStubs(UNUSED_WASI_IMPORTS),
     environ_sizes_get: (count: number, size: number) => {
       const view = new DataView(wasm.memory.buffer);
       view.setUint32(count, 0, true);
@@ -109,7 +109,7 @@ function growTo(memory: LuaMemory, bytes: number, memoryMax: number): number {
   if (bytes > memoryMax) return 0;
   const present = memory.bytes.length;
   if (bytes <= present) return 1;
-  const wanted = Math.min(Math.max(bytes, present * GROWTH), memoryMax);
-  memory.grow(Math.ceil((wanted - present) / PAGE));
+  const wanted = Math.min(Math.max(bytes, present * GROWTH_FACTOR), memoryMax);
+  memory.grow(Math.ceil((wanted - present) / WASM_PAGE_BYTES));
   return 1;
 }

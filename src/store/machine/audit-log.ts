@@ -17,7 +17,7 @@ export interface AuditEntry {
   readonly items: readonly string[];
 }
 
-type Dump = readonly (readonly [ms: number, seq: number, ...items: string[]])[];
+type AuditDump = readonly (readonly [ms: number, seq: number, ...items: string[]])[];
 
 export const AUDIT_DATABASE = DATABASE_COUNT - 1;
 const ENTRIES_MAX = 10_000;
@@ -36,7 +36,7 @@ export class AuditLog implements Part {
   readonly since = AUDIT_LOG_LEVEL;
   readonly #keyspace: Keyspace;
   /** True once the cluster has reached AUDIT_LOG_LEVEL. */
-  #isOn = false;
+  #isEnabled = false;
   #entries: AuditEntry[] = [];
   #bytes = 0;
 
@@ -46,7 +46,7 @@ export class AuditLog implements Part {
 
   /** True if an internal command appends to this log rather than to the legacy stream. */
   takes(args: readonly string[], db: number): boolean {
-    return args[1] === AUDIT_KEY && this.#isOn && db === AUDIT_DATABASE;
+    return args[1] === AUDIT_KEY && this.#isEnabled && db === AUDIT_DATABASE;
   }
 
   /** Applies an `auditCommand` and returns the entry's id. `now` is replicated time in ms. */
@@ -62,9 +62,9 @@ export class AuditLog implements Part {
 
   /** Call whenever the feature level changes. `now` is replicated time in ms. */
   setLevel(level: number, now: number): void {
-    const wasOn = this.#isOn;
-    this.#isOn = level >= this.since;
-    if (this.#isOn && !wasOn) this.#importLegacyStream(now);
+    const wasOn = this.#isEnabled;
+    this.#isEnabled = level >= this.since;
+    if (this.#isEnabled && !wasOn) this.#importLegacyStream(now);
   }
 
   /** Imports and deletes the legacy stream. Skips future ids, which no node can have written. */
@@ -93,38 +93,40 @@ export class AuditLog implements Part {
   /** Returns up to `count` entries older than `before`, newest first. */
   newest(count: number, before: StreamId | null): readonly AuditEntry[] {
     const earlier =
-      before === null ? this.#all : this.#all.filter(({ id }) => isBefore(id, before));
+      before === null
+        ? this.#allEntries
+        : this.#allEntries.filter(({ id }) => isBefore(id, before));
     return earlier.slice(-count).reverse();
   }
 
   /** Returns up to `count` entries newer than `last`, oldest first. */
   after(last: StreamId, count: number): readonly AuditEntry[] {
-    return this.#all.filter(({ id }) => isBefore(last, id)).slice(0, count);
+    return this.#allEntries.filter(({ id }) => isBefore(last, id)).slice(0, count);
   }
 
   /** ID_MIN if there is no entry. */
   get lastId(): StreamId {
-    if (this.#isOn) return this.#entries.at(-1)?.id ?? ID_MIN;
-    return this.#stream?.lastEntryId ?? ID_MIN;
+    if (this.#isEnabled) return this.#entries.at(-1)?.id ?? ID_MIN;
+    return this.#legacyStream?.lastEntryId ?? ID_MIN;
   }
 
-  get #all(): readonly AuditEntry[] {
-    return this.#isOn ? this.#entries : (this.#stream?.read(ID_MIN, ID_MAX) ?? []);
+  get #allEntries(): readonly AuditEntry[] {
+    return this.#isEnabled ? this.#entries : (this.#legacyStream?.read(ID_MIN, ID_MAX) ?? []);
   }
 
-  get #stream(): StreamValue | null {
+  get #legacyStream(): StreamValue | null {
     const value = this.#keyspace.database(AUDIT_DATABASE).peek(AUDIT_KEY, 0);
     return value instanceof StreamValue ? value : null;
   }
 
   // Snapshots.
 
-  dump(): Dump {
+  dump(): AuditDump {
     return this.#entries.map(({ id, items }) => [Number(id.ms), Number(id.seq), ...items]);
   }
 
-  load(dump: Dump | undefined): void {
-    this.#isOn = dump !== undefined;
+  load(dump: AuditDump | undefined): void {
+    this.#isEnabled = dump !== undefined;
     this.#entries = [];
     this.#bytes = 0;
     for (const [ms, seq, ...items] of dump ?? []) this.#append({ id: { ms, seq }, items });

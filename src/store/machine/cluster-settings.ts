@@ -18,26 +18,26 @@ export class ClusterSettings implements ScriptLimits {
   /** Called after each change or snapshot load. */
   onChange: () => void = () => {};
   /** Explicitly set values. Defaults are not replicated: other versions may have more settings. */
-  #texts: ReadonlyMap<string, string> = new Map();
-  luaTimeLimit = this.#number(LUA_TIME_LIMIT);
+  #explicitValues: ReadonlyMap<string, string> = new Map();
+  luaTimeLimit = this.#numericValue(LUA_TIME_LIMIT);
   /** Must be equal on all members. Tests lower it. */
   luaTimeLimitMin = 1000;
   /** Shared with the keyspace and updated in place. */
-  readonly limits: PackingLimits = packingLimits((name) => this.#number(name));
+  readonly limits: PackingLimits = packingLimits((name) => this.#numericValue(name));
 
   /** True if no setting was ever changed. */
   get areInitial(): boolean {
-    return this.#texts.size === 0;
+    return this.#explicitValues.size === 0;
   }
 
   /** As CONFIG GET shows it. */
   text(name: string): string {
-    return this.#texts.get(name) ?? initialText(clusterSettings.get(name)!);
+    return this.#explicitValues.get(name) ?? initialText(clusterSettings.get(name)!);
   }
 
   /** CONFIG SET: changes all parameters or none. `pairs` alternates name and text. */
   set(pairs: readonly string[]): Reply {
-    const texts = new Map(this.#texts);
+    const texts = new Map(this.#explicitValues);
     for (let at = 0; at < pairs.length; at += 2) {
       const [name, text = ''] = pairs.slice(at, at + 2) as [string, string?];
       const value = readClusterSetting(name, text);
@@ -50,20 +50,20 @@ export class ClusterSettings implements ScriptLimits {
   }
 
   dump(): readonly NamedText[] {
-    return [...this.#texts];
+    return [...this.#explicitValues];
   }
 
   load(texts: readonly NamedText[]): void {
-    this.#texts = new Map(texts);
-    this.luaTimeLimit = this.#number(LUA_TIME_LIMIT);
+    this.#explicitValues = new Map(texts);
+    this.luaTimeLimit = this.#numericValue(LUA_TIME_LIMIT);
     Object.assign(
       this.limits,
-      packingLimits((name) => this.#number(name)),
+      packingLimits((name) => this.#numericValue(name)),
     );
     this.onChange();
   }
 
-  #number(name: string): number {
+  #numericValue(name: string): number {
     return Number(readClusterSetting(name, this.text(name)));
   }
 }

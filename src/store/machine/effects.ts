@@ -31,13 +31,12 @@ export interface EffectsListener {
 export class EffectRecorder implements KeyspaceListener {
   readonly #keyspace: Keyspace;
   readonly #listener: EffectsListener;
-  /** The effects of the current write so far. */
-  #propagated: PropagatedCommand[] = [];
+  #pendingCommands: PropagatedCommand[] = [];
   /** Keys changed by the current command, or outside any command. */
-  #keys: ChangedKey[] = [];
+  #changedKeys: ChangedKey[] = [];
   /** The value of `keyspace.dirty` up to which changes have been propagated. */
-  #dirty = 0;
-  #depth = 0;
+  #propagatedChangeCount = 0;
+  #commandDepth = 0;
 
   constructor(keyspace: Keyspace, listener: EffectsListener) {
     this.#keyspace = keyspace;
@@ -59,30 +58,30 @@ export class EffectRecorder implements KeyspaceListener {
       const cause =
         event === 'expired' ? 'expire' : event === 'evicted' ? 'eviction' : 'server-del';
       this.#propagate([this.#listener.deletionFor(cause), key], db);
-      this.#dirty++;
+      this.#propagatedChangeCount++;
     } else if (event === 'hexpired') {
-      this.#dirty++;
+      this.#propagatedChangeCount++;
     } else if (event !== 'new') {
-      this.#keys.push({ db, key });
+      this.#changedKeys.push({ db, key });
     }
   }
 
   databaseChanged(): void {
-    if (this.#depth === 0) this.#listener.lost('the data of this node was replaced');
+    if (this.#commandDepth === 0) this.#listener.lost('the data of this node was replaced');
   }
 
   /** Runs a change that may affect any key, without forcing a full resync. */
   withoutResync(run: () => Reply): Reply {
-    this.#depth++;
+    this.#commandDepth++;
     const reply = run();
-    this.#depth--;
+    this.#commandDepth--;
     return reply;
   }
 
   /** Call before each command of a write, including commands in scripts. */
   begin({ keys }: Command, { db, now }: CommandContext, args: readonly string[]): void {
-    this.#depth++;
-    this.#dirty = this.#keyspace.dirty;
+    this.#commandDepth++;
+    this.#propagatedChangeCount = this.#keyspace.dirty;
     // Replicas do not expire keys themselves, so delete expired keys there first.
     for (const { at } of keysOf(keys, args)) {
       // The number of arguments has not been checked yet.
@@ -93,18 +92,18 @@ export class EffectRecorder implements KeyspaceListener {
   }
 
   end(command: Command, context: CommandContext, args: readonly string[], reply: Reply): void {
-    this.#depth--;
+    this.#commandDepth--;
     const { keys, effects } = command;
     const isKeyless = effects !== null && keys.every(({ use }) => use === 'not_key');
     const propagates = isKeyless
       ? !(reply instanceof ErrorReply)
-      : this.#keyspace.dirty !== this.#dirty && !command.flags.includes('readonly');
-    const changed = this.#keys;
-    this.#keys = [];
-    this.#dirty = this.#keyspace.dirty;
+      : this.#keyspace.dirty !== this.#propagatedChangeCount && !command.flags.includes('readonly');
+    const changed = this.#changedKeys;
+    this.#changedKeys = [];
+    this.#propagatedChangeCount = this.#keyspace.dirty;
     if (!propagates) return;
     const propagate: Propagate = (propagated, db = context.db) => this.#propagate(propagated, db);
-    this.#guard(command.name, () => {
+    this.#runOrResync(command.name, () => {
       const deletion = this.#listener.deletionFor('server-del');
       (effects ?? defaultEffects(command))(
         { context, args, reply, keys: changed, deletion },
@@ -115,30 +114,30 @@ export class EffectRecorder implements KeyspaceListener {
 
   /** Propagates an entry's expirations one by one, since they need not be atomic. */
   endExpiry(): void {
-    for (const command of this.#propagated) this.#listener.changed([command]);
-    this.#propagated = [];
+    for (const command of this.#pendingCommands) this.#listener.changed([command]);
+    this.#pendingCommands = [];
   }
 
   /** Flushes the effects of a write, or of the start of an entry. `now` is replicated time. */
   endWrite(now: number): void {
-    if (this.#keys.length > 0) {
-      const changed = this.#keys;
-      this.#keys = [];
-      this.#guard('', () =>
+    if (this.#changedKeys.length > 0) {
+      const changed = this.#changedKeys;
+      this.#changedKeys = [];
+      this.#runOrResync('', () =>
         propagateValues(changed, now, (args, db) => this.#propagate(args, db!)),
       );
     }
-    if (this.#propagated.length === 0) return;
-    this.#listener.changed(this.#propagated);
-    this.#propagated = [];
+    if (this.#pendingCommands.length === 0) return;
+    this.#listener.changed(this.#pendingCommands);
+    this.#pendingCommands = [];
   }
 
   #propagate(args: readonly string[], db: Database): void {
-    this.#propagated.push({ db: db.index, args });
+    this.#pendingCommands.push({ db: db.index, args });
   }
 
   /** A failure forces a full resync. The work is not counted, since other members skip it. */
-  #guard(name: string, run: () => void): void {
+  #runOrResync(name: string, run: () => void): void {
     const { units } = work;
     try {
       run();

@@ -9,11 +9,10 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import type { Part } from './parts.js';
 
-/** Runs a command of the source in a database. */
-type RunForeign = (args: readonly string[], db: number) => Reply;
+type RunImportedCommand = (args: readonly string[], db: number) => Reply;
 
 /** The stream id during the initial copy, when offsets count batches. */
-const COPY = 'copy';
+const INITIAL_COPY = 'copy';
 
 const NO_SUCH_IMPORT = new ErrorReply(
   'IMPORTGONE there is no such import: it has ended, or another began',
@@ -27,12 +26,12 @@ export class Import implements ImportHost, Part {
   level = BASE_LEVEL;
   readonly #keyspace: Keyspace;
   readonly #commands: Catalogue;
-  readonly #run: RunForeign;
+  readonly #runCommand: RunImportedCommand;
 
-  constructor(keyspace: Keyspace, commands: Catalogue, run: RunForeign) {
+  constructor(keyspace: Keyspace, commands: Catalogue, run: RunImportedCommand) {
     this.#keyspace = keyspace;
     this.#commands = commands;
-    this.#run = run;
+    this.#runCommand = run;
   }
 
   /** Reserves every empty database, in case the source starts to use more of them. */
@@ -50,8 +49,8 @@ export class Import implements ImportHost, Part {
       const why = size === undefined ? 'does not exist here' : `has ${size} keys here`;
       return new ErrorReply(`ERR database ${used} ${why}: it must be empty to take an import`);
     }
-    this.#empty();
-    this.load({ id, source, stream: COPY, offset: 0, db: 0, databases: free, fault: '' });
+    this.#flushDatabases();
+    this.load({ id, source, stream: INITIAL_COPY, offset: 0, db: 0, databases: free, fault: '' });
     return OK;
   }
 
@@ -68,7 +67,7 @@ export class Import implements ImportHost, Part {
       return new ErrorReply(`IMPORTOFFSET the import is at ${status.offset}, not at ${from}`);
     }
     this.#setImporting(false);
-    const failed = this.#execute(commands, status);
+    const failed = this.#executeBatch(commands, status);
     this.#setImporting(true);
     if (failed !== null) {
       const fault = `the import has to begin anew: ${failed}`;
@@ -80,7 +79,7 @@ export class Import implements ImportHost, Part {
   }
 
   /** Why the command cannot run here; null if it can. */
-  #refusal({ args, db }: ImportedCommand, { databases }: ImportStatus): string | null {
+  #rejectionReason({ args, db }: ImportedCommand, { databases }: ImportStatus): string | null {
     const name = `'${args[0]!.slice(0, 128)}'`;
     const command = this.#commands.find(args);
     if (command === null || command.level > this.level) {
@@ -95,12 +94,12 @@ export class Import implements ImportHost, Part {
   }
 
   /** Stops at the first failing command and returns its error; null on success. */
-  #execute(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
+  #executeBatch(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
     for (const command of commands) {
-      const refusal = this.#refusal(command, status);
+      const refusal = this.#rejectionReason(command, status);
       if (refusal !== null) return refusal;
       const { args, db } = command;
-      const reply = this.#run(args, db);
+      const reply = this.#runCommand(args, db);
       if (reply instanceof ErrorReply) return `'${args[0]!.slice(0, 128)}' failed: ${reply.text}`;
     }
     return null;
@@ -114,7 +113,7 @@ export class Import implements ImportHost, Part {
 
   end(id: string, offset: number): Reply {
     if (this.status?.id !== id) return NO_SUCH_IMPORT;
-    if (this.status.offset !== offset || this.status.stream === COPY) {
+    if (this.status.offset !== offset || this.status.stream === INITIAL_COPY) {
       return new ErrorReply(
         `IMPORTOFFSET the import is at ${this.status.offset}, not at ${offset}`,
       );
@@ -125,7 +124,7 @@ export class Import implements ImportHost, Part {
 
   cancel(): Reply {
     if (this.status === null) return NO_SUCH_IMPORT;
-    this.#empty();
+    this.#flushDatabases();
     this.load(null);
     return OK;
   }
@@ -140,7 +139,7 @@ export class Import implements ImportHost, Part {
     this.#setImporting(true);
   }
 
-  #empty(): void {
+  #flushDatabases(): void {
     const databases = this.status?.databases ?? [];
     this.#keyspace.flush(databases.map((index) => this.#keyspace.database(index)));
   }

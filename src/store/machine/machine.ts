@@ -73,14 +73,14 @@ export interface MachineState {
   readonly parts: Readonly<Record<string, unknown>>;
 }
 
-const NO_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
+const DISCARD_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
 const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
-const SKIPPED = new ErrorReply(
+const ENTRY_SKIPPED = new ErrorReply(
   'ERR The operator skipped the log entry of this command; it was not executed',
 );
 const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
 /** The scripts and functions of a machine without an interpreter. */
-const NO_SCRIPTS: readonly Part[] = [
+const EMPTY_SCRIPT_PARTS: readonly Part[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
   { name: 'script-groups', since: BOUNDED_STATE_LEVEL, dump: () => [0, 0], load: () => {} },
   { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
@@ -142,12 +142,12 @@ export class Machine {
   };
   #readObserver: ReadObserver | null = null;
   /** Reports the effects of writes to Redis replicas; null while there is no listener. */
-  #effects: EffectRecorder | null = null;
-  readonly #self: OriginIdentity;
+  #effectRecorder: EffectRecorder | null = null;
+  readonly #localOrigin: OriginIdentity;
   readonly #commands: Catalogue;
   readonly #levelMax: number;
   readonly #origins = new Origins();
-  readonly #forwarded: ForwardedChanges;
+  readonly #forwardedChanges: ForwardedChanges;
   readonly #parts: readonly Part[];
   readonly #reader = new PayloadReader();
   readonly #writeContext: ExecutionContext;
@@ -167,13 +167,13 @@ export class Machine {
     commands: Catalogue = dataCommands,
     levelMax = FEATURE_LEVEL,
   ) {
-    this.#self = self;
+    this.#localOrigin = self;
     this.#commands = commands;
     this.#levelMax = levelMax;
     this.users = new Users(commands);
     this.scripting = interpreter === null ? null : this.#makeScripting(interpreter);
     const { keyspace, settings, users } = this;
-    this.imports = new Import(keyspace, commands, (args, db) => this.#runForeign(args, db));
+    this.imports = new Import(keyspace, commands, (args, db) => this.#runImported(args, db));
     const { imports, scripting } = this;
     this.#writeContext = new ExecutionContext(keyspace, scripting, settings, users, imports);
     this.#writeContext.publish = (channel, message, toShard) => {
@@ -190,18 +190,18 @@ export class Machine {
     Object.assign(this.#readContext, { stop });
     const scripts =
       scripting === null
-        ? NO_SCRIPTS
+        ? EMPTY_SCRIPT_PARTS
         : [scripting, scripting.cache.groupSizes, scripting.functions];
     this.slots = new Slots(
       keyspace,
       new CommonState(settings, users, scripting?.functions ?? null),
     );
-    this.#forwarded = new ForwardedChanges({
+    this.#forwardedChanges = new ForwardedChanges({
       slots: this.slots,
       users,
       functions: scripting?.functions ?? null,
       catalogue: commands,
-      run: (args) => this.#run(args),
+      run: (args) => this.#applyCommand(args),
     });
     const level: Part = {
       name: 'level',
@@ -227,7 +227,7 @@ export class Machine {
     const payload = Buffer.from(JSON.stringify({ roster: { level: this.#levelMax } }));
     const { time, appliedIndex } = this;
     const position = { index: appliedIndex + 1, term: 1, time, seed: 0, outOfMemory: false };
-    this.apply({ ...position, kind: 'config', runs: [], payload }, NO_RESULTS);
+    this.apply({ ...position, kind: 'config', runs: [], payload }, DISCARD_RESULTS);
   }
 
   on<Name extends keyof MachineEvents>(event: Name, listener: MachineEvents[Name]): void {
@@ -244,42 +244,39 @@ export class Machine {
 
   /** Sets the listener for the effects of writes. Null removes it. */
   setEffectsListener(listener: EffectsListener | null): void {
-    this.#effects?.stop();
-    this.#effects = listener === null ? null : new EffectRecorder(this.keyspace, listener);
+    this.#effectRecorder?.stop();
+    this.#effectRecorder = listener === null ? null : new EffectRecorder(this.keyspace, listener);
   }
 
   /** Applies the next entry. `sink` gets the replies to writes of this incarnation of this node. */
   apply(record: LogRecord, sink: ResultSink): void {
-    this.#begin(record);
+    this.#beginEntry(record);
     this.keyspace.deleteExpired(this.time, RECLAIM_PER_ENTRY);
-    this.#effects?.endExpiry();
+    this.#effectRecorder?.endExpiry();
     if (record.kind === 'config') this.#applyConfig(record);
-    this.#effects?.endWrite(this.time);
+    this.#effectRecorder?.endWrite(this.time);
     if (record.kind !== 'batch') return;
     for (const run of record.runs) this.writes += run.count;
     // Reset the counter so that all members count alike: large values would lose precision.
     work.units = 0;
     this.#reader.reset(record.payload);
     this.#writeContext.begin(this.time, this.time, record.seed, 0);
-    this.#limitWrites(record);
+    this.#setMemoryLimits(record);
     for (const run of record.runs) this.#applyRun(run, sink);
     assert(this.#reader.isAtEnd(), 'an entry has the writes its runs count');
     this.work += work.units;
   }
 
-  /**
-   * Skips an entry that cannot be applied. Its writes count as processed, so their origins do not
-   * resend them.
-   */
+  /** Skips an entry that cannot be applied. Its writes count as done, so they are not resent. */
   skip(record: LogRecord, sink: ResultSink): void {
-    this.#begin(record);
+    this.#beginEntry(record);
     for (const run of record.runs) {
-      const own = this.#isOwn(run);
+      const own = this.#isLocalOrigin(run);
       const origin = this.#origins.open(run.node, run.incarnation);
       for (let seq = run.firstSeq; seq < run.firstSeq + run.count; seq++) {
         if (!(origin?.admit(seq) && own)) continue;
         sink.beforeApply(seq);
-        sink.applied(seq, SKIPPED);
+        sink.applied(seq, ENTRY_SKIPPED);
       }
     }
   }
@@ -407,7 +404,7 @@ export class Machine {
     for (const listener of this.#listeners.denied) listener(...denied);
   }
 
-  #begin(record: LogRecord): void {
+  #beginEntry(record: LogRecord): void {
     assert(record.index === this.appliedIndex + 1, 'entries are applied in order, once');
     this.appliedIndex = record.index;
     this.appliedTerm = record.term;
@@ -415,19 +412,19 @@ export class Machine {
     this.keyspace.beginEntry(record.index);
   }
 
-  #limitWrites({ outOfMemory, memoryLimits }: LogRecord): void {
+  #setMemoryLimits({ outOfMemory, memoryLimits }: LogRecord): void {
     const limits = this.level >= MEMORY_LIMITS_LEVEL ? (memoryLimits ?? null) : null;
     this.#entryIsOutOfMemory = outOfMemory;
     this.#writeContext.memory.limits = limits;
     if (limits !== null && !outOfMemory) this.lastHardLimit = limits.hard;
   }
 
-  #isOwn({ node, incarnation }: OriginRun): boolean {
-    return node === this.#self.node && incarnation === this.#self.incarnation;
+  #isLocalOrigin({ node, incarnation }: OriginRun): boolean {
+    return node === this.#localOrigin.node && incarnation === this.#localOrigin.incarnation;
   }
 
   #applyRun(run: OriginRun, sink: ResultSink): void {
-    const own = this.#isOwn(run);
+    const own = this.#isLocalOrigin(run);
     const origin = this.#origins.open(run.node, run.incarnation);
     const user = this.users.authorOf(run);
     this.#user = user;
@@ -443,7 +440,7 @@ export class Machine {
       budget?.begin();
       const reply = this.#applyWrite(run, fresh && !isGone);
       budget?.end();
-      this.#effects?.endWrite(this.time);
+      this.#effectRecorder?.endWrite(this.time);
       if (own && fresh) sink.applied(seq, isGone ? NO_USER : reply);
     }
     this.appliesForeign = false;
@@ -454,9 +451,9 @@ export class Machine {
     const command = this.#reader.nextWrite(run.watchIndex > 0);
     const untouched = run.watchIndex === 0 || this.#isUntouchedSince(run.watchIndex);
     const runs = wanted && untouched;
-    if (command !== null) return runs ? this.#run(command) : null;
+    if (command !== null) return runs ? this.#applyCommand(command) : null;
     // A transaction is refused as a whole, as when EXEC is refused before it enters the log.
-    const refused = runs ? this.#refusalOfTransaction() : null;
+    const refused = runs ? this.#transactionError() : null;
     const replies = this.#applyTransaction(runs && refused === null);
     if (refused !== null) return refused;
     return untouched ? replies : NULL_ARRAY;
@@ -477,12 +474,12 @@ export class Machine {
     const reader = this.#reader;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
       if (isSelect(args)) replies.push(OK);
-      else if (runs) replies.push(this.#run(args, true));
+      else if (runs) replies.push(this.#applyCommand(args, true));
     }
     return replies;
   }
 
-  #refusalOfTransaction(): ErrorReply | null {
+  #transactionError(): ErrorReply | null {
     if (this.#writeContext.outOfMemory && this.#transactionNeedsMemory()) return EXEC_OUT_OF_MEMORY;
     if (this.slots.map === null) return null;
     let refused: ErrorReply | null = null;
@@ -502,7 +499,7 @@ export class Machine {
     );
   }
 
-  #run(args: readonly string[], inExec = false): Reply {
+  #applyCommand(args: readonly string[], inExec = false): Reply {
     const context = this.#writeContext;
     const { db } = this.#reader;
     if (this.#user === null && this.audit.takes(args, db)) return this.audit.add(args, this.time);
@@ -512,7 +509,7 @@ export class Machine {
       if (args[0] === EVICT) return evict(context, args);
       if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
       if (args[0] === FORWARDED_COMMAND && this.#user === null && this.level >= FORWARDING_LEVEL) {
-        return this.#forwarded.apply(args.slice(1), this.time);
+        return this.#forwardedChanges.apply(args.slice(1), this.time);
       }
       return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
     }
@@ -521,7 +518,7 @@ export class Machine {
     }
     context.permissions = this.#user === null ? null : this.#user.permissionsAt(this.level);
     if (context.permissions !== null) {
-      const refusal = this.#refusal(context.permissions, command, args, inExec);
+      const refusal = this.#permissionError(context.permissions, command, args, inExec);
       if (refusal !== null) return refusal;
     }
     if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
@@ -546,7 +543,7 @@ export class Machine {
     // Libraries that another shard has accepted must load here too, whatever they cost.
     this.scripting?.running.budget.end();
     const run = (): Reply => this.slots.change(args, this.#writeContext);
-    return this.#effects === null ? run() : this.#effects.withoutResync(run);
+    return this.#effectRecorder === null ? run() : this.#effectRecorder.withoutResync(run);
   }
 
   /** The error that prevents a command from running on this shard; null if it may run. */
@@ -573,7 +570,7 @@ export class Machine {
     if (context.db.isImporting && command.flags.includes('write') && command.keys.length > 0) {
       return IMPORT_IN_PROGRESS;
     }
-    const effects = context === this.#writeContext ? this.#effects : null;
+    const effects = context === this.#writeContext ? this.#effectRecorder : null;
     if (effects === null) return execute(command, context, args, this.#onBug);
     effects.begin(command, context, args);
     const reply = execute(command, context, args, this.#onBug);
@@ -582,7 +579,7 @@ export class Machine {
   }
 
   /** Runs at time 0, because the import source decides what has expired and sends its own times. */
-  #runForeign(args: readonly string[], db: number): Reply {
+  #runImported(args: readonly string[], db: number): Reply {
     const context = this.#writeContext;
     const { db: before, now } = context;
     const clock = this.level < CHECKED_IMPORT_LEVEL ? 0 : now;
@@ -593,7 +590,7 @@ export class Machine {
   }
 
   /** The user may have been changed after the node that received the command accepted it. */
-  #refusal(
+  #permissionError(
     user: Permissions,
     command: Command,
     args: readonly string[],

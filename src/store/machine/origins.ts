@@ -34,14 +34,14 @@ export type OriginsDump = readonly { node: string; incarnation: number; lastSeq:
 
 export class Origins {
   readonly name = 'origins';
-  readonly #rows = new Map<string, OriginRow>();
+  readonly #rowsByNode = new Map<string, OriginRow>();
 
   /** The row of the incarnation; null for an earlier one, whose writes no longer run. */
   open(node: string, incarnation: number): OriginRow | null {
-    const row = this.#rows.get(node);
+    const row = this.#rowsByNode.get(node);
     if (row === undefined) {
       const fresh = new OriginRow(incarnation, 0);
-      this.#rows.set(node, fresh);
+      this.#rowsByNode.set(node, fresh);
       return fresh;
     }
     if (incarnation < row.incarnation) return null;
@@ -54,20 +54,20 @@ export class Origins {
 
   /** The last sequence number applied for the incarnation; 0 for none. */
   lastSeq(node: string, incarnation: number): number {
-    const row = this.#rows.get(node);
+    const row = this.#rowsByNode.get(node);
     return row !== undefined && row.incarnation === incarnation ? row.lastSeq : 0;
   }
 
   dump(): OriginsDump {
-    return [...this.#rows]
+    return [...this.#rowsByNode]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([node, row]) => ({ node, incarnation: row.incarnation, lastSeq: row.lastSeq }));
   }
 
   load(dump: OriginsDump): void {
-    this.#rows.clear();
+    this.#rowsByNode.clear();
     for (const { node, incarnation, lastSeq } of dump) {
-      this.#rows.set(node, new OriginRow(incarnation, lastSeq));
+      this.#rowsByNode.set(node, new OriginRow(incarnation, lastSeq));
     }
   }
 }

@@ -19,7 +19,7 @@ const SLICE_BYTES_MIN = 2048;
 
 const MULTI = encodeCommand(['MULTI']);
 const EXEC = encodeCommand(['EXEC']);
-const SELECTS: readonly Buffer[] = Array.from({ length: DATABASE_COUNT }, (_, db) =>
+const SELECT_COMMANDS: readonly Buffer[] = Array.from({ length: DATABASE_COUNT }, (_, db) =>
   encodeCommand(['SELECT', String(db)]),
 );
 
@@ -75,7 +75,7 @@ export function gatherPayload(writes: readonly WriteBytes[], firstSeq: number): 
       end = write.end;
     } else {
       if (chunk !== null) slices.push(chunk.subarray(start, end));
-      if (write.db !== db) slices.push(SELECTS[write.db]!);
+      if (write.db !== db) slices.push(SELECT_COMMANDS[write.db]!);
       chunk = write.chunk;
       start = write.start;
       end = write.end;
@@ -90,7 +90,7 @@ export function gatherPayload(writes: readonly WriteBytes[], firstSeq: number): 
     }
   }
   if (chunk !== null) slices.push(chunk.subarray(start, end));
-  if (db !== 0) slices.push(SELECTS[0]!);
+  if (db !== 0) slices.push(SELECT_COMMANDS[0]!);
   let bytes = 0;
   for (const slice of slices) bytes += slice.length;
   const joins = slices.length > 1 && bytes < slices.length * SLICE_BYTES_MIN;
@@ -109,7 +109,7 @@ export function encodeTransaction(
   return Buffer.concat([
     ...(watched === null ? [] : [encodeCommand(['WATCH', ...watched])]),
     MULTI,
-    ...(select === null ? [] : [SELECTS[select]!]),
+    ...(select === null ? [] : [SELECT_COMMANDS[select]!]),
     ...commands,
     EXEC,
   ]);
@@ -142,13 +142,13 @@ export class PayloadReader {
       this.watch = args;
       args = this.#commands.next();
     }
-    return isWord(args[0]!, 'multi') ? null : args;
+    return equalsIgnoreCase(args[0]!, 'multi') ? null : args;
   }
 
   /** Returns the transaction's next command, or null at EXEC. A SELECT also updates `db`. */
   nextInTransaction(): readonly string[] | null {
     const args = this.#commands.next();
-    if (isWord(args[0]!, 'exec')) return null;
+    if (equalsIgnoreCase(args[0]!, 'exec')) return null;
     if (isSelect(args)) this.db = Number(args[1]);
     return args;
   }
@@ -186,10 +186,10 @@ export class PayloadReader {
 }
 
 export function isSelect(args: readonly string[]): boolean {
-  return isWord(args[0]!, 'select');
+  return equalsIgnoreCase(args[0]!, 'select');
 }
 
-function isWord(word: string, lower: string): boolean {
+function equalsIgnoreCase(word: string, lower: string): boolean {
   return word.length === lower.length && word.toLowerCase() === lower;
 }
 
@@ -198,16 +198,16 @@ export function checkPayload(
   payload: Buffer,
   runs: readonly { count: number; watchIndex: number }[],
 ): string | null {
-  return new Checker(payload).check(runs);
+  return new PayloadValidator(payload).check(runs);
 }
 
 /** Checks the grammar without allocating a string per argument. Never throws. */
-class Checker {
+class PayloadValidator {
   readonly #bytes: Buffer;
-  #at = 0;
+  #offset = 0;
   /** The lower-case name of the last command; empty if too long to be a keyword. */
-  #word = '';
-  #argument = '';
+  #commandName = '';
+  #selectArgument = '';
   #db = '0';
 
   constructor(payload: Buffer) {
@@ -217,66 +217,67 @@ class Checker {
   check(runs: readonly { count: number; watchIndex: number }[]): string | null {
     for (const run of runs) {
       for (let i = 0; i < run.count; i++) {
-        if (!this.#write(run.watchIndex > 0)) return `payload damaged near byte ${this.#at}`;
+        if (!this.#checkWrite(run.watchIndex > 0))
+          return `payload damaged near byte ${this.#offset}`;
       }
     }
-    while (this.#at < this.#bytes.length) {
-      if (!this.#command() || this.#word !== 'select')
+    while (this.#offset < this.#bytes.length) {
+      if (!this.#skipCommand() || this.#commandName !== 'select')
         return 'payload has more writes than its runs';
     }
     return this.#db === '0' ? null : 'payload does not end in database 0';
   }
 
-  #write(guarded: boolean): boolean {
+  #checkWrite(guarded: boolean): boolean {
     do {
-      if (!this.#command()) return false;
-    } while (this.#word === 'select');
+      if (!this.#skipCommand()) return false;
+    } while (this.#commandName === 'select');
     if (guarded) {
-      const watches = this.#word === 'watch';
-      if (!watches || !this.#command() || this.#word !== 'multi') return false;
+      const watches = this.#commandName === 'watch';
+      if (!watches || !this.#skipCommand() || this.#commandName !== 'multi') return false;
     }
-    return this.#word === 'multi' ? this.#transaction() : this.#word !== 'exec';
+    return this.#commandName === 'multi' ? this.#checkTransaction() : this.#commandName !== 'exec';
   }
 
   /** Checks the commands after MULTI, up to EXEC. */
-  #transaction(): boolean {
-    while (this.#command()) {
-      if (this.#word === 'exec') return true;
-      if (this.#word === 'multi' || this.#word === 'watch') return false;
+  #checkTransaction(): boolean {
+    while (this.#skipCommand()) {
+      if (this.#commandName === 'exec') return true;
+      if (this.#commandName === 'multi' || this.#commandName === 'watch') return false;
     }
     return false;
   }
 
   /** Skips one command. False if there is none, or if it selects an invalid database. */
-  #command(): boolean {
-    const count = this.#length(42);
+  #skipCommand(): boolean {
+    const count = this.#readLength(42);
     if (count < 1 || count > ARGUMENTS_MAX) return false;
     for (let i = 0; i < count; i++) {
-      const length = this.#length(36);
-      const end = this.#at + length;
+      const length = this.#readLength(36);
+      const end = this.#offset + length;
       if (length < 0 || end + 2 > this.#bytes.length) return false;
-      if (i === 0) this.#word = length <= 6 ? this.#text(end).toLowerCase() : '';
-      if (i === 1 && this.#word === 'select') this.#argument = this.#text(end);
-      this.#at = end + 2;
+      if (i === 0) this.#commandName = length <= 6 ? this.#textUpTo(end).toLowerCase() : '';
+      if (i === 1 && this.#commandName === 'select') this.#selectArgument = this.#textUpTo(end);
+      this.#offset = end + 2;
     }
-    if (this.#word !== 'select') return true;
-    this.#db = this.#argument;
+    if (this.#commandName !== 'select') return true;
+    this.#db = this.#selectArgument;
     return count === 2 && /^(?:\d|1[0-5])$/.test(this.#db);
   }
-  #text(end: number): string {
-    return this.#bytes.latin1Slice(this.#at, Math.min(end, this.#at + 16));
+  #textUpTo(end: number): string {
+    return this.#bytes.latin1Slice(this.#offset, Math.min(end, this.#offset + 16));
   }
 
   /** Reads `*n` or `$n`; -1 when it is not one. */
-  #length(marker: number): number {
+  #readLength(marker: number): number {
     const bytes = this.#bytes;
-    if (bytes[this.#at] !== marker) return -1;
+    if (bytes[this.#offset] !== marker) return -1;
     let value = 0;
-    let at = this.#at + 1;
+    let at = this.#offset + 1;
     for (let digits = 0; digits < 10; digits++) {
       const byte = bytes[at];
       if (byte === 13 && digits > 0 && bytes[at + 1] === 10) {
-        this.#at = at + 2;
+        this.#offset = at + 2;
         return value;
       }
       if (byte === undefined || byte < 48 || byte > 57) return -1;

@@ -7,10 +7,10 @@ import {
 } from '../server/sharding/cluster-view.js';
 import { gauge, type MetricRow } from './metric-row.js';
 
-type Field = keyof ReturnType<typeof clusterInfo>;
+type ClusterInfoField = keyof ReturnType<typeof clusterInfo>;
 
 /** Like redis_exporter, it reports no value outside Cluster mode. */
-function infoRow(field: Field, help: string, name = `redis_${field}`): MetricRow {
+function infoMetric(field: ClusterInfoField, help: string, name = `redis_${field}`): MetricRow {
   return {
     name,
     help,
@@ -27,21 +27,21 @@ export const CLUSTER_ROWS: readonly MetricRow[] = [
   gauge('redis_cluster_enabled', '1: this node answers clients in Cluster mode', ({ server }) =>
     Number(isInClusterMode(server)),
   ),
-  infoRow('cluster_state', '1: CLUSTER INFO reports ok'),
-  infoRow('cluster_slots_assigned', 'Slots that have an owner'),
-  infoRow('cluster_slots_ok', 'Slots whose shard is available'),
-  infoRow('cluster_slots_pfail', 'Always 0: unavailable slots count as failed'),
-  infoRow('cluster_slots_fail', 'Slots whose shard is unreachable or has no quorum'),
-  infoRow('cluster_known_nodes', 'Members of all shards'),
-  infoRow('cluster_size', 'Shards that own slots'),
-  infoRow('cluster_current_epoch', 'Current term of this shard'),
-  infoRow('cluster_my_epoch', 'Current term of this shard'),
-  infoRow(
+  infoMetric('cluster_state', '1: CLUSTER INFO reports ok'),
+  infoMetric('cluster_slots_assigned', 'Slots that have an owner'),
+  infoMetric('cluster_slots_ok', 'Slots whose shard is available'),
+  infoMetric('cluster_slots_pfail', 'Always 0: unavailable slots count as failed'),
+  infoMetric('cluster_slots_fail', 'Slots whose shard is unreachable or has no quorum'),
+  infoMetric('cluster_known_nodes', 'Members of all shards'),
+  infoMetric('cluster_size', 'Shards that own slots'),
+  infoMetric('cluster_current_epoch', 'Current term of this shard'),
+  infoMetric('cluster_my_epoch', 'Current term of this shard'),
+  infoMetric(
     'cluster_stats_messages_sent',
     'Gossip messages sent to other shards',
     'redis_cluster_messages_sent_total',
   ),
-  infoRow(
+  infoMetric(
     'cluster_stats_messages_received',
     'Gossip messages received from other shards',
     'redis_cluster_messages_received_total',

@@ -4,11 +4,11 @@
 import type { Server } from '../server/server.js';
 import type { MetricRow } from './metric-row.js';
 
-const PREFIX = 'helios:jobs:';
+const KEY_PREFIX = 'helios:jobs:';
 /** Bounds label cardinality, because any client with write access can create queues. */
 const QUEUES_MAX = 1000;
 
-const TOTALS = [
+const JOB_COUNTERS = [
   ['rivetq_jobs_enqueued_total', 'enqueued', 'Jobs added'],
   ['rivetq_jobs_leased_total', 'leased', 'Jobs leased to workers'],
   ['rivetq_jobs_acked_total', 'acked', 'Jobs done'],
@@ -23,24 +23,24 @@ const STATE_GAUGES = [
 ] as const;
 
 export const QUEUE_ROWS: readonly MetricRow[] = [
-  ...TOTALS.map(([name, field, help]): MetricRow => {
+  ...JOB_COUNTERS.map(([name, field, help]): MetricRow => {
     const read = (server: Server, queue: string): number => {
-      const counts = valueIn(server, `{${queue}}:counts`);
+      const counts = peekJobKey(server, `{${queue}}:counts`);
       const isHash = typeof counts === 'object' && counts.type === 'hash';
       return isHash ? Number(counts.get(field) ?? 0) : 0;
     };
-    return rowOf({ name, help, kind: 'counter' }, read);
+    return perQueueMetric({ name, help, kind: 'counter' }, read);
   }),
   ...STATE_GAUGES.map(([name, place, help]): MetricRow => {
     const read = (server: Server, queue: string): number => {
-      const jobs = valueIn(server, `{${queue}}:${place}`);
+      const jobs = peekJobKey(server, `{${queue}}:${place}`);
       return typeof jobs === 'object' && jobs.type === 'zset' ? jobs.size : 0;
     };
-    return rowOf({ name, help, kind: 'gauge' }, read);
+    return perQueueMetric({ name, help, kind: 'gauge' }, read);
   }),
 ];
 
-function rowOf(
+function perQueueMetric(
   row: Pick<MetricRow, 'name' | 'help' | 'kind'>,
   read: (server: Server, queue: string) => number,
 ): MetricRow {
@@ -53,11 +53,11 @@ function rowOf(
 }
 
 function* queuesOf(server: Server): Iterable<string> {
-  const names = valueIn(server, 'queues');
+  const names = peekJobKey(server, 'queues');
   if (typeof names !== 'object' || names.type !== 'set') return;
   for (let at = 0; at < Math.min(names.size, QUEUES_MAX); at++) yield names.at(at);
 }
 
-function valueIn({ group: { machine } }: Server, name: string) {
-  return machine.keyspace.databases[0]!.peek(PREFIX + name, machine.time);
+function peekJobKey({ group: { machine } }: Server, name: string) {
+  return machine.keyspace.databases[0]!.peek(KEY_PREFIX + name, machine.time);
 }

@@ -24,13 +24,13 @@ export interface MetricRow {
   readonly read: (sample: Sample, emit: Emit) => void;
 }
 
-type Value = (sample: Sample) => number;
+type ValueReader = (sample: Sample) => number;
 
-export function gauge(name: string, help: string, value: Value): MetricRow {
+export function gauge(name: string, help: string, value: ValueReader): MetricRow {
   return { name, help, kind: 'gauge', read: (sample, emit) => emit(value(sample)) };
 }
 
-export function counter(name: string, help: string, value: Value): MetricRow {
+export function counter(name: string, help: string, value: ValueReader): MetricRow {
   return { name, help, kind: 'counter', read: (sample, emit) => emit(value(sample)) };
 }
 
@@ -38,13 +38,13 @@ export function counter(name: string, help: string, value: Value): MetricRow {
 export function textOf({ name, help, kind, read }: MetricRow, sample: Sample): string {
   const lines = [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`];
   read(sample, (value, labels = {}, part = '') => {
-    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`);
+    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`);
     const list = pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
     lines.push(`${name}${part}${list} ${value}`);
   });
   return `${lines.join('\n')}\n`;
 }
 
-function escaped(text: string): string {
+function escapeLabel(text: string): string {
   return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('"', '\\"');
 }

@@ -7,25 +7,25 @@ import type { Server } from '../server/server.js';
 import { counter, gauge, type MetricRow } from './metric-row.js';
 import { REDIS_ROWS } from './redis-rows.js';
 
-const MICROS = 1e-6;
+const SECONDS_PER_MICROSECOND = 1e-6;
 
 /** `count` covers all samples; the quantiles cover only recent samples. */
-function latency(name: string, what: string, stage: keyof Latencies): MetricRow {
+function latencySummary(name: string, what: string, stage: keyof Latencies): MetricRow {
   return {
     name,
     help: `${what}, in seconds`,
     kind: 'summary',
     read({ latencies }, emit) {
       const { p50, p99, max, count } = latencies[stage];
-      emit(p50 * MICROS, { quantile: '0.5' });
-      emit(p99 * MICROS, { quantile: '0.99' });
-      emit(max * MICROS, { quantile: '1' });
+      emit(p50 * SECONDS_PER_MICROSECOND, { quantile: '0.5' });
+      emit(p99 * SECONDS_PER_MICROSECOND, { quantile: '0.99' });
+      emit(max * SECONDS_PER_MICROSECOND, { quantile: '1' });
       emit(count, {}, '_count');
     },
   };
 }
 
-const SERVER_ROWS: readonly MetricRow[] = [
+const SERVER_METRICS: readonly MetricRow[] = [
   gauge('valkey_up', '1: the server is up', () => 1),
   gauge('valkey_uptime_in_seconds', 'Seconds since start', ({ server }) =>
     Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000),
@@ -144,7 +144,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
   ),
 ];
 
-const RAFT_ROWS: readonly MetricRow[] = [
+const RAFT_METRICS: readonly MetricRow[] = [
   gauge('helios_raft_is_leader', '1: this node is the leader', ({ status }) =>
     status.role === 'Leader' ? 1 : 0,
   ),
@@ -261,13 +261,13 @@ const RAFT_ROWS: readonly MetricRow[] = [
   gauge('helios_disk_free_bytes', 'Free space on the data disk', ({ status }) =>
     Number.isFinite(status.disk.freeBytes) ? status.disk.freeBytes : Number.NaN,
   ),
-  latency('helios_fsync_seconds', 'Time of fdatasync of the log', 'fsync'),
-  latency('helios_queue_seconds', 'Time until the leader has a write in its log', 'queue'),
-  latency('helios_replication_seconds', 'Time from append to commit', 'commit'),
-  latency('helios_apply_seconds', 'Time from commit to apply', 'apply'),
+  latencySummary('helios_fsync_seconds', 'Time of fdatasync of the log', 'fsync'),
+  latencySummary('helios_queue_seconds', 'Time until the leader has a write in its log', 'queue'),
+  latencySummary('helios_replication_seconds', 'Time from append to commit', 'commit'),
+  latencySummary('helios_apply_seconds', 'Time from commit to apply', 'apply'),
 ];
 
-const MEMBERSHIP_ROWS: readonly MetricRow[] = [
+const MEMBERSHIP_METRICS: readonly MetricRow[] = [
   gauge('helios_raft_learners', 'Members that do not vote', ({ server }) => {
     return server.group.membership().members.filter(({ role }) => role === 'learner').length;
   }),
@@ -291,7 +291,7 @@ const MEMBERSHIP_ROWS: readonly MetricRow[] = [
   },
 ];
 
-const DISK_ROWS: readonly MetricRow[] = [
+const DISK_METRICS: readonly MetricRow[] = [
   gauge(
     'helios_log_bytes',
     'Bytes of log on disk',
@@ -331,7 +331,7 @@ const DISK_ROWS: readonly MetricRow[] = [
 ];
 
 /** Cluster metrics that RivetQ dashboards use. */
-const RIVETQ_ROWS: readonly MetricRow[] = [
+const RIVETQ_METRICS: readonly MetricRow[] = [
   gauge('rivetq_cluster_nodes', 'Members', ({ server }) => {
     return server.group.membership().members.length;
   }),
@@ -360,18 +360,18 @@ const RIVETQ_ROWS: readonly MetricRow[] = [
 
 export function metricRows(server: Server): MetricRow[] {
   return [
-    ...SERVER_ROWS,
-    ...databaseRows(server),
-    ...RAFT_ROWS,
-    ...MEMBERSHIP_ROWS,
-    ...DISK_ROWS,
-    ...RIVETQ_ROWS,
+    ...SERVER_METRICS,
+    ...databaseMetrics(server),
+    ...RAFT_METRICS,
+    ...MEMBERSHIP_METRICS,
+    ...DISK_METRICS,
+    ...RIVETQ_METRICS,
     ...REDIS_ROWS,
   ];
 }
 
 /** `valkey_db0_keys` and so on: dashboards expect one metric for each database. */
-function databaseRows(server: Server): MetricRow[] {
+function databaseMetrics(server: Server): MetricRow[] {
   return server.group.machine.keyspace.databases.map((database) =>
     gauge(`valkey_db${database.index}_keys`, 'Keys in a database', () => database.size),
   );

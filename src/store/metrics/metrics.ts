@@ -17,13 +17,13 @@ import { metricRows } from './metric-rows.js';
 
 export class Metrics {
   readonly server: Server;
-  readonly #rows: readonly MetricRow[];
+  readonly #metrics: readonly MetricRow[];
   /** Holds the Node.js runtime metrics. */
   readonly #registry = new Registry();
 
   constructor(server: Server) {
     this.server = server;
-    this.#rows = [...metricRows(server), ...QUEUE_ROWS];
+    this.#metrics = [...metricRows(server), ...QUEUE_ROWS];
   }
 
   /** Adds metrics of the runtime (CPU, memory, event loop lag). Only once per process. */
@@ -43,7 +43,7 @@ export class Metrics {
     const latencies = server.group.latencies();
     const sample: Sample = { server, status, latencies, info: infoFields(server) };
     return (
-      this.#rows.map((row) => textOf(row, sample)).join('') + (await metricsText(this.#registry))
+      this.#metrics.map((row) => textOf(row, sample)).join('') + (await metricsText(this.#registry))
     );
   }
 }

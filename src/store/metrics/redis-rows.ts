@@ -5,10 +5,10 @@ import type { Server } from '../server/server.js';
 import { CLUSTER_ROWS } from './cluster-rows.js';
 import { type Emit, gauge, type Labels, type MetricRow, type Sample } from './metric-row.js';
 
-type Names = Readonly<Record<string, string>>;
+type MetricNamesByField = Readonly<Record<string, string>>;
 
 /** Maps INFO fields to metric names. */
-const GAUGES: Names = {
+const GAUGES: MetricNamesByField = {
   uptime_in_seconds: 'uptime_in_seconds',
   process_id: 'process_id',
   io_threads_active: 'io_threads_active',
@@ -90,7 +90,7 @@ const GAUGES: Names = {
 };
 
 /** CONFIG RESETSTAT resets these counters. */
-const COUNTERS: Names = {
+const COUNTERS: MetricNamesByField = {
   total_connections_received: 'connections_received_total',
   total_commands_processed: 'commands_processed_total',
   rejected_connections: 'rejected_connections_total',
@@ -111,8 +111,8 @@ const COUNTERS: Names = {
   acl_access_denied_channel: 'acl_access_denied_channel_total',
 };
 
-const MICROS = 1e-6;
-const STATES: Readonly<Record<string, number>> = { ok: 1, err: 0, up: 1, down: 0 };
+const SECONDS_PER_MICRO = 1e-6;
+const STATUS_VALUES: Readonly<Record<string, number>> = { ok: 1, err: 0, up: 1, down: 0 };
 
 /** Emits nothing if INFO lacks the field, as it does for replica fields on a leader. */
 function readField(
@@ -121,11 +121,11 @@ function readField(
 ): (sample: Sample, emit: Emit) => void {
   return (sample, emit) => {
     const value = sample.info.get(field);
-    if (value !== undefined) emit(STATES[value] ?? Number(value), labelsOf?.(sample));
+    if (value !== undefined) emit(STATUS_VALUES[value] ?? Number(value), labelsOf?.(sample));
   };
 }
 
-function fieldRows(names: Names, kind: MetricRow['kind']): MetricRow[] {
+function infoFieldMetrics(names: MetricNamesByField, kind: MetricRow['kind']): MetricRow[] {
   return Object.entries(names).map(([field, name]) => {
     return { name: `redis_${name}`, help: `INFO field ${field}`, kind, read: readField(field) };
   });
@@ -136,19 +136,19 @@ function labelsFrom({ info }: Sample, names: readonly string[]): Labels {
   return Object.fromEntries(names.map((name) => [name, String(info.get(name) ?? '')]));
 }
 
-const ROLE = ['role', 'redis_version', 'redis_build_id', 'redis_mode', 'os', 'maxmemory_policy'];
-const IDENTITY = ['tcp_port', 'run_id', 'process_id', 'master_replid'];
-const MASTER = ['master_host', 'master_port'];
+const LABELS = ['role', 'redis_version', 'redis_build_id', 'redis_mode', 'os', 'maxmemory_policy'];
+const IDENTITY_LABELS = ['tcp_port', 'run_id', 'process_id', 'master_replid'];
+const MASTER_LABELS = ['master_host', 'master_port'];
 
 /** Follower-only fields, labelled with the leader's address. */
-const MASTER_FIELDS: Names = {
+const MASTER_FIELDS: MetricNamesByField = {
   master_link_status: 'master_link_up',
   master_last_io_seconds_ago: 'master_last_io_seconds_ago',
   master_sync_in_progress: 'master_sync_in_progress',
   slave_repl_offset: 'slave_repl_offset',
 };
 
-const NODE_ROWS: readonly MetricRow[] = [
+const NODE_METRICS: readonly MetricRow[] = [
   gauge('redis_up', '1: the server is up', () => 1),
   gauge('redis_exporter_last_scrape_error', '0: the values are complete', () => 0),
   gauge('redis_start_time_seconds', 'Process start time', ({ server: { clock, stats } }) => {
@@ -158,7 +158,7 @@ const NODE_ROWS: readonly MetricRow[] = [
     name: 'redis_instance_info',
     help: '1, with facts about this node as labels',
     kind: 'gauge',
-    read: (sample, emit) => emit(1, labelsFrom(sample, [...ROLE, ...IDENTITY])),
+    read: (sample, emit) => emit(1, labelsFrom(sample, [...LABELS, ...IDENTITY_LABELS])),
   },
   {
     name: 'redis_slave_info',
@@ -167,15 +167,15 @@ const NODE_ROWS: readonly MetricRow[] = [
     read(sample, emit) {
       const readOnly = String(sample.info.get('slave_read_only'));
       const isFollower = sample.info.get('role') === 'slave';
-      if (isFollower) emit(1, { ...labelsFrom(sample, MASTER), read_only: readOnly });
+      if (isFollower) emit(1, { ...labelsFrom(sample, MASTER_LABELS), read_only: readOnly });
     },
   },
   ...Object.entries(MASTER_FIELDS).map(([field, name]): MetricRow => {
-    const read = readField(field, (sample) => labelsFrom(sample, MASTER));
+    const read = readField(field, (sample) => labelsFrom(sample, MASTER_LABELS));
     return { name: `redis_${name}`, help: `INFO field ${field}`, kind: 'gauge', read };
   }),
-  slaveRow('redis_connected_slave_offset_bytes', 'Last entry that a follower has', 'offset'),
-  slaveRow('redis_connected_slave_lag_seconds', '0 while a follower is connected', 'lag'),
+  replicaGauge('redis_connected_slave_offset_bytes', 'Last entry that a follower has', 'offset'),
+  replicaGauge('redis_connected_slave_lag_seconds', '0 while a follower is connected', 'lag'),
   gauge('redis_config_maxmemory', 'The setting maxmemory', ({ server }) => {
     return server.settings.values.maxmemory;
   }),
@@ -191,12 +191,12 @@ const NODE_ROWS: readonly MetricRow[] = [
   gauge(
     'redis_last_slow_execution_duration_seconds',
     'Run time of the newest command in SLOWLOG',
-    ({ server }) => (server.instruments.slowlog.latest(1)[0]?.micros ?? 0) * MICROS,
+    ({ server }) => (server.instruments.slowlog.latest(1)[0]?.micros ?? 0) * SECONDS_PER_MICRO,
   ),
 ];
 
 /** Extracts one number from each of the leader's `slaveN` INFO fields. */
-function slaveRow(name: string, help: string, part: 'offset' | 'lag'): MetricRow {
+function replicaGauge(name: string, help: string, part: 'offset' | 'lag'): MetricRow {
   return {
     name,
     help,
@@ -216,7 +216,11 @@ function slaveRow(name: string, help: string, part: 'offset' | 'lag'): MetricRow
 
 type Database = Server['group']['machine']['keyspace']['databases'][number];
 
-function databaseRow(name: string, help: string, read: (database: Database) => number): MetricRow {
+function databaseGauge(
+  name: string,
+  help: string,
+  read: (database: Database) => number,
+): MetricRow {
   return {
     name,
     help,
@@ -228,9 +232,9 @@ function databaseRow(name: string, help: string, read: (database: Database) => n
   };
 }
 
-const DATABASE_ROWS: readonly MetricRow[] = [
-  databaseRow('redis_db_keys', 'Keys in a database', ({ size }) => size),
-  databaseRow('redis_db_keys_expiring', 'Keys with an expiry', (one) => one.volatileSize),
+const DATABASE_METRICS: readonly MetricRow[] = [
+  databaseGauge('redis_db_keys', 'Keys in a database', ({ size }) => size),
+  databaseGauge('redis_db_keys_expiring', 'Keys with an expiry', (one) => one.volatileSize),
   {
     name: 'redis_db_avg_ttl_seconds',
     help: 'Mean time to live of keys with an expiry',
@@ -246,7 +250,7 @@ const DATABASE_ROWS: readonly MetricRow[] = [
 
 type CommandStats = Server['stats']['commands'] extends Map<string, infer Stats> ? Stats : never;
 
-function commandRow(
+function commandMetric(
   name: string,
   help: string,
   kind: MetricRow['kind'],
@@ -265,18 +269,18 @@ function commandRow(
 }
 
 const countRow = (name: string, help: string, of: (stats: CommandStats) => number): MetricRow =>
-  commandRow(name, help, 'counter', (stats, emit, cmd) => emit(of(stats), { cmd }));
+  commandMetric(name, help, 'counter', (stats, emit, cmd) => emit(of(stats), { cmd }));
 
-const COMMAND_ROWS: readonly MetricRow[] = [
+const COMMAND_METRICS: readonly MetricRow[] = [
   countRow('redis_commands_total', 'Calls by command', ({ calls }) => calls),
   countRow(
     'redis_commands_duration_seconds_total',
     'Run time by command',
-    ({ micros }) => micros * MICROS,
+    ({ micros }) => micros * SECONDS_PER_MICRO,
   ),
   countRow('redis_commands_rejected_calls_total', 'Refused calls', ({ rejected }) => rejected),
   countRow('redis_commands_failed_calls_total', 'Calls with an error', ({ failed }) => failed),
-  commandRow(
+  commandMetric(
     'redis_commands_latencies_usec',
     'Run times in microseconds by command',
     'histogram',
@@ -298,10 +302,10 @@ const COMMAND_ROWS: readonly MetricRow[] = [
 ];
 
 export const REDIS_ROWS: readonly MetricRow[] = [
-  ...NODE_ROWS,
+  ...NODE_METRICS,
   ...CLUSTER_ROWS,
-  ...DATABASE_ROWS,
-  ...COMMAND_ROWS,
-  ...fieldRows(GAUGES, 'gauge'),
-  ...fieldRows(COUNTERS, 'counter'),
+  ...DATABASE_METRICS,
+  ...COMMAND_METRICS,
+  ...infoFieldMetrics(GAUGES, 'gauge'),
+  ...infoFieldMetrics(COUNTERS, 'counter'),
 ];

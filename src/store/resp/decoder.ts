@@ -25,17 +25,17 @@ const LF = 10;
 const ZERO = 48;
 
 /** Bytes of an incomplete command that are copied at a time while its length is unknown. */
-const STEP = 1024;
+const COPY_STEP_BYTES = 1024;
 /** Bytes reserved for what follows an argument that is not the last. */
-const SLACK = 1024;
+const SLACK_BYTES = 1024;
 /** The buffer for an incomplete command grows to at most this multiple of the bytes received. */
-const GROWTH = 4;
+const GROWTH_MAX = 4;
 /** A larger array of offsets is not kept between commands. */
 const RETAINED_OFFSETS_MAX = 2048;
 /** A length with more digits is refused. */
 const DIGITS_MAX = 10;
 
-/** Sentinel results of #length(). REFUSED also sets `fault`. */
+/** Sentinel results of #parseLength(). REFUSED also sets `fault`. */
 const UNFINISHED = -1;
 const REFUSED = -2;
 const NEGATIVE = -3;
@@ -54,27 +54,24 @@ export class RequestDecoder {
 
   readonly #limits: RequestLimits;
   /** Start and end of each argument, relative to the start of the command. */
-  #offsets: Int32Array = new Int32Array(16);
+  #argOffsets: Int32Array = new Int32Array(16);
 
-  /** Bytes received; those before #at are decoded. */
+  /** Bytes received; those before #inputOffset are decoded. */
   #input: Buffer = EMPTY;
-  #at = 0;
-  /** Input queued behind #input, if any. */
-  #waiting: WaitingInput | null = null;
-  /** Reassembly buffer for an incomplete command; #filled bytes are in use. */
-  #assembly: Buffer | null = null;
-  #filled = 0;
+  #inputOffset = 0;
+  #queuedInput: WaitingInput | null = null;
+  /** Reassembly buffer for an incomplete command; #partialBytes bytes are in use. */
+  #partial: Buffer | null = null;
+  #partialBytes = 0;
 
   // How far the incomplete command has been parsed. Positions are relative to its start.
-  #position = 0;
+  #parsedBytes = 0;
   /** Announced number of arguments; 0 before the header has been read. */
-  #expected = 0;
-  /** Arguments complete so far. */
-  #done = 0;
+  #expectedArgs = 0;
+  #parsedArgs = 0;
   /** Length of the current argument; -1 until its header is parsed. */
-  #bulk = -1;
-  /** Position at which the search for a line ending resumes. */
-  #scanned = 0;
+  #pendingBulkLength = -1;
+  #lineScanOffset = 0;
   /** End of the last length line parsed. */
   #lineEnd = 0;
 
@@ -84,26 +81,26 @@ export class RequestDecoder {
 
   /** Bytes received and not yet decoded. */
   get buffered(): number {
-    return this.#input.length - this.#at + this.#filled + this.waiting;
+    return this.#input.length - this.#inputOffset + this.#partialBytes + this.waiting;
   }
 
   /** Bytes queued behind the chunk that is being decoded. */
   get waiting(): number {
-    return this.#waiting === null ? 0 : this.#waiting.bytes;
+    return this.#queuedInput === null ? 0 : this.#queuedInput.bytes;
   }
 
   /** Memory used by the incomplete command and the queued input, in bytes. */
   get reserved(): number {
-    return (this.#assembly === null ? 0 : this.#assembly.length) + this.waiting;
+    return (this.#partial === null ? 0 : this.#partial.length) + this.waiting;
   }
 
   /** Adds the next bytes of the connection. The buffer must not change afterwards. */
   feed(chunk: Buffer): void {
     if (this.#isDrained) {
       this.#input = chunk;
-      this.#at = 0;
+      this.#inputOffset = 0;
     } else {
-      this.#addWaiting(chunk);
+      this.#queueInput(chunk);
     }
   }
 
@@ -113,54 +110,52 @@ export class RequestDecoder {
    */
   absorb(lent: Buffer): boolean {
     if (!this.#isDrained) {
-      this.#addWaiting(lent);
+      this.#queueInput(lent);
       return true;
     }
-    const filled = this.#filled + lent.length;
-    const isInside = this.#assembly !== null && this.#bulk >= 0 && filled < this.#wanted();
+    const filled = this.#partialBytes + lent.length;
+    const isInside =
+      this.#partial !== null && this.#pendingBulkLength >= 0 && filled < this.#bytesNeeded();
     if (!isInside) return false;
     this.#reserve(filled);
-    lent.copy(this.#assembly!, this.#filled);
-    this.#filled = filled;
+    lent.copy(this.#partial!, this.#partialBytes);
+    this.#partialBytes = filled;
     return true;
   }
 
-  /**
-   * Finds the next command. `chunk`, `start`, `end`, `count` and `argument` are valid until the
-   * next call.
-   */
+  /** Decodes the next command. Its fields and arguments are valid until the next call. */
   next(): Decoded {
     for (;;) {
-      const found = this.#nextOfInput();
-      if (found !== NEED_MORE || this.#waiting === null) return found;
-      this.#input = this.#waiting.take();
-      this.#at = 0;
-      if (this.#waiting.bytes === 0) this.#waiting = null;
+      const found = this.#decodeInput();
+      if (found !== NEED_MORE || this.#queuedInput === null) return found;
+      this.#input = this.#queuedInput.take();
+      this.#inputOffset = 0;
+      if (this.#queuedInput.bytes === 0) this.#queuedInput = null;
     }
   }
 
-  #nextOfInput(): Decoded {
+  #decodeInput(): Decoded {
     if (this.fault !== '') return FAULT;
-    if (this.#assembly !== null) {
-      const found = this.#resume();
+    if (this.#partial !== null) {
+      const found = this.#resumePartial();
       if (found !== COMMAND || this.count > 0) return found;
     }
     const input = this.#input;
     const limit = input.length;
-    while (this.#at < limit) {
-      const begin = this.#at;
+    while (this.#inputOffset < limit) {
+      const begin = this.#inputOffset;
       const found = this.#parse(input, begin, limit);
       if (found === COMMAND) {
-        this.#at = begin + this.#position;
-        this.#finish(input, begin);
+        this.#inputOffset = begin + this.#parsedBytes;
+        this.#finishCommand(input, begin);
         if (this.count > 0) return COMMAND;
       } else {
-        if (found === NEED_MORE) this.#moveToAssembly(begin);
-        this.#release();
+        if (found === NEED_MORE) this.#savePartial(begin);
+        this.#releaseBuffers();
         return found;
       }
     }
-    this.#release();
+    this.#releaseBuffers();
     return NEED_MORE;
   }
 
@@ -168,20 +163,21 @@ export class RequestDecoder {
   takeRest(found: boolean): Buffer {
     const parts = [
       found ? this.chunk.subarray(this.start, this.end) : EMPTY,
-      this.#assembly?.subarray(0, this.#filled) ?? EMPTY,
-      this.#input.subarray(this.#at),
+      this.#partial?.subarray(0, this.#partialBytes) ?? EMPTY,
+      this.#input.subarray(this.#inputOffset),
     ];
-    while (this.#waiting !== null && this.#waiting.bytes > 0) parts.push(this.#waiting.take());
-    this.#assembly = null;
-    this.#filled = 0;
-    this.#waiting = null;
-    this.#at = this.#input.length;
+    while (this.#queuedInput !== null && this.#queuedInput.bytes > 0)
+      parts.push(this.#queuedInput.take());
+    this.#partial = null;
+    this.#partialBytes = 0;
+    this.#queuedInput = null;
+    this.#inputOffset = this.#input.length;
     return Buffer.concat(parts);
   }
 
   /** Argument `i` as latin1. */
   argument(i: number): string {
-    const offsets = this.#offsets;
+    const offsets = this.#argOffsets;
     return latin1(this.chunk, this.start + offsets[2 * i]!, this.start + offsets[2 * i + 1]!);
   }
 
@@ -195,168 +191,168 @@ export class RequestDecoder {
 
   /** Where argument `i` begins and ends in `chunk`. */
   argumentStart(i: number): number {
-    return this.start + this.#offsets[2 * i]!;
+    return this.start + this.#argOffsets[2 * i]!;
   }
 
   argumentEnd(i: number): number {
-    return this.start + this.#offsets[2 * i + 1]!;
+    return this.start + this.#argOffsets[2 * i + 1]!;
   }
 
   get #isDrained(): boolean {
-    return this.#at >= this.#input.length && this.#waiting === null;
+    return this.#inputOffset >= this.#input.length && this.#queuedInput === null;
   }
 
-  #addWaiting(bytes: Buffer): void {
+  #queueInput(bytes: Buffer): void {
     if (this.fault !== '') return;
-    this.#waiting ??= new WaitingInput();
-    this.#waiting.add(bytes);
+    this.#queuedInput ??= new WaitingInput();
+    this.#queuedInput.add(bytes);
   }
 
   /** Sets the fields for the command just parsed. `count` 0: there is nothing to execute. */
-  #finish(bytes: Buffer, begin: number): void {
+  #finishCommand(bytes: Buffer, begin: number): void {
     if (bytes[begin] === STAR) {
       this.chunk = bytes;
       this.start = begin;
-      this.end = begin + this.#position;
-      this.count = this.#done;
+      this.end = begin + this.#parsedBytes;
+      this.count = this.#parsedArgs;
     }
-    this.#position = 0;
-    this.#expected = 0;
-    this.#done = 0;
-    this.#bulk = -1;
-    this.#scanned = 0;
+    this.#parsedBytes = 0;
+    this.#expectedArgs = 0;
+    this.#parsedArgs = 0;
+    this.#pendingBulkLength = -1;
+    this.#lineScanOffset = 0;
   }
 
   /** Frees memory between commands, so that an idle connection holds none. */
-  #release(): void {
+  #releaseBuffers(): void {
     this.chunk = EMPTY;
-    if (this.#at >= this.#input.length) {
+    if (this.#inputOffset >= this.#input.length) {
       this.#input = EMPTY;
-      this.#at = 0;
+      this.#inputOffset = 0;
     }
-    if (this.#offsets.length > RETAINED_OFFSETS_MAX && this.#done === 0)
-      this.#offsets = new Int32Array(16);
+    if (this.#argOffsets.length > RETAINED_OFFSETS_MAX && this.#parsedArgs === 0)
+      this.#argOffsets = new Int32Array(16);
   }
 
   /** Copies the incomplete command at the end of the input to a buffer of its own. */
-  #moveToAssembly(begin: number): void {
+  #savePartial(begin: number): void {
     const held = this.#input.length - begin;
-    this.#assembly = EMPTY;
-    this.#filled = 0;
+    this.#partial = EMPTY;
+    this.#partialBytes = 0;
     this.#reserve(held);
-    this.#input.copy(this.#assembly, 0, begin);
-    this.#filled = held;
-    this.#at = this.#input.length;
+    this.#input.copy(this.#partial, 0, begin);
+    this.#partialBytes = held;
+    this.#inputOffset = this.#input.length;
   }
 
   /** Continues the incomplete command; copies no more bytes than it may need. */
-  #resume(): Decoded {
+  #resumePartial(): Decoded {
     for (;;) {
-      const available = this.#input.length - this.#at;
+      const available = this.#input.length - this.#inputOffset;
       if (available === 0) {
-        this.#release();
+        this.#releaseBuffers();
         return NEED_MORE;
       }
-      const take = Math.min(available, Math.max(1, this.#wanted() - this.#filled));
-      this.#reserve(this.#filled + take);
-      const assembly = this.#assembly!;
-      this.#input.copy(assembly, this.#filled, this.#at, this.#at + take);
-      this.#at += take;
-      this.#filled += take;
-      const found = this.#parse(assembly, 0, this.#filled);
+      const take = Math.min(available, Math.max(1, this.#bytesNeeded() - this.#partialBytes));
+      this.#reserve(this.#partialBytes + take);
+      const assembly = this.#partial!;
+      this.#input.copy(assembly, this.#partialBytes, this.#inputOffset, this.#inputOffset + take);
+      this.#inputOffset += take;
+      this.#partialBytes += take;
+      const found = this.#parse(assembly, 0, this.#partialBytes);
       if (found === FAULT) return FAULT;
       if (found === COMMAND) {
-        this.#at -= this.#filled - this.#position;
-        this.#assembly = null;
-        this.#filled = 0;
-        this.#finish(assembly, 0);
+        this.#inputOffset -= this.#partialBytes - this.#parsedBytes;
+        this.#partial = null;
+        this.#partialBytes = 0;
+        this.#finishCommand(assembly, 0);
         return COMMAND;
       }
     }
   }
 
   /** Bytes of the incomplete command to collect before parsing resumes. */
-  #wanted(): number {
-    if (this.#bulk >= 0) return this.#position + this.#bulk + 2;
-    return this.#filled + STEP;
+  #bytesNeeded(): number {
+    if (this.#pendingBulkLength >= 0) return this.#parsedBytes + this.#pendingBulkLength + 2;
+    return this.#partialBytes + COPY_STEP_BYTES;
   }
 
-  /**
-   * Makes room for `size` bytes. The buffer grows by half at least, but the last argument gets no
-   * more than it needs.
-   */
+  /** Grows the buffer to hold `size` bytes: by at least 50%, except for the last argument. */
   #reserve(size: number): void {
-    const old = this.#assembly!;
+    const old = this.#partial!;
     if (size <= old.length) return;
     let capacity = Math.max(size, old.length + (old.length >> 1));
-    if (this.#bulk >= 0) {
-      const isLast = this.#done === this.#expected - 1;
-      const announced = Math.min(this.#wanted() + (isLast ? 0 : SLACK), size * GROWTH);
+    if (this.#pendingBulkLength >= 0) {
+      const isLast = this.#parsedArgs === this.#expectedArgs - 1;
+      const announced = Math.min(
+        this.#bytesNeeded() + (isLast ? 0 : SLACK_BYTES),
+        size * GROWTH_MAX,
+      );
       capacity = Math.max(isLast ? size : capacity, announced);
     }
-    this.#assembly = Buffer.allocUnsafeSlow(capacity);
-    old.copy(this.#assembly, 0, 0, this.#filled);
+    this.#partial = Buffer.allocUnsafeSlow(capacity);
+    old.copy(this.#partial, 0, 0, this.#partialBytes);
   }
 
   #parse(bytes: Buffer, begin: number, limit: number): Decoded {
     if (bytes[begin] !== STAR) return this.#parseInline(bytes, begin, limit);
-    if (this.#expected === 0) {
+    if (this.#expectedArgs === 0) {
       const found = this.#parseCount(bytes, begin, limit);
-      if (found !== COMMAND || this.#expected === 0) return found;
+      if (found !== COMMAND || this.#expectedArgs === 0) return found;
     }
     return this.#parseArguments(bytes, begin, limit);
   }
 
-  /** `*n`. COMMAND with #expected 0 when there is nothing to execute (`*0`, `*-1`). */
+  /** `*n`. COMMAND with #expectedArgs 0 when there is nothing to execute (`*0`, `*-1`). */
   #parseCount(bytes: Buffer, begin: number, limit: number): Decoded {
-    const count = this.#length(bytes, begin, begin, limit, 'multibulk length', 'mbulk');
+    const count = this.#parseLength(bytes, begin, begin, limit, 'multibulk length', 'mbulk');
     if (count === UNFINISHED) return NEED_MORE;
     if (count === REFUSED) return FAULT;
     if (count > this.#limits.argumentsMax) return this.#fail('invalid multibulk length');
     if (!this.authenticated && count > this.#limits.unauthenticatedArgumentsMax) {
       return this.#fail('unauthenticated multibulk length');
     }
-    this.#position = this.#lineEnd - begin;
-    this.#expected = count === NEGATIVE ? 0 : count;
+    this.#parsedBytes = this.#lineEnd - begin;
+    this.#expectedArgs = count === NEGATIVE ? 0 : count;
     return COMMAND;
   }
 
   #parseArguments(bytes: Buffer, begin: number, limit: number): Decoded {
-    const expected = this.#expected;
-    let at = begin + this.#position;
-    let done = this.#done;
+    const expected = this.#expectedArgs;
+    let at = begin + this.#parsedBytes;
+    let done = this.#parsedArgs;
     for (; done < expected; done++) {
-      let length = this.#bulk;
+      let length = this.#pendingBulkLength;
       if (length < 0) {
-        length = this.#bulkLength(bytes, begin, at, limit);
+        length = this.#parseBulkLength(bytes, begin, at, limit);
         if (length < 0) {
-          this.#position = at - begin;
-          this.#done = done;
+          this.#parsedBytes = at - begin;
+          this.#parsedArgs = done;
           return length === UNFINISHED ? NEED_MORE : FAULT;
         }
         at = this.#lineEnd;
       }
       const end = at + length;
       if (end + 2 > limit) {
-        this.#position = at - begin;
-        this.#done = done;
-        this.#bulk = length;
+        this.#parsedBytes = at - begin;
+        this.#parsedArgs = done;
+        this.#pendingBulkLength = length;
         return end + 2 - begin > this.#limits.commandMax ? this.#failAsTooLong() : NEED_MORE;
       }
       if (bytes[end] !== CR || bytes[end + 1] !== LF) return this.#fail('bulk without line end');
-      this.#bulk = -1;
-      if (2 * done >= this.#offsets.length) this.#growOffsets();
-      this.#offsets[2 * done] = at - begin;
-      this.#offsets[2 * done + 1] = end - begin;
+      this.#pendingBulkLength = -1;
+      if (2 * done >= this.#argOffsets.length) this.#growOffsets();
+      this.#argOffsets[2 * done] = at - begin;
+      this.#argOffsets[2 * done + 1] = end - begin;
       at = end + 2;
     }
-    this.#position = at - begin;
-    this.#done = done;
+    this.#parsedBytes = at - begin;
+    this.#parsedArgs = done;
     return COMMAND;
   }
 
   /** Parses `$n`. Returns n, UNFINISHED or REFUSED. */
-  #bulkLength(bytes: Buffer, begin: number, at: number, limit: number): number {
+  #parseBulkLength(bytes: Buffer, begin: number, at: number, limit: number): number {
     if (at >= limit) return UNFINISHED;
     const mark = bytes[at]!;
     if (mark !== DOLLAR) {
@@ -383,7 +379,7 @@ export class RequestDecoder {
         return first * 10 + second;
       }
     }
-    const length = this.#length(bytes, begin, at, limit, 'bulk length', 'bulk');
+    const length = this.#parseLength(bytes, begin, at, limit, 'bulk length', 'bulk');
     if (length === UNFINISHED || length === REFUSED) return length;
     if (!this.authenticated && length > this.#limits.unauthenticatedBulkMax) {
       this.#fail('unauthenticated bulk length');
@@ -399,7 +395,7 @@ export class RequestDecoder {
   }
 
   /** Parses the length line at `at` (a canonical decimal and CRLF), and sets #lineEnd. */
-  #length(
+  #parseLength(
     bytes: Buffer,
     begin: number,
     at: number,
@@ -442,9 +438,9 @@ export class RequestDecoder {
     what: string,
     counted: string,
   ): number {
-    let p = Math.max(at, begin + this.#scanned);
+    let p = Math.max(at, begin + this.#lineScanOffset);
     while (p < limit && bytes[p] !== CR) p++;
-    this.#scanned = p - begin;
+    this.#lineScanOffset = p - begin;
     if (p < limit) this.#fail(`invalid ${what}`);
     else if (p - at > this.#limits.lineMax) this.#fail(`too big ${counted} count string`);
     else return UNFINISHED;
@@ -452,12 +448,12 @@ export class RequestDecoder {
   }
 
   #parseInline(bytes: Buffer, begin: number, limit: number): Decoded {
-    let p = begin + this.#scanned;
+    let p = begin + this.#lineScanOffset;
     while (p < limit && bytes[p] !== LF) p++;
-    this.#scanned = p - begin;
+    this.#lineScanOffset = p - begin;
     if (p - begin > this.#limits.lineMax) return this.#fail('too big inline request');
     if (p >= limit) return NEED_MORE;
-    this.#position = p + 1 - begin;
+    this.#parsedBytes = p + 1 - begin;
     const end = p > begin && bytes[p - 1] === CR ? p - 1 : p;
     const words = splitQuoted(bytes.latin1Slice(begin, end));
     if (words === null) return this.#fail('unbalanced quotes in request');
@@ -474,19 +470,19 @@ export class RequestDecoder {
     this.end = this.chunk.length;
     let at = 3 + String(words.length).length;
     for (let i = 0; i < words.length; i++) {
-      if (2 * i >= this.#offsets.length) this.#growOffsets();
+      if (2 * i >= this.#argOffsets.length) this.#growOffsets();
       const size = words[i]!.length;
       at += 3 + String(size).length;
-      this.#offsets[2 * i] = at;
-      this.#offsets[2 * i + 1] = at + size;
+      this.#argOffsets[2 * i] = at;
+      this.#argOffsets[2 * i + 1] = at + size;
       at += size + 2;
     }
   }
 
   #growOffsets(): void {
-    const grown = new Int32Array(this.#offsets.length * 2);
-    grown.set(this.#offsets);
-    this.#offsets = grown;
+    const grown = new Int32Array(this.#argOffsets.length * 2);
+    grown.set(this.#argOffsets);
+    this.#argOffsets = grown;
   }
 
   #failAsTooLong(): typeof FAULT {
@@ -496,11 +492,11 @@ export class RequestDecoder {
 
   #fail(reason: string): typeof FAULT {
     this.fault = `ERR Protocol error: ${reason}`;
-    this.#assembly = null;
-    this.#filled = 0;
+    this.#partial = null;
+    this.#partialBytes = 0;
     this.#input = EMPTY;
-    this.#at = 0;
-    this.#waiting = null;
+    this.#inputOffset = 0;
+    this.#queuedInput = null;
     return FAULT;
   }
 }

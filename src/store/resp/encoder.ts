@@ -30,24 +30,24 @@ export type Protocol = 2 | 3;
  * Up to this many elements are appended with `+`. More are written as bytes, since V8 would keep a
  * string object for each of them, which takes several times as long.
  */
-const APPEND_LIMIT = 16;
+const CONCAT_ITEMS_MAX = 16;
 /** Lists with at least this many elements are encoded as buffers instead of one string. */
-const LONG_LIST = 10_000;
+const LONG_LIST_ITEMS = 10_000;
 /** Size of the scratch buffer for encoding long lists. */
 const SCRATCH_BYTES = 64 * 1024;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 /** Longer elements bypass the scratch buffer. */
-const COPIED_MAX = 4096;
+const SCRATCH_ITEM_BYTES_MAX = 4096;
 /** Shorter texts are copied in JavaScript, since a call into C++ costs more. */
-const SHORT = 48;
+const JS_COPY_LENGTH_MAX = 48;
 
-const HEADER_COUNT = 1024;
-const BULK_HEADERS: readonly string[] = headers('$');
-const ARRAY_HEADERS: readonly string[] = headers('*');
-const INTEGERS: readonly string[] = headers(':');
+const CACHED_HEADERS = 1024;
+const BULK_HEADERS: readonly string[] = precomputeHeaders('$');
+const ARRAY_HEADERS: readonly string[] = precomputeHeaders('*');
+const INTEGER_REPLIES: readonly string[] = precomputeHeaders(':');
 
-function headers(mark: string): string[] {
-  return Array.from({ length: HEADER_COUNT }, (_, n) => `${mark}${n}\r\n`);
+function precomputeHeaders(mark: string): string[] {
+  return Array.from({ length: CACHED_HEADERS }, (_, n) => `${mark}${n}\r\n`);
 }
 
 /** The bytes of one reply as latin1 text. Linear in the size of the reply. */
@@ -68,12 +68,13 @@ export function encodeReply(reply: Reply, protocol: Protocol): string {
 
 export function encodeBulk(text: string): string {
   const length = text.length;
-  const header = length < HEADER_COUNT ? BULK_HEADERS[length]! : `$${length}\r\n`;
+  const header = length < CACHED_HEADERS ? BULK_HEADERS[length]! : `$${length}\r\n`;
   return `${header}${text}\r\n`;
 }
 
 function encodeInteger(value: number): string {
-  if (value >= 0 && value < HEADER_COUNT && Number.isInteger(value)) return INTEGERS[value]!;
+  if (value >= 0 && value < CACHED_HEADERS && Number.isInteger(value))
+    return INTEGER_REPLIES[value]!;
   return `:${value}\r\n`;
 }
 
@@ -155,13 +156,13 @@ function encodeList(
   protocol: Protocol,
 ): string {
   const count = items.length;
-  const header = ready !== null && count < HEADER_COUNT ? ready[count]! : `${mark}${count}\r\n`;
+  const header = ready !== null && count < CACHED_HEADERS ? ready[count]! : `${mark}${count}\r\n`;
   return header + encodeItems(items, protocol);
 }
 
 function encodeItems(items: readonly Reply[], protocol: Protocol): string {
   const count = items.length;
-  if (count <= APPEND_LIMIT) {
+  if (count <= CONCAT_ITEMS_MAX) {
     let text = '';
     for (let i = 0; i < count; i++) text += encodeReply(items[i]!, protocol);
     return text;
@@ -183,12 +184,12 @@ function encodeMany(items: readonly Reply[], protocol: Protocol): string {
  */
 export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | null {
   if (reply instanceof EncodedList) {
-    if (reply.count < LONG_LIST) return null;
+    if (reply.count < LONG_LIST_ITEMS) return null;
     return [Buffer.from(`*${reply.count}\r\n`), ...reply.encoded];
   }
   // In RESP2 these are flat lists too.
   const items = reply instanceof ItemsReply && protocol === 2 ? reply.items : reply;
-  if (!Array.isArray(items) || items.length < LONG_LIST) return null;
+  if (!Array.isArray(items) || items.length < LONG_LIST_ITEMS) return null;
   const parts: Buffer[] = [Buffer.from(`*${items.length}\r\n`)];
   writeItems(items, protocol, (part) => {
     parts.push(typeof part === 'string' ? Buffer.from(part, 'latin1') : Buffer.from(part));
@@ -208,8 +209,8 @@ function writeItems(
   let at = 0;
   for (let i = 0; i < items.length; i++) {
     const item = items[i]!;
-    const isCopied = isShort(item);
-    if (at > 0 && (!isCopied || at > SCRATCH_BYTES - COPIED_MAX - 16)) {
+    const isCopied = fitsScratch(item);
+    if (at > 0 && (!isCopied || at > SCRATCH_BYTES - SCRATCH_ITEM_BYTES_MAX - 16)) {
       take(scratch.subarray(0, at));
       at = 0;
     }
@@ -227,11 +228,11 @@ function writeItems(
 }
 
 /** True for a scalar reply that is short enough to copy into the scratch buffer. */
-function isShort(item: Reply): boolean {
-  if (typeof item === 'string') return item.length <= COPIED_MAX;
+function fitsScratch(item: Reply): boolean {
+  if (typeof item === 'string') return item.length <= SCRATCH_ITEM_BYTES_MAX;
   if (typeof item !== 'object' || item === null) return true;
   // The reply to EXEC may contain a million simple strings.
-  return item instanceof SimpleString && item.text.length <= COPIED_MAX;
+  return item instanceof SimpleString && item.text.length <= SCRATCH_ITEM_BYTES_MAX;
 }
 
 /** Returns where the header ends. */
@@ -249,7 +250,7 @@ function putBulkHeader(length: number, at: number): number {
 /** Returns where the text ends. */
 function putText(text: string, at: number): number {
   const length = text.length;
-  if (length > SHORT) return at + scratch.latin1Write(text, at);
+  if (length > JS_COPY_LENGTH_MAX) return at + scratch.latin1Write(text, at);
   for (let i = 0; i < length; i++) scratch[at + i] = text.charCodeAt(i);
   return at + length;
 }

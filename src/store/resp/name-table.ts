@@ -8,7 +8,7 @@ interface Slot<T> {
   readonly row: T;
 }
 
-const LOWER = Uint8Array.from({ length: 256 }, (_, byte) =>
+const TO_LOWER_CASE = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte >= 65 && byte <= 90 ? byte + 32 : byte,
 );
 
@@ -47,7 +47,7 @@ export class NameTable<T> {
 
 function hash(bytes: Uint8Array, start: number, end: number): number {
   let h = 0x811c9dc5;
-  for (let i = start; i < end; i++) h = Math.imul(h ^ LOWER[bytes[i]!]!, 0x01000193);
+  for (let i = start; i < end; i++) h = Math.imul(h ^ TO_LOWER_CASE[bytes[i]!]!, 0x01000193);
   return h ^ (h >>> 15);
 }
 
@@ -55,7 +55,7 @@ function matches(name: Uint8Array, bytes: Uint8Array, start: number, end: number
   const length = end - start;
   if (name.length !== length) return false;
   for (let i = 0; i < length; i++) {
-    if (name[i] !== LOWER[bytes[start + i]!]) return false;
+    if (name[i] !== TO_LOWER_CASE[bytes[start + i]!]) return false;
   }
   return true;
 }

@@ -89,10 +89,7 @@ export class EntriesReply extends ItemsReply {
 /** RESP3 `~`; RESP2 an array. */
 export class SetReply extends ItemsReply {}
 
-/**
- * `items` alternates a, b. RESP3 an array of two-element arrays; RESP2 one flat array (ZRANGE
- * WITHSCORES).
- */
+/** A flat list of pairs, as in ZRANGE WITHSCORES. RESP3 nests each pair; RESP2 stays flat. */
 export class PairsReply extends ItemsReply {}
 
 /** RESP3 `=`; RESP2 a bulk string. `format` is three characters (`txt`, `mkd`). */
@@ -126,10 +123,7 @@ export class AttributedReply {
   }
 }
 
-/**
- * Replies one after the other: SUBSCRIBE answers once for each channel, even if the client has
- * turned replies off.
- */
+/** Consecutive replies, such as one per channel for SUBSCRIBE. Sent even if replies are off. */
 export class SeveralReplies {
   readonly replies: readonly Reply[];
   constructor(replies: readonly Reply[]) {
@@ -137,10 +131,9 @@ export class SeveralReplies {
   }
 }
 
-/** Maximum overhead of a bulk string: `$`, the length and two CRLFs. */
-const TEXT_FRAME_MAX = 16;
-const CHUNK_MIN = 512;
-const CHUNK_MAX = 256 * 1024;
+const BULK_OVERHEAD_BYTES = 16;
+const CHUNK_BYTES_MIN = 512;
+const CHUNK_BYTES_MAX = 256 * 1024;
 
 /** An array of pre-encoded elements, whose encoding is the same in RESP2 and RESP3. */
 export abstract class EncodedList {
@@ -155,16 +148,16 @@ export abstract class EncodedList {
  * faster than creating JavaScript strings.
  */
 export class TextsReply extends EncodedList {
-  readonly #full: Buffer[] = [];
-  #chunk = Buffer.allocUnsafeSlow(CHUNK_MIN);
-  #end = 0;
+  readonly #fullChunks: Buffer[] = [];
+  #chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES_MIN);
+  #writeOffset = 0;
 
   /** Adds the bytes [start, end). */
   add(bytes: Buffer, start: number, end: number): void {
-    const needed = end - start + TEXT_FRAME_MAX;
-    if (this.#end + needed > this.#chunk.length) this.#extend(needed);
+    const needed = end - start + BULK_OVERHEAD_BYTES;
+    if (this.#writeOffset + needed > this.#chunk.length) this.#startChunk(needed);
     const chunk = this.#chunk;
-    let at = this.#end;
+    let at = this.#writeOffset;
     chunk[at] = 36;
     at = putInteger(chunk, at + 1, end - start);
     chunk[at++] = 13;
@@ -173,19 +166,19 @@ export class TextsReply extends EncodedList {
     at += end - start;
     chunk[at++] = 13;
     chunk[at++] = 10;
-    this.#end = at;
+    this.#writeOffset = at;
     this.count++;
   }
 
   get encoded(): readonly Buffer[] {
-    return [...this.#full, this.#chunk.subarray(0, this.#end)];
+    return [...this.#fullChunks, this.#chunk.subarray(0, this.#writeOffset)];
   }
 
-  #extend(needed: number): void {
-    this.#full.push(this.#chunk.subarray(0, this.#end));
-    const length = Math.min(CHUNK_MAX, 2 * this.#chunk.length);
+  #startChunk(needed: number): void {
+    this.#fullChunks.push(this.#chunk.subarray(0, this.#writeOffset));
+    const length = Math.min(CHUNK_BYTES_MAX, 2 * this.#chunk.length);
     this.#chunk = Buffer.allocUnsafeSlow(Math.max(length, needed));
-    this.#end = 0;
+    this.#writeOffset = 0;
   }
 }
 

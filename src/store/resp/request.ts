@@ -45,19 +45,19 @@ function readArguments(payload: Buffer, offset: number, args: string[], first: n
 }
 
 /**
- * Reads the commands of one payload. Neighbours often have the same head: argument count, name and
- * script SHA1. They then share its strings, which also speeds up the lookups by name and SHA1.
+ * Reads the commands of one payload. Adjacent commands often have the same prefix: argument count,
+ * name and script SHA1. They then share its strings, which also speeds up lookups.
  */
 export class CommandReader {
   readonly payload: Buffer;
   /** The offset of the next command. */
   at = 0;
   readonly #view: DataView;
-  /** The last command with a new head, and where that head is. */
-  #model: readonly string[] = [];
-  #headArguments = 0;
-  #headStart = 0;
-  #headBytes = 0;
+  /** The last fully parsed command, whose prefix later commands may reuse. */
+  #cachedArgs: readonly string[] = [];
+  #prefixArgs = 0;
+  #prefixStart = 0;
+  #prefixBytes = 0;
 
   constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
     this.payload = Buffer.from(buffer, byteOffset, byteLength);
@@ -65,19 +65,19 @@ export class CommandReader {
   }
 
   next(): readonly string[] {
-    if (!this.#hasSameHead()) return this.#nextModel();
-    const model = this.#model;
+    if (!this.#hasSamePrefix()) return this.#parseAndCache();
+    const model = this.#cachedArgs;
     const args: string[] = new Array(model.length);
-    for (let i = 0; i < this.#headArguments; i++) args[i] = model[i]!;
-    this.at = readArguments(this.payload, this.at + this.#headBytes, args, this.#headArguments);
+    for (let i = 0; i < this.#prefixArgs; i++) args[i] = model[i]!;
+    this.at = readArguments(this.payload, this.at + this.#prefixBytes, args, this.#prefixArgs);
     return args;
   }
 
-  #hasSameHead(): boolean {
+  #hasSamePrefix(): boolean {
     const { at } = this;
     const view = this.#view;
-    const start = this.#headStart;
-    const last = this.#headBytes - 4;
+    const start = this.#prefixStart;
+    const last = this.#prefixBytes - 4;
     if (last < 0 || at + last + 4 > this.payload.length) return false;
     for (let i = 0; i < last; i += 4) {
       if (view.getInt32(at + i, true) !== view.getInt32(start + i, true)) return false;
@@ -85,16 +85,16 @@ export class CommandReader {
     return view.getInt32(at + last, true) === view.getInt32(start + last, true);
   }
 
-  #nextModel(): readonly string[] {
+  #parseAndCache(): readonly string[] {
     const { payload, at } = this;
     const { args, end } = nextCommand(payload, at);
     const count = args.length > 1 && args[1]!.length === SHA1_DIGITS ? 2 : 1;
     let headEnd = afterLine(payload, at);
     for (let i = 0; i < count; i++) headEnd = afterLine(payload, headEnd) + args[i]!.length + 2;
-    this.#model = args;
-    this.#headArguments = count;
-    this.#headStart = at;
-    this.#headBytes = headEnd - at;
+    this.#cachedArgs = args;
+    this.#prefixArgs = count;
+    this.#prefixStart = at;
+    this.#prefixBytes = headEnd - at;
     this.at = end;
     return args;
   }

@@ -7,17 +7,17 @@ import { EncodedList } from './reply.js';
 /** Values that have the same encoding in RESP2 and RESP3. */
 export type Row = string | number | readonly Row[];
 
-const PART_CHARS = 64 * 1024;
+const FLUSH_THRESHOLD_CHARS = 64 * 1024;
 
 export class RowsReply extends EncodedList {
   readonly #parts: Buffer[] = [];
   /** Encoded rows not yet moved to #parts. */
-  #text = '';
+  #pendingText = '';
 
   push(row: Row): void {
-    this.#text += encodeReply(row, 2);
+    this.#pendingText += encodeReply(row, 2);
     this.count++;
-    if (this.#text.length >= PART_CHARS) this.#endPart();
+    if (this.#pendingText.length >= FLUSH_THRESHOLD_CHARS) this.#flushText();
   }
 
   get length(): number {
@@ -25,13 +25,13 @@ export class RowsReply extends EncodedList {
   }
 
   get encoded(): readonly Buffer[] {
-    if (this.#text !== '') this.#endPart();
+    if (this.#pendingText !== '') this.#flushText();
     return this.#parts;
   }
 
-  #endPart(): void {
-    this.#parts.push(Buffer.from(this.#text, 'latin1'));
-    this.#text = '';
+  #flushText(): void {
+    this.#parts.push(Buffer.from(this.#pendingText, 'latin1'));
+    this.#pendingText = '';
   }
 }
 

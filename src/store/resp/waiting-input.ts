@@ -2,12 +2,11 @@
 // many small chunks add little memory overhead.
 
 /** malloc returns freed blocks of at least this size to the OS; see bin/node-with-heap. */
-const BLOCK = 128 * 1024;
+const BLOCK_BYTES = 128 * 1024;
 
 export class WaitingInput {
   readonly #blocks: Buffer[] = [];
-  /** Bytes in the last block. */
-  #filled = 0;
+  #lastBlockBytes = 0;
   #bytes = 0;
 
   get bytes(): number {
@@ -16,12 +15,12 @@ export class WaitingInput {
 
   add(input: Buffer): void {
     const last = this.#blocks.at(-1);
-    const copied = last === undefined ? 0 : input.copy(last, this.#filled);
-    this.#filled += copied;
+    const copied = last === undefined ? 0 : input.copy(last, this.#lastBlockBytes);
+    this.#lastBlockBytes += copied;
     const rest = input.length - copied;
     if (rest > 0) {
-      const block = Buffer.allocUnsafeSlow(Math.max(rest, Math.min(BLOCK, this.#bytes)));
-      this.#filled = input.copy(block, 0, copied);
+      const block = Buffer.allocUnsafeSlow(Math.max(rest, Math.min(BLOCK_BYTES, this.#bytes)));
+      this.#lastBlockBytes = input.copy(block, 0, copied);
       this.#blocks.push(block);
     }
     this.#bytes += input.length;
@@ -30,7 +29,7 @@ export class WaitingInput {
   /** Removes and returns the oldest block. The queue must not be empty. */
   take(): Buffer {
     const block = this.#blocks.shift()!;
-    const bytes = this.#blocks.length === 0 ? block.subarray(0, this.#filled) : block;
+    const bytes = this.#blocks.length === 0 ? block.subarray(0, this.#lastBlockBytes) : block;
     this.#bytes -= bytes.length;
     return bytes;
   }

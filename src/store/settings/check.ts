@@ -8,8 +8,8 @@ import { DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
 import { type AtlasSettings, type AtlasValues, atlasSettings } from './atlas-settings.js';
 import { TLS_RULES } from './client-ports.js';
 
-type Atlas = Loaded<AtlasSettings>;
-type Key = keyof AtlasSettings;
+type LoadedSettings = Loaded<AtlasSettings>;
+type SettingKey = keyof AtlasSettings;
 
 const EXPECTED_SECRET = `expected at least ${DISCOVERY_SECRET_LENGTH_MIN} random characters (openssl rand -hex 16)`;
 
@@ -40,7 +40,7 @@ export const RULES: readonly Rule<AtlasSettings>[] = [
   { about: ['raftPeers', 'raftNodeId'], check: distinctPeers },
   { about: ['raftPeers', 'raftFormWithout'], check: formWithoutNamesPeers },
   { about: ['raftTlsKeyFile', 'raftTlsCertFile'], check: keyHasCertificate },
-  { about: ['raftPeers', 'raftNodeId', 'raftAdvertiseAddr'], check: ownPeerAddress },
+  { about: ['raftPeers', 'raftNodeId', 'raftAdvertiseAddr'], check: ownPeerMatches },
   { about: ['raftPeers', 'raftNodeId', 'raftAddr'], check: peersExcludeOwnAddress },
   {
     about: [
@@ -53,11 +53,11 @@ export const RULES: readonly Rule<AtlasSettings>[] = [
   DISCOVERY_RULE,
 ];
 
-function isSet({ origins }: Atlas, key: Key): boolean {
+function isSet({ origins }: LoadedSettings, key: SettingKey): boolean {
   return origins[key].source !== 'default';
 }
 
-function memorySizesHaveUnits({ values, origins, problems }: Atlas): void {
+function memorySizesHaveUnits({ values, origins, problems }: LoadedSettings): void {
   for (const key of ['maxmemory', 'memoryLimit', 'memoryCapacity'] as const) {
     if (values[key] === 0 || values[key] >= 1024 ** 2) continue;
     const { label, text } = origins[key];
@@ -65,7 +65,7 @@ function memorySizesHaveUnits({ values, origins, problems }: Atlas): void {
   }
 }
 
-function requireNodeId(atlas: Atlas): void {
+function requireNodeId(atlas: LoadedSettings): void {
   if (!atlas.values.raftEnabled || isSet(atlas, 'raftNodeId')) return;
   const { path } = atlasSettings.raftNodeId;
   atlas.problems.add(
@@ -74,7 +74,7 @@ function requireNodeId(atlas: Atlas): void {
   );
 }
 
-function peersNeedRaft({ values, origins, problems }: Atlas): void {
+function peersNeedRaft({ values, origins, problems }: LoadedSettings): void {
   if (values.raftEnabled || values.raftPeers.length === 0) return;
   problems.add(
     origins.raftPeers.label,
@@ -82,7 +82,7 @@ function peersNeedRaft({ values, origins, problems }: Atlas): void {
   );
 }
 
-function heartbeatBelowElection(atlas: Atlas): void {
+function heartbeatBelowElection(atlas: LoadedSettings): void {
   const { values, origins, problems } = atlas;
   if (values.raftHeartbeatTimeout < values.raftElectionTimeout) return;
   const isHeartbeat = isSet(atlas, 'raftHeartbeatTimeout');
@@ -93,7 +93,7 @@ function heartbeatBelowElection(atlas: Atlas): void {
   );
 }
 
-function distinctPeers({ values, origins, problems }: Atlas): void {
+function distinctPeers({ values, origins, problems }: LoadedSettings): void {
   const { label } = origins.raftPeers;
   const ids = new Set<string>();
   const addresses = new Map<string, string>();
@@ -112,7 +112,7 @@ function distinctPeers({ values, origins, problems }: Atlas): void {
   }
 }
 
-function formWithoutNamesPeers({ values, origins, problems }: Atlas): void {
+function formWithoutNamesPeers({ values, origins, problems }: LoadedSettings): void {
   const ids = values.raftPeers.map(({ id }) => id);
   for (const id of values.raftFormWithout) {
     if (ids.includes(id)) continue;
@@ -125,7 +125,7 @@ function formWithoutNamesPeers({ values, origins, problems }: Atlas): void {
   }
 }
 
-function keyHasCertificate(atlas: Atlas): void {
+function keyHasCertificate(atlas: LoadedSettings): void {
   const both = ['raftTlsKeyFile', 'raftTlsCertFile'] as const;
   const missing = both.filter((key) => atlas.values[key] === '');
   if (missing.length !== 1) return;
@@ -136,7 +136,7 @@ function keyHasCertificate(atlas: Atlas): void {
   );
 }
 
-function ownPeerAddress(atlas: Atlas): void {
+function ownPeerMatches(atlas: LoadedSettings): void {
   const { raftPeers, raftNodeId, raftAdvertiseAddr } = atlas.values;
   const own = raftPeers.find((peer) => peer.id === raftNodeId);
   if (own === undefined || !isSet(atlas, 'raftAdvertiseAddr')) return;
@@ -149,7 +149,7 @@ function ownPeerAddress(atlas: Atlas): void {
   );
 }
 
-function peersExcludeOwnAddress({ values, origins, problems }: Atlas): void {
+function peersExcludeOwnAddress({ values, origins, problems }: LoadedSettings): void {
   const { raftPeers, raftNodeId, raftAddr } = values;
   if (isWildcard(raftAddr.host) || raftAddr.port === 0) return;
   const own = formatEndpoint(raftAddr);
@@ -163,9 +163,9 @@ function peersExcludeOwnAddress({ values, origins, problems }: Atlas): void {
   }
 }
 
-function distinctListeners(atlas: Atlas): void {
+function distinctListeners(atlas: LoadedSettings): void {
   const { values, origins, problems } = atlas;
-  const listeners: Array<readonly [Key, Endpoint]> = [['listen', values.listen]];
+  const listeners: Array<readonly [SettingKey, Endpoint]> = [['listen', values.listen]];
   if (values.tlsPort !== 0) {
     listeners.push(['tlsPort', { host: values.listen.host, port: values.tlsPort }]);
   }
@@ -174,7 +174,7 @@ function distinctListeners(atlas: Atlas): void {
   if (values.metricsEnabled) listeners.push(['metricsPort', values.metricsPort]);
   listeners.forEach(([key, at], index) => {
     for (const [otherKey, other] of listeners.slice(0, index)) {
-      if (!clash(at, other)) continue;
+      if (!endpointsConflict(at, other)) continue;
       const isLater = isSet(atlas, key);
       const [named, first] = isLater ? [key, otherKey] : [otherKey, key];
       problems.add(
@@ -186,7 +186,7 @@ function distinctListeners(atlas: Atlas): void {
   });
 }
 
-function clash(a: Endpoint, b: Endpoint): boolean {
+function endpointsConflict(a: Endpoint, b: Endpoint): boolean {
   if (a.port === 0 || a.port !== b.port) return false;
   return a.host === b.host || isWildcard(a.host) || isWildcard(b.host);
 }

@@ -7,24 +7,24 @@ import type { Loaded, Rule } from '../../config/sources.js';
 import { openTls, type TlsFiles } from '../../platform/tls-port.js';
 import type { AtlasSettings, AtlasValues } from './atlas-settings.js';
 
-type Atlas = Loaded<AtlasSettings>;
+type LoadedSettings = Loaded<AtlasSettings>;
 
-type Others = Pick<AtlasValues, 'raftPeers' | 'raftSeedNodes'>;
+type PeerSettings = Pick<AtlasValues, 'raftPeers' | 'raftSeedNodes'>;
 
-function peerEndpoints({ raftPeers, raftSeedNodes }: Others): readonly Endpoint[] {
+function peerEndpoints({ raftPeers, raftSeedNodes }: PeerSettings): readonly Endpoint[] {
   return [...raftPeers.map(({ address }) => address), ...raftSeedNodes];
 }
 
 /** True if peers or seed nodes are configured, and all have loopback addresses. */
-export function arePeersLocal(values: Others): boolean {
+export function arePeersLocal(values: PeerSettings): boolean {
   const others = peerEndpoints(values);
   return others.length > 0 && others.every(({ host }) => isLoopback(host));
 }
 
-/** Default ports. Additional members on the same machine use up to OTHERS_MAX higher ports. */
-const MEMBER_PORT = 7000;
-const CLIENT_PORT = 6379;
-const OTHERS_MAX = 100;
+/** Additional members on the same machine add an offset to both default ports. */
+const DEFAULT_RAFT_PORT = 7000;
+const DEFAULT_CLIENT_PORT = 6379;
+const PORT_OFFSET_MAX = 100;
 
 /**
  * The default client address. Members on one machine cannot share a port, so the client port gets
@@ -32,16 +32,16 @@ const OTHERS_MAX = 100;
  * Redis port, so there the offset applies even without peers.
  */
 export function defaultListenAddress(
-  values: Others & Pick<AtlasValues, 'raftEnabled' | 'raftAddr'>,
+  values: PeerSettings & Pick<AtlasValues, 'raftEnabled' | 'raftAddr'>,
   isRivetq: boolean,
 ): string {
   const { raftEnabled, raftAddr: own } = values;
   const isLocal = isWildcard(own.host) || isLoopback(own.host);
-  const distance = own.port - MEMBER_PORT;
-  const isOther = raftEnabled && isLocal && distance > 0 && distance < OTHERS_MAX;
+  const distance = own.port - DEFAULT_RAFT_PORT;
+  const isOther = raftEnabled && isLocal && distance > 0 && distance < PORT_OFFSET_MAX;
   const follows =
     isOther && (arePeersLocal(values) || (isRivetq && peerEndpoints(values).length === 0));
-  return `:${CLIENT_PORT + (follows ? distance : 0)}`;
+  return `:${DEFAULT_CLIENT_PORT + (follows ? distance : 0)}`;
 }
 
 /** Whether clients can connect over TCP without TLS. */
@@ -114,33 +114,32 @@ export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
   },
 ];
 
-/** Returns the label of the setting that enabled TLS. */
-function causeOf({ values, origins }: Atlas): string {
+function tlsSettingLabel({ values, origins }: LoadedSettings): string {
   return (values.tlsPort === 0 ? origins.gatewayListen : origins.tlsPort).label;
 }
 
-function hasCertificate(atlas: Atlas): boolean {
+function hasCertificate(atlas: LoadedSettings): boolean {
   const { values, problems } = atlas;
   if (values.tlsCertFile !== '' && values.tlsKeyFile !== '') return true;
   problems.add(
-    causeOf(atlas),
+    tlsSettingLabel(atlas),
     'TLS needs a certificate; expected atlas.tls_cert_file and atlas.tls_key_file as well',
   );
   return false;
 }
 
-function checkClientCa(atlas: Atlas): void {
+function checkClientCa(atlas: LoadedSettings): void {
   const { values, problems } = atlas;
   const { tlsAuthClients, tlsCaCertFile } = values;
   if (tlsAuthClients === 'no' || tlsCaCertFile !== '') return;
   problems.add(
-    causeOf(atlas),
+    tlsSettingLabel(atlas),
     `tls_auth_clients is ${tlsAuthClients}, so clients need a certificate; expected the CA ` +
       'that signs them in atlas.tls_ca_cert_file, or -tls-auth-clients=no',
   );
 }
 
-function checkTlsFiles({ values, origins, problems }: Atlas): void {
+function checkTlsFiles({ values, origins, problems }: LoadedSettings): void {
   try {
     openTls(tlsFilesOf(values));
   } catch (error) {

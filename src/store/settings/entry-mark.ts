@@ -10,11 +10,11 @@ export interface EntryMark {
   readonly crc: string;
 }
 
-const MARK = /^([1-9][0-9]{0,14}):([0-9a-f]{8})$/;
+const INDEX_CRC_PATTERN = /^([1-9][0-9]{0,14}):([0-9a-f]{8})$/;
 
 export function entryMark(): Kind<EntryMark> {
   return kind('index:crc', 'index:crc, such as 1234:0a1b2c3d', (text) => {
-    const [, index, crc] = MARK.exec(text) ?? [];
+    const [, index, crc] = INDEX_CRC_PATTERN.exec(text) ?? [];
     if (crc === undefined) return new InvalidValue(`${shown(text)} does not name an entry`);
     return { index: Number(index), crc };
   });

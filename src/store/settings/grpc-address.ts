@@ -5,7 +5,7 @@ import { type Endpoint, isLoopback, isWildcard, parseEndpoint } from '../../conf
 import { InvalidValue } from '../../config/problem.js';
 import type { AtlasValues } from './atlas-settings.js';
 
-/** Null if gRPC is not configured; an InvalidValue says why it stays off although it is configured. */
+/** Null if gRPC is not configured. An InvalidValue explains why a configured address is unused. */
 export function grpcEndpointOf({
   grpcAddr,
   gatewayListen: http,

@@ -59,10 +59,13 @@ export function loadConfig(invocation: Invocation): ParsedInvocation<Config> {
   };
   const commandLine = readRedisCommandLine(invocation);
   const told = { ...invocation, argv: commandLine.options };
-  return readCommand(ATLASD, told, (...given) => ({ ...finish(commandLine, ...given), readAgain }));
+  return readCommand(ATLASD, told, (...given) => ({
+    ...buildConfig(commandLine, ...given),
+    readAgain,
+  }));
 }
 
-function finish(
+function buildConfig(
   commandLine: RedisCommandLine,
   sources: Sources<AtlasSettings>,
   options: Map<string, string>,
@@ -70,7 +73,7 @@ function finish(
 ): Omit<Config, 'readAgain'> {
   const { announced, ...redis } = takeRedisOptions(commandLine, options, sources);
   const { values, origins } = sources.finish([...RULES, UNIX_SOCKET_RULE], {
-    ...DERIVED,
+    ...DERIVED_DEFAULTS,
     advertiseAddr: (loaded) => formatEndpoint({ ...ownAddress(loaded.values), ...announced }),
   });
   const raftPeers = values.raftPeers.filter((peer) => peer.id !== values.raftNodeId);
@@ -106,21 +109,21 @@ function finish(
     configFile: yamlFile || commandLine.file,
     origins,
     notes,
-    parameters: parametersIn(sources),
+    parameters: redisParametersIn(sources),
     secretArguments: commandLine.secrets,
   };
 }
 
-function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unknown> {
+function redisParametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unknown> {
   const rows = ATLASD.redisRows.filter(
     (row) => row.noEffect === undefined && row.fixed === undefined && sources.givenTo(row),
   );
   return new Map(rows.map((row) => [row, row.kind.parse(sources.textOf(row))]));
 }
 
-const LOCAL = '127.0.0.1';
+const LOOPBACK = '127.0.0.1';
 
-const DERIVED: DerivedDefaults<AtlasSettings> = {
+const DERIVED_DEFAULTS: DerivedDefaults<AtlasSettings> = {
   raftAddr: ({ values }) => (values.discoveryMdns ? ':7000' : ATLASD.rows.raftAddr.fallback),
   listen: ({ values, origins }) =>
     defaultListenAddress(values, origins.gatewayListen.label === '--http-addr'),
@@ -131,8 +134,8 @@ const DERIVED: DerivedDefaults<AtlasSettings> = {
   metricsEnabled: ({ origins }) => String(origins.metricsPort.source !== 'default'),
   raftAdvertiseAddr: ({ values }) => {
     const own = values.raftPeers.find((peer) => peer.id === values.raftNodeId);
-    const host = arePeersLocal(values) ? LOCAL : outsideAddress(LOCAL);
-    return formatEndpoint(own?.address ?? reachable(values.raftAddr, host));
+    const host = arePeersLocal(values) ? LOOPBACK : outsideAddress(LOOPBACK);
+    return formatEndpoint(own?.address ?? replaceWildcard(values.raftAddr, host));
   },
 };
 
@@ -140,11 +143,11 @@ const DERIVED: DerivedDefaults<AtlasSettings> = {
 function ownAddress(values: AtlasValues): Endpoint {
   const { listen, tlsPort, raftEnabled, raftAdvertiseAddr } = values;
   const port = hasPlainPort(values) ? listen.port : tlsPort;
-  return reachable({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : '');
+  return replaceWildcard({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : '');
 }
 
 /** Replaces a wildcard host in `at` with `host`. */
-function reachable(at: Endpoint, host: string): Endpoint {
-  const named = isWildcard(host) ? LOCAL : host;
+function replaceWildcard(at: Endpoint, host: string): Endpoint {
+  const named = isWildcard(host) ? LOOPBACK : host;
   return isWildcard(at.host) ? { host: named, port: at.port } : at;
 }

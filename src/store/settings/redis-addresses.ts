@@ -32,23 +32,28 @@ export function parseBind(text: string): readonly BindAddress[] | InvalidValue {
 }
 
 /** Each list is in order of precedence. */
-const HOSTS = [
+const HOST_DIRECTIVES = [
   'cluster-announce-client-ipv4',
   'cluster-announce-client-ipv6',
   'cluster-announce-ip',
   'replica-announce-ip',
   'slave-announce-ip',
 ];
-const PORTS = [
+const PORT_DIRECTIVES = [
   'cluster-announce-client-port',
   'cluster-announce-port',
   'replica-announce-port',
   'slave-announce-port',
 ];
 const HOSTNAME = 'cluster-announce-hostname';
-const PREFERENCE = 'cluster-preferred-endpoint-type';
+const ENDPOINT_TYPE = 'cluster-preferred-endpoint-type';
 
-export const ANNOUNCE_DIRECTIVES: readonly string[] = [...HOSTS, ...PORTS, HOSTNAME, PREFERENCE];
+export const ANNOUNCE_DIRECTIVES: readonly string[] = [
+  ...HOST_DIRECTIVES,
+  ...PORT_DIRECTIVES,
+  HOSTNAME,
+  ENDPOINT_TYPE,
+];
 
 /** The parts of the advertised address that the directives set. */
 export function announcedIn(
@@ -62,9 +67,9 @@ export function announcedIn(
     names
       .map((name) => last.get(name))
       .find((given) => given && given.text !== '0' && !isWildcard(given.text));
-  const prefersName = last.get(PREFERENCE)?.text.toLowerCase() === 'hostname';
-  const host = firstOf(prefersName ? [HOSTNAME, ...HOSTS] : HOSTS);
-  const port = firstOf(PORTS);
+  const prefersName = last.get(ENDPOINT_TYPE)?.text.toLowerCase() === 'hostname';
+  const host = firstOf(prefersName ? [HOSTNAME, ...HOST_DIRECTIVES] : HOST_DIRECTIVES);
+  const port = firstOf(PORT_DIRECTIVES);
   const announced: { host?: string; port?: number } = {};
   if (host !== undefined) {
     const parsed = parseHost(host.text);

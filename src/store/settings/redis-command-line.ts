@@ -20,10 +20,8 @@ export interface RedisCommandLine {
   readonly secrets: readonly string[];
 }
 
-/**
- * The command of a container may begin with the program, although the entrypoint already runs it.
- */
-const SERVER = /^(?!-)(?:.*\/)?(?:valkey-server|redis-server|helios-atlasd)$/;
+/** A container command may start with the program name, although the entrypoint supplies it. */
+const SERVER_PROGRAM_PATTERN = /^(?!-)(?:.*\/)?(?:valkey-server|redis-server|helios-atlasd)$/;
 const MAY_HOLD_PASSWORD = /^--(?:user|\w+auth|[\w-]*pass)\b/i;
 
 /** Directives that have an effect without being settings. */
@@ -35,7 +33,7 @@ export const STRUCTURAL: ReadonlySet<string> = new Set([
 ]);
 
 export function readRedisCommandLine({ argv, env }: Invocation): RedisCommandLine {
-  const hasProgram = SERVER.test(argv[0] ?? '');
+  const hasProgram = SERVER_PROGRAM_PATTERN.test(argv[0] ?? '');
   const words = hasProgram ? withoutComments(argv.slice(1)) : [...argv];
   const isFile = (hasProgram ? /^[^-]/ : /^(?!-).*(?:\/|\.conf$)/).test(words[0] ?? '');
   const file = isFile ? words.shift()! : '';

@@ -41,18 +41,17 @@ export interface RedisOptions {
   readonly users: readonly ConfiguredUser[] | null;
 }
 
-type Atlas = Sources<AtlasSettings>;
-/** Values keyed by option name. */
-type Named = Map<string, SettingSource>;
+type AtlasSources = Sources<AtlasSettings>;
+type OptionMap = Map<string, SettingSource>;
 
-const FILE_NAMES = /^(?:appendonly|dbfilename|appendfilename|appenddirname)$/;
-const PATHS = /^(?:logfile|unixsocket|tls-.*-file)$/;
+const DATA_FILE_DIRECTIVES = /^(?:appendonly|dbfilename|appendfilename|appenddirname)$/;
+const PATH_DIRECTIVES = /^(?:logfile|unixsocket|tls-.*-file)$/;
 
 /** Gives `sources` the directives of the file, and then all `options` of the command line. */
 export function takeRedisOptions(
   commandLine: RedisCommandLine,
   options: Map<string, string>,
-  sources: Atlas,
+  sources: AtlasSources,
 ): RedisOptions {
   const { file } = commandLine;
   const { problems } = sources;
@@ -71,7 +70,7 @@ export function takeRedisOptions(
   const redisFiles = redisFilesIn(named, file);
   takeAppendOnly(named, options, sources);
   const bind = takeListenParts(named, options, sources);
-  for (const [name, given] of named) give(ATLASD.byOption.get(name)!, given, sources);
+  for (const [name, given] of named) applyDirective(ATLASD.byOption.get(name)!, given, sources);
   sources.takeOptions(options);
 
   const aclFile = sources.givenTo(atlasSettings.aclFile);
@@ -84,8 +83,8 @@ export function takeRedisOptions(
 }
 
 /** Returns the last value of each setting, and reports the directives that are not settings. */
-function settingsIn(directives: readonly Directive[], sources: Atlas): Named {
-  const named: Named = new Map();
+function settingsIn(directives: readonly Directive[], sources: AtlasSources): OptionMap {
+  const named: OptionMap = new Map();
   for (const { name: typed, args, label } of directives) {
     const name = RENAMED.get(typed) ?? typed.replaceAll('_', '-');
     let text = textOfBytes(args.join(' '));
@@ -118,7 +117,7 @@ function reportUnsupported(
   name: string,
   text: string,
   label: string,
-  { problems, notes }: Atlas,
+  { problems, notes }: AtlasSources,
 ): void {
   const verdict = OTHER_DIRECTIVES.get(name);
   if (verdict === undefined) {
@@ -132,9 +131,14 @@ function reportUnsupported(
 }
 
 /** Redis keeps its data in its working directory, and relative paths begin there. */
-function resolvePaths(named: Named, directory: string, file: string, sources: Atlas): void {
+function resolvePaths(
+  named: OptionMap,
+  directory: string,
+  file: string,
+  sources: AtlasSources,
+): void {
   for (const [name, given] of named) {
-    if (PATHS.test(name) && given.text !== '')
+    if (PATH_DIRECTIVES.test(name) && given.text !== '')
       named.set(name, { ...given, text: resolve(directory, given.text) });
   }
   const isElsewhere = named.has('data-dir') || sources.givenTo(atlasSettings.dataDir) !== undefined;
@@ -143,16 +147,14 @@ function resolvePaths(named: Named, directory: string, file: string, sources: At
   }
 }
 
-/**
- * Drops the directives that options override, and moves options that need translating to `named`.
- */
-function takeOverrides(named: Named, options: Map<string, string>): void {
+/** Drops directives that options override, and moves options that need translating to `named`. */
+function takeOverrides(named: OptionMap, options: Map<string, string>): void {
   for (const [name, text] of options) {
     const row = ATLASD.byOption.get(name);
     if (row !== undefined) named.delete(row.redis ?? name);
     if (
       /^(?:port|bind)$/.test(name) ||
-      FILE_NAMES.test(name) ||
+      DATA_FILE_DIRECTIVES.test(name) ||
       HARMLESS_AT_START.has(row?.redis ?? '')
     ) {
       named.set(name, { source: 'flag', label: `--${name}`, text });
@@ -161,7 +163,7 @@ function takeOverrides(named: Named, options: Map<string, string>): void {
   }
 }
 
-function give(row: Setting, given: SettingSource, sources: Atlas): void {
+function applyDirective(row: Setting, given: SettingSource, sources: AtlasSources): void {
   const { label, text } = given;
   const name = row.redis ?? '';
   // `--daemonize yes` stays an error: a script that passes it would wait for this process forever.
@@ -177,15 +179,19 @@ function give(row: Setting, given: SettingSource, sources: Atlas): void {
   }
 }
 
-function redisFilesIn(named: Named, file: string): RedisFiles {
-  const given = [...named].filter(([name]) => FILE_NAMES.test(name));
+function redisFilesIn(named: OptionMap, file: string): RedisFiles {
+  const given = [...named].filter(([name]) => DATA_FILE_DIRECTIVES.test(name));
   const by =
     file !== '' && named.get('appendonly')?.source === 'file' ? basename(file) : 'the command line';
   return { ...Object.fromEntries(given.map(([name, { text }]) => [name, text])), by };
 }
 
 /** `appendonly no`: Redis keeps its last RDB file; a log without fsync keeps at least that. */
-function takeAppendOnly(named: Named, options: Map<string, string>, sources: Atlas): void {
+function takeAppendOnly(
+  named: OptionMap,
+  options: Map<string, string>,
+  sources: AtlasSources,
+): void {
   const given = named.get('appendonly');
   if (given === undefined || parseBoolean(given.text) !== false) return;
   named.delete('appendonly');
@@ -208,9 +214,9 @@ function takeAppendOnly(named: Named, options: Map<string, string>, sources: Atl
 
 /** `port` and `bind` are the two parts of `-listen`. One alone leaves the other as it is. */
 function takeListenParts(
-  named: Named,
+  named: OptionMap,
   options: ReadonlyMap<string, string>,
-  sources: Atlas,
+  sources: AtlasSources,
 ): readonly BindAddress[] {
   const port = named.get('port');
   const bind = named.get('bind');
@@ -234,7 +240,7 @@ function takeListenParts(
 
 function addressesOf(
   { source, label, text }: SettingSource,
-  { problems }: Atlas,
+  { problems }: AtlasSources,
 ): readonly BindAddress[] {
   const addresses = parseBind(source === 'flag' && text === '' ? '*' : text);
   if (addresses instanceof InvalidValue) {

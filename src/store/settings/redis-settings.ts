@@ -6,14 +6,14 @@ import { ANY, boolean, choice, integer, type Kind, kind, size } from '../../conf
 import { type Setting, type SettingOptions, setting } from '../../config/setting.js';
 import { savePoints } from './redis-kinds.js';
 
-type Known = readonly [kind: Kind<unknown>, fallback: string];
+type KindAndDefault = readonly [kind: Kind<unknown>, fallback: string];
 /** `fixed`: why no other value is accepted. */
-type KnownOrFixed = Known | readonly [...Known, fixed: string];
+type ParameterSpec = KindAndDefault | readonly [...KindAndDefault, fixed: string];
 
 /** Each key of `rows` is a parameter name, optionally followed by its legacy alias. */
-function known(
+function parameters(
   common: SettingOptions,
-  rows: Readonly<Record<string, KnownOrFixed>>,
+  rows: Readonly<Record<string, ParameterSpec>>,
   help = '',
 ): Setting[] {
   return Object.entries(rows).map(([names, [of, fallback, fixed]]) => {
@@ -24,13 +24,13 @@ function known(
 }
 
 const anyText = kind('text', 'text', (value) => value, { isList: true });
-const NO: Known = [boolean(), 'no'];
-const YES: Known = [boolean(), 'yes'];
-const NONE: Known = [anyText, ''];
+const NO: KindAndDefault = [boolean(), 'no'];
+const YES: KindAndDefault = [boolean(), 'yes'];
+const EMPTY_TEXT: KindAndDefault = [anyText, ''];
 const count = integer(0, ANY);
-const guard = choice(['no', 'yes', 'local']);
+const noYesLocal = choice(['no', 'yes', 'local']);
 
-const RUNTIME = known(
+const IGNORED_RUNTIME = parameters(
   { noEffect: 'the JavaScript runtime manages memory, threads and periodic tasks' },
   {
     hz: [integer(0), '10'],
@@ -54,7 +54,7 @@ const RUNTIME = known(
   },
 );
 
-const SNAPSHOTS = known(
+const IGNORED_PERSISTENCE = parameters(
   { noEffect: 'snapshots follow -snapshot-interval-cmds and -snapshot-interval-time' },
   {
     save: [savePoints(), ''],
@@ -70,7 +70,7 @@ const SNAPSHOTS = known(
   },
 );
 
-const REPLICATION = known(
+const IGNORED_REPLICATION = parameters(
   { noEffect: 'members replicate through the Raft log, and each holds all keys' },
   {
     'min-replicas-max-lag min-slaves-max-lag': [integer(0), '10'],
@@ -89,7 +89,7 @@ const REPLICATION = known(
 );
 
 /** Parameters for Redis replicas that connect with PSYNC. */
-const REPLICAS = known(
+const PSYNC_PARAMETERS = parameters(
   {},
   {
     'repl-ping-replica-period repl-ping-slave-period': [integer(1), '10'],
@@ -103,42 +103,48 @@ const REPLICAS = known(
   'as in Redis, for Redis replicas of a node (`lazyfree-...`: replicas receive UNLINK instead of DEL)',
 );
 
-const MIN_REPLICAS = known(
+const MIN_REPLICAS = parameters(
   {},
   { 'min-replicas-to-write min-slaves-to-write': [count, '0'] },
   'writes are refused while fewer other members and replicas are connected; a majority is always needed',
 );
 
-const FILE_NAMES =
+const FILE_NAMES_NOTE =
   'file names are fixed; this only locates Redis files to import at the first start';
 
-const OTHERS = [
-  known(
+const OTHER_PARAMETERS = [
+  parameters(
     {},
     { 'cluster-require-full-coverage': YES },
     'CLUSTER INFO reports `fail` while any slot is unavailable; the other slots are served either way',
   ),
-  known(
+  parameters(
     { noEffect: 'members authenticate on the peer port', secret: true },
-    { masterauth: NONE, masteruser: NONE },
+    { masterauth: EMPTY_TEXT, masteruser: EMPTY_TEXT },
   ),
-  known(
+  parameters(
     { noEffect: 'it is a test-only delay in Redis', hidden: true },
     { 'rdb-key-save-delay': [integer(-1e9), '0'], 'key-load-delay': [integer(-1e9), '0'] },
   ),
-  known({ noEffect: 'the base of the log is always an RDB file' }, { 'aof-use-rdb-preamble': YES }),
-  known(
+  parameters(
+    { noEffect: 'the base of the log is always an RDB file' },
+    { 'aof-use-rdb-preamble': YES },
+  ),
+  parameters(
     { noEffect: 'RESTORE always validates its payload' },
     { 'sanitize-dump-payload': [choice(['no', 'yes', 'clients']), 'no'] },
   ),
-  known({ noEffect: FILE_NAMES, set: 'protected' }, { dbfilename: [anyText, 'dump.rdb'] }),
-  known(
-    { noEffect: FILE_NAMES, set: 'start' },
+  parameters(
+    { noEffect: FILE_NAMES_NOTE, set: 'protected' },
+    { dbfilename: [anyText, 'dump.rdb'] },
+  ),
+  parameters(
+    { noEffect: FILE_NAMES_NOTE, set: 'start' },
     { appenddirname: [anyText, 'appendonlydir'], appendfilename: [anyText, 'appendonly.aof'] },
   ),
 ].flat();
 
-const AT_START = known(
+const IGNORED_START_UP = parameters(
   { noEffect: 'fixed, or left to the operating system and the service manager', set: 'start' },
   {
     'cluster-config-file': [anyText, 'nodes.conf'],
@@ -147,7 +153,7 @@ const AT_START = known(
     'io-threads-do-reads': NO,
     'tcp-backlog': [integer(0), '511'],
     supervised: [choice(['upstart', 'systemd', 'auto', 'no']), 'no'],
-    pidfile: NONE,
+    pidfile: EMPTY_TEXT,
     'syslog-enabled': NO,
     'syslog-ident': [anyText, 'redis'],
     'syslog-facility': [anyText, 'local0'],
@@ -158,7 +164,7 @@ const AT_START = known(
 );
 
 const DEFAULT_ONLY = [
-  known(
+  parameters(
     {},
     {
       port: [integer(0, 65_535), '6379', 'Unable to listen on this port: it is chosen at start'],
@@ -182,35 +188,35 @@ const DEFAULT_ONLY = [
       ],
     },
   ),
-  known(
+  parameters(
     { set: 'start' },
     {
       databases: [integer(1), '16', 'there are always 16 databases'],
       daemonize: [...NO, 'run it under systemd, Docker or a shell with &'],
-      'replicaof slaveof': [...NONE, 'use -raft=true with -raft-peers'],
-      'enable-debug-command': [guard, 'yes', 'deny DEBUG with the ACL rule -debug instead'],
-      'enable-protected-configs': [guard, 'no', 'they cannot change while the server runs'],
-      'enable-module-command': [guard, 'no', 'modules are not supported'],
+      'replicaof slaveof': [...EMPTY_TEXT, 'use -raft=true with -raft-peers'],
+      'enable-debug-command': [noYesLocal, 'yes', 'deny DEBUG with the ACL rule -debug instead'],
+      'enable-protected-configs': [noYesLocal, 'no', 'they cannot change while the server runs'],
+      'enable-module-command': [noYesLocal, 'no', 'modules are not supported'],
     },
   ),
-  known(
+  parameters(
     { set: 'start', hidden: true },
     {
-      sentinel: [...NONE, 'members elect a leader by themselves'],
-      loadmodule: [...NONE, 'modules are not supported'],
+      sentinel: [...EMPTY_TEXT, 'members elect a leader by themselves'],
+      loadmodule: [...EMPTY_TEXT, 'modules are not supported'],
     },
   ),
 ].flat();
 
 export const redisSettings: readonly Setting[] = [
   ...[
-    RUNTIME,
-    SNAPSHOTS,
-    REPLICATION,
-    REPLICAS,
+    IGNORED_RUNTIME,
+    IGNORED_PERSISTENCE,
+    IGNORED_REPLICATION,
+    PSYNC_PARAMETERS,
     MIN_REPLICAS,
-    OTHERS,
-    AT_START,
+    OTHER_PARAMETERS,
+    IGNORED_START_UP,
     DEFAULT_ONLY,
   ].flat(),
 ];

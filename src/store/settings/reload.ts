@@ -45,7 +45,7 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
     const setting = row.path;
     const isGiven = after.origins[key as keyof AtlasValues].source !== 'default';
     if (isAlone && isGiven && isClusterSetting(row)) written.push(row);
-    else if (row.scope === 'cluster') kept.push({ setting, needs: commandFor(row, next) });
+    else if (row.scope === 'cluster') kept.push({ setting, needs: configSetHint(row, next) });
     else if (row.set === 'live' || row.secret === true) changed.push(row);
     else kept.push({ setting, needs: 'a restart of this node' });
   }
@@ -61,7 +61,7 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
 }
 
 /** Returns the command that changes a cluster setting, since one member's file cannot. */
-function commandFor(row: Setting, next: unknown): string {
+function configSetHint(row: Setting, next: unknown): string {
   const value = row.secret === true ? 'VALUE' : row.kind.formatRedis(next) || '""';
   return `CONFIG SET ${namesOf(row)[0]} ${value}, at any member`;
 }

@@ -19,11 +19,11 @@ export type CommandSink = (args: readonly string[], db: number) => void;
 export class AofReader {
   readonly #path: string;
   readonly #sink: CommandSink;
-  #rest: Buffer = Buffer.alloc(0);
-  /** Offset in the file of the first byte of #rest. */
-  #offset: number;
+  #unparsed: Buffer = Buffer.alloc(0);
+  /** Offset in the file of the first byte of #unparsed. */
+  #fileOffset: number;
   /** Bytes to buffer before parsing again, so that a large command is not reparsed per chunk. */
-  #wanted = 0;
+  #bytesNeeded = 0;
   #db = 0;
   /** Commands since MULTI; null outside a transaction. */
   #transaction: { args: string[]; db: number }[] | null = null;
@@ -32,13 +32,13 @@ export class AofReader {
 
   constructor(path: string, offset: number, sink: CommandSink) {
     this.#path = path;
-    this.#offset = offset;
+    this.#fileOffset = offset;
     this.#sink = sink;
   }
 
   /** All commands before this offset were passed on. */
   get validUpTo(): number {
-    return this.#transaction === null ? this.#offset : this.#transactionStart;
+    return this.#transaction === null ? this.#fileOffset : this.#transactionStart;
   }
 
   /** The currently selected database. */
@@ -47,104 +47,104 @@ export class AofReader {
   }
 
   push(chunk: Buffer): void {
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
-    if (this.#rest.length < this.#wanted) return;
-    this.#wanted = 0;
+    this.#unparsed = this.#unparsed.length === 0 ? chunk : Buffer.concat([this.#unparsed, chunk]);
+    if (this.#unparsed.length < this.#bytesNeeded) return;
+    this.#bytesNeeded = 0;
     let at = 0;
     for (;;) {
       const next = this.#parse(at);
       if (next < 0) break;
       at = next;
     }
-    if (at === 0) this.#wanted = this.#rest.length * 2;
-    this.#offset += at;
-    this.#rest = this.#rest.subarray(at);
+    if (at === 0) this.#bytesNeeded = this.#unparsed.length * 2;
+    this.#fileOffset += at;
+    this.#unparsed = this.#unparsed.subarray(at);
   }
 
   /** Parses what is still buffered after the last chunk. */
   finish(): void {
-    this.#wanted = 0;
+    this.#bytesNeeded = 0;
     this.push(Buffer.alloc(0));
   }
 
   /** Parses a command or annotation. Returns the offset after it, or -1 if it is incomplete. */
   #parse(at: number): number {
-    const rest = this.#rest;
+    const rest = this.#unparsed;
     if (at >= rest.length) return -1;
     if (rest[at] === 35) {
       const end = rest.indexOf(LF, at);
       return end < 0 ? -1 : end + 1;
     }
     const args: string[] = [];
-    let line = this.#number(at, 42, ARGUMENTS_MAX);
+    let line = this.#readLengthLine(at, 42, ARGUMENTS_MAX);
     if (line === null) return -1;
     let position = line.next;
     const count = line.value;
-    if (count < 1) throw this.#damaged(at, 'a command has no arguments');
+    if (count < 1) throw this.#damageError(at, 'a command has no arguments');
     for (let i = 0; i < count; i++) {
-      line = this.#number(position, 36, BULK_BYTES_MAX);
+      line = this.#readLengthLine(position, 36, BULK_BYTES_MAX);
       if (line === null) return -1;
       const end = line.next + line.value;
       if (end + 2 > rest.length) return -1;
       if (rest[end] !== CR || rest[end + 1] !== LF) {
-        throw this.#damaged(position, 'an argument is longer or shorter than its length');
+        throw this.#damageError(position, 'an argument is longer or shorter than its length');
       }
       args.push(rest.latin1Slice(line.next, end));
       position = end + 2;
     }
-    this.#command(args, at);
+    this.#handleCommand(args, at);
     return position;
   }
 
   /** Reads a line of a type byte and a number; null when it is incomplete. */
-  #number(at: number, mark: number, max: number): { value: number; next: number } | null {
-    const rest = this.#rest;
+  #readLengthLine(at: number, mark: number, max: number): { value: number; next: number } | null {
+    const rest = this.#unparsed;
     if (at >= rest.length) return null;
     if (rest[at] !== mark) {
-      throw this.#damaged(at, `expected ${String.fromCharCode(mark)} and a number`);
+      throw this.#damageError(at, `expected ${String.fromCharCode(mark)} and a number`);
     }
     const end = rest.indexOf(LF, at);
     if (end < 0) {
-      if (rest.length - at > 32) throw this.#damaged(at, 'a length line is too long');
+      if (rest.length - at > 32) throw this.#damageError(at, 'a length line is too long');
       return null;
     }
     const text = rest.latin1Slice(at + 1, end - 1);
     const value = /^[0-9]{1,12}$/.test(text) ? Number(text) : -1;
     if (rest[end - 1] !== CR || value < 0 || value > max) {
-      throw this.#damaged(at, 'a length is out of range');
+      throw this.#damageError(at, 'a length is out of range');
     }
     return { value, next: end + 1 };
   }
 
-  #command(args: string[], at: number): void {
+  #handleCommand(args: string[], at: number): void {
     const name = args[0]!.toLowerCase();
     if (name === 'select' && args.length === 2) {
       this.#db = Number(args[1]);
     } else if (name === 'multi') {
-      if (this.#transaction !== null) throw this.#damaged(at, 'MULTI inside MULTI');
+      if (this.#transaction !== null) throw this.#damageError(at, 'MULTI inside MULTI');
       this.#transaction = [];
-      this.#transactionStart = this.#offset + at;
+      this.#transactionStart = this.#fileOffset + at;
     } else if (name === 'exec') {
       const queued = this.#transaction;
-      if (queued === null) throw this.#damaged(at, 'EXEC without MULTI');
+      if (queued === null) throw this.#damageError(at, 'EXEC without MULTI');
       this.#transaction = null;
-      for (const command of queued) this.#pass(command.args, command.db);
+      for (const command of queued) this.#emit(command.args, command.db);
     } else if (this.#transaction !== null) {
       this.#transaction.push({ args, db: this.#db });
     } else {
-      this.#pass(args, this.#db);
+      this.#emit(args, this.#db);
     }
   }
 
-  #pass(args: string[], db: number): void {
+  #emit(args: string[], db: number): void {
     this.commands++;
     this.#sink(args, db);
   }
 
-  #damaged(at: number, what: string): OperationalError {
+  #damageError(at: number, what: string): OperationalError {
     return new OperationalError(
       'E_AOF',
-      `${this.#path} is damaged at offset ${this.#offset + at}: ${what}. ` +
+      `${this.#path} is damaged at offset ${this.#fileOffset + at}: ${what}. ` +
         'redis-check-aof reports details.',
     );
   }

@@ -28,13 +28,13 @@ export interface OwnBackup {
   readonly files: Pick<Manifest, 'base' | 'incr'>;
 }
 
-const EXPECTED =
+const USAGE_HINT =
   'Expected a data directory, the appendonlydir in it, or an RDB file, of Helios, Redis or Valkey, ' +
   'or a redis.conf';
 
 /** Rejects with E_BACKUP if there is no backup at `path`. */
 export async function findBackup(disk: Disk, path: string): Promise<OwnBackup | ForeignData> {
-  const names = await namesIn(disk, path);
+  const names = await listDirectory(disk, path);
   if (names === null) return fileBackup(disk, path);
   const nested = names.includes(AOF_DIRECTORY);
   const directory = nested ? `${path}/${AOF_DIRECTORY}` : path;
@@ -45,18 +45,18 @@ export async function findBackup(disk: Disk, path: string): Promise<OwnBackup | 
   const isOwn = manifest !== null && log === null;
   const foreign = isOwn ? null : await findRedisFiles(disk, path);
   if (foreign !== null) return foreign;
-  const files = await filesOf(disk, directory, inside, isOwn);
-  if (files === null) throw noBackup(path, 'has no such data');
+  const files = await selectLogFiles(disk, directory, inside, isOwn);
+  if (files === null) throw noBackupError(path, 'has no such data');
   return { directory, files };
 }
 
 /** Null if `path` is a file. */
-async function namesIn(disk: Disk, path: string): Promise<string[] | null> {
+async function listDirectory(disk: Disk, path: string): Promise<string[] | null> {
   try {
     return await disk.list(path);
   } catch (error) {
     const errno = error instanceof DiskError ? error.errno : '';
-    if (errno === 'ENOENT') throw noBackup(path, 'does not exist');
+    if (errno === 'ENOENT') throw noBackupError(path, 'does not exist');
     if (errno === 'ENOTDIR') return null;
     throw error;
   }
@@ -66,7 +66,7 @@ async function namesIn(disk: Disk, path: string): Promise<string[] | null> {
  * If a snapshot replaced files while they were copied, the copy may lack some that its manifest
  * lists. The newest base and all segments are then a complete state, or readLog finds a gap.
  */
-async function filesOf(
+async function selectLogFiles(
   disk: Disk,
   directory: string,
   names: readonly string[],
@@ -82,10 +82,10 @@ async function filesOf(
 async function fileBackup(disk: Disk, path: string): Promise<OwnBackup | ForeignData> {
   const start = await readStart(disk, path, 9);
   const mark = start.latin1Slice(0, 5);
-  if (mark === '#HELI') throw noBackup(path, 'is only a part of a log');
-  if (path.endsWith('.conf')) return dataOf(disk, path);
+  if (mark === '#HELI') throw noBackupError(path, 'is only a part of a log');
+  if (path.endsWith('.conf')) return findDataForConfig(disk, path);
   if (!isRdb(start) && !mark.startsWith('*')) {
-    throw noBackup(path, 'is not an RDB file, which begins with REDIS or VALKEY');
+    throw noBackupError(path, 'is not an RDB file, which begins with REDIS or VALKEY');
   }
   if (!(await isOwnBase(disk, path)))
     return { description: basename(path), files: [path], why: '' };
@@ -94,7 +94,7 @@ async function fileBackup(disk: Disk, path: string): Promise<OwnBackup | Foreign
 }
 
 /** Looks for the data files next to a redis.conf, then in its `dir`. */
-async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
+async function findDataForConfig(disk: Disk, conf: string): Promise<ForeignData> {
   const directives = { ...(await readRedisConf(disk, conf)), by: basename(conf) };
   const beside = dirname(conf);
   const place = directives.dir === undefined ? beside : resolve(beside, directives.dir);
@@ -102,9 +102,9 @@ async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
     const found = await findRedisFiles(disk, directory, directives);
     if (found !== null) return found;
   }
-  throw noBackup(conf, `names data files that are in neither its own directory nor ${place}`);
+  throw noBackupError(conf, `names data files that are in neither its own directory nor ${place}`);
 }
 
-function noBackup(path: string, why: string): OperationalError {
-  return new OperationalError('E_BACKUP', `${path} ${why}. ${EXPECTED}.`);
+function noBackupError(path: string, why: string): OperationalError {
+  return new OperationalError('E_BACKUP', `${path} ${why}. ${USAGE_HINT}.`);
 }

@@ -11,10 +11,7 @@ import { isDiskFull } from '../../platform/disk-fault.js';
 
 /** Retries writes that failed because the disk was full. */
 export interface Space {
-  /**
-   * Runs `step`, and again each time it fails because the disk is full. `step` must leave nothing
-   * behind when it fails.
-   */
+  /** Retries `step` while the disk is full. A failed `step` must leave nothing behind. */
   retry<T>(step: () => Promise<T>): Promise<T>;
   /** Subtracts bytes that are about to be written from the free space known so far. */
   spend(bytes: number): void;
@@ -38,46 +35,45 @@ export interface DiskSpaceOptions {
 }
 
 const RESERVE_NAME = 'helios.reserve';
-const CHUNK = Buffer.alloc(1024 * 1024);
-const CHECK_MS = 500;
+const ZERO_CHUNK = Buffer.alloc(1024 * 1024);
+const CHECK_INTERVAL_MS = 500;
 const RETRY_MS = 200;
 /** How long the disk counts as full after a failed write, which is more reliable than statfs. */
-const FULL_MS = 2000;
+const FULL_HOLD_MS = 2000;
 /** Hysteresis: writes resume once the free space exceeds the limit by this factor. */
-const RECOVERED = 1.1;
+const HYSTERESIS_FACTOR = 1.1;
 
 export class DiskSpace implements Space {
   readonly #options: DiskSpaceOptions;
-  readonly #path: string;
+  readonly #reservePath: string;
   #timer: Timer | null = null;
-  #checking = false;
+  #isChecking = false;
   #freeBytes = Number.POSITIVE_INFINITY;
-  #full = false;
-  #reserved = false;
-  #waits = false;
-  /** Number of writes waiting for space. */
-  #waiting = 0;
+  #isFull = false;
+  #hasReserveFile = false;
+  #mayWaitForSpace = false;
+  #waitingWrites = 0;
   /** Monotonic time of the last write that failed for lack of space. */
-  #refusedAt = Number.NEGATIVE_INFINITY;
+  #lastDiskFullAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: DiskSpaceOptions) {
     this.#options = options;
-    this.#path = `${options.directory}/${RESERVE_NAME}`;
+    this.#reservePath = `${options.directory}/${RESERVE_NAME}`;
   }
 
   /** Writes that need more space must be refused. */
   get full(): boolean {
-    return this.#full;
+    return this.#isFull;
   }
 
   /** A write is waiting for space, so nothing can be made durable. */
   get blocked(): boolean {
-    return this.#waiting > 0;
+    return this.#waitingWrites > 0;
   }
 
   /** Whether a new file of this size may be started. The last free space is kept for deletes. */
   hasRoomFor(bytes: number): boolean {
-    return !this.#full || (!this.blocked && this.#freeBytes > 2 * bytes);
+    return !this.#isFull || (!this.blocked && this.#freeBytes > 2 * bytes);
   }
 
   /**
@@ -95,7 +91,7 @@ export class DiskSpace implements Space {
 
   /** Measures the free space now, after files were deleted. */
   refresh(): void {
-    if (this.#timer !== null) void this.#check();
+    if (this.#timer !== null) void this.#poll();
   }
 
   /**
@@ -103,16 +99,16 @@ export class DiskSpace implements Space {
    * full may use the reserve but does not wait.
    */
   async start(): Promise<void> {
-    this.#freeBytes = await this.#measure();
-    this.#update();
-    void this.#check();
-    this.#waits = true;
-    this.#timer = this.#options.clock.every(CHECK_MS, () => void this.#check(), 'shared');
+    this.#freeBytes = await this.#measureFreeBytes();
+    this.#updateIsFull();
+    void this.#poll();
+    this.#mayWaitForSpace = true;
+    this.#timer = this.#options.clock.every(CHECK_INTERVAL_MS, () => void this.#poll(), 'shared');
   }
 
   /** Writes that are waiting fail, and later ones do not wait. */
   stop(): void {
-    this.#waits = false;
+    this.#mayWaitForSpace = false;
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -132,48 +128,48 @@ export class DiskSpace implements Space {
           return await step();
         } catch (error) {
           if (!isDiskFull(error)) throw error;
-          this.#noteRefused(error.path);
+          this.#recordDiskFull(error.path);
           if (await this.#releaseReserve()) continue;
-          if (!this.#waits) throw error;
-          if (!waiting) this.#waiting++;
+          if (!this.#mayWaitForSpace) throw error;
+          if (!waiting) this.#waitingWrites++;
           waiting = true;
           await new Promise<void>((resolve) => this.#options.clock.after(RETRY_MS, resolve));
         }
       }
     } finally {
-      if (waiting) this.#waiting--;
+      if (waiting) this.#waitingWrites--;
     }
   }
 
-  #noteRefused(path: string): void {
-    this.#refusedAt = this.#options.clock.monotonic();
+  #recordDiskFull(path: string): void {
+    this.#lastDiskFullAt = this.#options.clock.monotonic();
     this.#setFull(true, { path });
   }
 
   #setFull(full: boolean, fields: Readonly<Record<string, unknown>>): void {
-    if (full === this.#full) return;
-    this.#full = full;
+    if (full === this.#isFull) return;
+    this.#isFull = full;
     const { notice, freeBytesMin } = this.#options;
     if (full)
       notice('Disk is full: writes that need more space are refused', { ...fields, freeBytesMin });
     else notice('Disk has free space again: writes are accepted', fields);
   }
 
-  async #check(): Promise<void> {
-    if (this.#checking) return;
-    this.#checking = true;
+  async #poll(): Promise<void> {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
     try {
-      this.#freeBytes = await this.#measure();
-      this.#update();
+      this.#freeBytes = await this.#measureFreeBytes();
+      this.#updateIsFull();
       await this.#restoreReserve();
     } catch (error) {
       this.#options.notice('Cannot measure the free disk space', { error: String(error) });
     } finally {
-      this.#checking = false;
+      this.#isChecking = false;
     }
   }
 
-  async #measure(): Promise<number> {
+  async #measureFreeBytes(): Promise<number> {
     const { disk, directory, others } = this.#options;
     let least = Number.POSITIVE_INFINITY;
     for (const path of [directory, ...others]) {
@@ -182,36 +178,37 @@ export class DiskSpace implements Space {
     return least;
   }
 
-  #update(): void {
+  #updateIsFull(): void {
     const { clock, freeBytesMin } = this.#options;
     const freeBytes = this.#freeBytes;
-    const refused = this.blocked || clock.monotonic() - this.#refusedAt < FULL_MS;
-    const limit = this.#full ? freeBytesMin * RECOVERED : freeBytesMin;
+    const refused = this.blocked || clock.monotonic() - this.#lastDiskFullAt < FULL_HOLD_MS;
+    const limit = this.#isFull ? freeBytesMin * HYSTERESIS_FACTOR : freeBytesMin;
     this.#setFull(refused || freeBytes < limit, { freeBytes });
   }
 
   /** Returns true when there was a reserve; its space is free now. */
   async #releaseReserve(): Promise<boolean> {
-    if (!this.#reserved && !(await this.#options.disk.exists(this.#path))) return false;
-    this.#reserved = false;
-    await this.#options.disk.remove(this.#path);
-    this.#options.notice('Disk space reserve released', { path: this.#path });
+    if (!this.#hasReserveFile && !(await this.#options.disk.exists(this.#reservePath)))
+      return false;
+    this.#hasReserveFile = false;
+    await this.#options.disk.remove(this.#reservePath);
+    this.#options.notice('Disk space reserve released', { path: this.#reservePath });
     return true;
   }
 
   async #restoreReserve(): Promise<void> {
     const { disk, reserveBytes, freeBytesMin } = this.#options;
-    if (this.#reserved || this.#full || reserveBytes === 0) return;
-    if (this.#freeBytes < freeBytesMin * RECOVERED + reserveBytes) return;
-    const file = await disk.open(this.#path, { create: true });
+    if (this.#hasReserveFile || this.#isFull || reserveBytes === 0) return;
+    if (this.#freeBytes < freeBytesMin * HYSTERESIS_FACTOR + reserveBytes) return;
+    const file = await disk.open(this.#reservePath, { create: true });
     try {
       while (file.size < reserveBytes) {
-        await appendTo(file, [CHUNK.subarray(0, reserveBytes - file.size)]);
+        await appendTo(file, [ZERO_CHUNK.subarray(0, reserveBytes - file.size)]);
       }
-      this.#reserved = true;
+      this.#hasReserveFile = true;
     } finally {
       await file.close();
-      if (!this.#reserved) await disk.remove(this.#path);
+      if (!this.#hasReserveFile) await disk.remove(this.#reservePath);
     }
   }
 }

@@ -30,8 +30,8 @@ import { readAux } from './rdb/aux-fields.js';
 import { loadRdbFile } from './rdb/reader.js';
 import { SnapshotSink } from './snapshot-sink.js';
 
-const STAGING = `${AOF_DIRECTORY}.new`;
-const IMPORTED = `${AOF_DIRECTORY}.imported`;
+const STAGING_DIRECTORY = `${AOF_DIRECTORY}.new`;
+const IMPORTED_DIRECTORY = `${AOF_DIRECTORY}.imported`;
 
 export interface ImportReport {
   readonly keys: number;
@@ -99,18 +99,18 @@ export async function importForeignData(
 /** A new log directory under construction next to the old one. */
 export class Adoption {
   readonly #options: LogStoreOptions;
-  readonly #staging: string;
+  readonly #stagingPath: string;
   readonly sink: SnapshotSink;
 
   private constructor(options: LogStoreOptions) {
     this.#options = options;
-    this.#staging = `${options.directory}/${STAGING}`;
-    this.sink = new SnapshotSink(options.disk, `${this.#staging}/${baseName(1)}`);
+    this.#stagingPath = `${options.directory}/${STAGING_DIRECTORY}`;
+    this.sink = new SnapshotSink(options.disk, `${this.#stagingPath}/${baseName(1)}`);
   }
 
   static async begin(options: LogStoreOptions): Promise<Adoption> {
     const adoption = new Adoption(options);
-    await options.disk.makeDirectory(adoption.#staging);
+    await options.disk.makeDirectory(adoption.#stagingPath);
     return adoption;
   }
 
@@ -125,7 +125,7 @@ export class Adoption {
     const { disk, directory } = this.#options;
     if (position !== null) await this.#checkSnapshot(position);
     const segments = await this.#writeSegments(records);
-    await writeManifest(disk, this.#staging, position === null ? 0 : 1, segments);
+    await writeManifest(disk, this.#stagingPath, position === null ? 0 : 1, segments);
     await disk.syncDirectory(directory);
     await finishAdoption(disk, directory);
   }
@@ -148,7 +148,7 @@ export class Adoption {
         pieces.push(piece);
         bytes += piece.length;
       }
-      const file = await createSegmentFile(this.#options, this.#staging, seq);
+      const file = await createSegmentFile(this.#options, this.#stagingPath, seq);
       if (pieces.length > 0) await appendTo(file, [Buffer.concat(pieces)]);
       await syncFile(file);
       await file.close();
@@ -160,12 +160,12 @@ export class Adoption {
 
 /** Moves a complete staging directory into place. Also runs at startup, in case of a crash. */
 export async function finishAdoption(disk: Disk, directory: string): Promise<void> {
-  const staging = `${directory}/${STAGING}`;
+  const staging = `${directory}/${STAGING_DIRECTORY}`;
   if (!(await disk.exists(`${staging}/${MANIFEST_NAME}`))) return;
   const current = `${directory}/${AOF_DIRECTORY}`;
   if (await disk.exists(current)) {
     const format = await oldestFormatIn(disk, current);
-    if (format === null) await disk.rename(current, `${directory}/${IMPORTED}`);
+    if (format === null) await disk.rename(current, `${directory}/${IMPORTED_DIRECTORY}`);
     else await keepLegacyLog(disk, directory, format);
   }
   await disk.rename(staging, current);

@@ -36,9 +36,9 @@ export async function findRedisFiles(
   const conf = CONF_NAMES.find((name) => names.includes(name));
   const found = conf === undefined ? {} : await readRedisConf(disk, `${directory}/${conf}`);
   const directives = { ...found, ...given };
-  const log = await logFiles(disk, directory, directives);
+  const log = await findAofFiles(disk, directory, directives);
   const name = directives.dbfilename ?? 'dump.rdb';
-  const rdb = names.includes(name) ? inDirectory(directory, name) : null;
+  const rdb = names.includes(name) ? singleFile(directory, name) : null;
   if (log === null || rdb === null) {
     const isNamed = directives.dbfilename !== undefined;
     const only = log ?? rdb ?? (isNamed ? null : otherRdbFile(directory, names));
@@ -58,18 +58,18 @@ export async function findRedisFiles(
   return { ...(saved > changed ? rdb : log), why };
 }
 
-type Found = Omit<ForeignData, 'why'>;
+type DataFiles = Omit<ForeignData, 'why'>;
 
 /** Finds the append-only files. Unset directives have Redis's defaults. */
-async function logFiles(
+async function findAofFiles(
   disk: Disk,
   directory: string,
   { appenddirname = AOF_DIRECTORY, appendfilename }: FileDirectives,
-): Promise<Found | null> {
+): Promise<DataFiles | null> {
   const log = `${directory}/${appenddirname}`;
   const manifest = await findManifest(disk, log, appendfilename);
   if (manifest !== null) return foreignLog(disk, log, manifest);
-  const found = inDirectory(directory, appendfilename ?? 'appendonly.aof');
+  const found = singleFile(directory, appendfilename ?? 'appendonly.aof');
   return (await disk.exists(found.files[0]!)) ? found : null;
 }
 
@@ -84,14 +84,14 @@ export function manifestAmong(names: readonly string[], file?: string): string |
   return names.find(isManifest) ?? null;
 }
 
-function inDirectory(directory: string, name: string): Found {
+function singleFile(directory: string, name: string): DataFiles {
   return { description: name, files: [`${directory}/${name}`] };
 }
 
 /** Finds an RDB file with a custom dbfilename. */
-function otherRdbFile(directory: string, names: readonly string[]): Found | null {
+function otherRdbFile(directory: string, names: readonly string[]): DataFiles | null {
   const others = names.filter((name) => /^(?!temp-).*(?<!\.base)\.rdb$/.test(name));
-  if (others.length < 2) return others.map((name) => inDirectory(directory, name))[0] ?? null;
+  if (others.length < 2) return others.map((name) => singleFile(directory, name))[0] ?? null;
   throw new OperationalError(
     'E_FOREIGN_DATA',
     `${directory} has several RDB files (${others.slice(0, 3).join(', ')}), and none is dump.rdb. ` +
@@ -110,7 +110,7 @@ export async function foreignLog(
   disk: Disk,
   aof: string,
   manifest = MANIFEST_NAME,
-): Promise<Found | null> {
+): Promise<DataFiles | null> {
   const path = `${aof}/${manifest}`;
   const { base, incr, own } = parseManifest(await disk.readFile(path), path);
   if (own) return null;

@@ -11,12 +11,12 @@ import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import type { AuxFields } from './rdb/format.js';
 import { encodeRecord } from './record.js';
 
-interface Fields {
+interface JsonObject {
   readonly [name: string]: unknown;
 }
 
 /** The parts of the machine that a snapshot of format 1 lacks, as they are in a new cluster. */
-const NEW_PARTS: Fields = {
+const DEFAULT_STATE_PARTS: JsonObject = {
   level: BASE_LEVEL,
   settings: [],
   users: {
@@ -46,8 +46,10 @@ export function recordToFormat4(record: LogRecord): LoggedRecord {
 }
 
 function membershipToFormat4(json: Uint8Array | string): Buffer {
-  const { roster, ...lists } = JSON.parse(json.toString()) as Fields & { readonly roster: Fields };
-  const members = (roster.members as Fields[]).map((member) => ({ ...member, key: '' }));
+  const { roster, ...lists } = JSON.parse(json.toString()) as JsonObject & {
+    readonly roster: JsonObject;
+  };
+  const members = (roster.members as JsonObject[]).map((member) => ({ ...member, key: '' }));
   const added = { removedKeys: [], level: BASE_LEVEL, vouchers: [] };
   return Buffer.from(JSON.stringify({ ...lists, roster: { ...roster, members, ...added } }));
 }
@@ -64,7 +66,7 @@ export function auxToFormat4(aux: AuxFields): AuxFields {
     converted.delete(`helios-${name}`);
     converted.set(`helios-part-${name}`, aux.get(`helios-${name}`) ?? '[]');
   }
-  for (const [name, part] of Object.entries(NEW_PARTS)) {
+  for (const [name, part] of Object.entries(DEFAULT_STATE_PARTS)) {
     converted.set(`helios-part-${name}`, JSON.stringify(part));
   }
   return converted;

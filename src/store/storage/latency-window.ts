@@ -1,6 +1,6 @@
 // Latency percentiles of recent operations, for INFO and metrics. Recording allocates nothing.
 
-const WINDOW = 2048;
+const WINDOW_SAMPLES = 2048;
 
 /** Microseconds. `count` includes all operations, the other fields only the latest ones. */
 export interface LatencySummary {
@@ -11,17 +11,17 @@ export interface LatencySummary {
 }
 
 export class LatencyWindow {
-  readonly #samples = new Float64Array(WINDOW);
-  readonly #sorted = new Float64Array(WINDOW);
+  readonly #samples = new Float64Array(WINDOW_SAMPLES);
+  readonly #sorted = new Float64Array(WINDOW_SAMPLES);
   #count = 0;
 
   record(micros: number): void {
-    this.#samples[this.#count % WINDOW] = micros;
+    this.#samples[this.#count % WINDOW_SAMPLES] = micros;
     this.#count++;
   }
 
   summary(): LatencySummary {
-    const size = Math.min(this.#count, WINDOW);
+    const size = Math.min(this.#count, WINDOW_SAMPLES);
     if (size === 0) return { count: 0, p50: 0, p99: 0, max: 0 };
     this.#sorted.set(this.#samples);
     const sorted = this.#sorted.subarray(0, size).sort();

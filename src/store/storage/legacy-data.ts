@@ -6,7 +6,7 @@ import { DATA_FORMAT } from './data-format.js';
 import { AOF_DIRECTORY } from './manifest.js';
 
 const LEGACY_DIRECTORY = 'before-upgrade';
-const SEAL = 'stable.seal';
+const SEAL_FILE = 'stable.seal';
 
 export function legacyDirectory(dataDirectory: string): string {
   return `${dataDirectory}/${LEGACY_DIRECTORY}`;
@@ -41,8 +41,11 @@ export async function keepTermAndVote(
 ): Promise<void> {
   const directory = `${legacyDirectory(dataDirectory)}/raft`;
   await disk.makeDirectory(directory);
-  if (!(await disk.exists(`${raftDirectory}/${SEAL}`))) return;
-  await disk.replaceFile(`${directory}/${SEAL}`, await disk.readFile(`${raftDirectory}/${SEAL}`));
+  if (!(await disk.exists(`${raftDirectory}/${SEAL_FILE}`))) return;
+  await disk.replaceFile(
+    `${directory}/${SEAL_FILE}`,
+    await disk.readFile(`${raftDirectory}/${SEAL_FILE}`),
+  );
 }
 
 export async function removeLegacyData(disk: Disk, dataDirectory: string): Promise<void> {

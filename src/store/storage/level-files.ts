@@ -18,7 +18,7 @@ const TABLE_MAGIC = Buffer.from([0x57, 0xfb, 0x80, 0x8b, 0x24, 0x75, 0x47, 0xdb]
 const TRAILER_BYTES = 5;
 const UNCOMPRESSED = 0;
 
-const LEVEL_FILE = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/;
+const LEVELDB_FILE = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/;
 const FIRST_MANIFEST = 'MANIFEST-000001';
 
 /** Directory for the files of a damaged LevelDB. One copy is kept. */
@@ -26,7 +26,7 @@ export const DAMAGED_LEVEL = 'damaged-leveldb';
 
 /** Describes any damage to the LevelDB files in `directory`; empty if there is none. */
 export async function findLevelDamage(disk: Disk, directory: string): Promise<string> {
-  const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name)).sort();
+  const names = (await disk.list(directory)).filter((name) => LEVELDB_FILE.test(name)).sort();
   if (!names.includes('CURRENT')) {
     const data = names.find((name) => /^MANIFEST|\.(?:log|ldb|sst)$/.test(name));
     return data === undefined ? '' : `CURRENT is missing beside ${data}`;
@@ -47,7 +47,7 @@ export async function findLevelDamage(disk: Disk, directory: string): Promise<st
 
 /** Removes a half-created LevelDB. It holds no data as long as its first manifest exists. */
 export async function removeUnfinishedLevel(disk: Disk, directory: string): Promise<void> {
-  const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name));
+  const names = (await disk.list(directory)).filter((name) => LEVELDB_FILE.test(name));
   if (!names.includes(FIRST_MANIFEST) || (await findLevelDamage(disk, directory)) === '') return;
   for (const name of names) if (name !== FIRST_MANIFEST) await disk.remove(`${directory}/${name}`);
   await disk.syncDirectory(directory);
@@ -60,7 +60,7 @@ export async function setLevelAside(disk: Disk, directory: string): Promise<stri
   await disk.makeDirectory(aside);
   for (const name of await disk.list(aside)) await disk.remove(`${aside}/${name}`);
   for (const name of await disk.list(directory)) {
-    if (LEVEL_FILE.test(name)) await disk.rename(`${directory}/${name}`, `${aside}/${name}`);
+    if (LEVELDB_FILE.test(name)) await disk.rename(`${directory}/${name}`, `${aside}/${name}`);
   }
   await disk.syncDirectory(directory);
   return aside;
@@ -112,7 +112,7 @@ export function tableDamage(bytes: Buffer): string {
   return '';
 }
 
-interface Handle {
+interface BlockHandle {
   readonly offset: number;
   readonly size: number;
 }
@@ -124,9 +124,9 @@ interface Handle {
 function blocksOf(
   bytes: Buffer,
   footer: number,
-  metaIndex: Handle,
-  index: Handle,
-): Handle[] | null {
+  metaIndex: BlockHandle,
+  index: BlockHandle,
+): BlockHandle[] | null {
   if (index.offset + index.size + TRAILER_BYTES !== footer) return null;
   if (metaIndex.offset + metaIndex.size + TRAILER_BYTES !== index.offset) return null;
   const last = [metaIndex, index];
@@ -135,7 +135,7 @@ function blocksOf(
   const restarts = block.length < 4 ? -1 : block.readUInt32LE(block.length - 4);
   const end = block.length - 4 * (restarts + 1);
   if (restarts < 1 || end < 0) return null;
-  const blocks: Handle[] = [];
+  const blocks: BlockHandle[] = [];
   const cursor = { at: 0 };
   let at = 0;
   while (cursor.at < end) {
@@ -161,7 +161,7 @@ function readHandle(
   cursor: { at: number },
   end: number,
   footer: number,
-): Handle | null {
+): BlockHandle | null {
   const offset = readVarint(bytes, cursor, end);
   const size = readVarint(bytes, cursor, end);
   return offset + size + TRAILER_BYTES <= footer ? { offset, size } : null;
@@ -178,7 +178,7 @@ function readVarint(bytes: Buffer, cursor: { at: number }, end: number): number 
   return Number.NaN;
 }
 
-function isValidBlock(bytes: Buffer, { offset, size }: Handle): boolean {
+function isValidBlock(bytes: Buffer, { offset, size }: BlockHandle): boolean {
   const end = offset + size;
   return (
     size >= 0 &&

@@ -23,7 +23,7 @@ const WINDOW_BYTES = 4 * 2 ** 20;
 const LINE_FEED = 10;
 
 /** Positions of the records in a file, without those truncated by later records. */
-interface Scan {
+interface RecordOffsets {
   readonly file: DiskFile;
   readonly path: string;
   readonly first: number;
@@ -33,22 +33,22 @@ interface Scan {
 
 export class HistoryReader {
   readonly #disk: Disk;
-  readonly #list: () => readonly HistoryFile[];
+  readonly #listFiles: () => readonly HistoryFile[];
   /** Oldest first. Listed again when an index is not found. */
   #files: readonly HistoryFile[];
   readonly #pacer: Pacer;
-  #scan: Scan | null = null;
+  #cachedScan: RecordOffsets | null = null;
 
   constructor(disk: Disk, list: () => readonly HistoryFile[], pacer: Pacer) {
     this.#disk = disk;
-    this.#list = list;
+    this.#listFiles = list;
     this.#files = list();
     this.#pacer = pacer;
   }
 
   /** Total size of the files from record `index` on; null if no file contains it. */
   bytesFrom(index: number): number | null {
-    const at = this.#fileWith(index);
+    const at = this.#fileIndexOf(index);
     if (at < 0) return null;
     return this.#files.slice(at).reduce((sum, { bytes }) => sum + bytes, 0);
   }
@@ -69,20 +69,22 @@ export class HistoryReader {
     if (records.length > 0) return records;
     // The log may have grown since the files were listed.
     await this.close();
-    this.#files = this.#list();
+    this.#files = this.#listFiles();
     return this.#read(from, through, maxBytes);
   }
 
   async #read(from: number, through: number, maxBytes: number): Promise<LoggedRecord[]> {
-    const fileAt = this.#fileWith(from);
+    const fileAt = this.#fileIndexOf(from);
     if (fileAt < 0) return [];
-    const scan = await this.#scanOf(this.#files[fileAt]!);
+    const scan = await this.#scanFile(this.#files[fileAt]!);
     const { first, starts, ends, path } = scan;
     const begin = starts[from - first];
     if (begin === undefined) return [];
     let last = from;
     const isNext = (index: number): boolean =>
-      index <= through && this.#fileWith(index) === fileAt && starts[index - first] !== undefined;
+      index <= through &&
+      this.#fileIndexOf(index) === fileAt &&
+      starts[index - first] !== undefined;
     while (ends[last - first]! - begin < maxBytes && isNext(last + 1)) last++;
     // The range may also contain truncated records.
     const raw = await readBytes(scan.file, begin, ends[last - first]! - begin);
@@ -91,7 +93,7 @@ export class HistoryReader {
       const start = starts[index - first]!;
       const found = decodeRecord(raw, start - begin);
       if (found === 'incomplete' || !('record' in found) || found.record.index !== index) {
-        throw damaged(path, start);
+        throw unreadableError(path, start);
       }
       records.push({ record: found.record, bytes: raw.subarray(start - begin, found.end) });
       if (this.#pacer.due) await this.#pacer.rest();
@@ -100,13 +102,13 @@ export class HistoryReader {
   }
 
   async close(): Promise<void> {
-    const scan = this.#scan;
-    this.#scan = null;
+    const scan = this.#cachedScan;
+    this.#cachedScan = null;
     await scan?.file.close();
   }
 
   /** Searches the newest file first, because later records replace earlier ones. */
-  #fileWith(index: number): number {
+  #fileIndexOf(index: number): number {
     for (let at = this.#files.length - 1; at >= 0; at--) {
       const { minIndex, maxIndex } = this.#files[at]!;
       if (minIndex > 0 && minIndex <= index) return index <= maxIndex ? at : -1;
@@ -114,43 +116,43 @@ export class HistoryReader {
     return -1;
   }
 
-  async #scanOf(wanted: HistoryFile): Promise<Scan> {
-    if (this.#scan?.path === wanted.path) return this.#scan;
+  async #scanFile(wanted: HistoryFile): Promise<RecordOffsets> {
+    if (this.#cachedScan?.path === wanted.path) return this.#cachedScan;
     await this.close();
     const file = await this.#disk.open(wanted.path, { create: false });
-    this.#scan = { file, path: wanted.path, first: wanted.minIndex, starts: [], ends: [] };
+    this.#cachedScan = { file, path: wanted.path, first: wanted.minIndex, starts: [], ends: [] };
     const starts: number[] = [];
     const ends: number[] = [];
-    const window = new Window(file, this.#pacer);
+    const window = new FileWindow(file, this.#pacer);
     let offset = await window.lineEnd();
     for (;;) {
       const found = await window.record(offset);
       if (found === 'incomplete') break;
-      if (!('record' in found)) throw damaged(wanted.path, offset);
+      if (!('record' in found)) throw unreadableError(wanted.path, offset);
       const at = found.record.index - wanted.minIndex;
       // The record with the lowest index truncates all records written before it.
       if (starts.length === 0 && at > 0) {
         offset += found.end;
         continue;
       }
-      if (at < 0 || at > starts.length) throw damaged(wanted.path, offset);
+      if (at < 0 || at > starts.length) throw unreadableError(wanted.path, offset);
       starts.length = at;
       ends.length = at;
       starts.push(offset);
       offset += found.end;
       ends.push(offset);
     }
-    this.#scan = { file, path: wanted.path, first: wanted.minIndex, starts, ends };
-    return this.#scan;
+    this.#cachedScan = { file, path: wanted.path, first: wanted.minIndex, starts, ends };
+    return this.#cachedScan;
   }
 }
 
 /** A part of a file in memory. It moves forward, and grows when a record does not fit. */
-class Window {
+class FileWindow {
   readonly #file: DiskFile;
   readonly #pacer: Pacer;
   #bytes: Buffer = Buffer.alloc(0);
-  #origin = 0;
+  #startOffset = 0;
 
   constructor(file: DiskFile, pacer: Pacer) {
     this.#file = file;
@@ -167,12 +169,12 @@ class Window {
   async record(offset: number): Promise<ReturnType<typeof decodeRecord>> {
     if (this.#pacer.due) await this.#pacer.rest();
     for (let wanted = WINDOW_BYTES; ; wanted *= 2) {
-      const at = offset - this.#origin;
+      const at = offset - this.#startOffset;
       const found = decodeRecord(this.#bytes, at);
       if (found !== 'incomplete') {
         return 'record' in found ? { record: found.record, end: found.end - at } : found;
       }
-      if (this.#origin + this.#bytes.length >= this.#file.size) return 'incomplete';
+      if (this.#startOffset + this.#bytes.length >= this.#file.size) return 'incomplete';
       await this.#load(offset, Math.max(wanted, 2 * (this.#bytes.length - at)));
     }
   }
@@ -180,12 +182,12 @@ class Window {
   async #load(offset: number, length: number): Promise<void> {
     const left = this.#file.size - offset;
     this.#bytes = await readBytes(this.#file, offset, Math.min(length, left));
-    this.#origin = offset;
+    this.#startOffset = offset;
     this.#pacer.begin();
   }
 }
 
-function damaged(path: string, offset: number): OperationalError {
+function unreadableError(path: string, offset: number): OperationalError {
   return new OperationalError(
     'E_LOG_HISTORY',
     `${path} cannot be read back at offset ${offset}; members that need it are sent a snapshot`,

@@ -61,14 +61,14 @@ export async function openLogStore(options: LogStoreOptions): Promise<RecoveredL
     const aof = `${directory}/${AOF_DIRECTORY}`;
     await disk.makeDirectory(aof);
     const fresh = !(await disk.exists(`${aof}/${MANIFEST_NAME}`));
-    return await (fresh ? create(options, aof, lock) : recover(options, aof, lock));
+    return await (fresh ? createLog(options, aof, lock) : recoverLog(options, aof, lock));
   } catch (error) {
     await lock.release();
     throw error;
   }
 }
 
-async function create(
+async function createLog(
   options: LogStoreOptions,
   aof: string,
   lock: LogState['lock'],
@@ -107,7 +107,7 @@ async function refuseOrphans(options: LogStoreOptions, aof: string): Promise<voi
   }
 }
 
-async function recover(
+async function recoverLog(
   options: LogStoreOptions,
   aof: string,
   lock: LogState['lock'],
@@ -128,8 +128,8 @@ async function recover(
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
-  const history = await historyIn(options, aof, manifest);
-  const file = await openLast(options, aof, segments, history, manifest, cut);
+  const history = await findHistorySegments(options, aof, manifest);
+  const file = await openLastSegment(options, aof, segments, history, manifest, cut);
   await removeLeftovers(options, aof, manifest);
   const baseSeq = manifest.base?.seq ?? 0;
   const state = { aofDirectory: aof, snapshot, baseSeq, segments, history, file, lastIndex, lock };
@@ -140,7 +140,7 @@ async function recover(
  * The newest history files that exist and have an index range. Their content is checked only when
  * it is read, because recovery does not need it.
  */
-async function historyIn(
+async function findHistorySegments(
   { disk }: LogStoreOptions,
   aof: string,
   manifest: Manifest,
@@ -156,7 +156,7 @@ async function historyIn(
   return kept;
 }
 
-async function openLast(
+async function openLastSegment(
   options: LogStoreOptions,
   aof: string,
   segments: SegmentState[],

@@ -40,10 +40,7 @@ export interface LogStoreOptions {
   readonly space?: Space;
   /** Size limit of the history; default 0, no history. */
   readonly historyBytesMax?: number;
-  /**
-   * Called once, with a DiskError, after a write or sync has failed. The process must end; no other
-   * callback runs afterwards.
-   */
+  /** Called once if a write or sync fails. No callback runs afterwards; the process must exit. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -97,7 +94,7 @@ export class LogStore {
   readonly #options: LogStoreOptions;
   readonly #directory: string;
   readonly #lock: { release(): Promise<void> };
-  readonly #space: Space;
+  readonly #diskSpace: Space;
   readonly #writer: LogWriter;
   readonly #segmentBytesMax: number;
   /** Oldest first; the last one is the newest. */
@@ -110,15 +107,14 @@ export class LogStore {
   #lastIndex: number;
   /** The segment being written. Later ones in the list wait for their barrier. */
   #currentSeq: number;
-  #temporary = 0;
-  #steps = 0;
+  #tempFileCount = 0;
+  #progressCount = 0;
   /** The next segment, created and listed in the manifest in advance so that no write waits. */
-  #spare: Promise<DiskFile | null> = Promise.resolve(null);
-  /** The last segment that has a file, and the last one in the manifest. */
-  #madeSeq: number;
-  #listedSeq: number;
-  /** The last write of the manifest. */
-  #manifest: Promise<unknown> = Promise.resolve();
+  #preallocatedFile: Promise<DiskFile | null> = Promise.resolve(null);
+  #lastCreatedSeq: number;
+  #lastManifestSeq: number;
+  /** The latest manifest write, which the next one waits for. */
+  #manifestWrite: Promise<unknown> = Promise.resolve();
 
   /** Use openLogStore. */
   constructor(options: LogStoreOptions, state: LogState) {
@@ -132,12 +128,12 @@ export class LogStore {
     this.#baseSeq = state.baseSeq;
     this.#lastIndex = state.lastIndex;
     this.#currentSeq = state.segments.at(-1)!.seq;
-    this.#madeSeq = this.#currentSeq;
-    this.#listedSeq = this.#currentSeq;
+    this.#lastCreatedSeq = this.#currentSeq;
+    this.#lastManifestSeq = this.#currentSeq;
     this.#segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
-    this.#space = options.space ?? FAIL_AT_ONCE;
+    this.#diskSpace = options.space ?? FAIL_AT_ONCE;
     const { fsync, clock, onFatal, pieceBytes } = options;
-    this.#writer = new LogWriter(state.file, fsync, clock, onFatal, this.#space, pieceBytes);
+    this.#writer = new LogWriter(state.file, fsync, clock, onFatal, this.#diskSpace, pieceBytes);
   }
 
   /** The newest durable snapshot. */
@@ -173,7 +169,7 @@ export class LogStore {
 
   /** A progress counter for multi-step writes, which tells a slow disk from a stalled one. */
   get steps(): number {
-    return this.#steps + this.#writer.pieces;
+    return this.#progressCount + this.#writer.pieces;
   }
 
   get fsyncMicros(): LatencySummary {
@@ -212,7 +208,7 @@ export class LogStore {
       segment.bytes += bytes.length;
       buffers[i] = bytes;
     }
-    this.#space.spend(segment.bytes - before);
+    this.#diskSpace.spend(segment.bytes - before);
     this.#writer.append(buffers, done);
     if (ends || segment.bytes >= this.#segmentBytesMax) this.rotate().catch(this.#onFailed);
   }
@@ -232,8 +228,8 @@ export class LogStore {
 
   /** A temporary file for a snapshot, made by this node or received from another member. */
   async createSnapshot(): Promise<SnapshotSink> {
-    this.#temporary++;
-    const path = `${this.#directory}/temp-snapshot-${this.#temporary}.rdb`;
+    this.#tempFileCount++;
+    const path = `${this.#directory}/temp-snapshot-${this.#tempFileCount}.rdb`;
     return new SnapshotSink(this.#options.disk, path);
   }
 
@@ -251,7 +247,7 @@ export class LogStore {
     const covered = maxIndex > 0 && maxIndex <= position.index;
     await Promise.all([
       covered ? this.rotate() : 0,
-      this.#fatalOnError(() => this.#nameBase(sink)),
+      this.#fatalOnError(() => this.#renameToBase(sink)),
     ]);
     await this.#commitBase(position, sink, true);
   }
@@ -262,7 +258,7 @@ export class LogStore {
    * resolves.
    */
   async reset(position: SnapshotPosition, sink: SnapshotSink): Promise<void> {
-    await Promise.all([this.rotate(), this.#fatalOnError(() => this.#nameBase(sink))]);
+    await Promise.all([this.rotate(), this.#fatalOnError(() => this.#renameToBase(sink))]);
     this.#lastIndex = position.index;
     await this.#commitBase(position, sink, false);
   }
@@ -285,7 +281,7 @@ export class LogStore {
   async close(): Promise<void> {
     await this.#writer.close();
     await this.#file.close();
-    await (await this.#spare)?.close();
+    await (await this.#preallocatedFile)?.close();
     await this.#lock.release();
   }
 
@@ -314,27 +310,28 @@ export class LogStore {
   /** Directs writes to the file of a segment that is already in the list. */
   async #startSegment(segment: SegmentState): Promise<void> {
     const { seq } = segment;
-    const file = (await this.#spare) ?? (await this.#space.retry(() => this.#makeSegment(seq)));
-    this.#steps++;
-    if (this.#listedSeq < seq) await this.#writeManifest(this.#space);
-    this.#steps++;
+    const file =
+      (await this.#preallocatedFile) ?? (await this.#diskSpace.retry(() => this.#makeSegment(seq)));
+    this.#progressCount++;
+    if (this.#lastManifestSeq < seq) await this.#writeManifest(this.#diskSpace);
+    this.#progressCount++;
     segment.bytes += file.size;
     this.#currentSeq = seq;
     const old = this.#file;
     this.#file = file;
     this.#writer.switchTo(file);
     await old.close();
-    this.#spare = this.#makeSpare(seq + 1);
+    this.#preallocatedFile = this.#preallocateSegment(seq + 1);
   }
 
   async #makeSegment(seq: number): Promise<DiskFile> {
     const file = await createSegmentFile(this.#options, this.#directory, seq);
-    this.#madeSeq = seq;
+    this.#lastCreatedSeq = seq;
     return file;
   }
 
   /** Null if the disk is full; the segment is then created on demand. */
-  async #makeSpare(seq: number): Promise<DiskFile | null> {
+  async #preallocateSegment(seq: number): Promise<DiskFile | null> {
     let file: DiskFile | null = null;
     try {
       file = await this.#makeSegment(seq);
@@ -346,11 +343,11 @@ export class LogStore {
   }
 
   /** Renames a finished snapshot to its final name, which no manifest lists yet. */
-  async #nameBase(sink: SnapshotSink): Promise<void> {
+  async #renameToBase(sink: SnapshotSink): Promise<void> {
     assert(sink.finished, 'a snapshot is complete and synced before it becomes the base');
     const { disk } = this.#options;
     const path = `${this.#directory}/${baseName(this.#baseSeq + 1)}`;
-    await this.#space.retry(() => disk.rename(sink.path, path));
+    await this.#diskSpace.retry(() => disk.rename(sink.path, path));
     await disk.syncDirectory(this.#directory);
   }
 
@@ -366,12 +363,12 @@ export class LogStore {
     const oldBase = this.#snapshot;
     const obsolete: string[] = [];
     await this.#barrier(async () => {
-      const needed = continues ? this.#neededAfter(position.index) : Number.POSITIVE_INFINITY;
+      const needed = continues ? this.#firstNeededSeq(position.index) : Number.POSITIVE_INFINITY;
       const isKept = (s: SegmentState): boolean => s.seq >= this.#currentSeq || s.seq >= needed;
       const past = [...this.#history, ...this.#segments.filter((s) => !isKept(s))];
       const bytesMax = this.#options.historyBytesMax ?? 0;
       const from = Math.min(this.neededFrom(), ...[...this.copies].map((copy) => copy.from));
-      this.#history = continues ? newest(past, bytesMax, from) : [];
+      this.#history = continues ? retainedHistory(past, bytesMax, from) : [];
       for (const segment of past) {
         if (this.#history.includes(segment)) continue;
         obsolete.push(`${this.#directory}/${incrName(segment.seq)}`);
@@ -383,7 +380,7 @@ export class LogStore {
     const path = `${this.#directory}/${baseName(this.#baseSeq)}`;
     // Until the manifest is written, the old base and all segments are on disk.
     await this.#fatalOnError(async () => {
-      await this.#writeManifest(this.#space);
+      await this.#writeManifest(this.#diskSpace);
       this.#snapshot = { index: position.index, term: position.term, path, bytes: sink.bytes };
       for (const path of obsolete) await this.#options.disk.remove(path);
       if (oldBase !== null) await this.#options.disk.remove(oldBase.path);
@@ -396,7 +393,7 @@ export class LogStore {
    * would become valid again. It is kept if the next one begins after `index` + 1, which recovery
    * would take for a gap.
    */
-  #neededAfter(index: number): number {
+  #firstNeededSeq(index: number): number {
     let needed = Number.POSITIVE_INFINITY;
     let truncatedFrom = Number.POSITIVE_INFINITY;
     let hasGap = false;
@@ -415,15 +412,15 @@ export class LogStore {
   /** Manifest writes are serialized, and each reads the state when it starts. */
   #writeManifest(space: Space): Promise<void> {
     const write = async (): Promise<void> => {
-      const seq = this.#madeSeq;
+      const seq = this.#lastCreatedSeq;
       const listed = this.#segments.filter((segment) => segment.seq <= this.#currentSeq);
       if (seq > this.#currentSeq) listed.push(emptySegment(seq));
       const { disk } = this.#options;
       await writeManifest(disk, this.#directory, this.#baseSeq, listed, this.#history);
-      this.#listedSeq = seq;
+      this.#lastManifestSeq = seq;
     };
-    const written = this.#manifest.then(() => space.retry(write));
-    this.#manifest = written.catch(() => {});
+    const written = this.#manifestWrite.then(() => space.retry(write));
+    this.#manifestWrite = written.catch(() => {});
     return written;
   }
 }
@@ -439,7 +436,7 @@ function bytesOf(segments: readonly SegmentState[]): number {
 }
 
 /** The newest non-empty segments that fit in `bytesMax`, plus all from entry `neededFrom` on. */
-function newest(
+function retainedHistory(
   segments: readonly SegmentState[],
   bytesMax: number,
   neededFrom: number,

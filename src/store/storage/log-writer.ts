@@ -24,10 +24,10 @@ const SYNC_INTERVAL_MS = 1000;
 /** Size of a large round's first piece. A disk that takes an election timeout for it is stalled. */
 export const PIECE_BYTES = 4 * 2 ** 20;
 /** If a piece is written faster than this, the piece size doubles to save syncs. */
-const QUICK_MS = 50;
+const FAST_WRITE_MS = 50;
 
 /** One group commit, and an optional step to run once it is durable. */
-interface Round {
+interface CommitRound {
   buffers: Uint8Array[];
   done: Done[];
   bytes: number;
@@ -37,23 +37,22 @@ interface Round {
 export class LogWriter {
   readonly #clock: Clock;
   readonly #onFatal: (error: Error) => void;
-  readonly #latency = new LatencyWindow();
-  readonly #rounds: Round[] = [newRound()];
-  readonly #timer: Timer;
+  readonly #fsyncLatency = new LatencyWindow();
+  readonly #rounds: CommitRound[] = [newRound()];
+  readonly #syncTimer: Timer;
   #policy: FsyncPolicy;
   #file: DiskFile;
   #busy = false;
   #failed = false;
-  /** Bytes written since the last sync. */
-  #unsynced = 0;
+  #unsyncedBytes = 0;
   #syncDue = false;
-  #syncStarted = 0;
-  #spare: Round | null = null;
+  #syncStartedAt = 0;
+  #recycledRound: CommitRound | null = null;
   /** Length of the file before the current write. A failed write is truncated to it. */
-  #goodLength = 0;
-  readonly #space: Space;
+  #sizeBeforeWrite = 0;
+  readonly #diskSpace: Space;
   readonly #pieceBytes: number;
-  /** Pieces of larger rounds written so far. */
+  /** Counts the partial writes of large batches, to show that a slow disk is making progress. */
   pieces = 0;
 
   constructor(
@@ -65,12 +64,12 @@ export class LogWriter {
     pieceBytes: number = PIECE_BYTES,
   ) {
     this.#file = file;
-    this.#space = space;
+    this.#diskSpace = space;
     this.#pieceBytes = pieceBytes;
     this.#policy = policy;
     this.#clock = clock;
     this.#onFatal = onFatal;
-    this.#timer = clock.every(SYNC_INTERVAL_MS, this.#onInterval);
+    this.#syncTimer = clock.every(SYNC_INTERVAL_MS, this.#onInterval);
   }
 
   get policy(): FsyncPolicy {
@@ -84,19 +83,16 @@ export class LogWriter {
 
   /** Bytes appended but not yet durable. */
   get pendingBytes(): number {
-    let bytes = this.#unsynced;
+    let bytes = this.#unsyncedBytes;
     for (const round of this.#rounds) bytes += round.bytes;
     return bytes;
   }
 
   get fsyncMicros(): LatencySummary {
-    return this.#latency.summary();
+    return this.#fsyncLatency.summary();
   }
 
-  /**
-   * Queues buffers, which must not change afterwards. `done` runs when the fsync policy allows it,
-   * never during this call.
-   */
+  /** Queues immutable buffers. `done` runs asynchronously, once the fsync policy is satisfied. */
   append(buffers: readonly Uint8Array[], done: Done): void {
     if (this.#failed) return;
     const round = this.#rounds[this.#rounds.length - 1]!;
@@ -105,7 +101,7 @@ export class LogWriter {
       round.bytes += buffer.length;
     }
     round.done.push(done);
-    if (!this.#busy) this.#next();
+    if (!this.#busy) this.#startNextRound();
   }
 
   /**
@@ -118,7 +114,7 @@ export class LogWriter {
       const round = this.#rounds[this.#rounds.length - 1]!;
       round.step = () => step().then(resolve, reject);
       this.#rounds.push(newRound());
-      if (!this.#busy) this.#next();
+      if (!this.#busy) this.#startNextRound();
     });
   }
 
@@ -132,7 +128,7 @@ export class LogWriter {
   fail(error: Error): void {
     if (this.#failed) return;
     this.#failed = true;
-    this.#timer.cancel();
+    this.#syncTimer.cancel();
     this.#rounds.length = 0;
     this.#onFatal(error);
   }
@@ -140,28 +136,28 @@ export class LogWriter {
   /** Writes and syncs what is queued, then accepts nothing more. */
   async close(): Promise<void> {
     await this.barrier(async () => {
-      this.#timer.cancel();
+      this.#syncTimer.cancel();
     });
     this.#failed = true;
   }
 
   readonly #onInterval = (): void => {
-    if (this.#policy !== 'interval' || this.#unsynced === 0) return;
+    if (this.#policy !== 'interval' || this.#unsyncedBytes === 0) return;
     this.#syncDue = true;
-    if (!this.#busy) this.#next();
+    if (!this.#busy) this.#startNextRound();
   };
 
-  #next(): void {
+  #startNextRound(): void {
     const round = this.#rounds[0]!;
     const writes = round.buffers.length > 0;
     if (!writes && round.step === null && round.done.length === 0 && !this.#syncDue) return;
     this.#busy = true;
     if (this.#rounds.length === 1) {
-      this.#rounds.push(this.#spare ?? newRound());
-      this.#spare = null;
+      this.#rounds.push(this.#recycledRound ?? newRound());
+      this.#recycledRound = null;
     }
     if (writes) {
-      this.#goodLength = this.#file.size;
+      this.#sizeBeforeWrite = this.#file.size;
       if (round.bytes > this.#pieceBytes) void this.#writeInPieces(round.buffers);
       else this.#file.append(round.buffers, this.#onWritten);
     } else this.#afterWrite(round);
@@ -177,7 +173,7 @@ export class LogWriter {
         if (this.#policy === 'every') await syncFile(file);
         if (this.#failed) return;
         this.pieces++;
-        if (this.#clock.monotonic() - begun < QUICK_MS) size *= 2;
+        if (this.#clock.monotonic() - begun < FAST_WRITE_MS) size *= 2;
       }
     } catch (error) {
       this.#onWritten(error as Error);
@@ -187,7 +183,7 @@ export class LogWriter {
   }
 
   readonly #onNothingToSync = (): void => {
-    if (!this.#failed) this.#complete();
+    if (!this.#failed) this.#completeRound();
   };
 
   readonly #onWritten = (error: Error | null): void => {
@@ -198,17 +194,17 @@ export class LogWriter {
       else this.fail(error);
       return;
     }
-    this.#unsynced += round.bytes;
+    this.#unsyncedBytes += round.bytes;
     round.bytes = 0;
     this.#afterWrite(round);
   };
 
   /** The disk is full: truncates the incomplete write and retries it. */
-  async #retryWrite(round: Round, diskFull: Error): Promise<void> {
+  async #retryWrite(round: CommitRound, diskFull: Error): Promise<void> {
     let first = true;
     try {
-      await this.#file.truncate(this.#goodLength);
-      await this.#space.retry(async () => {
+      await this.#file.truncate(this.#sizeBeforeWrite);
+      await this.#diskSpace.retry(async () => {
         if (first) {
           first = false;
           throw diskFull;
@@ -227,21 +223,21 @@ export class LogWriter {
     try {
       await appendTo(file, buffers);
     } catch (error) {
-      await file.truncate(this.#goodLength);
+      await file.truncate(this.#sizeBeforeWrite);
       throw error;
     }
   }
 
-  #afterWrite(round: Round): void {
+  #afterWrite(round: CommitRound): void {
     const mustSync = this.#policy === 'every' || round.step !== null || this.#syncDue;
     this.#syncDue = false;
-    if (!mustSync || this.#unsynced === 0) {
+    if (!mustSync || this.#unsyncedBytes === 0) {
       // The write may have completed inside append(), which must return before `done` runs. `soon`
       // runs it before the event loop reads more input.
       this.#clock.soon(this.#onNothingToSync);
       return;
     }
-    this.#syncStarted = this.#clock.monotonic();
+    this.#syncStartedAt = this.#clock.monotonic();
     this.#file.sync(this.#onSynced);
   }
 
@@ -251,12 +247,12 @@ export class LogWriter {
       this.fail(error);
       return;
     }
-    this.#latency.record((this.#clock.monotonic() - this.#syncStarted) * 1000);
-    this.#unsynced = 0;
-    this.#complete();
+    this.#fsyncLatency.record((this.#clock.monotonic() - this.#syncStartedAt) * 1000);
+    this.#unsyncedBytes = 0;
+    this.#completeRound();
   };
 
-  #complete(): void {
+  #completeRound(): void {
     const round = this.#rounds[0]!;
     for (const done of round.done) done();
     if (this.#failed) return;
@@ -270,19 +266,19 @@ export class LogWriter {
   }
 
   /** Reuses the arrays of a finished round to avoid allocations. */
-  #endRound(round: Round): void {
+  #endRound(round: CommitRound): void {
     this.#rounds.shift();
     round.buffers.length = 0;
     round.done.length = 0;
     round.bytes = 0;
     round.step = null;
-    this.#spare = round;
+    this.#recycledRound = round;
     this.#busy = false;
-    this.#next();
+    this.#startNextRound();
   }
 }
 
-function newRound(): Round {
+function newRound(): CommitRound {
   return { buffers: [], done: [], bytes: 0, step: null };
 }
 

@@ -11,7 +11,7 @@ import { DamageError } from './storage-errors.js';
 
 export const AOF_DIRECTORY = 'appendonlydir';
 export const MANIFEST_NAME = 'appendonly.aof.manifest';
-const OWN = ' by helios';
+const HELIOS_MARKER = ' by helios';
 /** Redis does not read longer lines. */
 const LINE_MAX = 1024;
 
@@ -77,7 +77,7 @@ export function isTemporary(name: string): boolean {
 export function formatManifest(manifest: Manifest): Buffer {
   const lines: string[] = [];
   const add = (file: ManifestFile, type: string, more = ''): void => {
-    lines.push(`file ${file.name} seq ${file.seq} type ${type}${more}${OWN}\n`);
+    lines.push(`file ${file.name} seq ${file.seq} type ${type}${more}${HELIOS_MARKER}\n`);
   };
   if (manifest.base !== null) add(manifest.base, 'b');
   for (const file of manifest.history) add(file, 'h', ` first ${file.first} last ${file.last}`);
@@ -93,25 +93,25 @@ export function parseManifest(bytes: Buffer, path: string): FoundManifest {
   const incr: ManifestFile[] = [];
   let own = false;
   const lines = text.split('\n');
-  if (lines.pop() !== '') throw damaged(path, lines.length + 1, 'the last line is cut short');
+  if (lines.pop() !== '') throw damageError(path, lines.length + 1, 'the last line is cut short');
   lines.forEach((line, i) => {
     if (line.startsWith('#')) return;
     const { file, type, first, last, by } = parseLine(line, path, i + 1);
     own ||= by === 'helios';
     if (type === 'b') {
-      if (base !== null) throw damaged(path, i + 1, 'a second base file');
+      if (base !== null) throw damageError(path, i + 1, 'a second base file');
       base = file;
     } else if (type === 'h') {
       history.push({ ...file, first, last });
     } else {
       const last = incr.at(-1);
       if (last !== undefined && file.seq <= last.seq) {
-        throw damaged(path, i + 1, 'the sequence number does not ascend');
+        throw damageError(path, i + 1, 'the sequence number does not ascend');
       }
       incr.push(file);
     }
   });
-  if (base === null && incr.length === 0) throw damaged(path, 1, 'it lists no file');
+  if (base === null && incr.length === 0) throw damageError(path, 1, 'it lists no file');
   return { base, history, incr, own };
 }
 
@@ -127,7 +127,7 @@ interface ParsedLine {
 function parseLine(line: string, path: string, at: number): ParsedLine {
   const words = splitWords(line.trim());
   if (words === null || words.length < 6 || words.length % 2 !== 0 || line.length >= LINE_MAX) {
-    throw damaged(path, at, 'expected: file NAME seq NUMBER type b|h|i');
+    throw damageError(path, at, 'expected: file NAME seq NUMBER type b|h|i');
   }
   const fields = new Map<string, string>();
   for (let i = 0; i < words.length; i += 2) fields.set(words[i]!.toLowerCase(), words[i + 1]!);
@@ -135,10 +135,11 @@ function parseLine(line: string, path: string, at: number): ParsedLine {
   const seq = fields.get('seq') ?? '';
   const type = fields.get('type') ?? '';
   if (name === '' || name.includes('/') || name === '.' || name === '..') {
-    throw damaged(path, at, 'the file name is invalid');
+    throw damageError(path, at, 'the file name is invalid');
   }
-  if (!/^[1-9][0-9]{0,14}$/.test(seq)) throw damaged(path, at, 'the sequence number is invalid');
-  if (!/^[bhi]$/.test(type)) throw damaged(path, at, 'the type is not b, h or i');
+  if (!/^[1-9][0-9]{0,14}$/.test(seq))
+    throw damageError(path, at, 'the sequence number is invalid');
+  if (!/^[bhi]$/.test(type)) throw damageError(path, at, 'the type is not b, h or i');
   const index = (key: string): number => {
     const text = fields.get(key) ?? '0';
     return /^[0-9]{1,15}$/.test(text) ? Number(text) : 0;
@@ -174,6 +175,6 @@ function unquote(text: string): string {
   );
 }
 
-function damaged(path: string, line: number, what: string): DamageError {
+function damageError(path: string, line: number, what: string): DamageError {
   return new DamageError('E_MANIFEST', `${path} is damaged at line ${line}: ${what}`);
 }

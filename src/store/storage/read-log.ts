@@ -45,10 +45,10 @@ export async function readLog(
   { base, incr }: Pick<Manifest, 'base' | 'incr'>,
   owner: string | null,
 ): Promise<LogContents> {
-  const snapshot = base === null ? null : await snapshotAt(disk, `${aof}/${base.name}`);
+  const snapshot = base === null ? null : await readSnapshotInfo(disk, `${aof}/${base.name}`);
   const assembler = new LogAssembler(snapshot?.index ?? 0, owner);
   const segments: SegmentState[] = [];
-  const lastSeq = await lastWritten(disk, aof, incr);
+  const lastSeq = await lastNonEmptySeq(disk, aof, incr);
   let cut: CutReport | null = null;
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
@@ -62,7 +62,7 @@ export async function readLog(
 }
 
 /** The last segment with records. An empty spare segment may follow it. */
-async function lastWritten(disk: Disk, aof: string, incr: Manifest['incr']): Promise<number> {
+async function lastNonEmptySeq(disk: Disk, aof: string, incr: Manifest['incr']): Promise<number> {
   for (const { name, seq } of [...incr].reverse()) {
     if (!(await isWithoutRecords(disk, `${aof}/${name}`))) return seq;
   }
@@ -76,7 +76,7 @@ export async function isWithoutRecords(disk: Disk, path: string): Promise<boolea
   return firstLine < 0 ? bytes.length <= HEADER_MAX : bytes.length === firstLine + 1;
 }
 
-async function snapshotAt(disk: Disk, path: string): Promise<SnapshotFile> {
+async function readSnapshotInfo(disk: Disk, path: string): Promise<SnapshotFile> {
   const { aux, bytes } = await readAux(disk, path);
   const index = Number(aux.get('helios-index'));
   const term = Number(aux.get('helios-term'));

@@ -28,7 +28,7 @@ export class HeaderReader {
     if (wrong !== '') return wrong;
     for (let line = offset; ; ) {
       const lf = buffer.indexOf(LF, line);
-      if (lf < 0) return this.#unfinished(line);
+      if (lf < 0) return this.#checkPartialLine(line);
       if (lf - line >= LINE_BYTES_MAX) return 'a header line is too long';
       if (lf === line || buffer[lf - 1] !== CR) return 'a header line does not end with CRLF';
       if (line !== offset && buffer[line] !== 35) return 'a header line does not begin with #';
@@ -103,12 +103,12 @@ export class HeaderReader {
   /** Reads a space, then characters up to the next space, colon or end of line. */
   word(): string {
     this.literal(' ');
-    return this.#characters();
+    return this.#readToken();
   }
 
   /** Reads a word that may contain %xx escapes. */
   escapedWord(): string {
-    const raw = this.#characters();
+    const raw = this.#readToken();
     if (!raw.includes('%')) return raw;
     if (/%(?![0-9a-f]{2})/.test(raw)) this.failed = true;
     return raw.replace(/%([0-9a-f]{2})/g, (_, hex: string) =>
@@ -132,22 +132,22 @@ export class HeaderReader {
       const before = this.at;
       this.continueLine('#=');
       this.literal(' ');
-      if (this.failed || this.at === before + 1) return this.#noJson();
+      if (this.failed || this.at === before + 1) return this.#failJson();
       const lineEnd = this.#buffer.indexOf(LF, this.at) - 1;
       const continued = lineEnd + 2 < this.end;
       const stop = continued ? lineEnd - 2 : lineEnd;
       pieces.push(this.#buffer.subarray(this.at, stop));
       this.at = stop;
     }
-    return pieces.length === 0 ? this.#noJson() : Buffer.concat(pieces);
+    return pieces.length === 0 ? this.#failJson() : Buffer.concat(pieces);
   }
 
-  #noJson(): Buffer {
+  #failJson(): Buffer {
     this.failed = true;
     return NO_JSON;
   }
 
-  #characters(): string {
+  #readToken(): string {
     const start = this.at;
     let at = start;
     while (at < this.end && this.#buffer[at]! > 32 && this.#buffer[at] !== 58) at++;
@@ -160,12 +160,12 @@ export class HeaderReader {
     const buffer = this.#buffer;
     const length = Math.min(prefix.length, buffer.length - this.at);
     for (let i = 0; i < length; i++) {
-      if (buffer[this.at + i] !== prefix.charCodeAt(i)) return this.#otherFormat(prefix);
+      if (buffer[this.at + i] !== prefix.charCodeAt(i)) return this.#describeBadPrefix(prefix);
     }
     return length < prefix.length ? 'incomplete' : '';
   }
 
-  #otherFormat(prefix: string): string {
+  #describeBadPrefix(prefix: string): string {
     const end = Math.min(this.at + 20, this.#buffer.length);
     const text = this.#buffer.latin1Slice(this.at, end);
     const match = /^#HELIOS\/([1-9][0-9]{0,5}) /.exec(text);
@@ -178,7 +178,7 @@ export class HeaderReader {
    * There is no line feed before the end of the buffer. The header is incomplete, unless it
    * contains a byte that no header can have.
    */
-  #unfinished(line: number): string {
+  #checkPartialLine(line: number): string {
     const buffer = this.#buffer;
     if (buffer.length - line > LINE_BYTES_MAX) return 'a header line is too long';
     const last = buffer.length - 1;

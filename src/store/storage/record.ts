@@ -28,9 +28,9 @@ const LINE_MAX = 1000;
 const NODE_ID_MAX = 200;
 const PREFIX = prefixOf(DATA_FORMAT);
 /** Offset of the part covered by `crc`. */
-const COVERED_FROM = PREFIX.length + 8;
+const CRC_START = PREFIX.length + 8;
 const LIMITS_RUN = 'memory';
-const MORE = ' +\r\n';
+const LINE_CONTINUATION = ' +\r\n';
 const KINDS: readonly EntryKind[] = ['batch', 'noop', 'config', 'tick', 'checkpoint'];
 const EMPTY: Uint8Array = Buffer.alloc(0);
 
@@ -46,10 +46,7 @@ export interface DecodedRecord {
   readonly end: number;
 }
 
-/**
- * Encodes a record whose payload is the concatenation of `payloadChunks`; `record.payload` is
- * ignored. Each chunk is copied once.
- */
+/** Encodes a record, copying its payload from `payloadChunks` instead of `record.payload`. */
 export function encodeRecord(
   record: LogRecord,
   payloadChunks: readonly Uint8Array[],
@@ -71,7 +68,7 @@ export function encodeRecord(
   const body = header.length;
   const bytes = allocate(inHeader ? body : body + length);
   bytes.latin1Write(header, 0, body);
-  const crc = crc32(bytes.subarray(COVERED_FROM, body));
+  const crc = crc32(bytes.subarray(CRC_START, body));
   bytes.latin1Write(hex8(crc), PREFIX.length, 8);
   if (inHeader) return bytes;
   let at = body;
@@ -97,10 +94,10 @@ export function decodeRecord(
   if (state !== 'whole') return corrupt(state, header.version);
   const body = header.end;
   const crc = header.hexAt(offset + PREFIX.length);
-  if (crc !== crc32(buffer.subarray(offset + COVERED_FROM, body))) {
+  if (crc !== crc32(buffer.subarray(offset + CRC_START, body))) {
     return corrupt('header checksum does not match');
   }
-  header.at = offset + COVERED_FROM;
+  header.at = offset + CRC_START;
   const kind = header.word();
   const index = header.field(' index=');
   const term = header.field(' term=');
@@ -209,7 +206,7 @@ function withRuns(start: string, runs: readonly OriginRun[]): string {
     const more = watchIndex === 0 && user === 0 ? '' : `:${watchIndex}:${user}`;
     const item = ` ${escapeWord(run.node)}:${incarnation}:${firstSeq}:${count}${more}`;
     if (text.length - lineStart + item.length + 2 > LINE_MAX) {
-      text += MORE;
+      text += LINE_CONTINUATION;
       lineStart = text.length;
       text += '#+';
     }
@@ -224,7 +221,7 @@ function withJson(start: string, chunks: readonly Uint8Array[]): string {
   const room = LINE_MAX - 8;
   let text = start;
   for (let at = 0; at < json.length; at += room) {
-    text += `${MORE}#= ${json.slice(at, at + room)}`;
+    text += `${LINE_CONTINUATION}#= ${json.slice(at, at + room)}`;
   }
   assert(!text.endsWith(' +'), 'membership JSON ends with a bracket');
   return text;
@@ -238,22 +235,22 @@ function hex8(value: number): string {
 function escapeWord(word: string): string {
   assert(word.length > 0 && word.length <= NODE_ID_MAX, 'node id has 1 to 200 characters');
   for (let i = 0; i < word.length; i++) {
-    if (!isPlain(word.charCodeAt(i))) return escapeSlowly(word);
+    if (!isSafeCharacter(word.charCodeAt(i))) return percentEncode(word);
   }
   return word;
 }
 
-function isPlain(code: number): boolean {
+function isSafeCharacter(code: number): boolean {
   const letter = (code | 32) >= 97 && (code | 32) <= 122;
   return letter || (code >= 48 && code <= 57) || code === 45 || code === 46 || code === 95;
 }
 
-function escapeSlowly(word: string): string {
+function percentEncode(word: string): string {
   let text = '';
   for (let i = 0; i < word.length; i++) {
     const code = word.charCodeAt(i);
     assert(code < 256, 'node id is a byte string');
-    text += isPlain(code) ? word[i]! : `%${code.toString(16).padStart(2, '0')}`;
+    text += isSafeCharacter(code) ? word[i]! : `%${code.toString(16).padStart(2, '0')}`;
   }
   assert(text.length < LINE_MAX - 100, 'node id fits a line');
   return text;

@@ -15,7 +15,7 @@ export interface FileDirectives {
   readonly appenddirname?: string;
 }
 
-const NAMES = /^(?:dir|dbfilename|appendonly|appendfilename|appenddirname)$/;
+const FILE_DIRECTIVES = /^(?:dir|dbfilename|appendonly|appendfilename|appenddirname)$/;
 /** The configuration files to look for in a data directory. */
 export const CONF_NAMES = ['redis.conf', 'valkey.conf'];
 
@@ -30,16 +30,16 @@ export async function readRedisConf(
   for (const line of linesOf(asciiText(await disk.readFile(path)))) {
     const [word = '', value = ''] = splitWords(line.trim()) ?? [];
     const name = word.toLowerCase();
-    if (NAMES.test(name)) found[name] = value.replace(/^'(.*)'$/, '$1');
+    if (FILE_DIRECTIVES.test(name)) found[name] = value.replace(/^'(.*)'$/, '$1');
     if (name !== 'include') continue;
-    for (const file of await included(disk, resolve(dirname(path), value))) {
+    for (const file of await expandInclude(disk, resolve(dirname(path), value))) {
       if (!read.has(file)) Object.assign(found, await readRedisConf(disk, file, read));
     }
   }
   return found;
 }
 
-async function included(disk: Disk, pattern: string): Promise<string[]> {
+async function expandInclude(disk: Disk, pattern: string): Promise<string[]> {
   const directory = dirname(pattern);
   if (!(await disk.exists(directory))) return [];
   const paths = (await disk.list(directory)).map((name) => `${directory}/${name}`);

@@ -13,7 +13,7 @@ import { decodeRecord, isPayloadCut } from './record.js';
 import { foreignOwner, LogCorruptError } from './storage-errors.js';
 
 const PREFIX = `#HELIOS-SEGMENT/${DATA_FORMAT} crc=`;
-const HEADER =
+const HEADER_PATTERN =
   /^#HELIOS-SEGMENT\/[1-9]\d* crc=([0-9a-f]{8})( seq=([1-9][0-9]{0,14}) owner=([\x21-\x7e]{1,200})\r\n)/;
 /** Maximum length of a segment's header line. */
 export const HEADER_MAX = 300;
@@ -49,9 +49,8 @@ export class LogAssembler {
   /** UUID of the node that wrote the last segment read. */
   owner = '';
   readonly #base: number;
-  readonly #owner: string | null;
-  /** Index of the last record read; 0 before the first. */
-  #last = 0;
+  readonly #expectedOwner: string | null;
+  #lastIndex = 0;
   #lastTerm = 0;
 
   /**
@@ -60,12 +59,12 @@ export class LogAssembler {
    */
   constructor(base: number, owner: string | null) {
     this.#base = base;
-    this.#owner = owner;
+    this.#expectedOwner = owner;
   }
 
   /** Index expected next. */
   get next(): number {
-    return Math.max(this.#last, this.#base) + 1;
+    return Math.max(this.#lastIndex, this.#base) + 1;
   }
 
   /**
@@ -82,12 +81,12 @@ export class LogAssembler {
       const found = decodeRecord(bytes, at, format);
       if (found === 'incomplete' || !('record' in found)) {
         if (isLast && isTorn(bytes, at, format)) break;
-        throw this.#failure(file, at, found);
+        throw this.#decodeError(file, at, found);
       }
       const { record, end } = found;
       const isPresent = format === DATA_FORMAT;
       const item = isPresent ? { record, bytes: bytes.subarray(at, end) } : recordToFormat4(record);
-      this.#accept(file, at, item);
+      this.#addRecord(file, at, item);
       const { index } = found.record;
       firstIndex ||= index;
       if (minIndex === 0 || index < minIndex) minIndex = index;
@@ -97,10 +96,10 @@ export class LogAssembler {
     return { end: at, firstIndex, minIndex, maxIndex };
   }
 
-  #accept(file: string, offset: number, item: RecoveredRecord): void {
+  #addRecord(file: string, offset: number, item: RecoveredRecord): void {
     const { index, term } = item.record;
-    const first = this.#last === 0;
-    if (index > (first ? this.#base : this.#last) + 1) {
+    const first = this.#lastIndex === 0;
+    if (index > (first ? this.#base : this.#lastIndex) + 1) {
       throw new LogCorruptError(file, offset, this.next, `found record ${index} instead`);
     }
     if (index <= this.#base) {
@@ -113,10 +112,10 @@ export class LogAssembler {
       }
       this.records.push(item);
     }
-    this.#last = index;
+    this.#lastIndex = index;
   }
 
-  #failure(file: string, offset: number, found: ReturnType<typeof decodeRecord>): Error {
+  #decodeError(file: string, offset: number, found: ReturnType<typeof decodeRecord>): Error {
     if (found === 'incomplete' || 'record' in found) {
       return new LogCorruptError(file, offset, this.next, 'the record is incomplete');
     }
@@ -128,14 +127,14 @@ export class LogAssembler {
 
   #checkHeader(file: string, bytes: Buffer, seq: number, format: number): number {
     if (!isReadable(format)) throw unknownFormat(file, format);
-    const match = HEADER.exec(bytes.subarray(0, HEADER_MAX).latin1Slice()) ?? [];
+    const match = HEADER_PATTERN.exec(bytes.subarray(0, HEADER_MAX).latin1Slice()) ?? [];
     const [whole = '', crc = '', covered = '', foundSeq, owner] = match;
     const valid = Number.parseInt(crc, 16) === crc32(Buffer.from(covered, 'latin1'));
     if (!valid || Number(foundSeq) !== seq) {
       throw new LogCorruptError(file, 0, this.next, 'the first line of the file is damaged');
     }
-    if (this.#owner !== null && owner !== this.#owner) {
-      throw foreignOwner(file, owner!, this.#owner);
+    if (this.#expectedOwner !== null && owner !== this.#expectedOwner) {
+      throw foreignOwner(file, owner!, this.#expectedOwner);
     }
     this.owner = owner!;
     return whole.length;

@@ -4,15 +4,14 @@
 import { assert } from '../../base/assert.js';
 import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
 
-/** The file is synced each time this much was written. */
-const SYNC_BYTES = 4 * 2 ** 20;
+const SYNC_INTERVAL_BYTES = 4 * 2 ** 20;
 
 export class SnapshotSink {
   readonly path: string;
   readonly #disk: Disk;
   #file: DiskFile | null = null;
   #bytes = 0;
-  #unsynced = 0;
+  #unsyncedBytes = 0;
   #finished = false;
   #writing = false;
 
@@ -34,20 +33,20 @@ export class SnapshotSink {
   async write(chunks: readonly Uint8Array[]): Promise<void> {
     assert(!this.#finished && !this.#writing, 'one snapshot write at a time, before finish');
     this.#writing = true;
-    const file = await this.#opened();
+    const file = await this.#ensureOpen();
     await appendTo(file, chunks);
     let bytes = 0;
     for (const chunk of chunks) bytes += chunk.length;
     this.#bytes += bytes;
-    this.#unsynced += bytes;
-    if (this.#unsynced >= SYNC_BYTES) await this.#sync(file);
+    this.#unsyncedBytes += bytes;
+    if (this.#unsyncedBytes >= SYNC_INTERVAL_BYTES) await this.#sync(file);
     this.#writing = false;
   }
 
   /** Syncs and closes. */
   async finish(): Promise<void> {
     assert(!this.#writing && !this.#finished, 'finish comes after the last write, and once');
-    const file = await this.#opened();
+    const file = await this.#ensureOpen();
     await this.#sync(file);
     await file.close();
     this.#finished = true;
@@ -64,10 +63,10 @@ export class SnapshotSink {
 
   async #sync(file: DiskFile): Promise<void> {
     await syncFile(file);
-    this.#unsynced = 0;
+    this.#unsyncedBytes = 0;
   }
 
-  async #opened(): Promise<DiskFile> {
+  async #ensureOpen(): Promise<DiskFile> {
     if (this.#file !== null) return this.#file;
     const file = await this.#disk.open(this.path, { create: true });
     if (file.size > 0) await file.truncate(0);

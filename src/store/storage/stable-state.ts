@@ -46,7 +46,7 @@ export interface StableState {
    * until a leader has added it again.
    */
   readonly rejoining: boolean;
-  /** Why this node must not serve its data. Versions before 0.5.0 ignore this field and the next. */
+  /** Why this node must not serve its data. Versions before 0.5.0 ignore it and `bootstrapped`. */
   readonly fence?: FenceCause | undefined;
   /** This node started its cluster alone, from an empty directory, and was never unfenced. */
   readonly bootstrapped?: boolean | undefined;
@@ -61,10 +61,7 @@ export interface SealedState {
   readonly state: StableState;
 }
 
-/**
- * `format`: valid, but of another format version. `torn`: the beginning of a line, left by a crash.
- * `damaged`: anything else.
- */
+/** A decoded line. `format` reports another version; a `torn` line was cut short by a crash. */
 export type SealedLine = SealedState | { readonly format: number } | 'torn' | 'damaged';
 
 export const NO_STATE: StableState = {
@@ -79,7 +76,7 @@ export const NO_STATE: StableState = {
 /** The version of the first release, which has a list of addresses as the membership. */
 const FIRST_VERSION = 2;
 
-const LINE = /^(HELIOS-STABLE\/([1-9][0-9]{0,5}) (.*) crc=)([0-9a-f]{8})\n$/s;
+const LINE_PATTERN = /^(HELIOS-STABLE\/([1-9][0-9]{0,5}) (.*) crc=)([0-9a-f]{8})\n$/s;
 
 export function encodeSealed({ counter, state }: SealedState): string {
   const { hardState, identity, ...rest } = state;
@@ -91,7 +88,7 @@ export function encodeSealed({ counter, state }: SealedState): string {
 /** `line` includes its line feed; without one it is torn. */
 export function decodeSealed(line: string): SealedLine {
   if (!line.endsWith('\n')) return 'torn';
-  const match = LINE.exec(line);
+  const match = LINE_PATTERN.exec(line);
   if (match === null || crcOf(match[1]!) !== match[4]) return 'damaged';
   const format = Number(match[2]);
   if (format !== DATA_FORMAT && format !== FIRST_VERSION) return { format };

@@ -45,10 +45,7 @@ export interface StableStore {
   saveAdmitted(): Promise<void>;
   /** Has no effect if the data with this UUID has been set aside in the meantime. */
   saveFence(uuid: string, change: FenceState): Promise<void>;
-  /**
-   * Data was set aside: saves a new UUID, without the right to vote until admitted. Term and vote
-   * are kept.
-   */
+  /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
   forget(uuid: string): Promise<void>;
@@ -69,23 +66,19 @@ export interface StableOptions {
   readonly notice: (event: string, fields: Readonly<Record<string, unknown>>) => void;
 }
 
-const KEY = 'state';
+const LEVELDB_KEY = 'state';
 /** A fence applies to the data of one UUID. */
 const UNFENCED: FenceState = { fence: undefined, bootstrapped: undefined };
-/** Placeholder content for a missing seal file. */
-const MISSING = Buffer.from('missing\n');
+const PLACEHOLDER_SEAL = Buffer.from('missing\n');
 /** 2020-01-01 in Unix ms. Incarnations start at the number of seconds since then. */
 const INCARNATION_EPOCH_MS = 1_577_836_800_000;
 
-interface Copy {
+interface StateCopy {
   readonly newest: SealedState | null;
   readonly flaw: CopyFlaw;
 }
 
-/**
- * Opens the store, or creates it. Rejects with E_LOCKED, E_FORMAT_VERSION, E_STABLE (both copies
- * damaged) or E_DISK.
- */
+/** Opens or creates the store. Rejects with E_LOCKED, E_FORMAT_VERSION, E_STABLE or E_DISK. */
 export async function openStableStore(options: StableOptions): Promise<StableStore> {
   const { disk, directory, space = FAIL_AT_ONCE } = options;
   await disk.makeDirectory(directory);
@@ -95,16 +88,16 @@ export async function openStableStore(options: StableOptions): Promise<StableSto
   try {
     const scan = await seal.scan();
     level = await openOrRebuildLevel(options, scan);
-    const copy = await readLevel(directory, level);
-    const chosen = choose(directory, scan, copy);
+    const copy = await readLevelDb(directory, level);
+    const chosen = chooseNewestState(directory, scan, copy);
     const line = encodeSealed(chosen);
     if (scan.flaw !== '' || scan.newest?.counter !== chosen.counter) {
-      noteRepair(options, seal.path, scan, copy, chosen);
+      logRepair(options, seal.path, scan, copy, chosen);
       await space.retry(() => seal.replace(line));
     }
     if (copy.flaw !== '' || copy.newest?.counter !== chosen.counter) {
-      noteRepair(options, `LevelDB in ${directory}`, copy, scan, chosen);
-      await putInLevel(directory, level, line);
+      logRepair(options, `LevelDB in ${directory}`, copy, scan, chosen);
+      await putInLevelDb(directory, level, line);
     }
     return new SealedStore(options, seal, level, lock, chosen);
   } catch (error) {
@@ -124,7 +117,7 @@ export async function setStableAside({ disk, directory }: StableOptions): Promis
   try {
     const seal = new SealFile(disk, directory);
     // The seal is moved last and marks the operation as complete, so it must exist.
-    if (!(await disk.exists(seal.path))) await disk.replaceFile(seal.path, MISSING);
+    if (!(await disk.exists(seal.path))) await disk.replaceFile(seal.path, PLACEHOLDER_SEAL);
     const aside = await setLevelAside(disk, directory);
     await disk.rename(seal.path, `${aside}/stable.seal`);
     await disk.syncDirectory(directory);
@@ -153,7 +146,7 @@ async function openOrRebuildLevel(options: StableOptions, scan: SealScan): Promi
     }
   }
   if (!sealed) {
-    throw damaged(directory, `LevelDB: ${wrong}; and stable.seal ${describeSeal(scan)}`);
+    throw damageError(directory, `LevelDB: ${wrong}; and stable.seal ${describeSeal(scan)}`);
   }
   const aside = await setLevelAside(disk, directory);
   options.notice('LevelDB is damaged: moved aside, creating it again', { wrong, aside });
@@ -171,16 +164,16 @@ function openWithRetry({ directory, openKeyValue, space = FAIL_AT_ONCE }: Stable
   });
 }
 
-async function putInLevel(directory: string, level: KeyValue, line: string): Promise<void> {
+async function putInLevelDb(directory: string, level: KeyValue, line: string): Promise<void> {
   try {
-    await level.put(KEY, line);
+    await level.put(LEVELDB_KEY, line);
   } catch (error) {
-    throw levelFault(directory, error as Error);
+    throw levelDbError(directory, error as Error);
   }
 }
 
-async function readLevel(directory: string, level: KeyValue): Promise<Copy> {
-  const line = await level.get(KEY);
+async function readLevelDb(directory: string, level: KeyValue): Promise<StateCopy> {
+  const line = await level.get(LEVELDB_KEY);
   if (line === undefined) {
     return { newest: null, flaw: (await level.isEmpty()) ? 'absent' : 'damaged' };
   }
@@ -191,17 +184,17 @@ async function readLevel(directory: string, level: KeyValue): Promise<Copy> {
 }
 
 /** Returns the newest state. Throws E_STABLE when a newer one may have been lost. */
-function choose(directory: string, seal: SealScan, level: Copy): SealedState {
+function chooseNewestState(directory: string, seal: SealScan, level: StateCopy): SealedState {
   const sealCounter = seal.newest?.counter ?? -1;
   const levelCounter = level.newest?.counter ?? -1;
   if (seal.newest !== null && seal.tailDamaged && levelCounter <= sealCounter) {
-    throw damaged(directory, 'the end of stable.seal is damaged and LevelDB has nothing newer');
+    throw damageError(directory, 'the end of stable.seal is damaged and LevelDB has nothing newer');
   }
   const newest = levelCounter > sealCounter ? level.newest : seal.newest;
   if (newest !== null) return newest;
   if (seal.flaw === 'absent' && level.flaw === 'absent') return { counter: 0, state: NO_STATE };
   const ofLevel = level.flaw === 'absent' ? 'is empty' : 'contains no readable state';
-  throw damaged(directory, `stable.seal ${describeSeal(seal)}, and LevelDB ${ofLevel}`);
+  throw damageError(directory, `stable.seal ${describeSeal(seal)}, and LevelDB ${ofLevel}`);
 }
 
 function describeSeal({ flaw, newest }: SealScan): string {
@@ -210,11 +203,11 @@ function describeSeal({ flaw, newest }: SealScan): string {
 }
 
 /** Logs that a copy is repaired, except on the first start, when neither exists. */
-function noteRepair(
+function logRepair(
   options: StableOptions,
   copy: string,
-  { newest, flaw }: Copy,
-  other: Copy,
+  { newest, flaw }: StateCopy,
+  other: StateCopy,
   chosen: SealedState,
 ): void {
   if (flaw === 'absent' && other.flaw === 'absent') return;
@@ -228,15 +221,15 @@ function noteRepair(
 
 class SealedStore implements StableStore {
   readonly #options: StableOptions;
-  readonly #seal: SealFile;
-  readonly #space: Space;
-  #level: KeyValue;
+  readonly #sealFile: SealFile;
+  readonly #diskSpace: Space;
+  #levelDb: KeyValue;
   readonly #lock: { release(): Promise<void> };
-  #current: SealedState;
+  #savedState: SealedState;
   /** LevelDB found the disk full and must be reopened. */
-  #levelFull = false;
+  #mustReopenLevelDb = false;
   /** The last save; each one waits for the one before. */
-  #saving: Promise<void> = Promise.resolve();
+  #lastSave: Promise<void> = Promise.resolve();
 
   constructor(
     options: StableOptions,
@@ -246,16 +239,16 @@ class SealedStore implements StableStore {
     current: SealedState,
   ) {
     this.#options = options;
-    this.#seal = seal;
-    this.#space = options.space ?? FAIL_AT_ONCE;
-    this.#level = level;
+    this.#sealFile = seal;
+    this.#diskSpace = options.space ?? FAIL_AT_ONCE;
+    this.#levelDb = level;
     this.#lock = lock;
-    this.#current = current;
+    this.#savedState = current;
   }
 
   async load(): Promise<StableState> {
-    await this.#saving;
-    return this.#current.state;
+    await this.#lastSave;
+    return this.#savedState.state;
   }
 
   saveHardState(term: number, vote: string): Promise<void> {
@@ -265,7 +258,7 @@ class SealedStore implements StableStore {
   saveIdentity({ clusterId, nodeId, uuid }: NodeIdentity): Promise<void> {
     const identity = { clusterId, nodeId, uuid };
     return this.#save(({ identity: found }) => {
-      if (found !== null && !isSame(found, identity)) {
+      if (found !== null && !isSameIdentity(found, identity)) {
         throw foreignOwner(this.#options.directory, describe(found), describe(identity));
       }
       return { identity };
@@ -279,7 +272,7 @@ class SealedStore implements StableStore {
   async bumpIncarnation(): Promise<number> {
     const seconds = Math.floor((this.#options.clock.now() - INCARNATION_EPOCH_MS) / 1000);
     await this.#save(({ incarnation }) => ({ incarnation: Math.max(incarnation + 1, seconds) }));
-    return this.#current.state.incarnation;
+    return this.#savedState.state.incarnation;
   }
 
   saveAdmitted(): Promise<void> {
@@ -319,49 +312,49 @@ class SealedStore implements StableStore {
   }
 
   async close(): Promise<void> {
-    await this.#saving.catch(() => {});
-    await this.#level.close();
-    await this.#seal.close();
+    await this.#lastSave.catch(() => {});
+    await this.#levelDb.close();
+    await this.#sealFile.close();
     await this.#lock.release();
   }
 
   #save(change: (state: StableState) => Partial<StableState>): Promise<void> {
-    const saved = this.#saving.then(() => this.#write(change));
-    this.#saving = saved.catch(() => {});
+    const saved = this.#lastSave.then(() => this.#write(change));
+    this.#lastSave = saved.catch(() => {});
     return saved;
   }
 
   /** Writes both copies at the same time, so that a vote waits only for the slower sync. */
   async #write(change: (state: StableState) => Partial<StableState>): Promise<void> {
-    const { counter, state } = this.#current;
+    const { counter, state } = this.#savedState;
     const next = { counter: counter + 1, state: { ...state, ...change(state) } };
     const line = encodeSealed(next);
     await Promise.all([
-      this.#space.retry(() => this.#seal.append(line)),
-      this.#space.retry(() => this.#putInLevel(line)),
+      this.#diskSpace.retry(() => this.#sealFile.append(line)),
+      this.#diskSpace.retry(() => this.#putInLevelDb(line)),
     ]);
-    this.#current = next;
+    this.#savedState = next;
   }
 
   /** After a write that found the disk full, LevelDB accepts nothing until it is reopened. */
-  async #putInLevel(line: string): Promise<void> {
+  async #putInLevelDb(line: string): Promise<void> {
     const { directory, openKeyValue } = this.#options;
     try {
-      if (this.#levelFull) {
-        await this.#level.close();
-        this.#level = await openKeyValue(directory);
-        this.#levelFull = false;
+      if (this.#mustReopenLevelDb) {
+        await this.#levelDb.close();
+        this.#levelDb = await openKeyValue(directory);
+        this.#mustReopenLevelDb = false;
       }
-      await this.#level.put(KEY, line);
+      await this.#levelDb.put(LEVELDB_KEY, line);
     } catch (error) {
-      const fault = levelFault(directory, error as Error);
-      this.#levelFull = isDiskFull(fault);
+      const fault = levelDbError(directory, error as Error);
+      this.#mustReopenLevelDb = isDiskFull(fault);
       throw fault;
     }
   }
 }
 
-function isSame(found: NodeIdentity, given: NodeIdentity): boolean {
+function isSameIdentity(found: NodeIdentity, given: NodeIdentity): boolean {
   const cluster = found.clusterId === '' || found.clusterId === given.clusterId;
   return cluster && found.nodeId === given.nodeId && found.uuid === given.uuid;
 }
@@ -388,7 +381,7 @@ function openFailure(directory: string, error: Error): string {
   throw ioFailure(directory, error);
 }
 
-function levelFault(directory: string, error: Error): OperationalError {
+function levelDbError(directory: string, error: Error): OperationalError {
   return fullDiskFault(directory, error) ?? ioFailure(directory, error);
 }
 
@@ -404,7 +397,7 @@ function ioFailure(directory: string, error: Error): OperationalError {
   return new OperationalError('E_DISK', `${directory}: ${error.message}${cause}`, { cause: error });
 }
 
-function damaged(directory: string, what: string): OperationalError {
+function damageError(directory: string, what: string): OperationalError {
   return new OperationalError(
     'E_STABLE',
     `${directory} is damaged: ${what}. Without its term and vote this node must not vote: remove it ` +

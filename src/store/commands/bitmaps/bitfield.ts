@@ -1,5 +1,5 @@
-// BITFIELD: integers of 1 to 64 bits at any bit position of a string. They are bigints because of
-// the 64 bits. All arguments are checked before anything is changed.
+// BITFIELD: integers of 1 to 64 bits at any bit position of a string. Values are bigints, since a
+// double cannot hold 64 bits. All arguments are checked before anything is changed.
 
 import { narrow } from '../../../base/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
@@ -11,30 +11,30 @@ import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js
 import { bytesOf, editRaw, editString, lengthOf, readStringValue } from '../typed-lookup.js';
 import { bitOffset } from './bits.js';
 
-type Overflow = 'wrap' | 'sat' | 'fail';
+type OverflowMode = 'wrap' | 'sat' | 'fail';
 
 const BAD_TYPE = new ErrorReply(
   'ERR Invalid bitfield type. Use something like i16 u8. ' +
     'Note that u64 is not supported but i64 is.',
 );
 const BAD_OVERFLOW = new ErrorReply('ERR Invalid OVERFLOW type specified');
-const ONLY_GET = new ErrorReply('ERR BITFIELD_RO only supports the GET subcommand');
+const ONLY_GET_ALLOWED = new ErrorReply('ERR BITFIELD_RO only supports the GET subcommand');
 
-interface Step {
+interface FieldOperation {
   readonly action: 'get' | 'set' | 'incrby';
   readonly signed: boolean;
   readonly bits: number;
   readonly offset: number;
   readonly amount: bigint;
-  readonly overflow: Overflow;
+  readonly overflow: OverflowMode;
 }
 
 /** Argument count of each action, including its name. */
-const ACTION_LENGTH = { get: 3, set: 4, incrby: 4 } as const;
+const ACTION_ARITY = { get: 3, set: 4, incrby: 4 } as const;
 
-function parseSteps(args: Args): Step[] {
-  const steps: Step[] = [];
-  let overflow: Overflow = 'wrap';
+function parseOperations(args: Args): FieldOperation[] {
+  const steps: FieldOperation[] = [];
+  let overflow: OverflowMode = 'wrap';
   let at = 2;
   while (at < args.length) {
     const word = args[at]!.toLowerCase();
@@ -44,17 +44,17 @@ function parseSteps(args: Args): Step[] {
       continue;
     }
     if (word !== 'get' && word !== 'set' && word !== 'incrby') throw SYNTAX;
-    if (at + ACTION_LENGTH[word] > args.length) throw SYNTAX;
+    if (at + ACTION_ARITY[word] > args.length) throw SYNTAX;
     const { signed, bits } = parseType(args[at + 1]!);
     const offset = bitOffset(args[at + 2]!, bits);
     const amount = word === 'get' ? 0n : BigInt(int64(args[at + 3]!));
     steps.push({ action: word, signed, bits, offset, amount, overflow });
-    at += ACTION_LENGTH[word];
+    at += ACTION_ARITY[word];
   }
   return steps;
 }
 
-function parseOverflow(text: string): Overflow {
+function parseOverflow(text: string): OverflowMode {
   const word = text.toLowerCase();
   if (word !== 'wrap' && word !== 'sat' && word !== 'fail') throw BAD_OVERFLOW;
   return word;
@@ -70,7 +70,7 @@ function parseType(text: string): { signed: boolean; bits: number } {
 }
 
 /** Reads a field; bytes beyond the end are zero. */
-function readField(bytes: Uint8Array, step: Step): bigint {
+function readField(bytes: Uint8Array, step: FieldOperation): bigint {
   const from = Math.floor(step.offset / 8);
   const to = Math.floor((step.offset + step.bits - 1) / 8);
   let value = 0n;
@@ -80,7 +80,7 @@ function readField(bytes: Uint8Array, step: Step): bigint {
 }
 
 /** Writes a field, which must fit within `bytes`. */
-function writeField(bytes: Uint8Array, step: Step, value: bigint): void {
+function writeField(bytes: Uint8Array, step: FieldOperation, value: bigint): void {
   const from = Math.floor(step.offset / 8);
   const to = Math.floor((step.offset + step.bits - 1) / 8);
   const shift = BigInt(8 * (to + 1) - step.offset - step.bits);
@@ -97,7 +97,7 @@ function writeField(bytes: Uint8Array, step: Step, value: bigint): void {
  * Applies the OVERFLOW mode. Returns null if the field must keep its value. As in Redis, SET on an
  * unsigned field reads a negative value as a uint64.
  */
-function applyOverflow(step: Step, value: bigint): bigint | null {
+function applyOverflow(step: FieldOperation, value: bigint): bigint | null {
   const bits = BigInt(step.bits);
   const max = step.signed ? 2n ** (bits - 1n) - 1n : 2n ** bits - 1n;
   const min = step.signed ? -(2n ** (bits - 1n)) : 0n;
@@ -108,22 +108,19 @@ function applyOverflow(step: Step, value: bigint): bigint | null {
   return step.signed ? BigInt.asIntN(step.bits, exact) : BigInt.asUintN(step.bits, exact);
 }
 
-/**
- * Redis compares max - value, which overflows 64 bits for a SET far below the range: the field then
- * gets the largest value.
- */
-function underflowsFar(step: Step, value: bigint, max: bigint): boolean {
+/** In Redis, max - value overflows int64 for a very low SET, which saturates to the maximum. */
+function underflowsFar(step: FieldOperation, value: bigint, max: bigint): boolean {
   return (
     step.action === 'set' && step.signed && step.bits < 64 && BigInt.asIntN(64, max - value) < 0n
   );
 }
 
-function runRead(value: StringValue | undefined, steps: readonly Step[]): Reply {
+function runRead(value: StringValue | undefined, steps: readonly FieldOperation[]): Reply {
   const bytes = bytesOf(value ?? '');
   return steps.map((step) => narrow(readField(bytes, step)));
 }
 
-function runWrite(context: CommandContext, key: string, steps: readonly Step[]): Reply {
+function runWrite(context: CommandContext, key: string, steps: readonly FieldOperation[]): Reply {
   const value = editString(context, key);
   let end = 0;
   for (const step of steps) {
@@ -153,19 +150,19 @@ function runWrite(context: CommandContext, key: string, steps: readonly Step[]):
 }
 
 function bitfield(context: CommandContext, args: Args): Reply {
-  const steps = parseSteps(args);
+  const steps = parseOperations(args);
   if (steps.some((step) => step.action !== 'get')) return runWrite(context, args[1]!, steps);
   return runRead(readStringValue(context, args[1]!), steps);
 }
 
 function bitfieldRo(context: CommandContext, args: Args): Reply {
-  const steps = parseSteps(args);
-  if (steps.some((step) => step.action !== 'get')) throw ONLY_GET;
+  const steps = parseOperations(args);
+  if (steps.some((step) => step.action !== 'get')) throw ONLY_GET_ALLOWED;
   return runRead(readStringValue(context, args[1]!), steps);
 }
 
 /** With GET only, the key is not changed; OVERFLOW alone changes nothing. */
-function useInBitfield(args: Args): KeyUse {
+function bitfieldKeyUse(args: Args): KeyUse {
   for (let i = 2; i < args.length; ) {
     const word = args[i]!.toLowerCase();
     const length = word === 'get' ? 3 : word === 'overflow' ? 2 : 0;
@@ -179,7 +176,7 @@ const row = rowsOf('bitmap');
 
 export const bitfieldCommands: readonly Command[] = [
   row('bitfield', -2, ['write', 'denyoom'], bitfield, {
-    keys: [key(1, 'RW access update variable_flags', useInBitfield)],
+    keys: [key(1, 'RW access update variable_flags', bitfieldKeyUse)],
     docs: ['3.2.0', 'O(1) for each field', 'Reads and changes integers of any width in a string.'],
   }),
   row('bitfield_ro', -2, ['readonly', 'fast'], bitfieldRo, {

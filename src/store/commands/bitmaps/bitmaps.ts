@@ -24,7 +24,9 @@ import { bitOffset, countBits, findBit } from './bits.js';
 
 const BIT_NOT_INTEGER = new ErrorReply('ERR bit is not an integer or out of range');
 const BIT_NOT_BINARY = new ErrorReply('ERR The bit argument must be 1 or 0.');
-const NOT_TAKES_ONE = new ErrorReply('ERR BITOP NOT must be called with a single source key.');
+const BITOP_NOT_NEEDS_ONE_KEY = new ErrorReply(
+  'ERR BITOP NOT must be called with a single source key.',
+);
 
 function byteAt(value: StringValue, at: number): number {
   if (value instanceof RawString) return value.byteAt(at);
@@ -58,7 +60,7 @@ function setbit(context: CommandContext, args: Args): Reply {
   return old;
 }
 
-/** Whether a range counts bits (BIT) and not bytes (BYTE or no word). */
+/** True if the range unit is BIT. The default unit is BYTE. */
 function isBitRange(word: string | undefined): boolean {
   if (word === undefined) return false;
   const unit = word.toLowerCase();
@@ -67,7 +69,7 @@ function isBitRange(word: string | undefined): boolean {
 }
 
 /** Resolves a negative position, which counts from the end. */
-function fromStart(position: number, length: number): number {
+function resolveIndex(position: number, length: number): number {
   return position < 0 ? Math.max(0, length + position) : position;
 }
 
@@ -84,8 +86,8 @@ function bitcount(context: CommandContext, args: Args): Reply {
   if (start < 0 && end < 0 && start > end) return 0;
   const scale = isBitRange(args[4]) ? 1 : 8;
   const length = (8 / scale) * bytes.length;
-  const last = Math.min(fromStart(end, length), length - 1);
-  return countBits(bytes, scale * fromStart(start, length), scale * last + scale - 1);
+  const last = Math.min(resolveIndex(end, length), length - 1);
+  return countBits(bytes, scale * resolveIndex(start, length), scale * last + scale - 1);
 }
 
 function bitpos(context: CommandContext, args: Args): Reply {
@@ -99,8 +101,8 @@ function bitpos(context: CommandContext, args: Args): Reply {
   const scale = isBitRange(args[5]) ? 1 : 8;
   const length = (8 / scale) * bytes.length;
   const end = args.length > 4 ? integer(args[4]!) : length - 1;
-  const first = fromStart(start, length);
-  const last = Math.min(fromStart(end, length), length - 1);
+  const first = resolveIndex(start, length);
+  const last = Math.min(resolveIndex(end, length), length - 1);
   if (first > last) return -1;
   const found = findBit(bytes, bit, scale * first, scale * last + scale - 1);
   countBytes((found < 0 ? scale * (last - first) : found - scale * first) / 8);
@@ -109,9 +111,9 @@ function bitpos(context: CommandContext, args: Args): Reply {
   return found;
 }
 
-type Operation = (a: number, b: number) => number;
+type BitOperation = (a: number, b: number) => number;
 
-const OPERATIONS: Readonly<Record<string, Operation>> = {
+const OPERATIONS: Readonly<Record<string, BitOperation>> = {
   and: (a, b) => a & b,
   or: (a, b) => a | b,
   xor: (a, b) => a ^ b,
@@ -122,17 +124,17 @@ function bitop(context: CommandContext, args: Args): Reply {
   const name = args[1]!.toLowerCase();
   const operation = Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name]! : undefined;
   if (operation === undefined) throw SYNTAX;
-  if (name === 'not' && args.length !== 4) throw NOT_TAKES_ONE;
+  if (name === 'not' && args.length !== 4) throw BITOP_NOT_NEEDS_ONE_KEY;
   const sources: Uint8Array[] = [];
   for (let i = 3; i < args.length; i++) {
     sources.push(bytesOf(readStringValue(context, args[i]!) ?? ''));
   }
-  const result = combine(sources, operation);
+  const result = combineBytes(sources, operation);
   return store(context, args[2]!, RawString.ofBytes(result), 'set');
 }
 
 /** Applies the operation byte by byte, padding shorter sources with zeros. */
-function combine(sources: readonly Uint8Array[], operation: Operation): Buffer {
+function combineBytes(sources: readonly Uint8Array[], operation: BitOperation): Buffer {
   const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
   const result = Buffer.alloc(length);
   countBytes(length * sources.length);

@@ -21,7 +21,7 @@ export function bitOffset(text: string, fieldBits = 0): number {
 }
 
 /** The number of bits set in each byte value. */
-const POPULATION = Uint8Array.from({ length: 256 }, (_, byte) => {
+const POPCOUNT = Uint8Array.from({ length: 256 }, (_, byte) => {
   let count = 0;
   for (let rest = byte; rest > 0; rest >>= 1) count += rest & 1;
   return count;
@@ -34,10 +34,10 @@ export function countBits(bytes: Uint8Array, first: number, last: number): numbe
   const to = Math.floor(last / 8);
   countBytes(to - from);
   let count = 0;
-  for (let i = from; i <= to; i++) count += POPULATION[bytes[i]!]!;
+  for (let i = from; i <= to; i++) count += POPCOUNT[bytes[i]!]!;
   const before = bytes[from]! & ~(0xff >> (first % 8));
   const after = bytes[to]! & ((1 << (7 - (last % 8))) - 1);
-  return count - POPULATION[before & 0xff]! - POPULATION[after]!;
+  return count - POPCOUNT[before & 0xff]! - POPCOUNT[after]!;
 }
 
 /** The first position from `first` to `last` whose bit is `bit`, or -1. */

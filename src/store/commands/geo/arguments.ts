@@ -5,14 +5,14 @@ import { double } from '../arguments.js';
 import type { Args } from '../spec.js';
 import { type GeoPoint, isOnMap } from './geohash.js';
 
-const NO_UNIT = new ErrorReply('ERR unsupported unit provided. please use M, KM, FT, MI');
-const NO_RADIUS = new ErrorReply('ERR need numeric radius');
+const UNSUPPORTED_UNIT = new ErrorReply('ERR unsupported unit provided. please use M, KM, FT, MI');
+const RADIUS_NOT_NUMERIC = new ErrorReply('ERR need numeric radius');
 const NEGATIVE_RADIUS = new ErrorReply('ERR radius cannot be negative');
-const NO_WIDTH = new ErrorReply('ERR need numeric width');
-const NO_HEIGHT = new ErrorReply('ERR need numeric height');
+const WIDTH_NOT_NUMERIC = new ErrorReply('ERR need numeric width');
+const HEIGHT_NOT_NUMERIC = new ErrorReply('ERR need numeric height');
 const NEGATIVE_SIDE = new ErrorReply('ERR height or width cannot be negative');
 
-const METRES = new Map([
+const METRES_PER_UNIT = new Map([
   ['m', 1],
   ['km', 1000],
   ['ft', 0.3048],
@@ -21,8 +21,8 @@ const METRES = new Map([
 
 /** Returns the length of a distance unit in metres. */
 export function unitOf(text: string): number {
-  const metres = METRES.get(text.toLowerCase());
-  if (metres === undefined) throw NO_UNIT;
+  const metres = METRES_PER_UNIT.get(text.toLowerCase());
+  if (metres === undefined) throw UNSUPPORTED_UNIT;
   return metres;
 }
 
@@ -30,12 +30,12 @@ export function unitOf(text: string): number {
 export function parsePoint(args: Args, at: number): GeoPoint {
   const point = { longitude: double(args[at]!), latitude: double(args[at + 1]!) };
   if (isOnMap(point)) return point;
-  const pair = `${sixDigits(point.longitude)},${sixDigits(point.latitude)}`;
+  const pair = `${formatSixDecimals(point.longitude)},${formatSixDecimals(point.latitude)}`;
   throw new ErrorReply(`ERR invalid longitude,latitude pair ${pair}`);
 }
 
 /** Formats a number like printf's %f. */
-function sixDigits(value: number): string {
+function formatSixDecimals(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   const sign = Object.is(value, -0) ? '-' : '';
   return Math.abs(value) < 1e21 ? sign + value.toFixed(6) : `${BigInt(value)}.000000`;
@@ -51,15 +51,15 @@ export interface Size {
 
 /** Parses `radius unit`. */
 export function parseRadius(args: Args, at: number): Size {
-  const width = double(args[at]!, NO_RADIUS);
+  const width = double(args[at]!, RADIUS_NOT_NUMERIC);
   if (width < 0) throw NEGATIVE_RADIUS;
   return { width, height: null, unit: unitOf(args[at + 1]!) };
 }
 
 /** Parses `width height unit`. */
 export function parseBox(args: Args, at: number): Size {
-  const width = double(args[at]!, NO_WIDTH);
-  const height = double(args[at + 1]!, NO_HEIGHT);
+  const width = double(args[at]!, WIDTH_NOT_NUMERIC);
+  const height = double(args[at + 1]!, HEIGHT_NOT_NUMERIC);
   if (width < 0 || height < 0) throw NEGATIVE_SIDE;
   return { width, height, unit: unitOf(args[at + 2]!) };
 }

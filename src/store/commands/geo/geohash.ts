@@ -12,20 +12,19 @@ export interface GeoPoint {
 const LONGITUDE_MAX = 180;
 /** The latitude limit of Web Mercator. Geohash strings use 90 instead. */
 const LATITUDE_MAX = 85.05112878;
-/** Bits of each coordinate. */
-const BITS = 26;
+const AXIS_BITS = 26;
 const EARTH_RADIUS = 6_372_797.560856;
 const RADIANS = Math.PI / 180;
 /** Half the side of the map, in metres. */
-const MAP_MAX = 20_037_726.37;
-const ALPHABET = '0123456789bcdefghjkmnpqrstuvwxyz';
+const MERCATOR_MAX_METRES = 20_037_726.37;
+const GEOHASH_ALPHABET = '0123456789bcdefghjkmnpqrstuvwxyz';
 
 export function isOnMap({ longitude, latitude }: GeoPoint): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
 /** Spreads 16 bits over the even bit positions of a 32-bit word. */
-function spread(bits: number): number {
+function spreadBits(bits: number): number {
   let x = bits;
   x = (x | (x << 8)) & 0x00ff00ff;
   x = (x | (x << 4)) & 0x0f0f0f0f;
@@ -33,8 +32,8 @@ function spread(bits: number): number {
   return (x | (x << 1)) & 0x55555555;
 }
 
-/** The inverse of `spread`. */
-function gather(bits: number): number {
+/** The inverse of `spreadBits`. */
+function gatherBits(bits: number): number {
   let x = bits & 0x55555555;
   x = (x | (x >> 1)) & 0x33333333;
   x = (x | (x >> 2)) & 0x0f0f0f0f;
@@ -43,23 +42,26 @@ function gather(bits: number): number {
 }
 
 /** Interleaves two 26-bit coordinates. At the edge of the map, a coordinate can be 2^26. */
-function join(row: number, column: number): number {
-  const high = spread(row >> 13) + 2 * spread(column >> 13);
-  const low = spread(row & 8191) + 2 * spread(column & 8191);
-  return high * 2 ** BITS + low;
+function interleave(row: number, column: number): number {
+  const high = spreadBits(row >> 13) + 2 * spreadBits(column >> 13);
+  const low = spreadBits(row & 8191) + 2 * spreadBits(column & 8191);
+  return high * 2 ** AXIS_BITS + low;
 }
 
 /** Divides [-max, max] into 2^bits intervals, and returns the index of the one with `value`. */
-function interval(value: number, max: number, bits: number): number {
+function cellIndex(value: number, max: number, bits: number): number {
   return Math.trunc(((value + max) / (max + max)) * 2 ** bits);
 }
 
 export function scoreOf({ longitude, latitude }: GeoPoint): number {
-  return join(interval(latitude, LATITUDE_MAX, BITS), interval(longitude, LONGITUDE_MAX, BITS));
+  return interleave(
+    cellIndex(latitude, LATITUDE_MAX, AXIS_BITS),
+    cellIndex(longitude, LONGITUDE_MAX, AXIS_BITS),
+  );
 }
 
-function middle(at: number, max: number): number {
-  const size = 2 ** BITS;
+function cellCentre(at: number, max: number): number {
+  const size = 2 ** AXIS_BITS;
   const from = -max + (at / size) * (max + max);
   const to = -max + ((at + 1) / size) * (max + max);
   return Math.max(-max, Math.min(max, (from + to) / 2));
@@ -68,25 +70,25 @@ function middle(at: number, max: number): number {
 /** Decodes a score to the centre of its cell. Out-of-range scores convert as a C cast would. */
 export function decodeScore(score: number): GeoPoint {
   const isPlain = score >= 0 && score < 2 ** 53;
-  const bits = isPlain ? Math.trunc(score) : Number(BigInt.asUintN(53, uint64(score)));
-  const high = isPlain ? Math.floor(bits / 2 ** 32) : Number(uint64(score) >> 32n);
-  const row = gather(high) * 65_536 + gather(bits % 2 ** 32);
-  const column = gather(high >>> 1) * 65_536 + gather((bits % 2 ** 32) >>> 1);
-  return { longitude: middle(column, LONGITUDE_MAX), latitude: middle(row, LATITUDE_MAX) };
+  const bits = isPlain ? Math.trunc(score) : Number(BigInt.asUintN(53, castToUint64(score)));
+  const high = isPlain ? Math.floor(bits / 2 ** 32) : Number(castToUint64(score) >> 32n);
+  const row = gatherBits(high) * 65_536 + gatherBits(bits % 2 ** 32);
+  const column = gatherBits(high >>> 1) * 65_536 + gatherBits((bits % 2 ** 32) >>> 1);
+  return { longitude: cellCentre(column, LONGITUDE_MAX), latitude: cellCentre(row, LATITUDE_MAX) };
 }
 
-function uint64(score: number): bigint {
+function castToUint64(score: number): bigint {
   if (score >= 2 ** 64) return 0n;
   return score > -(2 ** 63) ? BigInt.asUintN(64, BigInt(Math.trunc(score))) : 2n ** 63n;
 }
 
 /** Returns the standard 11-character geohash, whose last character is always 0. */
 export function geohashText({ longitude, latitude }: GeoPoint): string {
-  const row = interval(latitude, 90, BITS);
-  const column = interval(longitude, LONGITUDE_MAX, BITS);
-  let bits = BigInt(join(row % 2 ** BITS, column % 2 ** BITS)) >> 2n;
+  const row = cellIndex(latitude, 90, AXIS_BITS);
+  const column = cellIndex(longitude, LONGITUDE_MAX, AXIS_BITS);
+  let bits = BigInt(interleave(row % 2 ** AXIS_BITS, column % 2 ** AXIS_BITS)) >> 2n;
   let text = '0';
-  for (let i = 0; i < 10; i++, bits >>= 5n) text = ALPHABET[Number(bits & 31n)]! + text;
+  for (let i = 0; i < 10; i++, bits >>= 5n) text = GEOHASH_ALPHABET[Number(bits & 31n)]! + text;
   return text;
 }
 
@@ -111,7 +113,7 @@ export interface Area {
   readonly height: number | null;
 }
 
-/** The distance of a place from the centre of an area; null if it is outside. */
+/** Distance in metres from the area's centre to the point; null if the point is outside. */
 export function distanceWithin({ centre, width, height }: Area, point: GeoPoint): number | null {
   if (height === null) {
     const found = distance(centre, point);
@@ -132,20 +134,20 @@ interface Cell {
 /** The half-open range of the scores in a cell. */
 export type ScoreRange = readonly [from: number, to: number];
 
-function scoresIn({ step, row, column }: Cell): ScoreRange {
-  const unit = 2 ** (BITS - step);
-  const from = join(row * unit, column * unit);
+function cellScoreRange({ step, row, column }: Cell): ScoreRange {
+  const unit = 2 ** (AXIS_BITS - step);
+  const from = interleave(row * unit, column * unit);
   return [from, from + unit * unit];
 }
 
 /** Picks the grid precision whose cells are about as large as `radius`, in metres. */
-function stepFor(radius: number, latitude: number): number {
-  if (radius === 0) return BITS;
+function precisionForRadius(radius: number, latitude: number): number {
+  if (radius === 0) return AXIS_BITS;
   let step = -1;
-  for (let metres = radius; metres < MAP_MAX; metres *= 2) step++;
+  for (let metres = radius; metres < MERCATOR_MAX_METRES; metres *= 2) step++;
   if (Math.abs(latitude) > 66) step--;
   if (Math.abs(latitude) > 80) step--;
-  return Math.max(1, Math.min(BITS, step));
+  return Math.max(1, Math.min(AXIS_BITS, step));
 }
 
 interface Bounds {
@@ -170,13 +172,13 @@ function boundsOf({ centre, width, height }: Area): Bounds {
   };
 }
 
-function edges(at: number, max: number, step: number): readonly [from: number, to: number] {
+function cellEdges(at: number, max: number, step: number): readonly [from: number, to: number] {
   const size = 2 ** step;
   return [-max + (at / size) * 2 * max, -max + ((at + 1) / size) * 2 * max];
 }
 
 /** Offsets of a cell and its eight neighbours, in the order that Redis searches them. */
-const DIRECTIONS = [
+const NEIGHBOUR_OFFSETS = [
   [0, 0] as const,
   [1, 0] as const,
   [-1, 0] as const,
@@ -193,13 +195,13 @@ export function rangesFor(area: Area): ScoreRange[] {
   const { centre, width, height } = area;
   const radius = height === null ? width : Math.sqrt((width / 2) ** 2 + (height / 2) ** 2);
   const bounds = boundsOf(area);
-  let step = stepFor(radius, centre.latitude);
+  let step = precisionForRadius(radius, centre.latitude);
   if (step > 1 && !coversBounds(centre, bounds, step)) step--;
   const home = cellAt(centre, step);
-  const [south, north] = edges(home.row, LATITUDE_MAX, step);
-  const [west, east] = edges(home.column, LONGITUDE_MAX, step);
+  const [south, north] = cellEdges(home.row, LATITUDE_MAX, step);
+  const [west, east] = cellEdges(home.column, LONGITUDE_MAX, step);
   const ranges: ScoreRange[] = [];
-  for (const [up, right] of DIRECTIONS) {
+  for (const [up, right] of NEIGHBOUR_OFFSETS) {
     const isOutside =
       step >= 2 &&
       ((up < 0 && south < bounds.south) ||
@@ -207,7 +209,7 @@ export function rangesFor(area: Area): ScoreRange[] {
         (right < 0 && west < bounds.west) ||
         (right > 0 && east > bounds.east));
     if (isOutside) continue;
-    const range = scoresIn(neighbour(home, up, right));
+    const range = cellScoreRange(neighbour(home, up, right));
     // In a very large area, two neighbours can be the same cell.
     if (ranges.length < 2 || ranges.at(-1)![0] !== range[0]) ranges.push(range);
   }
@@ -216,8 +218,8 @@ export function rangesFor(area: Area): ScoreRange[] {
 
 function cellAt({ longitude, latitude }: GeoPoint, step: number): Cell {
   const last = 2 ** step - 1;
-  const row = Math.min(last, interval(latitude, LATITUDE_MAX, step));
-  return { step, row, column: Math.min(last, interval(longitude, LONGITUDE_MAX, step)) };
+  const row = Math.min(last, cellIndex(latitude, LATITUDE_MAX, step));
+  return { step, row, column: Math.min(last, cellIndex(longitude, LONGITUDE_MAX, step)) };
 }
 
 /** Wraps around at the edges of the map. */
@@ -238,9 +240,9 @@ function coversBounds(
   const right = neighbour(home, 0, 1);
   const left = neighbour(home, 0, -1);
   return (
-    edges(above.row, LATITUDE_MAX, step)[1] >= north &&
-    edges(below.row, LATITUDE_MAX, step)[0] <= south &&
-    edges(right.column, LONGITUDE_MAX, step)[1] >= east &&
-    edges(left.column, LONGITUDE_MAX, step)[0] <= west
+    cellEdges(above.row, LATITUDE_MAX, step)[1] >= north &&
+    cellEdges(below.row, LATITUDE_MAX, step)[0] <= south &&
+    cellEdges(right.column, LONGITUDE_MAX, step)[1] >= east &&
+    cellEdges(left.column, LONGITUDE_MAX, step)[0] <= west
   );
 }

@@ -13,8 +13,8 @@ import { readSortedSet } from '../typed-lookup.js';
 import { coordinates, parseBox, parsePoint, parseRadius, type Size } from './arguments.js';
 import { type Area, decodeScore, distanceWithin, type GeoPoint, rangesFor } from './geohash.js';
 
-const NO_MEMBER = new ErrorReply('ERR could not decode requested zset member');
-const NO_COUNT = new ErrorReply('ERR COUNT must be > 0');
+const MEMBER_NOT_FOUND = new ErrorReply('ERR could not decode requested zset member');
+const COUNT_NOT_POSITIVE = new ErrorReply('ERR COUNT must be > 0');
 const ANY_NEEDS_COUNT = new ErrorReply('ERR the ANY argument requires COUNT argument');
 
 /** How the syntax differs between the search commands. */
@@ -50,17 +50,17 @@ interface Match {
 
 function memberPoint(set: SortedSetValue, member: string): GeoPoint {
   const score = set.score(member);
-  if (score === undefined) throw NO_MEMBER;
+  if (score === undefined) throw MEMBER_NOT_FOUND;
   return decodeScore(score);
 }
 
 /** Option parsers. Each returns the number of arguments consumed, or 0 on a conflict. */
-const OPTIONS: Readonly<
+const OPTION_PARSERS: Readonly<
   Record<string, (search: Search, args: Args, at: number, set?: SortedSetValue) => number>
 > = {
   count: (search, args, at) => {
     search.count = integer(args[at + 1]!);
-    if (search.count <= 0) throw NO_COUNT;
+    if (search.count <= 0) throw COUNT_NOT_POSITIVE;
     return 1;
   },
   frommember: (search, args, at, set) => {
@@ -94,7 +94,7 @@ const OPTIONS: Readonly<
     return 1;
   },
 };
-const ARGUMENTS: Readonly<Record<string, number>> = {
+const OPTION_ARGUMENT_COUNTS: Readonly<Record<string, number>> = {
   count: 1,
   frommember: 1,
   fromlonlat: 2,
@@ -103,7 +103,7 @@ const ARGUMENTS: Readonly<Record<string, number>> = {
   store: 1,
   storedist: 1,
 };
-const FLAGS = new Set(['withdist', 'withhash', 'withcoord']);
+const WITH_FLAGS = new Set(['withdist', 'withhash', 'withcoord']);
 
 /** Reads the option at args[at]; returns the number of its arguments. */
 function readOption(
@@ -114,7 +114,7 @@ function readOption(
   set: SortedSetValue | undefined,
 ): number {
   const word = args[at]!.toLowerCase();
-  if (FLAGS.has(word)) search.with.add(word);
+  if (WITH_FLAGS.has(word)) search.with.add(word);
   else if (word === 'any') search.any = true;
   else if (word === 'asc' || word === 'desc') search.order = word;
   else if (word === 'storedist' && centre === 'option' && allowsStore) search.savesDistance = true;
@@ -122,9 +122,9 @@ function readOption(
     const isStore = word === 'store' || word === 'storedist';
     const isSearch = /^(?:from|by)/.test(word);
     const isKnown = isStore ? allowsStore && centre !== 'option' : !isSearch || centre === 'option';
-    if (!isKnown || !Object.hasOwn(OPTIONS, word)) throw SYNTAX;
-    if (at + ARGUMENTS[word]! >= args.length) throw SYNTAX;
-    const taken = OPTIONS[word]!(search, args, at, set);
+    if (!isKnown || !Object.hasOwn(OPTION_PARSERS, word)) throw SYNTAX;
+    if (at + OPTION_ARGUMENT_COUNTS[word]! >= args.length) throw SYNTAX;
+    const taken = OPTION_PARSERS[word]!(search, args, at, set);
     if (taken === 0) throw SYNTAX;
     search.given.add(word);
     return taken;
@@ -132,7 +132,7 @@ function readOption(
   return 0;
 }
 
-function parse(args: Args, form: SearchVariant, set: SortedSetValue | undefined): Search {
+function parseSearch(args: Args, form: SearchVariant, set: SortedSetValue | undefined): Search {
   const search: Search = {
     centre: null,
     size: null,
@@ -159,12 +159,12 @@ function parse(args: Args, form: SearchVariant, set: SortedSetValue | undefined)
     search.destination = args[1]!;
   }
   for (; at < args.length; at++) at += readOption(search, args, at, form, set);
-  check(search, form, args[0]!);
+  validateSearch(search, form, args[0]!);
   if (search.count > 0 && search.order === '' && !search.any) search.order = 'asc';
   return search;
 }
 
-function check(
+function validateSearch(
   { destination, given, with: shown, any, count }: Search,
   form: SearchVariant,
   name: string,
@@ -206,29 +206,32 @@ function membersIn(set: SortedSetValue, area: Area, limit: number): Match[] {
   return found;
 }
 
-function searchWith(form: SearchVariant): Run {
+function searchCommand(form: SearchVariant): Run {
   return (context, args) => {
     const set = readSortedSet(context, args[form.keyAt]!);
-    const search = parse(args, form, set);
+    const search = parseSearch(args, form, set);
     const { destination, count, order } = search;
-    const found = set === undefined ? [] : run(set, search);
+    const found = set === undefined ? [] : findMatches(set, search);
     if (order !== '') {
       const sign = order === 'asc' ? 1 : -1;
       found.sort((a, b) => sign * (a.distance - b.distance));
     }
     if (count > 0 && found.length > count) found.length = count;
-    if (destination === null) return found.map((each) => shown(each, search));
-    return save(context, destination, found, search, form);
+    if (destination === null) return found.map((each) => matchReply(each, search));
+    return storeMatches(context, destination, found, search, form);
   };
 }
 
-function run(set: SortedSetValue, { centre, size, any, count }: Search): Match[] {
+function findMatches(set: SortedSetValue, { centre, size, any, count }: Search): Match[] {
   const { width, height, unit } = size!;
   const area = { centre: centre!, width: width * unit, height: height && height * unit };
   return membersIn(set, area, any ? count : 0);
 }
 
-function shown({ member, score, point, distance }: Match, { with: facts, size }: Search): Reply {
+function matchReply(
+  { member, score, point, distance }: Match,
+  { with: facts, size }: Search,
+): Reply {
   if (facts.size === 0) return member;
   const items: Reply[] = [member];
   if (facts.has('withdist')) items.push((distance / size!.unit).toFixed(4));
@@ -238,7 +241,7 @@ function shown({ member, score, point, distance }: Match, { with: facts, size }:
   return items;
 }
 
-function save(
+function storeMatches(
   context: CommandContext,
   destination: string,
   found: readonly Match[],
@@ -270,47 +273,53 @@ function findStoreKey(from: number): (args: Args) => readonly number[] {
 }
 
 const row = rowsOf('geo');
-const PLACE = { keyAt: 1, centre: 'place', allowsStore: true } as const;
-const MEMBER = { keyAt: 1, centre: 'member', allowsStore: true } as const;
-const SEARCH = { keyAt: 1, centre: 'option', allowsStore: false } as const;
-const COST = 'O(N+log(M)), N members in the area';
+const BY_POINT = { keyAt: 1, centre: 'place', allowsStore: true } as const;
+const BY_MEMBER = { keyAt: 1, centre: 'member', allowsStore: true } as const;
+const BY_OPTIONS = { keyAt: 1, centre: 'option', allowsStore: false } as const;
+const COMPLEXITY = 'O(N+log(M)), N members in the area';
 
 export const geoSearchCommands: readonly Command[] = [
-  row('geosearch', -7, ['readonly'], searchWith(SEARCH), {
+  row('geosearch', -7, ['readonly'], searchCommand(BY_OPTIONS), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
     differs: 'It finds members at the edges of the map, which Redis misses. No `BYPOLYGON`.',
-    docs: ['6.2.0', COST, 'Returns the members in a circle or a box.'],
+    docs: ['6.2.0', COMPLEXITY, 'Returns the members in a circle or a box.'],
   }),
   row(
     'geosearchstore',
     -8,
     ['write', 'denyoom'],
-    searchWith({ ...SEARCH, keyAt: 2, allowsStore: true }),
+    searchCommand({ ...BY_OPTIONS, keyAt: 2, allowsStore: true }),
     {
       keys: [key(1, 'OW update'), key(2, 'RO access')],
       level: GEO_LEVEL,
-      docs: ['6.2.0', COST, 'Stores the members in a circle or a box.'],
+      docs: ['6.2.0', COMPLEXITY, 'Stores the members in a circle or a box.'],
     },
   ),
-  row('georadius', -6, ['write', 'denyoom'], searchWith(PLACE), {
+  row('georadius', -6, ['write', 'denyoom'], searchCommand(BY_POINT), {
     keys: [key(1, 'RO access'), ...storeKeySpecs(6)],
     level: GEO_LEVEL,
-    docs: ['3.2.0', COST, 'Returns or stores the members near a location.'],
+    docs: ['3.2.0', COMPLEXITY, 'Returns or stores the members near a location.'],
   }),
-  row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, allowsStore: false }), {
+  row('georadius_ro', -6, ['readonly'], searchCommand({ ...BY_POINT, allowsStore: false }), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
-    docs: ['3.2.10', COST, 'Returns the members near a location.'],
+    docs: ['3.2.10', COMPLEXITY, 'Returns the members near a location.'],
   }),
-  row('georadiusbymember', -5, ['write', 'denyoom'], searchWith(MEMBER), {
+  row('georadiusbymember', -5, ['write', 'denyoom'], searchCommand(BY_MEMBER), {
     keys: [key(1, 'RO access'), ...storeKeySpecs(5)],
     level: GEO_LEVEL,
-    docs: ['3.2.0', COST, 'Returns or stores the members near a given member.'],
+    docs: ['3.2.0', COMPLEXITY, 'Returns or stores the members near a given member.'],
   }),
-  row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, allowsStore: false }), {
-    keys: [key(1, 'RO access')],
-    level: GEO_LEVEL,
-    docs: ['3.2.10', COST, 'Returns the members near a given member.'],
-  }),
+  row(
+    'georadiusbymember_ro',
+    -5,
+    ['readonly'],
+    searchCommand({ ...BY_MEMBER, allowsStore: false }),
+    {
+      keys: [key(1, 'RO access')],
+      level: GEO_LEVEL,
+      docs: ['3.2.10', COMPLEXITY, 'Returns the members near a given member.'],
+    },
+  ),
 ];

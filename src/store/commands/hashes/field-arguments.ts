@@ -14,10 +14,10 @@ const NOT_POSITIVE_COUNT = new ErrorReply('ERR Number of fields must be a positi
 const COUNT_MISMATCH = new ErrorReply(
   'ERR The `numfields` parameter must match the number of arguments',
 );
-const REPEATED = new ErrorReply('ERR FIELDS keyword specified multiple times');
-const TOO_FEW = new ErrorReply('ERR wrong number of arguments');
+const FIELDS_REPEATED = new ErrorReply('ERR FIELDS keyword specified multiple times');
+const TOO_FEW_ARGUMENTS = new ErrorReply('ERR wrong number of arguments');
 
-/** The fields when FIELDS is args[2] and nothing follows them. */
+/** Parses a FIELDS clause that starts at args[2] and ends the command. */
 export function onlyFields(args: Args): readonly string[] {
   if (args[2]!.toUpperCase() !== 'FIELDS') throw NO_FIELDS;
   const count = integer(args[3]!, NOT_POSITIVE_COUNT);
@@ -45,12 +45,12 @@ export function fieldsAmongOptions(
   for (let at = from; at < args.length; at++) {
     const word = args[at]!.toUpperCase();
     if (word === 'FIELDS') {
-      if (fields !== null) throw REPEATED;
-      if (at + 1 >= args.length) throw TOO_FEW;
+      if (fields !== null) throw FIELDS_REPEATED;
+      if (at + 1 >= args.length) throw TOO_FEW_ARGUMENTS;
       const count = integer(args[at + 1]!, badCount);
       if (count < 1 || count >= 2 ** 31) throw badCount;
       const end = at + 2 + count * step;
-      if (end > args.length) throw TOO_FEW;
+      if (end > args.length) throw TOO_FEW_ARGUMENTS;
       fields = args.slice(at + 2, end);
       at = end - 1;
       continue;

@@ -17,23 +17,23 @@ import { fieldsAmongOptions, onlyFields, timesAmongOptions } from './field-argum
 import { asFields } from './field-effects.js';
 
 const NEGATIVE_TIME = new ErrorReply('ERR invalid expire time, must be >= 0');
-const NO_COUNT = new ErrorReply('ERR Parameter `numFields` should be greater than 0');
+const NO_NUMFIELDS = new ErrorReply('ERR Parameter `numFields` should be greater than 0');
 const BAD_COUNT = new ErrorReply('ERR invalid number of fields');
 const MANY_CONDITIONS = new ErrorReply('ERR Multiple condition flags specified');
 const FNX_AND_FXX = new ErrorReply('ERR Only one of FXX or FNX arguments can be specified');
 
 /** The latest field expiry that Redis's RDB format can store. */
-const TIME_MAX = 2 ** 46 - 1;
+const EXPIRY_MS_MAX = 2 ** 46 - 1;
 
 /** Parses a field expiry argument as Unix time in ms. */
 function fieldDeadline(name: string, text: string, unit: TimeUnit, base: number): number {
   if (int64(text) < 0) throw NEGATIVE_TIME;
   const at = deadline(name, text, unit, base);
-  if (at > TIME_MAX) throw invalidExpire(name);
+  if (at > EXPIRY_MS_MAX) throw invalidExpire(name);
   return at;
 }
 
-function expire(name: string, unit: TimeUnit, relative: boolean) {
+function expireCommand(name: string, unit: TimeUnit, relative: boolean) {
   return (context: CommandContext, args: Args): Reply => {
     const { db, now } = context;
     const hash = editHash(context, args[1]!);
@@ -45,7 +45,7 @@ function expire(name: string, unit: TimeUnit, relative: boolean) {
       conditions.add(condition);
       return 0;
     };
-    const fields = fieldsAmongOptions(args, 3, { step: 1, badCount: NO_COUNT, option });
+    const fields = fieldsAmongOptions(args, 3, { step: 1, badCount: NO_NUMFIELDS, option });
     if (conditions.size > 1) throw MANY_CONDITIONS;
     if (hash === undefined) return fields.map(() => -2);
     const replies = fields.map((field) => {
@@ -79,7 +79,7 @@ function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandC
   };
 }
 
-const remaining = (at: number, context: CommandContext): number => at - context.clock;
+const remainingMs = (at: number, context: CommandContext): number => at - context.clock;
 const expiryTimestamp = (at: number, context: CommandContext): number => at + context.clocksAhead;
 
 function hpersist(context: CommandContext, args: Args): Reply {
@@ -93,7 +93,7 @@ function hpersist(context: CommandContext, args: Args): Reply {
   return replies;
 }
 
-const EXPIRY_WORDS = new Map<string, { unit: TimeUnit; relative: boolean }>([
+const EXPIRY_OPTIONS = new Map<string, { unit: TimeUnit; relative: boolean }>([
   ['EX', { unit: 1000, relative: true }],
   ['PX', { unit: 1, relative: true }],
   ['EXAT', { unit: 1000, relative: false }],
@@ -107,21 +107,21 @@ class FieldOptions {
   at = 0;
   condition = '';
   keyCondition = '';
-  readonly #name: string;
+  readonly #commandName: string;
   readonly #args: Args;
   /** KEEPTTL or PERSIST. */
   readonly #untimedOption: string;
   readonly #now: number;
 
   constructor(name: string, args: Args, untimedOption: string, now: number) {
-    this.#name = name;
+    this.#commandName = name;
     this.#args = args;
     this.#untimedOption = untimedOption;
     this.#now = now;
   }
 
   take(word: string, at: number): number {
-    const time = EXPIRY_WORDS.get(word);
+    const time = EXPIRY_OPTIONS.get(word);
     if (time !== undefined || word === this.#untimedOption) {
       if (this.expiry !== '') {
         throw new ErrorReply(
@@ -132,7 +132,7 @@ class FieldOptions {
       if (time === undefined) return 0;
       const text = this.#args[at + 1];
       if (text === undefined) throw new ErrorReply('ERR missing expire time');
-      this.at = fieldDeadline(this.#name, text, time.unit, time.relative ? this.#now : 0);
+      this.at = fieldDeadline(this.#commandName, text, time.unit, time.relative ? this.#now : 0);
       return 1;
     }
     if (this.#untimedOption !== 'KEEPTTL') return -1;
@@ -227,7 +227,7 @@ function expireRow(
   times: ClientTimes | null,
   summary: string,
 ): Command {
-  return row(name, -6, ['write', 'fast'], expire(name, unit, times === null), {
+  return row(name, -6, ['write', 'fast'], expireCommand(name, unit, times === null), {
     keys: [key(1, 'RW update')],
     level: FIELD_EXPIRY_LEVEL,
     times,
@@ -254,13 +254,13 @@ export const fieldExpiryCommands: readonly Command[] = [
   expireRow('hpexpireat', 1, timeAt(2, 1), 'Makes fields expire at a Unix time in milliseconds.'),
   ttlRow(
     'httl',
-    ttlCommand(1000, remaining),
+    ttlCommand(1000, remainingMs),
     NONDETERMINISTIC,
     'Returns the seconds until fields expire.',
   ),
   ttlRow(
     'hpttl',
-    ttlCommand(1, remaining),
+    ttlCommand(1, remainingMs),
     NONDETERMINISTIC,
     'Returns the milliseconds until fields expire.',
   ),

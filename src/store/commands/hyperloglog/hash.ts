@@ -1,10 +1,10 @@
 // MurmurHash64A, computed in two 32-bit halves because bigint would be ten times slower.
 
 /** The multiplier, 0xc6a4a7935bd1e995. */
-const M_HIGH = 0xc6a4a793;
-const M_LOW = 0x5bd1e995;
-const M0 = M_LOW & 0xffff;
-const M1 = M_LOW >>> 16;
+const MULTIPLIER_HIGH = 0xc6a4a793;
+const MULTIPLIER_LOW = 0x5bd1e995;
+const MULTIPLIER_BITS_0_15 = MULTIPLIER_LOW & 0xffff;
+const MULTIPLIER_BITS_16_31 = MULTIPLIER_LOW >>> 16;
 const SEED = 0xadc83b19;
 
 /** The hash that `elementHash` has computed, as signed words. */
@@ -19,23 +19,23 @@ let low = 0;
 function multiply(h: number, l: number): void {
   const l0 = l & 0xffff;
   const l1 = l >>> 16;
-  const first = l0 * M0;
-  const middle = l0 * M1 + l1 * M0 + Math.floor(first / 65_536);
+  const first = l0 * MULTIPLIER_BITS_0_15;
+  const middle =
+    l0 * MULTIPLIER_BITS_16_31 + l1 * MULTIPLIER_BITS_0_15 + Math.floor(first / 65_536);
   low = ((middle % 65_536) << 16) | (first & 0xffff) | 0;
-  const carried = l1 * M1 + Math.floor(middle / 65_536);
-  high = ((carried % 2 ** 32) + Math.imul(l, M_HIGH) + Math.imul(h, M_LOW)) | 0;
+  const carried = l1 * MULTIPLIER_BITS_16_31 + Math.floor(middle / 65_536);
+  high = ((carried % 2 ** 32) + Math.imul(l, MULTIPLIER_HIGH) + Math.imul(h, MULTIPLIER_LOW)) | 0;
 }
 
 /** Reads four bytes as a little-endian word, padding with zeros past the end. */
-function word(text: string, at: number): number {
+function readWord(text: string, at: number): number {
   const { length } = text;
   let result = 0;
   for (let i = 0; i < 4 && at + i < length; i++) result |= text.charCodeAt(at + i) << (8 * i);
   return result;
 }
 
-/** Mixes the higher bits into the lower: x ^= x >> 47. */
-function fold(h: number, l: number): number {
+function xorShift47(h: number, l: number): number {
   return l ^ (h >>> 15);
 }
 
@@ -46,18 +46,18 @@ export function elementHash(text: string): void {
   let l = low ^ SEED;
   let at = 0;
   for (; at + 8 <= length; at += 8) {
-    multiply(word(text, at + 4), word(text, at));
-    multiply(high, fold(high, low));
+    multiply(readWord(text, at + 4), readWord(text, at));
+    multiply(high, xorShift47(high, low));
     multiply(h ^ high, l ^ low);
     h = high;
     l = low;
   }
   if (at < length) {
-    multiply(h ^ word(text, at + 4), l ^ word(text, at));
+    multiply(h ^ readWord(text, at + 4), l ^ readWord(text, at));
     h = high;
     l = low;
   }
-  multiply(h, fold(h, l));
+  multiply(h, xorShift47(h, l));
   hashHigh = high;
-  hashLow = fold(high, low);
+  hashLow = xorShift47(high, low);
 }

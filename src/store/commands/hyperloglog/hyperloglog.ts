@@ -16,25 +16,25 @@ const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
 const NO_KEY = new ErrorReply('ERR The specified key does not exist');
 const TEST_FAILED = new ErrorReply('ERR TESTFAILED dense/sparse disagree');
 
-function read(context: CommandContext, key: string): Registers | null {
+function readSketch(context: CommandContext, key: string): Registers | null {
   const value = readStringValue(context, key);
   return value === undefined ? null : new Registers(bytesOf(value));
 }
 
-/** Returns a mutable copy of the sketch. `save` stores it. */
-function edit(context: CommandContext, key: string): Registers | null {
+/** Returns a mutable copy of the sketch. `saveSketch` stores it. */
+function editSketch(context: CommandContext, key: string): Registers | null {
   const value = editString(context, key);
   return value === undefined
     ? null
     : new Registers(value instanceof RawString ? Buffer.from(value.view()) : bytesOf(value));
 }
 
-function save(context: CommandContext, key: string, registers: Registers): void {
+function saveSketch(context: CommandContext, key: string, registers: Registers): void {
   context.db.update(key, registers.bytes.latin1Slice(), 'pfadd');
 }
 
 function pfadd(context: CommandContext, args: Args): Reply {
-  const found = edit(context, args[1]!);
+  const found = editSketch(context, args[1]!);
   const registers = found ?? new Registers();
   countEdits(args.length - 2);
   let changed = found === null;
@@ -43,16 +43,19 @@ function pfadd(context: CommandContext, args: Args): Reply {
   }
   if (!changed) return 0;
   registers.dropCachedCount();
-  save(context, args[1]!, registers);
+  saveSketch(context, args[1]!, registers);
   return 1;
 }
 
 /** The highest value of each register in several keys. */
-function union(context: CommandContext, keys: Args): { merged: Uint8Array; isDense: boolean } {
+function mergeSketches(
+  context: CommandContext,
+  keys: Args,
+): { merged: Uint8Array; isDense: boolean } {
   const merged = new Uint8Array(REGISTERS);
   let isDense = false;
   for (const key of keys) {
-    const registers = read(context, key);
+    const registers = readSketch(context, key);
     if (registers === null) continue;
     countBytes(4 * REGISTERS);
     if (!registers.isSparse) isDense = true;
@@ -63,8 +66,8 @@ function union(context: CommandContext, keys: Args): { merged: Uint8Array; isDen
 }
 
 function pfcount(context: CommandContext, args: Args): Reply {
-  if (args.length > 2) return estimate(union(context, args.slice(1)).merged);
-  const registers = read(context, args[1]!);
+  if (args.length > 2) return estimate(mergeSketches(context, args.slice(1)).merged);
+  const registers = readSketch(context, args[1]!);
   if (registers === null) return 0;
   const cached = registers.cachedCount;
   if (cached !== null) return narrow(BigInt.asIntN(64, cached));
@@ -73,25 +76,25 @@ function pfcount(context: CommandContext, args: Args): Reply {
 }
 
 function pfmerge(context: CommandContext, args: Args): Reply {
-  const { merged, isDense } = union(context, args.slice(1));
-  const registers = edit(context, args[1]!) ?? new Registers();
+  const { merged, isDense } = mergeSketches(context, args.slice(1));
+  const registers = editSketch(context, args[1]!) ?? new Registers();
   if (isDense) registers.makeDense();
   const { sparseSketchBytes } = context.keyspace.limits;
   for (let i = 0; i < REGISTERS; i++) {
     if (merged[i] !== 0) registers.raise(i, merged[i]!, sparseSketchBytes);
   }
   registers.dropCachedCount();
-  save(context, args[1]!, registers);
+  saveSketch(context, args[1]!, registers);
   return OK;
 }
 
 /** Inspects or converts a sketch's encoding, for tests. */
 function pfdebug(context: CommandContext, args: Args): Reply {
-  const registers = edit(context, args[2]!);
+  const registers = editSketch(context, args[2]!);
   if (registers === null) return NO_KEY;
   const word = args[1]!.toLowerCase();
   if (word === 'encoding') return new SimpleString(registers.isSparse ? 'sparse' : 'dense');
-  if (word === 'decode') return registers.isSparse ? decoded(registers) : NOT_SPARSE;
+  if (word === 'decode') return registers.isSparse ? describeSparseRuns(registers) : NOT_SPARSE;
   if (word !== 'getreg' && word !== 'todense') {
     return new ErrorReply(`ERR Unknown PFDEBUG subcommand '${printable(args[1]!)}'`);
   }
@@ -105,7 +108,7 @@ function pfdebug(context: CommandContext, args: Args): Reply {
   return changes ? 1 : 0;
 }
 
-function decoded(registers: Registers): string {
+function describeSparseRuns(registers: Registers): string {
   const runs = Array.from(registers.runs(), ({ value, length, bytes }) => {
     if (value > 0) return `v:${value},${length}`;
     return `${bytes === 1 ? 'z' : 'Z'}:${length}`;

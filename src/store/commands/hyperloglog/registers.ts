@@ -13,12 +13,12 @@ import { elementHash, hashHigh, hashLow } from './hash.js';
 export const REGISTERS = 16_384;
 const INDEX_BITS = 14;
 /** The longest possible run of zero bits in a hash, after the register index is removed. */
-const RUN_MAX = 64 - INDEX_BITS;
+const ZERO_BITS_MAX = 64 - INDEX_BITS;
 const HEADER_BYTES = 16;
-const FORM_AT = 4;
+const ENCODING_OFFSET = 4;
 /** The last byte of the cached count. */
-const CACHE_AT = 15;
-const NO_CACHE = 0x80;
+const CACHE_FLAG_OFFSET = 15;
+const CACHE_STALE_BIT = 0x80;
 const DENSE = 0;
 const SPARSE = 1;
 const DENSE_BYTES = HEADER_BYTES + (REGISTERS * 6) / 8;
@@ -26,11 +26,10 @@ const SPARSE_VALUE_MAX = 32;
 const SPARSE_RUN_MAX = 4;
 const SHORT_ZEROS_MAX = 64;
 
-const NOT_SKETCH = new ErrorReply('WRONGTYPE Key is not a valid HyperLogLog string value.');
+const NOT_HYPERLOGLOG = new ErrorReply('WRONGTYPE Key is not a valid HyperLogLog string value.');
 const CORRUPT = new ErrorReply('INVALIDOBJ Corrupted HLL object detected');
 
-/** One run of equal registers in the sparse encoding. */
-interface Run {
+interface SparseRun {
   readonly value: number;
   readonly length: number;
   readonly bytes: 1 | 2;
@@ -39,17 +38,19 @@ interface Run {
 export class Registers {
   #bytes: Buffer;
   /** Byte offset at which the search resumes if sparse registers are set in ascending order. */
-  #start = HEADER_BYTES;
-  #startIndex = 0;
-  #lastIndex = -1;
+  #resumeOffset = HEADER_BYTES;
+  #resumeRegister = 0;
+  #lastRaisedRegister = -1;
 
   /** Uses the bytes without copying them. Throws unless they have the header of a HyperLogLog. */
   constructor(bytes: Buffer = emptySketch()) {
     this.#bytes = bytes;
-    const form = bytes[FORM_AT]!;
+    const form = bytes[ENCODING_OFFSET]!;
     const isSketch =
-      bytes.length >= HEADER_BYTES && bytes.latin1Slice(0, FORM_AT) === 'HYLL' && form <= SPARSE;
-    if (!isSketch || (form === DENSE && bytes.length !== DENSE_BYTES)) throw NOT_SKETCH;
+      bytes.length >= HEADER_BYTES &&
+      bytes.latin1Slice(0, ENCODING_OFFSET) === 'HYLL' &&
+      form <= SPARSE;
+    if (!isSketch || (form === DENSE && bytes.length !== DENSE_BYTES)) throw NOT_HYPERLOGLOG;
   }
 
   get bytes(): Buffer {
@@ -57,14 +58,14 @@ export class Registers {
   }
 
   get isSparse(): boolean {
-    return this.#bytes[FORM_AT] === SPARSE;
+    return this.#bytes[ENCODING_OFFSET] === SPARSE;
   }
 
   /** Adds an element, and returns true if a register changed. `sparseMax` is in bytes. */
   add(element: string, sparseMax: number): boolean {
     elementHash(element);
     const rest = hashLow >>> INDEX_BITS;
-    let zeros = RUN_MAX;
+    let zeros = ZERO_BITS_MAX;
     if (rest !== 0) zeros = trailingZeros(rest);
     else if (hashHigh !== 0) zeros = 32 - INDEX_BITS + trailingZeros(hashHigh);
     return this.raise(hashLow & (REGISTERS - 1), zeros + 1, sparseMax);
@@ -89,7 +90,7 @@ export class Registers {
     if (!this.isSparse) return;
     const dense = Buffer.alloc(DENSE_BYTES);
     this.#bytes.copy(dense, 0, 0, HEADER_BYTES);
-    dense[FORM_AT] = DENSE;
+    dense[ENCODING_OFFSET] = DENSE;
     const registers = this.values();
     this.#bytes = dense;
     for (let i = 0; i < REGISTERS; i++) if (registers[i] !== 0) this.raise(i, registers[i]!, 0);
@@ -113,7 +114,7 @@ export class Registers {
   }
 
   /** Iterates over the runs of a sparse sketch. */
-  *runs(): IterableIterator<Run> {
+  *runs(): IterableIterator<SparseRun> {
     for (let at = HEADER_BYTES; at < this.#bytes.length; ) {
       const run = this.#runAt(at);
       yield run;
@@ -123,15 +124,15 @@ export class Registers {
 
   /** The count that Redis has stored; null if it is out of date. */
   get cachedCount(): bigint | null {
-    if ((this.#bytes[CACHE_AT]! & NO_CACHE) !== 0) return null;
+    if ((this.#bytes[CACHE_FLAG_OFFSET]! & CACHE_STALE_BIT) !== 0) return null;
     return this.#bytes.readBigUInt64LE(8);
   }
 
   dropCachedCount(): void {
-    this.#bytes[CACHE_AT]! |= NO_CACHE;
+    this.#bytes[CACHE_FLAG_OFFSET]! |= CACHE_STALE_BIT;
   }
 
-  #runAt(at: number): Run {
+  #runAt(at: number): SparseRun {
     const byte = this.#bytes[at]!;
     if (byte >= 0x80) return { value: ((byte >> 2) & 31) + 1, length: (byte & 3) + 1, bytes: 1 };
     if (byte < 0x40) return { value: 0, length: byte + 1, bytes: 1 };
@@ -140,10 +141,10 @@ export class Registers {
 
   #raiseSparse(index: number, value: number, sparseMax: number): boolean {
     if (value > SPARSE_VALUE_MAX) return this.#raiseDense(index, value);
-    let first = this.#startIndex;
-    let at = this.#start;
+    let first = this.#resumeRegister;
+    let at = this.#resumeOffset;
     // Restart from the beginning if necessary, because merging needs the preceding run.
-    if (index <= this.#lastIndex || index < first + this.#runAt(at).length) {
+    if (index <= this.#lastRaisedRegister || index < first + this.#runAt(at).length) {
       first = 0;
       at = HEADER_BYTES;
     }
@@ -166,17 +167,21 @@ export class Registers {
     const run = this.#runAt(at);
     if (run.value >= value) return false;
     const inserted = [
-      ...runBytes(run.value, index - first),
-      ...runBytes(value, 1),
-      ...runBytes(run.value, first + run.length - 1 - index),
+      ...encodeRun(run.value, index - first),
+      ...encodeRun(value, 1),
+      ...encodeRun(run.value, first + run.length - 1 - index),
     ];
     const growth = inserted.length - run.bytes;
     if (growth > 0 && this.#bytes.length + growth > sparseMax) {
       return this.#raiseDense(index, value);
     }
     this.#splice(at, run.bytes, inserted);
-    this.#joinFrom(before);
-    [this.#start, this.#startIndex, this.#lastIndex] = [before, beforeIndex, index];
+    this.#mergeRunsFrom(before);
+    [this.#resumeOffset, this.#resumeRegister, this.#lastRaisedRegister] = [
+      before,
+      beforeIndex,
+      index,
+    ];
     return true;
   }
 
@@ -199,14 +204,14 @@ export class Registers {
   }
 
   /** Merges adjacent runs of equal value. Like Redis, it checks only the next five runs. */
-  #joinFrom(start: number): void {
+  #mergeRunsFrom(start: number): void {
     let at = start;
     for (let left = 5; left > 0 && at < this.#bytes.length; left--) {
       const run = this.#runAt(at);
       const next = at + run.bytes < this.#bytes.length ? this.#runAt(at + run.bytes) : null;
       const length = run.length + (next?.length ?? 0);
       if (run.value > 0 && next?.value === run.value && length <= SPARSE_RUN_MAX) {
-        this.#splice(at, 2, runBytes(run.value, length));
+        this.#splice(at, 2, encodeRun(run.value, length));
       } else {
         at += run.bytes;
       }
@@ -215,15 +220,14 @@ export class Registers {
 }
 
 function emptySketch(): Buffer {
-  const zeros = runBytes(0, REGISTERS);
+  const zeros = encodeRun(0, REGISTERS);
   const header = Buffer.alloc(HEADER_BYTES);
   header.latin1Write('HYLL');
-  header[FORM_AT] = SPARSE;
+  header[ENCODING_OFFSET] = SPARSE;
   return Buffer.concat([header, Buffer.from(zeros)]);
 }
 
-/** Encodes a run of equal registers in the sparse format. */
-function runBytes(value: number, length: number): number[] {
+function encodeRun(value: number, length: number): number[] {
   if (length === 0) return [];
   if (value > 0) return [0x80 | ((value - 1) << 2) | (length - 1)];
   if (length <= SHORT_ZEROS_MAX) return [length - 1];
@@ -247,8 +251,8 @@ function trailingZeros(word: number): number {
 export function estimate(registers: Uint8Array): number {
   const counts = new Float64Array(64);
   for (const value of registers) counts[value]!++;
-  let sum = REGISTERS * tau((REGISTERS - counts[RUN_MAX + 1]!) / REGISTERS);
-  for (let value = RUN_MAX; value >= 1; value--) sum = 0.5 * (sum + counts[value]!);
+  let sum = REGISTERS * tau((REGISTERS - counts[ZERO_BITS_MAX + 1]!) / REGISTERS);
+  for (let value = ZERO_BITS_MAX; value >= 1; value--) sum = 0.5 * (sum + counts[value]!);
   sum += REGISTERS * sigma(counts[0]! / REGISTERS);
   return Math.round((0.5 / Math.LN2) * REGISTERS * (REGISTERS / sum));
 }

@@ -9,14 +9,11 @@ import { asRequest } from '../effects.js';
 import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, SYNTAX } from '../errors.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 
-const INVALID_FIRST = new ErrorReply('ERR invalid first DB index');
-const INVALID_SECOND = new ErrorReply('ERR invalid second DB index');
+const INVALID_FIRST_DB = new ErrorReply('ERR invalid first DB index');
+const INVALID_SECOND_DB = new ErrorReply('ERR invalid second DB index');
 const FLUSH_MODES: ReadonlySet<string> = new Set(['sync', 'async']);
 
-/**
- * As in Redis, expired keys count until they are reclaimed. Below KEY_LAYOUT_LEVEL, scripts count
- * only live keys.
- */
+/** Like Redis, counts unreclaimed expired keys, except in scripts below KEY_LAYOUT_LEVEL. */
 function dbsize(context: CommandContext): Reply {
   const { db, now } = context;
   if (!context.inScript || context.level >= KEY_LAYOUT_LEVEL || db.volatileSize === 0)
@@ -27,21 +24,21 @@ function dbsize(context: CommandContext): Reply {
   return live;
 }
 
-/** Both modes do the same: the garbage collector frees the memory. */
-function checkMode(args: Args): void {
+/** SYNC and ASYNC behave alike, because the garbage collector frees the memory. */
+function checkFlushMode(args: Args): void {
   if (args.length === 1) return;
   if (args.length > 2 || !FLUSH_MODES.has(args[1]!.toLowerCase())) throw SYNTAX;
 }
 
 function flushdb(context: CommandContext, args: Args): Reply {
-  checkMode(args);
+  checkFlushMode(args);
   if (context.db.isImporting) throw IMPORT_IN_PROGRESS;
   context.keyspace.flush([context.db]);
   return OK;
 }
 
 function flushall(context: CommandContext, args: Args): Reply {
-  checkMode(args);
+  checkFlushMode(args);
   const { databases } = context.keyspace;
   if (databases.some(({ isImporting }) => isImporting)) throw IMPORT_IN_PROGRESS;
   context.keyspace.flush(databases);
@@ -49,15 +46,15 @@ function flushall(context: CommandContext, args: Args): Reply {
 }
 
 function swapdb(context: CommandContext, args: Args): Reply {
-  const first = int32(args[1]!, INVALID_FIRST, INVALID_FIRST);
-  const second = int32(args[2]!, INVALID_SECOND, INVALID_SECOND);
+  const first = int32(args[1]!, INVALID_FIRST_DB, INVALID_FIRST_DB);
+  const second = int32(args[2]!, INVALID_SECOND_DB, INVALID_SECOND_DB);
   const beyond = (index: number): boolean => index < 0 || index >= DATABASE_COUNT;
   if (beyond(first) || beyond(second)) throw DATABASE_OUT_OF_RANGE;
   const { keyspace } = context;
   const a = keyspace.database(first);
   const b = keyspace.database(second);
   if (a.isImporting || b.isImporting) throw IMPORT_IN_PROGRESS;
-  // Reporting each key would take much longer than the work that a script pays for.
+  // Emitting an event per key would take far longer than the fuel charged to the script covers.
   const changesAll = context.inScript && context.level >= SCRIPT_SWAP_LEVEL;
   if (a !== b) keyspace.swap(a, b, changesAll);
   return OK;

@@ -37,7 +37,7 @@ function dump(context: CommandContext, args: readonly string[]): Reply {
   return payload;
 }
 
-const times: ClientTimes = (args) => {
+const restoreTimes: ClientTimes = (args) => {
   return args.slice(4).some((word) => /^absttl$/i.test(word)) ? [[2, 1]] : [];
 };
 
@@ -59,22 +59,25 @@ function restoreOptions(args: readonly string[]): RestoreOptions {
     if (word === 'REPLACE') replace = true;
     else if (word === 'ABSTTL') absolute = true;
     else if (word === 'IDLETIME' && frequency < 0) {
-      idle = bounded(argument(args, ++i), Number.MAX_SAFE_INTEGER, BAD_IDLE);
+      idle = parseBoundedInteger(argument(args, ++i), Number.MAX_SAFE_INTEGER, BAD_IDLE);
     } else if (word === 'FREQ' && idle < 0) {
-      frequency = bounded(argument(args, ++i), 255, BAD_FREQ);
+      frequency = parseBoundedInteger(argument(args, ++i), 255, BAD_FREQ);
     } else throw SYNTAX;
   }
   return { replace, absolute, idle, frequency };
 }
 
-function bounded(text: string, max: number, error: ErrorReply): number {
+function parseBoundedInteger(text: string, max: number, error: ErrorReply): number {
   const value = integer(text);
   if (value < 0 || value > max) throw error;
   return value;
 }
 
 /** Decodes a DUMP payload. Returns undefined for a hash whose fields have all expired. */
-function decoded({ keyspace, now, level }: CommandContext, payload: string): Value | undefined {
+function decodePayload(
+  { keyspace, now, level }: CommandContext,
+  payload: string,
+): Value | undefined {
   const isOldCluster = level < RESTORE_FORMATS_LEVEL;
   try {
     const value = restoreValue(payload, { limits: keyspace.limits, now, onlyShared: isOldCluster });
@@ -95,7 +98,7 @@ function restore(context: CommandContext, args: readonly string[]): Reply {
   if (found && !replace) throw BUSY_KEY;
   const ttl = integer(args[2]!);
   if (ttl < 0) throw BAD_TTL;
-  const value = decoded(context, args[3]!);
+  const value = decodePayload(context, args[3]!);
   countBytes(2 * args[3]!.length);
   const expireAt = ttl === 0 || absolute ? ttl : now + ttl;
   if (value === undefined || (expireAt !== 0 && expireAt <= now)) {
@@ -138,7 +141,7 @@ export const dumpCommands: readonly Command[] = [
   }),
   row('restore', -4, ['write', 'denyoom'], restore, {
     keys: [key(1, 'OW update')],
-    times,
+    times: restoreTimes,
     categories: ['+dangerous'],
     effects: restoreEffects,
     docs: ['2.6.0', 'O(N) for N bytes', 'Creates a key from what DUMP returned.'],

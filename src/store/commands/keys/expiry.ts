@@ -66,7 +66,7 @@ function persist(context: CommandContext, args: Args): Reply {
 }
 
 /** Milliseconds; -1 for a key that does not expire, -2 for no key. */
-function remaining(context: CommandContext, key: string): number {
+function ttlMs(context: CommandContext, key: string): number {
   if (!context.db.exists(key, context.now)) return -2;
   const at = context.db.expireAt(key);
   return at === 0 ? -1 : Math.max(0, at - context.clock);
@@ -79,7 +79,7 @@ function expiryTimestamp(context: CommandContext, key: string): number {
 }
 
 /** Rounds to seconds, preserving the special values -1 and -2. */
-function inSeconds(milliseconds: number): number {
+function toSeconds(milliseconds: number): number {
   return milliseconds < 0 ? milliseconds : Math.floor((milliseconds + 500) / 1000);
 }
 
@@ -132,12 +132,12 @@ export const expiryCommands: readonly Command[] = [
       docs: ['2.6.0', 'O(log(N))', 'Makes a key expire at a Unix time in milliseconds.'],
     },
   ),
-  row('ttl', 2, ['readonly', 'fast'], (context, args) => inSeconds(remaining(context, args[1]!)), {
+  row('ttl', 2, ['readonly', 'fast'], (context, args) => toSeconds(ttlMs(context, args[1]!)), {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
     docs: ['1.0.0', 'O(1)', 'Returns the seconds until a key expires.'],
   }),
-  row('pttl', 2, ['readonly', 'fast'], (context, args) => remaining(context, args[1]!), {
+  row('pttl', 2, ['readonly', 'fast'], (context, args) => ttlMs(context, args[1]!), {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
     docs: ['2.6.0', 'O(1)', 'Returns the milliseconds until a key expires.'],
@@ -146,7 +146,7 @@ export const expiryCommands: readonly Command[] = [
     'expiretime',
     2,
     ['readonly', 'fast'],
-    (context, args) => inSeconds(expiryTimestamp(context, args[1]!)),
+    (context, args) => toSeconds(expiryTimestamp(context, args[1]!)),
     {
       keys: [key(1, 'RO access')],
       docs: ['7.0.0', 'O(1)', 'Returns the Unix time in seconds at which a key expires.'],

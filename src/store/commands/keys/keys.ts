@@ -49,13 +49,13 @@ const TYPE_REPLIES = {
   none: new SimpleString('none'),
 };
 
-function type(context: CommandContext, args: Args): Reply {
+function typeCommand(context: CommandContext, args: Args): Reply {
   if (!context.db.exists(args[1]!, context.now)) return TYPE_REPLIES.none;
   return TYPE_REPLIES[typeName(context.db.peek(args[1]!, context.now)!)];
 }
 
 /** Moves a live key, with its expiry, to another name or database. */
-function relocate(
+function moveKey(
   context: CommandContext,
   verb: 'rename' | 'move',
   from: string,
@@ -72,7 +72,7 @@ function rename(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
   const [, from, to] = args as [string, string, string];
   if (!db.has(from, now)) throw NO_SUCH_KEY;
-  if (from !== to) relocate(context, 'rename', from, { db, key: to });
+  if (from !== to) moveKey(context, 'rename', from, { db, key: to });
   return OK;
 }
 
@@ -81,7 +81,7 @@ function renamenx(context: CommandContext, args: Args): Reply {
   const [, from, to] = args as [string, string, string];
   if (!db.has(from, now)) throw NO_SUCH_KEY;
   if (from === to || db.has(to, now)) return 0;
-  relocate(context, 'rename', from, { db, key: to });
+  moveKey(context, 'rename', from, { db, key: to });
   return 1;
 }
 
@@ -91,7 +91,7 @@ function move(context: CommandContext, args: Args): Reply {
   const target = database(context, args[2]!);
   if (target === db) throw SAME_OBJECT;
   if (!db.has(key, now) || target.has(key, now)) return 0;
-  relocate(context, 'move', key, { db: target, key });
+  moveKey(context, 'move', key, { db: target, key });
   return 1;
 }
 
@@ -143,7 +143,7 @@ export const keyCommands: readonly Command[] = [
     tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
     docs: ['3.2.1', 'O(N) for N keys', 'Marks keys as used now and counts those that exist.'],
   }),
-  row('type', 2, ['readonly', 'fast'], type, {
+  row('type', 2, ['readonly', 'fast'], typeCommand, {
     keys: [key(1, 'RO')],
     docs: ['1.0.0', 'O(1)', 'Returns the type of a value.'],
   }),

@@ -13,25 +13,24 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
 
-/** The longest string that Redis calls embstr. */
-const EMBEDDED_BYTES_MAX = 44;
+const EMBSTR_BYTES_MAX = 44;
 /** What Redis returns for small integers, whose objects it shares. */
-const SHARED_REFERENCES = 2147483647;
+const SHARED_REFCOUNT = 2147483647;
 const SHARED_INTEGERS = 10_000;
 
-const SWITCH_NOTE =
+const POLICY_SWITCH_NOTE =
   'Please note that when switching between policies at runtime LRU and LFU data will take ' +
   'some time to adjust.';
 const LFU_SELECTED = new ErrorReply(
-  `ERR An LFU maxmemory policy is selected, idle time not tracked. ${SWITCH_NOTE}`,
+  `ERR An LFU maxmemory policy is selected, idle time not tracked. ${POLICY_SWITCH_NOTE}`,
 );
 const LFU_NOT_SELECTED = new ErrorReply(
-  `ERR An LFU maxmemory policy is not selected, access frequency not tracked. ${SWITCH_NOTE}`,
+  `ERR An LFU maxmemory policy is not selected, access frequency not tracked. ${POLICY_SWITCH_NOTE}`,
 );
 
 function textEncoding(text: string): string {
   if (text.length <= 20 && parseInt64(text) !== null) return 'int';
-  return text.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
+  return text.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw';
 }
 
 /**
@@ -42,12 +41,12 @@ export function encodingOf(value: Value, inScript: boolean): string {
   if (typeof value === 'number') return 'int';
   if (typeof value === 'string') return textEncoding(value);
   if (value instanceof RawString) {
-    return inScript && value.length <= EMBEDDED_BYTES_MAX ? textEncoding(value.toString()) : 'raw';
+    return inScript && value.length <= EMBSTR_BYTES_MAX ? textEncoding(value.toString()) : 'raw';
   }
   return value.encoding;
 }
 
-function encoding(context: CommandContext, args: Args): Reply {
+function objectEncoding(context: CommandContext, args: Args): Reply {
   const value = context.db.peek(args[2]!, context.now);
   return value === undefined ? null : encodingOf(value, context.inScript);
 }
@@ -57,7 +56,7 @@ function refcount(context: CommandContext, args: Args): Reply {
   if (value === undefined) return null;
   if (encodingOf(value, context.inScript) !== 'int') return 1;
   const number = Number(value);
-  return number >= 0 && number < SHARED_INTEGERS ? SHARED_REFERENCES : 1;
+  return number >= 0 && number < SHARED_INTEGERS ? SHARED_REFCOUNT : 1;
 }
 
 /** Refused in scripts, because access statistics differ between members. */
@@ -75,14 +74,14 @@ function idletime(context: CommandContext, args: Args): Reply {
   return access.seconds;
 }
 
-function freq(context: CommandContext, args: Args): Reply {
+function objectFreq(context: CommandContext, args: Args): Reply {
   const access = accessStatistics(context, args[2]!);
   if (access === null) return null;
   if (access.kind !== 'frequency') throw LFU_NOT_SELECTED;
   return access.count;
 }
 
-function usage(context: CommandContext, args: Args): Reply {
+function memoryUsageCommand(context: CommandContext, args: Args): Reply {
   for (let i = 3; i < args.length; i++) {
     if (args[i]!.toLowerCase() !== 'samples') throw SYNTAX;
     if (integer(argument(args, ++i)) < 0) throw SYNTAX;
@@ -91,7 +90,7 @@ function usage(context: CommandContext, args: Args): Reply {
   return value === undefined ? null : keyBytes(args[2]!) + memoryUsage(value, context.inScript);
 }
 
-/** As with the encoding, in a script the memory of a string follows from its content alone. */
+/** In a script, a string's size depends only on its content, so that all members agree. */
 function memoryUsage(value: Value, inScript: boolean): number {
   const isString = typeof value !== 'object' || value instanceof RawString;
   if (!(inScript && isString)) return valueBytes(value);
@@ -102,14 +101,14 @@ function memoryUsage(value: Value, inScript: boolean): number {
 const row = rowsOf('generic');
 
 export const objectCommands: readonly Command[] = [
-  row('object|encoding', 3, ['readonly'], encoding, {
+  row('object|encoding', 3, ['readonly'], objectEncoding, {
     keys: [key(2, 'RO')],
     tips: ['nondeterministic_output'],
     docs: ['2.2.3', 'O(1)', 'Returns the encoding of a value.'],
     differs:
       'An intset becomes a listpack even if an integer is longer than `set-max-listpack-value`.',
   }),
-  row('object|freq', 3, ['readonly'], freq, {
+  row('object|freq', 3, ['readonly'], objectFreq, {
     keys: [key(2, 'RO')],
     tips: ['nondeterministic_output'],
     differs: 'Not allowed in scripts, because access statistics differ between members.',
@@ -126,7 +125,7 @@ export const objectCommands: readonly Command[] = [
     tips: ['nondeterministic_output'],
     docs: ['2.2.3', 'O(1)', 'Returns the number of references to a value.'],
   }),
-  rowsOf('server')('memory|usage', -3, ['readonly'], usage, {
+  rowsOf('server')('memory|usage', -3, ['readonly'], memoryUsageCommand, {
     keys: [key(2, 'RO')],
     docs: ['4.0.0', 'O(1)', 'Estimates the memory of a key and its value in bytes.'],
   }),

@@ -24,7 +24,7 @@ const FIRST_CURSOR = 1_000_000_000;
 /** The work of examining one key in SCAN. */
 const READS_PER_SCANNED_KEY = 12;
 
-interface Filter {
+interface ScanFilter {
   /** Null matches every key. */
   pattern: string | null;
   /** Null for every type; an unknown one matches nothing. */
@@ -32,8 +32,8 @@ interface Filter {
   count: number;
 }
 
-function parseFilter(args: Args): Filter {
-  const filter: Filter = { pattern: null, type: null, count: 10 };
+function parseFilter(args: Args): ScanFilter {
+  const filter: ScanFilter = { pattern: null, type: null, count: 10 };
   for (let i = 2; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
     if (word === 'count') {
@@ -61,7 +61,7 @@ export function parseCursor(text: string): number {
   return Number(BigInt.asUintN(64, value));
 }
 
-function passes(context: CommandContext, filter: Filter, key: string): boolean {
+function matchesFilter(context: CommandContext, filter: ScanFilter, key: string): boolean {
   if (filter.pattern !== null && !matches(filter.pattern, key)) return false;
   if (filter.type === null) return true;
   const value = context.db.peek(key, context.now);
@@ -72,7 +72,7 @@ function scan(context: CommandContext, args: Args): Reply {
   const cursor = parseCursor(args[1]!);
   const filter = parseFilter(args);
   if (needsSortedKeys(context)) {
-    return ['0', sortedKeys(context).filter((key) => passes(context, filter, key))];
+    return ['0', sortedKeys(context).filter((key) => matchesFilter(context, filter, key))];
   }
   const { db, now } = context;
   const { table } = db;
@@ -90,7 +90,7 @@ function scan(context: CommandContext, args: Args): Reply {
     const key = db.liveKeyAt(slot, now);
     if (key === undefined) continue;
     bytes += key.length;
-    if (passes(context, filter, key)) keys.push(key);
+    if (matchesFilter(context, filter, key)) keys.push(key);
   }
   if (context.inScript) {
     countReads(slot - first + READS_PER_SCANNED_KEY * sampled);
@@ -104,11 +104,10 @@ function needsSortedKeys({ inScript, level }: CommandContext): boolean {
 }
 
 function sortedKeys(context: CommandContext): string[] {
-  return sorted([...context.db.unorderedKeys(context.now)]);
+  return sortByBytes([...context.db.unorderedKeys(context.now)]);
 }
 
-/** Sorts in place, in byte order. */
-function sorted(keys: string[]): string[] {
+function sortByBytes(keys: string[]): string[] {
   let bytes = 0;
   for (const key of keys) bytes += key.length;
   countSort(keys.length, bytes);
@@ -124,7 +123,7 @@ function keys(context: CommandContext, args: Args): Reply {
   if (context.inScript) {
     const all = [...context.db.unorderedKeys(context.now)];
     if (context.level >= BULK_WORK_LEVEL) countReads(READS_PER_KEY * all.length);
-    return sorted(all.filter(isFound));
+    return sortByBytes(all.filter(isFound));
   }
   const found = new TextsReply();
   context.db.visitKeys(context.now, ({ bytes, start, end }) => {

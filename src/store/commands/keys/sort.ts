@@ -20,9 +20,9 @@ import { lengthOf, textOf } from '../typed-lookup.js';
 
 type Sortable = ListValue | SetValue | SortedSetValue;
 
-const NOT_DOUBLES = new ErrorReply("ERR One or more scores can't be converted into double");
+const SCORE_NOT_DOUBLE = new ErrorReply("ERR One or more scores can't be converted into double");
 
-interface Options {
+interface SortOptions {
   descending: boolean;
   alpha: boolean;
   offset: number;
@@ -44,29 +44,29 @@ function checkPatternAccess(
 ): void {
   const { permissions, db, keyspace } = context;
   if (permissions !== null && !permissions.readsAllKeys(args, db.index)) {
-    throw denied(option, 'due to insufficient ACL permissions.');
+    throw optionDeniedError(option, 'due to insufficient ACL permissions.');
   }
   const pattern = args[at]!;
-  if (keyspace.isShared && pattern !== '#' && slotOf(pattern) !== keySlot(args[1]!)) {
+  if (keyspace.isShared && pattern !== '#' && patternSlot(pattern) !== keySlot(args[1]!)) {
     const why = 'when keys formed by the pattern may be in different slots.';
-    throw denied(option, `in cluster mode ${why}`);
+    throw optionDeniedError(option, `in cluster mode ${why}`);
   }
 }
 
-function denied(option: string, why: string): ErrorReply {
+function optionDeniedError(option: string, why: string): ErrorReply {
   return new ErrorReply(`ERR ${option} option of SORT denied ${why}`);
 }
 
 /** Returns the slot of all keys that a pattern can produce, or -1 if the slot can vary. */
-function slotOf(pattern: string): number {
+function patternSlot(pattern: string): number {
   const fixed = pattern.slice(0, pattern.search(/[*?[\\]|$/));
   const begin = fixed.indexOf('{');
   const hasTag = begin >= 0 && fixed.indexOf('}', begin) > begin + 1;
   return hasTag || fixed === pattern ? keySlot(fixed) : -1;
 }
 
-function parseOptions(context: CommandContext, args: Args, readOnly: boolean): Options {
-  const options: Options = {
+function parseOptions(context: CommandContext, args: Args, readOnly: boolean): SortOptions {
+  const options: SortOptions = {
     descending: false,
     alpha: false,
     offset: 0,
@@ -81,7 +81,7 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): O
     if (word === 'asc' || word === 'desc') options.descending = word === 'desc';
     else if (word === 'alpha') options.alpha = true;
     else if (word === 'by') {
-      setBy(options, argument(args, ++i));
+      setByPattern(options, argument(args, ++i));
       if (!options.keepOrder) checkPatternAccess(context, args, 'BY', i);
     } else if (word === 'get') {
       options.get.push(argument(args, ++i));
@@ -95,13 +95,13 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): O
   return options;
 }
 
-function setBy(options: Options, pattern: string): void {
+function setByPattern(options: SortOptions, pattern: string): void {
   options.by = pattern;
-  if (starIn(pattern) < 0) options.keepOrder = true;
+  if (wildcardIndex(pattern) < 0) options.keepOrder = true;
 }
 
 /** The position of the star, or -1. As in C, the pattern ends at a NUL. */
-function starIn(pattern: string): number {
+function wildcardIndex(pattern: string): number {
   const end = pattern.indexOf('\0');
   const star = pattern.indexOf('*');
   return end >= 0 && star > end ? -1 : star;
@@ -110,7 +110,7 @@ function starIn(pattern: string): number {
 /** The value that a BY or GET pattern refers to for an element; null if there is none. */
 function lookUpPattern(context: CommandContext, pattern: string, element: string): string | null {
   if (pattern === '#') return element;
-  const star = starIn(pattern);
+  const star = wildcardIndex(pattern);
   if (star < 0) return null;
   const arrow = pattern.indexOf('->', star + 1);
   const isField = arrow >= 0 && arrow + 2 < pattern.length;
@@ -130,7 +130,7 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   return textOf(value);
 }
 
-function sortable(context: CommandContext, key: string): Sortable | null {
+function readSortable(context: CommandContext, key: string): Sortable | null {
   const value = context.db.lookup(key, context.now);
   if (value === undefined) return null;
   if (value instanceof ListValue || value instanceof SetValue || value instanceof SortedSetValue) {
@@ -147,37 +147,42 @@ function elementsOf(value: Sortable | null): string[] {
   return members;
 }
 
-function byBytes(a: string, b: string): number {
+function compareBytes(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
 
-interface Weighted {
+interface SortItem {
   readonly element: string;
   readonly score: number;
   /** Null if the BY pattern refers to no value: such elements come first. */
   readonly text: string | null;
 }
 
-function weigh(context: CommandContext, element: string, options: Options): Weighted {
+function toSortItem(context: CommandContext, element: string, options: SortOptions): SortItem {
   const text = options.by === null ? element : lookUpPattern(context, options.by, element);
   if (options.alpha || text === null) return { element, score: 0, text };
   const score = text === '' ? 0 : parseDouble(text.replace(/^[ \t-\r]+/, ''));
-  if (score === null) throw NOT_DOUBLES;
+  if (score === null) throw SCORE_NOT_DOUBLE;
   return { element, score, text };
 }
 
-function compareWeights(a: Weighted, b: Weighted, alpha: boolean): number {
-  if (!alpha) return a.score < b.score ? -1 : a.score > b.score ? 1 : byBytes(a.element, b.element);
+function compareWeights(a: SortItem, b: SortItem, alpha: boolean): number {
+  if (!alpha)
+    return a.score < b.score ? -1 : a.score > b.score ? 1 : compareBytes(a.element, b.element);
   if (a.text === null || b.text === null) {
     if (a.text !== b.text) return a.text === null ? -1 : 1;
-    return byBytes(a.element, b.element);
+    return compareBytes(a.element, b.element);
   }
-  return byBytes(a.text, b.text) || byBytes(a.element, b.element);
+  return compareBytes(a.text, b.text) || compareBytes(a.element, b.element);
 }
 
-function sorted(context: CommandContext, elements: readonly string[], options: Options): string[] {
-  const weights = elements.map((element) => weigh(context, element, options));
+function sort(
+  context: CommandContext,
+  elements: readonly string[],
+  options: SortOptions,
+): string[] {
+  const weights = elements.map((element) => toSortItem(context, element, options));
   const sign = options.descending ? -1 : 1;
   countSort(
     weights.length,
@@ -187,26 +192,26 @@ function sorted(context: CommandContext, elements: readonly string[], options: O
   return weights.map((weight) => weight.element);
 }
 
-function ordered(context: CommandContext, key: string, options: Options): string[] {
-  const value = sortable(context, key);
+function orderedElements(context: CommandContext, key: string, options: SortOptions): string[] {
+  const value = readSortable(context, key);
   const elements = elementsOf(value);
-  if (!options.keepOrder) return sorted(context, elements, options);
+  if (!options.keepOrder) return sort(context, elements, options);
   if (value instanceof SetValue) {
     // The order of a set may differ between members.
     const stable = options.store !== null || context.inScript;
-    return stable ? sorted(context, elements, { ...options, by: null, alpha: true }) : elements;
+    return stable ? sort(context, elements, { ...options, by: null, alpha: true }) : elements;
   }
   return options.descending ? elements.reverse() : elements;
 }
 
-function limited(elements: readonly string[], options: Options): readonly string[] {
+function applyLimit(elements: readonly string[], options: SortOptions): readonly string[] {
   const start = Math.max(0, options.offset);
   return elements.slice(start, options.count < 0 ? undefined : start + options.count);
 }
 
-function run(context: CommandContext, args: Args, readOnly: boolean): Reply {
+function runSort(context: CommandContext, args: Args, readOnly: boolean): Reply {
   const options = parseOptions(context, args, readOnly);
-  const elements = limited(ordered(context, args[1]!, options), options);
+  const elements = applyLimit(orderedElements(context, args[1]!, options), options);
   let output: readonly (string | null)[] = elements;
   if (options.get.length > 0) {
     output = elements.flatMap((element) =>
@@ -227,7 +232,7 @@ function storeList(
 }
 
 /** The position of the last STORE key. */
-function storeKey(args: Args): readonly number[] {
+function findStoreKey(args: Args): readonly number[] {
   let store = 0;
   for (let i = 2; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
@@ -241,13 +246,13 @@ function storeKey(args: Args): readonly number[] {
 const row = rowsOf('generic');
 
 export const sortCommands: readonly Command[] = [
-  row('sort', -2, ['write', 'denyoom'], (context, args) => run(context, args, false), {
-    keys: [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', storeKey)],
+  row('sort', -2, ['write', 'denyoom'], (context, args) => runSort(context, args, false), {
+    keys: [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', findStoreKey)],
     categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
     effects: asValues,
     docs: ['1.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set; may store the result.'],
   }),
-  row('sort_ro', -2, ['readonly'], (context, args) => run(context, args, true), {
+  row('sort_ro', -2, ['readonly'], (context, args) => runSort(context, args, true), {
     keys: [key(1, 'RO access'), optionKeys('RO access')],
     categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
     docs: ['7.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set.'],

@@ -124,7 +124,7 @@ function linsert(context: CommandContext, args: Args): Reply {
   return list.length;
 }
 
-interface Position {
+interface LposOptions {
   rank: number;
   /** Null: reply with one position, not an array. 0: all positions. */
   count: number | null;
@@ -132,8 +132,8 @@ interface Position {
   limit: number;
 }
 
-function parsePosition(args: Args): Position {
-  const position: Position = { rank: 1, count: null, limit: 0 };
+function parseLposOptions(args: Args): LposOptions {
+  const position: LposOptions = { rank: 1, count: null, limit: 0 };
   for (let i = 3; i < args.length; i += 2) {
     const word = args[i]!.toLowerCase();
     const text = argument(args, i + 1);
@@ -152,7 +152,7 @@ function parsePosition(args: Args): Position {
 }
 
 function lpos(context: CommandContext, args: Args): Reply {
-  const { rank, count, limit } = parsePosition(args);
+  const { rank, count, limit } = parseLposOptions(args);
   const list = readList(context, args[1]!);
   if (list === undefined) return count === null ? null : [];
   const wanted = count === null ? 1 : count === 0 ? Number.POSITIVE_INFINITY : count;

@@ -11,7 +11,7 @@ import { editList } from '../typed-lookup.js';
 
 export type ListEnd = 'left' | 'right';
 
-function listEnd(text: string): ListEnd {
+function parseListEnd(text: string): ListEnd {
   const word = text.toLowerCase();
   if (word !== 'left' && word !== 'right') throw SYNTAX;
   return word;
@@ -57,7 +57,7 @@ function move(
 }
 
 export function endsOf(args: Args): { readonly from: ListEnd; readonly to: ListEnd } {
-  return { from: listEnd(args[3]!), to: listEnd(args[4]!) };
+  return { from: parseListEnd(args[3]!), to: parseListEnd(args[4]!) };
 }
 
 export function lmove(context: CommandContext, args: Args): Reply {

@@ -49,7 +49,7 @@ export function pushReply(vm: LuaVm, state: number, reply: Reply, resp: RespVers
     default:
       if (reply === null || reply instanceof NullArray) pushNull(vm, state, resp);
       else if (Array.isArray(reply)) pushArray(vm, state, reply, resp);
-      else pushSpecial(vm, state, reply, resp);
+      else pushReplyObject(vm, state, reply, resp);
   }
 }
 
@@ -76,7 +76,7 @@ function pushTagged(vm: LuaVm, state: number, field: string, value: string | num
   vm.setField(state, -2, field);
 }
 
-function pushSpecial(
+function pushReplyObject(
   vm: LuaVm,
   state: number,
   reply: Exclude<Reply, string | number | bigint | boolean | null | readonly Reply[]>,
@@ -85,12 +85,11 @@ function pushSpecial(
   if (reply instanceof SimpleString) pushTagged(vm, state, 'ok', reply.text);
   else if (reply instanceof ErrorReply) pushError(vm, state, reply.text, true);
   else if (reply instanceof AttributedReply) pushReply(vm, state, reply.reply, resp);
-  else if (resp === 2) pushFlat(vm, state, reply);
-  else pushTyped(vm, state, reply);
+  else if (resp === 2) pushAsResp2(vm, state, reply);
+  else pushAsResp3(vm, state, reply);
 }
 
-/** The RESP2 form of a RESP3 type. */
-function pushFlat(vm: LuaVm, state: number, reply: object): void {
+function pushAsResp2(vm: LuaVm, state: number, reply: object): void {
   if (reply instanceof DoubleReply) vm.pushString(state, reply.text ?? formatDouble(reply.value));
   else if (reply instanceof VerbatimReply) vm.pushString(state, reply.text);
   else if (reply instanceof BigNumberReply) vm.pushString(state, reply.digits);
@@ -101,7 +100,7 @@ function itemsOf(reply: object): readonly Reply[] {
   return (reply as MapReply | SetReply | PairsReply | PushReply).items;
 }
 
-function pushTyped(vm: LuaVm, state: number, reply: object): void {
+function pushAsResp3(vm: LuaVm, state: number, reply: object): void {
   if (reply instanceof DoubleReply) pushTagged(vm, state, 'double', reply.value);
   else if (reply instanceof BigNumberReply) pushTagged(vm, state, 'big_number', reply.digits);
   else if (reply instanceof MapReply) pushMap(vm, state, reply.items);
@@ -163,8 +162,7 @@ export function pushError(vm: LuaVm, state: number, text: string, counted: boole
 
 // Lua value to reply.
 
-/** The state of one recursive conversion. */
-interface Walk {
+interface Conversion {
   readonly resp: RespVersion;
   readonly level: number;
   depth: number;
@@ -177,14 +175,14 @@ export function replyOf(vm: LuaVm, state: number, resp: RespVersion, level: numb
   return replyOfValue(vm, state, { resp, level, depth: 0, cut: false });
 }
 
-function replyOfItem(vm: LuaVm, state: number, walk: Walk): Reply {
+function replyOfItem(vm: LuaVm, state: number, walk: Conversion): Reply {
   walk.depth++;
   const reply = replyOfValue(vm, state, walk);
   walk.depth--;
   return reply;
 }
 
-function replyOfValue(vm: LuaVm, state: number, walk: Walk): Reply {
+function replyOfValue(vm: LuaVm, state: number, walk: Conversion): Reply {
   vm.charge(FUEL_PER_VALUE);
   vm.countCopy();
   walk.cut ||= walk.depth > DEPTH_MAX || vm.lua.lua_checkstack(state, 4) === 0;
@@ -217,21 +215,21 @@ export function truncated(value: number): number | bigint {
 }
 
 /** Converts a tag's value, which is on top of the stack. Undefined if it has the wrong type. */
-type FieldReply = (vm: LuaVm, state: number, walk: Walk) => Reply | undefined;
+type TagConverter = (vm: LuaVm, state: number, walk: Conversion) => Reply | undefined;
 
-const FIELDS: readonly (readonly [field: string, reply: FieldReply])[] = [
-  ['err', (vm, state) => textField(vm, state, (text) => new ErrorReply(errorText(text)))],
-  ['ok', (vm, state) => textField(vm, state, (text) => new SimpleString(oneLine(cText(text))))],
+const TAG_CONVERTERS: readonly (readonly [field: string, reply: TagConverter])[] = [
+  ['err', (vm, state) => replyOfText(vm, state, (text) => new ErrorReply(errorText(text)))],
+  ['ok', (vm, state) => replyOfText(vm, state, (text) => new SimpleString(oneLine(cText(text))))],
   ['double', replyOfDouble],
-  ['big_number', (vm, state) => textField(vm, state, (t) => new BigNumberReply(oneLine(t)))],
+  ['big_number', (vm, state) => replyOfText(vm, state, (t) => new BigNumberReply(oneLine(t)))],
   ['verbatim_string', replyOfVerbatim],
   ['map', replyOfMap],
   ['set', replyOfSet],
 ];
 
 /** The reply for a table such as {err = ...}; undefined for any other table. */
-function replyOfTagged(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
-  for (const [field, reply] of FIELDS) {
+function replyOfTagged(vm: LuaVm, state: number, walk: Conversion): Reply | undefined {
+  for (const [field, reply] of TAG_CONVERTERS) {
     vm.rawGetField(state, -1, field);
     const result = vm.memory.typeAt(state, -1) === LUA_TNIL ? undefined : reply(vm, state, walk);
     vm.memory.pop(state);
@@ -240,7 +238,7 @@ function replyOfTagged(vm: LuaVm, state: number, walk: Walk): Reply | undefined 
   return undefined;
 }
 
-function replyOfTable(vm: LuaVm, state: number, walk: Walk): Reply {
+function replyOfTable(vm: LuaVm, state: number, walk: Conversion): Reply {
   if (walk.level < ARRAY_REPLY_LEVEL || !vm.memory.isPlainArray(vm.memory.objectAt(state, -1))) {
     const tagged = replyOfTagged(vm, state, walk);
     if (tagged !== undefined) return tagged;
@@ -255,7 +253,7 @@ function replyOfTable(vm: LuaVm, state: number, walk: Walk): Reply {
   }
 }
 
-function textField(vm: LuaVm, state: number, make: (text: string) => Reply): Reply | undefined {
+function replyOfText(vm: LuaVm, state: number, make: (text: string) => Reply): Reply | undefined {
   return vm.isString(state, -1) ? make(vm.toText(state, -1) ?? '') : undefined;
 }
 
@@ -275,7 +273,7 @@ function replyOfVerbatim(vm: LuaVm, state: number): Reply | undefined {
   return fits ? new VerbatimReply(`${cText(format)}   `.slice(0, 3), text) : undefined;
 }
 
-function replyOfMap(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
+function replyOfMap(vm: LuaVm, state: number, walk: Conversion): Reply | undefined {
   if (vm.memory.typeAt(state, -1) !== LUA_TTABLE) return undefined;
   const items: Reply[] = [];
   vm.lua.lua_pushnil(state);
@@ -289,7 +287,7 @@ function replyOfMap(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
   return new MapReply(items);
 }
 
-function replyOfSet(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
+function replyOfSet(vm: LuaVm, state: number, walk: Conversion): Reply | undefined {
   if (vm.memory.typeAt(state, -1) !== LUA_TTABLE) return undefined;
   const items: Reply[] = [];
   vm.lua.lua_pushnil(state);

@@ -20,12 +20,12 @@ import { checkRights, type ScriptRun } from './script-run.js';
 import { rightsOf, type ScriptRights } from './shebang.js';
 
 interface Library extends FunctionLibrary {
-  /** For the engine: the name of its image, and the code after the header. */
+  /** The bytecode cache key, and the source code after the shebang. */
   readonly program: { readonly name: string; readonly code: string };
   readonly loadFuel: number;
 }
 
-interface Callable {
+interface FunctionEntry {
   readonly library: Library;
   readonly name: string;
   readonly rights: ScriptRights;
@@ -34,10 +34,14 @@ interface Callable {
 type LibraryContents = Pick<Library, 'name' | 'code' | 'functions'>;
 
 /** Limits for all libraries together, each with what one library contributes. */
-const LIMITS: readonly { text: string; max: number; of: (library: LibraryContents) => number }[] = [
+const LIBRARY_LIMITS: readonly {
+  text: string;
+  max: number;
+  of: (library: LibraryContents) => number;
+}[] = [
   { text: '5000 libraries', max: 5000, of: () => 1 },
   { text: '50000 functions', max: 50_000, of: ({ functions }) => functions.length },
-  { text: '32 MB of functions', max: 32 * 2 ** 20, of: bytesOf },
+  { text: '32 MB of functions', max: 32 * 2 ** 20, of: libraryBytes },
 ];
 
 export class FunctionLibraries implements FunctionHost {
@@ -47,30 +51,31 @@ export class FunctionLibraries implements FunctionHost {
   /** In the order in which they were loaded. */
   readonly #libraries = new Map<string, Library>();
   /** By name in lower case. */
-  readonly #functions = new Map<string, Callable>();
+  readonly #functions = new Map<string, FunctionEntry>();
   readonly #interpreter: LuaInterpreter;
-  readonly #run: ScriptRun;
+  readonly #scriptRun: ScriptRun;
   #engine: LibraryEngine | null = null;
   #hasExactIndex = false;
-  #isBounded = false;
+  #enforcesLimits = false;
   /** True if a function name is registered twice. The library that was loaded last provides it. */
   #hasDuplicates = false;
 
   constructor(interpreter: LuaInterpreter, run: ScriptRun) {
     this.#interpreter = interpreter;
-    this.#run = run;
+    this.#scriptRun = run;
   }
 
   /** The feature level of the cluster. Reaching FUNCTION_INDEX_LEVEL recovers dropped functions. */
   set level(level: number) {
-    this.#isBounded = level >= BOUNDED_STATE_LEVEL;
+    this.#enforcesLimits = level >= BOUNDED_STATE_LEVEL;
     this.#hasExactIndex = level >= FUNCTION_INDEX_LEVEL;
     if (this.#hasExactIndex) this.#rebuildIndex();
   }
 
-  /** The engine starts with the first library. */
-  #start(): LibraryEngine {
-    this.#engine ??= new LibraryEngine(this.#interpreter, [(vm) => redisLibrary(vm, this.#run)]);
+  #ensureEngine(): LibraryEngine {
+    this.#engine ??= new LibraryEngine(this.#interpreter, [
+      (vm) => redisLibrary(vm, this.#scriptRun),
+    ]);
     return this.#engine;
   }
 
@@ -79,7 +84,7 @@ export class FunctionLibraries implements FunctionHost {
     return this.#engine?.vm.usedBytes ?? 0;
   }
 
-  /** Memory used by source code and compiled images. */
+  /** Memory used by source code and compiled bytecode. */
   get codeBytes(): number {
     return this.bytes + (this.#engine?.imageBytes ?? 0);
   }
@@ -120,11 +125,11 @@ export class FunctionLibraries implements FunctionHost {
 
   /** Throws if the library is invalid, exists without `replace`, or reuses a function name. */
   add(code: string, replace: boolean): string {
-    const { name, body } = headerOf(code);
-    if (!replace && this.#libraries.has(name)) throw failure(`Library '${name}' already exists`);
-    const library = this.#make(name, code, body);
+    const { name, body } = parseShebang(code);
+    if (!replace && this.#libraries.has(name)) throw errorReply(`Library '${name}' already exists`);
+    const library = this.#compile(name, code, body);
     this.#checkLimits([library], 'replace');
-    this.#join([library]);
+    this.#install([library]);
     return name;
   }
 
@@ -134,9 +139,9 @@ export class FunctionLibraries implements FunctionHost {
     if (policy === 'flush') this.#clear();
     if (policy === 'append') {
       const known = libraries.find(({ name }) => this.#libraries.has(name));
-      if (known !== undefined) throw failure(`Library ${known.name} already exists`);
+      if (known !== undefined) throw errorReply(`Library ${known.name} already exists`);
     }
-    this.#join(libraries);
+    this.#install(libraries);
   }
 
   /**
@@ -157,12 +162,12 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   delete(name: string): boolean {
-    const existed = this.#remove(name);
+    const existed = this.#removeLibrary(name);
     if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
     return existed;
   }
 
-  #remove(name: string): boolean {
+  #removeLibrary(name: string): boolean {
     const library = this.#libraries.get(name);
     if (library === undefined) return false;
     this.#libraries.delete(name);
@@ -193,9 +198,9 @@ export class FunctionLibraries implements FunctionHost {
     this.#engine?.forgetImages();
     try {
       const libraries = codes.map((code) => {
-        const { name, body } = headerOf(code);
+        const { name, body } = parseShebang(code);
         const known = this.#libraries.get(name);
-        return known?.code === code ? known : this.#make(name, code, body);
+        return known?.code === code ? known : this.#compile(name, code, body);
       });
       this.#libraries.clear();
       for (const library of libraries) this.#libraries.set(library.name, library);
@@ -218,10 +223,10 @@ export class FunctionLibraries implements FunctionHost {
     assert(callable !== undefined, 'the function exists');
     const { library, name, rights } = callable;
     checkRights(context, rights, readOnly);
-    const engine = this.#start();
-    this.#run.budget.enterLibrary(library.name, library.loadFuel);
+    const engine = this.#ensureEngine();
+    this.#scriptRun.budget.enterLibrary(library.name, library.loadFuel);
     const runnable = { name, rights, readOnly, keys, args };
-    return this.#run.run(context, engine, runnable, (fuel, handlers) =>
+    return this.#scriptRun.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(library.program, name, { keys, args, fuel }, handlers),
     );
   }
@@ -229,7 +234,7 @@ export class FunctionLibraries implements FunctionHost {
   /** Checks the limits before a proposal. It does not run `codes`, so it counts no new functions. */
   refusalToGrow(codes: readonly string[], policy: RestorePolicy): ErrorReply | null {
     try {
-      const added = codes.map((code) => ({ name: headerOf(code).name, code, functions: [] }));
+      const added = codes.map((code) => ({ name: parseShebang(code).name, code, functions: [] }));
       return this.#exceededLimit(added, policy);
     } catch (error) {
       // The command itself reports an invalid header.
@@ -245,7 +250,7 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
-    const error = this.#isBounded ? this.#exceededLimit(added, policy) : null;
+    const error = this.#enforcesLimits ? this.#exceededLimit(added, policy) : null;
     if (error !== null) throw error;
   }
 
@@ -254,7 +259,7 @@ export class FunctionLibraries implements FunctionHost {
     const before = [...this.#libraries.values()];
     const names = new Set(added.map(({ name }) => name));
     const kept = policy === 'flush' ? [] : before.filter(({ name }) => !names.has(name));
-    for (const { text, max, of } of LIMITS) {
+    for (const { text, max, of } of LIBRARY_LIMITS) {
       const total = (libraries: readonly LibraryContents[]): number =>
         libraries.reduce((sum, library) => sum + of(library), 0);
       if (total(kept) + total(added) <= Math.max(max, total(before))) continue;
@@ -274,90 +279,95 @@ export class FunctionLibraries implements FunctionHost {
     this.#functions.clear();
     let registered = 0;
     for (const library of this.#libraries.values()) {
-      this.#index(library);
+      this.#indexFunctions(library);
       registered += library.functions.length;
     }
     this.#hasDuplicates = registered > this.#functions.size;
   }
 
-  #index(library: Library): void {
-    for (const each of library.functions) this.#functions.set(...callableOf(library, each));
+  #indexFunctions(library: Library): void {
+    for (const each of library.functions) this.#functions.set(...indexEntryOf(library, each));
   }
 
   /** Throws if a library is invalid, or conflicts with another one in `codes`. */
   #compileAll(codes: readonly string[]): readonly Library[] {
-    const compiled = new FunctionLibraries(this.#interpreter, this.#run);
-    compiled.#engine = this.#start();
+    const compiled = new FunctionLibraries(this.#interpreter, this.#scriptRun);
+    compiled.#engine = this.#ensureEngine();
     for (const code of codes) compiled.add(code, false);
     return [...compiled.#libraries.values()];
   }
 
-  #make(name: string, code: string, body: string): Library {
+  #compile(name: string, code: string, body: string): Library {
     const program = { name: sha1Hex(code), code: body };
-    const engine = this.#start();
-    const functions = this.#run.budget.meterLoad(engine, () => engine.load(program.name, body));
-    if (typeof functions === 'string') throw failure(functions);
-    if (functions.length === 0) throw failure('No functions registered');
+    const engine = this.#ensureEngine();
+    const functions = this.#scriptRun.budget.meterLoad(engine, () =>
+      engine.load(program.name, body),
+    );
+    if (typeof functions === 'string') throw errorReply(functions);
+    if (functions.length === 0) throw errorReply('No functions registered');
     return { name, code, functions, program, loadFuel: engine.lastLoadFuel };
   }
 
   /** Adds libraries in place of those with the same names. */
-  #join(libraries: readonly Library[]): void {
+  #install(libraries: readonly Library[]): void {
     const names = new Set(libraries.map(({ name }) => name));
     for (const { name } of libraries.flatMap(({ functions }) => functions)) {
       const known = this.#functions.get(name.toLowerCase());
       if (known !== undefined && !names.has(known.library.name)) {
-        throw failure(`Function ${name} already exists`);
+        throw errorReply(`Function ${name} already exists`);
       }
     }
-    if (this.#hasExactIndex) for (const name of names) this.#remove(name);
+    if (this.#hasExactIndex) for (const name of names) this.#removeLibrary(name);
     for (const library of libraries) {
-      this.#remove(library.name);
+      this.#removeLibrary(library.name);
       this.#libraries.set(library.name, library);
-      this.#index(library);
+      this.#indexFunctions(library);
     }
     if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
   }
 }
 
 /** Names and descriptions count too, because a short library can generate long ones. */
-function bytesOf({ code, functions }: LibraryContents): number {
+function libraryBytes({ code, functions }: LibraryContents): number {
   let bytes = code.length;
   for (const { name, description } of functions) bytes += name.length + (description?.length ?? 0);
   return bytes;
 }
 
-function callableOf(library: Library, { name, flags }: RegisteredFunction): [string, Callable] {
+function indexEntryOf(
+  library: Library,
+  { name, flags }: RegisteredFunction,
+): [string, FunctionEntry] {
   return [name.toLowerCase(), { library, name, rights: rightsOf(flags) }];
 }
 
-function failure(text: string): ErrorReply {
+function errorReply(text: string): ErrorReply {
   return new ErrorReply(errorText(`ERR ${text}`));
 }
 
 /** Parses the shebang line, `#!lua name=counters`. `body` starts at its newline. */
-function headerOf(code: string): { name: string; body: string } {
-  if (!code.startsWith('#!')) throw failure('Missing library metadata');
+function parseShebang(code: string): { name: string; body: string } {
+  if (!code.startsWith('#!')) throw errorReply('Missing library metadata');
   const end = code.indexOf('\n');
   const words = end < 0 ? null : splitQuoted(code.slice(0, end));
-  if (words === null) throw failure('Invalid library metadata');
+  if (words === null) throw errorReply('Invalid library metadata');
   const [engine, ...options] = words;
   let name: string | null = null;
   for (const option of options) {
-    if (!/^name=/i.test(option)) throw failure(`Invalid metadata value given: ${option}`);
+    if (!/^name=/i.test(option)) throw errorReply(`Invalid metadata value given: ${option}`);
     if (name !== null) {
-      throw failure('Invalid metadata value, name argument was given multiple times');
+      throw errorReply('Invalid metadata value, name argument was given multiple times');
     }
     name = option.slice('name='.length);
   }
-  if (name === null) throw failure('Library name was not given');
+  if (name === null) throw errorReply('Library name was not given');
   if (!/^\w+$/.test(name)) {
-    throw failure(
+    throw errorReply(
       'Library names can only contain letters, numbers, or underscores(_) and must be at least ' +
         'one character long',
     );
   }
   const language = engine!.slice(2);
-  if (language.toLowerCase() !== 'lua') throw failure(`Engine '${language}' not found`);
+  if (language.toLowerCase() !== 'lua') throw errorReply(`Engine '${language}' not found`);
   return { name, body: code.slice(end) };
 }

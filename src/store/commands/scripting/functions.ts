@@ -20,69 +20,69 @@ import { scriptingOf } from './scripting.js';
 
 const NOT_FOUND = new ErrorReply('ERR Function not found');
 const NO_LIBRARY = new ErrorReply('ERR Library not found');
-const BAD_COUNT = new ErrorReply('ERR Bad number of keys provided');
+const BAD_KEY_COUNT = new ErrorReply('ERR Bad number of keys provided');
 const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
-const FLUSH_MODE = new ErrorReply('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
-const NO_NAME = new ErrorReply('ERR library name argument was not given');
-const POLICY = new ErrorReply(
+const BAD_FLUSH_MODE = new ErrorReply('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
+const NO_LIBRARY_NAME = new ErrorReply('ERR library name argument was not given');
+const BAD_RESTORE_POLICY = new ErrorReply(
   'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
 );
 
-const FIRST_KEY = 3;
+const FIRST_KEY_INDEX = 3;
 
-function call(readOnly: boolean): Run {
+function fcall(readOnly: boolean): Run {
   return (context, args): Reply => {
     const { functions } = scriptingOf(context);
     if (functions.rightsOf(args[1]!) === null) throw NOT_FOUND;
-    if (!/^(0|-?[1-9]\d{0,17})$/.test(args[2]!)) throw BAD_COUNT;
+    if (!/^(0|-?[1-9]\d{0,17})$/.test(args[2]!)) throw BAD_KEY_COUNT;
     const count = Number(args[2]);
-    if (count > args.length - FIRST_KEY) throw TOO_MANY_KEYS;
+    if (count > args.length - FIRST_KEY_INDEX) throw TOO_MANY_KEYS;
     if (count < 0) throw NEGATIVE_KEYS;
-    const keys = args.slice(FIRST_KEY, FIRST_KEY + count);
-    return functions.run(context, args[1]!, keys, args.slice(FIRST_KEY + count), readOnly);
+    const keys = args.slice(FIRST_KEY_INDEX, FIRST_KEY_INDEX + count);
+    return functions.run(context, args[1]!, keys, args.slice(FIRST_KEY_INDEX + count), readOnly);
   };
 }
 
-function load(context: CommandContext, args: readonly string[]): Reply {
+function functionLoad(context: CommandContext, args: readonly string[]): Reply {
   const options = args.slice(2, -1);
   const unknown = options.find((option) => !/^replace$/i.test(option));
   if (unknown !== undefined) throw new ErrorReply(`ERR Unknown option given: ${unknown}`);
   return scriptingOf(context).functions.add(args.at(-1)!, options.length > 0);
 }
 
-function remove(context: CommandContext, args: readonly string[]): Reply {
+function functionDelete(context: CommandContext, args: readonly string[]): Reply {
   if (!scriptingOf(context).functions.delete(args[2]!)) throw NO_LIBRARY;
   return OK;
 }
 
-function flush(context: CommandContext, args: readonly string[]): Reply {
-  if (args.length > 3) throw tooMany('flush');
-  if (args.length === 3 && !/^a?sync$/i.test(args[2]!)) throw FLUSH_MODE;
+function functionFlush(context: CommandContext, args: readonly string[]): Reply {
+  if (args.length > 3) throw tooManyArguments('flush');
+  if (args.length === 3 && !/^a?sync$/i.test(args[2]!)) throw BAD_FLUSH_MODE;
   scriptingOf(context).functions.flush();
   return OK;
 }
 
-function tooMany(name: string): ErrorReply {
+function tooManyArguments(name: string): ErrorReply {
   return new ErrorReply(
     `ERR unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.`,
   );
 }
 
-function dump(context: CommandContext): Reply {
+function functionDump(context: CommandContext): Reply {
   return dumpLibraries(scriptingOf(context).functions.libraries.map(({ code }) => code));
 }
 
-function restore(context: CommandContext, args: readonly string[]): Reply {
-  if (args.length > 4) throw tooMany('restore');
+function functionRestore(context: CommandContext, args: readonly string[]): Reply {
+  if (args.length > 4) throw tooManyArguments('restore');
   const policy = (args[3] ?? 'append').toLowerCase();
-  if (!/^(flush|append|replace)$/.test(policy)) throw POLICY;
+  if (!/^(flush|append|replace)$/.test(policy)) throw BAD_RESTORE_POLICY;
   const codes = restoreLibraries(args[2]!);
   if (typeof codes === 'string') throw new ErrorReply(`ERR ${codes}`);
   scriptingOf(context).functions.restore(codes, policy as RestorePolicy);
   return OK;
 }
 
-function list(context: CommandContext, args: readonly string[]): Reply {
+function functionList(context: CommandContext, args: readonly string[]): Reply {
   let withCode = false;
   let pattern: string | null = null;
   for (let i = 2; i < args.length; i++) {
@@ -90,7 +90,7 @@ function list(context: CommandContext, args: readonly string[]): Reply {
     if (option === 'WITHCODE' && !withCode) withCode = true;
     else if (option === 'LIBRARYNAME' && pattern === null) {
       pattern = args[++i] ?? null;
-      if (pattern === null) throw NO_NAME;
+      if (pattern === null) throw NO_LIBRARY_NAME;
     } else throw new ErrorReply(`ERR Unknown argument ${args[i]}`);
   }
   return scriptingOf(context)
@@ -107,7 +107,7 @@ function libraryReply({ name, functions, code }: FunctionLibrary, withCode: bool
   return new MapReply(withCode ? [...fields, 'library_code', code] : fields);
 }
 
-function stats(context: CommandContext): Reply {
+function functionStats(context: CommandContext): Reply {
   const { libraries } = scriptingOf(context).functions;
   const count = libraries.reduce((sum, { functions }) => sum + functions.length, 0);
   const lua = new MapReply(['libraries_count', libraries.length, 'functions_count', count]);
@@ -117,17 +117,17 @@ function stats(context: CommandContext): Reply {
 const row = rowsOf('scripting');
 
 const CALL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
-const TO_ALL = ['request_policy:all_shards', 'response_policy:all_succeeded'];
+const ALL_SHARDS_TIPS = ['request_policy:all_shards', 'response_policy:all_succeeded'];
 
 export const functionCommands: readonly Command[] = [
-  row('fcall', -3, CALL_FLAGS, call(false), {
+  row('fcall', -3, CALL_FLAGS, fcall(false), {
     differs: 'Each call starts with the library variables as they were after `FUNCTION LOAD`.',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
     level: FUNCTIONS_LEVEL,
     docs: ['7.0.0', 'Depends on the function', 'Runs a function on all members.'],
   }),
-  row('fcall_ro', -3, ['readonly', ...CALL_FLAGS], call(true), {
+  row('fcall_ro', -3, ['readonly', ...CALL_FLAGS], fcall(true), {
     keys: [countedKeys(2, 'RO access')],
     categories: ['-read'],
     level: FUNCTIONS_LEVEL,
@@ -137,40 +137,40 @@ export const functionCommands: readonly Command[] = [
       'Runs a function that does not write, on this node.',
     ],
   }),
-  row('function|load', -3, ['write', 'denyoom', 'noscript'], load, {
+  row('function|load', -3, ['write', 'denyoom', 'noscript'], functionLoad, {
     changesCommon: true,
-    tips: TO_ALL,
+    tips: ALL_SHARDS_TIPS,
     level: FUNCTIONS_LEVEL,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N bytes', 'Adds a library of functions and returns its name.'],
   }),
-  row('function|restore', -3, ['write', 'denyoom', 'noscript'], restore, {
+  row('function|restore', -3, ['write', 'denyoom', 'noscript'], functionRestore, {
     changesCommon: true,
-    tips: TO_ALL,
+    tips: ALL_SHARDS_TIPS,
     level: FUNCTIONS_LEVEL,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N bytes', 'Adds the libraries that FUNCTION DUMP returned.'],
   }),
-  row('function|delete', 3, ['write', 'noscript'], remove, {
+  row('function|delete', 3, ['write', 'noscript'], functionDelete, {
     changesCommon: true,
-    tips: TO_ALL,
+    tips: ALL_SHARDS_TIPS,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N functions', 'Deletes a library with its functions.'],
   }),
-  row('function|flush', -2, ['write', 'noscript'], flush, {
+  row('function|flush', -2, ['write', 'noscript'], functionFlush, {
     changesCommon: true,
-    tips: TO_ALL,
+    tips: ALL_SHARDS_TIPS,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N functions', 'Deletes all libraries.'],
   }),
-  row('function|list', -2, ['noscript'], list, {
+  row('function|list', -2, ['noscript'], functionList, {
     tips: ['nondeterministic_output_order'],
     docs: ['7.0.0', 'O(N) for N functions', 'Lists the libraries and their functions.'],
   }),
-  row('function|dump', 2, ['noscript'], dump, {
+  row('function|dump', 2, ['noscript'], functionDump, {
     docs: ['7.0.0', 'O(N) for N bytes', 'Returns all libraries, for FUNCTION RESTORE.'],
   }),
-  row('function|stats', 2, ['noscript', 'allow_busy'], stats, {
+  row('function|stats', 2, ['noscript', 'allow_busy'], functionStats, {
     tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
     docs: ['7.0.0', 'O(N) for N libraries', 'Counts libraries and functions; none is running.'],
   }),

@@ -14,7 +14,7 @@ import { cText, pushError, pushReply, type RespVersion } from './conversion.js';
 const FUEL_PER_CALL = 100;
 const FUEL_PER_ARGUMENT = 20;
 const LOG_LEVEL_MAX = 3;
-const REPL_FLAGS = 3;
+const REPL_FLAGS_MASK = 3;
 
 const CONSTANTS = {
   REDIS_VERSION: '7.2.4',
@@ -51,10 +51,10 @@ export function redisLibrary(
     functions: {
       call: (state) => callCommand(vm, scripting, state, true),
       pcall: (state) => callCommand(vm, scripting, state, false),
-      acl_check_cmd: (state) => checkCommand(vm, scripting, state),
+      acl_check_cmd: (state) => aclCheckCommand(vm, scripting, state),
       setresp: (state) => setResp(vm, scripting, state),
       ...replyFunctions(vm),
-      ...inertFunctions(vm),
+      ...noOpFunctions(vm),
       ...more(vm),
     },
   };
@@ -82,13 +82,13 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
   return args;
 }
 
-const digits = Buffer.allocUnsafeSlow(20);
+const digitBuffer = Buffer.allocUnsafeSlow(20);
 
 /** Formats a number at full precision; Lua's own conversion keeps only 14 digits. */
 function numberText(value: number): string {
   if (!Number.isSafeInteger(value)) return formatDouble(value);
   // V8's own conversion is slow for negative and large integers, such as timestamps.
-  return latin1(digits, 0, putInteger(digits, 0, value));
+  return latin1(digitBuffer, 0, putInteger(digitBuffer, 0, value));
 }
 
 function callCommand(vm: LuaVm, scripting: ScriptCalls, state: number, raise: boolean): number {
@@ -103,7 +103,7 @@ function callCommand(vm: LuaVm, scripting: ScriptCalls, state: number, raise: bo
   return raise && reply instanceof ErrorReply ? vm.throwTop(state) : 1;
 }
 
-function checkCommand(vm: LuaVm, scripting: ScriptCalls, state: number): number {
+function aclCheckCommand(vm: LuaVm, scripting: ScriptCalls, state: number): number {
   const args = argumentsOf(vm, state);
   if (typeof args === 'string') raiseError(vm, state, args);
   const allowed = scripting.mayCall(args);
@@ -133,7 +133,7 @@ function replyFunctions(vm: LuaVm): Record<string, HostFunction> {
   return {
     error_reply: (state) => {
       const text = oneString(state);
-      const error = text === null ? 'ERR wrong number or type of arguments' : withCode(text);
+      const error = text === null ? 'ERR wrong number or type of arguments' : withErrorCode(text);
       pushError(vm, state, error, false);
       return 1;
     },
@@ -159,7 +159,7 @@ function replyFunctions(vm: LuaVm): Record<string, HostFunction> {
 }
 
 /** The first of two or more words is the error code; a single word gets ERR. */
-function withCode(text: string): string {
+function withErrorCode(text: string): string {
   const line = cText(text);
   const body = line.startsWith('-') ? line.slice(1) : line;
   const space = body.indexOf(' ');
@@ -169,7 +169,7 @@ function withCode(text: string): string {
 }
 
 /** Functions for replication and logging: they check their arguments and do nothing. */
-function inertFunctions(vm: LuaVm): Record<string, HostFunction> {
+function noOpFunctions(vm: LuaVm): Record<string, HostFunction> {
   return {
     log: (state) => {
       const count = vm.lua.lua_gettop(state);
@@ -185,7 +185,7 @@ function inertFunctions(vm: LuaVm): Record<string, HostFunction> {
       if (vm.lua.lua_gettop(state) !== 1) {
         raiseError(vm, state, 'redis.set_repl() requires one argument.');
       }
-      if ((Math.trunc(vm.lua.lua_tonumber(state, 1)) & ~REPL_FLAGS) !== 0) {
+      if ((Math.trunc(vm.lua.lua_tonumber(state, 1)) & ~REPL_FLAGS_MASK) !== 0) {
         raiseError(
           vm,
           state,

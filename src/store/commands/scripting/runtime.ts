@@ -27,7 +27,7 @@ export class Scripting implements ScriptHost {
   readonly running: ScriptRun;
   readonly functions: FunctionLibraries;
   #engine: ScriptEngine | null = null;
-  #level = BASE_LEVEL;
+  #featureLevel = BASE_LEVEL;
 
   constructor(
     interpreter: LuaInterpreter,
@@ -42,19 +42,19 @@ export class Scripting implements ScriptHost {
   }
 
   /** Starts the engine on first use, which saves a fifth of the node's start-up CPU time. */
-  #start(): ScriptEngine {
+  #ensureEngine(): ScriptEngine {
     this.#engine ??= new ScriptEngine(
       this.#interpreter,
       [(vm) => redisLibrary(vm, this.running, evalFunctions)],
-      this.#level,
+      this.#featureLevel,
     );
     return this.#engine;
   }
 
   /** Replaces the interpreter when the feature level changes. */
   set level(level: number) {
-    if (level !== this.#level) this.#engine = null;
-    this.#level = level;
+    if (level !== this.#featureLevel) this.#engine = null;
+    this.#featureLevel = level;
     this.cache.isBounded = level >= BOUNDED_STATE_LEVEL;
     this.functions.level = level;
   }
@@ -64,7 +64,7 @@ export class Scripting implements ScriptHost {
     return this.#engine?.vm.usedBytes ?? 0;
   }
 
-  /** Memory used by source code and compiled images. */
+  /** Memory used by source code and compiled bytecode. */
   get codeBytes(): number {
     return this.cache.bytes + (this.#engine?.imageBytes ?? 0);
   }
@@ -76,7 +76,7 @@ export class Scripting implements ScriptHost {
     const header = parseHeader(body);
     if (typeof header === 'string') throw new ErrorReply(errorText(`ERR ${header}`));
     const script = { sha: sha1Hex(body), body, header };
-    const image = this.#start().compile(script.sha, body.slice(header.length));
+    const image = this.#ensureEngine().compile(script.sha, body.slice(header.length));
     if (typeof image !== 'string') return script;
     throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
   }
@@ -94,7 +94,7 @@ export class Scripting implements ScriptHost {
     this.flush();
     this.cache.load(bodies);
     // Start the engine now, while no client is waiting.
-    if (bodies.length > 0) this.#start();
+    if (bodies.length > 0) this.#ensureEngine();
   }
 
   /** Whether `args` runs a script or function whose flags say that it needs memory. */
@@ -126,7 +126,7 @@ export class Scripting implements ScriptHost {
   ): Reply {
     const { sha: name, header: rights, body } = script;
     checkRights(context, rights, readOnly);
-    const engine = this.#start();
+    const engine = this.#ensureEngine();
     const image = engine.compile(name, body.slice(rights.length));
     if (typeof image === 'string') throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
     const runnable = { name, rights, readOnly, keys, args };

@@ -15,7 +15,7 @@ export interface ScriptLimits {
 /** The interpreter's meter has 32 bits. */
 const FUEL_MAX = 2 ** 31 - 1;
 
-const SPENT = new ErrorReply(
+const BUDGET_EXHAUSTED = new ErrorReply(
   'ERR Lua code in this request has already done more than busy-reply-threshold allows; ' +
     'the command was not executed',
 );
@@ -30,10 +30,10 @@ export class ScriptBudget {
   /** Called before Lua code starts on a new budget. It must not change the state. */
   onStart: () => void = () => {};
   readonly #limits: ScriptLimits;
-  #isShared = false;
+  #isSharedBudget = false;
   #isFilled = false;
   /** The library that the transaction called last; empty for none. */
-  #library = '';
+  #lastLibraryName = '';
 
   constructor(limits: ScriptLimits) {
     this.#limits = limits;
@@ -41,29 +41,29 @@ export class ScriptBudget {
 
   /** All Lua code shares one budget until `end`. */
   begin(): void {
-    this.#isShared = true;
+    this.#isSharedBudget = true;
     this.#isFilled = false;
-    this.#library = '';
+    this.#lastLibraryName = '';
   }
 
   end(): void {
-    this.#isShared = false;
+    this.#isSharedBudget = false;
   }
 
   /** Called before Lua code runs. Returns true if the budget is new, and throws if it is spent. */
   admit(level: number): boolean {
-    if (this.#isShared && this.#isFilled) {
-      if (this.fuel <= 0) throw SPENT;
+    if (this.#isSharedBudget && this.#isFilled) {
+      if (this.fuel <= 0) throw BUDGET_EXHAUSTED;
       return false;
     }
-    this.#fill(level);
+    this.#refill(level);
     this.onStart();
     return true;
   }
 
   /** Runs `load` and charges the fuel it used. Loading a snapshot has no budget and never fails. */
   meterLoad<T>(engine: { readonly lastLoadFuel: number }, load: () => T): T {
-    if (!this.#isShared) return load();
+    if (!this.#isSharedBudget) return load();
     this.admit(SHARED_BUDGET_LEVEL);
     const result = load();
     this.fuel -= engine.lastLoadFuel;
@@ -76,9 +76,9 @@ export class ScriptBudget {
    * between members, so a transaction pays for a load whenever it switches libraries.
    */
   enterLibrary(name: string, loadFuel: number): void {
-    if (!this.#isShared) return;
-    if (this.#library !== '' && this.#library !== name) this.fuel -= loadFuel;
-    this.#library = name;
+    if (!this.#isSharedBudget) return;
+    if (this.#lastLibraryName !== '' && this.#lastLibraryName !== name) this.fuel -= loadFuel;
+    this.#lastLibraryName = name;
   }
 
   /**
@@ -86,7 +86,7 @@ export class ScriptBudget {
    * low value must not stop their scripts. Scripts that keep writing get half as much again; one
    * that writes nothing for that long is probably in an endless loop.
    */
-  #fill(level: number): void {
+  #refill(level: number): void {
     const { luaTimeLimit, luaTimeLimitMin } = this.#limits;
     const ms = level < FUEL_RESERVE_LEVEL ? luaTimeLimit : Math.max(luaTimeLimit, luaTimeLimitMin);
     this.full = Math.min(ms * WORK_PER_MS, FUEL_MAX);

@@ -15,7 +15,7 @@ const LOADED_MB_MAX = 32;
 /** V8 hashes longer strings by their length alone, so a Map would compare them one by one. */
 const HASHED_LENGTH_MAX = 16_383;
 
-const FULL = new ErrorReply(
+const CACHE_FULL = new ErrorReply(
   `OOM SCRIPT LOAD keeps at most ${LOADED_MAX} scripts and ${LOADED_MB_MAX} MB; ` +
     'use EVAL, or free the cache with SCRIPT FLUSH',
 );
@@ -49,24 +49,26 @@ export class ScriptCache {
   readonly #bySha = new Map<string, CachedScript>();
   /** Saves EVAL from hashing the same body again. */
   readonly #byBody = new Map<string, CachedScript>();
-  /** Cached while there were no bounds. Any of them may be from SCRIPT LOAD, so all stay. */
-  #legacy = new ScriptGroup();
-  /** From SCRIPT LOAD. */
-  #loaded = new ScriptGroup();
+  /** Scripts cached before the cache had limits. Never evicted: any may be from SCRIPT LOAD. */
+  #legacyScripts = new ScriptGroup();
+  /** Scripts from SCRIPT LOAD, which are never evicted. */
+  #pinnedScripts = new ScriptGroup();
   /** From EVAL, least recently used first. */
   #evictable = new ScriptGroup();
   #lastUsed: CachedScript | null = null;
 
-  /** The part of the machine's state that divides the list of `dump` into its groups. */
+  /** Replicated state: how many scripts at the end of `dump` are pinned, and how many evictable. */
   readonly groupSizes = {
     name: 'script-groups',
     since: BOUNDED_STATE_LEVEL,
-    dump: () => [this.#loaded.size, this.#evictable.size],
+    dump: () => [this.#pinnedScripts.size, this.#evictable.size],
     load: ([loaded = 0, evictable = 0]: readonly number[] = []): void => {
-      const bounded = [...this.#legacy.scripts].slice(this.#legacy.size - loaded - evictable);
+      const bounded = [...this.#legacyScripts.scripts].slice(
+        this.#legacyScripts.size - loaded - evictable,
+      );
       for (const [index, script] of bounded.entries()) {
-        this.#legacy.delete(script);
-        (index < loaded ? this.#loaded : this.#evictable).add(script);
+        this.#legacyScripts.delete(script);
+        (index < loaded ? this.#pinnedScripts : this.#evictable).add(script);
       }
     },
   };
@@ -76,16 +78,16 @@ export class ScriptCache {
   }
 
   get bytes(): number {
-    return this.#legacy.bytes + this.#loaded.bytes + this.#evictable.bytes;
+    return this.#legacyScripts.bytes + this.#pinnedScripts.bytes + this.#evictable.bytes;
   }
 
   get legacy(): { readonly size: number; readonly bytes: number } {
-    return this.#legacy;
+    return this.#legacyScripts;
   }
 
   /** The share of its limits that SCRIPT LOAD has used, from 0 to 1. */
   get loadedShare(): number {
-    const { size, bytes } = this.#loaded;
+    const { size, bytes } = this.#pinnedScripts;
     return Math.max(size / LOADED_MAX, bytes / 2 ** 20 / LOADED_MB_MAX);
   }
 
@@ -111,7 +113,7 @@ export class ScriptCache {
     if (this.#evictable.delete(script)) {
       this.#evictable.add(script);
     } else if (!this.has(script.sha)) {
-      this.#add(script, this.isBounded ? this.#evictable : this.#legacy);
+      this.#add(script, this.isBounded ? this.#evictable : this.#legacyScripts);
       this.#evict();
     }
   }
@@ -119,25 +121,25 @@ export class ScriptCache {
   /** SCRIPT LOAD: caches the script until the next flush. Throws if there is no room. */
   pin(script: CachedScript): void {
     if (this.has(script.sha) && !this.#evictable.scripts.has(script)) return;
-    const { size, bytes } = this.#loaded;
+    const { size, bytes } = this.#pinnedScripts;
     const fits = size < LOADED_MAX && bytes + script.body.length <= LOADED_MB_MAX * 2 ** 20;
-    if (this.isBounded && !fits) throw FULL;
+    if (this.isBounded && !fits) throw CACHE_FULL;
     this.#evictable.delete(script);
-    this.#add(script, this.isBounded ? this.#loaded : this.#legacy);
+    this.#add(script, this.isBounded ? this.#pinnedScripts : this.#legacyScripts);
   }
 
   clear(): void {
     this.#bySha.clear();
     this.#byBody.clear();
-    this.#legacy = new ScriptGroup();
-    this.#loaded = new ScriptGroup();
+    this.#legacyScripts = new ScriptGroup();
+    this.#pinnedScripts = new ScriptGroup();
     this.#evictable = new ScriptGroup();
     this.#lastUsed = null;
   }
 
   /** The bodies of all scripts, group by group. */
   dump(): readonly string[] {
-    const groups = [this.#legacy, this.#loaded, this.#evictable];
+    const groups = [this.#legacyScripts, this.#pinnedScripts, this.#evictable];
     return groups.flatMap(({ scripts }) => Array.from(scripts, ({ body }) => body));
   }
 
@@ -146,7 +148,7 @@ export class ScriptCache {
     for (const body of bodies) {
       const header = parseHeader(body);
       assert(typeof header !== 'string', 'a cached script has a valid header');
-      this.#add({ sha: sha1Hex(body), body, header }, this.#legacy);
+      this.#add({ sha: sha1Hex(body), body, header }, this.#legacyScripts);
     }
   }
 

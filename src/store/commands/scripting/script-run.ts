@@ -20,22 +20,22 @@ import type { ScriptRights } from './shebang.js';
 export type Execute = (command: Command, context: CommandContext, args: readonly string[]) => Reply;
 
 /** A script counts as long-running after this many milliseconds' worth of fuel. */
-const LONG_MS = 50;
+const LONG_SCRIPT_MS = 50;
 
-const UNKNOWN = new ErrorReply('ERR Unknown Redis command called from script');
-const WRONG_COUNT = new ErrorReply('ERR Wrong number of args calling Redis command from script');
+const UNKNOWN_COMMAND = new ErrorReply('ERR Unknown Redis command called from script');
+const WRONG_ARITY = new ErrorReply('ERR Wrong number of args calling Redis command from script');
 const READ_ONLY = new ErrorReply('ERR Write commands are not allowed from read-only scripts.');
-const WRITES_FLAG = new ErrorReply(
+const WRITE_FLAG_IN_RO_CALL = new ErrorReply(
   'ERR Can not execute a script with write flag using *_ro command.',
 );
 
 /** Whether a script that ran as a read failed because it tried to write. */
 export function wouldWrite(reply: Reply): boolean {
   if (!(reply instanceof ErrorReply)) return false;
-  return reply.text.startsWith(READ_ONLY.text) || reply.text === WRITES_FLAG.text;
+  return reply.text.startsWith(READ_ONLY.text) || reply.text === WRITE_FLAG_IN_RO_CALL.text;
 }
 
-const STOPPED: Readonly<Record<StopReason, string>> = {
+const STOP_MESSAGES: Readonly<Record<StopReason, string>> = {
   fuel: 'ERR script did more than busy-reply-threshold allows and was stopped; what it wrote before stays',
   depth:
     'ERR script matched a pattern with too many parts and was stopped; what it wrote before stays',
@@ -74,8 +74,8 @@ export class ScriptRun implements ScriptCalls {
   #outOfMemory = false;
   #deniesAllWrites = false;
   /** Below this much remaining fuel, the script is long-running and may draw on the reserve. */
-  #longBelow = 0;
-  #isLong = false;
+  #longRunningFuelThreshold = 0;
+  #isLongRunning = false;
   /** Whether the script has written since its last refuelling. */
   #hasWritten = false;
 
@@ -96,10 +96,10 @@ export class ScriptRun implements ScriptCalls {
     const { vm } = engine;
     const { db, memory } = context;
     const { budget } = this;
-    if (budget.admit(context.level)) this.#isLong = false;
+    if (budget.admit(context.level)) this.#isLongRunning = false;
     const { fuel, reserve } = budget;
     const before = work.units;
-    this.#longBelow = budget.full - LONG_MS * WORK_PER_MS;
+    this.#longRunningFuelThreshold = budget.full - LONG_SCRIPT_MS * WORK_PER_MS;
     this.#hasWritten = false;
     memory.allowFor(keys);
     memory.allowFor(args);
@@ -116,8 +116,8 @@ export class ScriptRun implements ScriptCalls {
     try {
       return start(fuel, {
         value: (state) => replyOf(vm, state, this.resp, context.level),
-        failure: (state) => failureOf(vm, state, name),
-        stopped: (reason) => new ErrorReply(`${STOPPED[reason]}. script: ${name}`),
+        failure: (state) => errorReplyOf(vm, state, name),
+        stopped: (reason) => new ErrorReply(`${STOP_MESSAGES[reason]}. script: ${name}`),
       });
     } finally {
       budget.fuel = vm.fuel;
@@ -132,8 +132,8 @@ export class ScriptRun implements ScriptCalls {
   call(args: readonly string[]): Reply {
     const context = this.#context!;
     const command = this.#commands.find(args);
-    if (command === null || command.level > context.level) return UNKNOWN;
-    if (!arityMatches(command, args.length)) return WRONG_COUNT;
+    if (command === null || command.level > context.level) return UNKNOWN_COMMAND;
+    if (!arityMatches(command, args.length)) return WRONG_ARITY;
     if (command.isNoScript) return NOT_FROM_SCRIPTS;
     const denial = denialInScript(context, command, args);
     if (denial !== null) {
@@ -156,20 +156,20 @@ export class ScriptRun implements ScriptCalls {
     this.onReply(command, reply, args, context.db.index);
     const vm = this.#vm!;
     vm.charge(work.units - before);
-    if (vm.fuel < this.#longBelow) this.#refuel(vm);
+    if (vm.fuel < this.#longRunningFuelThreshold) this.#refuel(vm);
     return reply;
   }
 
   #refuel(vm: LuaVm): void {
-    if (!this.#isLong) this.onLong();
-    this.#isLong = true;
+    if (!this.#isLongRunning) this.onLong();
+    this.#isLongRunning = true;
     if (!this.#hasWritten) return;
     this.#hasWritten = false;
     const { budget } = this;
     const added = Math.min(budget.full - vm.fuel, budget.reserve);
     budget.reserve -= added;
     vm.addFuel(added);
-    if (budget.reserve === 0) this.#longBelow = Number.NEGATIVE_INFINITY;
+    if (budget.reserve === 0) this.#longRunningFuelThreshold = Number.NEGATIVE_INFINITY;
   }
 
   mayCall(args: readonly string[]): boolean | null {
@@ -186,12 +186,12 @@ export function checkRights(
   rights: ScriptRights,
   readOnly: boolean,
 ): void {
-  if (readOnly && !rights.compatible && !rights.noWrites) throw WRITES_FLAG;
+  if (readOnly && !rights.compatible && !rights.noWrites) throw WRITE_FLAG_IN_RO_CALL;
   if (context.outOfMemory && !rights.compatible && !rights.allowOom) throw OUT_OF_MEMORY;
 }
 
 /** The reply for the error object on top of the stack. */
-function failureOf(vm: LuaVm, state: number, name: string): Reply {
+function errorReplyOf(vm: LuaVm, state: number, name: string): Reply {
   const plain = vm.toText(state, -1);
   if (plain !== null) {
     return new ErrorReply(errorText(`ERR Error running script ${name}, ${plain.slice(0, 100)}`));

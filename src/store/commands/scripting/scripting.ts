@@ -12,9 +12,9 @@ const NO_SCRIPT = new ErrorReply('NOSCRIPT No matching script. Please use EVAL.'
 const NOT_CACHED = new ErrorReply('NOSCRIPT No matching script.');
 const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
 const UNAVAILABLE = new ErrorReply('ERR scripting is not available in this process');
-const FLUSH_MODE = new ErrorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+const BAD_FLUSH_MODE = new ErrorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
 
-const FIRST_KEY = 3;
+const FIRST_KEY_INDEX = 3;
 
 export function scriptingOf(context: CommandContext): ScriptHost {
   if (context.scripting === null) throw UNAVAILABLE;
@@ -24,35 +24,35 @@ export function scriptingOf(context: CommandContext): ScriptHost {
 /** The number of keys; throws if there are fewer arguments. */
 function keyCount(args: readonly string[]): number {
   const count = integer(args[2]!);
-  if (count > args.length - FIRST_KEY) throw TOO_MANY_KEYS;
+  if (count > args.length - FIRST_KEY_INDEX) throw TOO_MANY_KEYS;
   if (count < 0) throw NEGATIVE_KEYS;
   return count;
 }
 
 type ScriptFinder = (scripting: ScriptHost, argument: string) => CachedScript;
 
-const byBody: ScriptFinder = (scripting, body) => scripting.prepare(body);
+const findByBody: ScriptFinder = (scripting, body) => scripting.prepare(body);
 
-const bySha: ScriptFinder = (scripting, sha) => {
+const findBySha: ScriptFinder = (scripting, sha) => {
   const script = scripting.cache.find(sha);
   if (script === undefined) throw NO_SCRIPT;
   return script;
 };
 
-function evaluation(find: ScriptFinder, readOnly: boolean): Run {
+function evalCommand(find: ScriptFinder, readOnly: boolean): Run {
   return (context, args): Reply => {
     const scripting = scriptingOf(context);
-    if (find === bySha && args[1]!.length !== 40) throw NO_SCRIPT;
-    const behindKeys = FIRST_KEY + keyCount(args);
+    if (find === findBySha && args[1]!.length !== 40) throw NO_SCRIPT;
+    const behindKeys = FIRST_KEY_INDEX + keyCount(args);
     const script = find(scripting, args[1]!);
     if (!readOnly) scripting.cache.use(script);
-    const keys = partOf(args, FIRST_KEY, behindKeys);
-    return scripting.run(context, script, keys, partOf(args, behindKeys, args.length), readOnly);
+    const keys = sliceArgs(args, FIRST_KEY_INDEX, behindKeys);
+    return scripting.run(context, script, keys, sliceArgs(args, behindKeys, args.length), readOnly);
   };
 }
 
 /** For a few arguments, a loop is faster than `slice`. */
-function partOf(args: readonly string[], start: number, end: number): string[] {
+function sliceArgs(args: readonly string[], start: number, end: number): string[] {
   const part: string[] = new Array(end - start);
   for (let i = start; i < end; i++) part[i - start] = args[i]!;
   return part;
@@ -79,39 +79,39 @@ function scriptShow(context: CommandContext, args: readonly string[]): Reply {
 function scriptFlush(context: CommandContext, args: readonly string[]): Reply {
   const mode = args[2]?.toLowerCase();
   if (args.length > 3 || (mode !== undefined && mode !== 'sync' && mode !== 'async')) {
-    throw FLUSH_MODE;
+    throw BAD_FLUSH_MODE;
   }
   scriptingOf(context).flush();
   return OK;
 }
 
-const SCRIPT = 'Depends on the script';
+const COMPLEXITY = 'Depends on the script';
 const EVAL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
 
 const row = rowsOf('scripting');
 
 export const scriptCommands: readonly Command[] = [
-  row('eval', -3, EVAL_FLAGS, evaluation(byBody, false), {
+  row('eval', -3, EVAL_FLAGS, evalCommand(findByBody, false), {
     differs:
       'A script is stopped after [the work of `busy-reply-threshold`](../use/compatibility.md#scripts).',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
-    docs: ['2.6.0', SCRIPT, 'Runs a Lua script on all members.'],
+    docs: ['2.6.0', COMPLEXITY, 'Runs a Lua script on all members.'],
   }),
-  row('evalsha', -3, EVAL_FLAGS, evaluation(bySha, false), {
+  row('evalsha', -3, EVAL_FLAGS, evalCommand(findBySha, false), {
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
-    docs: ['2.6.0', SCRIPT, 'Runs a cached Lua script on all members.'],
+    docs: ['2.6.0', COMPLEXITY, 'Runs a cached Lua script on all members.'],
   }),
-  row('eval_ro', -3, ['readonly', ...EVAL_FLAGS], evaluation(byBody, true), {
+  row('eval_ro', -3, ['readonly', ...EVAL_FLAGS], evalCommand(findByBody, true), {
     keys: [countedKeys(2, 'RO access')],
     categories: ['-read'],
-    docs: ['7.0.0', SCRIPT, 'Runs a Lua script that does not write, on this node only.'],
+    docs: ['7.0.0', COMPLEXITY, 'Runs a Lua script that does not write, on this node only.'],
   }),
-  row('evalsha_ro', -3, ['readonly', ...EVAL_FLAGS], evaluation(bySha, true), {
+  row('evalsha_ro', -3, ['readonly', ...EVAL_FLAGS], evalCommand(findBySha, true), {
     keys: [countedKeys(2, 'RO access')],
     categories: ['-read'],
-    docs: ['7.0.0', SCRIPT, 'Runs a cached Lua script that does not write, on this node only.'],
+    docs: ['7.0.0', COMPLEXITY, 'Runs a cached Lua script that does not write, on this node only.'],
   }),
   row('script|load', 3, ['noscript', 'stale'], scriptLoad, {
     differs: 'It is refused above [a limit](../use/compatibility.md#script-cache).',

@@ -11,7 +11,7 @@ export interface ScriptRights {
   /** Without a header the rules of Redis 6 apply. */
   readonly compatible: boolean;
   readonly noWrites: boolean;
-  /** It may run when memory is exhausted. */
+  /** The script may run when memory is exhausted. */
   readonly allowOom: boolean;
 }
 
@@ -20,7 +20,12 @@ export interface ScriptHeader extends ScriptRights {
   readonly length: number;
 }
 
-const NONE: ScriptHeader = { compatible: true, noWrites: false, allowOom: false, length: 0 };
+const DEFAULT_HEADER: ScriptHeader = {
+  compatible: true,
+  noWrites: false,
+  allowOom: false,
+  length: 0,
+};
 const KNOWN_FLAGS = new Set([
   'no-writes',
   'allow-oom',
@@ -32,7 +37,7 @@ const FLAGS_OPTION = 'flags=';
 
 /** The header, or an error message. */
 export function parseHeader(body: string): ScriptHeader | string {
-  if (!body.startsWith('#!')) return NONE;
+  if (!body.startsWith('#!')) return DEFAULT_HEADER;
   const length = body.indexOf('\n');
   if (length < 0) return 'Invalid script shebang';
   const parts = body.slice(0, length).trimEnd().split(/\s+/);

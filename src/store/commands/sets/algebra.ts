@@ -54,7 +54,7 @@ function intersectionValue(sets: Sets, limits: Limits): SetValue {
 function union(sets: Sets, limits: Limits): SetValue {
   const [first, ...others] = sets.filter((set) => set !== undefined);
   if (first === undefined) return new SetValue(limits);
-  const result = copyOfFirst(first, limits);
+  const result = copySet(first, limits);
   for (const set of others) {
     for (const member of set) result.add(member);
     countEdits(set.size);
@@ -63,7 +63,7 @@ function union(sets: Sets, limits: Limits): SetValue {
 }
 
 /** Copies a set by adding each member, or in bulk if it is large and its order is unaffected. */
-function copyOfFirst(first: SetValue, limits: Limits): SetValue {
+function copySet(first: SetValue, limits: Limits): SetValue {
   const isLarge = first.size > Math.max(limits.setIntegers, limits.setEntries);
   if (isLarge && parseInt64(first.at(0)) === null) {
     return first.packed === null ? first.copy() : SetValue.restore(first, 'hashtable', limits);
@@ -112,7 +112,7 @@ function sdiff(context: CommandContext, args: Args): Reply {
   return new SetReply(difference(sets, context.keyspace.limits).toArray());
 }
 
-function storing(combine: (sets: Sets, limits: Limits) => SetValue, event: EventName): Run {
+function storeCommand(combine: (sets: Sets, limits: Limits) => SetValue, event: EventName): Run {
   return (context, args) => {
     const result = combine(readSets(context, args, 2), context.keyspace.limits);
     return store(context, args[1]!, result, event);
@@ -139,7 +139,7 @@ export const setAlgebraCommands: readonly Command[] = [
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N*M) for M sets of N members', 'Returns the members that all sets have.'],
   }),
-  row('sinterstore', -3, ['write', 'denyoom'], storing(intersectionValue, 'sinterstore'), {
+  row('sinterstore', -3, ['write', 'denyoom'], storeCommand(intersectionValue, 'sinterstore'), {
     keys: [key(1, 'RW update'), keysFrom(2, 'RO access')],
     docs: ['1.0.0', 'O(N*M) for M sets of N members', 'Stores the members that all sets have.'],
   }),
@@ -152,7 +152,7 @@ export const setAlgebraCommands: readonly Command[] = [
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N) for N members', 'Returns the members of all sets.'],
   }),
-  row('sunionstore', -3, ['write', 'denyoom'], storing(union, 'sunionstore'), {
+  row('sunionstore', -3, ['write', 'denyoom'], storeCommand(union, 'sunionstore'), {
     keys: [key(1, 'OW update'), keysFrom(2, 'RO access')],
     docs: ['1.0.0', 'O(N) for N members', 'Stores the members of all sets.'],
   }),
@@ -161,7 +161,7 @@ export const setAlgebraCommands: readonly Command[] = [
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N) for N members', 'Returns the members that only the first set has.'],
   }),
-  row('sdiffstore', -3, ['write', 'denyoom'], storing(difference, 'sdiffstore'), {
+  row('sdiffstore', -3, ['write', 'denyoom'], storeCommand(difference, 'sdiffstore'), {
     keys: [key(1, 'OW update'), keysFrom(2, 'RO access')],
     docs: ['1.0.0', 'O(N) for N members', 'Stores the members that only the first set has.'],
   }),

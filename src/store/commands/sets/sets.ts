@@ -30,7 +30,7 @@ function newSet(limits: Readonly<PackingLimits>, first: string, count: number): 
 }
 
 /** Like Redis, converts the set up front if `count` new members exceed its encoding's limit. */
-function prepareFor(limits: Readonly<PackingLimits>, set: SetValue, count: number): void {
+function convertIfTooMany(limits: Readonly<PackingLimits>, set: SetValue, count: number): void {
   const limit = set.encoding === 'intset' ? limits.setIntegers : limits.setEntries;
   if (count > limit) set.convertTo('hashtable');
 }
@@ -40,7 +40,7 @@ function sadd(context: CommandContext, args: Args): Reply {
   const { limits } = context.keyspace;
   const found = editSet(context, key);
   const set = found ?? newSet(limits, args[2]!, args.length - 2);
-  if (found !== undefined) prepareFor(limits, set, args.length - 2);
+  if (found !== undefined) convertIfTooMany(limits, set, args.length - 2);
   let added = 0;
   for (let i = 2; i < args.length; i++) if (set.add(args[i]!)) added++;
   if (added > 0) context.db.update(key, set, 'sadd');

@@ -1,5 +1,5 @@
-// Intersection, union and difference of sorted sets, and of sets, whose members have score 1. Sums
-// of doubles depend on their order, so scores are combined in that of Redis: smallest source first.
+// Intersection, union and difference of sorted sets. Members of plain sets have score 1.
+// Floating-point sums depend on order, so sources are combined smallest first, as in Redis.
 
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
@@ -12,11 +12,11 @@ import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 
-const NOT_WEIGHT = new ErrorReply('ERR weight value is not a float');
+const WEIGHT_NOT_FLOAT = new ErrorReply('ERR weight value is not a float');
 
 type Operation = 'union' | 'intersection' | 'difference';
-type Purpose = 'reply' | 'store' | 'count';
-type Combine = (a: number, b: number) => number;
+type OutputMode = 'reply' | 'store' | 'count';
+type ScoreAggregator = (a: number, b: number) => number;
 
 interface Source {
   readonly value: SetValue | SortedSetValue | undefined;
@@ -25,40 +25,40 @@ interface Source {
 
 interface Request {
   readonly sources: Source[];
-  combine: Combine;
+  combine: ScoreAggregator;
   withScores: boolean;
   /** 0: no limit. */
   limit: number;
 }
 
 /** The sum of infinities with opposite signs is 0. */
-function sum(a: number, b: number): number {
+function sumScores(a: number, b: number): number {
   const total = a + b;
   return Number.isNaN(total) ? 0 : total;
 }
 
 /** Unlike Math.min, returns the first argument when comparing -0 with 0, as Redis does. */
-function lower(a: number, b: number): number {
+function minScore(a: number, b: number): number {
   if (b < a) return b;
   return a;
 }
 
-function higher(a: number, b: number): number {
+function maxScore(a: number, b: number): number {
   if (b > a) return b;
   return a;
 }
 
-const AGGREGATES: ReadonlyMap<string, Combine> = new Map<string, Combine>([
-  ['sum', sum],
-  ['min', lower],
-  ['max', higher],
+const AGGREGATES: ReadonlyMap<string, ScoreAggregator> = new Map<string, ScoreAggregator>([
+  ['sum', sumScores],
+  ['min', minScore],
+  ['max', maxScore],
 ]);
 
 function sizeOf(source: Source): number {
   return source.value?.size ?? 0;
 }
 
-function weighted(source: Source, score: number): number {
+function weightedScore(source: Source, score: number): number {
   const result = source.weight * score;
   return Number.isNaN(result) ? 0 : result;
 }
@@ -82,10 +82,10 @@ function readSource(context: CommandContext, key: string): Source {
   return { value, weight: 1 };
 }
 
-function parse(
+function parseRequest(
   context: CommandContext,
   args: Args,
-  form: { readonly operation: Operation; readonly purpose: Purpose },
+  form: { readonly operation: Operation; readonly purpose: OutputMode },
 ): Request {
   const countAt = form.purpose === 'store' ? 2 : 1;
   const count = integer(args[countAt]!);
@@ -97,7 +97,7 @@ function parse(
   if (count > args.length - countAt - 1) throw SYNTAX;
   const sources: Source[] = [];
   for (let i = 1; i <= count; i++) sources.push(readSource(context, args[countAt + i]!));
-  const request: Request = { sources, combine: sum, withScores: false, limit: 0 };
+  const request: Request = { sources, combine: sumScores, withScores: false, limit: 0 };
   const canWeigh = form.operation !== 'difference' && form.purpose !== 'count';
   for (let at = countAt + count + 1; at < args.length; ) {
     const word = args[at]!.toLowerCase();
@@ -120,7 +120,7 @@ function parseWeights(args: Args, at: number, request: Request): number {
   const { sources } = request;
   if (args.length - at < sources.length + 1) throw SYNTAX;
   for (let i = 0; i < sources.length; i++) {
-    sources[i]!.weight = double(args[at + 1 + i]!, NOT_WEIGHT);
+    sources[i]!.weight = double(args[at + 1 + i]!, WEIGHT_NOT_FLOAT);
   }
   return at + 1 + sources.length;
 }
@@ -132,13 +132,13 @@ function parseAggregate(args: Args, at: number, request: Request): number {
   return at + 2;
 }
 
-type Scores = Map<string, number>;
+type ScoreMap = Map<string, number>;
 
-function union(request: Request): Scores {
-  const scores: Scores = new Map();
+function union(request: Request): ScoreMap {
+  const scores: ScoreMap = new Map();
   for (const source of request.sources.sort((a, b) => sizeOf(a) - sizeOf(b))) {
     for (const [member, score] of entries(source)) {
-      const value = weighted(source, score);
+      const value = weightedScore(source, score);
       const before = scores.get(member);
       scores.set(member, before === undefined ? value : request.combine(before, value));
     }
@@ -147,13 +147,13 @@ function union(request: Request): Scores {
   return scores;
 }
 
-function intersection(request: Request): Scores {
-  const scores: Scores = new Map();
+function intersection(request: Request): ScoreMap {
+  const scores: ScoreMap = new Map();
   const [smallest, ...others] = request.sources.sort((a, b) => sizeOf(a) - sizeOf(b));
   let read = 0;
   for (const [member, score] of entries(smallest!)) {
     read++;
-    let total = weighted(smallest!, score);
+    let total = weightedScore(smallest!, score);
     let isEverywhere = true;
     for (const other of others) {
       const value = scoreIn(other, member);
@@ -170,8 +170,8 @@ function intersection(request: Request): Scores {
   return scores;
 }
 
-function difference(request: Request): Scores {
-  const scores: Scores = new Map();
+function difference(request: Request): ScoreMap {
+  const scores: ScoreMap = new Map();
   const [first, ...others] = request.sources;
   for (const [member, score] of entries(first!)) {
     if (!others.some((other) => scoreIn(other, member) !== undefined)) scores.set(member, score);
@@ -181,15 +181,15 @@ function difference(request: Request): Scores {
   return scores;
 }
 
-const OPERATIONS: Readonly<Record<Operation, (request: Request) => Scores>> = {
+const OPERATIONS: Readonly<Record<Operation, (request: Request) => ScoreMap>> = {
   union,
   intersection,
   difference,
 };
 
-function replying(operation: Operation): Run {
+function readCommand(operation: Operation): Run {
   return (context, args) => {
-    const request = parse(context, args, { operation, purpose: 'reply' });
+    const request = parseRequest(context, args, { operation, purpose: 'reply' });
     // Redis uses the large encoding here, which keeps -0.
     const result = SortedSetValue.restore(OPERATIONS[operation](request), 'skiplist');
     const items: Reply[] = [];
@@ -202,7 +202,7 @@ function replying(operation: Operation): Run {
 }
 
 /** The encoding of a result. It is chosen before members are added: only the large one keeps -0. */
-function encodingFor(scores: Scores, limits: Readonly<PackingLimits>): SortedSetEncoding {
+function encodingFor(scores: ScoreMap, limits: Readonly<PackingLimits>): SortedSetEncoding {
   if (scores.size > limits.sortedSetEntries) return 'skiplist';
   for (const member of scores.keys()) {
     if (member.length > limits.sortedSetValueBytes) return 'skiplist';
@@ -216,9 +216,9 @@ const STORE_EVENTS = {
   difference: 'zdiffstore',
 } as const;
 
-function storing(operation: Operation): Run {
+function storeCommand(operation: Operation): Run {
   return (context, args) => {
-    const request = parse(context, args, { operation, purpose: 'store' });
+    const request = parseRequest(context, args, { operation, purpose: 'store' });
     const scores = OPERATIONS[operation](request);
     const { limits } = context.keyspace;
     const result = SortedSetValue.restore(scores, encodingFor(scores, limits), limits);
@@ -227,30 +227,30 @@ function storing(operation: Operation): Run {
 }
 
 function zintercard(context: CommandContext, args: Args): Reply {
-  const request = parse(context, args, { operation: 'intersection', purpose: 'count' });
+  const request = parseRequest(context, args, { operation: 'intersection', purpose: 'count' });
   return intersection(request).size;
 }
 
-const COMBINE = 'O(N*K+M*log(M)) for K sources of N, M members in the result';
+const COMPLEXITY = 'O(N*K+M*log(M)) for K sources of N, M members in the result';
 
 const row = rowsOf('sorted-set');
 
 export const sortedSetAlgebraCommands: readonly Command[] = [
-  row('zunion', -3, ['readonly'], replying('union'), {
+  row('zunion', -3, ['readonly'], readCommand('union'), {
     keys: [countedKeys(1, 'RO access')],
-    docs: ['6.2.0', COMBINE, 'Returns the members of all sources with combined scores.'],
+    docs: ['6.2.0', COMPLEXITY, 'Returns the members of all sources with combined scores.'],
   }),
-  row('zunionstore', -4, ['write', 'denyoom'], storing('union'), {
+  row('zunionstore', -4, ['write', 'denyoom'], storeCommand('union'), {
     keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
-    docs: ['2.0.0', COMBINE, 'Stores the members of all sources with combined scores.'],
+    docs: ['2.0.0', COMPLEXITY, 'Stores the members of all sources with combined scores.'],
   }),
-  row('zinter', -3, ['readonly'], replying('intersection'), {
+  row('zinter', -3, ['readonly'], readCommand('intersection'), {
     keys: [countedKeys(1, 'RO access')],
-    docs: ['6.2.0', COMBINE, 'Returns the members that all sources have, with combined scores.'],
+    docs: ['6.2.0', COMPLEXITY, 'Returns the members that all sources have, with combined scores.'],
   }),
-  row('zinterstore', -4, ['write', 'denyoom'], storing('intersection'), {
+  row('zinterstore', -4, ['write', 'denyoom'], storeCommand('intersection'), {
     keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
-    docs: ['2.0.0', COMBINE, 'Stores the members that all sources have, with combined scores.'],
+    docs: ['2.0.0', COMPLEXITY, 'Stores the members that all sources have, with combined scores.'],
   }),
   row('zintercard', -3, ['readonly'], zintercard, {
     keys: [countedKeys(1, 'RO access')],
@@ -260,12 +260,12 @@ export const sortedSetAlgebraCommands: readonly Command[] = [
       'Counts the members that all sources have.',
     ],
   }),
-  row('zdiff', -3, ['readonly'], replying('difference'), {
+  row('zdiff', -3, ['readonly'], readCommand('difference'), {
     keys: [countedKeys(1, 'RO access')],
-    docs: ['6.2.0', COMBINE, 'Returns the members that only the first source has.'],
+    docs: ['6.2.0', COMPLEXITY, 'Returns the members that only the first source has.'],
   }),
-  row('zdiffstore', -4, ['write', 'denyoom'], storing('difference'), {
+  row('zdiffstore', -4, ['write', 'denyoom'], storeCommand('difference'), {
     keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
-    docs: ['6.2.0', COMBINE, 'Stores the members that only the first source has.'],
+    docs: ['6.2.0', COMPLEXITY, 'Stores the members that only the first source has.'],
   }),
 ];

@@ -50,7 +50,8 @@ export const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
 export function popFirstSortedSet(context: CommandContext, request: PopRequest<ScoreEnd>): Reply {
   for (const key of request.keys) {
     const sortedSet = editSortedSet(context, key);
-    if (sortedSet !== undefined) return [key, nested(popMembers(context, key, sortedSet, request))];
+    if (sortedSet !== undefined)
+      return [key, toNestedPairs(popMembers(context, key, sortedSet, request))];
   }
   return NULL_ARRAY;
 }
@@ -59,8 +60,8 @@ function zmpop(context: CommandContext, args: Args): Reply {
   return popFirstSortedSet(context, parsePop(args, 1, SCORE_ENDS));
 }
 
-/** Pairs as arrays, in RESP2 too. */
-function nested(items: readonly Reply[]): Reply[] {
+/** Groups a flat list into [member, score] arrays. ZMPOP nests them even in RESP2. */
+function toNestedPairs(items: readonly Reply[]): Reply[] {
   const result: Reply[] = [];
   for (let i = 0; i < items.length; i += 2) result.push([items[i]!, items[i + 1]!]);
   return result;

@@ -21,7 +21,7 @@ const NO_LEX_SCORES = new ErrorReply(
 type RangeKind = 'rank' | 'score' | 'member';
 
 /** The parts of a range query that the command name fixes. Options supply the rest. */
-interface RangeForm {
+interface RangeVariant {
   readonly kind?: RangeKind;
   readonly reverse?: boolean;
   /** Index of the source key argument. */
@@ -44,7 +44,7 @@ interface RangeRequest {
   readonly find: RangeFinder;
 }
 
-function parseRange(args: Args, form: RangeForm): RangeRequest {
+function parseRange(args: Args, form: RangeVariant): RangeRequest {
   const options = parseRangeOptions(args, form);
   const kind = options.kind ?? 'rank';
   const reverse = options.reverse ?? false;
@@ -58,11 +58,11 @@ function parseRange(args: Args, form: RangeForm): RangeRequest {
   }
   const parse = kind === 'score' ? scoreRange : memberRange;
   const whole = reverse ? parse(second, first) : parse(first, second);
-  const find: RangeFinder = (sortedSet) => limited(whole(sortedSet), options, reverse);
+  const find: RangeFinder = (sortedSet) => applyLimit(whole(sortedSet), options, reverse);
   return { reverse, withScores: options.withScores, find };
 }
 
-function parseRangeOptions(args: Args, form: RangeForm): RangeOptions {
+function parseRangeOptions(args: Args, form: RangeVariant): RangeOptions {
   const options: RangeOptions = {
     kind: form.kind,
     reverse: form.reverse,
@@ -97,7 +97,7 @@ function rankFinder(first: number, last: number, reverse: boolean): RangeFinder 
 }
 
 /** Applies LIMIT in the direction of the scan. A negative offset gives an empty range. */
-function limited(range: RankRange, options: RangeOptions, reverse: boolean): RankRange {
+function applyLimit(range: RankRange, options: RangeOptions, reverse: boolean): RankRange {
   const { offset, limit } = options;
   if (offset < 0) return { start: 0, end: 0 };
   const length = Math.max(0, range.end - range.start - offset);
@@ -106,7 +106,7 @@ function limited(range: RankRange, options: RangeOptions, reverse: boolean): Ran
   return { start: range.end - offset - kept, end: range.end - offset };
 }
 
-function readRange(form: RangeForm): Run {
+function readRange(form: RangeVariant): Run {
   return (context, args) => {
     const request = parseRange(args, form);
     const sortedSet = readSortedSet(context, args[form.keyAt]!);
@@ -119,11 +119,11 @@ function readRange(form: RangeForm): Run {
       members.reverse();
       scores.reverse();
     }
-    return request.withScores ? pairs(members, scores) : members;
+    return request.withScores ? withScoresReply(members, scores) : members;
   };
 }
 
-function pairs(members: readonly string[], scores: readonly number[]): PairsReply {
+function withScoresReply(members: readonly string[], scores: readonly number[]): PairsReply {
   const items: Reply[] = [];
   for (let i = 0; i < members.length; i++) items.push(members[i]!, new DoubleReply(scores[i]!));
   return new PairsReply(items);
@@ -144,7 +144,7 @@ function zrangestore(context: CommandContext, args: Args): Reply {
   return store(context, args[1]!, result, 'zrangestore');
 }
 
-function finderFor(kind: RangeKind, args: Args): RangeFinder {
+function parseRangeFinder(kind: RangeKind, args: Args): RangeFinder {
   if (kind === 'score') return scoreRange(args[2]!, args[3]!);
   if (kind === 'member') return memberRange(args[2]!, args[3]!);
   return rankFinder(integer(args[2]!), integer(args[3]!), false);
@@ -152,7 +152,7 @@ function finderFor(kind: RangeKind, args: Args): RangeFinder {
 
 function countRange(kind: RangeKind): Run {
   return (context, args) => {
-    const find = finderFor(kind, args);
+    const find = parseRangeFinder(kind, args);
     const sortedSet = readSortedSet(context, args[1]!);
     if (sortedSet === undefined) return 0;
     const { start, end } = find(sortedSet);
@@ -168,7 +168,7 @@ const REMOVAL_EVENTS = {
 
 function removeRange(kind: RangeKind): Run {
   return (context, args) => {
-    const find = finderFor(kind, args);
+    const find = parseRangeFinder(kind, args);
     const sortedSet = editSortedSet(context, args[1]!);
     if (sortedSet === undefined) return 0;
     const { start, end } = find(sortedSet);
@@ -179,18 +179,18 @@ function removeRange(kind: RangeKind): Run {
   };
 }
 
-const RANGE = 'O(log(N)+M) for M members';
+const COMPLEXITY = 'O(log(N)+M) for M members';
 
 const row = rowsOf('sorted-set');
 
 export const sortedSetRangeCommands: readonly Command[] = [
   row('zrange', -4, ['readonly'], readRange({ keyAt: 1, isStore: false }), {
     keys: [key(1, 'RO access')],
-    docs: ['1.2.0', RANGE, 'Returns members by rank, score or name.'],
+    docs: ['1.2.0', COMPLEXITY, 'Returns members by rank, score or name.'],
   }),
   row('zrangestore', -5, ['write', 'denyoom'], zrangestore, {
     keys: [key(1, 'OW update'), key(2, 'RO access')],
-    docs: ['6.2.0', RANGE, 'Stores members by rank, score or name.'],
+    docs: ['6.2.0', COMPLEXITY, 'Stores members by rank, score or name.'],
   }),
   row(
     'zrangebyscore',
@@ -199,7 +199,7 @@ export const sortedSetRangeCommands: readonly Command[] = [
     readRange({ kind: 'score', reverse: false, keyAt: 1, isStore: false }),
     {
       keys: [key(1, 'RO access')],
-      docs: ['1.0.5', RANGE, 'Returns members by score, from the lowest.'],
+      docs: ['1.0.5', COMPLEXITY, 'Returns members by score, from the lowest.'],
     },
   ),
   row(
@@ -209,7 +209,7 @@ export const sortedSetRangeCommands: readonly Command[] = [
     readRange({ kind: 'score', reverse: true, keyAt: 1, isStore: false }),
     {
       keys: [key(1, 'RO access')],
-      docs: ['2.2.0', RANGE, 'Returns members by score, from the highest.'],
+      docs: ['2.2.0', COMPLEXITY, 'Returns members by score, from the highest.'],
     },
   ),
   row(
@@ -219,7 +219,7 @@ export const sortedSetRangeCommands: readonly Command[] = [
     readRange({ kind: 'member', reverse: false, keyAt: 1, isStore: false }),
     {
       keys: [key(1, 'RO access')],
-      docs: ['2.8.9', RANGE, 'Returns members of equal score by name.'],
+      docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name.'],
     },
   ),
   row(
@@ -229,7 +229,7 @@ export const sortedSetRangeCommands: readonly Command[] = [
     readRange({ kind: 'member', reverse: true, keyAt: 1, isStore: false }),
     {
       keys: [key(1, 'RO access')],
-      docs: ['2.8.9', RANGE, 'Returns members of equal score by name, in reverse order.'],
+      docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name, in reverse order.'],
     },
   ),
   row(
@@ -239,7 +239,7 @@ export const sortedSetRangeCommands: readonly Command[] = [
     readRange({ kind: 'rank', reverse: true, keyAt: 1, isStore: false }),
     {
       keys: [key(1, 'RO access')],
-      docs: ['1.2.0', RANGE, 'Returns members by rank, from the highest score.'],
+      docs: ['1.2.0', COMPLEXITY, 'Returns members by rank, from the highest score.'],
     },
   ),
   row('zcount', 4, ['readonly', 'fast'], countRange('score'), {

@@ -8,11 +8,11 @@ import { NOT_FLOAT_RANGE } from '../errors.js';
 
 const NOT_LEX_RANGE = new ErrorReply('ERR min or max not valid string range item');
 
-const DECIMAL = /^[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?$/;
+const DECIMAL_PATTERN = /^[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?$/;
 
 /** Like strtod without a check of ERANGE: 1e400 is infinite, 1e-400 is 0. */
 function parseUncheckedDouble(text: string): number | null {
-  return parseDouble(text) ?? (DECIMAL.test(text) ? Number(text) : null);
+  return parseDouble(text) ?? (DECIMAL_PATTERN.test(text) ? Number(text) : null);
 }
 
 /** The half-open rank range [start, end), which is empty if end <= start. */
@@ -29,7 +29,7 @@ interface ScoreBound {
   readonly isOpen: boolean;
 }
 
-function scoreBound(text: string): ScoreBound {
+function parseScoreBound(text: string): ScoreBound {
   const integer = parseSafeInteger(text);
   if (integer !== null) return { score: integer, isOpen: false };
   const isOpen = text.startsWith('(');
@@ -43,8 +43,8 @@ function scoreBound(text: string): ScoreBound {
 
 /** Scores from `min` to `max`; `(` excludes a bound. */
 export function scoreRange(min: string, max: string): RangeFinder {
-  const low = scoreBound(min);
-  const high = scoreBound(max);
+  const low = parseScoreBound(min);
+  const high = parseScoreBound(max);
   return (sortedSet) => ({
     start: low.isOpen ? sortedSet.firstAbove(low.score) : sortedSet.firstAtLeast(low.score),
     end: high.isOpen ? sortedSet.firstAtLeast(high.score) : sortedSet.firstAbove(high.score),
@@ -56,7 +56,7 @@ interface MemberBound {
   readonly member: string;
 }
 
-function memberBound(text: string): MemberBound {
+function parseMemberBound(text: string): MemberBound {
   const member = text.slice(1);
   if (text === '-') return { kind: 'lowest', member };
   if (text === '+') return { kind: 'highest', member };
@@ -67,8 +67,8 @@ function memberBound(text: string): MemberBound {
 
 /** Members in byte order from `min` to `max`: `-`, `+`, `[member` or `(member`. */
 export function memberRange(min: string, max: string): RangeFinder {
-  const low = memberBound(min);
-  const high = memberBound(max);
+  const low = parseMemberBound(min);
+  const high = parseMemberBound(max);
   return (sortedSet) => ({
     start: rankOfBound(sortedSet, low, 'open'),
     end: rankOfBound(sortedSet, high, 'closed'),
@@ -88,18 +88,20 @@ function rankOfBound(
     : sortedSet.firstMemberAtLeast(bound.member);
 }
 
-const DIGITS = 17;
+const SIGNIFICANT_DIGITS = 17;
 
 /** Formats a double like printf's %.17g. Redis does this only in ZSCAN of a large sorted set. */
 export function formatPrecise(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);
   if (Math.abs(value) === Number.POSITIVE_INFINITY) return value > 0 ? 'inf' : '-inf';
-  const [mantissa = '', exponentText = '0'] = value.toExponential(DIGITS - 1).split('e');
+  const [mantissa = '', exponentText = '0'] = value
+    .toExponential(SIGNIFICANT_DIGITS - 1)
+    .split('e');
   const exponent = Number(exponentText);
   const sign = value < 0 ? '-' : '';
   const digits = mantissa.replace(/[-.]/g, '').replace(/0+$/, '');
-  if (exponent < -4 || exponent >= DIGITS) {
+  if (exponent < -4 || exponent >= SIGNIFICANT_DIGITS) {
     const fraction = digits.length > 1 ? `.${digits.slice(1)}` : '';
     const size = String(Math.abs(exponent)).padStart(2, '0');
     return `${sign}${digits[0]}${fraction}e${exponent < 0 ? '-' : '+'}${size}`;

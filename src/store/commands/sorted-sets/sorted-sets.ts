@@ -19,14 +19,16 @@ import { sortedSetRangeCommands } from './ranges.js';
 import { formatPrecise } from './scores.js';
 
 const NX_WITH_XX = new ErrorReply('ERR XX and NX options at the same time are not compatible');
-const NX_GT_LT = new ErrorReply(
+const NX_GT_LT_CONFLICT = new ErrorReply(
   'ERR GT, LT, and/or NX options at the same time are not compatible',
 );
-const ONE_INCREMENT = new ErrorReply('ERR INCR option supports a single increment-element pair');
+const INCR_NEEDS_ONE_PAIR = new ErrorReply(
+  'ERR INCR option supports a single increment-element pair',
+);
 const SCORE_NAN = new ErrorReply('ERR resulting score is not a number (NaN)');
 
 /** Options start with a letter and most scores do not, which ends option parsing early. */
-const FIRST_LETTER = 'A'.charCodeAt(0);
+const LOWEST_LETTER_CODE = 'A'.charCodeAt(0);
 
 interface AddOptions {
   nx: boolean;
@@ -38,12 +40,12 @@ interface AddOptions {
 }
 
 /** What ZADD did with a member; `kept`: an option forbids the change. */
-type Outcome = 'added' | 'updated' | 'same' | 'kept';
+type AddOutcome = 'added' | 'updated' | 'same' | 'kept';
 
 /** Parses the options; returns the position of the first score. */
 function parseAddOptions(args: Args, options: AddOptions): number {
   let at = 2;
-  for (; at < args.length && args[at]!.charCodeAt(0) >= FIRST_LETTER; at++) {
+  for (; at < args.length && args[at]!.charCodeAt(0) >= LOWEST_LETTER_CODE; at++) {
     const word = args[at]!.toLowerCase();
     if (word !== 'nx' && word !== 'xx' && word !== 'gt' && word !== 'lt') {
       if (word !== 'ch' && word !== 'incr') break;
@@ -54,13 +56,13 @@ function parseAddOptions(args: Args, options: AddOptions): number {
   if (pairs === 0 || pairs % 2 !== 0) throw SYNTAX;
   const { nx, gt, lt } = options;
   if (nx && options.xx) throw NX_WITH_XX;
-  if ((nx && (gt || lt)) || (gt && lt)) throw NX_GT_LT;
-  if (options.incr && pairs > 2) throw ONE_INCREMENT;
+  if ((nx && (gt || lt)) || (gt && lt)) throw NX_GT_LT_CONFLICT;
+  if (options.incr && pairs > 2) throw INCR_NEEDS_ONE_PAIR;
   return at;
 }
 
 /** Whether the options allow the score `next` for a member with score `old`. */
-function admits(options: AddOptions, old: number | undefined, next: number): boolean {
+function allowsScore(options: AddOptions, old: number | undefined, next: number): boolean {
   if (old === undefined) return !options.xx;
   if (options.nx) return false;
   return !(options.lt && next >= old) && !(options.gt && next <= old);
@@ -71,9 +73,9 @@ function addMember(
   member: string,
   score: number,
   options: AddOptions,
-): Outcome {
+): AddOutcome {
   const old = sortedSet.score(member);
-  if (!admits(options, old, score)) return 'kept';
+  if (!allowsScore(options, old, score)) return 'kept';
   if (old === score) return 'same';
   sortedSet.change(member, old, score);
   return old === undefined ? 'added' : 'updated';
@@ -89,7 +91,7 @@ export function zaddWith(incr: boolean): Run {
     const found = editSortedSet(context, args[1]!);
     if (found === undefined && options.xx) return options.incr ? null : 0;
     const sortedSet = found ?? new SortedSetValue(context.keyspace.limits);
-    if (options.incr) return increment(context, args, sortedSet, { options, by: scores[0]! });
+    if (options.incr) return incrementScore(context, args, sortedSet, { options, by: scores[0]! });
     const { sortedSetEntries } = context.keyspace.limits;
     if (scores.length > sortedSetEntries) sortedSet.convertToSkiplist();
     let added = 0;
@@ -105,7 +107,7 @@ export function zaddWith(incr: boolean): Run {
   };
 }
 
-function increment(
+function incrementScore(
   context: CommandContext,
   args: Args,
   sortedSet: SortedSetValue,

@@ -20,11 +20,11 @@ import { entryRow } from './streams.js';
 const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 
 /** XAUTOCLAIM scans at most COUNT times this many entries. */
-const ATTEMPTS = 10;
-const COUNT = 100;
+const SCAN_FACTOR = 10;
+const DEFAULT_COUNT = 100;
 const COUNT_MAX = 2n ** 59n - 1n;
 
-function noGroup(args: Args): ErrorReply {
+function noGroupError(args: Args): ErrorReply {
   const key = printable(args[1]!);
   const group = printable(args[2]!);
   return new ErrorReply(`NOGROUP No such key '${key}' or consumer group '${group}'`);
@@ -40,7 +40,7 @@ interface PendingRange {
 }
 
 /** `[IDLE ms] start end count [consumer]` */
-function pendingRange(args: Args): PendingRange {
+function parsePendingRange(args: Args): PendingRange {
   if (args.length < 6 || args.length > 9) throw SYNTAX;
   const hasIdle = args[3]!.toLowerCase() === 'idle';
   const idle = hasIdle ? integer(args[4]!) : 0;
@@ -52,13 +52,13 @@ function pendingRange(args: Args): PendingRange {
 }
 
 function xpending(context: CommandContext, args: Args): Reply {
-  const range = args.length === 3 ? null : pendingRange(args);
+  const range = args.length === 3 ? null : parsePendingRange(args);
   const group = readStream(context, args[1]!)?.group(args[2]!);
-  if (group === undefined) return noGroup(args);
-  return range === null ? summaryOf(group) : pendingIn(group, range, context);
+  if (group === undefined) return noGroupError(args);
+  return range === null ? pendingSummary(group) : listPending(group, range, context);
 }
 
-function summaryOf({ pending, consumers }: ConsumerGroup): Reply {
+function pendingSummary({ pending, consumers }: ConsumerGroup): Reply {
   if (pending.size === 0) return [0, null, null, NULL_ARRAY];
   const owners = consumers.filter((consumer) => consumer.pending.size > 0);
   countReads(consumers.length);
@@ -70,7 +70,7 @@ function summaryOf({ pending, consumers }: ConsumerGroup): Reply {
   ];
 }
 
-function pendingIn(
+function listPending(
   group: ConsumerGroup,
   range: PendingRange,
   { clock, inScript }: CommandContext,
@@ -166,7 +166,7 @@ function readXclaimOption(options: XclaimOptions, args: Args, at: number, now: n
   } else if ((name === 'IDLE' || name === 'TIME') && text !== undefined) {
     const value = integer(text, error);
     const time = name === 'IDLE' ? now - value : value;
-    // An import runs the commands of a log at time 0.
+    // `now` is 0 while an AOF is imported, so times in the future are kept then.
     options.deliveredAt = time < 0 || (time > now && now > 0) ? now : time;
   } else {
     throw new ErrorReply(`ERR Unrecognized XCLAIM option '${printable(args[at]!)}'`);
@@ -177,7 +177,7 @@ function xclaim(context: CommandContext, args: Args): Reply {
   const { now } = context;
   const stream = editStream(context, args[1]!);
   const group = stream?.group(args[2]!);
-  if (stream === undefined || group === undefined) return noGroup(args);
+  if (stream === undefined || group === undefined) return noGroupError(args);
   const idle = Math.max(0, integer(args[4]!, badIdleTime('XCLAIM')));
   const options = xclaimOptions(args, now);
   if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
@@ -213,7 +213,7 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const { count, justId } = xautoclaimOptions(args);
   const stream = editStream(context, args[1]!);
   const group = stream?.group(args[2]!);
-  if (stream === undefined || group === undefined) return noGroup(args);
+  if (stream === undefined || group === undefined) return noGroupError(args);
   const consumer = consumerFor(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
   const deleted: string[] = [];
@@ -221,7 +221,7 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const { pending } = group;
   let at = pending.seek(start);
   let attempts = 0;
-  for (; at < pending.end && attempts < count * ATTEMPTS; attempts++) {
+  for (; at < pending.end && attempts < count * SCAN_FACTOR; attempts++) {
     if (claimed.length + deleted.length >= count) break;
     const id = pending.idAt(at);
     const items = itemsOf(id);
@@ -249,7 +249,7 @@ function autoclaimCount(text: string): number {
 }
 
 function xautoclaimOptions(args: Args): { count: number; justId: boolean } {
-  let count = COUNT;
+  let count = DEFAULT_COUNT;
   let justId = false;
   for (let i = 6; i < args.length; i++) {
     const word = args[i]!.toLowerCase();

@@ -17,7 +17,7 @@ const NO_STREAM = new ErrorReply(
     'the MKSTREAM option to create an empty stream automatically.',
 );
 const GROUP_EXISTS = new ErrorReply('BUSYGROUP Consumer Group name already exists');
-const READ_NEGATIVE = new ErrorReply('ERR value for ENTRIESREAD must be positive or -1');
+const NEGATIVE_ENTRIES_READ = new ErrorReply('ERR value for ENTRIESREAD must be positive or -1');
 
 export function wrongSubcommand(args: Args): ErrorReply {
   const name = args[0]!.toUpperCase();
@@ -43,12 +43,12 @@ export function consumerFor(
 }
 
 interface GroupOptions {
-  /** MKSTREAM. */
+  /** MKSTREAM: create the stream if it does not exist. */
   readonly createsStream: boolean;
   readonly entriesRead: number | null;
 }
 
-function groupOptions(args: Args, isCreate: boolean): GroupOptions {
+function parseGroupOptions(args: Args, isCreate: boolean): GroupOptions {
   let createsStream = false;
   let entriesRead: number | null = null;
   for (let i = 5; i < args.length; i++) {
@@ -57,7 +57,7 @@ function groupOptions(args: Args, isCreate: boolean): GroupOptions {
       createsStream = true;
     } else if (word === 'entriesread' && i + 1 < args.length) {
       const count = counter(args[++i]!);
-      if (count < -1) throw READ_NEGATIVE;
+      if (count < -1) throw NEGATIVE_ENTRIES_READ;
       entriesRead = count === -1 ? null : count;
     } else {
       throw wrongSubcommand(args);
@@ -66,8 +66,8 @@ function groupOptions(args: Args, isCreate: boolean): GroupOptions {
   return { createsStream, entriesRead };
 }
 
-function create(context: CommandContext, args: Args): Reply {
-  const { createsStream, entriesRead } = groupOptions(args, true);
+function xgroupCreate(context: CommandContext, args: Args): Reply {
+  const { createsStream, entriesRead } = parseGroupOptions(args, true);
   const found = editStream(context, args[2]!);
   if (found === undefined && !createsStream) return NO_STREAM;
   if (args.length > 8) return wrongSubcommand(args);
@@ -80,13 +80,13 @@ function create(context: CommandContext, args: Args): Reply {
   return OK;
 }
 
-function streamFor(context: CommandContext, args: Args): StreamValue {
+function requireStream(context: CommandContext, args: Args): StreamValue {
   const stream = editStream(context, args[2]!);
   if (stream === undefined) throw NO_STREAM;
   return stream;
 }
 
-function groupFor(stream: StreamValue, args: Args): ConsumerGroup {
+function requireGroup(stream: StreamValue, args: Args): ConsumerGroup {
   const group = stream.group(args[3]!);
   if (group === undefined) throw noSuchGroup(args);
   return group;
@@ -99,10 +99,10 @@ export function noSuchGroup(args: Args): ErrorReply {
   return new ErrorReply(`NOGROUP No such consumer group '${group}' for key name '${key}'`);
 }
 
-function setid(context: CommandContext, args: Args): Reply {
-  const { entriesRead } = groupOptions(args, false);
-  const stream = streamFor(context, args);
-  const group = groupFor(stream, args);
+function xgroupSetId(context: CommandContext, args: Args): Reply {
+  const { entriesRead } = parseGroupOptions(args, false);
+  const stream = requireStream(context, args);
+  const group = requireGroup(stream, args);
   if (args.length > 7) return wrongSubcommand(args);
   group.lastId = args[4] === '$' ? stream.lastId : idOrEdge(args[4]!);
   group.entriesRead = entriesRead;
@@ -110,8 +110,8 @@ function setid(context: CommandContext, args: Args): Reply {
   return OK;
 }
 
-function destroy(context: CommandContext, args: Args): Reply {
-  const stream = streamFor(context, args);
+function xgroupDestroy(context: CommandContext, args: Args): Reply {
+  const stream = requireStream(context, args);
   const group = stream.group(args[3]!);
   if (group === undefined) return 0;
   stream.deleteGroup(group);
@@ -119,18 +119,18 @@ function destroy(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
-function createconsumer(context: CommandContext, args: Args): Reply {
-  const stream = streamFor(context, args);
-  const group = groupFor(stream, args);
+function xgroupCreateConsumer(context: CommandContext, args: Args): Reply {
+  const stream = requireStream(context, args);
+  const group = requireGroup(stream, args);
   if (group.consumer(args[4]!) !== undefined) return 0;
   group.addConsumer(args[4]!, context.clock);
   context.db.amend(args[2]!, stream, 'xgroup-createconsumer');
   return 1;
 }
 
-function delconsumer(context: CommandContext, args: Args): Reply {
-  const stream = streamFor(context, args);
-  const group = groupFor(stream, args);
+function xgroupDelConsumer(context: CommandContext, args: Args): Reply {
+  const stream = requireStream(context, args);
+  const group = requireGroup(stream, args);
   const consumer = group.consumer(args[4]!);
   if (consumer === undefined) return 0;
   const pending = consumer.pending.size;
@@ -154,23 +154,23 @@ function xack(context: CommandContext, args: Args): Reply {
 const row = rowsOf('stream');
 
 export const streamGroupCommands: readonly Command[] = [
-  row('xgroup|create', -5, ['write', 'denyoom'], create, {
+  row('xgroup|create', -5, ['write', 'denyoom'], xgroupCreate, {
     keys: [key(2, 'RW insert')],
     docs: ['5.0.0', 'O(1)', 'Creates a consumer group that reads entries after an id.'],
   }),
-  row('xgroup|createconsumer', 5, ['write', 'denyoom'], createconsumer, {
+  row('xgroup|createconsumer', 5, ['write', 'denyoom'], xgroupCreateConsumer, {
     keys: [key(2, 'RW insert')],
     docs: ['6.2.0', 'O(1)', 'Creates a consumer in a group.'],
   }),
-  row('xgroup|delconsumer', 5, ['write'], delconsumer, {
+  row('xgroup|delconsumer', 5, ['write'], xgroupDelConsumer, {
     keys: [key(2, 'RW delete')],
     docs: ['5.0.0', 'O(1)', 'Deletes a consumer and returns how many entries were pending.'],
   }),
-  row('xgroup|destroy', 4, ['write'], destroy, {
+  row('xgroup|destroy', 4, ['write'], xgroupDestroy, {
     keys: [key(2, 'RW delete')],
     docs: ['5.0.0', 'O(N) for N consumers', 'Deletes a consumer group.'],
   }),
-  row('xgroup|setid', -5, ['write'], setid, {
+  row('xgroup|setid', -5, ['write'], xgroupSetId, {
     keys: [key(2, 'RW update')],
     docs: ['5.0.0', 'O(1)', 'Sets the last id that a group has read.'],
   }),

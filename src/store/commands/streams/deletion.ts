@@ -22,7 +22,7 @@ import {
 const BAD_COUNT = new ErrorReply('ERR Number of IDs must be a positive integer');
 const TOO_FEW_IDS = new ErrorReply('ERR The `numids` parameter must match the number of arguments');
 
-/** The replies for one id. */
+/** Status codes, one of which is returned for each id. */
 const NOT_FOUND = -1;
 const DELETED = 1;
 const STILL_REFERENCED = 2;

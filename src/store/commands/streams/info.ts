@@ -20,7 +20,7 @@ import { entryRow } from './streams.js';
 /** The default COUNT of XINFO STREAM FULL. */
 const DEFAULT_COUNT = 10;
 
-function streamFor(context: CommandContext, args: Args): StreamValue {
+function requireStream(context: CommandContext, args: Args): StreamValue {
   const stream = readStream(context, args[2]!);
   if (stream === undefined) throw NO_SUCH_KEY;
   return stream;
@@ -31,8 +31,8 @@ function reportedLag(group: ConsumerGroup, stream: StreamValue, level: number): 
   return lagOf(group, stream);
 }
 
-function groups(context: CommandContext, args: Args): Reply {
-  const stream = streamFor(context, args);
+function xinfoGroups(context: CommandContext, args: Args): Reply {
+  const stream = requireStream(context, args);
   return stream.groups.map((group) => {
     const { name, consumers, pending, lastId, entriesRead } = group;
     return new MapReply([
@@ -52,8 +52,8 @@ function groups(context: CommandContext, args: Args): Reply {
   });
 }
 
-function consumers(context: CommandContext, args: Args): Reply {
-  const group = streamFor(context, args).group(args[3]!);
+function xinfoConsumers(context: CommandContext, args: Args): Reply {
+  const group = requireStream(context, args).group(args[3]!);
   if (group === undefined) return noSuchGroup(args);
   return group.consumers.map(({ name, pending, seenAt, activeAt }) => {
     const idle = Math.max(0, context.clock - seenAt);
@@ -71,8 +71,8 @@ function consumers(context: CommandContext, args: Args): Reply {
   });
 }
 
-function stream(context: CommandContext, args: Args): Reply {
-  const found = streamFor(context, args);
+function xinfoStream(context: CommandContext, args: Args): Reply {
+  const found = requireStream(context, args);
   const count = args.length === 3 ? null : parseFullCount(args);
   const { inScript, level } = context;
   return new MapReply([
@@ -91,7 +91,7 @@ function stream(context: CommandContext, args: Args): Reply {
     found.added,
     'recorded-first-entry-id',
     formatId(found.firstId),
-    ...(count === null ? summaryOf(found) : fullDetails(found, { count, inScript, level })),
+    ...(count === null ? streamSummary(found) : fullDetails(found, { count, inScript, level })),
   ]);
 }
 
@@ -106,7 +106,7 @@ function parseFullCount(args: Args): number {
   return count < 0 ? DEFAULT_COUNT : count;
 }
 
-function summaryOf(found: StreamValue): Reply[] {
+function streamSummary(found: StreamValue): Reply[] {
   const [first, last] = [false, true].map((isReverse) => {
     const [entry] = found.read(ID_MIN, ID_MAX, 1, isReverse);
     return entry === undefined ? null : entryRow(entry);
@@ -128,11 +128,11 @@ function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
     'entries',
     entries,
     'groups',
-    found.groups.map((group) => fullGroup(found, group, options)),
+    found.groups.map((group) => groupDetails(found, group, options)),
   ];
 }
 
-function fullGroup(found: StreamValue, group: ConsumerGroup, options: FullOptions): Reply {
+function groupDetails(found: StreamValue, group: ConsumerGroup, options: FullOptions): Reply {
   const { name, lastId, entriesRead, pending } = group;
   const owned = (position: number): Row[] => [group.ownerAt(position).name];
   return new MapReply([
@@ -147,13 +147,13 @@ function fullGroup(found: StreamValue, group: ConsumerGroup, options: FullOption
     'pel-count',
     pending.size,
     'pending',
-    pendingOf(group, pending, options, owned),
+    listPending(group, pending, options, owned),
     'consumers',
-    group.consumers.map((consumer) => fullConsumer(group, consumer, options)),
+    group.consumers.map((consumer) => consumerDetails(group, consumer, options)),
   ]);
 }
 
-function fullConsumer(
+function consumerDetails(
   group: ConsumerGroup,
   { name, seenAt, activeAt, pending }: Consumer,
   options: FullOptions,
@@ -168,12 +168,12 @@ function fullConsumer(
     'pel-count',
     pending.size,
     'pending',
-    pendingOf(group, pending, options, () => []),
+    listPending(group, pending, options, () => []),
   ]);
 }
 
 /** Lists pending entries: the id, the columns from `more`, the delivery time and the count. */
-function pendingOf(
+function listPending(
   group: ConsumerGroup,
   ids: IdTable,
   options: FullOptions,
@@ -193,16 +193,16 @@ function pendingOf(
 const row = rowsOf('stream');
 
 export const streamInfoCommands: readonly Command[] = [
-  row('xinfo|consumers', 4, ['readonly'], consumers, {
+  row('xinfo|consumers', 4, ['readonly'], xinfoConsumers, {
     keys: [key(2, 'RO access')],
     tips: ['nondeterministic_output'],
     docs: ['5.0.0', 'O(N) for N consumers', 'Describes the consumers of a group.'],
   }),
-  row('xinfo|groups', 3, ['readonly'], groups, {
+  row('xinfo|groups', 3, ['readonly'], xinfoGroups, {
     keys: [key(2, 'RO access')],
     docs: ['5.0.0', 'O(N) for N groups', 'Describes the consumer groups of a stream.'],
   }),
-  row('xinfo|stream', -3, ['readonly'], stream, {
+  row('xinfo|stream', -3, ['readonly'], xinfoStream, {
     keys: [key(2, 'RO access')],
     differs: 'The radix tree counts differ, because Helios does not store entries in a tree.',
     docs: ['5.0.0', 'O(1), with FULL O(N) for N entries shown', 'Describes a stream.'],

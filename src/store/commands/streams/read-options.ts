@@ -26,7 +26,7 @@ interface ReadOptions {
 
 export interface StreamReadRequest extends Readonly<ReadOptions> {
   readonly keys: readonly string[];
-  /** One for each key. */
+  /** The id to read after, for each key. */
   readonly ids: readonly string[];
 }
 
@@ -40,7 +40,7 @@ export function parseRead(args: Args, isGroup: boolean, inScript: boolean): Stre
   };
   const keysAt = readOptions(options, args, isGroup, inScript);
   const count = (args.length - keysAt) / 2;
-  if (!Number.isInteger(count)) throw unbalanced(isGroup);
+  if (!Number.isInteger(count)) throw unbalancedStreamsError(isGroup);
   if (isGroup && options.group === null) throw NO_GROUP_OPTION;
   return { ...options, keys: args.slice(keysAt, keysAt + count), ids: args.slice(keysAt + count) };
 }
@@ -57,7 +57,7 @@ function readOptions(
     const left = args.length - 1 - at;
     if (word === 'streams' && left > 0) return at + 1;
     if (word === 'block' && left > 0) {
-      if (inScript) throw notInScript(args[0]!);
+      if (inScript) throw blockInScriptError(args[0]!);
       options.block = milliseconds(args[++at]!);
     } else if (word === 'count' && left > 0) {
       const count = integer(args[++at]!);
@@ -75,11 +75,11 @@ function readOptions(
   }
 }
 
-function notInScript(name: string): ErrorReply {
+function blockInScriptError(name: string): ErrorReply {
   return new ErrorReply(`ERR ${name} command is not allowed with BLOCK option from scripts`);
 }
 
-function unbalanced(isGroup: boolean): ErrorReply {
+function unbalancedStreamsError(isGroup: boolean): ErrorReply {
   const [name, symbol] = isGroup ? ['xreadgroup', '>'] : ['xread', '$'];
   return new ErrorReply(
     `ERR Unbalanced '${name}' list of streams: ` +

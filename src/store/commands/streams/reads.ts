@@ -28,23 +28,23 @@ import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
 import { entryRow } from './streams.js';
 import { waitsForEntries, waitsForNew } from './waits.js';
 
-const NEW_IN_XREAD = new ErrorReply(
+const NEW_ENTRIES_ID_IN_XREAD = new ErrorReply(
   'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> ' +
     '<consumer> option.',
 );
-const LAST_IN_GROUP = new ErrorReply(
+const DOLLAR_ID_IN_GROUP = new ErrorReply(
   'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of ' +
     'this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID ' +
     'would just return an empty result set.',
 );
 
-const END_IN_GROUP = new ErrorReply(LAST_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
+const PLUS_ID_IN_GROUP = new ErrorReply(DOLLAR_ID_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
 
 function xread(context: CommandContext, args: Args): Reply {
   const { keys, ids, count } = parseRead(args, false, context.inScript);
   const reads = keys.map((key, i) => {
     const stream = readStream(context, key);
-    return { key, stream, after: idForRead(ids[i]!, stream, context.level) };
+    return { key, stream, after: parseXreadId(ids[i]!, stream, context.level) };
   });
   const found: Reply[] = [];
   for (const { key, stream, after } of reads) {
@@ -54,13 +54,13 @@ function xread(context: CommandContext, args: Args): Reply {
   return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
 }
 
-function idForRead(text: string, stream: StreamValue | undefined, level: number): StreamId {
+function parseXreadId(text: string, stream: StreamValue | undefined, level: number): StreamId {
   if (text === '$') return stream?.lastId ?? ID_MIN;
   // `+` reads the last entry, or the first future entry of an empty stream.
   if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) {
     return stream === undefined || stream.size === 0 ? ID_MIN : idBefore(stream.lastEntryId)!;
   }
-  if (text === '>') throw NEW_IN_XREAD;
+  if (text === '>') throw NEW_ENTRIES_ID_IN_XREAD;
   return streamId(text);
 }
 
@@ -78,29 +78,29 @@ function xreadgroup(context: CommandContext, args: Args): Reply {
   const reads = request.keys.map((key, i): GroupRead => {
     const stream = editStream(context, key);
     const group = stream?.group(request.group!);
-    if (stream === undefined || group === undefined) throw noGroup(key, request.group!);
-    return { key, stream, group, after: idForGroup(request.ids[i]!, context.level) };
+    if (stream === undefined || group === undefined) throw noGroupError(key, request.group!);
+    return { key, stream, group, after: parseXreadgroupId(request.ids[i]!, context.level) };
   });
   const found: Reply[] = [];
   for (const read of reads) {
     const consumer = consumerFor(context, read.key, read.group, request.consumer);
     const entries = isSameId(read.after, ID_MAX)
       ? deliverNew(read, consumer, request, context.now)
-      : deliverAgain(read, consumer, request.count, context.now);
+      : redeliverPending(read, consumer, request.count, context.now);
     if (entries !== null) found.push([read.key, entries]);
     context.db.amend(read.key, read.stream);
   }
   return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
 }
 
-function noGroup(key: string, group: string): ErrorReply {
+function noGroupError(key: string, group: string): ErrorReply {
   const place = `key '${printable(key)}' or consumer group '${printable(group)}'`;
   return new ErrorReply(`NOGROUP No such ${place} in XREADGROUP with GROUP option`);
 }
 
-function idForGroup(text: string, level: number): StreamId {
-  if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) throw END_IN_GROUP;
-  if (text === '$') throw LAST_IN_GROUP;
+function parseXreadgroupId(text: string, level: number): StreamId {
+  if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) throw PLUS_ID_IN_GROUP;
+  if (text === '$') throw DOLLAR_ID_IN_GROUP;
   return text === '>' ? ID_MAX : streamId(text);
 }
 
@@ -123,8 +123,7 @@ function deliverNew(
   return entries.map(entryRow);
 }
 
-/** Redelivers the consumer's pending entries. */
-function deliverAgain(
+function redeliverPending(
   { stream, group, after }: GroupRead,
   { pending }: Consumer,
   count: number,

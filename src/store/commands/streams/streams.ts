@@ -32,7 +32,7 @@ import { trimmedIds, xaddEffects, xtrimEffects } from './effects.js';
 import { type ReferencePolicy, trimByPolicy } from './references.js';
 import { trimmingOf, trimOptions } from './trimming.js';
 
-const LOWEST_ID = new ErrorReply('ERR The ID specified in XADD must be greater than 0-0');
+const ID_IS_ZERO = new ErrorReply('ERR The ID specified in XADD must be greater than 0-0');
 const ID_TOO_LOW = new ErrorReply(
   'ERR The ID specified in XADD is equal or smaller than the target stream top item',
 );
@@ -40,17 +40,17 @@ const NO_IDS_LEFT = new ErrorReply(
   'ERR The stream has exhausted the last possible ID, unable to add more items',
 );
 const TOO_LARGE = new ErrorReply('ERR Elements are too large to be stored');
-const ADDED_NEGATIVE = new ErrorReply('ERR entries_added must be positive');
-const BELOW_GIVEN_DELETED = new ErrorReply(
+const NEGATIVE_ENTRIES_ADDED = new ErrorReply('ERR entries_added must be positive');
+const ID_BELOW_GIVEN_MAX_DELETED = new ErrorReply(
   'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
 );
-const BELOW_DELETED = new ErrorReply(
+const ID_BELOW_MAX_DELETED = new ErrorReply(
   'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id',
 );
-const BELOW_TOP = new ErrorReply(
+const ID_BELOW_LAST_ENTRY = new ErrorReply(
   'ERR The ID specified in XSETID is smaller than the target stream top item',
 );
-const BELOW_LENGTH = new ErrorReply(
+const ENTRIES_ADDED_BELOW_LENGTH = new ErrorReply(
   'ERR The entries_added specified in XSETID is smaller than the target stream length',
 );
 
@@ -62,12 +62,12 @@ export function entryRow({ id, items }: StreamEntry): Row {
 }
 
 /** XADD's id argument. Null parts are generated, as requested by `*` or `ms-*`. */
-interface GivenId {
+interface RequestedId {
   readonly ms: Uint64 | null;
   readonly seq: Uint64 | null;
 }
 
-function givenId(text: string | undefined): GivenId {
+function parseRequestedId(text: string | undefined): RequestedId {
   if (text === undefined || text === '*') return { ms: null, seq: null };
   if (!text.endsWith('-*')) return streamId(text);
   const ms = parseUint64(text.slice(0, -2));
@@ -76,7 +76,7 @@ function givenId(text: string | undefined): GivenId {
 }
 
 /** Returns the new entry's id. The caller must check that it is greater than `last`. */
-function newId({ ms, seq }: GivenId, last: StreamId, now: number): StreamId {
+function newId({ ms, seq }: RequestedId, last: StreamId, now: number): StreamId {
   if (ms === null) return now > last.ms ? { ms: now, seq: 0 } : idAfter(last)!;
   if (seq !== null) return { ms, seq };
   if (last.ms !== ms) return { ms, seq: 0 };
@@ -99,12 +99,12 @@ function trim(
 function xadd(context: CommandContext, args: Args): Reply {
   const options = trimOptions(args, true, context.level);
   const from = options.end + 1;
-  const given = givenId(args[options.end]);
+  const given = parseRequestedId(args[options.end]);
   const trimming = trimmingOf(options, true, context.keyspace.limits);
   if (args.length - from < 2 || (args.length - from) % 2 === 1) {
     return wrongArity(args[0]!.toLowerCase());
   }
-  if (given.ms === 0 && given.seq === 0) return LOWEST_ID;
+  if (given.ms === 0 && given.seq === 0) return ID_IS_ZERO;
   const found = editStream(context, args[1]!);
   if (found === undefined && options.onlyExisting) return null;
   const stream = found ?? new StreamValue(context.keyspace.limits);
@@ -125,7 +125,7 @@ function xlen(context: CommandContext, args: Args): Reply {
   return readStream(context, args[1]!)?.size ?? 0;
 }
 
-function range(isReverse: boolean): Run {
+function rangeCommand(isReverse: boolean): Run {
   return (context, args) => {
     const start = intervalStart(args[isReverse ? 3 : 2]!);
     const end = intervalEnd(args[isReverse ? 2 : 3]!);
@@ -171,20 +171,20 @@ function xsetid(context: CommandContext, args: Args): Reply {
     const text = argument(args, i + 1);
     if (word === 'entriesadded') {
       added = counter(text);
-      if (added < 0) throw ADDED_NEGATIVE;
+      if (added < 0) throw NEGATIVE_ENTRIES_ADDED;
     } else if (word === 'maxdeletedid') {
       deleted = streamId(text);
-      if (isBefore(id, deleted)) throw BELOW_GIVEN_DELETED;
+      if (isBefore(id, deleted)) throw ID_BELOW_GIVEN_MAX_DELETED;
     } else {
       throw SYNTAX;
     }
   }
   const stream = editStream(context, args[1]!);
   if (stream === undefined) return NO_SUCH_KEY;
-  if (isBefore(id, stream.maxDeletedId)) return BELOW_DELETED;
+  if (isBefore(id, stream.maxDeletedId)) return ID_BELOW_MAX_DELETED;
   if (stream.size > 0) {
-    if (isBefore(id, stream.lastEntryId)) return BELOW_TOP;
-    if (added !== null && stream.size > added) return BELOW_LENGTH;
+    if (isBefore(id, stream.lastEntryId)) return ID_BELOW_LAST_ENTRY;
+    if (added !== null && stream.size > added) return ENTRIES_ADDED_BELOW_LENGTH;
   }
   stream.lastId = id;
   if (added !== null) stream.added = added;
@@ -206,11 +206,11 @@ export const streamCommands: readonly Command[] = [
     keys: [key(1, 'RO')],
     docs: ['5.0.0', 'O(1)', 'Counts the entries of a stream.'],
   }),
-  row('xrange', -4, ['readonly'], range(false), {
+  row('xrange', -4, ['readonly'], rangeCommand(false), {
     keys: [key(1, 'RO access')],
     docs: ['5.0.0', 'O(N) for N entries', 'Returns the entries between two ids.'],
   }),
-  row('xrevrange', -4, ['readonly'], range(true), {
+  row('xrevrange', -4, ['readonly'], rangeCommand(true), {
     keys: [key(1, 'RO access')],
     docs: ['5.0.0', 'O(N) for N entries', 'Returns the entries between two ids, the last first.'],
   }),

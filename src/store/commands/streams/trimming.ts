@@ -16,7 +16,7 @@ const TWO_STRATEGIES = new ErrorReply(
 const NO_STRATEGY = new ErrorReply(
   'ERR syntax error, XTRIM must be called with a trimming strategy',
 );
-const LIMIT_ALONE = new ErrorReply(
+const LIMIT_WITHOUT_STRATEGY = new ErrorReply(
   'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy',
 );
 const LIMIT_WITHOUT_TILDE = new ErrorReply(
@@ -26,8 +26,8 @@ const NEGATIVE_LENGTH = new ErrorReply('ERR The MAXLEN argument must be >= 0.');
 const NEGATIVE_LIMIT = new ErrorReply('ERR The LIMIT argument must be >= 0.');
 
 /** Without LIMIT, approximate trimming removes at most this many nodes and entries. */
-const NODES_REMOVED = 100;
-const ENTRIES_REMOVED = 1_000_000;
+const TRIMMED_NODES_MAX = 100;
+const TRIMMED_ENTRIES_MAX = 1_000_000;
 /** The default LIMIT if stream-node-max-entries is unlimited. */
 const DEFAULT_LIMIT_FOR_UNLIMITED_NODES = 10_000;
 
@@ -40,7 +40,7 @@ export interface TrimOptions {
   /** Null if it is not given. */
   limit: number | null;
   policy: ReferencePolicy | null;
-  /** NOMKSTREAM. */
+  /** NOMKSTREAM: do not create a missing stream. */
   onlyExisting: boolean;
   /** Index of the first argument after the options. */
   end: number;
@@ -64,7 +64,7 @@ export function trimOptions(args: readonly string[], isAdd: boolean, level: numb
     if (hasArgument && (word === 'maxlen' || word === 'minid')) {
       readStrategy(args, options, word);
     } else if (hasArgument && word === 'limit') {
-      options.limit = nonNegativeOr(args[++options.end]!, NEGATIVE_LIMIT);
+      options.limit = parseNonNegative(args[++options.end]!, NEGATIVE_LIMIT);
     } else if (isAdd && word === 'nomkstream') {
       options.onlyExisting = true;
     } else if (
@@ -96,10 +96,10 @@ function readStrategy(
   }
   const text = args[options.end]!;
   if (strategy === 'minid') options.first = streamId(text);
-  else options.length = nonNegativeOr(text, NEGATIVE_LENGTH);
+  else options.length = parseNonNegative(text, NEGATIVE_LENGTH);
 }
 
-function nonNegativeOr(text: string, error: ErrorReply): number {
+function parseNonNegative(text: string, error: ErrorReply): number {
   const value = integer(text);
   if (value < 0) throw error;
   return value;
@@ -111,12 +111,12 @@ export function trimmingOf(
   isAdd: boolean,
   { streamNodeEntries }: Readonly<PackingLimits>,
 ): Trimming | null {
-  if (strategy === null && limit) throw LIMIT_ALONE;
+  if (strategy === null && limit) throw LIMIT_WITHOUT_STRATEGY;
   if (strategy === null && !isAdd) throw NO_STRATEGY;
   if (limit !== null && !approximate) throw LIMIT_WITHOUT_TILDE;
   if (strategy === null) return null;
   const defaultLimit = Number.isFinite(streamNodeEntries)
-    ? Math.min(NODES_REMOVED * streamNodeEntries, ENTRIES_REMOVED)
+    ? Math.min(TRIMMED_NODES_MAX * streamNodeEntries, TRIMMED_ENTRIES_MAX)
     : DEFAULT_LIMIT_FOR_UNLIMITED_NODES;
   const maxEntries = limit ?? (approximate ? defaultLimit : 0);
   return {

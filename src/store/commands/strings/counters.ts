@@ -15,17 +15,17 @@ const DECREMENT_OVERFLOW = new ErrorReply('ERR decrement would overflow');
 const INT64_MIN = -(2n ** 63n);
 
 /** Returns the text, and charges the script for copying all of it. */
-function copiedText(value: StringValue): string {
+function meteredText(value: StringValue): string {
   const text = textOf(value);
   countCopy(text.length);
   return text;
 }
 
-function add(context: CommandContext, key: string, amount: number | bigint): Reply {
+function addToCounter(context: CommandContext, key: string, amount: number | bigint): Reply {
   const value = editString(context, key);
   let old: number | bigint | null = 0;
   if (typeof value === 'number') old = value;
-  else if (value !== undefined) old = parseInt64(copiedText(value));
+  else if (value !== undefined) old = parseInt64(meteredText(value));
   if (old === null) throw NOT_INTEGER;
   const sum = addInt64(old, amount);
   if (sum === null) throw OVERFLOW;
@@ -34,26 +34,26 @@ function add(context: CommandContext, key: string, amount: number | bigint): Rep
 }
 
 function incr(context: CommandContext, args: Args): Reply {
-  return add(context, args[1]!, 1);
+  return addToCounter(context, args[1]!, 1);
 }
 
 function decr(context: CommandContext, args: Args): Reply {
-  return add(context, args[1]!, -1);
+  return addToCounter(context, args[1]!, -1);
 }
 
 function incrby(context: CommandContext, args: Args): Reply {
-  return add(context, args[1]!, int64(args[2]!));
+  return addToCounter(context, args[1]!, int64(args[2]!));
 }
 
 function decrby(context: CommandContext, args: Args): Reply {
   const amount = int64(args[2]!);
   if (amount === INT64_MIN) throw DECREMENT_OVERFLOW;
-  return add(context, args[1]!, amount === 0 ? 0 : -amount);
+  return addToCounter(context, args[1]!, amount === 0 ? 0 : -amount);
 }
 
 function incrbyfloat(context: CommandContext, args: Args): Reply {
   const value = editString(context, args[1]!);
-  const old = value === undefined ? '0' : copiedText(value);
+  const old = value === undefined ? '0' : meteredText(value);
   if (!isLongDouble(old) || !isLongDouble(args[2]!)) throw NOT_FLOAT;
   const sum = addLongDouble(old, args[2]!);
   if (sum === null) throw NAN_OR_INFINITY;

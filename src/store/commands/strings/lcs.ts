@@ -12,7 +12,7 @@ import { type CommandContext, rowsOf } from '../spec.js';
 import { textOf } from '../typed-lookup.js';
 
 const NOT_STRINGS = new ErrorReply('ERR The specified keys must contain string values');
-const AMBIGUOUS = new ErrorReply(
+const LEN_WITH_IDX = new ErrorReply(
   'ERR If you want both the length and indexes, please just use IDX.',
 );
 const TABLE_TOO_LARGE = new ErrorReply(
@@ -21,15 +21,15 @@ const TABLE_TOO_LARGE = new ErrorReply(
 /** The limit of Redis with the default proto-max-bulk-len; a cell has four bytes. */
 const TABLE_BYTES_MAX = 512 * 2 ** 20;
 
-interface Options {
+interface LcsOptions {
   length: boolean;
   indexes: boolean;
   minimum: number;
   withLength: boolean;
 }
 
-function parseOptions(args: readonly string[]): Options {
-  const options: Options = { length: false, indexes: false, minimum: 0, withLength: false };
+function parseOptions(args: readonly string[]): LcsOptions {
+  const options: LcsOptions = { length: false, indexes: false, minimum: 0, withLength: false };
   for (let i = 3; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
     if (word === 'idx') options.indexes = true;
@@ -38,7 +38,7 @@ function parseOptions(args: readonly string[]): Options {
     else if (word === 'minmatchlen') options.minimum = Math.max(0, integer(argument(args, ++i)));
     else throw SYNTAX;
   }
-  if (options.length && options.indexes) throw AMBIGUOUS;
+  if (options.length && options.indexes) throw LEN_WITH_IDX;
   return options;
 }
 
@@ -54,10 +54,10 @@ function lcs(context: CommandContext, args: readonly string[]): Reply {
   const b = stringAt(context, args[2]!);
   const options = parseOptions(args);
   if ((a.length + 1) * (b.length + 1) * 4 > TABLE_BYTES_MAX) throw TABLE_TOO_LARGE;
-  const table = prefixLengths(a, b);
+  const table = buildLcsTable(a, b);
   const length = table[table.length - 1]!;
   if (options.length) return length;
-  const walk = walkBack(a, b, table);
+  const walk = backtrack(a, b, table);
   if (!options.indexes) return walk.common;
   const wanted = walk.ranges.filter((range) => range.length >= options.minimum);
   return new MapReply([
@@ -69,7 +69,7 @@ function lcs(context: CommandContext, args: readonly string[]): Reply {
 }
 
 /** Cell i * (b.length + 1) + j is the result for the first i bytes of a and the first j of b. */
-function prefixLengths(a: string, b: string): Uint32Array {
+function buildLcsTable(a: string, b: string): Uint32Array {
   const width = b.length + 1;
   const table = new Uint32Array((a.length + 1) * width);
   countReads(table.length);
@@ -87,15 +87,15 @@ function prefixLengths(a: string, b: string): Uint32Array {
 }
 
 /** `length` equal bytes, at `a` in one string and at `b` in the other. */
-interface Range {
+interface Match {
   readonly a: number;
   readonly b: number;
   readonly length: number;
 }
 
-function walkBack(a: string, b: string, table: Uint32Array): { common: string; ranges: Range[] } {
+function backtrack(a: string, b: string, table: Uint32Array): { common: string; ranges: Match[] } {
   const width = b.length + 1;
-  const ranges: Range[] = [];
+  const ranges: Match[] = [];
   let common = '';
   let i = a.length;
   let j = b.length;
@@ -116,7 +116,7 @@ function walkBack(a: string, b: string, table: Uint32Array): { common: string; r
   return { common, ranges };
 }
 
-function rangeReply(range: Range, options: Options): Reply {
+function rangeReply(range: Match, options: LcsOptions): Reply {
   const inA = [range.a, range.a + range.length - 1];
   const inB = [range.b, range.b + range.length - 1];
   return options.withLength ? [inA, inB, range.length] : [inA, inB];

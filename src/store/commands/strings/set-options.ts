@@ -6,28 +6,31 @@ import { futureDeadline, type TimeUnit } from '../deadlines.js';
 import { SYNTAX } from '../errors.js';
 import { isValueCondition, VALUE_CONDITIONS, type ValueCondition } from './value-conditions.js';
 
-type ExpiryWord = 'ex' | 'px' | 'exat' | 'pxat';
+type ExpiryOption = 'ex' | 'px' | 'exat' | 'pxat';
 
-interface Options {
+interface SetOptions {
   condition: '' | 'nx' | 'xx' | ValueCondition;
   /** The string or digest that a ValueCondition compares with. */
   expected: string;
   get: boolean;
   /** Only one kind of expiry is allowed. If it is repeated, the last value wins. */
-  expiry: '' | 'keepttl' | 'persist' | ExpiryWord;
+  expiry: '' | 'keepttl' | 'persist' | ExpiryOption;
   amount: string;
 }
 
-const TIMES: Readonly<Record<ExpiryWord, { unit: TimeUnit; relative: boolean }>> = {
+const EXPIRY_OPTIONS: Readonly<Record<ExpiryOption, { unit: TimeUnit; relative: boolean }>> = {
   ex: { unit: 1000, relative: true },
   px: { unit: 1, relative: true },
   exat: { unit: 1000, relative: false },
   pxat: { unit: 1, relative: false },
 };
 
-const MSETEX_ONLY = ['nx', 'xx', 'keepttl'];
-export const MSETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), ...MSETEX_ONLY]);
-/** Below feature level 3. */
+const MSETEX_FLAGS = ['nx', 'xx', 'keepttl'];
+export const MSETEX_OPTIONS: ReadonlySet<string> = new Set([
+  ...Object.keys(EXPIRY_OPTIONS),
+  ...MSETEX_FLAGS,
+]);
+/** The options that SET accepts below feature level 3. */
 const OLD_SET_OPTIONS: ReadonlySet<string> = new Set([...MSETEX_OPTIONS, 'get']);
 const LEVEL_3_SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, 'ifeq']);
 const SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, ...VALUE_CONDITIONS]);
@@ -37,15 +40,18 @@ export function setOptions(level: number): ReadonlySet<string> {
   return level < IFEQ_LEVEL ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
 }
 
-export const GETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), 'persist']);
+export const GETEX_OPTIONS: ReadonlySet<string> = new Set([
+  ...Object.keys(EXPIRY_OPTIONS),
+  'persist',
+]);
 
 /** Parses args[from] and what follows. Throws SYNTAX if an option is unknown or excluded. */
 export function parseOptions(
   words: ReadonlySet<string>,
   args: readonly string[],
   from: number,
-): Options {
-  const options: Options = { condition: '', expected: '', get: false, expiry: '', amount: '' };
+): SetOptions {
+  const options: SetOptions = { condition: '', expected: '', get: false, expiry: '', amount: '' };
   for (let i = from; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
     if (!words.has(word)) throw SYNTAX;
@@ -61,22 +67,22 @@ export function parseOptions(
       options.condition = word;
       options.expected = argument(args, ++i);
     } else {
-      setExpiry(options, word as Options['expiry']);
-      if (word in TIMES) options.amount = argument(args, ++i);
+      setExpiry(options, word as SetOptions['expiry']);
+      if (word in EXPIRY_OPTIONS) options.amount = argument(args, ++i);
     }
   }
   return options;
 }
 
-function setExpiry(options: Options, word: Options['expiry']): void {
+function setExpiry(options: SetOptions, word: SetOptions['expiry']): void {
   if (options.expiry !== '' && options.expiry !== word) throw SYNTAX;
   options.expiry = word;
 }
 
 /** The expiry as a Unix time in ms; 0 if there is none. */
-export function optionDeadline(command: string, options: Options, now: number): number {
+export function optionDeadline(command: string, options: SetOptions, now: number): number {
   const { expiry } = options;
   if (expiry === '' || expiry === 'keepttl' || expiry === 'persist') return 0;
-  const { unit, relative } = TIMES[expiry];
+  const { unit, relative } = EXPIRY_OPTIONS[expiry];
   return futureDeadline(command, options.amount, unit, relative ? now : 0);
 }

@@ -52,7 +52,7 @@ function set(context: CommandContext, args: Args): Reply {
   const at = optionDeadline('set', options, context.now);
   const { condition } = options;
   const compares = condition !== '' && isValueCondition(condition);
-  const refusal = compares && condition !== 'ifeq' ? refusalToCompare(context, key) : null;
+  const refusal = compares && condition !== 'ifeq' ? compareAclError(context, key) : null;
   if (refusal !== null) return refusal;
   const reads = options.get || compares;
   const current = reads ? (readString(context, key) ?? null) : null;
@@ -64,24 +64,24 @@ function set(context: CommandContext, args: Args): Reply {
     context.db.lookupWrite(key, context.now);
     context.db.update(key, args[2]!, 'set');
   } else {
-    store(context, key, args[2]!, at);
+    setWithExpiry(context, key, args[2]!, at);
   }
   return options.get ? old : OK;
 }
 
 /**
- * Every condition reveals the value, so it needs the same permission as IFEQ. `useInSet` cannot
+ * Every condition reveals the value, so it needs the same permission as IFEQ. `setKeyUse` cannot
  * require that: it also applies below VALUE_CONDITIONS_LEVEL, where the reply is a syntax error.
  */
-function refusalToCompare({ permissions, db }: CommandContext, key: string): ErrorReply | null {
+function compareAclError({ permissions, db }: CommandContext, key: string): ErrorReply | null {
   if (permissions === null) return null;
-  const command = plainCommands.find(({ name }) => name === 'set')!;
+  const command = basicStringCommands.find(({ name }) => name === 'set')!;
   const denial = permissions.denial(command, ['set', key, '', 'ifeq', ''], db.index);
   return denial === null ? null : noPermission(permissions, command, denial);
 }
 
 /** Stores a value with an expiry; 0 for none. */
-function store({ db }: CommandContext, key: string, value: string, at: number): void {
+function setWithExpiry({ db }: CommandContext, key: string, value: string, at: number): void {
   db.set(key, value, 'set', at);
   if (at !== 0) db.notify(key, 'expire');
 }
@@ -94,13 +94,13 @@ function setnx(context: CommandContext, args: Args): Reply {
 
 function setex(context: CommandContext, args: Args): Reply {
   const at = futureDeadline('setex', args[2]!, 1000, context.now);
-  store(context, args[1]!, args[3]!, at);
+  setWithExpiry(context, args[1]!, args[3]!, at);
   return OK;
 }
 
 function psetex(context: CommandContext, args: Args): Reply {
   const at = futureDeadline('psetex', args[2]!, 1, context.now);
-  store(context, args[1]!, args[3]!, at);
+  setWithExpiry(context, args[1]!, args[3]!, at);
   return OK;
 }
 
@@ -198,7 +198,7 @@ function msetex(context: CommandContext, args: Args): Reply {
       context.db.lookupWrite(args[i]!, context.now);
       context.db.update(args[i]!, args[i + 1]!, 'set');
     } else {
-      store(context, args[i]!, args[i + 1]!, at);
+      setWithExpiry(context, args[i]!, args[i + 1]!, at);
     }
   }
   return 1;
@@ -258,13 +258,13 @@ function setrange(context: CommandContext, args: Args): Reply {
 }
 
 /** With GET and IFEQ the old value is read. */
-function useInSet(args: Args): KeyUse {
+function setKeyUse(args: Args): KeyUse {
   const gets = args.some((arg, at) => at >= 3 && /^(?:get|ifeq)$/i.test(arg));
   return gets ? 'RW access update' : 'OW update';
 }
 
 /** A condition reveals the value, so it needs read permission. */
-function useInDelex(args: Args): KeyUse {
+function delexKeyUse(args: Args): KeyUse {
   return args.length > 2 ? 'RW access delete' : 'RM delete';
 }
 
@@ -283,13 +283,13 @@ const setEffects: Effects = (change, propagate) => {
 
 const row = rowsOf('string');
 
-const plainCommands: readonly Command[] = [
+const basicStringCommands: readonly Command[] = [
   row('get', 2, ['readonly', 'fast'], get, {
     keys: [key(1, 'RO access')],
     docs: ['1.0.0', 'O(1)', 'Returns the string at a key.'],
   }),
   row('set', -3, ['write', 'denyoom'], set, {
-    keys: [key(1, 'RW access update variable_flags', useInSet)],
+    keys: [key(1, 'RW access update variable_flags', setKeyUse)],
     times: timesInOptions(3),
     effects: setEffects,
     docs: ['1.0.0', 'O(1)', 'Sets a string, optionally with an expiry or a condition.'],
@@ -323,7 +323,7 @@ const plainCommands: readonly Command[] = [
     docs: ['9.0.0', 'O(1)', 'Deletes a key if its string is the expected one.'],
   }),
   row('delex', -2, ['write', 'fast'], delex, {
-    keys: [key(1, 'RW delete variable_flags', useInDelex)],
+    keys: [key(1, 'RW delete variable_flags', delexKeyUse)],
     level: VALUE_CONDITIONS_LEVEL,
     docs: ['8.4.0', 'O(N) for N bytes', 'Deletes a key if its value or digest meets a condition.'],
   }),
@@ -382,7 +382,7 @@ const plainCommands: readonly Command[] = [
 ];
 
 export const stringCommands: readonly Command[] = [
-  ...plainCommands,
+  ...basicStringCommands,
   ...counterCommands,
   lcsCommand,
   throttleCommand,

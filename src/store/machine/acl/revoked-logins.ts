@@ -6,8 +6,7 @@ export interface EndedLoginsDump {
   readonly expiries: readonly (readonly [id: string, expires: number])[];
 }
 
-/** Maximum number of revoked logins per user. */
-const MAX = 1000;
+const REVOKED_PER_USER_MAX = 1000;
 
 export class EndedLogins {
   /** Incremented when the list overflows, which revokes all earlier logins. */
@@ -23,7 +22,7 @@ export class EndedLogins {
   /** `now`: replicated time, ms. */
   add(id: string, expires: number, now: number): void {
     for (const [other, at] of this.#expiries) if (at <= now) this.#expiries.delete(other);
-    if (this.#expiries.size < MAX) {
+    if (this.#expiries.size < REVOKED_PER_USER_MAX) {
       this.#expiries.set(id, expires);
     } else {
       this.#expiries.clear();

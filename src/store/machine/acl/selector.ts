@@ -16,13 +16,13 @@ const KEY_PREFIXES = ['', '%R~', '%W~', '~'] as const;
 const COMMAND_DENIED: Denial = { reason: 'command', at: 0 };
 
 export const SYNTAX_ERROR = 'Syntax error';
-const UNKNOWN = 'Unknown command or category name in ACL';
+const UNKNOWN_COMMAND = 'Unknown command or category name in ACL';
 const NESTED_ARGUMENT = 'Allowing first-arg of a subcommand is not supported';
 
-const AFTER_ALL_KEYS =
+const PATTERN_AFTER_ALLKEYS =
   "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have " +
   "any effect. Try 'resetkeys' to start with an empty list of patterns";
-const AFTER_ALL_CHANNELS =
+const PATTERN_AFTER_ALLCHANNELS =
   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not " +
   "have any effect. Try 'resetchannels' to start with an empty list of channels";
 
@@ -61,13 +61,13 @@ export class Selector {
   readonly #catalogue: Catalogue;
   #allCommands = false;
   /** The sign of each rule, by command or category. */
-  readonly #rules = new Map<string, '+' | '-'>();
+  readonly #commandRules = new Map<string, '+' | '-'>();
   /** The commands for which the opposite of `#allCommands` holds. */
-  readonly #exceptions = new Set<Command>();
+  readonly #commandExceptions = new Set<Command>();
   /** Commands that are allowed only with one of these first arguments, in lower case. */
   readonly #firstArguments = new Map<Command, Set<string>>();
-  #keys: Map<string, number> | null = new Map();
-  #channels: Set<string> | null = new Set();
+  #keyPatterns: Map<string, number> | null = new Map();
+  #channelPatterns: Set<string> | null = new Set();
   /** Null allows all databases. */
   #databases: readonly number[] | null = null;
 
@@ -75,18 +75,18 @@ export class Selector {
     this.#catalogue = catalogue;
     if (dump === undefined) return;
     this.#allCommands = dump.allCommands;
-    for (const rule of dump.commands) this.#setCommand(rule);
-    this.#keys = dump.keys === null ? null : new Map(dump.keys);
-    this.#channels = dump.channels === null ? null : new Set(dump.channels);
+    for (const rule of dump.commands) this.#applyCommandRule(rule);
+    this.#keyPatterns = dump.keys === null ? null : new Map(dump.keys);
+    this.#channelPatterns = dump.channels === null ? null : new Set(dump.channels);
     this.#databases = dump.databases ?? null;
   }
 
   dump(): SelectorDump {
     return {
       allCommands: this.#allCommands,
-      commands: [...this.#rules].map(([subject, sign]) => sign + subject),
-      keys: this.#keys === null ? null : [...this.#keys],
-      channels: this.#channels === null ? null : [...this.#channels],
+      commands: [...this.#commandRules].map(([subject, sign]) => sign + subject),
+      keys: this.#keyPatterns === null ? null : [...this.#keyPatterns],
+      channels: this.#channelPatterns === null ? null : [...this.#channelPatterns],
       ...(this.#databases === null ? {} : { databases: this.#databases }),
     };
   }
@@ -94,14 +94,17 @@ export class Selector {
   // Permission checks.
 
   get allowsAll(): boolean {
-    const allowsCommands = this.#allCommands && this.#exceptions.size === 0;
+    const allowsCommands = this.#allCommands && this.#commandExceptions.size === 0;
     return (
-      allowsCommands && this.#keys === null && this.#channels === null && this.#databases === null
+      allowsCommands &&
+      this.#keyPatterns === null &&
+      this.#channelPatterns === null &&
+      this.#databases === null
     );
   }
 
   /** A user who may run ACL SETUSER can grant themselves any permission. */
-  get #changesUsers(): boolean {
+  get #canManageUsers(): boolean {
     const command = this.#catalogue.get('acl|setuser');
     return command !== undefined && this.#allows(command, []);
   }
@@ -111,8 +114,8 @@ export class Selector {
     if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
       return { reason: 'database', at: 0 };
     }
-    const guards = guardsOwnKeys && args.some(isReservedKey) && !this.#changesUsers;
-    if ((this.#keys !== null || guards) && command.keys.length > 0) {
+    const guards = guardsOwnKeys && args.some(isReservedKey) && !this.#canManageUsers;
+    if ((this.#keyPatterns !== null || guards) && command.keys.length > 0) {
       for (const { at, use } of keysOf(command.keys, args)) {
         const mustBeNamed = guards && isReservedKey(args[at]!);
         if (!this.#allowsKey(args[at]!, rightsFor(use), mustBeNamed)) return { reason: 'key', at };
@@ -124,7 +127,7 @@ export class Selector {
   readonly allowsDatabase = (db: number): boolean => this.#databases?.includes(db) ?? true;
 
   get readsAllKeys(): boolean {
-    return this.#keys === null || ((this.#keys.get('*') ?? 0) & READ) !== 0;
+    return this.#keyPatterns === null || ((this.#keyPatterns.get('*') ?? 0) & READ) !== 0;
   }
 
   allowsCommand(command: Command): boolean {
@@ -132,15 +135,15 @@ export class Selector {
   }
 
   #allows(command: Command, args: Args): boolean {
-    if (this.#exceptions.has(command) !== this.#allCommands) return true;
+    if (this.#commandExceptions.has(command) !== this.#allCommands) return true;
     if (command.flags.includes('no_auth')) return true;
     return this.#firstArguments.get(command)?.has((args[1] ?? '').toLowerCase()) === true;
   }
 
   /** With `mustBeNamed`, catch-all patterns such as `*` are ignored. */
   #allowsKey(key: string, rights: number, mustBeNamed: boolean): boolean {
-    if (this.#keys === null) return !mustBeNamed;
-    for (const [pattern, given] of this.#keys) {
+    if (this.#keyPatterns === null) return !mustBeNamed;
+    for (const [pattern, given] of this.#keyPatterns) {
       if (mustBeNamed && /^\*+$/.test(pattern)) continue;
       if ((given & rights) === rights && matches(pattern, key)) return true;
     }
@@ -148,7 +151,7 @@ export class Selector {
   }
 
   #channelDenial({ channels }: Command, args: Args): Denial | null {
-    if (this.#channels === null) return null;
+    if (this.#channelPatterns === null) return null;
     const last = channels!.which === 'first' ? 1 : args.length - 1;
     for (let at = 1; at <= last; at++) {
       if (!this.allowsChannel(args[at]!, channels!.arePatterns)) return { reason: 'channel', at };
@@ -158,8 +161,9 @@ export class Selector {
 
   /** A PSUBSCRIBE pattern must equal one of the allowed patterns exactly. */
   allowsChannel(name: string, isPattern: boolean): boolean {
-    if (this.#channels === null || (isPattern && this.#channels.has(name))) return true;
-    return !isPattern && [...this.#channels].some((pattern) => matches(pattern, name));
+    if (this.#channelPatterns === null || (isPattern && this.#channelPatterns.has(name)))
+      return true;
+    return !isPattern && [...this.#channelPatterns].some((pattern) => matches(pattern, name));
   }
 
   // Rules.
@@ -175,65 +179,65 @@ export class Selector {
         return null;
       case '~*':
       case 'allkeys':
-        this.#keys = null;
+        this.#keyPatterns = null;
         return null;
       case 'resetkeys':
-        this.#keys = new Map();
+        this.#keyPatterns = new Map();
         return null;
       case '&*':
       case 'allchannels':
-        this.#channels = null;
+        this.#channelPatterns = null;
         return null;
       case 'resetchannels':
-        this.#channels = new Set();
+        this.#channelPatterns = new Set();
         return null;
     }
     if (level >= EXTENDED_ACL_RULES_LEVEL) {
-      const databases = databaseRule(rule);
+      const databases = parseDatabaseRule(rule);
       if (databases !== undefined) {
         this.#databases = databases;
         return null;
       }
     }
-    if (/^[~%]/.test(rule)) return this.#addKeys(rule);
-    if (rule.startsWith('&')) return this.#addChannels(rule.slice(1));
-    return /^[+-]/.test(rule) ? this.#setCommand(rule, level) : SYNTAX_ERROR;
+    if (/^[~%]/.test(rule)) return this.#addKeyPattern(rule);
+    if (rule.startsWith('&')) return this.#addChannelPattern(rule.slice(1));
+    return /^[+-]/.test(rule) ? this.#applyCommandRule(rule, level) : SYNTAX_ERROR;
   }
 
-  #addKeys(rule: string): string | null {
-    if (this.#keys === null) return AFTER_ALL_KEYS;
+  #addKeyPattern(rule: string): string | null {
+    if (this.#keyPatterns === null) return PATTERN_AFTER_ALLKEYS;
     const [prefix, letters] = /^(?:~|%(r|w|rw|wr)(?:~|$))/i.exec(rule) ?? [];
     if (prefix === undefined) return SYNTAX_ERROR;
     const pattern = rule.slice(prefix.length);
     if (HAS_SPACE.test(pattern)) return SYNTAX_ERROR;
     const given = (letters ?? 'rw').toLowerCase();
     const rights = (given.includes('r') ? READ : 0) | (given.includes('w') ? WRITE : 0);
-    this.#keys.set(pattern, (this.#keys.get(pattern) ?? 0) | rights);
+    this.#keyPatterns.set(pattern, (this.#keyPatterns.get(pattern) ?? 0) | rights);
     return null;
   }
 
-  #addChannels(pattern: string): string | null {
-    if (this.#channels === null) return AFTER_ALL_CHANNELS;
+  #addChannelPattern(pattern: string): string | null {
+    if (this.#channelPatterns === null) return PATTERN_AFTER_ALLCHANNELS;
     if (HAS_SPACE.test(pattern)) return SYNTAX_ERROR;
-    this.#channels.add(pattern);
+    this.#channelPatterns.add(pattern);
     return null;
   }
 
   #setAllCommands(allowed: boolean): void {
     this.#allCommands = allowed;
-    this.#rules.clear();
-    this.#exceptions.clear();
+    this.#commandRules.clear();
+    this.#commandExceptions.clear();
     this.#firstArguments.clear();
   }
 
   /** A rule with a sign, for a command, a subcommand, a category or a first argument. */
-  #setCommand(rule: string, level = Number.POSITIVE_INFINITY): string | null {
+  #applyCommandRule(rule: string, level = Number.POSITIVE_INFINITY): string | null {
     const sign = rule.startsWith('+') ? '+' : '-';
     const subject = rule.slice(1).toLowerCase();
     if (subject.startsWith('@')) {
       const category = CATEGORIES.find((each) => each === subject.slice(1));
-      if (category === undefined) return UNKNOWN;
-      for (const command of this.#catalogue.inCategory(category)) this.#set(command, sign);
+      if (category === undefined) return UNKNOWN_COMMAND;
+      for (const command of this.#catalogue.inCategory(category)) this.#setAllowed(command, sign);
     } else {
       const command = this.#catalogue.get(subject);
       if (
@@ -245,9 +249,9 @@ export class Selector {
         return null;
       }
       if (command === undefined)
-        return sign === '+' ? this.#addFirstArgument(subject, level) : UNKNOWN;
-      if (command.level > level) return UNKNOWN;
-      this.#set(command, sign);
+        return sign === '+' ? this.#addFirstArgument(subject, level) : UNKNOWN_COMMAND;
+      if (command.level > level) return UNKNOWN_COMMAND;
+      this.#setAllowed(command, sign);
     }
     this.#recordRule(subject, sign);
     return null;
@@ -257,11 +261,12 @@ export class Selector {
   #addFirstArgument(subject: string, level: number): string | null {
     const at = subject.lastIndexOf('|');
     const command = at < 0 ? undefined : this.#catalogue.get(subject.slice(0, at));
-    if (command === undefined || command.level > Math.max(level, ACL_LOOKUP_LEVEL)) return UNKNOWN;
+    if (command === undefined || command.level > Math.max(level, ACL_LOOKUP_LEVEL))
+      return UNKNOWN_COMMAND;
     if (command.name.includes('|')) return NESTED_ARGUMENT;
     const argument = subject.slice(at + 1);
     if (argument === '' || HAS_SPACE.test(argument)) return SYNTAX_ERROR;
-    if (this.#catalogue.childrenOf(command).length > 0) return UNKNOWN;
+    if (this.#catalogue.childrenOf(command).length > 0) return UNKNOWN_COMMAND;
     const known = this.#firstArguments.get(command);
     if (known === undefined) this.#firstArguments.set(command, new Set([argument]));
     else known.add(argument);
@@ -269,40 +274,42 @@ export class Selector {
     return null;
   }
 
-  #set(command: Command, sign: '+' | '-'): void {
+  #setAllowed(command: Command, sign: '+' | '-'): void {
     this.#firstArguments.delete(command);
     for (const each of [command, ...this.#catalogue.childrenOf(command)]) {
-      if ((sign === '+') === this.#allCommands) this.#exceptions.delete(each);
-      else this.#exceptions.add(each);
+      if ((sign === '+') === this.#allCommands) this.#commandExceptions.delete(each);
+      else this.#commandExceptions.add(each);
     }
   }
 
   /** Appends a rule and drops the rules that it overrides. */
   #recordRule(subject: string, sign: '+' | '-'): void {
-    this.#rules.delete(subject);
+    this.#commandRules.delete(subject);
     if (!/[@|]/.test(subject)) {
-      for (const other of this.#rules.keys()) {
-        if (other.startsWith(`${subject}|`)) this.#rules.delete(other);
+      for (const other of this.#commandRules.keys()) {
+        if (other.startsWith(`${subject}|`)) this.#commandRules.delete(other);
       }
     }
-    this.#rules.set(subject, sign);
+    this.#commandRules.set(subject, sign);
   }
 
   // Formatting for ACL LIST and ACL GETUSER.
 
   get commandsText(): string {
-    const rules = [...this.#rules].map(([subject, sign]) => sign + subject);
+    const rules = [...this.#commandRules].map(([subject, sign]) => sign + subject);
     return [this.#allCommands ? '+@all' : '-@all', ...rules].join(' ');
   }
 
   get keysText(): string {
-    if (this.#keys === null) return '~*';
-    return [...this.#keys].map(([pattern, rights]) => KEY_PREFIXES[rights] + pattern).join(' ');
+    if (this.#keyPatterns === null) return '~*';
+    return [...this.#keyPatterns]
+      .map(([pattern, rights]) => KEY_PREFIXES[rights] + pattern)
+      .join(' ');
   }
 
   get channelsText(): string {
-    if (this.#channels === null) return '&*';
-    return [...this.#channels].map((pattern) => `&${pattern}`).join(' ');
+    if (this.#channelPatterns === null) return '&*';
+    return [...this.#channelPatterns].map((pattern) => `&${pattern}`).join(' ');
   }
 
   /** Empty for all databases, as in Redis, which has no such rules. */
@@ -312,7 +319,7 @@ export class Selector {
   }
 
   toString(): string {
-    const channels = this.#channels === null ? [] : ['resetchannels'];
+    const channels = this.#channelPatterns === null ? [] : ['resetchannels'];
     const rights = [this.keysText, ...channels, this.channelsText, this.databasesText];
     return [...rights, this.commandsText].filter((text) => text !== '').join(' ');
   }
@@ -324,7 +331,7 @@ function databasesOf(command: Command, args: Args, db: number): readonly number[
 }
 
 /** Parses `alldbs` (null), `resetdbs` or `db=0,1`. Returns undefined for any other rule. */
-function databaseRule(rule: string): readonly number[] | null | undefined {
+function parseDatabaseRule(rule: string): readonly number[] | null | undefined {
   const word = rule.toLowerCase();
   if (word === 'alldbs') return null;
   if (word === 'resetdbs') return [];

@@ -26,40 +26,40 @@ export class UserRules {
   /** True if any password is accepted. */
   noPassword = false;
   /** For display only: RESTORE always validates its payload. */
-  #sanitizes = true;
-  readonly #passwords = new Set<string>();
+  #sanitizesPayload = true;
+  readonly #passwordHashes = new Set<string>();
   /** A rule about passwords was applied to this object. */
   setsPassword = false;
-  #own: Selector;
-  #others: readonly Selector[] = [];
+  #rootSelector: Selector;
+  #extraSelectors: readonly Selector[] = [];
 
   constructor(catalogue: Catalogue, dump?: RulesDump) {
     this.#catalogue = catalogue;
-    this.#own = new Selector(catalogue, dump?.selectors[0]);
+    this.#rootSelector = new Selector(catalogue, dump?.selectors[0]);
     if (dump === undefined) return;
     this.enabled = dump.enabled;
     this.noPassword = dump.noPassword;
-    this.#sanitizes = dump.sanitizes;
-    for (const hash of dump.passwords) this.#passwords.add(hash);
-    this.#others = dump.selectors.slice(1).map((each) => new Selector(catalogue, each));
+    this.#sanitizesPayload = dump.sanitizes;
+    for (const hash of dump.passwords) this.#passwordHashes.add(hash);
+    this.#extraSelectors = dump.selectors.slice(1).map((each) => new Selector(catalogue, each));
   }
 
   dump(): RulesDump {
     return {
       enabled: this.enabled,
       noPassword: this.noPassword,
-      sanitizes: this.#sanitizes,
+      sanitizes: this.#sanitizesPayload,
       passwords: this.passwords,
       selectors: this.selectors.map((each) => each.dump()),
     };
   }
 
   get passwords(): readonly string[] {
-    return [...this.#passwords];
+    return [...this.#passwordHashes];
   }
 
   get selectors(): readonly Selector[] {
-    return [this.#own, ...this.#others];
+    return [this.#rootSelector, ...this.#extraSelectors];
   }
 
   /** Null if unrestricted. With `guardsOwnKeys`, reserved keys need an explicit pattern. */
@@ -83,38 +83,38 @@ export class UserRules {
         return null;
       case 'sanitize-payload':
       case 'skip-sanitize-payload':
-        this.#sanitizes = !/^skip/i.test(rule);
+        this.#sanitizesPayload = !/^skip/i.test(rule);
         return null;
       case 'nopass':
       case 'resetpass':
         this.noPassword = /^n/i.test(rule);
-        this.#passwords.clear();
+        this.#passwordHashes.clear();
         return null;
       case 'clearselectors':
-        this.#others = [];
+        this.#extraSelectors = [];
         return null;
       case 'reset':
         this.#reset();
         return null;
       default:
-        return this.#own.apply(rule, level);
+        return this.#rootSelector.apply(rule, level);
     }
   }
 
   #reset(): void {
     this.enabled = false;
     this.noPassword = false;
-    this.#sanitizes = true;
-    this.#passwords.clear();
-    this.#own = new Selector(this.#catalogue);
-    this.#others = [];
+    this.#sanitizesPayload = true;
+    this.#passwordHashes.clear();
+    this.#rootSelector = new Selector(this.#catalogue);
+    this.#extraSelectors = [];
   }
 
   #setPassword(rule: string): string | null {
     const hash = rule.slice(1);
     if (!/^[0-9a-f]{64}$/.test(hash)) return NOT_A_HASH;
-    if (rule.startsWith('!')) return this.#passwords.delete(hash) ? null : NO_SUCH_PASSWORD;
-    this.#passwords.add(hash);
+    if (rule.startsWith('!')) return this.#passwordHashes.delete(hash) ? null : NO_SUCH_PASSWORD;
+    this.#passwordHashes.add(hash);
     this.noPassword = false;
     return null;
   }
@@ -127,7 +127,7 @@ export class UserRules {
       const problem = selector.apply(word, level);
       if (problem !== null) return problem;
     }
-    this.#others = [...this.#others, selector];
+    this.#extraSelectors = [...this.#extraSelectors, selector];
     return null;
   }
 
@@ -136,15 +136,15 @@ export class UserRules {
     return [
       this.enabled ? 'on' : 'off',
       ...(this.noPassword ? ['nopass'] : []),
-      this.#sanitizes ? 'sanitize-payload' : 'skip-sanitize-payload',
+      this.#sanitizesPayload ? 'sanitize-payload' : 'skip-sanitize-payload',
     ];
   }
 
   /** As ACL LIST shows it. */
   toString(): string {
     const hashes = this.passwords.map((hash) => `#${hash}`);
-    const others = this.#others.map((each) => `(${each})`);
-    return [...this.flags, ...hashes, this.#own, ...others].join(' ');
+    const others = this.#extraSelectors.map((each) => `(${each})`);
+    return [...this.flags, ...hashes, this.#rootSelector, ...others].join(' ');
   }
 }
 
@@ -152,7 +152,7 @@ class RestrictedPermissions implements Permissions {
   readonly userName: string;
   readonly #selectors: readonly Selector[];
   readonly #catalogue: Catalogue;
-  readonly #guardsOwnKeys: boolean;
+  readonly #guardsReservedKeys: boolean;
 
   constructor(
     userName: string,
@@ -163,14 +163,14 @@ class RestrictedPermissions implements Permissions {
     this.userName = userName;
     this.#selectors = selectors;
     this.#catalogue = catalogue;
-    this.#guardsOwnKeys = guardsOwnKeys;
+    this.#guardsReservedKeys = guardsOwnKeys;
   }
 
   /** Like Redis, reports the most specific denial among the selectors. */
   denial(command: Command, args: readonly string[], db = 0): Denial | null {
     let found: Denial | null = null;
     for (const selector of this.#selectors) {
-      const denial = selector.denial(command, args, this.#guardsOwnKeys, db);
+      const denial = selector.denial(command, args, this.#guardsReservedKeys, db);
       if (denial === null) return null;
       if (found === null || isMoreSpecific(denial, found)) found = denial;
     }
@@ -189,18 +189,19 @@ class RestrictedPermissions implements Permissions {
     const command = this.#catalogue.find(args);
     if (command === null) return false;
     return this.#selectors.some(
-      (each) => each.readsAllKeys && each.denial(command, args, this.#guardsOwnKeys, db) === null,
+      (each) =>
+        each.readsAllKeys && each.denial(command, args, this.#guardsReservedKeys, db) === null,
     );
   }
 
   hides(key: string): boolean {
-    return this.#guardsOwnKeys && isReservedKey(key);
+    return this.#guardsReservedKeys && isReservedKey(key);
   }
 }
 
-const ORDER: readonly Denial['reason'][] = ['command', 'database', 'key', 'channel'];
+const DENIAL_PRECEDENCE: readonly Denial['reason'][] = ['command', 'database', 'key', 'channel'];
 
 function isMoreSpecific(a: Denial, b: Denial): boolean {
-  const difference = ORDER.indexOf(a.reason) - ORDER.indexOf(b.reason);
+  const difference = DENIAL_PRECEDENCE.indexOf(a.reason) - DENIAL_PRECEDENCE.indexOf(b.reason);
   return difference > 0 || (difference === 0 && a.at > b.at);
 }

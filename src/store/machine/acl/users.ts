@@ -14,16 +14,16 @@ import { EndedLogins, type EndedLoginsDump } from './revoked-logins.js';
 import { HAS_SPACE } from './selector.js';
 import { type RulesDump, UserRules } from './user-rules.js';
 
-const DEFAULT = 0;
+const DEFAULT_USER_NUMBER = 0;
 /** The user number of internal writes, which no ACL rule can restrict. */
 export const NODE = 1;
-const FIRST_NUMBER = 2;
+const FIRST_USER_NUMBER = 2;
 
 /** Bounds the cost of checking a command and of changing a user. */
 const RULES_BYTES_MAX = 16 * 1024;
 /** Limits the rules of all users together, because a snapshot stores them as one value. */
-const ALL_BYTES_MAX = 16 * 1024 * 1024;
-/** Each user has at least one selector, which takes kilobytes of memory however short its text is. */
+const TOTAL_BYTES_MAX = 16 * 1024 * 1024;
+/** Each user has at least one selector, and even a short one takes kilobytes of memory. */
 const SELECTORS_MAX = 10_000;
 
 /** As the first rule, skips the SETUSER if a password was ever set. Redis ignores empty rules. */
@@ -33,15 +33,15 @@ export const UNLESS_PASSWORD_SET = '';
  * A name for ACL DELUSER that ends a login: `login`, then the number of the user, the id and the
  * expiry. No user has a name with spaces, so redis-server, which can load the log, ignores it.
  */
-const ENDED_LOGIN = /^login (\d+) (\S{1,64}) (\d{1,15})$/;
+const LOGOUT_PATTERN = /^login (\d+) (\S{1,64}) (\d{1,15})$/;
 
 const BAD_NAME = new ErrorReply("ERR Usernames can't contain spaces or null characters");
-const NOT_DEFAULT = new ErrorReply("ERR The 'default' user cannot be removed");
+const CANNOT_REMOVE_DEFAULT = new ErrorReply("ERR The 'default' user cannot be removed");
 const TOO_LONG = new ErrorReply(
   `ERR the rules of one user have at most ${RULES_BYTES_MAX} bytes, and those of all users ` +
-    `${ALL_BYTES_MAX}`,
+    `${TOTAL_BYTES_MAX}`,
 );
-const TOO_MANY = new ErrorReply(
+const TOO_MANY_USERS = new ErrorReply(
   `ERR a cluster holds at most ${SELECTORS_MAX} users and selectors; use ACL DELUSER to make room`,
 );
 
@@ -119,21 +119,21 @@ export class Users implements UsersHost {
   /** The unrestricted internal user. Its name, as in Redis, has no space to break CLIENT LIST. */
   readonly node: User;
   /** Stands in for a deleted user whose writes are still in the log. */
-  readonly #nobody: User;
-  #next = FIRST_NUMBER;
-  #bytes = 0;
-  #selectors = 0;
+  readonly #deletedUser: User;
+  #next = FIRST_USER_NUMBER;
+  #rulesBytes = 0;
+  #selectorCount = 0;
   /** The feature level of the cluster. */
   level = BASE_LEVEL;
 
   constructor(catalogue: Catalogue) {
     this.#catalogue = catalogue;
-    this.#nobody = new User(NODE, '', new UserRules(catalogue), 0);
-    this.#nobody.remove();
+    this.#deletedUser = new User(NODE, '', new UserRules(catalogue), 0);
+    this.#deletedUser.remove();
     const rules = new UserRules(catalogue);
     for (const rule of ['on', 'nopass', '~*', '&*', '+@all']) rules.apply(rule, this.level);
     this.node = new User(NODE, '(superuser)', rules, 0);
-    this.#add(new User(DEFAULT, 'default', rules, 0));
+    this.#add(new User(DEFAULT_USER_NUMBER, 'default', rules, 0));
   }
 
   /** Calls `run` after each change or snapshot load. It must not change the state. */
@@ -142,7 +142,7 @@ export class Users implements UsersHost {
   }
 
   get default(): User {
-    return this.#byNumber.get(DEFAULT)!;
+    return this.#byNumber.get(DEFAULT_USER_NUMBER)!;
   }
 
   find(name: string): User | undefined {
@@ -151,7 +151,7 @@ export class Users implements UsersHost {
 
   /** The user who sent a run of writes; null for internal writes. */
   authorOf({ user }: WriteRun): User | null {
-    return user === NODE ? null : (this.#byNumber.get(user) ?? this.#nobody);
+    return user === NODE ? null : (this.#byNumber.get(user) ?? this.#deletedUser);
   }
 
   /** Sorted by name. */
@@ -166,26 +166,27 @@ export class Users implements UsersHost {
     if (args[0] === UNLESS_PASSWORD_SET && user !== undefined && user.passwordSince > 0) return OK;
     if (args.reduce((sum, rule) => sum + rule.length, 0) > RULES_BYTES_MAX) return TOO_LONG;
     const rules = new UserRules(this.#catalogue, user?.rules.dump());
-    const problem = this.#apply(rules, args);
+    const problem = this.#applyRules(rules, args);
     if (problem !== null) return new ErrorReply(`ERR ${problem}`);
     const { length } = String(rules);
-    const others = this.#bytes - (user?.bytes ?? 0);
-    if (length > RULES_BYTES_MAX || others + name.length + length > ALL_BYTES_MAX) return TOO_LONG;
+    const others = this.#rulesBytes - (user?.bytes ?? 0);
+    if (length > RULES_BYTES_MAX || others + name.length + length > TOTAL_BYTES_MAX)
+      return TOO_LONG;
     const added = rules.selectors.length - (user?.rules.selectors.length ?? 0);
-    const exceedsLimit = added > 0 && this.#selectors + added > SELECTORS_MAX;
-    if (exceedsLimit && this.level >= BOUNDED_STATE_LEVEL) return TOO_MANY;
-    this.#replace(user ?? this.#create(name), rules, now);
-    this.#changed();
+    const exceedsLimit = added > 0 && this.#selectorCount + added > SELECTORS_MAX;
+    if (exceedsLimit && this.level >= BOUNDED_STATE_LEVEL) return TOO_MANY_USERS;
+    this.#replaceRules(user ?? this.#create(name), rules, now);
+    this.#notifyListeners();
     return OK;
   }
 
   /** Checks the user limit before a proposal, because `set` has none below BOUNDED_STATE_LEVEL. */
   refusalToCreate(name: string): ErrorReply | null {
-    return this.#selectors >= SELECTORS_MAX && !this.#byName.has(name) ? TOO_MANY : null;
+    return this.#selectorCount >= SELECTORS_MAX && !this.#byName.has(name) ? TOO_MANY_USERS : null;
   }
 
-  #apply(rules: UserRules, args: readonly string[]): string | null {
-    const joined = joinBrackets(args);
+  #applyRules(rules: UserRules, args: readonly string[]): string | null {
+    const joined = joinSelectors(args);
     if (typeof joined === 'string') return joined;
     for (const rule of joined) {
       const problem = rules.apply(rule, this.level);
@@ -200,19 +201,19 @@ export class Users implements UsersHost {
     return user;
   }
 
-  #replace(user: User, rules: UserRules, now: number): void {
+  #replaceRules(user: User, rules: UserRules, now: number): void {
     if (rules.setsPassword) user.passwordSince = now;
-    this.#count(user, -1);
+    this.#adjustTotals(user, -1);
     user.setRules(rules);
-    this.#count(user, 1);
+    this.#adjustTotals(user, 1);
   }
 
   /** ACL DELUSER: the number of users deleted. `now`: replicated time, ms. */
   delete(names: readonly string[], now: number): Reply {
-    const [, number, id = '', expires] = ENDED_LOGIN.exec(names[0] ?? '') ?? [];
+    const [, number, id = '', expires] = LOGOUT_PATTERN.exec(names[0] ?? '') ?? [];
     const leaving = this.#byNumber.get(Number(number));
     leaving?.endedLogins.add(id, Number(expires), now);
-    if (names.includes(this.default.name)) return NOT_DEFAULT;
+    if (names.includes(this.default.name)) return CANNOT_REMOVE_DEFAULT;
     let deleted = 0;
     for (const name of names) {
       const user = this.#byName.get(name);
@@ -220,7 +221,7 @@ export class Users implements UsersHost {
       this.#remove(user);
       deleted++;
     }
-    if (deleted > 0 || leaving !== undefined) this.#changed();
+    if (deleted > 0 || leaving !== undefined) this.#notifyListeners();
     return deleted;
   }
 
@@ -239,8 +240,8 @@ export class Users implements UsersHost {
     const before = new Map(this.#byNumber);
     this.#byNumber.clear();
     this.#byName.clear();
-    this.#bytes = 0;
-    this.#selectors = 0;
+    this.#rulesBytes = 0;
+    this.#selectorCount = 0;
     this.#next = next;
     for (const { number, name, passwordSince, rules: dump, endedLogins } of users) {
       const rules = new UserRules(this.#catalogue, dump);
@@ -254,34 +255,34 @@ export class Users implements UsersHost {
     for (const user of before.values()) {
       if (this.#byNumber.get(user.number) !== user) user.remove();
     }
-    this.#changed();
+    this.#notifyListeners();
   }
 
   #add(user: User): void {
     this.#byNumber.set(user.number, user);
     this.#byName.set(user.name, user);
-    this.#count(user, 1);
+    this.#adjustTotals(user, 1);
   }
 
   #remove(user: User): void {
     this.#byNumber.delete(user.number);
     this.#byName.delete(user.name);
-    this.#count(user, -1);
+    this.#adjustTotals(user, -1);
     user.remove();
   }
 
-  #count(user: User, sign: 1 | -1): void {
-    this.#bytes += sign * user.bytes;
-    this.#selectors += sign * user.rules.selectors.length;
+  #adjustTotals(user: User, sign: 1 | -1): void {
+    this.#rulesBytes += sign * user.bytes;
+    this.#selectorCount += sign * user.rules.selectors.length;
   }
 
-  #changed(): void {
+  #notifyListeners(): void {
     for (const listener of this.#listeners) listener();
   }
 }
 
 /** Joins selectors that span several arguments. Returns an error message if one is unclosed. */
-function joinBrackets(args: readonly string[]): readonly string[] | string {
+function joinSelectors(args: readonly string[]): readonly string[] | string {
   const joined: string[] = [];
   let open: string[] = [];
   for (const arg of args) {

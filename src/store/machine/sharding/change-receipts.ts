@@ -18,7 +18,7 @@ export interface ChangeReceipt {
   readonly outcome: ChangeOutcome;
 }
 
-/** Receipts are part of one value in a snapshot. */
+/** Bounded because a snapshot stores all receipts in a single JSON value. */
 const RECEIPTS_MAX = 50_000;
 
 export class ChangeReceipts {

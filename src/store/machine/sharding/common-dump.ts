@@ -20,7 +20,7 @@ export type CommonDump = readonly [
 
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 
-function or(absent: null | undefined, check: Check<unknown>): Check<unknown> {
+function optional(absent: null | undefined, check: Check<unknown>): Check<unknown> {
   return (value) => value === absent || check(value);
 }
 
@@ -31,9 +31,9 @@ function tupleOf(...checks: readonly Check<unknown>[]): Check<unknown> {
 const isSelector = objectOf({
   allCommands: isBoolean,
   commands: listOf(isText),
-  keys: or(null, listOf(tupleOf(isText, isCount))),
-  channels: or(null, listOf(isText)),
-  databases: or(undefined, listOf(isCount)),
+  keys: optional(null, listOf(tupleOf(isText, isCount))),
+  channels: optional(null, listOf(isText)),
+  databases: optional(undefined, listOf(isCount)),
 });
 
 const isUser = objectOf({
@@ -47,16 +47,16 @@ const isUser = objectOf({
     passwords: listOf(isText),
     selectors: listOf(isSelector),
   }),
-  endedLogins: or(
+  endedLogins: optional(
     undefined,
     objectOf({ generation: isCount, expiries: listOf(tupleOf(isText, isCount)) }),
   ),
 });
 
-const hasShape = tupleOf(
-  or(null, listOf(tupleOf(isText, isText))),
-  or(null, objectOf({ next: isCount, users: listOf(isUser) })),
-  or(null, listOf(isText)),
+const isCommonDump = tupleOf(
+  optional(null, listOf(tupleOf(isText, isText))),
+  optional(null, objectOf({ next: isCount, users: listOf(isUser) })),
+  optional(null, listOf(isText)),
 );
 
 /** A shard of a later version may have settings that are unknown here. */
@@ -64,7 +64,7 @@ function isValidSetting([name, text]: NamedText): boolean {
   return !(clusterSettings.has(name) && readClusterSetting(name, text) instanceof InvalidValue);
 }
 
-function areConsistent({ next, users }: UsersDump): boolean {
+function areUsersConsistent({ next, users }: UsersDump): boolean {
   return (
     users.some(({ number, name }) => number === 0 && name === 'default') &&
     users.every(({ number }) => number < next) &&
@@ -81,9 +81,9 @@ export function parseCommonDump(text: string): CommonDump | null {
   } catch {
     return null;
   }
-  if (!hasShape(value)) return null;
+  if (!isCommonDump(value)) return null;
   const [settings, users] = value as CommonDump;
   const isValid =
-    (settings ?? []).every(isValidSetting) && (users === null || areConsistent(users));
+    (settings ?? []).every(isValidSetting) && (users === null || areUsersConsistent(users));
   return isValid ? (value as CommonDump) : null;
 }

@@ -24,7 +24,7 @@ const TOO_LARGE = new ErrorReply(`ERR shards can share at most ${SECTION_MB_MAX}
 const OUT_OF_ORDER = new ErrorReply('GONE another transfer has begun');
 const WRONG_OWNER = new ErrorReply('GONE the owner of slot 0 has changed');
 
-interface Transfer {
+interface PartialTransfer {
   /** Identifies the content, so that several shards can send the same chunks. */
   readonly digest: string;
   readonly text: string;
@@ -32,7 +32,7 @@ interface Transfer {
 
 export interface CommonProgress {
   readonly versions: SectionVersions;
-  readonly transfers: readonly (readonly [Section, Transfer])[];
+  readonly transfers: readonly (readonly [Section, PartialTransfer])[];
   readonly receipts?: readonly ChangeReceipt[];
 }
 
@@ -40,7 +40,7 @@ export class CommonState {
   /** For each section, the owner's `version` at the time that the section was copied. */
   versions: SectionVersions = { users: 1, functions: 1 };
   readonly receipts = new ChangeReceipts();
-  #transfers = new Map<Section, Transfer>();
+  #transfers = new Map<Section, PartialTransfer>();
   readonly #settings: ClusterSettings;
   readonly #users: Users;
   /** Null without a Lua interpreter. */
@@ -85,7 +85,7 @@ export class CommonState {
     const dump = parseCommonDump(text);
     const problem = dump === null ? MALFORMED : this.#load(dump, outdated);
     if (problem !== null) return problem;
-    for (const section of outdated) this.#reach(section, version);
+    for (const section of outdated) this.#markUpToDate(section, version);
     return OK;
   }
 
@@ -104,7 +104,7 @@ export class CommonState {
     return null;
   }
 
-  #reach(section: Section, version: number): void {
+  #markUpToDate(section: Section, version: number): void {
     this.versions = { ...this.versions, [section]: version };
     this.#transfers.delete(section);
   }
@@ -120,7 +120,7 @@ export class CommonState {
         return this.#addChunk(step, version, args);
       case 'same-functions':
         if (args[0] !== this.functionsDigest) return OUT_OF_ORDER;
-        if (version > this.versions.functions) this.#reach('functions', version);
+        if (version > this.versions.functions) this.#markUpToDate('functions', version);
         return OK;
       case 'overtake':
         this.version = Math.max(this.version, version) + 1;

@@ -32,9 +32,9 @@ export interface ForwardedChange {
 
 /** Promises that this shard has not applied the change and never will. */
 export const OWNER_CHANGED = new ErrorReply('GONE the owner of slot 0 has changed');
-const FROZEN = new ErrorReply('TRYAGAIN slot 0 is migrating');
+const SLOT_FROZEN = new ErrorReply('TRYAGAIN slot 0 is migrating');
 const EXPIRED = new ErrorReply('TRYAGAIN the change arrived too late');
-const TOO_MANY = new ErrorReply('TRYAGAIN too many recent changes');
+const TOO_MANY_CHANGES = new ErrorReply('TRYAGAIN too many recent changes');
 const MALFORMED = refusal('malformed message between shards');
 const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
 
@@ -66,7 +66,7 @@ export function replyOf({ reply, isError }: ChangeOutcome): Reply {
   return isError ? new ErrorReply(String(reply)) : (reply ?? OK);
 }
 
-interface MachineParts {
+interface Dependencies {
   readonly slots: SlotState;
   readonly users: Users;
   readonly functions: FunctionLibraries | null;
@@ -76,14 +76,14 @@ interface MachineParts {
 }
 
 export class ForwardedChanges {
-  readonly #parts: MachineParts;
+  readonly #deps: Dependencies;
 
-  constructor(parts: MachineParts) {
-    this.#parts = parts;
+  constructor(parts: Dependencies) {
+    this.#deps = parts;
   }
 
   apply(words: Args, now: number): Reply {
-    const { slots, catalogue } = this.#parts;
+    const { slots, catalogue } = this.#deps;
     const { receipts } = slots.common;
     const change = decodeChange(words, catalogue);
     if (change === null) return MALFORMED;
@@ -94,34 +94,34 @@ export class ForwardedChanges {
     const known = receipts.withId(id);
     if (known !== undefined) return JSON.stringify(known.outcome);
     if (!slots.owns(COMMON_SLOT) || slots.map.epochOf(COMMON_SLOT) !== epoch) return OWNER_CHANGED;
-    if (slots.isFrozen(COMMON_SLOT)) return FROZEN;
-    if (receipts.isFull) return TOO_MANY;
-    const answer = this.#denial(change) ?? this.#replyToRepeat(commands);
-    const outcome = outcomeOf(answer ?? this.#run(commands), slots.common.version);
+    if (slots.isFrozen(COMMON_SLOT)) return SLOT_FROZEN;
+    if (receipts.isFull) return TOO_MANY_CHANGES;
+    const answer = this.#permissionError(change) ?? this.#replyToRepeat(commands);
+    const outcome = outcomeOf(answer ?? this.#runCommands(commands), slots.common.version);
     const fingerprint = answer === null && !outcome.isError ? this.#fingerprint(commands) : '';
     receipts.add({ id, expiresAt, fingerprint, outcome });
     return JSON.stringify(outcome);
   }
 
   /** The sender has checked the user too, but its copy of the users may be out of date. */
-  #denial({ user: { number, name }, db, commands }: ForwardedChange): ErrorReply | null {
+  #permissionError({ user: { number, name }, db, commands }: ForwardedChange): ErrorReply | null {
     if (number === NODE) return null;
-    const user = this.#parts.users.find(name);
+    const user = this.#deps.users.find(name);
     if (user?.number !== number) return NO_USER;
     const { permissions } = user;
     if (permissions === null) return null;
     for (const args of commands) {
-      const row = this.#parts.catalogue.find(args)!;
+      const row = this.#deps.catalogue.find(args)!;
       const denial = permissions.denial(row, args, db);
       if (denial !== null) return noPermission(permissions, row, denial);
     }
     return null;
   }
 
-  #run(commands: readonly Args[]): Reply {
+  #runCommands(commands: readonly Args[]): Reply {
     let reply: Reply = OK;
     for (const args of commands) {
-      reply = this.#parts.run(args);
+      reply = this.#deps.run(args);
       if (reply instanceof ErrorReply) break;
     }
     return reply;
@@ -129,9 +129,9 @@ export class ForwardedChanges {
 
   /** Null unless the same change is already in effect. */
   #replyToRepeat(commands: readonly Args[]): Reply {
-    const { slots, functions } = this.#parts;
+    const { slots, functions } = this.#deps;
     const [, , payload = '', ...options] = commands[0]!;
-    const name = this.#soleCommand(commands);
+    const name = this.#singleCommandName(commands);
     if (name === 'function|load') {
       return options.length === 0 ? (functions?.nameOfCode(payload) ?? null) : null;
     }
@@ -144,8 +144,8 @@ export class ForwardedChanges {
 
   /** A digest of a command and of the present state of its target; empty if it is idempotent. */
   #fingerprint(commands: readonly Args[]): string {
-    const { users, functions } = this.#parts;
-    const name = this.#soleCommand(commands);
+    const { users, functions } = this.#deps;
+    const name = this.#singleCommandName(commands);
     const args = commands[0]!.slice(2);
     const digest = (state: unknown): string => sha1Hex(JSON.stringify([name, args, state]));
     switch (name) {
@@ -160,8 +160,8 @@ export class ForwardedChanges {
     }
   }
 
-  #soleCommand(commands: readonly Args[]): string {
-    return commands.length === 1 ? this.#parts.catalogue.find(commands[0]!)!.name : '';
+  #singleCommandName(commands: readonly Args[]): string {
+    return commands.length === 1 ? this.#deps.catalogue.find(commands[0]!)!.name : '';
   }
 }
 

@@ -9,7 +9,7 @@ import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
 import { MORE } from './slot-arguments.js';
 import { type Arriving, GONE, refusal, type SlotState } from './slot-state.js';
 
-const UNKNOWN_FATE =
+const OUTCOME_UNKNOWN =
   'only the other group knows whether the slots belong here by now: start it, or claim them if ' +
   'it has ended for good (GROUPS CLAIM)';
 export const UNCLAIMED = refusal('the target was restored and has not claimed its slots yet');
@@ -156,6 +156,6 @@ export function dropArrival(state: SlotState, number: number, shard: string): Re
 
 /** Cancels an incoming migration for an operator, unless the source may have committed it. */
 export function abandonArrival(state: SlotState, number: number, shard: string): Reply {
-  if (findArrival(state, number, shard)?.complete === true) return refusal(UNKNOWN_FATE);
+  if (findArrival(state, number, shard)?.complete === true) return refusal(OUTCOME_UNKNOWN);
   return dropArrival(state, number, shard);
 }

@@ -20,19 +20,19 @@ const PINS_MAX = 1000;
 const MALFORMED = refusal('malformed message between shards');
 const UNSHARDED = refusal('the cluster is not sharded');
 const NO_SUCH_SHARD = refusal('there is no such shard');
-const STALE = new ErrorReply('GONE the rebalancing plan is out of date');
+const STALE_PLAN = new ErrorReply('GONE the rebalancing plan is out of date');
 const NOT_THE_OWNER = new ErrorReply('TRYAGAIN Slot 0 is migrating. The command was not executed');
 
-type Edit = Partial<RebalancePolicy> | ErrorReply;
+type PolicyEdit = Partial<RebalancePolicy> | ErrorReply;
 
-const isFlag = (value: unknown): boolean => typeof value === 'boolean';
+const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const isSlot = (value: unknown): boolean => isCount(value) && Number(value) < SLOTS;
 const isPolicy = jsonOf(
   objectOf({
     version: isCount,
-    auto: isFlag,
-    running: isFlag,
-    paused: isFlag,
+    auto: isBoolean,
+    running: isBoolean,
+    paused: isBoolean,
     known: listOf(isText),
     draining: listOf(isText),
     pinned: listOf(isSlot),
@@ -63,7 +63,7 @@ export function markRemoved(state: SlotState, shard: string): void {
   if (policy.version === 0) return;
   const edit = {
     known: without(policy.known, shard),
-    draining: marking(policy, shard),
+    draining: drainingListWith(policy, shard),
     ...withoutPlacements(policy, shard),
   };
   if (ownsPolicy(state)) editPolicy(state, edit);
@@ -88,7 +88,7 @@ function replacePolicy(state: SlotState, policy: RebalancePolicy): void {
   if (state.leaving?.planned === true) state.leaving = null;
 }
 
-function operatorEdit(state: SlotState, step: string | undefined, args: Args): Edit {
+function operatorEdit(state: SlotState, step: string | undefined, args: Args): PolicyEdit {
   const { policy } = state.rebalance;
   const [subject = '', shard = ''] = args;
   const known = state.shardIds;
@@ -123,25 +123,25 @@ function operatorEdit(state: SlotState, step: string | undefined, args: Args): E
 }
 
 /** Marks a shard for removal and starts a rebalance. `known`: all shards. */
-export function drainEdit(policy: RebalancePolicy, known: Args, shard: string): Edit {
+export function drainEdit(policy: RebalancePolicy, known: Args, shard: string): PolicyEdit {
   const edit = markEdit(policy, known, shard);
   return edit instanceof ErrorReply ? edit : { running: true, known, ...edit };
 }
 
-function markEdit(policy: RebalancePolicy, known: Args, shard: string): Edit {
+function markEdit(policy: RebalancePolicy, known: Args, shard: string): PolicyEdit {
   if (!known.includes(shard)) return NO_SUCH_SHARD;
-  const draining = marking(policy, shard);
+  const draining = drainingListWith(policy, shard);
   if (known.every((id) => draining.includes(id))) {
     return refusal('no other shard could take its slots');
   }
   return { draining, ...withoutPlacements(policy, shard) };
 }
 
-function marking({ draining }: RebalancePolicy, shard: string): Args {
+function drainingListWith({ draining }: RebalancePolicy, shard: string): Args {
   return draining.includes(shard) ? draining : [...draining, shard];
 }
 
-function pinEdit(policy: RebalancePolicy, slot: number, shard: string): Edit {
+function pinEdit(policy: RebalancePolicy, slot: number, shard: string): PolicyEdit {
   if (!isSlot(slot)) return MALFORMED;
   if (policy.draining.includes(shard)) return refusal('the shard is marked for removal');
   const pinned = [...without(policy.pinned, slot), slot].sort((a, b) => a - b);
@@ -161,9 +161,9 @@ function withoutPlacements(policy: RebalancePolicy, at: string | null): Partial<
 }
 
 /** Records what the rebalancer observed under the policy of `version`. */
-function progressEdit(state: SlotState, [version, event, slots = '']: Args): Edit {
+function progressEdit(state: SlotState, [version, event, slots = '']: Args): PolicyEdit {
   const { policy } = state.rebalance;
-  if (Number(version) !== policy.version) return STALE;
+  if (Number(version) !== policy.version) return STALE_PLAN;
   if (event === 'started') return { running: true, known: state.shardIds };
   if (event === 'finished') return { running: false };
   if (event !== 'placed') return MALFORMED;
@@ -182,8 +182,8 @@ function adoptPolicy(state: SlotState, [text = '']: Args): Reply {
 function startPlannedMigration(state: SlotState, args: Args): Reply {
   const [version, lastAttempt, target = '', slots = ''] = args;
   if (parseSlots(slots) === null) return MALFORMED;
-  if (Number(version) !== state.rebalance.policy.version) return STALE;
-  if (Number(lastAttempt) !== state.lastAttempt) return STALE;
+  if (Number(version) !== state.rebalance.policy.version) return STALE_PLAN;
+  if (Number(lastAttempt) !== state.lastAttempt) return STALE_PLAN;
   const reply = startMigration(state, target, slots);
   if (!(reply instanceof ErrorReply)) state.leaving = { ...state.leaving!, planned: true };
   return reply;

@@ -105,12 +105,12 @@ export function leaveCluster(state: SlotState, joinId: string | undefined, level
   if (own === 0 && state.keyspace.size > 0) return refusal('old keys are still being deleted');
   if (own > 0 && map.shards.size > 0) return refusal('there are other groups: remove them first');
   state.rebalance.keepOnlyAuto();
-  state.load(own === 0 && level >= SHARD_REMOVAL_LEVEL ? afterRemoval(state.dump()!) : null);
+  state.load(own === 0 && level >= SHARD_REMOVAL_LEVEL ? removedShardState(state.dump()!) : null);
   return OK;
 }
 
 /** A removed shard keeps the slot map, but no secret that grants access. */
-function afterRemoval({ self, groups, owned, moves }: SlotsDump): SlotsDump {
+function removedShardState({ self, groups, owned, moves }: SlotsDump): SlotsDump {
   return {
     isRemoved: true,
     self,
@@ -191,7 +191,7 @@ export function learnOwners(state: SlotState, owned: readonly Owned[]): Reply {
   }
   state.lost = unserved;
   if (lost.length > 0) loseSlots(state, lost);
-  forgetOverruled(state);
+  dropSupersededHandovers(state);
   return OK;
 }
 
@@ -202,7 +202,7 @@ function loseSlots(state: SlotState, slots: readonly number[]): void {
 }
 
 /** Drops undelivered decisions whose slots have changed owner again. The target may be lost. */
-function forgetOverruled(state: SlotState): void {
+function dropSupersededHandovers(state: SlotState): void {
   const isOpen = ({ slots, epoch }: Handover): boolean =>
     [...slots].some((slot) => state.map!.epochOf(slot) <= epoch);
   state.given = state.given.filter(isOpen);
@@ -239,7 +239,7 @@ export function recordClaim(
   state.self = self;
   state.lost = new Set([...state.lost].filter((slot) => !slots.has(slot)));
   for (const slot of slots) map.set(slot, self, epoch);
-  forgetOverruled(state);
+  dropSupersededHandovers(state);
   return OK;
 }
 

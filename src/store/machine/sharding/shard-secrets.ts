@@ -13,7 +13,7 @@ const SECRETS_MAX = 256;
 
 const MALFORMED = new ErrorReply('ERR malformed change of the shard secret');
 const SUPERSEDED = new ErrorReply('GONE a newer shard secret exists');
-const TOO_MANY = new ErrorReply(
+const TOO_MANY_ROTATIONS = new ErrorReply(
   'ERR too many unfinished rotations: start or remove the shards that do not answer',
 );
 
@@ -34,11 +34,11 @@ export class ShardSecrets {
   acceptsFounding = true;
   /** Oldest first. There are several during a rotation. */
   valid: readonly SealedSecret[] = [];
-  #recipients = new Map<string, string>();
+  #memberKeys = new Map<string, string>();
 
   /** Public keys by member id. */
   get recipients(): ReadonlyMap<string, string> {
-    return this.#recipients;
+    return this.#memberKeys;
   }
 
   get generation(): number {
@@ -61,7 +61,7 @@ export class ShardSecrets {
       case 'recipient':
         return this.#setRecipient(args);
       case 'add':
-        return this.#add(args);
+        return this.#addSecret(args);
       case 'retire-before':
         return this.#retireBefore(args[0]);
       case 'retire-founding':
@@ -75,21 +75,21 @@ export class ShardSecrets {
   /** Without a public key, the member is removed. */
   #setRecipient([member, publicKey]: readonly string[]): Reply {
     if (member === undefined) return MALFORMED;
-    if (publicKey === undefined) this.#recipients.delete(member);
-    else if (isHex256(publicKey)) this.#recipients.set(member, publicKey);
+    if (publicKey === undefined) this.#memberKeys.delete(member);
+    else if (isHex256(publicKey)) this.#memberKeys.set(member, publicKey);
     else return MALFORMED;
     this.#dropOrphanedCopies();
     return OK;
   }
 
   /** Adds a secret, or more copies of one. `pairs` alternates public keys and sealed copies. */
-  #add([numeral = '', id = '', ...pairs]: readonly string[]): Reply {
+  #addSecret([numeral = '', id = '', ...pairs]: readonly string[]): Reply {
     if (!/^[1-9]\d{0,14}$/.test(numeral) || !isHex256(id) || pairs.length % 2 > 0) return MALFORMED;
     const generation = Number(numeral);
     if (!this.valid.some((secret) => secret.id === id)) {
       const isTieLost = generation === this.generation && id < this.valid.at(-1)!.id;
       if (generation < this.generation || isTieLost) return SUPERSEDED;
-      if (this.valid.length >= SECRETS_MAX) return TOO_MANY;
+      if (this.valid.length >= SECRETS_MAX) return TOO_MANY_ROTATIONS;
       this.valid = [...this.valid, { generation, id, copies: [] }];
     }
     this.valid = this.valid.map((secret) => {
@@ -111,7 +111,7 @@ export class ShardSecrets {
   }
 
   #dropOrphanedCopies(): void {
-    const keys = new Set(this.#recipients.values());
+    const keys = new Set(this.#memberKeys.values());
     this.valid = this.valid.map((secret) => ({
       ...secret,
       copies: secret.copies.filter(([publicKey]) => keys.has(publicKey)),
@@ -121,14 +121,14 @@ export class ShardSecrets {
   /** Empty in the initial state, so that snapshots and digests match those of 0.3.0. */
   dump(): { readonly secrets?: ShardSecretsDump } {
     const { acceptsFounding, valid } = this;
-    if (acceptsFounding && valid.length === 0 && this.#recipients.size === 0) return {};
-    return { secrets: { acceptsFounding, recipients: [...this.#recipients], valid } };
+    if (acceptsFounding && valid.length === 0 && this.#memberKeys.size === 0) return {};
+    return { secrets: { acceptsFounding, recipients: [...this.#memberKeys], valid } };
   }
 
   load(dump: ShardSecretsDump | undefined): void {
     this.acceptsFounding = dump?.acceptsFounding ?? true;
     this.valid = dump?.valid ?? [];
-    this.#recipients = new Map(dump?.recipients);
+    this.#memberKeys = new Map(dump?.recipients);
   }
 }
 

@@ -42,7 +42,7 @@ export function jsonOf(check: Check<unknown>): Check<string> {
 }
 
 /** Ranges must ascend without overlap, which also bounds the work of applying them. */
-function isOwnership(value: unknown): boolean {
+function isOwnedRangeList(value: unknown): boolean {
   let previous = -1;
   return listOf((range) => {
     if (!Array.isArray(range)) return false;
@@ -59,7 +59,7 @@ export const isShard = objectOf({ id: isName, members: listOf(isMember) });
 const isInvitation = objectOf({
   self: isName,
   secret: isName,
-  owned: isOwnership,
+  owned: isOwnedRangeList,
   groups: (value) => Array.isArray(value) && value.length > 0 && value.every(isShard),
 });
 
@@ -78,7 +78,7 @@ function isPiece(args: Args): boolean {
   return isPieceHead(args);
 }
 
-const CHECKS = {
+const ARGUMENT_CHECKS = {
   found: startsWith(isName, isName),
   join: startsWith(jsonOf(isInvitation)),
   leave: startsWith(),
@@ -89,7 +89,7 @@ const CHECKS = {
   lost: startsWith(isName, (text) => text === '' || isSlotList(text)),
   rejoin: startsWith(jsonOf(isInvitation), isName),
   condition: startsWith(isText),
-  learn: startsWith(jsonOf(isOwnership)),
+  learn: startsWith(jsonOf(isOwnedRangeList)),
   move: startsWith(isName, isSlotList),
   renew: startsWith(isNumeral),
   freeze: startsWith(isNumeral),
@@ -112,10 +112,10 @@ const CHECKS = {
   publish: startsWith(isText, isText),
 };
 
-export const SLOT_CHANGES = Object.keys(CHECKS);
+export const SLOT_CHANGES = Object.keys(ARGUMENT_CHECKS);
 
-export type SlotChange = keyof typeof CHECKS;
+export type SlotChange = keyof typeof ARGUMENT_CHECKS;
 
 export function isWellFormed(change: string, args: Args): change is SlotChange {
-  return Object.hasOwn(CHECKS, change) && CHECKS[change as SlotChange](args);
+  return Object.hasOwn(ARGUMENT_CHECKS, change) && ARGUMENT_CHECKS[change as SlotChange](args);
 }

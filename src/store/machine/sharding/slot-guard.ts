@@ -31,7 +31,7 @@ export class SlotGuard {
   level = BASE_LEVEL;
   readonly #state: SlotState;
   /** Caches the keys of the last command if they are writable, which holds for its whole script. */
-  readonly #writable = new KeySpan();
+  readonly #writableKeys = new KeySpan();
 
   constructor(state: SlotState) {
     this.#state = state;
@@ -42,24 +42,24 @@ export class SlotGuard {
     // With a wrong number of arguments, keys may be missing. The command then fails by itself.
     if (this.#state.map === null || !arityMatches(command, args.length)) return null;
     const positions = keyPositions(command.keys, args);
-    const slot = positions.length > 1 ? this.#writable.setTo(args, positions) : -1;
+    const slot = positions.length > 1 ? this.#writableKeys.setTo(args, positions) : -1;
     if (slot >= 0 && this.#state.owns(slot) && !this.#state.isFrozen(slot)) return null;
-    this.#writable.clear();
-    return this.#refusalOfEach(command, args, positions, writes);
+    this.#writableKeys.clear();
+    return this.#checkEachKey(command, args, positions, writes);
   }
 
   /** For a command of the script that `refusal` has just admitted. */
   refusalInScript(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
-    const refused = this.#refusalOfEach(command, args, keyPositions(command.keys, args), writes);
+    const refused = this.#checkEachKey(command, args, keyPositions(command.keys, args), writes);
     return refused === null || refused instanceof Undecided ? refused : NOT_LOCAL;
   }
 
   /** Fast path for `refusalInScript`: the command's only key is in the script's slot. */
   isLikeScript({ onlyKeyAt }: Command, args: readonly string[]): boolean {
-    return onlyKeyAt > 0 && this.#writable.has(args[onlyKeyAt]!);
+    return onlyKeyAt > 0 && this.#writableKeys.has(args[onlyKeyAt]!);
   }
 
-  #refusalOfEach(
+  #checkEachKey(
     command: Command,
     args: readonly string[],
     positions: readonly number[],
@@ -67,7 +67,7 @@ export class SlotGuard {
   ): ErrorReply | null {
     for (const at of positions) {
       const key = args[at]!;
-      const refused = this.#writable.has(key) ? null : this.refusalOf(keySlot(key), writes);
+      const refused = this.#writableKeys.has(key) ? null : this.refusalOf(keySlot(key), writes);
       if (refused !== null) return refused;
     }
     if (!writes) return null;

@@ -41,7 +41,7 @@ export class SlotMap {
   readonly #owners: string[] = new Array<string>(SLOTS).fill('');
   readonly #epochs: number[] = new Array<number>(SLOTS).fill(0);
   /** Cached because shards gossip the map every second. Null after a change. */
-  #dump: readonly Owned[] | null = null;
+  #cachedRanges: readonly Owned[] | null = null;
 
   constructor(owned: Iterable<Owned> = [], shards: Iterable<ShardLocation> = []) {
     for (const shard of shards) this.shards.set(shard.id, shard);
@@ -67,7 +67,7 @@ export class SlotMap {
   set(slot: number, shard: string, epoch: number): void {
     this.#owners[slot] = shard;
     this.#epochs[slot] = epoch;
-    this.#dump = null;
+    this.#cachedRanges = null;
   }
 
   slotsOf(shard: string): readonly number[] {
@@ -87,7 +87,7 @@ export class SlotMap {
   }
 
   dump(): readonly Owned[] {
-    if (this.#dump !== null) return this.#dump;
+    if (this.#cachedRanges !== null) return this.#cachedRanges;
     const owned: [number, number, string, number][] = [];
     for (let slot = 0; slot < SLOTS; slot++) {
       const last = owned.at(-1);
@@ -96,7 +96,7 @@ export class SlotMap {
       if (last?.[2] === shard && last[3] === epoch) last[1] = slot;
       else owned.push([slot, slot, shard, epoch]);
     }
-    this.#dump = owned;
+    this.#cachedRanges = owned;
     return owned;
   }
 }

@@ -96,11 +96,11 @@ export interface SlotsDump {
 /** The form in a snapshot, with the slots as text. */
 type Stored<T extends Migration> = Omit<T, 'slots'> & { readonly slots: string };
 
-function stored<T extends Migration>(migration: T): Stored<T> {
+function toStored<T extends Migration>(migration: T): Stored<T> {
   return { ...migration, slots: formatSlots(migration.slots) };
 }
 
-function loaded<T extends Migration>(migration: Stored<T>): T {
+function fromStored<T extends Migration>(migration: Stored<T>): T {
   return { ...migration, slots: new Set(parseSlots(migration.slots)) } as unknown as T;
 }
 
@@ -113,7 +113,7 @@ export class SlotState implements Part {
   self = '';
   /** The id that this shard had before a recovery or a restore. */
   former = '';
-  /** See ShardLocation. */
+  /** Changes each time this shard is added to a cluster. */
   joinId = '';
   /** A removed shard keeps its last slot map, only to redirect clients. */
   isRemoved = false;
@@ -227,9 +227,9 @@ export class SlotState implements Part {
       seen: [...this.seen],
       old: formatSlots(old),
       common: this.common.version,
-      leaving: leaving && stored(leaving),
-      arriving: arriving && { ...stored(arriving), begun: arriving.begun?.text ?? '' },
-      given: given.map(stored),
+      leaving: leaving && toStored(leaving),
+      arriving: arriving && { ...toStored(arriving), begun: arriving.begun?.text ?? '' },
+      given: given.map(toStored),
       ...this.common.dumpProgress(),
       ...this.secrets.dump(),
       ...(this.joinId !== '' && { joinId: this.joinId }),
@@ -247,11 +247,11 @@ export class SlotState implements Part {
     this.self = dump?.self ?? '';
     this.former = dump?.former ?? '';
     this.secret = dump?.secret ?? '';
-    this.leaving = dump?.leaving ? loaded(dump.leaving) : null;
+    this.leaving = dump?.leaving ? fromStored(dump.leaving) : null;
     const arriving = dump?.arriving ?? null;
     const begun = arriving?.begun ? new ArrivingValue(this.keyspace.limits, arriving.begun) : null;
-    this.arriving = arriving && loaded({ ...arriving, begun });
-    this.given = dump?.given.map(loaded) ?? [];
+    this.arriving = arriving && fromStored({ ...arriving, begun });
+    this.given = dump?.given.map(fromStored) ?? [];
     this.old = new Set(dump?.old ? parseSlots(dump.old) : []);
     this.lastAttempt = dump?.moves ?? 0;
     this.common.loadProgress(dump?.common ?? 1, dump?.commonProgress);

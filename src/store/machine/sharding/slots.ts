@@ -58,10 +58,10 @@ import { COMMON_SLOT, GONE, REMOVED, refusal, SlotState, type SlotsDump } from '
 export const SLOTS_COMMAND = 'SLOTS';
 
 const MALFORMED = refusal('malformed message between shards');
-const ALONE = refusal('there is only one group');
+const NOT_SHARDED = refusal('there is only one group');
 
 /** Changes that do not affect slot ownership, so listeners are not notified. */
-const QUIET: ReadonlySet<string> = new Set([
+const SILENT_CHANGES: ReadonlySet<string> = new Set([
   'piece',
   'delete',
   'adopt',
@@ -70,16 +70,15 @@ const QUIET: ReadonlySet<string> = new Set([
   'condition',
 ]);
 
-const WHILE_UNSHARDED: ReadonlySet<string> = new Set(['found', 'join', 'rejoin', 'rebalance']);
+const UNSHARDED_CHANGES: ReadonlySet<string> = new Set(['found', 'join', 'rejoin', 'rebalance']);
 
-/** Changes that members below these feature levels do not know. */
-const LEVELS: Readonly<Partial<Record<SlotChange, number>>> = {
+const MIN_LEVELS: Readonly<Partial<Record<SlotChange, number>>> = {
   lost: SHARD_RECOVERY_LEVEL,
   rejoin: SHARD_RECOVERY_LEVEL,
   condition: SHARD_CONDITION_LEVEL,
 };
 
-type Change = (args: readonly string[], context: CommandContext) => Reply;
+type ChangeHandler = (args: readonly string[], context: CommandContext) => Reply;
 
 export class Slots extends SlotState {
   readonly guard = new SlotGuard(this);
@@ -87,7 +86,7 @@ export class Slots extends SlotState {
   relays = false;
   /** Counts the commands that may have had an effect, those in scripts included. Not replicated. */
   writes = 0;
-  readonly #changes: Readonly<Record<SlotChange, Change>> = {
+  readonly #handlers: Readonly<Record<SlotChange, ChangeHandler>> = {
     found: ([self, secret]) => foundCluster(this, self!, secret!),
     join: ([invitation, ...secretIds], { level }) =>
       joinCluster(this, JSON.parse(invitation!) as SlotsDump, secretIds, level),
@@ -125,9 +124,9 @@ export class Slots extends SlotState {
     },
     drop: ([number, shard]) => dropArrival(this, Number(number), shard!),
     abandon: ([number, shard]) => abandonArrival(this, Number(number), shard!),
-    delete: (keys) => this.#delete(keys),
-    deleted: ([slots, stamp], { level }) => this.#deleted(slots!, stamp, level),
-    adopt: ([version, dump]) => this.#adopt(Number(version), dump!),
+    delete: (keys) => this.#deleteOldKeys(keys),
+    deleted: ([slots, stamp], { level }) => this.#finishCleanup(slots!, stamp, level),
+    adopt: ([version, dump]) => this.#adoptSharedState(Number(version), dump!),
     common: (args, { level }) => this.common.change(args, level, this.owns(COMMON_SLOT)),
     secret: (args, { level }) => this.secrets.change(args, level),
     rebalance: (args, { level }) => changeRebalance(this, args, level),
@@ -145,10 +144,7 @@ export class Slots extends SlotState {
 
   // Changes.
 
-  /**
-   * Why a node must not propose this change; null if it may. Members of 0.3.0 would apply it
-   * without these checks.
-   */
+  /** Validates a change before it is proposed, because 0.3.0 members would apply it unchecked. */
   refusalToPropose(name: string, args: readonly string[]): ErrorReply | null {
     if (!isWellFormed(name, args)) return MALFORMED;
     if (name === 'begin' && this.isJoined && this.self === '') return UNCLAIMED;
@@ -159,11 +155,11 @@ export class Slots extends SlotState {
   /** Applies a SLOTS command from the log. */
   change(args: readonly string[], context: CommandContext): Reply {
     const [, name = '', ...rest] = args;
-    if (!isWellFormed(name, rest) || context.level < (LEVELS[name] ?? 0)) return MALFORMED;
+    if (!isWellFormed(name, rest) || context.level < (MIN_LEVELS[name] ?? 0)) return MALFORMED;
     if (this.isRemoved && name !== 'join') return name === 'leave' ? OK : REMOVED;
-    if (this.map === null && !WHILE_UNSHARDED.has(name)) return ALONE;
-    const reply = this.#changes[name](rest, context);
-    if (!QUIET.has(name)) this.changed();
+    if (this.map === null && !UNSHARDED_CHANGES.has(name)) return NOT_SHARDED;
+    const reply = this.#handlers[name](rest, context);
+    if (!SILENT_CHANGES.has(name)) this.changed();
     return reply;
   }
 
@@ -175,16 +171,16 @@ export class Slots extends SlotState {
       : recordShard(this, { ...known, isUnreachable: !isReachable }, level);
   }
 
-  // Old keys.
+  // Cleanup of keys left behind by a migration.
 
-  #delete([db, ...keys]: readonly string[]): Reply {
+  #deleteOldKeys([db, ...keys]: readonly string[]): Reply {
     const database = this.keyspace.database(Number(db));
     for (const key of keys) if (this.old.has(keySlot(key))) database.delete(key, 'left');
     return OK;
   }
 
   /** A leader found no key of these slots. `stamp` is the `arrivalStamp` from before its scan. */
-  #deleted(text: string, stamp: string | undefined, level: number): Reply {
+  #finishCleanup(text: string, stamp: string | undefined, level: number): Reply {
     const slots = new Set(parseSlots(text));
     if (level >= STEP_GUARDS_LEVEL && stamp !== this.arrivalStamp(slots)) return GONE;
     this.old = new Set([...this.old].filter((slot) => !slots.has(slot)));
@@ -193,7 +189,7 @@ export class Slots extends SlotState {
 
   // State and messages that all shards share.
 
-  #adopt(version: number, dump: string): Reply {
+  #adoptSharedState(version: number, dump: string): Reply {
     if (this.owns(COMMON_SLOT)) return GONE;
     return this.common.adopt(version, dump);
   }

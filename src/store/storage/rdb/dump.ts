@@ -24,17 +24,17 @@ export { UnsupportedValueError } from './unsupported.js';
 const FOOTER_BYTES = 10;
 
 /** Values below this size do not grow the output buffer, so it can be reused. */
-const SHORT_BYTES = 64 * 1024;
+const REUSE_BELOW_BYTES = 64 * 1024;
 /** Reused between calls, because most values are much smaller than an output buffer. */
-let spare: RdbOutput | null = null;
+let reusableOutput: RdbOutput | null = null;
 
 /**
  * Returns the serialised value as a latin1 string, which Redis 7.0 or newer can restore, or 7.4 if
  * fields of a hash expire. Null if it is too long for a string.
  */
 export function dumpValue(value: Value): string | null {
-  const out = spare ?? new RdbOutput();
-  spare = null;
+  const out = reusableOutput ?? new RdbOutput();
+  reusableOutput = null;
   const before = out.bytes;
   const type = rdbType(value);
   out.byte(type);
@@ -42,9 +42,9 @@ export function dumpValue(value: Value): string | null {
   const length = out.bytes - before;
   if (length + FOOTER_BYTES > STRING_BYTES_MAX) return null;
   const body = Buffer.concat(out.drain());
-  if (length < SHORT_BYTES) {
+  if (length < REUSE_BELOW_BYTES) {
     out.reuse();
-    spare = out;
+    reusableOutput = out;
   }
   const version = type === TYPE.hashExpiring ? RDB_VERSION_EXPIRING : RDB_VERSION;
   return body.latin1Slice() + footerOf(body, version);
@@ -58,7 +58,7 @@ export interface RestoreValueOptions {
   readonly onlyShared: boolean;
 }
 
-const ANY_VERSION: RestoreValueOptions = {
+const DEFAULT_OPTIONS: RestoreValueOptions = {
   limits: DEFAULT_LIMITS,
   now: 0,
   onlyShared: false,
@@ -70,7 +70,7 @@ const ANY_VERSION: RestoreValueOptions = {
  */
 export function restoreValue(
   payload: string,
-  { limits, now, onlyShared } = ANY_VERSION,
+  { limits, now, onlyShared } = DEFAULT_OPTIONS,
 ): Value | null | undefined {
   if (payload.length < FOOTER_BYTES + 1) return null;
   const bytes = Buffer.from(payload, 'latin1');

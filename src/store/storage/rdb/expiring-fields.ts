@@ -10,9 +10,9 @@ import { type RdbOutput, writeEach } from './output.js';
 import { packed, readListpack } from './packed-input.js';
 
 /** Valkey stores -1 for a field without an expiry. */
-const NEVER = '\xff'.repeat(8);
+const NO_EXPIRY_BYTES = '\xff'.repeat(8);
 
-class Fields {
+class HashBuilder {
   readonly #hash: HashValue;
   readonly #now: number;
 
@@ -41,9 +41,9 @@ export function* readExpiringFields(
   input: RdbInput,
   origin: ValueOrigin,
 ): Reading<HashValue | null> {
-  const fields = new Fields(origin);
+  const fields = new HashBuilder(origin);
   const { first, count } = yield* once(input, () => ({
-    first: time(input),
+    first: readTimeMs(input),
     count: input.count(3),
   }));
   yield* repeat(input, count, () => {
@@ -72,17 +72,17 @@ function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
   return writeEach(out, hash.withExpiries(), ([field, value, expireAt]) => {
     out.string(field);
     out.string(value);
-    if (expireAt === 0) out.raw(NEVER);
+    if (expireAt === 0) out.raw(NO_EXPIRY_BYTES);
     else out.uint64(expireAt);
   });
 }
 
 /** Redis format: the earliest expiry, then a listpack of fields, values and expiries. */
 export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): HashValue | null {
-  time(input);
+  readTimeMs(input);
   const items = packed(input, readListpack);
   if (items.length % 3 !== 0) throw input.fail('a field has no value or no time');
-  const fields = new Fields(origin);
+  const fields = new HashBuilder(origin);
   for (let i = 0; i < items.length; i += 3) {
     fields.add(items[i]!, items[i + 1]!, Number(items[i + 2]));
   }
@@ -91,12 +91,12 @@ export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): Hash
 
 /** Valkey: each field and value is followed by its time. */
 export function* readValkeyFields(input: RdbInput, origin: ValueOrigin): Reading<HashValue | null> {
-  const fields = new Fields(origin);
+  const fields = new HashBuilder(origin);
   const count = yield* once(input, () => input.count(10));
-  yield* repeat(input, count, () => fields.add(input.string(), input.string(), time(input)));
+  yield* repeat(input, count, () => fields.add(input.string(), input.string(), readTimeMs(input)));
   return fields.finish();
 }
 
-function time(input: RdbInput): number {
+function readTimeMs(input: RdbInput): number {
   return Number(input.bytes(8).readBigInt64LE(0));
 }

@@ -16,10 +16,9 @@ export const NEED_MORE: unique symbol = Symbol('need more');
 /** LZF expands three bytes to at most 264. */
 const LZF_RATIO_MAX = 88;
 
-/** Bytes of a value read in a step. */
-const STEP_BYTES = 2048;
+const YIELD_AFTER_BYTES = 2048;
 
-/** Steps of reading a value. It yields NEED_MORE if it cannot go on without more input. */
+/** A resumable read. It yields NEED_MORE when it runs out of input, or undefined to pause. */
 export type Reading<T> = Generator<typeof NEED_MORE | undefined, T>;
 
 /**
@@ -28,7 +27,7 @@ export type Reading<T> = Generator<typeof NEED_MORE | undefined, T>;
  */
 export function* repeat(input: RdbInput, count: number, read: () => void): Reading<void> {
   for (let left = count; left > 0; ) {
-    const end = input.offset + STEP_BYTES;
+    const end = input.offset + YIELD_AFTER_BYTES;
     let isShort = false;
     try {
       for (; left > 0 && input.offset < end; left--) {
@@ -56,52 +55,51 @@ export function* once<T>(input: RdbInput, read: () => T): Reading<T> {
 
 export class RdbInput {
   #window: Buffer;
-  #at = 0;
-  #marked = 0;
-  /** Offset of the window in the source. */
-  #origin = 0;
-  readonly #total: number;
+  #cursor = 0;
+  #markOffset = 0;
+  #windowOffset = 0;
+  readonly #sourceBytes: number;
   readonly #crc32 = new Crc32();
   /** Null if omitted, because it is ten times slower than the CRC-32. */
   #crc64: Crc64 | null = new Crc64();
 
   /** `total`: size of the source; `window`: its first bytes. */
   constructor(total: number, window: Buffer) {
-    this.#total = total;
+    this.#sourceBytes = total;
     this.#window = window;
   }
 
   get offset(): number {
-    return this.#origin + this.#at;
+    return this.#windowOffset + this.#cursor;
   }
 
   /** Bytes from the cursor to the end of the source. */
   get remaining(): number {
-    return this.#total - this.offset;
+    return this.#sourceBytes - this.offset;
   }
 
   /** Offset at which to read more. */
   get windowEnd(): number {
-    return this.#origin + this.#window.length;
+    return this.#windowOffset + this.#window.length;
   }
 
   /** Bytes in the window after the cursor. */
   get buffered(): number {
-    return this.#window.length - this.#at;
+    return this.#window.length - this.#cursor;
   }
 
   seek(offset: number): void {
-    this.#at = offset - this.#origin;
+    this.#cursor = offset - this.#windowOffset;
   }
 
   /** Marks the bytes before the cursor as consumed. */
   mark(): void {
-    this.#marked = this.offset;
+    this.#markOffset = this.offset;
   }
 
   /** Returns to the mark. */
   rewind(): void {
-    this.seek(this.#marked);
+    this.seek(this.#markOffset);
   }
 
   /**
@@ -109,10 +107,10 @@ export class RdbInput {
    * the memory of the window. Returns the length of the rest. Call `extend` next.
    */
   release(room: Buffer): number {
-    this.#discard();
-    const kept = this.#window.copy(room, 0, this.#at);
+    this.#checksumConsumed();
+    const kept = this.#window.copy(room, 0, this.#cursor);
     this.#window = room.subarray(0, kept);
-    this.#at = 0;
+    this.#cursor = 0;
     return kept;
   }
 
@@ -127,16 +125,16 @@ export class RdbInput {
 
   /** The checksums of everything before the cursor. */
   checksums(): { readonly crc32: string; readonly crc64: Buffer | null } {
-    this.#discard();
-    this.#window = this.#window.subarray(this.#at);
-    this.#at = 0;
+    this.#checksumConsumed();
+    this.#window = this.#window.subarray(this.#cursor);
+    this.#cursor = 0;
     return { crc32: this.#crc32.digest().toString('hex'), crc64: this.#crc64?.digest() ?? null };
   }
 
-  #discard(): void {
-    this.#crc32.update(this.#window, 0, this.#at);
-    this.#crc64?.update(this.#window, 0, this.#at);
-    this.#origin += this.#at;
+  #checksumConsumed(): void {
+    this.#crc32.update(this.#window, 0, this.#cursor);
+    this.#crc64?.update(this.#window, 0, this.#cursor);
+    this.#windowOffset += this.#cursor;
   }
 
   fail(what: string): RdbError {
@@ -144,22 +142,22 @@ export class RdbInput {
   }
 
   byte(): number {
-    this.#need(1);
-    return this.#window[this.#at++]!;
+    this.#requireBytes(1);
+    return this.#window[this.#cursor++]!;
   }
 
   /** A 32-bit word, most significant byte first. */
   word(): number {
-    this.#need(4);
-    this.#at += 4;
-    return this.#window.readUInt32BE(this.#at - 4);
+    this.#requireBytes(4);
+    this.#cursor += 4;
+    return this.#window.readUInt32BE(this.#cursor - 4);
   }
 
   /** A view of the next bytes. */
   bytes(length: number): Buffer {
-    this.#need(length);
-    const view = this.#window.subarray(this.#at, this.#at + length);
-    this.#at += length;
+    this.#requireBytes(length);
+    const view = this.#window.subarray(this.#cursor, this.#cursor + length);
+    this.#cursor += length;
     return view;
   }
 
@@ -190,11 +188,11 @@ export class RdbInput {
   /** Reads a string object as latin1. */
   string(): string {
     const length = this.#lengthOrEncoding();
-    if (length >= 0) return this.#text(length);
+    if (length >= 0) return this.#readText(length);
     if (length === -1) return String(this.bytes(1).readInt8(0));
     if (length === -2) return String(this.bytes(2).readInt16LE(0));
     if (length === -3) return String(this.bytes(4).readInt32LE(0));
-    if (length === -4) return this.#compressed().latin1Slice();
+    if (length === -4) return this.#readLzf().latin1Slice();
     throw this.fail(`a string has the unknown encoding ${-1 - length}`);
   }
 
@@ -203,11 +201,11 @@ export class RdbInput {
     const start = this.offset;
     const length = this.#lengthOrEncoding();
     if (length >= 0) {
-      this.#need(length);
+      this.#requireBytes(length);
       span.bytes = this.#window;
-      span.start = this.#at;
-      this.#at += length;
-      span.end = this.#at;
+      span.start = this.#cursor;
+      this.#cursor += length;
+      span.end = this.#cursor;
       return;
     }
     this.seek(start);
@@ -221,19 +219,19 @@ export class RdbInput {
     const start = this.offset;
     const length = this.#lengthOrEncoding();
     if (length >= 0) return this.bytes(length);
-    if (length === -4) return this.#compressed();
+    if (length === -4) return this.#readLzf();
     this.seek(start);
     return Buffer.from(this.string(), 'latin1');
   }
 
-  #text(length: number): string {
-    this.#need(length);
-    const text = this.#window.latin1Slice(this.#at, this.#at + length);
-    this.#at += length;
+  #readText(length: number): string {
+    this.#requireBytes(length);
+    const text = this.#window.latin1Slice(this.#cursor, this.#cursor + length);
+    this.#cursor += length;
     return text;
   }
 
-  #compressed(): Buffer {
+  #readLzf(): Buffer {
     const compressed = this.length();
     const expanded = this.length();
     if (compressed > this.remaining || expanded > compressed * LZF_RATIO_MAX) {
@@ -261,8 +259,8 @@ export class RdbInput {
     return value;
   }
 
-  #need(length: number): void {
-    if (length <= this.#window.length - this.#at) return;
+  #requireBytes(length: number): void {
+    if (length <= this.#window.length - this.#cursor) return;
     if (length > this.remaining) {
       throw this.fail(
         `${length} bytes are needed, ${this.remaining} are left: the data is truncated`,

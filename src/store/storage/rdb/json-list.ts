@@ -41,42 +41,42 @@ export class JsonListReader {
   readonly items: string[] = [];
   readonly #input: RdbInput;
   readonly #keepsItems: boolean;
-  #remaining: number;
+  #remainingBytes: number;
   /** The JSON of the current item from earlier pieces; null between items. */
-  #partial: string | null = null;
+  #partialItem: string | null = null;
   #isEscaped = false;
 
   /** Reads the length of the string. Without `keepsItems`, the reader only skips the list. */
   constructor(input: RdbInput, keepsItems: boolean) {
     this.#input = input;
     this.#keepsItems = keepsItems;
-    this.#remaining = input.count(1);
+    this.#remainingBytes = input.count(1);
   }
 
   /** Reads one piece, or returns false if none is left. It can be repeated after NEED_MORE. */
   step(): boolean {
-    if (this.#remaining === 0) return false;
-    const piece = this.#input.bytes(Math.min(this.#remaining, PIECE_BYTES));
-    this.#remaining -= piece.length;
-    if (this.#keepsItems) this.#split(piece);
+    if (this.#remainingBytes === 0) return false;
+    const piece = this.#input.bytes(Math.min(this.#remainingBytes, PIECE_BYTES));
+    this.#remainingBytes -= piece.length;
+    if (this.#keepsItems) this.#extractItems(piece);
     return true;
   }
 
-  #split(piece: Buffer): void {
+  #extractItems(piece: Buffer): void {
     let start = 0;
     for (let at = 0; at < piece.length; at++) {
       const isDelimiter = piece[at] === QUOTE && !this.#isEscaped;
       this.#isEscaped = piece[at] === BACKSLASH && !this.#isEscaped;
       if (!isDelimiter) continue;
-      if (this.#partial === null) {
-        this.#partial = '';
+      if (this.#partialItem === null) {
+        this.#partialItem = '';
         start = at;
       } else {
-        this.items.push(this.#parse(this.#partial + piece.latin1Slice(start, at + 1)));
-        this.#partial = null;
+        this.items.push(this.#parse(this.#partialItem + piece.latin1Slice(start, at + 1)));
+        this.#partialItem = null;
       }
     }
-    if (this.#partial !== null) this.#partial += piece.latin1Slice(start, piece.length);
+    if (this.#partialItem !== null) this.#partialItem += piece.latin1Slice(start, piece.length);
   }
 
   #parse(json: string): string {

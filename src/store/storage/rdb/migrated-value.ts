@@ -11,17 +11,17 @@ import { hintFor, rdbType, writeLarge, writeValue } from './value-writer.js';
 
 const PART_BYTES = 512 * 1024;
 /** Values below this size do not grow the output buffer, so it can be reused. */
-const SHORT_BYTES = 64 * 1024;
+const REUSE_BELOW_BYTES = 64 * 1024;
 /** Reused between calls, because most values are much smaller than an output buffer. */
-let spare: RdbOutput | null = null;
+let reusableOutput: RdbOutput | null = null;
 
 /**
  * Yields each full part, or null to pause, and returns the last part. The value may change between
  * steps. `timeShift` is added to its timestamps, in ms.
  */
 export function* migrationParts(value: Value, timeShift: number): Generator<string | null, string> {
-  const out = spare ?? new RdbOutput();
-  spare = null;
+  const out = reusableOutput ?? new RdbOutput();
+  reusableOutput = null;
   out.timeShift = timeShift;
   const before = out.bytes;
   out.string(hintFor(value, timeShift));
@@ -32,16 +32,16 @@ export function* migrationParts(value: Value, timeShift: number): Generator<stri
     let begun = before;
     for (const _ of writeLarge(out, frozen(value))) {
       const isFull = out.bytes - begun >= PART_BYTES;
-      yield isFull ? drained(out) : null;
+      yield isFull ? drainToString(out) : null;
       if (isFull) begun = out.bytes;
     }
   }
-  const last = drained(out);
-  if (out.bytes - before < SHORT_BYTES) spare = out;
+  const last = drainToString(out);
+  if (out.bytes - before < REUSE_BELOW_BYTES) reusableOutput = out;
   return last;
 }
 
-function drained(out: RdbOutput): string {
+function drainToString(out: RdbOutput): string {
   const text = out
     .drain()
     .map((chunk) => chunk.latin1Slice())
@@ -55,41 +55,40 @@ export class ArrivingValue {
   /** All parts received so far. */
   text = '';
   readonly #input = new RdbInput(Number.POSITIVE_INFINITY, Buffer.alloc(0));
-  readonly #reading: Reading<Value | null>;
-  /** The suffix of `text` that has not been decoded yet. */
-  #unread = '';
+  readonly #decoder: Reading<Value | null>;
+  #undecodedText = '';
   #value: Value | null = null;
 
   constructor(limits: Readonly<PackingLimits>, text = '') {
     this.#input.omitCrc64();
-    this.#reading = readMoved(this.#input, limits);
+    this.#decoder = readMigrated(this.#input, limits);
     if (text !== '') this.add(text);
   }
 
   add(part: string): void {
     this.text += part;
-    this.#unread += part;
+    this.#undecodedText += part;
     // Wait until the input has doubled, so that a long string is not copied for every part.
-    if (this.#unread.length >= this.#input.buffered) this.#read();
+    if (this.#undecodedText.length >= this.#input.buffered) this.#decodePending();
   }
 
   /** Null if the value is damaged. */
   end(part: string): Value | null {
-    this.#unread += part;
-    this.#read();
+    this.#undecodedText += part;
+    this.#decodePending();
     return this.#value;
   }
 
-  #read(): void {
+  #decodePending(): void {
     const input = this.#input;
     input.rewind();
-    const window = Buffer.allocUnsafe(input.buffered + this.#unread.length);
-    window.latin1Write(this.#unread, input.release(window));
+    const window = Buffer.allocUnsafe(input.buffered + this.#undecodedText.length);
+    window.latin1Write(this.#undecodedText, input.release(window));
     input.extend(window);
-    this.#unread = '';
+    this.#undecodedText = '';
     try {
       for (;;) {
-        const { done, value } = this.#reading.next();
+        const { done, value } = this.#decoder.next();
         if (done === true) this.#value ??= value ?? null;
         if (done === true || value === NEED_MORE) return;
       }
@@ -99,7 +98,7 @@ export class ArrivingValue {
   }
 }
 
-function* readMoved(input: RdbInput, limits: Readonly<PackingLimits>): Reading<Value | null> {
+function* readMigrated(input: RdbInput, limits: Readonly<PackingLimits>): Reading<Value | null> {
   const { hint, type } = yield* once(input, () => ({ hint: input.string(), type: input.byte() }));
   for (;;) {
     try {

@@ -9,21 +9,20 @@ import type { PackedBytes } from '../../keyspace/packed-bytes.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Enough chunks for the longest slice of a snapshot. */
-const REUSED_MAX = 16;
+const POOLED_BUFFERS_MAX = 16;
 /** From this length on, a native copy is faster than a loop over the characters. */
-const COPIED_MIN = 24;
+const NATIVE_COPY_BYTES_MIN = 24;
 
-/** Bytes written in a step. */
-const STEP_BYTES = 2048;
+const YIELD_AFTER_BYTES = 2048;
 
-/** Calls `write` for each item, in steps. */
+/** Calls `write` for each item, yielding periodically so that other work can run. */
 export function* writeEach<T>(out: RdbOutput, items: Iterable<T>, write: (item: T) => void): Steps {
-  let end = out.bytes + STEP_BYTES;
+  let end = out.bytes + YIELD_AFTER_BYTES;
   for (const item of items) {
     write(item);
     if (out.bytes < end) continue;
     yield;
-    end = out.bytes + STEP_BYTES;
+    end = out.bytes + YIELD_AFTER_BYTES;
   }
 }
 
@@ -35,11 +34,11 @@ export class RdbOutput {
   #chunks: Buffer[] = [];
   #buffer: Buffer = Buffer.allocUnsafe(CHUNK_BYTES);
   /** Buffers that were filled since the last `reuse`, and buffers that may be filled again. */
-  readonly #filled: Buffer[] = [];
-  readonly #spare: Buffer[] = [];
-  #start = 0;
-  #at = 0;
-  #bytes = 0;
+  readonly #fullBuffers: Buffer[] = [];
+  readonly #freeBuffers: Buffer[] = [];
+  #chunkStart = 0;
+  #cursor = 0;
+  #finishedBytes = 0;
 
   constructor(isForValkey = false) {
     this.isForValkey = isForValkey;
@@ -47,12 +46,12 @@ export class RdbOutput {
 
   /** Bytes written so far, including drained ones. */
   get bytes(): number {
-    return this.#bytes + this.#at - this.#start;
+    return this.#finishedBytes + this.#cursor - this.#chunkStart;
   }
 
   byte(value: number): void {
     this.#reserve(1);
-    this.#buffer[this.#at++] = value;
+    this.#buffer[this.#cursor++] = value;
   }
 
   /** An RDB length, unsigned, up to 2^53 - 1. */
@@ -60,17 +59,17 @@ export class RdbOutput {
     this.#reserve(9);
     const buffer = this.#buffer;
     if (value < 64) {
-      buffer[this.#at++] = value;
+      buffer[this.#cursor++] = value;
     } else if (value < 16384) {
-      buffer[this.#at++] = 0x40 | (value >>> 8);
-      buffer[this.#at++] = value & 255;
+      buffer[this.#cursor++] = 0x40 | (value >>> 8);
+      buffer[this.#cursor++] = value & 255;
     } else if (value < 2 ** 32) {
-      buffer[this.#at++] = 0x80;
-      this.#at = buffer.writeUInt32BE(value, this.#at);
+      buffer[this.#cursor++] = 0x80;
+      this.#cursor = buffer.writeUInt32BE(value, this.#cursor);
     } else {
-      buffer[this.#at++] = 0x81;
-      this.#at = buffer.writeUInt32BE(Math.floor(value / 2 ** 32), this.#at);
-      this.#at = buffer.writeUInt32BE(value % 2 ** 32, this.#at);
+      buffer[this.#cursor++] = 0x81;
+      this.#cursor = buffer.writeUInt32BE(Math.floor(value / 2 ** 32), this.#cursor);
+      this.#cursor = buffer.writeUInt32BE(value % 2 ** 32, this.#cursor);
     }
   }
 
@@ -83,11 +82,11 @@ export class RdbOutput {
   /** A latin1 string without its length. */
   raw(text: string): void {
     this.#reserve(text.length);
-    if (text.length < COPIED_MIN) {
-      for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
+    if (text.length < NATIVE_COPY_BYTES_MIN) {
+      for (let i = 0; i < text.length; i++) this.#buffer[this.#cursor++] = text.charCodeAt(i);
       return;
     }
-    this.#at += this.#buffer.latin1Write(text, this.#at, text.length);
+    this.#cursor += this.#buffer.latin1Write(text, this.#cursor, text.length);
   }
 
   /** Bytes with their length. */
@@ -100,34 +99,34 @@ export class RdbOutput {
   span({ bytes, start, end }: Span): void {
     this.length(end - start);
     this.#reserve(end - start);
-    copyBytes(bytes, start, end, this.#buffer, this.#at);
-    this.#at += end - start;
+    copyBytes(bytes, start, end, this.#buffer, this.#cursor);
+    this.#cursor += end - start;
   }
 
   /** As `blob`, for a packed collection. */
   packed(collection: PackedBytes): void {
     this.length(collection.length);
     this.#reserve(collection.length);
-    collection.copyTo(this.#buffer, this.#at);
-    this.#at += collection.length;
+    collection.copyTo(this.#buffer, this.#cursor);
+    this.#cursor += collection.length;
   }
 
   copy(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
-    this.#buffer.set(bytes, this.#at);
-    this.#at += bytes.length;
+    this.#buffer.set(bytes, this.#cursor);
+    this.#cursor += bytes.length;
   }
 
   double(value: number): void {
     this.#reserve(8);
-    this.#at = this.#buffer.writeDoubleLE(value, this.#at);
+    this.#cursor = this.#buffer.writeDoubleLE(value, this.#cursor);
   }
 
   /** A non-negative safe integer as eight bytes, little endian. */
   uint64(value: number): void {
     this.#reserve(8);
-    this.#at = this.#buffer.writeUInt32LE(value % 2 ** 32, this.#at);
-    this.#at = this.#buffer.writeUInt32LE(Math.floor(value / 2 ** 32), this.#at);
+    this.#cursor = this.#buffer.writeUInt32LE(value % 2 ** 32, this.#cursor);
+    this.#cursor = this.#buffer.writeUInt32LE(Math.floor(value / 2 ** 32), this.#cursor);
   }
 
   /** Ms since 1970, in eight bytes. */
@@ -138,12 +137,12 @@ export class RdbOutput {
   /** A 32-bit word, most significant byte first. */
   word(value: number): void {
     this.#reserve(4);
-    this.#at = this.#buffer.writeUInt32BE(value, this.#at);
+    this.#cursor = this.#buffer.writeUInt32BE(value, this.#cursor);
   }
 
   /** Returns the bytes written since the last call. */
   drain(): Buffer[] {
-    this.#cut();
+    this.#finishChunk();
     const chunks = this.#chunks;
     this.#chunks = [];
     return chunks;
@@ -151,27 +150,28 @@ export class RdbOutput {
 
   /** Allows overwriting the memory of all drained chunks. */
   reuse(): void {
-    assert(this.#at === this.#start && this.#chunks.length === 0, 'everything is drained');
-    while (this.#filled.length > 0) this.#spare.push(this.#filled.pop()!);
-    this.#start = 0;
-    this.#at = 0;
+    assert(this.#cursor === this.#chunkStart && this.#chunks.length === 0, 'everything is drained');
+    while (this.#fullBuffers.length > 0) this.#freeBuffers.push(this.#fullBuffers.pop()!);
+    this.#chunkStart = 0;
+    this.#cursor = 0;
   }
 
   #reserve(length: number): void {
-    if (this.#at + length <= this.#buffer.length) return;
-    this.#cut();
-    const isKept = this.#buffer.length === CHUNK_BYTES && this.#filled.length < REUSED_MAX;
-    if (isKept) this.#filled.push(this.#buffer);
-    const spare = length <= CHUNK_BYTES ? this.#spare.pop() : undefined;
+    if (this.#cursor + length <= this.#buffer.length) return;
+    this.#finishChunk();
+    const isKept =
+      this.#buffer.length === CHUNK_BYTES && this.#fullBuffers.length < POOLED_BUFFERS_MAX;
+    if (isKept) this.#fullBuffers.push(this.#buffer);
+    const spare = length <= CHUNK_BYTES ? this.#freeBuffers.pop() : undefined;
     this.#buffer = spare ?? Buffer.allocUnsafe(Math.max(CHUNK_BYTES, length));
-    this.#start = 0;
-    this.#at = 0;
+    this.#chunkStart = 0;
+    this.#cursor = 0;
   }
 
-  #cut(): void {
-    if (this.#at === this.#start) return;
-    this.#bytes += this.#at - this.#start;
-    this.#chunks.push(this.#buffer.subarray(this.#start, this.#at));
-    this.#start = this.#at;
+  #finishChunk(): void {
+    if (this.#cursor === this.#chunkStart) return;
+    this.#finishedBytes += this.#cursor - this.#chunkStart;
+    this.#chunks.push(this.#buffer.subarray(this.#chunkStart, this.#cursor));
+    this.#chunkStart = this.#cursor;
   }
 }

@@ -18,10 +18,14 @@ export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
   }
 }
 
-const blob: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const sharedSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 /** Reads and validates a blob without copying it. */
-export function checked(input: RdbInput, check: (blob: Span) => string | null, span = blob): Span {
+export function checked(
+  input: RdbInput,
+  check: (blob: Span) => string | null,
+  span = sharedSpan,
+): Span {
   const start = input.offset;
   input.span(span);
   const wrong = check(span);

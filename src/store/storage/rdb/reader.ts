@@ -88,7 +88,7 @@ async function readRdb(
 ): Promise<LoadReport> {
   const source = await RdbSource.open(disk, path);
   try {
-    const loader = new Loader(source.input, keyspace, now);
+    const loader = new RdbLoader(source.input, keyspace, now);
     await source.run(() => loader.step(), pacer);
     loader.unsupported.refuse(path);
     const { aux, keys, digest, libraries } = loader;
@@ -100,15 +100,14 @@ async function readRdb(
 }
 
 const NO_BYTES = Buffer.alloc(0);
-/** A type, the lengths of a key and a value, and a byte of each. */
+/** The smallest encoded key: a type byte, two lengths, and one byte each of key and value. */
 const KEY_BYTES_MIN = 5;
 const CRC64_BYTES = 8;
 /** Bytes skipped per step. */
 const SKIP_BYTES = 64 * 1024;
-/** Only snapshots of Helios have this AUX field. */
-const OWN_FIELD = 'helios-index';
+const HELIOS_AUX_FIELD = 'helios-index';
 
-class Loader {
+class RdbLoader {
   readonly aux = new Map<string, AuxValue>();
   readonly digest: Digest | null;
   keys = 0;
@@ -120,16 +119,15 @@ class Loader {
   readonly #now: number;
   #version = 0;
   /** Whether Helios has written the file, whose checksum is verified at the end. */
-  #isOwn = false;
+  #isHeliosFile = false;
   #db = 0;
   /** Values of the opcodes before the current key. */
   #expireAt = 0;
   #hint = '';
   readonly #keySpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
   readonly #valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-  /** The reader of a partly read value. */
-  #unfinished: Reading<Value | null> | null = null;
-  #scripts: JsonListReader | null = null;
+  #pendingRead: Reading<Value | null> | null = null;
+  #scriptsReader: JsonListReader | null = null;
 
   constructor(input: RdbInput, keyspace: Keyspace | null, now: number) {
     this.#input = input;
@@ -148,20 +146,20 @@ class Loader {
       this.#version = readMagic(input);
       return true;
     }
-    if (this.#scripts?.step()) return true;
-    if (this.#unfinished !== null) {
-      this.#continueValue(this.#unfinished);
+    if (this.#scriptsReader?.step()) return true;
+    if (this.#pendingRead !== null) {
+      this.#continueValue(this.#pendingRead);
       return true;
     }
     if (this.unsupported.isEnd) return this.#skipToChecksum();
     const opcode = input.byte();
     if (opcode === OPCODE.eof) {
-      this.#finish();
+      this.#verifyTrailer();
       return false;
     }
-    const handler = opcode < OPCODE.keyMeta ? undefined : HANDLERS.get(opcode);
+    const handler = opcode < OPCODE.keyMeta ? undefined : OPCODE_HANDLERS.get(opcode);
     if (handler !== undefined) handler(this, input);
-    else this.#key(typeOf(opcode, this.#version));
+    else this.#readKey(typeOf(opcode, this.#version));
     return true;
   }
 
@@ -178,7 +176,7 @@ class Loader {
 
   /** Records unsupported data, to be reported at the end. In a Helios file it means corruption. */
   refuse(what: string, isRead: boolean): void {
-    if (this.#isOwn) throw this.#input.fail(`it holds ${what}`);
+    if (this.#isHeliosFile) throw this.#input.fail(`it holds ${what}`);
     this.unsupported.add(what, isRead);
   }
 
@@ -189,20 +187,20 @@ class Loader {
       return;
     }
     if (name === SCRIPTS) {
-      this.#scripts = new JsonListReader(this.#input, this.#keyspace !== null);
-      this.aux.set(name, this.#scripts.items);
+      this.#scriptsReader = new JsonListReader(this.#input, this.#keyspace !== null);
+      this.aux.set(name, this.#scriptsReader.items);
       return;
     }
-    if (name === DIGEST) this.#checkSum();
+    if (name === DIGEST) this.#checkCrc32();
     const value = this.#input.string();
     if (name === CHECKSUM && this.#keyspace !== null) this.#input.omitCrc64();
     if (name === ENCODING_HINT) this.#hint = value;
     else this.aux.set(name, value);
-    if (name === OWN_FIELD) this.#isOwn = true;
+    if (name === HELIOS_AUX_FIELD) this.#isHeliosFile = true;
   }
 
   /** Verifies the stored CRC-32 against all preceding bytes. */
-  #checkSum(): void {
+  #checkCrc32(): void {
     const input = this.#input;
     const at = input.offset;
     // Read the whole field first, because checksums() discards input and prevents a retry.
@@ -261,7 +259,7 @@ class Loader {
    * Checks the number of keys and the digest, then the CRC-64 after the end opcode. Versions up to
    * 4 have no CRC. In a file of another program, all zeros mean that none was computed.
    */
-  #finish(): void {
+  #verifyTrailer(): void {
     const input = this.#input;
     if (this.aux.has(FUNCTIONS)) this.aux.set(FUNCTIONS, this.libraries);
     const [digest, keys = String(this.keys)] = this.aux.get(DIGEST)?.toString().split(' ') ?? [];
@@ -272,7 +270,7 @@ class Loader {
       throw input.fail(`the digest of the keys is ${this.digest}, but the file has ${digest}`);
     }
     // Helios files are loaded without full validation, so they must have a checksum.
-    if (this.#isOwn && digest === undefined) throw input.fail('it has no digest');
+    if (this.#isHeliosFile && digest === undefined) throw input.fail('it has no digest');
     if (this.#version >= 5) this.#checkCrc64();
   }
 
@@ -283,14 +281,14 @@ class Loader {
     input.seek(end);
     const { crc64 } = input.checksums();
     input.bytes(CRC64_BYTES);
-    const isUnset = stored.every((byte) => byte === 0) && !this.#isOwn;
+    const isUnset = stored.every((byte) => byte === 0) && !this.#isHeliosFile;
     if (crc64 === null || isUnset || stored.equals(crc64)) return;
     throw input.fail('the checksum does not match');
   }
 
-  #key(type: number): void {
+  #readKey(type: number): void {
     this.#input.span(this.#keySpan);
-    if (type === TYPE.string || (this.#keyspace !== null && this.#isOwn)) {
+    if (type === TYPE.string || (this.#keyspace !== null && this.#isHeliosFile)) {
       const kind = readRecord(this.#input, type, this.#hint, this.#valueSpan);
       if (kind !== null) {
         this.#endKey(this.#loadRecord(kind));
@@ -298,13 +296,13 @@ class Loader {
       }
     }
     const limits = this.#keyspace?.limits ?? DEFAULT_LIMITS;
-    const origin = { hint: this.#hint, isOwn: this.#isOwn, limits, now: this.#now };
+    const origin = { hint: this.#hint, isOwn: this.#isHeliosFile, limits, now: this.#now };
     this.#continueValue(this.#readValue(type, origin));
   }
 
   /** Reads a value and adds it to the digest. */
   *#readValue(type: number, origin: ValueOrigin): Reading<Value | null> {
-    if (this.digest !== null && this.#isOwn) {
+    if (this.digest !== null && this.#isHeliosFile) {
       const head = { db: this.#db, key: this.#keySpan, expireAt: this.#expireAt, hint: this.#hint };
       if (yield* checkValue(this.#input, type, head, this.digest)) {
         this.keys++;
@@ -319,21 +317,21 @@ class Loader {
   }
 
   #continueValue(reading: Reading<Value | null>): void {
-    const next = this.#next(reading);
+    const next = this.#advanceRead(reading);
     if (next.done === true) {
-      this.#unfinished = null;
-      this.#endKey(next.value === null || this.#load(next.value));
+      this.#pendingRead = null;
+      this.#endKey(next.value === null || this.#loadValue(next.value));
       return;
     }
-    if (this.#unfinished === null) {
-      this.#unfinished = reading;
-      this.#keepKey();
+    if (this.#pendingRead === null) {
+      this.#pendingRead = reading;
+      this.#copyKey();
     }
     if (next.value === NEED_MORE) throw NEED_MORE;
   }
 
   /** Advances the reader. An unsupported value is recorded, unless its key has expired. */
-  #next(reading: Reading<Value | null>): ReturnType<typeof reading.next> {
+  #advanceRead(reading: Reading<Value | null>): ReturnType<typeof reading.next> {
     try {
       return reading.next();
     } catch (error) {
@@ -347,7 +345,7 @@ class Loader {
   }
 
   /** Copies the key, because the window will move before the value is complete. */
-  #keepKey(): void {
+  #copyKey(): void {
     const key = this.#keySpan;
     key.bytes = Buffer.from(key.bytes.subarray(key.start, key.end));
     key.end -= key.start;
@@ -361,7 +359,7 @@ class Loader {
   }
 
   /** False if the key exists already. */
-  #load(value: Value): boolean {
+  #loadValue(value: Value): boolean {
     const key = this.#keySpan;
     this.keys++;
     return this.#keyspace?.database(this.#db).load(key, value, this.#expireAt) ?? true;
@@ -378,22 +376,22 @@ class Loader {
   }
 }
 
-const HANDLERS: ReadonlyMap<number, (loader: Loader, input: RdbInput) => void> = new Map<
+const OPCODE_HANDLERS: ReadonlyMap<number, (loader: RdbLoader, input: RdbInput) => void> = new Map<
   number,
-  (loader: Loader, input: RdbInput) => void
+  (loader: RdbLoader, input: RdbInput) => void
 >([
   [OPCODE.aux, (loader) => loader.readAux()],
   [OPCODE.selectDb, (loader) => loader.selectDb()],
   [OPCODE.resizeDb, (loader) => loader.readSizes()],
-  [OPCODE.expireMs, (loader, input) => loader.setExpiry(int64(input))],
-  [OPCODE.expireSeconds, (loader, input) => loader.setExpiry(seconds(input) * 1000)],
+  [OPCODE.expireMs, (loader, input) => loader.setExpiry(readInt64(input))],
+  [OPCODE.expireSeconds, (loader, input) => loader.setExpiry(readSeconds(input) * 1000)],
   [OPCODE.freq, (_, input) => void input.byte()],
   [OPCODE.idle, (_, input) => void input.length()],
   [OPCODE.function2, (loader) => loader.readLibrary()],
   [OPCODE.slotInfo, (_, input) => void [input.length(), input.length(), input.length()]],
   [OPCODE.moduleAux, (loader, input) => loader.refuse(readModuleData(input), true)],
-  [OPCODE.functionPre, stopAt('a function of a release candidate of Redis 7.0')],
-  [OPCODE.keyMeta, stopAt('metadata of a module, or slots that were being moved')],
+  [OPCODE.functionPre, unsupportedOpcode('a function of a release candidate of Redis 7.0')],
+  [OPCODE.keyMeta, unsupportedOpcode('metadata of a module, or slots that were being moved')],
 ]);
 
 /** True if the slots are unique and in range. Avoids a Set, which holds at most 2^24 items. */
@@ -407,14 +405,14 @@ function areDistinct(slots: Uint32Array, slotCount: number): boolean {
 }
 
 /** A handler for an unsupported opcode whose data cannot be skipped. */
-function stopAt(what: string): (loader: Loader) => void {
+function unsupportedOpcode(what: string): (loader: RdbLoader) => void {
   return (loader) => loader.refuse(what, false);
 }
 
-function int64(input: RdbInput): number {
+function readInt64(input: RdbInput): number {
   return Number(input.bytes(8).readBigInt64LE(0));
 }
 
-function seconds(input: RdbInput): number {
+function readSeconds(input: RdbInput): number {
   return input.bytes(4).readInt32LE(0);
 }

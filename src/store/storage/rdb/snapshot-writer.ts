@@ -43,7 +43,7 @@ interface FrozenKey {
 }
 
 /** A table as it was when the snapshot started. */
-interface Walk {
+interface TableScan {
   readonly db: number;
   readonly table: KeyTable;
   readonly slots: number;
@@ -56,16 +56,16 @@ interface Walk {
   renumbering: Renumbering | null;
   /** The next slot to write. */
   next: number;
-  /** The original contents of changed slots from `next` on; NOTHING if the slot was free. */
+  /** The original contents of changed slots from `next` on; EMPTY if the slot was free. */
   readonly saved: Map<number, Buffer | FrozenKey>;
 }
 
-const NOTHING = Buffer.alloc(0);
-/** A step of a large value takes as long as this number of keys. */
-const STEP_KEYS = 16;
+const EMPTY = Buffer.alloc(0);
+/** Writing a large value from one yield to the next costs as much as this many small keys. */
+const KEYS_PER_YIELD = 16;
 
-function noSpan(): Span {
-  return { bytes: NOTHING, start: 0, end: 0 };
+function emptySpan(): Span {
+  return { bytes: EMPTY, start: 0, end: 0 };
 }
 
 export class SnapshotWriter implements ChangeObserver {
@@ -74,19 +74,19 @@ export class SnapshotWriter implements ChangeObserver {
   /** Digest of the AUX fields that are lists. */
   readonly listsDigest = new Digest();
   readonly #keyspace: Keyspace;
-  readonly #walks = new Map<KeyTable, Walk>();
-  readonly #queue: Walk[];
+  readonly #scansByTable = new Map<KeyTable, TableScan>();
+  readonly #scans: TableScan[];
   readonly #out: RdbOutput;
   /** Serialises values that change before their slot is reached. */
   readonly #aside: RdbOutput;
-  readonly #crc = new Crc64();
+  readonly #crc64 = new Crc64();
   readonly #crc32 = new Crc32();
   readonly #digest = new Digest();
-  readonly #stored: StoredKey = { kind: KIND.text, key: noSpan(), value: noSpan() };
-  /** The steps left of the header or value that is being written. */
-  #steps: Steps | null = null;
-  #ready: Buffer[] = [];
-  #position = 0;
+  readonly #scratchRecord: StoredKey = { kind: KIND.text, key: emptySpan(), value: emptySpan() };
+  /** The suspended generator that writes the header or a large value. */
+  #pendingWrite: Steps | null = null;
+  #readyChunks: Buffer[] = [];
+  #scanIndex = 0;
   #savedBytes = 0;
   #done = false;
 
@@ -104,7 +104,7 @@ export class SnapshotWriter implements ChangeObserver {
     this.#out = new RdbOutput(isForValkey);
     this.#aside = new RdbOutput(isForValkey);
     this.#keyspace = keyspace;
-    this.#queue = keyspace.databases
+    this.#scans = keyspace.databases
       .filter((database) => database.table.slotCount > 0)
       .map(({ index, table, volatileSize }) => ({
         db: index,
@@ -118,13 +118,13 @@ export class SnapshotWriter implements ChangeObserver {
         next: 0,
         saved: new Map(),
       }));
-    for (const walk of this.#queue) this.#walks.set(walk.table, walk);
+    for (const walk of this.#scans) this.#scansByTable.set(walk.table, walk);
     if (!keyspace.hasExpiringFields) this.#out.raw(`REDIS00${RDB_VERSION}`);
     else
       this.#out.raw(
         isForValkey ? `VALKEY0${RDB_VERSION_VALKEY}` : `REDIS00${RDB_VERSION_EXPIRING}`,
       );
-    this.#steps = this.#writeHeader(new Map([[CHECKSUM, 'crc32'], ...aux]));
+    this.#pendingWrite = this.#writeHeader(new Map([[CHECKSUM, 'crc32'], ...aux]));
     keyspace.observer = this;
   }
 
@@ -143,37 +143,35 @@ export class SnapshotWriter implements ChangeObserver {
     return this.#savedBytes;
   }
 
-  /**
-   * Writes about `maxKeys` keys, but stops after `maxBytes`. Returns true when the file is
-   * complete. Get the bytes with drain().
-   */
+  /** Writes up to about `maxKeys` keys or `maxBytes` for drain(). True once the file is done. */
   step(maxKeys: number, maxBytes = 256 * 1024): boolean {
     if (this.#done) return true;
     const limit = this.#out.bytes + maxBytes;
     let budget = maxKeys;
-    while (this.#steps !== null) {
+    while (this.#pendingWrite !== null) {
       if (budget <= 0 || this.#out.bytes >= limit) return false;
-      budget -= this.#advance(this.#steps);
+      budget -= this.#resume(this.#pendingWrite);
     }
-    while (this.#position < this.#queue.length) {
-      const walk = this.#queue[this.#position]!;
+    while (this.#scanIndex < this.#scans.length) {
+      const walk = this.#scans[this.#scanIndex]!;
       if (!walk.begun) this.#beginDatabase(walk);
-      while (walk.next < walk.slots || this.#steps !== null) {
+      while (walk.next < walk.slots || this.#pendingWrite !== null) {
         if (budget <= 0 || this.#out.bytes >= limit) return false;
-        budget -= this.#steps === null ? this.#writeSlot(walk) : this.#advance(this.#steps);
+        budget -=
+          this.#pendingWrite === null ? this.#writeSlot(walk) : this.#resume(this.#pendingWrite);
       }
-      this.#walks.delete(walk.table);
-      this.#position++;
+      this.#scansByTable.delete(walk.table);
+      this.#scanIndex++;
     }
-    this.#finish();
+    this.#writeTrailer();
     return true;
   }
 
   /** Returns the bytes of the file since the last call, in order. */
   drain(): Buffer[] {
-    this.#collect();
-    const chunks = this.#ready;
-    this.#ready = [];
+    this.#checksumOutput();
+    const chunks = this.#readyChunks;
+    this.#readyChunks = [];
     return chunks;
   }
 
@@ -187,15 +185,15 @@ export class SnapshotWriter implements ChangeObserver {
     if (this.#done) return;
     this.#done = true;
     this.#keyspace.observer = null;
-    this.#walks.clear();
+    this.#scansByTable.clear();
   }
 
   beforeChange(table: KeyTable, current: number): void {
-    const walk = this.#walks.get(table);
+    const walk = this.#scansByTable.get(table);
     if (walk === undefined) return;
     const slot = pendingSlot(walk, current);
     if (slot < 0) return;
-    const large = this.#freeze(walk, slot);
+    const large = this.#freezeIfLarge(walk, slot);
     if (large !== null) {
       walk.saved.set(slot, large);
       return;
@@ -209,14 +207,14 @@ export class SnapshotWriter implements ChangeObserver {
   }
 
   afterInsert(table: KeyTable, current: number): void {
-    const walk = this.#walks.get(table);
+    const walk = this.#scansByTable.get(table);
     if (walk === undefined) return;
     const slot = pendingSlot(walk, current);
-    if (slot >= 0) walk.saved.set(slot, NOTHING);
+    if (slot >= 0) walk.saved.set(slot, EMPTY);
   }
 
   afterRenumbering(table: KeyTable, renumbering: Renumbering): void {
-    const walk = this.#walks.get(table);
+    const walk = this.#scansByTable.get(table);
     if (walk === undefined) return;
     assert(walk.renumbering === null, 'a table is renumbered at most once');
     walk.renumbering = renumbering;
@@ -238,7 +236,7 @@ export class SnapshotWriter implements ChangeObserver {
     yield* writeEach(out, aux.get(FUNCTIONS) ?? [], (code) => writeLibrary(out, code));
   }
 
-  #beginDatabase(walk: Walk): void {
+  #beginDatabase(walk: TableScan): void {
     walk.begun = true;
     this.#out.byte(OPCODE.selectDb);
     this.#out.length(walk.db);
@@ -255,27 +253,27 @@ export class SnapshotWriter implements ChangeObserver {
   }
 
   /** Writes the next slot. Returns its cost: 1 for a key, less for a free slot. */
-  #writeSlot(walk: Walk): number {
+  #writeSlot(walk: TableScan): number {
     const slot = walk.next++;
     const saved = walk.saved.size === 0 ? undefined : walk.saved.get(slot);
     if (saved !== undefined) walk.saved.delete(slot);
-    if (saved === NOTHING || (saved === undefined && !isUsed(walk, slot))) return 0.1;
+    if (saved === EMPTY || (saved === undefined && !isUsed(walk, slot))) return 0.1;
     if (Buffer.isBuffer(saved)) {
       this.#savedBytes -= saved.length;
       this.#out.copy(saved);
       return 1;
     }
-    const large = saved ?? this.#freeze(walk, slot);
-    if (large !== null) this.#steps = this.#writeFrozen(walk.db, large);
+    const large = saved ?? this.#freezeIfLarge(walk, slot);
+    if (large !== null) this.#pendingWrite = this.#writeFrozen(walk.db, large);
     else this.#take(this.#out, walk, slot);
     return 1;
   }
 
   /** The value of a used slot if it is large, or null. */
-  #freeze(walk: Walk, slot: number): FrozenKey | null {
+  #freezeIfLarge(walk: TableScan, slot: number): FrozenKey | null {
     const { db, table } = walk;
     const current = currentSlot(walk, slot);
-    const stored = this.#stored;
+    const stored = this.#scratchRecord;
     table.read(current, stored);
     if (stored.kind !== KIND.reference) return null;
     const value = table.valueAt(current)!;
@@ -292,15 +290,15 @@ export class SnapshotWriter implements ChangeObserver {
     yield* this.#digest.addLarge(db, key, value, expireAt);
   }
 
-  #advance(steps: Steps): number {
-    if (steps.next().done === true) this.#steps = null;
-    return STEP_KEYS;
+  #resume(steps: Steps): number {
+    if (steps.next().done === true) this.#pendingWrite = null;
+    return KEYS_PER_YIELD;
   }
 
-  #take(out: RdbOutput, walk: Walk, slot: number): void {
+  #take(out: RdbOutput, walk: TableScan, slot: number): void {
     const { db, table } = walk;
     const current = currentSlot(walk, slot);
-    const stored = this.#stored;
+    const stored = this.#scratchRecord;
     const expireAt = table.expireAt(current);
     table.read(current, stored);
     this.layoutDigest.addSlot(db, slot, stored.key);
@@ -316,39 +314,39 @@ export class SnapshotWriter implements ChangeObserver {
   }
 
   /** Writes the digest, the end opcode and the checksum. */
-  #finish(): void {
+  #writeTrailer(): void {
     this.abort();
     this.#out.byte(OPCODE.aux);
     this.#out.string(DIGEST);
-    this.#collect();
+    this.#checksumOutput();
     const crc32 = this.#crc32.digest().toString('hex');
     this.#out.string(`${this.#digest} ${this.#digest.keys} ${crc32}`);
     this.#out.byte(OPCODE.eof);
-    this.#collect();
-    this.#ready.push(this.#crc.digest());
+    this.#checksumOutput();
+    this.#readyChunks.push(this.#crc64.digest());
   }
 
-  #collect(): void {
+  #checksumOutput(): void {
     for (const chunk of this.#out.drain()) {
-      this.#crc.update(chunk);
+      this.#crc64.update(chunk);
       this.#crc32.update(chunk);
-      this.#ready.push(chunk);
+      this.#readyChunks.push(chunk);
     }
   }
 }
 
 /** The table's present number for a slot of the walk; -1 if renumbering has removed the slot. */
-function currentSlot({ renumbering }: Walk, slot: number): number {
+function currentSlot({ renumbering }: TableScan, slot: number): number {
   return renumbering === null ? slot : renumbering.newSlots[slot]!;
 }
 
-function isUsed(walk: Walk, slot: number): boolean {
+function isUsed(walk: TableScan, slot: number): boolean {
   const current = currentSlot(walk, slot);
   return current >= 0 && walk.table.isUsed(current);
 }
 
 /** The walk's number for a slot of the table; -1 if the walk does not need the slot's contents. */
-function pendingSlot({ renumbering, next, slots, saved }: Walk, current: number): number {
+function pendingSlot({ renumbering, next, slots, saved }: TableScan, current: number): number {
   const slot = renumbering === null ? current : (renumbering.oldSlots[current] ?? slots);
   return slot < next || slot >= slots || saved.has(slot) ? -1 : slot;
 }

@@ -10,24 +10,24 @@ import { NEED_MORE, RdbInput } from './input.js';
 /** About three thousand small keys, which take a few milliseconds. */
 const CHUNK_BYTES = 128 * 1024;
 /** The chunk size without a pacer, when latency does not matter. */
-const LONG_CHUNK_BYTES = 2 ** 20;
+const UNPACED_CHUNK_BYTES = 2 ** 20;
 /** Space reserved before a chunk for the unread tail of the previous chunk. */
-const REST_BYTES = 4096;
+const HEADROOM_BYTES = 4096;
 
 export class RdbSource {
   readonly #file: FileToRead;
   readonly input: RdbInput;
   /** Memory of the window. Views of it are valid until the next step. */
-  #room: Buffer;
-  /** Memory for the chunk after the window, which begins at REST_BYTES. */
-  #spare: Buffer = Buffer.alloc(0);
+  #windowBuffer: Buffer;
+  /** Memory for the chunk after the window, which begins at HEADROOM_BYTES. */
+  #prefetchBuffer: Buffer = Buffer.alloc(0);
   /** The pending read-ahead. Resolves with the chunk's length. */
-  #reading: Promise<number> = Promise.resolve(0);
+  #prefetch: Promise<number> = Promise.resolve(0);
 
   private constructor(file: FileToRead, input: RdbInput, room: Buffer) {
     this.#file = file;
     this.input = input;
-    this.#room = room;
+    this.#windowBuffer = room;
   }
 
   static async open(disk: FilesToRead, path: string): Promise<RdbSource> {
@@ -42,7 +42,7 @@ export class RdbSource {
   }
 
   async close(): Promise<void> {
-    await this.#reading.catch(() => {});
+    await this.#prefetch.catch(() => {});
     await this.#file.close();
   }
 
@@ -51,7 +51,7 @@ export class RdbSource {
    * again with a longer one, from where it has set the mark last. A pacer may pause between steps.
    */
   async run(step: () => boolean, pacer: Pacer | null = null): Promise<void> {
-    const chunk = pacer === null ? LONG_CHUNK_BYTES : CHUNK_BYTES;
+    const chunk = pacer === null ? UNPACED_CHUNK_BYTES : CHUNK_BYTES;
     this.#readAhead(chunk);
     for (;;) {
       if (pacer?.due) await pacer.rest();
@@ -62,7 +62,7 @@ export class RdbSource {
         if (error !== NEED_MORE) throw error;
         this.input.rewind();
         // Grow the reads with a large object, so that its parsing restarts only a few times.
-        const rest = await this.#widen();
+        const rest = await this.#extendWindow();
         this.#readAhead(Math.max(chunk, rest));
         pacer?.begin();
       }
@@ -71,11 +71,11 @@ export class RdbSource {
 
   #readAhead(bytes: number): void {
     const { windowEnd } = this.input;
-    const end = REST_BYTES + Math.min(bytes, this.size - windowEnd);
-    if (end > this.#spare.length) this.#spare = Buffer.allocUnsafeSlow(end);
-    this.#reading = this.#read(windowEnd, this.#spare.subarray(REST_BYTES, end));
+    const end = HEADROOM_BYTES + Math.min(bytes, this.size - windowEnd);
+    if (end > this.#prefetchBuffer.length) this.#prefetchBuffer = Buffer.allocUnsafeSlow(end);
+    this.#prefetch = this.#read(windowEnd, this.#prefetchBuffer.subarray(HEADROOM_BYTES, end));
     // A failure is reported only when the chunk is awaited.
-    this.#reading.catch(() => {});
+    this.#prefetch.catch(() => {});
   }
 
   async #read(position: number, room: Buffer): Promise<number> {
@@ -85,23 +85,23 @@ export class RdbSource {
   }
 
   /** Appends the prefetched chunk to the window's unread tail. Returns the tail's length. */
-  async #widen(): Promise<number> {
-    const end = REST_BYTES + (await this.#reading);
+  async #extendWindow(): Promise<number> {
+    const end = HEADROOM_BYTES + (await this.#prefetch);
     const { input } = this;
     const rest = input.buffered;
-    const spare = this.#spare;
-    if (rest <= REST_BYTES) {
-      const window = spare.subarray(REST_BYTES - rest, end);
+    const spare = this.#prefetchBuffer;
+    if (rest <= HEADROOM_BYTES) {
+      const window = spare.subarray(HEADROOM_BYTES - rest, end);
       input.release(window);
       input.extend(window);
-      this.#spare = this.#room;
-      this.#room = spare;
+      this.#prefetchBuffer = this.#windowBuffer;
+      this.#windowBuffer = spare;
     } else {
-      const length = rest + end - REST_BYTES;
-      if (length > this.#room.length) this.#room = Buffer.allocUnsafeSlow(length);
-      const window = this.#room.subarray(0, length);
+      const length = rest + end - HEADROOM_BYTES;
+      if (length > this.#windowBuffer.length) this.#windowBuffer = Buffer.allocUnsafeSlow(length);
+      const window = this.#windowBuffer.subarray(0, length);
       input.release(window);
-      spare.copy(window, rest, REST_BYTES, end);
+      spare.copy(window, rest, HEADROOM_BYTES, end);
       input.extend(window);
     }
     return rest;

@@ -20,9 +20,9 @@ import { once, type RdbInput, type Reading, repeat } from './input.js';
 import { PackedError } from './packed.js';
 import { ownListpack, packed, readListpack } from './packed-input.js';
 
-const KEY_BYTES = 16;
+const RAW_ID_BYTES = 16;
 /** Minimum size of a pending entry: id, time and delivery count. */
-const PENDING_BYTES = KEY_BYTES + 9;
+const PENDING_BYTES = RAW_ID_BYTES + 9;
 /** Minimum size of a consumer: name, time and entry count. */
 const CONSUMER_BYTES = 10;
 /** Counts are clamped to this value, as in command arguments. */
@@ -38,7 +38,7 @@ export function* readStream(
 ): Reading<StreamValue> {
   const stream = new StreamValue(limits);
   let last = ID_MIN;
-  yield* repeat(input, input.count(KEY_BYTES), () => {
+  yield* repeat(input, input.count(RAW_ID_BYTES), () => {
     const node = readNode(input, isOwn, last);
     stream.addNode(node);
     last = node.lastId;
@@ -84,8 +84,8 @@ function readCounters(
 }
 
 function readNode(input: RdbInput, isOwn: boolean, last: StreamId): StreamNode {
-  if (input.length() !== KEY_BYTES) throw input.fail('a node of a stream has no id');
-  const id = readKey(input);
+  if (input.length() !== RAW_ID_BYTES) throw input.fail('a node of a stream has no id');
+  const id = readRawId(input);
   if (!isBefore(last, id)) throw input.fail('the nodes of a stream are not in order');
   if (!isOwn) return packed(input, (blob) => decodeNode(id, blob));
   const pack = ownListpack(input);
@@ -158,23 +158,23 @@ function* readGroup(
     return { group: stream.addGroup(name, lastId, entriesRead), pending };
   });
   yield* repeat(input, pending, () => {
-    const isNew = group.load(readKey(input), readTime(input), readCount(input));
+    const isNew = group.load(readRawId(input), readTime(input), readCount(input));
     if (!isNew) throw input.fail('a pending entry occurs twice');
   });
   let owned = 0;
   for (let left = yield* once(input, () => input.count(CONSUMER_BYTES)); left > 0; left--) {
     owned += yield* readConsumer(input, group, format, activeTimes);
   }
-  if (format >= 5) owned += yield* readReleased(input, group);
+  if (format >= 5) owned += yield* readNackedEntries(input, group);
   if (owned !== group.pending.size) throw input.fail('a pending entry has no consumer');
 }
 
 /** Entries released with XNACK have no owner. An unnamed consumer holds them until claimed. */
-function* readReleased(input: RdbInput, group: ConsumerGroup): Reading<number> {
-  const count = yield* once(input, () => input.count(KEY_BYTES));
+function* readNackedEntries(input: RdbInput, group: ConsumerGroup): Reading<number> {
+  const count = yield* once(input, () => input.count(RAW_ID_BYTES));
   if (count === 0) return 0;
   const nobody = group.consumer('') ?? group.addConsumer('', 0);
-  yield* readOwned(input, group, nobody, count);
+  yield* readConsumerPending(input, group, nobody, count);
   return count;
 }
 
@@ -190,28 +190,28 @@ function* readConsumer(
     if (group.consumer(name) !== undefined) throw input.fail('a consumer occurs twice');
     const seenAt = readTime(input);
     const activeAt = format >= 3 ? readTime(input, -1) : null;
-    const count = input.count(KEY_BYTES);
+    const count = input.count(RAW_ID_BYTES);
     const consumer = group.addConsumer(name, seenAt);
     consumer.activeAt = activeAt ?? activeTimes.shift() ?? seenAt;
     return { consumer, count };
   });
-  yield* readOwned(input, group, consumer, count);
+  yield* readConsumerPending(input, group, consumer, count);
   return count;
 }
 
-function* readOwned(
+function* readConsumerPending(
   input: RdbInput,
   group: ConsumerGroup,
   consumer: Consumer,
   count: number,
 ): Reading<void> {
   yield* repeat(input, count, () => {
-    const isPending = group.own(readKey(input), consumer);
+    const isPending = group.own(readRawId(input), consumer);
     if (!isPending) throw input.fail('an entry of a consumer is not pending, or for another one');
   });
 }
 
-function readKey(input: RdbInput): StreamId {
+function readRawId(input: RdbInput): StreamId {
   const [a, b, c, d] = [0, 0, 0, 0].map(() => input.word());
   return { ms: joinHalves(a!, b!), seq: joinHalves(c!, d!) };
 }

@@ -6,15 +6,15 @@ import type { StreamValue } from '../../keyspace/stream.js';
 import { lowerHalf, type StreamId, type Uint64, upperHalf } from '../../keyspace/stream-id.js';
 import { type RdbOutput, writeEach } from './output.js';
 
-const KEY_BYTES = 16;
+const RAW_ID_BYTES = 16;
 /** How Redis writes -1 for a count that is not known. */
-const UNKNOWN = 2n ** 64n - 1n;
+const UNKNOWN_COUNT = 2n ** 64n - 1n;
 
 export function* writeStream(out: RdbOutput, stream: StreamValue): Steps {
   out.length(stream.nodes.length);
   yield* writeEach(out, stream.nodes, ({ id, pack }) => {
-    out.length(KEY_BYTES);
-    writeKey(out, id);
+    out.length(RAW_ID_BYTES);
+    writeRawId(out, id);
     out.packed(pack);
   });
   out.length(stream.size);
@@ -37,10 +37,10 @@ function* writeGroup(out: RdbOutput, group: ConsumerGroup): Steps {
   const { name, lastId, entriesRead, pending, consumers } = group;
   out.string(name);
   writeId(out, lastId);
-  writeLength(out, entriesRead ?? UNKNOWN);
+  writeLength(out, entriesRead ?? UNKNOWN_COUNT);
   out.length(pending.size);
   yield* writeEach(out, pending, (at) => {
-    writeKey(out, pending.idAt(at));
+    writeRawId(out, pending.idAt(at));
     out.time(group.deliveredAt(at));
     out.length(group.deliveriesAt(at));
   });
@@ -52,11 +52,11 @@ function* writeConsumer(out: RdbOutput, { name, seenAt, pending }: Consumer): St
   out.string(name);
   out.time(seenAt);
   out.length(pending.size);
-  yield* writeEach(out, pending, (at) => writeKey(out, pending.idAt(at)));
+  yield* writeEach(out, pending, (at) => writeRawId(out, pending.idAt(at)));
 }
 
 /** An id as sixteen bytes, which compare like the id. */
-function writeKey(out: RdbOutput, { ms, seq }: StreamId): void {
+function writeRawId(out: RdbOutput, { ms, seq }: StreamId): void {
   for (const part of [ms, seq]) {
     out.word(upperHalf(part));
     out.word(lowerHalf(part));

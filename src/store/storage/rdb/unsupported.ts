@@ -15,7 +15,7 @@ export class UnsupportedValueError extends Error {
 }
 
 /** Types that cannot be skipped because their layout is unknown. */
-const NAMES: ReadonlyMap<number, string> = new Map([
+const UNSUPPORTED_TYPES: ReadonlyMap<number, string> = new Map([
   [6, 'a value of a module, from a release candidate of Redis 4.0'],
   [22, 'a hash with fields that expire, from a release candidate of Redis 7.4'],
   [23, 'a hash with fields that expire, from a release candidate of Redis 7.4'],
@@ -24,7 +24,7 @@ const NAMES: ReadonlyMap<number, string> = new Map([
 
 /** `type`: as `typeOf` returns it. */
 export function unsupportedType(type: number): UnsupportedValueError | null {
-  const name = NAMES.get(type);
+  const name = UNSUPPORTED_TYPES.get(type);
   return name === undefined ? null : new UnsupportedValueError(name, false);
 }
 
@@ -64,28 +64,28 @@ export function readModuleData(input: RdbInput): string {
   return `data of the module "${name}"`;
 }
 
-const NAMED_MAX = 5;
+const EXAMPLES_MAX = 5;
 
 /** The unsupported data found in one file. */
 export class Unsupported {
-  readonly #named: string[] = [];
+  readonly #examples: string[] = [];
   #count = 0;
   /** True after a value that could not be skipped. */
   isEnd = false;
 
   add(what: string, isRead: boolean): void {
-    if (++this.#count <= NAMED_MAX) this.#named.push(what);
+    if (++this.#count <= EXAMPLES_MAX) this.#examples.push(what);
     if (!isRead) this.isEnd = true;
   }
 
   /** Throws E_UNSUPPORTED if any unsupported data was found. */
   refuse(path: string): void {
     if (this.#count === 0) return;
-    const more = this.#count - this.#named.length;
+    const more = this.#count - this.#examples.length;
     const rest = more > 0 ? `; and ${more} more` : '';
     throw new OperationalError(
       'E_UNSUPPORTED',
-      `${path} contains data that Helios does not support: ${this.#named.join('; ')}${rest}. Change or ` +
+      `${path} contains data that Helios does not support: ${this.#examples.join('; ')}${rest}. Change or ` +
         'delete this data on the source server, and take a new copy.',
     );
   }

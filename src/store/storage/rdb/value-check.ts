@@ -8,8 +8,8 @@ import { type RdbInput, type Reading, repeat } from './input.js';
 import { checked } from './packed-input.js';
 
 const NO_BYTES = Buffer.alloc(0);
-const name: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-const content: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+const elementSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+const valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
 
 /** The metadata that precedes a value in a Helios snapshot. */
 export interface KeyHead {
@@ -30,23 +30,23 @@ export function* checkValue(
   if (type === TYPE.set) {
     const members = digest.addElements(db, key, 'set', expireAt);
     yield* repeat(input, input.count(1), () => {
-      input.span(name);
-      members.add(name);
+      input.span(elementSpan);
+      members.add(elementSpan);
     });
     members.end();
   } else if (type === TYPE.hash) {
     const fields = digest.addElements(db, key, 'hash', expireAt);
     yield* repeat(input, input.count(2), () => {
-      input.span(name);
-      input.span(content);
-      fields.add(name, content);
+      input.span(elementSpan);
+      input.span(valueSpan);
+      fields.add(elementSpan, valueSpan);
     });
     fields.end();
   } else if (type === TYPE.zset2) {
     const members = digest.addElements(db, key, 'zset', expireAt);
     yield* repeat(input, input.count(9), () => {
-      input.span(name);
-      members.add(name, input.bytes(8).readDoubleLE(0));
+      input.span(elementSpan);
+      members.add(elementSpan, input.bytes(8).readDoubleLE(0));
     });
     members.end();
   } else if (type === TYPE.listQuicklist2 && hint !== '') {
@@ -67,16 +67,16 @@ function* checkList(
   let seen = 0;
   yield* repeat(input, input.count(1), () => {
     if (input.length() === NODE.plain) {
-      input.span(name);
-      elements.push(name);
+      input.span(elementSpan);
+      elements.push(elementSpan);
       seen++;
       return;
     }
     const { bytes, start, end } = checked(input, checkListpack);
     const pack = new Listpack(bytes, start, end - start);
     for (let at = pack.first; at < pack.end; at = pack.next(at), seen++) {
-      pack.span(at, name);
-      elements.push(name);
+      pack.span(at, elementSpan);
+      elements.push(elementSpan);
     }
   });
   if (seen !== length) throw input.fail(`a list has ${seen} elements, but should have ${hint}`);

@@ -27,31 +27,31 @@ import { readModule, unsupportedType } from './unsupported.js';
 
 /** Readers return null for an empty collection, which Redis also ignores. */
 type TypeReader = (input: RdbInput, origin: ValueOrigin) => Value | null;
-type PartsReader = (input: RdbInput, origin: ValueOrigin) => Reading<Value | null>;
+type ResumableReader = (input: RdbInput, origin: ValueOrigin) => Reading<Value | null>;
 
 const READERS: ReadonlyMap<number, TypeReader> = new Map<number, TypeReader>([
   [TYPE.string, (input) => input.string()],
-  [TYPE.listZiplist, (input, { limits }) => list(packed(input, readZiplist), limits)],
-  [TYPE.setIntset, intset],
-  [TYPE.setListpack, (input, { limits }) => set(packed(input, readListpack), limits)],
-  [TYPE.hashZipmap, (input, origin) => hash(input, packed(input, readZipmap), origin)],
-  [TYPE.hashZiplist, (input, origin) => hash(input, packed(input, readZiplist), origin)],
-  [TYPE.hashListpack, packedHash],
+  [TYPE.listZiplist, (input, { limits }) => toList(packed(input, readZiplist), limits)],
+  [TYPE.setIntset, readIntset],
+  [TYPE.setListpack, (input, { limits }) => toSet(packed(input, readListpack), limits)],
+  [TYPE.hashZipmap, (input, origin) => toHash(input, packed(input, readZipmap), origin)],
+  [TYPE.hashZiplist, (input, origin) => toHash(input, packed(input, readZiplist), origin)],
+  [TYPE.hashListpack, readPackedHash],
   [TYPE.hashExpiringListpack, readExpiringListpack],
-  [TYPE.zsetZiplist, (input, origin) => sortedSet(input, packed(input, readZiplist), origin)],
-  [TYPE.zsetListpack, packedSortedSet],
+  [TYPE.zsetZiplist, (input, origin) => toZset(input, packed(input, readZiplist), origin)],
+  [TYPE.zsetListpack, readPackedZset],
 ]);
 
-const PARTS_READERS: ReadonlyMap<number, PartsReader> = new Map<number, PartsReader>([
-  [TYPE.list, plainList],
-  [TYPE.listQuicklist, (input, origin) => quicklist(input, origin, readZiplist)],
-  [TYPE.listQuicklist2, (input, origin) => quicklist(input, origin, readListpack)],
-  [TYPE.set, plainSet],
-  [TYPE.hash, plainHash],
+const RESUMABLE_READERS: ReadonlyMap<number, ResumableReader> = new Map<number, ResumableReader>([
+  [TYPE.list, readPlainList],
+  [TYPE.listQuicklist, (input, origin) => readQuicklist(input, origin, readZiplist)],
+  [TYPE.listQuicklist2, (input, origin) => readQuicklist(input, origin, readListpack)],
+  [TYPE.set, readPlainSet],
+  [TYPE.hash, readPlainHash],
   [TYPE.hashExpiring, readExpiringFields],
   [TYPE.hashExpiringValkey, readValkeyFields],
-  [TYPE.zset, (input, origin) => scoredSet(input, origin, textScore)],
-  [TYPE.zset2, (input, origin) => scoredSet(input, origin, binaryScore)],
+  [TYPE.zset, (input, origin) => readSortedSet(input, origin, textScore)],
+  [TYPE.zset2, (input, origin) => readSortedSet(input, origin, binaryScore)],
   [TYPE.stream, (input, origin) => readStream(input, origin, 1)],
   [TYPE.stream2, (input, origin) => readStream(input, origin, 2)],
   [TYPE.stream3, (input, origin) => readStream(input, origin, 3)],
@@ -71,7 +71,7 @@ export function* readValue(
 ): Reading<Value | null> {
   const reader = READERS.get(type);
   if (reader !== undefined) return reader(input, origin);
-  const partsReader = PARTS_READERS.get(type);
+  const partsReader = RESUMABLE_READERS.get(type);
   if (partsReader !== undefined) return yield* partsReader(input, origin);
   throw unsupportedType(type) ?? input.fail(`the value type ${type & 0xff} is unknown`);
 }
@@ -115,7 +115,7 @@ function readPackedList(input: RdbInput, value: Span): ByteKind | null {
   return null;
 }
 
-const builder = new ListpackBuilder();
+const listpackBuilder = new ListpackBuilder();
 
 /** Packs the members of a set that was a listpack: version 10 has no type for it. */
 function packSet(input: RdbInput, hint: string, value: Span): ByteKind | null {
@@ -123,24 +123,24 @@ function packSet(input: RdbInput, hint: string, value: Span): ByteKind | null {
   const count = input.count(1);
   const { setEntries, setValueBytes } = DEFAULT_LIMITS;
   let isPacked = hint === 'listpack' || (hint === '' && count <= setEntries);
-  builder.begin();
+  listpackBuilder.begin();
   for (let left = count; left > 0 && isPacked; left--) {
     input.span(value);
     if (hint === '' && value.end - value.start > setValueBytes) isPacked = false;
-    else builder.push(value);
+    else listpackBuilder.push(value);
   }
-  if (isPacked) builder.finish(value);
+  if (isPacked) listpackBuilder.finish(value);
   else input.seek(start);
   return isPacked ? KIND.set : null;
 }
 
-function* strings(input: RdbInput, count: number): Reading<string[]> {
+function* readStrings(input: RdbInput, count: number): Reading<string[]> {
   const items: string[] = [];
   yield* repeat(input, count, () => items.push(input.string()));
   return items;
 }
 
-function* plainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+function* readPlainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
   const value = new HashValue(limits);
   value.convertToHashtable();
   yield* repeat(input, input.count(2), () => {
@@ -151,12 +151,12 @@ function* plainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value | n
   return value.size === 0 ? null : value;
 }
 
-function packedHash(input: RdbInput, origin: ValueOrigin): Value | null {
-  if (!origin.isOwn) return hash(input, packed(input, readListpack), origin);
+function readPackedHash(input: RdbInput, origin: ValueOrigin): Value | null {
+  if (!origin.isOwn) return toHash(input, packed(input, readListpack), origin);
   return new HashValue(origin.limits, ownListpack(input));
 }
 
-function hash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
+function toHash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
   if (items.length % 2 !== 0) throw input.fail('the number of fields and values is odd');
   const value = new HashValue(limits);
   for (let i = 0; i < items.length; i += 2) value.set(items[i]!, items[i + 1]!);
@@ -164,27 +164,30 @@ function hash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin
   return value.size === 0 ? null : value;
 }
 
-function* plainList(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
-  return list(yield* strings(input, input.count(1)), limits);
+function* readPlainList(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+  return toList(yield* readStrings(input, input.count(1)), limits);
 }
 
-function list(items: readonly string[], limits: Readonly<PackingLimits>): Value | null {
+function toList(items: readonly string[], limits: Readonly<PackingLimits>): Value | null {
   if (items.length === 0) return null;
   const value = new ListValue(limits);
   value.pushAll(items, 0, 'tail');
   return value;
 }
 
-const node: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const nodeSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
-function* quicklist(
+function* readQuicklist(
   input: RdbInput,
   { isOwn, limits }: ValueOrigin,
   read: PackedReader,
 ): Reading<Value | null> {
   const hasTypes = read === readListpack;
-  if (isOwn && hasTypes && readPackedList(input, node) !== null) {
-    return new ListValue(limits, new Listpack(node.bytes, node.start, node.end - node.start));
+  if (isOwn && hasTypes && readPackedList(input, nodeSpan) !== null) {
+    return new ListValue(
+      limits,
+      new Listpack(nodeSpan.bytes, nodeSpan.start, nodeSpan.end - nodeSpan.start),
+    );
   }
   const nodes = input.count(1);
   const value = ListValue.restore([], 'quicklist', limits);
@@ -200,19 +203,19 @@ function* quicklist(
       throw input.fail(`a list node has the unknown container ${container}`);
     }
   });
-  if (nodes === 1 && !isPlain) return list(value.slice(0, value.length), limits);
+  if (nodes === 1 && !isPlain) return toList(value.slice(0, value.length), limits);
   countLookups(value.length);
   return value.length === 0 ? null : value;
 }
 
-function intset(input: RdbInput, { limits, isOwn }: ValueOrigin): Value | null {
+function readIntset(input: RdbInput, { limits, isOwn }: ValueOrigin): Value | null {
   const { bytes, start, end } = checked(input, checkIntset);
   const value = new SetValue(limits, new Intset(bytes, start, end - start));
   if (!isOwn && value.size > limits.setIntegers) value.convertTo('hashtable');
   return value.size === 0 ? null : value;
 }
 
-function set(members: readonly string[], limits: Readonly<PackingLimits>): SetValue | null {
+function toSet(members: readonly string[], limits: Readonly<PackingLimits>): SetValue | null {
   const value = new SetValue(limits);
   value.convertTo('listpack');
   for (const member of members) value.add(member);
@@ -220,11 +223,14 @@ function set(members: readonly string[], limits: Readonly<PackingLimits>): SetVa
   return value.size === 0 ? null : value;
 }
 
-function* plainSet(input: RdbInput, { hint, isOwn, limits }: ValueOrigin): Reading<Value | null> {
+function* readPlainSet(
+  input: RdbInput,
+  { hint, isOwn, limits }: ValueOrigin,
+): Reading<Value | null> {
   const count = input.count(1);
   const isLarge = count > DEFAULT_LIMITS.setEntries && hint !== 'listpack';
   if (isOwn && !isLarge) {
-    const members = yield* strings(input, count);
+    const members = yield* readStrings(input, count);
     if (count === 0) return null;
     const isSmall = hint === '' ? fitsSetListpack(members) : hint === 'listpack';
     return SetValue.restore(members, isSmall ? 'listpack' : 'hashtable', limits);
@@ -246,7 +252,7 @@ export function fitsSetListpack(members: Iterable<string>): boolean {
   return true;
 }
 
-function* scoredSet(
+function* readSortedSet(
   input: RdbInput,
   { limits }: ValueOrigin,
   readScore: (input: RdbInput) => number,
@@ -261,16 +267,12 @@ function* scoredSet(
   return value.size === 0 ? null : value;
 }
 
-function packedSortedSet(input: RdbInput, origin: ValueOrigin): Value | null {
-  if (!origin.isOwn) return sortedSet(input, packed(input, readListpack), origin);
+function readPackedZset(input: RdbInput, origin: ValueOrigin): Value | null {
+  if (!origin.isOwn) return toZset(input, packed(input, readListpack), origin);
   return new SortedSetValue(origin.limits, ownListpack(input));
 }
 
-function sortedSet(
-  input: RdbInput,
-  items: readonly string[],
-  { limits }: ValueOrigin,
-): Value | null {
+function toZset(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
   if (items.length % 2 !== 0) throw input.fail('the number of fields and values is odd');
   const value = new SortedSetValue(limits);
   for (let i = 0; i < items.length; i += 2) {

@@ -105,7 +105,7 @@ function writePacked(out: RdbOutput, value: PackableValue): void {
   }
 }
 
-/** Incremental writeValue. The value must not change until the last step. */
+/** Like `writeValue`, but yields periodically. The value must not change in the meantime. */
 export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
   switch (value.type) {
     case 'list':
@@ -145,13 +145,13 @@ export function hintFor(value: Value, timeShift = 0): string {
   return value.encoding === fitting ? '' : value.encoding;
 }
 
-const entry: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const entrySpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 function writePackedSet(out: RdbOutput, packed: Listpack): void {
   out.length(packed.count);
   for (let at = packed.first; at < packed.end; at = packed.next(at)) {
-    packed.span(at, entry);
-    out.span(entry);
+    packed.span(at, entrySpan);
+    out.span(entrySpan);
   }
 }
 
@@ -170,7 +170,7 @@ function* writeList(out: RdbOutput, list: ListValue): Steps {
   let node = new Listpack();
   yield* writeEach(out, list, (item) => {
     if (left === 0) left = sizes[index++]!;
-    if (left === PLAIN) {
+    if (left === PLAIN_NODE) {
       out.length(NODE.plain);
       out.string(item);
       left = 0;
@@ -184,18 +184,17 @@ function* writeList(out: RdbOutput, list: ListValue): Steps {
   });
 }
 
-const PLAIN = -1;
-/** Elements that are counted in a step. */
-const ELEMENTS_PER_STEP = 1024;
+const PLAIN_NODE = -1;
+const ELEMENTS_PER_YIELD = 1024;
 
-/** Number of elements in each node; PLAIN for a single large element. */
+/** Number of elements in each node; PLAIN_NODE for a single large element. */
 function* nodeSizes(list: ListValue): Steps<number[]> {
   const sizes: number[] = [];
   let count = 0;
   let bytes = 0;
   let seen = 0;
   for (const item of list) {
-    if (++seen % ELEMENTS_PER_STEP === 0) yield;
+    if (++seen % ELEMENTS_PER_YIELD === 0) yield;
     const size = item.length + 11;
     if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
       sizes.push(count);
@@ -203,15 +202,15 @@ function* nodeSizes(list: ListValue): Steps<number[]> {
       bytes = 0;
     }
     if (size > NODE_BYTES) {
-      sizes.push(PLAIN);
+      sizes.push(PLAIN_NODE);
       continue;
     }
     count++;
     bytes += size;
   }
   if (count > 0) sizes.push(count);
-  if (sizes.length === 1 && sizes[0] !== PLAIN) {
-    return count === 1 ? [PLAIN] : [1, count - 1];
+  if (sizes.length === 1 && sizes[0] !== PLAIN_NODE) {
+    return count === 1 ? [PLAIN_NODE] : [1, count - 1];
   }
   return sizes;
 }
