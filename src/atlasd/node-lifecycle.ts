@@ -82,7 +82,7 @@ const TICK_MS = 500;
 /** How long shutdown waits for clients to read their last replies. */
 const LINGER_MS_MAX = 500;
 /** How long start() waits for a single node to become ready. */
-const SETTLE_MS_MAX = 2000;
+const READY_WAIT_MS_MAX = 2000;
 /** Interval of the readiness check during start-up. */
 const READY_POLL_MS = 20;
 
@@ -114,14 +114,14 @@ export class NodeLifecycle {
   readonly #listeners: Listener[] = [];
   #tls: ClientTls | null = null;
   #gateway: HttpListener | null = null;
-  #health: HttpListener | null = null;
+  #metricsListener: HttpListener | null = null;
   #metrics: Metrics | null = null;
   #memoryPolicy: MemoryPolicy | null = null;
-  #blocked: BlockedClients | null = null;
+  #blockedClients: BlockedClients | null = null;
   #maintenance: MaintenanceNotifications | null = null;
   #shards: Shards | null = null;
-  #timer: Timer | null = null;
-  #shared: SharedSettings | null = null;
+  #tickTimer: Timer | null = null;
+  #sharedSettings: SharedSettings | null = null;
   #backups: ScheduledBackups | null = null;
   #discovery: NodeDiscovery | null = null;
   #stopping = false;
@@ -139,11 +139,11 @@ export class NodeLifecycle {
       ...options,
       commands: allCommands,
       profile: this.#profile,
-      checkPorts: () => this.#checkPorts(),
+      checkPorts: () => this.#checkGatewayPort(),
       onTurnStart: () => this.#server?.arrivals.run(),
       onTurnEnd: () => {
         this.#memoryPolicy?.check();
-        this.#blocked?.serve();
+        this.#blockedClients?.serve();
         this.#server?.topology.endTurn();
         this.#server?.flushOutputs();
       },
@@ -166,11 +166,11 @@ export class NodeLifecycle {
     if (config.discoveryMdns) await this.#startDiscovery();
     const group = await this.#startMember();
     if (group === null) return;
-    const server = this.#makeServer(group);
+    const server = this.#createFullServer(group);
     this.#server = server;
     this.audit = new Audit(server, logger.child('http'), config.gatewayListen !== null);
     server.readiness.loading = true;
-    const shared = await this.#shareSettings(server);
+    const shared = await this.#startSettingsSync(server);
     if (this.#stopping) return;
     this.#tls?.follow(server);
     const { gatewayListen } = config;
@@ -181,16 +181,19 @@ export class NodeLifecycle {
     if (config.metricsEnabled) this.#metrics = new Metrics(server).withProcessMetrics();
     const address = this.#listeners.map(({ host, port }) => formatAddress(host, port)).join(' ');
     logger.info('Listening', { address });
-    void this.#load(server, shared).then((done) => {
+    void this.#waitUntilReady(server, shared).then((done) => {
       if (done) logger.info('Ready to accept connections', { address });
     });
     // On a single node, callers expect the settings to be in effect when start() resolves.
     const isDone = (): boolean => !server.readiness.loading;
-    if (shared.isAlone) await waitUntil(server.clock, SETTLE_MS_MAX, isDone);
+    if (shared.isAlone) await waitUntil(server.clock, READY_WAIT_MS_MAX, isDone);
   }
 
   /** Resolves with true once clients are served, or false if the node stops first. */
-  async #load({ readiness, clock }: RespServer, shared: SharedSettings): Promise<boolean> {
+  async #waitUntilReady(
+    { readiness, clock }: RespServer,
+    shared: SharedSettings,
+  ): Promise<boolean> {
     while (!this.#stopping) {
       if (shared.ready && (await readiness.tryLoaded())) return true;
       await pause(clock, READY_POLL_MS);
@@ -199,7 +202,7 @@ export class NodeLifecycle {
   }
 
   /** Binds the gateway port briefly, to report a conflict early. */
-  async #checkPorts(): Promise<void> {
+  async #checkGatewayPort(): Promise<void> {
     const { config, platform } = this.#options;
     const { gatewayListen: at } = config;
     if (at === null || at.port === 0) return;
@@ -213,7 +216,10 @@ export class NodeLifecycle {
   async #openLoadingServer(): Promise<void> {
     const { config, platform, logger } = this.#options;
     const { clock, disk, net } = platform;
-    const loadingServer = this.#newServer(loadingGroup(config.raftNodeId, allCommands, clock), '');
+    const loadingServer = this.#createBareServer(
+      loadingGroup(config.raftNodeId, allCommands, clock),
+      '',
+    );
     loadingServer.readiness.loading = true;
     loadingServer.readiness.opening = true;
     await new KnownUsers(disk, config.raftDataDir, logger, loadingServer).recall();
@@ -234,9 +240,9 @@ export class NodeLifecycle {
     };
     const { listen: at, sentinelPort, tlsPort } = config;
     if (usesTls(config)) this.#tls = new ClientTls(loadingServer, logger.child('tls'));
-    if (hasPlainPort(config)) await this.#open(net, at.port, '-listen', acceptor);
-    if (sentinelPort !== 0) await this.#open(net, sentinelPort, '-sentinel-port', acceptor);
-    if (tlsPort !== 0) await this.#open(this.#tls!, tlsPort, '-tls-port', acceptor);
+    if (hasPlainPort(config)) await this.#listenOnPort(net, at.port, '-listen', acceptor);
+    if (sentinelPort !== 0) await this.#listenOnPort(net, sentinelPort, '-sentinel-port', acceptor);
+    if (tlsPort !== 0) await this.#listenOnPort(this.#tls!, tlsPort, '-tls-port', acceptor);
     if (config.unixSocket !== '') {
       const mode = Number.parseInt(String(config.unixSocketPerm), 8);
       this.#listeners.push(await listenUnix(config.unixSocket, mode, acceptor.accept));
@@ -261,12 +267,12 @@ export class NodeLifecycle {
       return await this.#member.start();
     } catch (error) {
       this.#loadingServer?.close();
-      await Promise.all([this.#closeListeners(), this.#health?.close()]);
+      await Promise.all([this.#closeListeners(), this.#metricsListener?.close()]);
       throw error;
     }
   }
 
-  async #open(
+  async #listenOnPort(
     net: Pick<Net, 'listen'>,
     port: number,
     use: string,
@@ -324,14 +330,14 @@ export class NodeLifecycle {
 
   /** This node is the only member of its cluster. */
   get isAlone(): boolean {
-    return this.#shared?.isAlone ?? false;
+    return this.#sharedSettings?.isAlone ?? false;
   }
 
   /** Throws a ConfigError, without changing anything, if a value is invalid. */
   reload(reload: Reload): void {
     const { config } = reload;
     buildUsers(config.users, allCommands);
-    this.#shared?.reload(reload);
+    this.#sharedSettings?.reload(reload);
     this.#loadingServer?.settings.reload(config, reload.changed);
     this.#configuredUsers.reload(config.users);
     this.#tls?.reload();
@@ -379,8 +385,8 @@ export class NodeLifecycle {
   }
 
   async #close(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#health?.close();
+    this.#tickTimer?.cancel();
+    await this.#metricsListener?.close();
     await this.#member.close();
   }
 
@@ -388,12 +394,12 @@ export class NodeLifecycle {
   async #openMetrics(): Promise<void> {
     const { config, logger } = this.#options;
     const options = { metrics: () => this.#metrics, logger: logger.child('metrics') };
-    this.#health = await listenOrExplain(config.metricsPort, '-metrics-port', (at) =>
+    this.#metricsListener = await listenOrExplain(config.metricsPort, '-metrics-port', (at) =>
       listenMetrics({ ...at, ...options }),
     );
   }
 
-  #newServer(group: Group, replicationId: string): RespServer {
+  #createBareServer(group: Group, replicationId: string): RespServer {
     const { config, platform, version, logger, shutdown } = this.#options;
     const { clock, entropy, process } = platform;
     const { configFile } = config;
@@ -416,16 +422,16 @@ export class NodeLifecycle {
     });
   }
 
-  #makeServer(group: Group): RespServer {
+  #createFullServer(group: Group): RespServer {
     const { config, platform, logger } = this.#options;
     const { entropy } = platform;
     const { known, store, replica, core } = this.#member.parts!;
-    const server = this.#newServer(group, sha1Hex(known.map(({ id }) => id).join(',')));
+    const server = this.#createBareServer(group, sha1Hex(known.map(({ id }) => id).join(',')));
     const { settings } = server;
     new KeyspaceNotifications(server, new PubSub(server));
     const memoryPolicy = new MemoryPolicy(server, new Rng(entropy.seed48()));
     this.#memoryPolicy = memoryPolicy;
-    this.#blocked = new BlockedClients(server, new Rng(entropy.seed48()));
+    this.#blockedClients = new BlockedClients(server, new Rng(entropy.seed48()));
     new Tracking(server);
     followUsers(server);
     limitStaleness(server, this.#member.parts!.staleness);
@@ -457,7 +463,7 @@ export class NodeLifecycle {
     return server;
   }
 
-  async #shareSettings(server: RespServer): Promise<SharedSettings> {
+  async #startSettingsSync(server: RespServer): Promise<SharedSettings> {
     const { config, logger, platform } = this.#options;
     const { clock, group } = server;
     const users = new KnownUsers(platform.disk, config.raftDataDir, logger, server);
@@ -467,7 +473,7 @@ export class NodeLifecycle {
       users.follow();
       isUpgraded = true;
     });
-    this.#shared = shared;
+    this.#sharedSettings = shared;
     const memoryWarnings = new MemoryWarnings(server, logger.child('memory'));
     const tick = (): void => {
       // Keep the files for a rollback until it is certain which members have data.
@@ -479,12 +485,12 @@ export class NodeLifecycle {
       }
       this.#memoryPolicy!.tick();
       memoryWarnings.tick();
-      this.#blocked!.tick();
+      this.#blockedClients!.tick();
       shared.poll();
       this.#configuredUsers.poll(server);
     };
     tick();
-    this.#timer = clock.every(TICK_MS, tick, 'shared');
+    this.#tickTimer = clock.every(TICK_MS, tick, 'shared');
     return shared;
   }
 }

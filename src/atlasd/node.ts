@@ -11,8 +11,8 @@ import type { RestartOrder } from '../store/replica/group-member.js';
 import { type ReloadReport, reloadConfig } from '../store/settings/reload.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 
-type Given = 'config' | 'version' | 'logger' | 'fatal';
-type NodeOptions = Pick<LifecycleOptions, Given> &
+type RequiredOption = 'config' | 'version' | 'logger' | 'fatal';
+type NodeOptions = Pick<LifecycleOptions, RequiredOption> &
   Partial<Pick<LifecycleOptions, 'platform' | 'limits' | 'level'>>;
 
 export class Node {
@@ -21,8 +21,7 @@ export class Node {
   #options: LifecycleOptions;
   #lifecycle: NodeLifecycle;
   #restarting = false;
-  /** Resolves when the previous lifecycle has shut down. */
-  #abandoned: Promise<void> = Promise.resolve();
+  #previousShutdown: Promise<void> = Promise.resolve();
   #stopping = false;
 
   constructor(options: NodeOptions) {
@@ -80,19 +79,19 @@ export class Node {
     if (this.#restarting || this.#stopping) return;
     this.#restarting = true;
     this.#options.logger.warn('Starting again', { reason: order.reason });
-    this.#abandoned = this.#lifecycle.abandon(order);
-    this.#startAgain().catch(this.#options.fatal);
+    this.#previousShutdown = this.#lifecycle.abandon(order);
+    this.#startNextLifecycle().catch(this.#options.fatal);
   }
 
   /** Resolves when the process may exit. `save`: take a final snapshot. */
   async stop(save: boolean): Promise<void> {
     this.#stopping = true;
-    await this.#abandoned;
+    await this.#previousShutdown;
     await this.#lifecycle.stop(save);
   }
 
-  async #startAgain(): Promise<void> {
-    await this.#abandoned;
+  async #startNextLifecycle(): Promise<void> {
+    await this.#previousShutdown;
     if (this.#stopping) return;
     this.#lifecycle = new NodeLifecycle(this.#options);
     await this.#lifecycle.start();

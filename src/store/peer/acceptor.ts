@@ -25,7 +25,7 @@ import type { RefusalCause } from './refusals.js';
 const HANDSHAKE_TIMEOUT_MS = 5000;
 /** Maximum number of pending handshakes. Above it, the oldest connection is closed. */
 const UNAUTHENTICATED_MAX = 128;
-const NO_HELLO = refusalOf('expected a hello', '', 'greeting');
+const MISSING_HELLO_REFUSAL = refusalOf('expected a hello', '', 'greeting');
 
 /** An accepted connection after the handshake. */
 export interface AcceptedLink {
@@ -53,17 +53,17 @@ export interface AcceptorEvents {
 export class Acceptor {
   /** Buffer pool for large incoming frames. */
   readonly buffers = new EntryBuffers();
-  readonly #self: () => MemberIdentity;
+  readonly #ownIdentity: () => MemberIdentity;
   readonly #net: PeerNet;
   readonly #clock: Clock;
   readonly #events: AcceptorEvents;
-  readonly #open = new Set<Connection>();
+  readonly #connections = new Set<Connection>();
   readonly #unauthenticated = new Set<Connection>();
   readonly #links = new Set<AcceptedLink>();
   #listener: Listener | null = null;
 
   constructor(self: () => MemberIdentity, net: PeerNet, clock: Clock, events: AcceptorEvents) {
-    this.#self = self;
+    this.#ownIdentity = self;
     this.#net = net;
     this.#clock = clock;
     this.#events = events;
@@ -103,7 +103,7 @@ export class Acceptor {
   }
 
   async close(): Promise<void> {
-    for (const connection of this.#open) connection.destroy();
+    for (const connection of this.#connections) connection.destroy();
     await this.#listener?.close();
   }
 
@@ -111,7 +111,7 @@ export class Acceptor {
     const [oldest] = this.#unauthenticated;
     if (this.#unauthenticated.size >= UNAUTHENTICATED_MAX) oldest!.destroy();
     this.#unauthenticated.add(connection);
-    this.#open.add(connection);
+    this.#connections.add(connection);
     let link: IncomingLink | null = null;
     let pongs: PongLimiter | null = null;
     const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
@@ -157,7 +157,7 @@ export class Acceptor {
     );
     connection.onClose(() => {
       limit.cancel();
-      this.#open.delete(connection);
+      this.#connections.delete(connection);
       this.#unauthenticated.delete(connection);
       if (link === null) return;
       link.stop();
@@ -173,7 +173,7 @@ export class Acceptor {
     body: Buffer,
     stop: () => void,
   ): IncomingLink | null {
-    const fields = kind === FrameKind.hello ? decodeHello(body) : NO_HELLO;
+    const fields = kind === FrameKind.hello ? decodeHello(body) : MISSING_HELLO_REFUSAL;
     const hello =
       'reason' in fields ? fields : { ...fields, ...this.#net.examine(proof, fields, 'dialer') };
     const refusal = 'reason' in hello ? hello : this.#events.checkHello(hello);
@@ -183,9 +183,9 @@ export class Acceptor {
       connection.end();
       return null;
     }
-    const welcome = { ...this.#self(), ...this.#net.evidence(proof, 'acceptor') };
+    const welcome = { ...this.#ownIdentity(), ...this.#net.evidence(proof, 'acceptor') };
     connection.write(encodeJson(FrameKind.welcome, welcome));
-    // Starts the sender's Pinger.
+    // The dialer starts its keep-alive pings when it receives this first pong.
     if (hello.kind === 'raft') connection.write(PONG);
     return new IncomingLink(hello, {
       connection,
@@ -216,7 +216,7 @@ class IncomingLink implements AcceptedLink {
   readonly hello: Hello;
   readonly #parts: IncomingLinkParts;
   /** Null until the dialer sends a block. After that, only its pings arrive outside of blocks. */
-  #blocks: BlockReader | null = null;
+  #blockReader: BlockReader | null = null;
 
   constructor(hello: Hello, parts: IncomingLinkParts) {
     this.hello = hello;
@@ -226,8 +226,8 @@ class IncomingLink implements AcceptedLink {
   receive(kind: number, body: Buffer): void {
     // A `join` connection is not authenticated, so nothing from it is inflated.
     if (isBlock(kind) && this.hello.kind !== 'join') {
-      this.#blocks ??= this.#openBlocks();
-      this.#blocks.push(kind, body);
+      this.#blockReader ??= this.#createBlockReader();
+      this.#blockReader.push(kind, body);
     } else {
       this.#parts.events.onFrame(this, kind, body);
     }
@@ -238,17 +238,17 @@ class IncomingLink implements AcceptedLink {
   }
 
   pause(): void {
-    (this.#blocks ?? this.#parts.connection).pause();
+    (this.#blockReader ?? this.#parts.connection).pause();
   }
 
   resume(): void {
-    (this.#blocks ?? this.#parts.connection).resume();
+    (this.#blockReader ?? this.#parts.connection).resume();
   }
 
   /** Drops frames that have arrived but were not delivered. */
   stop(): void {
     this.#parts.stop();
-    this.#blocks?.stop();
+    this.#blockReader?.stop();
   }
 
   close(): void {
@@ -256,7 +256,7 @@ class IncomingLink implements AcceptedLink {
     this.#parts.connection.destroy();
   }
 
-  #openBlocks(): BlockReader {
+  #createBlockReader(): BlockReader {
     const { connection, clock, events, buffers } = this.#parts;
     return new BlockReader({
       connection,

@@ -31,7 +31,7 @@ export interface AdminResponse extends AdminOutcome {
   readonly id: number;
 }
 
-const WORDS_MAX = 8;
+const REQUEST_WORDS_MAX = 8;
 const WORD_LENGTH_MAX = 1024;
 const OUTCOMES: readonly unknown[] = ['done', 'refused', 'unknown'];
 
@@ -47,7 +47,7 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
   const fields = openCrcJson('administrative request', body);
   if (typeof fields === 'string') return fields;
   const { id, words, again } = fields;
-  const isValid = isId(id) && Array.isArray(words) && validateAdminArgs(words) === null;
+  const isValid = isRequestId(id) && Array.isArray(words) && validateAdminArgs(words) === null;
   if (!isValid) return 'malformed administrative request';
   return { id: id as number, words, again: again === true };
 }
@@ -57,7 +57,8 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
  * forwarding it, because a malformed request closes the link.
  */
 export function validateAdminArgs(words: readonly unknown[]): string | null {
-  if (words.length > WORDS_MAX) return `expected at most ${WORDS_MAX - 1} arguments`;
+  if (words.length > REQUEST_WORDS_MAX)
+    return `expected at most ${REQUEST_WORDS_MAX - 1} arguments`;
   const fits = words.every((word) => typeof word === 'string' && word.length <= WORD_LENGTH_MAX);
   return fits ? null : `an argument has more than ${WORD_LENGTH_MAX} characters`;
 }
@@ -66,7 +67,7 @@ export function decodeAdminResponse(body: Buffer): AdminResponse | string {
   const fields = openCrcJson('administrative response', body);
   if (typeof fields === 'string') return fields;
   const { id, outcome, text, moved } = fields;
-  if (!isId(id) || !OUTCOMES.includes(outcome) || typeof text !== 'string') {
+  if (!isRequestId(id) || !OUTCOMES.includes(outcome) || typeof text !== 'string') {
     return 'malformed administrative response';
   }
   return {
@@ -77,6 +78,6 @@ export function decodeAdminResponse(body: Buffer): AdminResponse | string {
   };
 }
 
-function isId(id: unknown): boolean {
+function isRequestId(id: unknown): boolean {
   return Number.isSafeInteger(id) && (id as number) > 0;
 }

@@ -16,10 +16,10 @@ export const DEFLATE = 'deflate';
 export const BLOCK_BYTES_MAX = 512 * 1024;
 const LENGTH_BYTES = 4;
 
-type Offer = Pick<MemberProfile, 'zone' | 'compression'>;
+type CompressionOffer = Pick<MemberProfile, 'zone' | 'compression'>;
 
 /** A link is compressed if both members offer it and are known to be in different zones. */
-export function isCompressed(one: Offer, other: Offer): boolean {
+export function isCompressed(one: CompressionOffer, other: CompressionOffer): boolean {
   if (one.compression !== DEFLATE || other.compression !== DEFLATE) return false;
   return Boolean(one.zone) && Boolean(other.zone) && one.zone !== other.zone;
 }
@@ -35,7 +35,7 @@ export function encodeStored(block: Uint8Array): Uint8Array[] {
 export function encodeDeflated(deflated: Uint8Array, inflatedLength: number): Uint8Array[] {
   const head = frameHead(FrameKind.deflatedBlock, LENGTH_BYTES + deflated.length, LENGTH_BYTES);
   head.writeUInt32LE(inflatedLength, BODY_AT);
-  // A copy, because zlib's buffer has the inflated size and may wait long for a slow link.
+  // Copy the data: zlib's buffer is oversized, and a slow link would keep it alive for long.
   return [Buffer.concat([head, deflated])];
 }
 

@@ -9,7 +9,7 @@ import { decodeBlock } from './block-codec.js';
 import type { EntryBuffers } from './entry-buffers.js';
 import { FRAME_BYTES_MAX, FrameDecoder } from './frame.js';
 
-/** Node reads this much from an uncompressed connection in one turn. */
+/** Bytes inflated per event-loop turn. Node reads as much from an uncompressed connection. */
 const TURN_BYTES_MAX = 2 * 2 ** 20;
 
 export interface BlockReaderParts {
@@ -26,9 +26,8 @@ export class BlockReader {
   readonly #decoder: FrameDecoder;
   readonly #blocks = new RingBuffer<{ kind: number; body: Buffer }>();
   /** Bytes that may be inflated before the event loop has to run. */
-  #budget = TURN_BYTES_MAX;
-  /** The consumer of the frames has asked for a pause. */
-  #isHeld = false;
+  #turnBytesLeft = TURN_BYTES_MAX;
+  #isPausedByConsumer = false;
   #isReading = true;
   #isStopped = false;
 
@@ -40,17 +39,17 @@ export class BlockReader {
 
   push(kind: number, body: Buffer): void {
     this.#blocks.push({ kind, body });
-    this.#deliver();
+    this.#deliverQueued();
   }
 
   /** Takes effect after the current block. */
   pause(): void {
-    this.#isHeld = true;
+    this.#isPausedByConsumer = true;
   }
 
   resume(): void {
-    this.#isHeld = false;
-    this.#parts.clock.endOfTurn(() => this.#deliver());
+    this.#isPausedByConsumer = false;
+    this.#parts.clock.endOfTurn(() => this.#deliverQueued());
   }
 
   /** Delivers no more frames, even if they have arrived. */
@@ -59,8 +58,13 @@ export class BlockReader {
     this.#decoder.stop();
   }
 
-  #deliver(): void {
-    while (this.#blocks.length > 0 && this.#budget > 0 && !this.#isHeld && !this.#isStopped) {
+  #deliverQueued(): void {
+    while (
+      this.#blocks.length > 0 &&
+      this.#turnBytesLeft > 0 &&
+      !this.#isPausedByConsumer &&
+      !this.#isStopped
+    ) {
       const fault = this.#deliverBlock();
       if (fault === null) continue;
       this.stop();
@@ -78,13 +82,13 @@ export class BlockReader {
     const { kind, body } = this.#blocks.shift()!;
     const bytes = decodeBlock(kind, body);
     if (typeof bytes === 'string') return bytes;
-    this.#budget -= bytes.length;
-    if (this.#budget <= 0) this.#parts.clock.endOfTurn(this.#renewBudget);
+    this.#turnBytesLeft -= bytes.length;
+    if (this.#turnBytesLeft <= 0) this.#parts.clock.endOfTurn(this.#renewBudget);
     return this.#decoder.push(bytes);
   }
 
   readonly #renewBudget = (): void => {
-    this.#budget = TURN_BYTES_MAX;
-    this.#deliver();
+    this.#turnBytesLeft = TURN_BYTES_MAX;
+    this.#deliverQueued();
   };
 }

@@ -11,7 +11,7 @@ const DEFLATED_BYTES_MIN = 512;
 /** Deflating this much blocks the event loop for less than half a millisecond. */
 const INLINE_BYTES_MAX = 16 * 1024;
 /** A block is incompressible if more than this share of its size remains. */
-const SHARE_MAX = 0.95;
+const COMPRESSED_RATIO_MAX = 0.95;
 /** After an incompressible block, compression is skipped for this multiple of its size. */
 const SKIP_FACTOR = 4;
 
@@ -21,9 +21,9 @@ export class BlockWriter {
   readonly #connection: BlockOutput;
   readonly #queue = new RingBuffer<Uint8Array>();
   /** Bytes at the start of the first queued buffer that are in a block already. */
-  #taken = 0;
+  #headOffset = 0;
   /** Bytes that are queued or being deflated. */
-  #bytes = 0;
+  #unsentBytes = 0;
   #bytesToSkip = 0;
   #isDeflating = false;
   #state: 'open' | 'ending' | 'stopped' = 'open';
@@ -33,14 +33,14 @@ export class BlockWriter {
   }
 
   get pendingBytes(): number {
-    return this.#bytes + this.#connection.pendingBytes;
+    return this.#unsentBytes + this.#connection.pendingBytes;
   }
 
   /** The buffers must not change afterwards. */
   writev(buffers: readonly Uint8Array[]): void {
     for (const buffer of buffers) {
       this.#queue.push(buffer);
-      this.#bytes += buffer.length;
+      this.#unsentBytes += buffer.length;
     }
     this.#sendQueued();
   }
@@ -51,13 +51,13 @@ export class BlockWriter {
     this.#sendQueued();
   }
 
-  /** The connection is closed, so nothing more is deflated. */
+  /** Stops compressing. Call when the connection has closed. */
   stop(): void {
     this.#state = 'stopped';
   }
 
   #sendQueued(): void {
-    while (this.#bytes > 0 && !this.#isDeflating) {
+    while (this.#unsentBytes > 0 && !this.#isDeflating) {
       const block = this.#takeBlock();
       if (block.length < DEFLATED_BYTES_MIN || block.length <= this.#bytesToSkip) {
         this.#bytesToSkip -= block.length;
@@ -68,7 +68,7 @@ export class BlockWriter {
         void this.#sendLarge(block);
       }
     }
-    if (this.#state === 'ending' && this.#bytes === 0) this.#connection.end();
+    if (this.#state === 'ending' && this.#unsentBytes === 0) this.#connection.end();
   }
 
   async #sendLarge(block: Uint8Array): Promise<void> {
@@ -82,8 +82,8 @@ export class BlockWriter {
   }
 
   #send(block: Uint8Array, deflated: Uint8Array | null): void {
-    this.#bytes -= block.length;
-    const shrank = deflated !== null && deflated.length <= SHARE_MAX * block.length;
+    this.#unsentBytes -= block.length;
+    const shrank = deflated !== null && deflated.length <= COMPRESSED_RATIO_MAX * block.length;
     if (deflated !== null) this.#bytesToSkip = shrank ? 0 : SKIP_FACTOR * block.length;
     this.#connection.writev(shrank ? encodeDeflated(deflated, block.length) : encodeStored(block));
   }
@@ -92,13 +92,13 @@ export class BlockWriter {
     const parts: Uint8Array[] = [];
     for (let room = BLOCK_BYTES_MAX; room > 0 && this.#queue.length > 0; ) {
       const first = this.#queue.peek()!;
-      const part = first.subarray(this.#taken, this.#taken + room);
+      const part = first.subarray(this.#headOffset, this.#headOffset + room);
       parts.push(part);
       room -= part.length;
-      this.#taken += part.length;
-      if (this.#taken < first.length) break;
+      this.#headOffset += part.length;
+      if (this.#headOffset < first.length) break;
       this.#queue.shift();
-      this.#taken = 0;
+      this.#headOffset = 0;
     }
     return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }

@@ -27,8 +27,7 @@ const RETRY_MS_MAX = 500;
 /** Retry delay after this node was removed from the cluster. It may be added again. */
 const RETRY_REMOVED_MS = 5000;
 /** DNS error codes: the name does not exist, or the resolver is unavailable. */
-const UNKNOWN_HOST: readonly string[] = ['ENOTFOUND', 'EAI_AGAIN'];
-/** Time limit for connecting and the handshake. */
+const DNS_ERROR_CODES: readonly string[] = ['ENOTFOUND', 'EAI_AGAIN'];
 const HANDSHAKE_TIMEOUT_MS = 2000;
 /** Frames are dropped while more bytes than this are waiting to be sent. */
 const PENDING_BYTES_MAX = 256 * 2 ** 20;
@@ -60,19 +59,19 @@ export interface DialTarget extends PeerAddress {
 export class Dialer {
   readonly target: DialTarget;
   readonly #kind: LinkKind;
-  readonly #self: () => MemberIdentity;
+  readonly #ownIdentity: () => MemberIdentity;
   readonly #net: PeerNet;
   readonly #clock: Clock;
   readonly #events: DialerEvents;
-  readonly #check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
+  readonly #checkMember: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   #connection: Connection | null = null;
   /** Null unless the present connection is compressed. */
-  #blocks: BlockWriter | null = null;
-  #up = false;
+  #blockWriter: BlockWriter | null = null;
+  #isUp = false;
   #retryMs = RETRY_MS_MIN;
-  #retry: Timer | null = null;
+  #retryTimer: Timer | null = null;
   #closed = false;
-  #dials = 0;
+  #dialCount = 0;
   /** Set once the current connection has completed its key exchange. */
   #proof: LinkProof | null = null;
   #endpoint: PeerAddress;
@@ -95,11 +94,11 @@ export class Dialer {
     this.target = options.target;
     this.#endpoint = options.target;
     this.#kind = options.kind;
-    this.#self = options.self;
+    this.#ownIdentity = options.self;
     this.#net = options.net;
     this.#clock = options.clock;
     this.#events = options.events;
-    this.#check = options.check;
+    this.#checkMember = options.check;
     this.#pinger = new Pinger(
       options.clock,
       () => this.#connection?.write(PING),
@@ -109,7 +108,7 @@ export class Dialer {
   }
 
   get up(): boolean {
-    return this.#up;
+    return this.#isUp;
   }
 
   /** The current or last address dialed. */
@@ -123,7 +122,7 @@ export class Dialer {
 
   /** Sends complete frames; false if they were dropped. */
   send(buffers: readonly Uint8Array[]): boolean {
-    if (!this.#up || this.pendingBytes > PENDING_BYTES_MAX) return false;
+    if (!this.#isUp || this.pendingBytes > PENDING_BYTES_MAX) return false;
     for (const { length } of buffers) this.sentBytes += length;
     this.#output!.writev(buffers);
     this.#pinger.noteSent();
@@ -138,8 +137,8 @@ export class Dialer {
 
   /** Dials at once instead of after the retry delay. */
   dialNow(): void {
-    if (this.#retry === null || this.#closed) return;
-    this.#retry.cancel();
+    if (this.#retryTimer === null || this.#closed) return;
+    this.#retryTimer.cancel();
     this.#retryMs = RETRY_MS_MIN;
     this.#dial();
   }
@@ -151,38 +150,38 @@ export class Dialer {
 
   /** Sends queued frames, then closes without reconnecting. */
   finish(): void {
-    if (this.#up) this.#output?.end();
+    if (this.#isUp) this.#output?.end();
     else this.#connection?.destroy();
     this.#closed = true;
-    this.#up = false;
+    this.#isUp = false;
     this.#pinger.stop();
-    this.#retry?.cancel();
+    this.#retryTimer?.cancel();
   }
 
   close(): void {
     this.#closed = true;
     this.#pinger.stop();
-    this.#retry?.cancel();
+    this.#retryTimer?.cancel();
     this.#connection?.destroy();
   }
 
   get #output(): BlockWriter | Connection | null {
-    return this.#blocks ?? this.#connection;
+    return this.#blockWriter ?? this.#connection;
   }
 
   #dial(): void {
-    this.#retry = null;
+    this.#retryTimer = null;
     const { nodeId } = this.target;
-    this.#endpoint = this.#next();
+    this.#endpoint = this.#nextEndpoint();
     const decoder = new FrameDecoder((kind, body) => this.#receive(kind, body, decoder));
     const connection = this.#net.connect(this.#endpoint, (proof) => {
       this.#proof = proof;
-      const greeting = { ...this.#self(), ...this.#net.evidence(proof, 'dialer') };
+      const greeting = { ...this.#ownIdentity(), ...this.#net.evidence(proof, 'dialer') };
       connection.write(encodeHello(greeting, this.#kind, nodeId));
     });
     this.#connection = connection;
     const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
-      if (!this.#up) connection.destroy();
+      if (!this.#isUp) connection.destroy();
     });
     connection.onData(
       (chunk) => {
@@ -196,28 +195,28 @@ export class Dialer {
     const { host } = this.#endpoint;
     connection.onClose((error) => {
       limit.cancel();
-      this.#lost();
+      this.#handleClose();
       const { code = '' } = (error ?? {}) as NodeJS.ErrnoException;
-      if (UNKNOWN_HOST.includes(code) && !this.#closed) this.#events.onUnknownHost?.(host);
+      if (DNS_ERROR_CODES.includes(code) && !this.#closed) this.#events.onUnknownHost?.(host);
     });
   }
 
-  #next(): PeerAddress {
+  #nextEndpoint(): PeerAddress {
     const { host, port, alternative } = this.target;
-    const second = this.#dials++ % 2 === 1;
+    const second = this.#dialCount++ % 2 === 1;
     return second && alternative !== undefined ? alternative : { host, port };
   }
 
   #receive(kind: number, body: Buffer, decoder: FrameDecoder): void {
     if (this.#closed) return;
-    if (this.#up) {
+    if (this.#isUp) {
       this.heardAt = this.#clock.monotonic();
       if (kind === FrameKind.pong) this.#pinger.pong();
       else this.#events.onFrame(kind, body);
       return;
     }
     if (kind === FrameKind.refuse) {
-      this.#refused(decodeRefusal(body));
+      this.#handleRefusal(decodeRefusal(body));
       return;
     }
     const fields = kind === FrameKind.welcome ? decodeWelcome(body) : 'expected a welcome';
@@ -227,12 +226,13 @@ export class Dialer {
         : { ...fields, ...this.#net.examine(this.#proof!, fields, 'acceptor') };
     const refusal = 'reason' in member ? member : this.#checkPeer(member);
     if (refusal !== null || 'reason' in member) {
-      this.#refused(refusal!);
+      this.#handleRefusal(refusal!);
       return;
     }
     decoder.bytesMax = 2 ** 20;
-    if (isCompressed(this.#self(), member)) this.#blocks = new BlockWriter(this.#connection!);
-    this.#up = true;
+    if (isCompressed(this.#ownIdentity(), member))
+      this.#blockWriter = new BlockWriter(this.#connection!);
+    this.#isUp = true;
     this.heardAt = this.#clock.monotonic();
     this.#retryMs = RETRY_MS_MIN;
     this.#events.onUp(member);
@@ -243,26 +243,26 @@ export class Dialer {
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);
     // Drop the refusal code: it describes the peer, but onRefused would apply it to this node.
-    const objection = this.#check(member);
+    const objection = this.#checkMember(member);
     return objection && refusalOf(objection.reason, '', objection.cause);
   }
 
-  #refused(refusal: HandshakeRefusal): void {
+  #handleRefusal(refusal: HandshakeRefusal): void {
     this.#retryMs = refusal.code === 'removed' ? RETRY_REMOVED_MS : RETRY_MS_MAX;
     this.#events.onRefused(refusal, this.#proof!.key);
     this.#connection!.destroy();
   }
 
-  #lost(): void {
-    const wasUp = this.#up;
-    this.#up = false;
+  #handleClose(): void {
+    const wasUp = this.#isUp;
+    this.#isUp = false;
     this.#pinger.stop();
     this.#connection = null;
-    this.#blocks?.stop();
-    this.#blocks = null;
+    this.#blockWriter?.stop();
+    this.#blockWriter = null;
     if (wasUp) this.#events.onDown();
     if (this.#closed) return;
-    this.#retry = this.#clock.after(this.#retryMs, () => this.#dial());
+    this.#retryTimer = this.#clock.after(this.#retryMs, () => this.#dial());
     this.#retryMs = nextBackoffMs(this.#retryMs, RETRY_MS_MIN, RETRY_MS_MAX);
   }
 }

@@ -11,7 +11,7 @@ import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 
 export interface DigestNote {
-  /** At least 1. */
+  /** The log index that the digest covers; at least 1. */
   readonly index: number;
   /** Sixteen hexadecimal digits. */
   readonly digest: string;
@@ -19,7 +19,7 @@ export interface DigestNote {
 }
 
 const DIGEST_BYTES = 17;
-const WANTED_BYTES = 8;
+const SNAPSHOT_REQUEST_BYTES = 8;
 
 export function encodeDigest({ index, digest, wanted }: DigestNote): Buffer {
   return crcFrame(FrameKind.digest, DIGEST_BYTES, (writer) => {
@@ -35,7 +35,7 @@ export function decodeDigest(body: Buffer): DigestNote | string {
   const reader = openCrcFrame('digest', body, DIGEST_BYTES);
   if (typeof reader === 'string') return reader;
   const index = reader.number();
-  const digest = hex(reader.u32()) + hex(reader.u32());
+  const digest = uint32ToHex(reader.u32()) + uint32ToHex(reader.u32());
   const wanted = reader.u8();
   if (!reader.ok || index < 1) return `digest at index ${index}, expected 1 or more`;
   if (wanted > 1) return `digest with flag ${wanted}, expected 0 or 1`;
@@ -43,12 +43,14 @@ export function decodeDigest(body: Buffer): DigestNote | string {
 }
 
 export function encodeSnapshotWanted(index: number): Buffer {
-  return crcFrame(FrameKind.snapshotWanted, WANTED_BYTES, (writer) => writer.number(index));
+  return crcFrame(FrameKind.snapshotWanted, SNAPSHOT_REQUEST_BYTES, (writer) =>
+    writer.number(index),
+  );
 }
 
 /** Decodes a frame body, or returns an error message. */
 export function decodeSnapshotWanted(body: Buffer): number | string {
-  const reader = openCrcFrame('snapshot request', body, WANTED_BYTES);
+  const reader = openCrcFrame('snapshot request', body, SNAPSHOT_REQUEST_BYTES);
   if (typeof reader === 'string') return reader;
   const index = reader.number();
   return reader.ok && index >= 1
@@ -56,6 +58,6 @@ export function decodeSnapshotWanted(body: Buffer): number | string {
     : `snapshot request for index ${index}, expected 1 or more`;
 }
 
-function hex(half: number): string {
+function uint32ToHex(half: number): string {
   return half.toString(16).padStart(8, '0');
 }

@@ -12,11 +12,11 @@ export interface DiskState {
   readonly stalled: boolean;
 }
 
-const FULL = 1;
-const STALLED = 2;
+const FULL_FLAG = 1;
+const STALLED_FLAG = 2;
 
 export function encodeDiskState({ full, stalled }: DiskState): Buffer {
-  const flags = (full ? FULL : 0) | (stalled ? STALLED : 0);
+  const flags = (full ? FULL_FLAG : 0) | (stalled ? STALLED_FLAG : 0);
   return crcFrame(FrameKind.diskState, 1, (writer) => writer.u8(flags));
 }
 
@@ -24,6 +24,6 @@ export function decodeDiskState(body: Buffer): DiskState | string {
   const reader = openCrcFrame('disk state', body, 1);
   if (typeof reader === 'string') return reader;
   const flags = reader.u8();
-  if (flags > (FULL | STALLED)) return `disk state with flags ${flags}, expected 0 to 3`;
-  return { full: (flags & FULL) !== 0, stalled: (flags & STALLED) !== 0 };
+  if (flags > (FULL_FLAG | STALLED_FLAG)) return `disk state with flags ${flags}, expected 0 to 3`;
+  return { full: (flags & FULL_FLAG) !== 0, stalled: (flags & STALLED_FLAG) !== 0 };
 }

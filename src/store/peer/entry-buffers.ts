@@ -8,7 +8,7 @@
 import { RingBuffer } from '../../base/ring-buffer.js';
 
 const MB = 2 ** 20;
-/** malloc already reuses smaller blocks. */
+/** Smaller buffers are not pooled, because malloc already reuses them. */
 const POOLED_BYTES_MIN = 64 * 1024;
 const POOLED_BYTES_MAX = 8 * MB;
 const FREE_BYTES_MAX = 24 * MB;
@@ -20,12 +20,12 @@ const OVERSIZE_MAX = 1.5;
 const IDLE_POLLS = 20;
 
 export class EntryBuffers {
-  /** Allocated here, and neither held nor free. */
-  readonly #lent = new WeakSet<ArrayBufferLike>();
-  #held = new RingBuffer<{ memory: ArrayBufferLike; index: number }>();
+  /** Pooled buffers that callers have not yet passed to `holdUntil` or `release`. */
+  readonly #lentBuffers = new WeakSet<ArrayBufferLike>();
+  #heldBuffers = new RingBuffer<{ memory: ArrayBufferLike; index: number }>();
   #heldBytes = 0;
   /** Oldest first. */
-  readonly #free: ArrayBufferLike[] = [];
+  readonly #freeBuffers: ArrayBufferLike[] = [];
   #freeBytes = 0;
   #idlePolls = 0;
 
@@ -35,31 +35,31 @@ export class EntryBuffers {
     if (!isPooled || this.#heldBytes > HELD_BYTES_MAX) return Buffer.allocUnsafe(length);
     this.#idlePolls = 0;
     const memory = this.#takeFree(length) ?? Buffer.allocUnsafeSlow(sizeClassOf(length)).buffer;
-    this.#lent.add(memory);
+    this.#lentBuffers.add(memory);
     return Buffer.from(memory, 0, length);
   };
 
-  /** The index that the oldest held buffer waits for; Infinity if there is none. */
+  /** The log index whose release frees the oldest held buffer; Infinity if none is held. */
   get oldestHeld(): number {
-    return this.#held.peek()?.index ?? Number.POSITIVE_INFINITY;
+    return this.#heldBuffers.peek()?.index ?? Number.POSITIVE_INFINITY;
   }
 
   /** Keeps the buffer behind `view` out of the pool until entry `index` is released. */
   holdUntil(view: Buffer, index: number): void {
-    if (!this.#takeBack(view)) return;
-    this.#held.push({ memory: view.buffer, index });
+    if (!this.#reclaimIfLent(view)) return;
+    this.#heldBuffers.push({ memory: view.buffer, index });
     this.#heldBytes += view.buffer.byteLength;
   }
 
   /** Returns the buffer behind `view` to the pool. Ignores buffers allocated elsewhere. */
   release(view: Buffer): void {
-    if (this.#takeBack(view)) this.#addFree(view.buffer);
+    if (this.#reclaimIfLent(view)) this.#addFree(view.buffer);
   }
 
   /** Call when no entry up to `index` is used by the in-memory log, a disk write or a socket. */
   releaseThrough(index: number): void {
     while (this.oldestHeld <= index) {
-      const { memory } = this.#held.shift()!;
+      const { memory } = this.#heldBuffers.shift()!;
       this.#heldBytes -= memory.byteLength;
       this.#addFree(memory);
     }
@@ -67,7 +67,7 @@ export class EntryBuffers {
 
   /** Leaves the held buffers to the garbage collector. */
   abandonHeld(): void {
-    this.#held = new RingBuffer();
+    this.#heldBuffers = new RingBuffer();
     this.#heldBytes = 0;
   }
 
@@ -76,26 +76,27 @@ export class EntryBuffers {
     if (++this.#idlePolls < IDLE_POLLS) return;
     this.#idlePolls = 0;
     this.abandonHeld();
-    this.#free.length = 0;
+    this.#freeBuffers.length = 0;
     this.#freeBytes = 0;
   }
 
-  #takeBack(view: Buffer): boolean {
-    return view.length >= POOLED_BYTES_MIN && this.#lent.delete(view.buffer);
+  #reclaimIfLent(view: Buffer): boolean {
+    return view.length >= POOLED_BYTES_MIN && this.#lentBuffers.delete(view.buffer);
   }
 
   #addFree(memory: ArrayBufferLike): void {
-    this.#free.push(memory);
+    this.#freeBuffers.push(memory);
     this.#freeBytes += memory.byteLength;
-    while (this.#freeBytes > FREE_BYTES_MAX) this.#freeBytes -= this.#free.shift()!.byteLength;
+    while (this.#freeBytes > FREE_BYTES_MAX)
+      this.#freeBytes -= this.#freeBuffers.shift()!.byteLength;
   }
 
   #takeFree(length: number): ArrayBufferLike | null {
-    for (let i = this.#free.length - 1; i >= 0; i--) {
-      const { byteLength } = this.#free[i]!;
+    for (let i = this.#freeBuffers.length - 1; i >= 0; i--) {
+      const { byteLength } = this.#freeBuffers[i]!;
       if (byteLength < length || byteLength > OVERSIZE_MAX * length) continue;
       this.#freeBytes -= byteLength;
-      return this.#free.splice(i, 1)[0]!;
+      return this.#freeBuffers.splice(i, 1)[0]!;
     }
     return null;
   }

@@ -3,48 +3,48 @@
 
 import { assert } from '../../base/assert.js';
 
-const WORD_MAX = 255;
+const WORD_LENGTH_MAX = 255;
 
 export class FieldWriter {
   readonly buffer: Buffer;
-  #at: number;
+  #offset: number;
 
   constructor(buffer: Buffer, at: number) {
     this.buffer = buffer;
-    this.#at = at;
+    this.#offset = at;
   }
 
   get at(): number {
-    return this.#at;
+    return this.#offset;
   }
 
   u8(value: number): void {
-    this.buffer[this.#at++] = value;
+    this.buffer[this.#offset++] = value;
   }
 
   u32(value: number): void {
-    this.#at = this.buffer.writeUInt32LE(value, this.#at);
+    this.#offset = this.buffer.writeUInt32LE(value, this.#offset);
   }
 
   /** At most 255 latin1 characters. */
   word(value: string): void {
-    assert(value.length <= WORD_MAX, 'string is too long for a one-byte length');
+    assert(value.length <= WORD_LENGTH_MAX, 'string is too long for a one-byte length');
     this.u8(value.length);
     this.latin1(value);
   }
 
   latin1(value: string): void {
-    this.#at += this.buffer.latin1Write(value, this.#at);
+    this.#offset += this.buffer.latin1Write(value, this.#offset);
   }
 
   number(value: number): void {
-    this.#at = this.buffer.writeDoubleLE(value, this.#at);
+    this.#offset = this.buffer.writeDoubleLE(value, this.#offset);
   }
 }
 
 export class FieldReader {
   readonly #buffer: Buffer;
-  #at = 0;
+  #offset = 0;
   /** False after a field was missing or not a safe integer. */
   ok = true;
 
@@ -53,16 +53,16 @@ export class FieldReader {
   }
 
   get at(): number {
-    return this.#at;
+    return this.#offset;
   }
 
   get left(): number {
-    return this.#buffer.length - this.#at;
+    return this.#buffer.length - this.#offset;
   }
 
   u8(): number {
-    if (!this.#has(1)) return 0;
-    return this.#buffer[this.#at++]!;
+    if (!this.#ensureAvailable(1)) return 0;
+    return this.#buffer[this.#offset++]!;
   }
 
   flag(): boolean {
@@ -70,17 +70,17 @@ export class FieldReader {
   }
 
   u32(): number {
-    if (!this.#has(4)) return 0;
-    const value = this.#buffer.readUInt32LE(this.#at);
-    this.#at += 4;
+    if (!this.#ensureAvailable(4)) return 0;
+    const value = this.#buffer.readUInt32LE(this.#offset);
+    this.#offset += 4;
     return value;
   }
 
   /** A safe integer of at least -1. */
   number(): number {
-    if (!this.#has(8)) return 0;
-    const value = this.#buffer.readDoubleLE(this.#at);
-    this.#at += 8;
+    if (!this.#ensureAvailable(8)) return 0;
+    const value = this.#buffer.readDoubleLE(this.#offset);
+    this.#offset += 8;
     if (Number.isSafeInteger(value) && value >= -1) return value;
     this.ok = false;
     return 0;
@@ -91,9 +91,9 @@ export class FieldReader {
   }
 
   bytes(length: number): Buffer {
-    if (!this.#has(length)) return Buffer.alloc(0);
-    const view = this.#buffer.subarray(this.#at, this.#at + length);
-    this.#at += length;
+    if (!this.#ensureAvailable(length)) return Buffer.alloc(0);
+    const view = this.#buffer.subarray(this.#offset, this.#offset + length);
+    this.#offset += length;
     return view;
   }
 
@@ -101,7 +101,7 @@ export class FieldReader {
     return this.bytes(this.left);
   }
 
-  #has(bytes: number): boolean {
+  #ensureAvailable(bytes: number): boolean {
     if (this.ok && this.left >= bytes) return true;
     this.ok = false;
     return false;

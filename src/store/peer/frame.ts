@@ -63,7 +63,7 @@ export class FrameDecoder {
   #prefix = Buffer.alloc(4);
   #prefixFilled = 0;
   /** A frame that spans chunks. The OS commits its pages only as they are filled. */
-  #partial: Buffer | null = null;
+  #partialFrame: Buffer | null = null;
   #partialFilled = 0;
   #stopped = false;
 
@@ -79,7 +79,10 @@ export class FrameDecoder {
 
   /** Copies a borrowed chunk into the partial frame. False if the chunk must go through push(). */
   absorb(lent: Buffer): boolean {
-    if (this.#partial === null || this.#partialFilled + lent.length >= this.#partial.length) {
+    if (
+      this.#partialFrame === null ||
+      this.#partialFilled + lent.length >= this.#partialFrame.length
+    ) {
       return false;
     }
     this.#fillPartial(lent, 0);
@@ -90,13 +93,13 @@ export class FrameDecoder {
   push(chunk: Buffer): string | null {
     let at = 0;
     while (at < chunk.length && !this.#stopped) {
-      if (this.#partial !== null) {
+      if (this.#partialFrame !== null) {
         at = this.#fillPartial(chunk, at);
         continue;
       }
       if (this.#prefixFilled === 0 && chunk.length - at >= 4) {
         const length = chunk.readUInt32LE(at);
-        const fault = this.#check(length);
+        const fault = this.#validateLength(length);
         if (fault !== null) return fault;
         if (chunk.length - at - 4 >= length) {
           this.#deliver(chunk.subarray(at + 4, at + 4 + length));
@@ -107,36 +110,34 @@ export class FrameDecoder {
       this.#prefix[this.#prefixFilled++] = chunk[at++]!;
       if (this.#prefixFilled < 4) continue;
       const length = this.#prefix.readUInt32LE(0);
-      const fault = this.#check(length);
+      const fault = this.#validateLength(length);
       if (fault !== null) return fault;
       this.#prefixFilled = 0;
-      this.#partial = this.#allocate(length, chunk[at]);
+      this.#partialFrame = this.#allocate(length, chunk[at]);
       this.#partialFilled = 0;
     }
     return null;
   }
 
-  /**
-   * Blocks are not pooled: one of the frames inside could release the buffer while others use it.
-   */
+  /** Compressed blocks bypass the pool: they hold several frames, which share one buffer. */
   #allocate(length: number, kind: number | undefined): Buffer {
     const hasEntries = kind === FrameKind.raft || kind === FrameKind.propose;
     if (hasEntries && this.#buffers !== undefined) return this.#buffers.allocate(length);
     return Buffer.allocUnsafeSlow(length);
   }
 
-  #check(length: number): string | null {
+  #validateLength(length: number): string | null {
     if (length >= 1 && length <= this.bytesMax) return null;
     return `frame of ${length} bytes, expected 1 to ${this.bytesMax}`;
   }
 
   #fillPartial(chunk: Buffer, at: number): number {
-    const partial = this.#partial!;
+    const partial = this.#partialFrame!;
     const take = Math.min(partial.length - this.#partialFilled, chunk.length - at);
     chunk.copy(partial, this.#partialFilled, at, at + take);
     this.#partialFilled += take;
     if (this.#partialFilled === partial.length) {
-      this.#partial = null;
+      this.#partialFrame = null;
       this.#deliver(partial);
     }
     return at + take;

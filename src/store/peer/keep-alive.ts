@@ -7,7 +7,7 @@
 import type { Clock, Timer } from '../../platform/clock.js';
 import { FrameKind, frameHead } from './frame.js';
 
-const PING_MS = 500;
+const PING_INTERVAL_MS = 500;
 /**
  * Unanswered pings before the connection is declared dead. Counting pings instead of time means
  * that a pause of this process costs only one miss.
@@ -19,7 +19,7 @@ const MISSES_MAX = 6;
  */
 const BUSY_MISSES_MAX = 40;
 /** Minimum interval between pongs; short enough that every ping is answered. */
-const PONG_MS_MIN = PING_MS * 0.7;
+const PONG_MS_MIN = PING_INTERVAL_MS * 0.7;
 
 export const PING: Buffer = frameHead(FrameKind.ping, 0, 0);
 export const PONG: Buffer = frameHead(FrameKind.pong, 0, 0);
@@ -27,74 +27,71 @@ export const PONG: Buffer = frameHead(FrameKind.pong, 0, 0);
 /** The sending side. Starts with the first pong, which follows the handshake. */
 export class Pinger {
   readonly #clock: Clock;
-  readonly #ping: () => void;
-  readonly #dead: () => void;
+  readonly #sendPing: () => void;
+  readonly #onDead: () => void;
   #timer: Timer | null = null;
-  #hasSent = false;
+  #sentSinceTick = false;
   #misses = 0;
-  /** Number of misses during which the member reported itself busy. */
-  #excused = 0;
+  #missesWhileBusy = 0;
 
   /** `ping` sends PING; `dead` is called once when the connection is dead. */
   constructor(clock: Clock, ping: () => void, dead: () => void) {
     this.#clock = clock;
-    this.#ping = ping;
-    this.#dead = dead;
+    this.#sendPing = ping;
+    this.#onDead = dead;
   }
 
-  /** Any data gets a pong, so it replaces the next ping. */
+  /** Records outgoing data. The peer answers any data with a pong, so the next ping is skipped. */
   noteSent(): void {
-    this.#hasSent = true;
+    this.#sentSinceTick = true;
   }
 
   pong(): void {
     this.#misses = 0;
-    this.#excused = 0;
-    this.#timer ??= this.#clock.every(PING_MS, () => this.#tick(), 'shared');
+    this.#missesWhileBusy = 0;
+    this.#timer ??= this.#clock.every(PING_INTERVAL_MS, () => this.#tick(), 'shared');
   }
 
-  /**
-   * The member is alive but too busy to answer. If it is running a script, the misses are reset.
-   */
+  /** Excuses the missed pongs of a busy member. If it is running a script, resets their count. */
   noteLiveness(inScript = false): void {
     if (inScript) this.#misses = 0;
-    this.#excused = this.#misses;
+    this.#missesWhileBusy = this.#misses;
   }
 
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;
     this.#misses = 0;
-    this.#excused = 0;
+    this.#missesWhileBusy = 0;
   }
 
   #tick(): void {
-    if (this.#misses - this.#excused < MISSES_MAX && this.#misses < BUSY_MISSES_MAX) {
+    if (this.#misses - this.#missesWhileBusy < MISSES_MAX && this.#misses < BUSY_MISSES_MAX) {
       this.#misses++;
-      if (!this.#hasSent) this.#ping();
-      this.#hasSent = false;
+      if (!this.#sentSinceTick) this.#sendPing();
+      this.#sentSinceTick = false;
       return;
     }
     this.stop();
-    this.#dead();
+    this.#onDead();
   }
 }
 
 /** The receiving side: limits the rate of pongs. The first one is sent with the handshake. */
 export class PongLimiter {
   readonly #clock: Clock;
-  #last: number;
+  #lastPongAt: number;
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#last = clock.monotonic();
+    this.#lastPongAt = clock.monotonic();
   }
 
   /** Data has arrived. True if a pong should be sent. */
   received(): boolean {
     const now = this.#clock.monotonic();
-    if (now - this.#last < PONG_MS_MIN) return false;
-    this.#last = now;
+    if (now - this.#lastPongAt < PONG_MS_MIN) return false;
+    this.#lastPongAt = now;
     return true;
   }
 }

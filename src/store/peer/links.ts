@@ -170,7 +170,7 @@ export class PeerLinks {
       if (member !== undefined && isSameTarget(member, dialer.target)) continue;
       // Frames already queued are still sent; they may contain the entry that removes the member.
       dialer.finish();
-      // `isDrained` no longer covers this connection.
+      // The closing connection may still be sending pooled buffers, so they cannot be reused.
       this.buffers.abandonHeld();
       this.#dialers.delete(id);
     }
@@ -231,7 +231,7 @@ export class PeerLinks {
   /** Queues a Raft message for this turn. */
   send(message: PeerMessage): void {
     const isNotice = message.type === 'heartbeat' && message.readRound === 0;
-    this.#queue(message.to, encodeRaft(message), isNotice);
+    this.#enqueue(message.to, encodeRaft(message), isNotice);
   }
 
   /** True if anything other than commit notifications is queued. */
@@ -242,29 +242,29 @@ export class PeerLinks {
   /** Queues a proposal; false if the member is not connected. */
   sendProposal(to: string, proposal: OutgoingBatch): boolean {
     if (!this.isUp(to)) return false;
-    this.#queue(to, encodeProposal(proposal));
+    this.#enqueue(to, encodeProposal(proposal));
     return true;
   }
 
   /** Queues a complete frame. */
   sendFrame(to: string, frame: Buffer): void {
-    this.#queue(to, [frame]);
+    this.#enqueue(to, [frame]);
   }
 
   sendNack(to: string, nack: ProposeNack): void {
-    this.#queue(to, [encodeNack(nack)]);
+    this.#enqueue(to, [encodeNack(nack)]);
   }
 
   sendDigest(to: string, note: DigestNote): void {
-    this.#queue(to, [encodeDigest(note)]);
+    this.#enqueue(to, [encodeDigest(note)]);
   }
 
   sendSnapshotWanted(to: string, index: number): void {
-    this.#queue(to, [encodeSnapshotWanted(index)]);
+    this.#enqueue(to, [encodeSnapshotWanted(index)]);
   }
 
   sendDiskState(to: string, state: DiskState): void {
-    if (this.isUp(to)) this.#queue(to, [encodeDiskState(state)]);
+    if (this.isUp(to)) this.#enqueue(to, [encodeDiskState(state)]);
   }
 
   /** Writes the queued frames, with one system call for each member. */
@@ -310,7 +310,7 @@ export class PeerLinks {
     await this.#acceptor.close();
   }
 
-  #queue(to: string, frames: Buffer[], isNotice = false): void {
+  #enqueue(to: string, frames: Buffer[], isNotice = false): void {
     if (!isNotice) this.#hasUrgentFrames = true;
     const queue = this.#outbox.get(to);
     if (queue === undefined) this.#outbox.set(to, frames);
@@ -345,7 +345,7 @@ export class PeerLinks {
     });
   }
 
-  /** The member is running, so do not wait for the next retry. */
+  /** Dials without waiting for the retry delay, because the member has just connected to us. */
   #redial(nodeId: string): void {
     this.#dialers.get(nodeId)?.dialNow();
   }
@@ -400,10 +400,10 @@ export class PeerLinks {
       events.onProposal(from, proposal);
       return null;
     }
-    return this.#receiveOther(from, kind, body);
+    return this.#receiveControlFrame(from, kind, body);
   }
 
-  #receiveOther(from: string, kind: number, body: Buffer): string | null {
+  #receiveControlFrame(from: string, kind: number, body: Buffer): string | null {
     const { events } = this.#options;
     switch (kind) {
       case FrameKind.proposeNack:

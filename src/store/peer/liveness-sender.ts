@@ -36,11 +36,11 @@ export class LivenessSender {
   #thread: LivenessThread | null = null;
   /** The term and recipients last passed to the thread. */
   #term = 0;
-  #to: readonly PeerAddress[] = [];
+  #recipients: readonly PeerAddress[] = [];
   /** Estimated bytes still in transit. */
-  #bytes = 0;
+  #backlogBytes = 0;
   #sentBytes = 0;
-  #leads = false;
+  #isLeader = false;
   #wasDelayed = false;
   #ticksToAnswer = 0;
 
@@ -55,19 +55,20 @@ export class LivenessSender {
       this.#ticksToAnswer = 0;
       return;
     }
-    this.#thread ??= this.#start();
+    this.#thread ??= this.#startThread();
     const dialers = [...links.values()];
-    this.#leads = leader === this.#parts.nodeId;
+    this.#isLeader = leader === this.#parts.nodeId;
     this.#wasDelayed = this.#hasBacklog(dialers) || this.#ticksToAnswer > 0;
     this.#thread.tick(this.#wasDelayed);
     if (this.#ticksToAnswer > 0) this.#ticksToAnswer--;
     const to = dialers
-      .filter(({ target }) => this.#leads || target.nodeId === leader)
+      .filter(({ target }) => this.#isLeader || target.nodeId === leader)
       .map(({ endpoint }) => endpoint);
-    const isSame = to.length === this.#to.length && to.every((each, i) => each === this.#to[i]);
+    const isSame =
+      to.length === this.#recipients.length && to.every((each, i) => each === this.#recipients[i]);
     if (term === this.#term && isSame) return;
     this.#term = term;
-    this.#to = to;
+    this.#recipients = to;
     this.#thread.order({
       frame: encodeLiveness(term),
       scriptFrame: encodeLiveness(term, true),
@@ -89,7 +90,7 @@ export class LivenessSender {
 
   /** Handles a liveness message. Only the leader gets an answer, for its quorum check. */
   received(): void {
-    if (!this.#leads) this.#ticksToAnswer = TICKS_TO_ANSWER;
+    if (!this.#isLeader) this.#ticksToAnswer = TICKS_TO_ANSWER;
   }
 
   #hasBacklog(dialers: readonly Dialer[]): boolean {
@@ -101,15 +102,15 @@ export class LivenessSender {
     }
     const added = sent - this.#sentBytes;
     this.#sentBytes = sent;
-    this.#bytes = this.#bytes * BACKLOG_DECAY + (added > BACKLOG_BYTES ? added : 0);
-    return Math.max(this.#bytes, pending) > BACKLOG_BYTES;
+    this.#backlogBytes = this.#backlogBytes * BACKLOG_DECAY + (added > BACKLOG_BYTES ? added : 0);
+    return Math.max(this.#backlogBytes, pending) > BACKLOG_BYTES;
   }
 
   async stop(): Promise<void> {
     await this.#thread?.stop();
   }
 
-  #start(): LivenessThread {
+  #startThread(): LivenessThread {
     const { net, tickMs, events } = this.#parts;
     const failed = (error: Error): void => {
       const effect = 'other members may consider this node down while it executes a long command';

@@ -66,9 +66,9 @@ export class PeerNet {
   readonly #net: MemberNet;
   readonly #keys: MemberKeys;
   readonly #nodeId: string;
-  readonly #known: KnownVouchers;
-  #key: string;
-  #own: OwnKey;
+  readonly #knownVouchers: KnownVouchers;
+  #fingerprint: string;
+  #ownKey: OwnKey;
   #trust: OperatorTrust;
 
   constructor(parts: {
@@ -83,9 +83,9 @@ export class PeerNet {
     this.#net = open({ key: own.pem, authorities: trust.authorities });
     this.#keys = parts.keys;
     this.#nodeId = parts.nodeId;
-    this.#known = parts.known;
-    this.#key = parts.keys.fingerprintOf(own.pem);
-    this.#own = own;
+    this.#knownVouchers = parts.known;
+    this.#fingerprint = parts.keys.fingerprintOf(own.pem);
+    this.#ownKey = own;
     this.#trust = trust;
     this.listen = this.#net.listen.bind(this.#net);
     this.connect = this.#net.connect.bind(this.#net);
@@ -94,7 +94,7 @@ export class PeerNet {
 
   /** Fingerprint of this node's key. */
   get key(): string {
-    return this.#key;
+    return this.#fingerprint;
   }
 
   /** True if a cluster secret or a CA is configured. */
@@ -104,7 +104,7 @@ export class PeerNet {
 
   /** Signs `text` with this node's key. `purpose` provides domain separation. */
   sign(purpose: string, text: string): string {
-    return this.#keys.endorse(this.#own.pem, `${purpose}\n${text}`);
+    return this.#keys.endorse(this.#ownKey.pem, `${purpose}\n${text}`);
   }
 
   /** Fingerprint of the key that signed the text; empty if the signature is not valid. */
@@ -115,8 +115,8 @@ export class PeerNet {
   /** Sets the credentials for new connections. Throws, changing nothing, if the key is unusable. */
   use(own: OwnKey, trust: OperatorTrust): void {
     this.#net.identify({ key: own.pem, authorities: trust.authorities });
-    this.#key = this.#keys.fingerprintOf(own.pem);
-    this.#own = own;
+    this.#fingerprint = this.#keys.fingerprintOf(own.pem);
+    this.#ownKey = own;
     this.#trust = trust;
   }
 
@@ -126,13 +126,13 @@ export class PeerNet {
       id,
       key,
       by: this.key,
-      proof: this.#keys.endorse(this.#own.pem, voucherText(id, key)),
+      proof: this.#keys.endorse(this.#ownKey.pem, voucherText(id, key)),
     };
   }
 
   /** The previous key's voucher for the current key; null if the key was never rotated. */
   get ownVoucher(): Voucher | null {
-    const { endorsement: proof } = this.#own;
+    const { endorsement: proof } = this.#ownKey;
     if (proof === '') return null;
     const id = this.#nodeId;
     const key = this.key;
@@ -144,7 +144,7 @@ export class PeerNet {
     const { secrets } = this.#trust;
     const proofs = secrets.map((secret) => proofOf(secret, binding, side)).join(',');
     let vouchers = '';
-    for (const { id, proof } of this.#vouchers()) {
+    for (const { id, proof } of this.#ownVoucherChain()) {
       const longer = `${vouchers}${vouchers === '' ? '' : ','}${id} ${proof}`;
       if (longer.length > VOUCHERS_LENGTH_MAX) break;
       vouchers = longer;
@@ -165,19 +165,19 @@ export class PeerNet {
     };
     return {
       key: link.key,
-      vouchedBy: this.#vouchedBy(greeting.nodeId, link.key, greeting.vouchers),
+      vouchedBy: this.#verifyVoucherChain(greeting.nodeId, link.key, greeting.vouchers),
       trusted: link.certified || this.#trust.secrets.some(proves),
     };
   }
 
-  #vouchers(): readonly Voucher[] {
-    const recorded = this.#known.vouchersFor(this.key);
+  #ownVoucherChain(): readonly Voucher[] {
+    const recorded = this.#knownVouchers.vouchersFor(this.key);
     const own = recorded.length === 0 ? this.ownVoucher : null;
-    return own === null ? recorded : [own, ...this.#known.vouchersFor(own.by)];
+    return own === null ? recorded : [own, ...this.#knownVouchers.vouchersFor(own.by)];
   }
 
   /** Follows the voucher chain up to the first invalid signature. */
-  #vouchedBy(nodeId: string, key: string, vouchers: string): string[] {
+  #verifyVoucherChain(nodeId: string, key: string, vouchers: string): string[] {
     const found: string[] = [];
     let about = key;
     for (const voucher of vouchers === '' ? [] : vouchers.split(',')) {

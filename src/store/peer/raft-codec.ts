@@ -25,7 +25,7 @@ import { BODY_AT, FrameKind, frameHead } from './frame.js';
 export type PeerMessage = Message<LoggedRecord>;
 type PeerEntry = Entry<LoggedRecord>;
 
-type SentType = Exclude<MessageType, 'snapshot'>;
+type WireMessageType = Exclude<MessageType, 'snapshot'>;
 type Field = number | boolean | string;
 
 /** `read` must consume the fields in the order that `fields` returns them. */
@@ -38,11 +38,11 @@ interface Layout<M> {
 const CRC_BYTES = 4;
 
 /** A `snapshot` is never sent: the receiver's driver creates it when a snapshot has arrived. */
-const LAYOUTS: { readonly [type in SentType]: Layout<MessageOf<LoggedRecord, type>> } = {
+const LAYOUTS: { readonly [type in WireMessageType]: Layout<MessageOf<LoggedRecord, type>> } = {
   vote: voteLayout(1, 'vote'),
   preVote: voteLayout(2, 'preVote'),
-  voteResponse: grantLayout(3, 'voteResponse'),
-  preVoteResponse: grantLayout(4, 'preVoteResponse'),
+  voteResponse: voteResponseLayout(3, 'voteResponse'),
+  preVoteResponse: voteResponseLayout(4, 'preVoteResponse'),
   append: {
     code: 5,
     fields: (m) => [m.prevIndex, m.prevTerm, m.commitIndex],
@@ -117,7 +117,7 @@ function voteLayout<T extends VoteRequest['type']>(
   };
 }
 
-function grantLayout<T extends VoteResponse['type']>(
+function voteResponseLayout<T extends VoteResponse['type']>(
   code: number,
   type: T,
 ): Layout<VoteResponse & { readonly type: T }> {
@@ -128,8 +128,8 @@ function grantLayout<T extends VoteResponse['type']>(
   };
 }
 
-const BY_CODE: Layout<PeerMessage>[] = [];
-for (const layout of Object.values(LAYOUTS)) BY_CODE[layout.code] = layout;
+const LAYOUT_BY_CODE: Layout<PeerMessage>[] = [];
+for (const layout of Object.values(LAYOUTS)) LAYOUT_BY_CODE[layout.code] = layout;
 
 /** The frame of a message, as buffers to write in order. */
 export function encodeRaft(message: PeerMessage): Buffer[] {
@@ -138,7 +138,7 @@ export function encodeRaft(message: PeerMessage): Buffer[] {
   const fields = layout.fields(message);
   const entries = message.type === 'append' ? message.entries : [];
   let fixed = 9 + (message.type === 'append' ? 4 + 4 * entries.length : 0) + CRC_BYTES;
-  for (const field of fields) fixed += bytesOf(field);
+  for (const field of fields) fixed += encodedSizeOf(field);
   let recordBytes = 0;
   for (const entry of entries) recordBytes += entry.body.bytes.length;
   const head = frameHead(FrameKind.raft, fixed + recordBytes, fixed);
@@ -160,7 +160,7 @@ export function encodeRaft(message: PeerMessage): Buffer[] {
   return buffers;
 }
 
-function bytesOf(field: Field): number {
+function encodedSizeOf(field: Field): number {
   if (typeof field === 'number') return 8;
   return typeof field === 'boolean' ? 1 : 1 + field.length;
 }
@@ -176,7 +176,7 @@ export function decodeRaft(
   decodeEntry: EntryDecoder,
 ): PeerMessage | string {
   const reader = new FieldReader(body);
-  const layout = BY_CODE[reader.u8()];
+  const layout = LAYOUT_BY_CODE[reader.u8()];
   if (layout === undefined) return `unknown message type ${body[0] ?? 'none'}`;
   const message = layout.read(reader, from, to, reader.number());
   const { type } = message;

@@ -31,7 +31,7 @@ export type RefusalCounts = { readonly [cause in RefusalCause]: number };
 const LOG_INTERVAL_MS = 60_000;
 const SOURCES_MAX = 64;
 
-interface Source {
+interface SourceLogState {
   loggedAt: number;
   /** Refusals that were not logged since the last line. */
   suppressed: number;
@@ -41,7 +41,7 @@ export class PeerRefusals {
   readonly #clock: Clock;
   readonly #log: (text: string) => void;
   readonly #counts = new Map<RefusalCause, number>();
-  readonly #sources = new Map<string, Source>();
+  readonly #sources = new Map<string, SourceLogState>();
 
   constructor(clock: Clock, log: (text: string) => void) {
     this.#clock = clock;
@@ -68,7 +68,7 @@ export class PeerRefusals {
     this.#log(`${text}${more}`);
   }
 
-  #sourceOf(cause: RefusalCause, source: string, now: number): Source {
+  #sourceOf(cause: RefusalCause, source: string, now: number): SourceLogState {
     const own = `${cause} ${source}`;
     const known = this.#sources.get(own);
     if (known !== undefined) return known;

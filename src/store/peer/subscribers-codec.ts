@@ -11,7 +11,7 @@ export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
 
 export interface SubscriberCount {
   readonly kind: CountedSubscription;
-  /** Latin1. */
+  /** The channel or pattern, as a latin1 byte string. */
   readonly name: string;
   /** 0 after the last subscriber has left. */
   readonly count: number;
@@ -23,11 +23,11 @@ export interface SubscriberNote {
 }
 
 const HEAD_BYTES = 5;
-const COUNT_BYTES = 9;
+const ROW_HEADER_BYTES = 9;
 const CRC_BYTES = 4;
 
 export function encodeSubscribers({ fresh, counts }: SubscriberNote): Buffer {
-  const bytes = counts.reduce((sum, { name }) => sum + COUNT_BYTES + name.length, HEAD_BYTES);
+  const bytes = counts.reduce((sum, { name }) => sum + ROW_HEADER_BYTES + name.length, HEAD_BYTES);
   const frame = frameHead(FrameKind.subscribers, bytes + CRC_BYTES, bytes + CRC_BYTES);
   const writer = new FieldWriter(frame, BODY_AT);
   writer.u8(fresh ? 1 : 0);
@@ -47,7 +47,7 @@ export function decodeSubscribers(body: Buffer): SubscriberNote | string {
   const reader = new FieldReader(body);
   const fresh = reader.u8();
   const names = reader.u32();
-  if (names * COUNT_BYTES > reader.left) return `subscriber counts claim ${names} names`;
+  if (names * ROW_HEADER_BYTES > reader.left) return `subscriber counts claim ${names} names`;
   const counts: SubscriberCount[] = [];
   for (let i = 0; i < names; i++) {
     const kind = SUBSCRIPTION_KINDS[reader.u8()];

@@ -39,7 +39,7 @@ import type {
 } from './types.js';
 
 /** Maximum election delay after the leader disconnects, as a fraction of the election timeout. */
-const LINK_DOWN_TIMEOUT = 1 / 4;
+const LINK_DOWN_TIMEOUT_RATIO = 1 / 4;
 
 export class RaftCore<B> {
   readonly #state: RaftState<B>;
@@ -134,7 +134,7 @@ export class RaftCore<B> {
     return this.#state.votesGranted;
   }
 
-  /** See Ready.fault. */
+  /** Why this node must stop and rejoin; empty if it is healthy. */
   get fault(): string {
     return this.#state.fault;
   }
@@ -159,7 +159,7 @@ export class RaftCore<B> {
     return this.#state.soleVoter && this.#state.membership.learners.length === 0;
   }
 
-  /** See quarantine(). */
+  /** True while this node's data is known to be wrong; see quarantine(). */
   get quarantined(): boolean {
     return this.#state.quarantined;
   }
@@ -226,15 +226,14 @@ export class RaftCore<B> {
     const state = this.#state;
     if (state.fault !== '') return;
     state.now++;
-    this.#expireForwards();
+    this.#expireForwardedReads();
     if (state.role === 'leader') {
       leaderTick(state);
       return;
     }
     state.electionElapsed++;
     if (state.electionElapsed < state.electionTimeout) return;
-    // The candidate's own vote is not durable yet. A new campaign would only add another disk
-    // write.
+    // The candidate's own vote is not durable yet. A new campaign would only add a disk write.
     if (state.role === 'candidate' && !state.votes.has(state.id)) return;
     if (state.promotable) {
       campaign(state);
@@ -417,7 +416,7 @@ export class RaftCore<B> {
       this.unreachable(peer);
     } else if (state.role === 'follower' && state.leader === peer) {
       forgetLeader(state);
-      shortenElectionTimer(state, state.config.electionTicks * LINK_DOWN_TIMEOUT);
+      shortenElectionTimer(state, state.config.electionTicks * LINK_DOWN_TIMEOUT_RATIO);
     }
   }
 
@@ -427,9 +426,7 @@ export class RaftCore<B> {
     return state.role === 'leader' && state.fault === '' && transferLeadership(state, to);
   }
 
-  /**
-   * While the disk does not respond, this node does not campaign. A leader should also resign().
-   */
+  /** Stops this node from campaigning while its disk hangs. A leader should also resign(). */
   set stalled(stalled: boolean) {
     this.#state.stalled = stalled;
   }
@@ -521,7 +518,7 @@ export class RaftCore<B> {
     return statusOf(this.#state);
   }
 
-  #expireForwards(): void {
+  #expireForwardedReads(): void {
     const state = this.#state;
     let reads = state.forwardedReads.takeExpired(state.now);
     while (reads !== null) {

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.js';
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { HardState } from './types.js';
 
-interface Write {
+interface PendingDiskWrite {
   readonly token: number;
   readonly term: number;
   readonly vote: string;
@@ -14,8 +14,8 @@ interface Write {
 }
 
 export class Durability {
-  readonly #writes = new RingBuffer<Write>();
-  #token = 0;
+  readonly #writes = new RingBuffer<PendingDiskWrite>();
+  #lastToken = 0;
   #submittedTerm: number;
   #submittedVote: string;
   #submittedIndex: number;
@@ -23,7 +23,7 @@ export class Durability {
   #durableVote: string;
   #durableIndex: number;
   /** A snapshot is being installed. Until it is, no write makes an index durable. */
-  #installing = false;
+  #installingSnapshot = false;
 
   constructor(boot: HardState, lastIndex: number) {
     this.#submittedTerm = boot.term;
@@ -52,10 +52,7 @@ export class Durability {
     return this.#durableTerm === term && this.#durableVote === vote;
   }
 
-  /**
-   * Records that term, vote and the log up to `lastIndex` are being written; returns the write's
-   * token.
-   */
+  /** Records the start of a disk write of term, vote and log, and returns the write's token. */
   submit(term: number, vote: string, lastIndex: number): number {
     assert(
       lastIndex >= this.#submittedIndex,
@@ -64,14 +61,14 @@ export class Durability {
     this.#submittedTerm = term;
     this.#submittedVote = vote;
     this.#submittedIndex = lastIndex;
-    const token = ++this.#token;
-    this.#writes.push({ token, term, vote, lastIndex: this.#installing ? 0 : lastIndex });
+    const token = ++this.#lastToken;
+    this.#writes.push({ token, term, vote, lastIndex: this.#installingSnapshot ? 0 : lastIndex });
     return token;
   }
 
   /** The write with this token and all earlier ones are durable. Old tokens are ignored. */
   complete(token: number): void {
-    assert(token <= this.#token, `unknown token ${token}`);
+    assert(token <= this.#lastToken, `unknown token ${token}`);
     let write = this.#writes.peek();
     while (write !== undefined && write.token <= token) {
       this.#writes.shift();
@@ -97,11 +94,11 @@ export class Durability {
   resetTo(snapshotIndex: number): void {
     this.truncateFrom(1);
     this.#submittedIndex = snapshotIndex;
-    this.#installing = true;
+    this.#installingSnapshot = true;
   }
 
   snapshotInstalled(snapshotIndex: number): void {
-    this.#installing = false;
+    this.#installingSnapshot = false;
     this.#durableIndex = snapshotIndex;
   }
 }

@@ -24,7 +24,7 @@ export function campaign<B>(state: RaftState<B>): void {
   if (state.role === 'leader' || !state.promotable || state.lease.promised) return;
   becomePrecandidate(state);
   askForVotes(state, 'preVote', state.term + 1);
-  count(state, state.id, true);
+  countVote(state, state.id, true);
 }
 
 /** `transfer`: the leader requested the campaign, so voters ignore that they have a leader. */
@@ -36,7 +36,7 @@ export function startElection<B>(state: RaftState<B>, transfer: boolean): void {
 /** The candidate's own vote counts once it is durable. */
 export function candidateDurable<B>(state: RaftState<B>): void {
   if (state.votes.has(state.id) || !state.durability.isDurable(state.term, state.id)) return;
-  count(state, state.id, true);
+  countVote(state, state.id, true);
 }
 
 /** A pre-vote is not binding, and changes only timers. */
@@ -46,7 +46,7 @@ export function onPreVote<B>(state: RaftState<B>, message: VoteRequest): void {
     state.mayVoteFor(message.lastIndex, message.voterUuid) &&
     (message.transfer || !state.hasRecentLeader) &&
     state.log.isUpToDate(message.lastIndex, message.lastTerm);
-  if (granted) yieldTo(state, message);
+  if (granted) yieldToCandidate(state, message);
   // A refusal carries our term, so that a candidate with an old term catches up and can win later.
   respond(state, message, 'preVoteResponse', granted, granted ? message.term : state.term);
 }
@@ -69,11 +69,11 @@ export function onVote<B>(state: RaftState<B>, message: VoteRequest): void {
 
 export function onPreVoteResponse<B>(state: RaftState<B>, message: VoteResponse): void {
   const expected = message.granted ? state.term + 1 : state.term;
-  if (message.term === expected) count(state, message.from, message.granted);
+  if (message.term === expected) countVote(state, message.from, message.granted);
 }
 
 export function onVoteResponse<B>(state: RaftState<B>, message: VoteResponse): void {
-  count(state, message.from, message.granted);
+  countVote(state, message.from, message.granted);
 }
 
 export function respond<B>(
@@ -91,7 +91,7 @@ export function respond<B>(
  * votes. So a node with a shortened timeout lets the sender go first, and of two pre-candidates the
  * one with the lower id does.
  */
-function yieldTo<B>(state: RaftState<B>, message: VoteRequest): void {
+function yieldToCandidate<B>(state: RaftState<B>, message: VoteRequest): void {
   if (state.role === 'precandidate' && message.from > state.id) {
     becomeFollower(state, state.term, '');
   } else if (state.shortTimeout) {
@@ -115,15 +115,15 @@ function askForVotes<B>(state: RaftState<B>, type: 'vote' | 'preVote', term: num
 }
 
 /** Only the first answer of each member counts. */
-function count<B>(state: RaftState<B>, from: string, granted: boolean): void {
+function countVote<B>(state: RaftState<B>, from: string, granted: boolean): void {
   const { votes, membership } = state;
   if (!votes.has(from)) votes.set(from, granted);
   const result = jointVote(membership.voters, membership.outgoing, votes);
-  if (result === 'won') won(state);
-  else if (result === 'lost' || (!granted && noMoreVotesExpected(state))) lost(state);
+  if (result === 'won') onElectionWon(state);
+  else if (result === 'lost' || (!granted && noMoreVotesExpected(state))) onElectionLost(state);
 }
 
-function won<B>(state: RaftState<B>): void {
+function onElectionWon<B>(state: RaftState<B>): void {
   if (state.role === 'precandidate') {
     startElection(state, false);
   } else {
@@ -137,7 +137,7 @@ function won<B>(state: RaftState<B>): void {
  * The term stays. A candidate has probably lost to another candidate in a split vote and tries
  * again soon; a pre-candidate waits for a full timeout.
  */
-function lost<B>(state: RaftState<B>): void {
+function onElectionLost<B>(state: RaftState<B>): void {
   const wasCandidate = state.role === 'candidate';
   becomeFollower(state, state.term, '');
   if (wasCandidate) shortenElectionTimer(state, state.config.electionTicks / 2);

@@ -23,10 +23,10 @@ export function onAppend<B>(state: RaftState<B>, message: Append<B>): void {
     return;
   }
   if (state.log.termAt(message.prevIndex) !== message.prevTerm) {
-    refuse(state, message);
+    rejectAppend(state, message);
     return;
   }
-  const at = firstNew(state, message.entries);
+  const at = firstNewPosition(state, message.entries);
   const conflict = message.entries[at];
   if (conflict !== undefined && conflict.index <= state.commitIndex) {
     state.fail(`committed entry ${conflict.index} differs from the leader's`);
@@ -102,7 +102,7 @@ export function accept<B>(state: RaftState<B>, index: number): void {
   respond(state, state.leader, true, index, 0, 0);
 }
 
-function refuse<B>(state: RaftState<B>, message: Append<B>): void {
+function rejectAppend<B>(state: RaftState<B>, message: Append<B>): void {
   const { log } = state;
   const hint = log.findAtMost(Math.min(message.prevIndex, log.lastIndex), message.prevTerm);
   respond(state, state.leader, false, message.prevIndex, hint, Math.max(0, log.termAt(hint)));
@@ -125,7 +125,7 @@ export function respond<B>(
 }
 
 /** Position of the first entry that is not in the log; the number of entries if there is none. */
-function firstNew<B>(state: RaftState<B>, entries: readonly Entry<B>[]): number {
+function firstNewPosition<B>(state: RaftState<B>, entries: readonly Entry<B>[]): number {
   let at = 0;
   while (at < entries.length && state.log.termAt(entries[at]!.index) === entries[at]!.term) at++;
   return at;

@@ -32,10 +32,10 @@ type Handlers = {
 
 const ROLES: readonly Role[] = ['follower', 'precandidate', 'candidate', 'leader'];
 
-const EVERY_ROLE = { vote: onVote, preVote: onPreVote } as const;
+const COMMON_HANDLERS = { vote: onVote, preVote: onPreVote } as const;
 
-const FOLLOWER: Handlers = {
-  ...EVERY_ROLE,
+const FOLLOWER_HANDLERS: Handlers = {
+  ...COMMON_HANDLERS,
   append: onAppend,
   heartbeat: onHeartbeat,
   snapshot: onSnapshot,
@@ -49,12 +49,12 @@ const FOLLOWER: Handlers = {
 };
 
 const HANDLERS: { readonly [R in Role]: Handlers } = {
-  follower: FOLLOWER,
-  precandidate: { ...FOLLOWER, timeoutNow: drop, preVoteResponse: onPreVoteResponse },
-  candidate: { ...FOLLOWER, timeoutNow: drop, voteResponse: onVoteResponse },
-  // A term has one leader: such messages are invalid.
+  follower: FOLLOWER_HANDLERS,
+  precandidate: { ...FOLLOWER_HANDLERS, timeoutNow: drop, preVoteResponse: onPreVoteResponse },
+  candidate: { ...FOLLOWER_HANDLERS, timeoutNow: drop, voteResponse: onVoteResponse },
+  // A term has only one leader, so it drops messages that only a leader may send.
   leader: {
-    ...EVERY_ROLE,
+    ...COMMON_HANDLERS,
     append: drop,
     heartbeat: drop,
     snapshot: drop,
@@ -77,7 +77,7 @@ const FROM_MEMBERS_ONLY: ReadonlySet<MessageType> = new Set([
   'readIndex',
 ]);
 
-const FROM_LEADER: ReadonlySet<MessageType> = new Set(['append', 'heartbeat', 'snapshot']);
+const LEADER_MESSAGES: ReadonlySet<MessageType> = new Set(['append', 'heartbeat', 'snapshot']);
 
 /** No real cluster reaches this term. A larger one could overflow the safe integer range. */
 const TERM_MAX = 2 ** 52;
@@ -95,12 +95,12 @@ export function dispatch<B>(state: RaftState<B>, message: Message<B>): void {
   if (message.to !== state.id || message.from === state.id) return;
   if (!Number.isSafeInteger(message.term) || message.term < 0 || message.term > TERM_MAX) return;
   if (FROM_MEMBERS_ONLY.has(message.type) && !isMember(state, message.from)) return;
-  if (state.quarantined && !FROM_LEADER.has(message.type)) return;
+  if (state.quarantined && !LEADER_MESSAGES.has(message.type)) return;
   if (state.linksDown.size > 0) state.linksDown.delete(message.from);
   if (message.term > state.term) {
     if (!adoptTerm(state, message)) return;
   } else if (message.term < state.term && message.type !== 'preVote') {
-    if (!state.quarantined) answerStale(state, message);
+    if (!state.quarantined) rejectStaleTerm(state, message);
     return;
   }
   if (state.quarantined) {
@@ -108,7 +108,7 @@ export function dispatch<B>(state: RaftState<B>, message: Message<B>): void {
     return;
   }
   const campaigning = state.role === 'precandidate' || state.role === 'candidate';
-  if (campaigning && FROM_LEADER.has(message.type)) {
+  if (campaigning && LEADER_MESSAGES.has(message.type)) {
     becomeFollower(state, state.term, message.from);
   }
   const handler = HANDLERS[state.role][message.type] as (s: RaftState<B>, m: Message<B>) => void;
@@ -121,17 +121,17 @@ function adoptTerm<B>(state: RaftState<B>, message: Message<B>): boolean {
   if (message.type === 'preVoteResponse' && message.granted) return true;
   // A follower that hears a leader supports no other candidate, except in a leadership transfer.
   if (message.type === 'vote' && !message.transfer && state.hasRecentLeader) return false;
-  becomeFollower(state, message.term, FROM_LEADER.has(message.type) ? message.from : '');
+  becomeFollower(state, message.term, LEADER_MESSAGES.has(message.type) ? message.from : '');
   return true;
 }
 
 /** Refuses a request with an old term, so that the sender learns the new one. */
-function answerStale<B>(state: RaftState<B>, message: Message<B>): void {
+function rejectStaleTerm<B>(state: RaftState<B>, message: Message<B>): void {
   if (message.type === 'vote') {
     respondVote(state, message, 'voteResponse', false, state.term);
   } else if (message.type === 'readIndex') {
     refuseReadIndex(state, message);
-  } else if (FROM_LEADER.has(message.type)) {
+  } else if (LEADER_MESSAGES.has(message.type)) {
     const index = message.type === 'append' ? message.prevIndex : 0;
     respondAppend(state, message.from, false, index, 0, 0);
   }

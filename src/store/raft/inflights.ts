@@ -10,7 +10,7 @@ export class Inflights {
   readonly #lastIndexes = new RingBuffer<number>();
   readonly #sizes = new RingBuffer<number>();
   #bytes = 0;
-  #newest = 0;
+  #newestIndex = 0;
 
   constructor(messagesMax: number, bytesMax: number) {
     this.#messagesMax = messagesMax;
@@ -32,11 +32,14 @@ export class Inflights {
 
   add(lastIndex: number, bytes: number): void {
     assert(!this.full, 'append sent with a full window');
-    assert(this.count === 0 || lastIndex > this.#newest, `inflight ${lastIndex} does not ascend`);
+    assert(
+      this.count === 0 || lastIndex > this.#newestIndex,
+      `inflight ${lastIndex} does not ascend`,
+    );
     this.#lastIndexes.push(lastIndex);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
-    this.#newest = lastIndex;
+    this.#newestIndex = lastIndex;
   }
 
   /** All messages up to `index` are acknowledged. */

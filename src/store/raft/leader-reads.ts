@@ -95,7 +95,7 @@ function promises<B>(state: RaftState<B>, members: readonly Progress[]): number[
 
 /** The latest round that a quorum has answered. */
 export function confirmedRound<B>(state: RaftState<B>): number {
-  return jointIndex(rounds(state, state.voters), rounds(state, state.outgoing));
+  return jointIndex(answeredRounds(state, state.voters), answeredRounds(state, state.outgoing));
 }
 
 function confirmReads<B>(state: RaftState<B>): void {
@@ -105,7 +105,7 @@ function confirmReads<B>(state: RaftState<B>): void {
   );
 }
 
-function rounds<B>(state: RaftState<B>, members: readonly Progress[]): number[] {
+function answeredRounds<B>(state: RaftState<B>, members: readonly Progress[]): number[] {
   const own = state.leaderReads.round;
   return members.map((member) => (member.id === state.id ? own : member.confirmedRound));
 }

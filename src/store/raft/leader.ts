@@ -54,10 +54,7 @@ export function propose<B>(
   return entry;
 }
 
-/**
- * Appends a membership, which is in force at once. The caller has checked that the change is
- * allowed.
- */
+/** Appends a membership, which takes effect at once. The caller must have validated it. */
 export function appendMembership<B>(state: RaftState<B>, membership: Membership): Entry<B> {
   const index = state.log.lastIndex + 1;
   const ids = membership.voters.length + membership.outgoing.length + membership.learners.length;
@@ -120,7 +117,6 @@ export function onAppendResponse<B>(state: RaftState<B>, message: AppendResponse
   continueTransfer(state, peer);
 }
 
-/** A match index has advanced. */
 function afterProgress<B>(state: RaftState<B>): void {
   if (advanceCommit(state)) continueMembershipChange(state);
 }

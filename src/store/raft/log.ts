@@ -7,17 +7,15 @@ import type { Entry } from './types.js';
 
 export class RaftLog<B> {
   #entries: Entry<B>[] = [];
-  /** #sums[i]: bytes of all entries up to #entries[i] since the last reset. */
-  #sums: number[] = [];
+  /** #prefixSums[i]: bytes of all entries up to #entries[i] since the last reset. */
+  #prefixSums: number[] = [];
   #baseIndex: number;
   #baseTerm: number;
-  #baseSum = 0;
+  #baseBytes = 0;
   #terms: LogRuns<number>;
-  /**
-   * Cache of the last slice: the disk and all followers that are up to date ask for the same one.
-   */
-  #sliceFrom = 0;
-  #slice: readonly Entry<B>[] = [];
+  /** Caches the last slice, because the disk and all up-to-date followers request the same one. */
+  #cachedFrom = 0;
+  #cachedSlice: readonly Entry<B>[] = [];
 
   constructor(baseIndex: number, baseTerm: number) {
     this.#baseIndex = baseIndex;
@@ -57,10 +55,10 @@ export class RaftLog<B> {
   append(entry: Entry<B>): void {
     assert(entry.index === this.lastIndex + 1, `entry ${entry.index} after ${this.lastIndex}`);
     assert(entry.term >= this.lastTerm, `term ${entry.term} after ${this.lastTerm}`);
-    const count = this.#sums.length;
-    const before = count === 0 ? this.#baseSum : this.#sums[count - 1]!;
+    const count = this.#prefixSums.length;
+    const before = count === 0 ? this.#baseBytes : this.#prefixSums[count - 1]!;
     this.#entries.push(entry);
-    this.#sums.push(before + entry.size);
+    this.#prefixSums.push(before + entry.size);
     this.#terms.append(entry.index, entry.term);
   }
 
@@ -69,9 +67,9 @@ export class RaftLog<B> {
     const keep = index - this.#baseIndex - 1;
     assert(keep >= 0 && keep <= this.#entries.length, `truncation at ${index} outside the log`);
     this.#entries.length = keep;
-    this.#sums.length = keep;
+    this.#prefixSums.length = keep;
     this.#terms.truncateFrom(index);
-    this.#forgetSlice();
+    this.#clearSliceCache();
   }
 
   /** Removes entries up to `index` from memory. */
@@ -80,31 +78,32 @@ export class RaftLog<B> {
     assert(index <= this.lastIndex, `compaction to ${index} beyond ${this.lastIndex}`);
     const drop = index - this.#baseIndex;
     this.#baseTerm = this.#entries[drop - 1]!.term;
-    this.#baseSum = this.#sums[drop - 1]!;
+    this.#baseBytes = this.#prefixSums[drop - 1]!;
     this.#entries = this.#entries.slice(drop);
-    this.#sums = this.#sums.slice(drop);
+    this.#prefixSums = this.#prefixSums.slice(drop);
     this.#baseIndex = index;
     this.#terms.compactTo(index);
-    this.#forgetSlice();
+    this.#clearSliceCache();
   }
 
   /** Replaces the log by a snapshot at (index, term). */
   resetTo(index: number, term: number): void {
     this.#entries = [];
-    this.#sums = [];
+    this.#prefixSums = [];
     this.#baseIndex = index;
     this.#baseTerm = term;
-    this.#baseSum = 0;
+    this.#baseBytes = 0;
     this.#terms = new LogRuns(index, term);
-    this.#forgetSlice();
+    this.#clearSliceCache();
   }
 
   /** The entries from `from` to `to`, inclusive. Callers share the array and must not change it. */
   slice(from: number, to: number): readonly Entry<B>[] {
-    if (this.#sliceFrom === from && this.#slice.length === to - from + 1) return this.#slice;
+    if (this.#cachedFrom === from && this.#cachedSlice.length === to - from + 1)
+      return this.#cachedSlice;
     const slice = this.#entries.slice(from - this.#baseIndex - 1, to - this.#baseIndex);
-    this.#sliceFrom = from;
-    this.#slice = slice;
+    this.#cachedFrom = from;
+    this.#cachedSlice = slice;
     return slice;
   }
 
@@ -113,16 +112,16 @@ export class RaftLog<B> {
    * least `from`.
    */
   lastWithin(from: number, limit: number, maxBytes: number): number {
-    const bound = this.#sumAt(from - 1) + maxBytes;
-    if (this.#sumAt(limit) <= bound) return limit;
+    const bound = this.#bytesThrough(from - 1) + maxBytes;
+    if (this.#bytesThrough(limit) <= bound) return limit;
     let last = from;
-    while (last < limit && this.#sumAt(last + 1) <= bound) last++;
+    while (last < limit && this.#bytesThrough(last + 1) <= bound) last++;
     return last;
   }
 
   /** Bytes of the entries in (after, to]. */
   bytesBetween(after: number, to: number): number {
-    return this.#sumAt(to) - this.#sumAt(after);
+    return this.#bytesThrough(to) - this.#bytesThrough(after);
   }
 
   /**
@@ -141,13 +140,13 @@ export class RaftLog<B> {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
-  #sumAt(index: number): number {
+  #bytesThrough(index: number): number {
     const offset = index - this.#baseIndex;
-    return offset === 0 ? this.#baseSum : this.#sums[offset - 1]!;
+    return offset === 0 ? this.#baseBytes : this.#prefixSums[offset - 1]!;
   }
 
-  #forgetSlice(): void {
-    this.#sliceFrom = 0;
-    this.#slice = [];
+  #clearSliceCache(): void {
+    this.#cachedFrom = 0;
+    this.#cachedSlice = [];
   }
 }

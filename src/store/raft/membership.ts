@@ -13,14 +13,14 @@ export function isJoint(membership: Membership): boolean {
 }
 
 /** Cache for allMembers(), which is called often. Memberships are immutable. */
-const MEMBERS = new WeakMap<Membership, readonly string[]>();
+const MEMBERS_CACHE = new WeakMap<Membership, readonly string[]>();
 
 /** All members, sorted and without duplicates. */
 export function allMembers(membership: Membership): readonly string[] {
-  let members = MEMBERS.get(membership);
+  let members = MEMBERS_CACHE.get(membership);
   if (members === undefined) {
     members = sortedSet([...membership.voters, ...membership.outgoing, ...membership.learners]);
-    MEMBERS.set(membership, members);
+    MEMBERS_CACHE.set(membership, members);
   }
   return members;
 }
@@ -47,16 +47,16 @@ export function stepTowards(current: Membership, target: Membership): Membership
   const added = target.voters.filter((id) => !current.voters.includes(id)).length;
   const removed = current.voters.filter((id) => !target.voters.includes(id)).length;
   const outgoing = added + removed <= 1 ? [] : current.voters;
-  return withOwnRoster({ ...target, outgoing });
+  return withPrunedRoster({ ...target, outgoing });
 }
 
 export function leaveJoint(membership: Membership): Membership {
   assert(isJoint(membership), 'only a joint membership can be left');
-  return withOwnRoster({ ...membership, outgoing: [] });
+  return withPrunedRoster({ ...membership, outgoing: [] });
 }
 
 /** Removes members from the roster that are in none of the lists. */
-function withOwnRoster(membership: Membership): Membership {
+function withPrunedRoster(membership: Membership): Membership {
   return { ...membership, roster: keepOnly(membership.roster, allMembers(membership)) };
 }
 

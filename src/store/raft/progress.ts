@@ -30,9 +30,7 @@ export class Progress {
   sentCommit = 0;
   /** Last read round that the member has answered. */
   confirmedRound = 0;
-  /**
-   * Last round for which the member promised not to support another candidate; see read-lease.ts.
-   */
+  /** Last round in which the member promised to support no other candidate (read-lease.ts). */
   promisedRound = 0;
   /** The member has reported that it may vote. */
   admitted = false;
@@ -99,21 +97,21 @@ export class Progress {
 
   probe(): void {
     const afterSnapshot = this.state === 'snapshot' ? this.snapshotIndex : 0;
-    this.#enter('probe');
+    this.#enterState('probe');
     this.next = Math.max(this.match, afterSnapshot) + 1;
   }
 
   replicate(): void {
-    this.#enter('replicate');
+    this.#enterState('replicate');
     this.next = this.match + 1;
   }
 
   awaitSnapshot(index: number): void {
-    this.#enter('snapshot');
+    this.#enterState('snapshot');
     this.snapshotIndex = index;
   }
 
-  #enter(state: ProgressState): void {
+  #enterState(state: ProgressState): void {
     this.state = state;
     this.paused = false;
     this.snapshotIndex = 0;

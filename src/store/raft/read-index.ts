@@ -15,7 +15,7 @@ export interface ReadRequest {
   readonly id: number;
 }
 
-interface Round {
+interface ReadRound {
   readonly number: number;
   readonly index: number;
   readonly requests: readonly ReadRequest[];
@@ -23,19 +23,15 @@ interface Round {
 
 /** Reads on the leader, for one term. */
 export class LeaderReads {
-  /**
-   * The latest round, sent with each heartbeat. Starts at 1, since 0 stands for a heartbeat without
-   * an answer.
-   */
+  /** The latest round, sent with each heartbeat. 0 is reserved for "no response needed". */
   round = 1;
-  /** The latest round at the last tick. */
-  #roundAtTick = 0;
-  #collecting: ReadRequest[] = [];
-  readonly #rounds = new RingBuffer<Round>();
-  #pending = 0;
+  #roundAtLastTick = 0;
+  #nextBatch: ReadRequest[] = [];
+  readonly #rounds = new RingBuffer<ReadRound>();
+  #pendingCount = 0;
 
   get collecting(): boolean {
-    return this.#collecting.length > 0;
+    return this.#nextBatch.length > 0;
   }
 
   get waiting(): boolean {
@@ -45,16 +41,16 @@ export class LeaderReads {
   /** Call once per tick. True if a round has been open since the previous tick. */
   isLate(): boolean {
     const oldest = this.#rounds.peek()?.number ?? Number.POSITIVE_INFINITY;
-    const late = oldest <= this.#roundAtTick;
-    this.#roundAtTick = this.round;
+    const late = oldest <= this.#roundAtLastTick;
+    this.#roundAtLastTick = this.round;
     return late;
   }
 
   /** Returns false if the queue is full. */
   add(request: ReadRequest): boolean {
-    if (this.#pending >= PENDING_READS_MAX) return false;
-    this.#collecting.push(request);
-    this.#pending++;
+    if (this.#pendingCount >= PENDING_READS_MAX) return false;
+    this.#nextBatch.push(request);
+    this.#pendingCount++;
     return true;
   }
 
@@ -65,20 +61,17 @@ export class LeaderReads {
 
   /** Answers the collected requests without a round. */
   takeCollected(answer: (request: ReadRequest) => void): void {
-    const requests = this.#collecting;
-    this.#collecting = [];
-    this.#pending -= requests.length;
+    const requests = this.#nextBatch;
+    this.#nextBatch = [];
+    this.#pendingCount -= requests.length;
     for (const request of requests) answer(request);
   }
 
-  /**
-   * Starts a round for the collected requests. Their read index is `index`, the current commit
-   * index.
-   */
+  /** Starts a round for the collected requests, with the current commit index as `index`. */
   startRound(index: number): void {
     this.round++;
-    this.#rounds.push({ number: this.round, index, requests: this.#collecting });
-    this.#collecting = [];
+    this.#rounds.push({ number: this.round, index, requests: this.#nextBatch });
+    this.#nextBatch = [];
   }
 
   /** Answers all requests of rounds up to `round`. */
@@ -86,7 +79,7 @@ export class LeaderReads {
     let first = this.#rounds.peek();
     while (first !== undefined && first.number <= round) {
       this.#rounds.shift();
-      this.#pending -= first.requests.length;
+      this.#pendingCount -= first.requests.length;
       for (const request of first.requests) answer(request, first.index);
       first = this.#rounds.peek();
     }
@@ -95,13 +88,13 @@ export class LeaderReads {
   /** Refuses all requests, because the leader steps down. */
   refuseAll(refuse: (request: ReadRequest) => void): void {
     this.confirm(Number.POSITIVE_INFINITY, refuse);
-    for (const request of this.#collecting) refuse(request);
-    this.#collecting = [];
-    this.#pending = 0;
+    for (const request of this.#nextBatch) refuse(request);
+    this.#nextBatch = [];
+    this.#pendingCount = 0;
   }
 }
 
-interface Forward {
+interface ForwardedRequest {
   readonly id: number;
   readonly reads: readonly number[];
   /** Tick at which the request times out. */
@@ -110,10 +103,10 @@ interface Forward {
 
 /** Reads on a member that is not the leader. */
 export class ForwardedReads {
-  #collecting: number[] = [];
-  readonly #forwards = new RingBuffer<Forward>();
+  #nextBatch: number[] = [];
+  readonly #sentRequests = new RingBuffer<ForwardedRequest>();
   #nextId: number;
-  #pending = 0;
+  #pendingCount = 0;
 
   /** `firstId` is random, so that answers to requests from before a restart are ignored. */
   constructor(firstId: number) {
@@ -121,55 +114,55 @@ export class ForwardedReads {
   }
 
   get collecting(): boolean {
-    return this.#collecting.length > 0;
+    return this.#nextBatch.length > 0;
   }
 
   /** Returns false if the queue is full. */
   add(read: number): boolean {
-    if (this.#pending >= PENDING_READS_MAX) return false;
-    this.#collecting.push(read);
-    this.#pending++;
+    if (this.#pendingCount >= PENDING_READS_MAX) return false;
+    this.#nextBatch.push(read);
+    this.#pendingCount++;
     return true;
   }
 
   /** Returns the id of one request for all collected reads. */
   forward(deadline: number): number {
     const id = this.#nextId++;
-    this.#forwards.push({ id, reads: this.#collecting, deadline });
-    this.#collecting = [];
+    this.#sentRequests.push({ id, reads: this.#nextBatch, deadline });
+    this.#nextBatch = [];
     return id;
   }
 
   /** Removes and returns the reads of request `id`; empty if unknown. */
   take(id: number): readonly number[] {
-    const count = this.#forwards.length;
+    const count = this.#sentRequests.length;
     let taken: readonly number[] = [];
     for (let i = 0; i < count; i++) {
-      const forward = this.#forwards.shift()!;
+      const forward = this.#sentRequests.shift()!;
       if (forward.id === id) taken = forward.reads;
-      else this.#forwards.push(forward);
+      else this.#sentRequests.push(forward);
     }
-    this.#pending -= taken.length;
+    this.#pendingCount -= taken.length;
     return taken;
   }
 
   /** Removes and returns the reads of the next request that timed out; null if there is none. */
   takeExpired(now: number): readonly number[] | null {
-    const first = this.#forwards.peek();
+    const first = this.#sentRequests.peek();
     if (first === undefined || first.deadline > now) return null;
-    this.#forwards.shift();
-    this.#pending -= first.reads.length;
+    this.#sentRequests.shift();
+    this.#pendingCount -= first.reads.length;
     return first.reads;
   }
 
   refuseAll(refuse: (read: number) => void): void {
-    let first = this.#forwards.shift();
+    let first = this.#sentRequests.shift();
     while (first !== undefined) {
       for (const read of first.reads) refuse(read);
-      first = this.#forwards.shift();
+      first = this.#sentRequests.shift();
     }
-    for (const read of this.#collecting) refuse(read);
-    this.#collecting = [];
-    this.#pending = 0;
+    for (const read of this.#nextBatch) refuse(read);
+    this.#nextBatch = [];
+    this.#pendingCount = 0;
   }
 }

@@ -27,7 +27,7 @@ export class ReadLease {
   #clock: number;
   #promisedUntil: number;
   /** Start times of consecutive rounds, beginning with #firstRound. */
-  readonly #openedAt = new RingBuffer<number>();
+  readonly #roundStartTimes = new RingBuffer<number>();
   #firstRound = 0;
   #revoked = false;
 
@@ -58,7 +58,7 @@ export class ReadLease {
 
   /** Leader: starts a term, whose first round will be `round`. */
   begin(round: number): void {
-    this.#openedAt.clear();
+    this.#roundStartTimes.clear();
     this.#firstRound = round;
     this.#revoked = false;
   }
@@ -67,11 +67,11 @@ export class ReadLease {
   roundOpened(): void {
     if (this.#config === null) return;
     const expired = this.#clock - this.#config.durationMs;
-    while ((this.#openedAt.peek() ?? this.#clock) < expired) {
-      this.#openedAt.shift();
+    while ((this.#roundStartTimes.peek() ?? this.#clock) < expired) {
+      this.#roundStartTimes.shift();
       this.#firstRound++;
     }
-    this.#openedAt.push(this.#clock);
+    this.#roundStartTimes.push(this.#clock);
   }
 
   /**
@@ -89,7 +89,7 @@ export class ReadLease {
   /** Leader: remaining time of the lease if a quorum has promised in `round`; 0 for none. */
   msLeft(round: number): number {
     if (this.#config === null || this.#revoked) return 0;
-    const openedAt = this.#openedAt.at(round - this.#firstRound);
+    const openedAt = this.#roundStartTimes.at(round - this.#firstRound);
     if (openedAt === undefined) return 0;
     return Math.max(0, openedAt + this.#config.durationMs - this.#clock);
   }

@@ -57,7 +57,7 @@ export interface Ready<B> {
 }
 
 /** The fields of Ready that do not come from the outbox. */
-type Turn<B> = Pick<
+type TurnChanges<B> = Pick<
   Ready<B>,
   'hardState' | 'entries' | 'token' | 'change' | 'admitted' | 'commitIndex'
 >;
@@ -67,8 +67,8 @@ export class Reporter<B> {
   #role: Role = 'follower';
   #term: number;
   #leader = '';
-  #commitIndex: number;
-  #fault = '';
+  #reportedCommit: number;
+  #reportedFault = '';
   /** The log on disk already showed that this node is admitted; not reported yet. */
   #admittedAtStart: boolean;
 
@@ -76,7 +76,7 @@ export class Reporter<B> {
     this.#state = state;
     this.#admittedAtStart = admission !== state.admission;
     this.#term = state.term;
-    this.#commitIndex = state.applicableIndex;
+    this.#reportedCommit = state.applicableIndex;
   }
 
   /** Null when there is nothing to do. */
@@ -89,9 +89,9 @@ export class Reporter<B> {
     } else if (state.forwardedReads.collecting) {
       forwardReads(state);
     }
-    const hardState = this.#hardState();
-    const entries = this.#entries();
-    const change = this.#change();
+    const hardState = this.#unsavedHardState();
+    const entries = this.#unsavedEntries();
+    const change = this.#takeRoleChange();
     const admitted = state.checkAdmission() || this.#admittedAtStart;
     const commitIndex = state.applicableIndex;
     const persists = hardState !== null || entries.length > 0;
@@ -99,7 +99,7 @@ export class Reporter<B> {
       !persists &&
       !admitted &&
       change === null &&
-      commitIndex <= this.#commitIndex &&
+      commitIndex <= this.#reportedCommit &&
       state.outbox.empty
     ) {
       return null;
@@ -107,13 +107,13 @@ export class Reporter<B> {
     const { lastIndex } = state.log;
     const token = persists ? state.durability.submit(state.term, state.vote, lastIndex) : 0;
     this.#admittedAtStart = false;
-    return this.#report({ hardState, entries, token, change, admitted, commitIndex });
+    return this.#buildReady({ hardState, entries, token, change, admitted, commitIndex });
   }
 
-  #report(turn: Turn<B>): Ready<B> {
+  #buildReady(turn: TurnChanges<B>): Ready<B> {
     const { outbox } = this.#state;
     this.#state.outbox = new Outbox();
-    if (turn.commitIndex > this.#commitIndex) this.#commitIndex = turn.commitIndex;
+    if (turn.commitIndex > this.#reportedCommit) this.#reportedCommit = turn.commitIndex;
     return {
       messages: outbox.messages,
       hardState: turn.hardState,
@@ -121,44 +121,44 @@ export class Reporter<B> {
       snapshot: outbox.snapshot,
       afterDurable: outbox.afterDurable,
       token: turn.token,
-      commitIndex: this.#commitIndex,
+      commitIndex: this.#reportedCommit,
       reads: outbox.reads,
       change: turn.change,
       admitted: turn.admitted,
       sendSnapshotTo: outbox.sendSnapshotTo,
-      fault: this.#fault,
+      fault: this.#reportedFault,
     };
   }
 
   /** Reports a fault once, with the reads that were answered and no messages. */
   #takeFault(): Ready<B> | null {
-    if (this.#fault !== '') return null;
-    this.#fault = this.#state.fault;
+    if (this.#reportedFault !== '') return null;
+    this.#reportedFault = this.#state.fault;
     const { reads } = this.#state.outbox;
     this.#state.outbox = new Outbox();
     this.#state.outbox.reads = reads;
-    return this.#report({
+    return this.#buildReady({
       hardState: null,
       entries: [],
       token: 0,
       change: null,
       admitted: false,
-      commitIndex: this.#commitIndex,
+      commitIndex: this.#reportedCommit,
     });
   }
 
-  #hardState(): HardState | null {
+  #unsavedHardState(): HardState | null {
     const { term, vote, durability } = this.#state;
     return durability.isSubmitted(term, vote) ? null : { term, vote };
   }
 
-  #entries(): readonly Entry<B>[] {
+  #unsavedEntries(): readonly Entry<B>[] {
     const { log, durability } = this.#state;
     const from = durability.submittedIndex + 1;
     return from > log.lastIndex ? [] : log.slice(from, log.lastIndex);
   }
 
-  #change(): RoleChange | null {
+  #takeRoleChange(): RoleChange | null {
     const { role, term, leader } = this.#state;
     if (role === this.#role && term === this.#term && leader === this.#leader) return null;
     this.#role = role;

@@ -89,13 +89,13 @@ export function handleAppendResponse<B>(
  * the commit index advanced.
  */
 export function advanceCommit<B>(state: RaftState<B>): boolean {
-  const index = jointIndex(matches(state.voters), matches(state.outgoing));
+  const index = jointIndex(matchIndexes(state.voters), matchIndexes(state.outgoing));
   if (index <= state.commitIndex || state.log.termAt(index) !== state.term) return false;
   state.commitIndex = index;
   return true;
 }
 
-function matches(members: readonly Progress[]): number[] {
+function matchIndexes(members: readonly Progress[]): number[] {
   const values: number[] = [];
   for (let i = 0; i < members.length; i++) values.push(members[i]!.match);
   return values;
@@ -140,7 +140,7 @@ export function commitNotices<B>(state: RaftState<B>): readonly Append<B>[] {
     // Skip peers that already know the commit index or are still catching up.
     if (peer.state !== 'replicate' || peer.sentCommit >= commitIndex || prevTerm < 0) continue;
     peer.sentCommit = Math.min(commitIndex, prevIndex);
-    notices.push(appendTo(state, peer, prevIndex, prevTerm, NO_ENTRIES));
+    notices.push(buildAppend(state, peer, prevIndex, prevTerm, NO_ENTRIES));
   }
   return notices;
 }
@@ -152,10 +152,10 @@ function sendEntries<B>(
   prevTerm: number,
   entries: readonly Entry<B>[],
 ): void {
-  state.send(appendTo(state, peer, prevIndex, prevTerm, entries));
+  state.send(buildAppend(state, peer, prevIndex, prevTerm, entries));
 }
 
-function appendTo<B>(
+function buildAppend<B>(
   state: RaftState<B>,
   peer: Progress,
   prevIndex: number,
@@ -174,10 +174,7 @@ function appendTo<B>(
   };
 }
 
-/**
- * The peer needs entries that are no longer in memory. Snapshots are only sent to peers that
- * answer.
- */
+/** Requests a snapshot for a peer whose next entry has been compacted, if the peer is alive. */
 function requestSnapshot<B>(state: RaftState<B>, peer: Progress): void {
   if (!peer.alive) {
     if (peer.state !== 'probe') peer.probe();

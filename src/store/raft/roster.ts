@@ -26,7 +26,7 @@ export function initialRoster(members: readonly { id: string; address: string }[
     address,
     promote: true,
   }));
-  return { ...NO_ROSTER, members: sorted(rows) };
+  return { ...NO_ROSTER, members: sortedById(rows) };
 }
 
 export function rosterMember(roster: Roster, id: string): RosterMember | null {
@@ -44,7 +44,7 @@ export function withMember(roster: Roster, member: RosterMember): Roster {
   const others = roster.members.filter(({ id }) => id !== member.id);
   return {
     ...roster,
-    members: sorted([...others, member]),
+    members: sortedById([...others, member]),
     removed:
       before?.uuid === member.uuid ? roster.removed : appendUnique(roster.removed, before?.uuid),
     removedKeys:
@@ -91,10 +91,10 @@ export function sameRoster(a: Roster, b: Roster): boolean {
   if (a.clusterId !== b.clusterId || a.removed.length !== b.removed.length) return false;
   if (a.members.length !== b.members.length || a.level !== b.level) return false;
   if (a.replication !== b.replication || a.timeline?.id !== b.timeline?.id) return false;
-  return a.members.every((member, at) => sameRow(member, b.members[at]!));
+  return a.members.every((member, at) => sameMember(member, b.members[at]!));
 }
 
-function sameRow(a: RosterMember, b: RosterMember): boolean {
+function sameMember(a: RosterMember, b: RosterMember): boolean {
   const same = a.id === b.id && a.uuid === b.uuid && a.key === b.key;
   const sameRole = a.promote === b.promote && a.spare === b.spare;
   const samePlace = a.address === b.address && a.zone === b.zone && a.priority === b.priority;
@@ -107,6 +107,6 @@ function appendUnique(list: readonly string[], ...more: (string | undefined)[]):
   return added.length === 0 ? list : [...list, ...added];
 }
 
-function sorted(members: readonly RosterMember[]): RosterMember[] {
+function sortedById(members: readonly RosterMember[]): RosterMember[] {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : 1));
 }

@@ -66,7 +66,7 @@ export class RaftState<B> {
   shortTimeout = false;
   /** The disk does not respond; the node does not campaign. Set by the driver. */
   stalled = false;
-  /** See RaftCore.mayBootstrap. */
+  /** False until all members of a new cluster are known to be empty. */
   mayBootstrap = true;
   /** The membership that this node is about to enforce because the other voters are lost. */
   recovery: Membership | null = null;

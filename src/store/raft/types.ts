@@ -38,10 +38,7 @@ export interface HardState {
 
 export interface RosterMember {
   readonly id: string;
-  /**
-   * Identifies the member's data directory; empty until the member has connected for the first
-   * time.
-   */
+  /** Identifies the member's data directory; empty until the member first connects. */
   readonly uuid: string;
   /** Fingerprint of the member's public key; empty until the member first connects. */
   readonly key: string;
@@ -49,7 +46,7 @@ export interface RosterMember {
   readonly address: string;
   /** If true, a learner is promoted to voter once it has caught up. */
   readonly promote: boolean;
-  /** These three exist from ZONES_LEVEL on; see placement.ts. */
+  /** `spare`, `zone` and `priority` require feature level ZONES_LEVEL; see placement.ts. */
   readonly spare?: true;
   readonly zone?: string;
   readonly priority?: number;
@@ -80,7 +77,7 @@ export interface Voucher {
   readonly key: string;
   /** Fingerprint of the leader's key. */
   readonly by: string;
-  /** See MemberKeys.endorse. */
+  /** The leader's signature, made by MemberKeys.endorse. */
   readonly proof: string;
 }
 
@@ -117,9 +114,7 @@ export interface RaftConfig {
   readonly id: string;
   /** UUID of this node's data directory; see Admission. */
   readonly uuid: string;
-  /**
-   * Election timeout in ticks. Followers wait a random time in [electionTicks, 2 * electionTicks).
-   */
+  /** Election timeout. Followers wait a random time in [electionTicks, 2 * electionTicks). */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Bytes of entries in one append message. A single larger entry is still sent. */

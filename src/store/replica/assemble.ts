@@ -69,7 +69,7 @@ export interface AssemblyOptions {
   readonly onCommitted: (roster: Roster) => void;
   /** RAFT.RESET: restarts this node without a cluster. */
   readonly reset: (reason: string) => void;
-  /** See OwnOperationsParts. */
+  /** Rotates the member key; null if the operator supplies the key file. */
   readonly replaceKey: (() => Promise<string>) | null;
   readonly onTurnStart: () => void;
   readonly onTurnEnd: () => void;
@@ -110,7 +110,7 @@ export interface GroupParts extends ReplicaParts {
 
 export function assemble(options: AssemblyOptions): GroupParts {
   const { config, limits, platform, logger, opened, settled, links, net, fatal } = options;
-  const time = timeOf(options);
+  const time = createClusterTime(options);
   const maker = new EntryMaker(time, platform.entropy);
   const firstRoster: LeaderChanges['firstRoster'] = (initial) =>
     membership.changes.firstRoster(initial);
@@ -276,7 +276,7 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
 }
 
 /** The cluster clock, which starts no earlier than the latest timestamp in the log. */
-function timeOf({ opened, platform }: AssemblyOptions): ClusterTime {
+function createClusterTime({ opened, platform }: AssemblyOptions): ClusterTime {
   const time = new ClusterTime(platform.clock);
   time.note(opened.machine.time);
   for (const { body } of opened.entries) time.note(body.record.time);
@@ -346,7 +346,7 @@ function makeSnapshots(
   const onInstalled = (): void => {
     time.note(machine.time);
     onGap();
-    // No entry may follow that would wake the reads that wait for this index.
+    // Wake the reads that wait for this index now, because there may be no further entry.
     reads.applied(machine.appliedIndex);
     writes.stateReplaced();
   };

@@ -8,11 +8,11 @@ import type { PeerCheck } from './membership/peer-check.js';
 
 const MB = 2 ** 20;
 /** Memory that does not depend on the data: the runtime, buffers, Lua and the script reserve. */
-const PROCESS_BYTES = 256 * MB;
+const PROCESS_OVERHEAD_BYTES = 256 * MB;
 /** The part of V8's heap limit that data cannot use: the young generation, code and the reserve. */
-const HEAP_BYTES = 112 * MB;
+const HEAP_OVERHEAD_BYTES = 112 * MB;
 /** Machines of one type report slightly different sizes. Down to this ratio they count as equal. */
-const SAME_SIZE = 15 / 16;
+const SAME_SIZE_RATIO = 15 / 16;
 /** A learner replicates slightly past its capacity, so that a pending promotion reaches it. */
 const LEARNER_MARGIN = 9 / 8;
 
@@ -27,8 +27,8 @@ export function estimateCapacity(settings: MemorySettings, process: MemoryFacts)
   if (settings.memoryCapacity > 0) return settings.memoryCapacity;
   const memory = settings.memoryLimit || process.totalMemory;
   const heap = process.heapLimit ?? Number.POSITIVE_INFINITY;
-  const inMemory = Math.max((memory - PROCESS_BYTES) / 2, memory / 8);
-  const inHeap = Math.max(((heap - HEAP_BYTES) * 2) / 3, heap / 8);
+  const inMemory = Math.max((memory - PROCESS_OVERHEAD_BYTES) / 2, memory / 8);
+  const inHeap = Math.max(((heap - HEAP_OVERHEAD_BYTES) * 2) / 3, heap / 8);
   return Math.max(1, Math.floor(Math.min(inMemory, inHeap) / MB)) * MB;
 }
 
@@ -58,7 +58,7 @@ export class Capacities {
 
   poll(): void {
     const { core, machine, nodeId, logger } = this.#context;
-    const smallest = this.#smallestVoter('');
+    const smallest = this.#minVoterCapacity('');
     this.hardLimit = Number.isFinite(smallest) ? smallest : this.own;
     const outgrown =
       core.membership.learners.includes(nodeId) &&
@@ -80,14 +80,14 @@ export class Capacities {
    */
   refusal(id: string, capacity = this.#capacityOf(id)): string | null {
     const { bytes } = this.#context.machine.keyspace;
-    if (capacity >= bytes || capacity >= SAME_SIZE * this.#smallestVoter(id)) return null;
+    if (capacity >= bytes || capacity >= SAME_SIZE_RATIO * this.#minVoterCapacity(id)) return null;
     return (
       `${id} has memory for ${Math.floor(capacity / MB)} MB of data, and the cluster holds ` +
       `${Math.ceil(bytes / MB)} MB: give it more memory, or delete keys`
     );
   }
 
-  #smallestVoter(except: string): number {
+  #minVoterCapacity(except: string): number {
     const voters = this.#context.core.membership.voters.filter((id) => id !== except);
     return Math.min(...voters.map((id) => this.#capacityOf(id)));
   }

@@ -17,58 +17,57 @@ const REPORT_THRESHOLD_MS = 100;
 
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** Cluster time at the monotonic time #at, as fractional Unix ms. */
+  /** Cluster time at the monotonic time #updatedAt, as fractional Unix ms. */
   #time = 0;
-  /** Monotonic ms. */
-  #at: number;
-  /** The time of the last entry; 0 if there is none. */
-  #last = 0;
-  #leads = false;
+  /** When #time was last advanced, in monotonic ms. */
+  #updatedAt: number;
+  #lastEntryTime = 0;
+  #isLeader = false;
   /** True once this node has established the cluster time since it started. */
   isCurrent = false;
   /** Leader: offset of the quorum's clocks from the local clock, in ms; null if unknown. */
   #quorumOffset: number | null = null;
-  /** Leader: cluster time may be this far past #quorumOffset before a quorum is behind it, ms. */
-  #spread = 0;
+  /** Leader: width of the range after #quorumOffset in which cluster time does not slew. */
+  #spreadMs = 0;
   /** Follower: offset of the quorum's clocks from the monotonic clock, in ms; null if unknown. */
   #goalOffset: number | null = null;
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
-    this.#at = clock.monotonic();
+    this.#updatedAt = clock.monotonic();
   }
 
   /** The timestamp for a new entry, in Unix ms. It never decreases, and is 0 until initialized. */
   forEntry(): number {
     if (!this.isCurrent && !this.hasBegun) return 0;
-    return Math.max(this.#last, Math.floor(this.#advance()));
+    return Math.max(this.#lastEntryTime, Math.floor(this.#advance()));
   }
 
   /** This node's estimate of the cluster time, in Unix ms. */
   now(): number {
     const time = this.forEntry();
     // An older leader uses its own clock and does not report the cluster time.
-    const isKnown = this.#leads || this.goal >= 0;
+    const isKnown = this.#isLeader || this.goal >= 0;
     return isKnown ? time : Math.max(time, this.#clock.now());
   }
 
   /** Real milliseconds until cluster time reaches `moment`, allowing for slewing. */
   msUntil(moment: number): number {
     const left = Math.max(0, moment - this.#advance());
-    const behind = this.#behind();
+    const behind = this.#msBehindGoal();
     return behind > 0 ? Math.max(left / 2, left - behind) : Math.min(2 * left, left - behind);
   }
 
   /** Records a timestamp from an entry or a snapshot. */
   note(time: number): void {
-    if (time <= this.#last) return;
-    this.#last = time;
+    if (time <= this.#lastEntryTime) return;
+    this.#lastEntryTime = time;
     if (time > this.#time) this.#time = Math.max(time, this.#advance());
   }
 
   /** True once any entry has carried a timestamp. */
   get hasBegun(): boolean {
-    return this.#last > 0;
+    return this.#lastEntryTime > 0;
   }
 
   /**
@@ -78,8 +77,8 @@ export class ClusterTime {
    */
   lead(ahead: number | null, spread = 0): void {
     this.#advance();
-    this.#spread = spread;
-    this.#leads = true;
+    this.#spreadMs = spread;
+    this.#isLeader = true;
     this.#quorumOffset = ahead;
     this.#goalOffset = null;
   }
@@ -97,7 +96,7 @@ export class ClusterTime {
 
   /** Call when this node is not the leader. */
   follow(): void {
-    this.#leads = false;
+    this.#isLeader = false;
   }
 
   /**
@@ -108,7 +107,7 @@ export class ClusterTime {
     const late = tripMs / 2;
     const error = time + late - this.#advance();
     if (Math.abs(error) > late + 1) this.#time += error;
-    const goalOffset = (goal < 0 ? time : goal) + late - this.#at;
+    const goalOffset = (goal < 0 ? time : goal) + late - this.#updatedAt;
     const known = this.#goalOffset;
     if (known === null || Math.abs(goalOffset - known) > late + 1) this.#goalOffset = goalOffset;
     this.#quorumOffset = null;
@@ -123,9 +122,9 @@ export class ClusterTime {
   #goalNearest(time: number): number {
     if (this.#quorumOffset !== null) {
       const earliest = this.#clock.now() + this.#quorumOffset;
-      return Math.min(Math.max(time, earliest), earliest + this.#spread);
+      return Math.min(Math.max(time, earliest), earliest + this.#spreadMs);
     }
-    return this.#goalOffset === null ? -1 : this.#goalOffset + this.#at;
+    return this.#goalOffset === null ? -1 : this.#goalOffset + this.#updatedAt;
   }
 
   /**
@@ -135,20 +134,19 @@ export class ClusterTime {
   get clocksAhead(): number {
     if (!this.isCurrent) return 0;
     this.#advance();
-    const behind = this.#behind();
+    const behind = this.#msBehindGoal();
     return Math.abs(behind) < REPORT_THRESHOLD_MS ? 0 : Math.round(behind);
   }
 
-  /** How far cluster time lags behind `goal`, in ms. */
-  #behind(): number {
+  #msBehindGoal(): number {
     const { goal } = this;
     return goal < 0 ? 0 : goal - this.#time;
   }
 
   #advance(): number {
     const at = this.#clock.monotonic();
-    const passed = at - this.#at;
-    this.#at = at;
+    const passed = at - this.#updatedAt;
+    this.#updatedAt = at;
     const goal = this.#goalNearest(this.#time + passed);
     const missing = goal < 0 ? passed : goal - this.#time;
     const isClose = Math.abs(missing - passed) < SLEW_THRESHOLD_MS;

@@ -25,12 +25,11 @@ export interface DiskMonitorParts {
 
 export class DiskMonitor {
   readonly #parts: DiskMonitorParts;
-  /** The last known states of the other members' disks. */
-  readonly #peers = new Map<string, DiskState>();
-  #own: DiskState = { full: false, stalled: false };
-  /** The flush that is under way, and the ticks since it made progress. */
-  #flush: number | null = null;
-  #flushTicks = 0;
+  readonly #peerDisks = new Map<string, DiskState>();
+  #ownDisk: DiskState = { full: false, stalled: false };
+  /** The last value of `parts.flush()`; null while no flush is running. */
+  #flushProgress: number | null = null;
+  #ticksWithoutProgress = 0;
   #groupFull = false;
   /** Number of stalls since start-up. */
   stalls = 0;
@@ -45,52 +44,53 @@ export class DiskMonitor {
   }
 
   status(freeBytes: number): DiskStatus {
-    return { ...this.#own, freeBytes, stalls: this.stalls, refusing: this.groupFull };
+    return { ...this.#ownDisk, freeBytes, stalls: this.stalls, refusing: this.groupFull };
   }
 
   get own(): DiskState {
-    return this.#own;
+    return this.#ownDisk;
   }
 
   tick(ticks: number): void {
     const { space, core } = this.#parts;
-    const stalled = space.blocked || this.#flushHangs(ticks);
+    const stalled = space.blocked || this.#trackFlushStall(ticks);
     const { full } = space;
-    if (full !== this.#own.full || stalled !== this.#own.stalled) this.#changed({ full, stalled });
+    if (full !== this.#ownDisk.full || stalled !== this.#ownDisk.stalled)
+      this.#setOwnDisk({ full, stalled });
     if (stalled && core.role === 'leader' && this.#othersCanLead() && core.resign()) {
       this.#parts.logger.warn('Leadership given up: the disk is stalled');
     }
-    this.#update();
+    this.#updateGroupFull();
   }
 
   /** Starts timing a new flush now, instead of at the next tick, which may be far away. */
   noteFlush(): void {
-    this.#flushHangs(0);
+    this.#trackFlushStall(0);
   }
 
   onPeer(from: string, state: DiskState): void {
-    this.#peers.set(from, state);
-    this.#update();
+    this.#peerDisks.set(from, state);
+    this.#updateGroupFull();
   }
 
   onLinkUp(to: string): void {
-    this.#parts.tellPeer(to, this.#own);
+    this.#parts.tellPeer(to, this.#ownDisk);
   }
 
   /** Forgets the disk state of a disconnected peer. */
   onLinkDown(from: string): void {
-    this.#peers.delete(from);
+    this.#peerDisks.delete(from);
   }
 
-  #flushHangs(ticks: number): boolean {
+  #trackFlushStall(ticks: number): boolean {
     const flush = this.#parts.flush();
-    if (flush === null || flush !== this.#flush) {
-      this.#flush = flush;
-      this.#flushTicks = 0;
+    if (flush === null || flush !== this.#flushProgress) {
+      this.#flushProgress = flush;
+      this.#ticksWithoutProgress = 0;
     } else {
-      this.#flushTicks += ticks;
+      this.#ticksWithoutProgress += ticks;
     }
-    return this.#flushTicks >= this.#parts.stallTicks;
+    return this.#ticksWithoutProgress >= this.#parts.stallTicks;
   }
 
   /** True if the other connected voters with working disks form a quorum. */
@@ -98,27 +98,27 @@ export class DiskMonitor {
     const { core, isUp } = this.#parts;
     const { voters } = core.membership;
     const isHealthy = (id: string): boolean =>
-      id !== core.id && isUp(id) && this.#peers.get(id)?.stalled !== true;
+      id !== core.id && isUp(id) && this.#peerDisks.get(id)?.stalled !== true;
     return voters.filter(isHealthy).length * 2 > voters.length;
   }
 
-  #changed(own: DiskState): void {
+  #setOwnDisk(own: DiskState): void {
     const { core, logger, tellPeer, space } = this.#parts;
-    if (own.stalled && !this.#own.stalled) {
+    if (own.stalled && !this.#ownDisk.stalled) {
       this.stalls++;
       const why = space.blocked ? 'a write is waiting for disk space' : 'a flush is hanging';
       logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
-    } else if (this.#own.stalled && !own.stalled) {
+    } else if (this.#ownDisk.stalled && !own.stalled) {
       logger.info('Disk is no longer stalled');
     }
-    this.#own = own;
+    this.#ownDisk = own;
     core.stalled = own.stalled;
     for (const id of allMembers(core.membership)) if (id !== core.id) tellPeer(id, own);
   }
 
-  #update(): void {
+  #updateGroupFull(): void {
     const { core } = this.#parts;
-    if (!this.#own.full && this.#peers.size === 0) {
+    if (!this.#ownDisk.full && this.#peerDisks.size === 0) {
       this.#groupFull = false;
       return;
     }
@@ -127,10 +127,12 @@ export class DiskMonitor {
     for (const id of voters) if (!this.#isFull(id)) withRoom++;
     // A node that is joining does not know the voters yet.
     const noMajority = voters.length > 0 && withRoom * 2 <= voters.length;
-    this.#groupFull = this.#own.full || noMajority || this.#isFull(core.leader);
+    this.#groupFull = this.#ownDisk.full || noMajority || this.#isFull(core.leader);
   }
 
   #isFull(id: string): boolean {
-    return id === this.#parts.core.id ? this.#own.full : (this.#peers.get(id)?.full ?? false);
+    return id === this.#parts.core.id
+      ? this.#ownDisk.full
+      : (this.#peerDisks.get(id)?.full ?? false);
   }
 }

@@ -37,7 +37,7 @@ export const QUARANTINED = new ErrorReply(
   "LOADING The data of this node differs from the majority's and is being replaced; the command " +
     'was not executed. Connect to another node',
 );
-/** See own-cluster.ts. */
+/** A single node was restarted with peers and does not know yet whose data to keep. */
 export const PEERS_UNKNOWN = new ErrorReply(
   'LOADING This node is waiting for its new peers to report whether they have data; the ' +
     'command was not executed. The log names the missing peers',

@@ -57,7 +57,7 @@ export interface GroupMemberOptions {
   readonly onTurnStart: () => void;
   /** Flushes the replies of this turn to the clients. */
   readonly onTurnEnd: () => void;
-  /** See Server.onGap. */
+  /** Called when local clients may have missed entries, and so messages or invalidations. */
   readonly onGap: () => void;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartOrder) => void;
@@ -71,7 +71,7 @@ const COMMIT_MS_MAX = 2000;
 const NO_MEMBERS = membershipOf([], []);
 
 /** True if this node has neither joined a cluster nor started to form one. */
-function isOutside({ admission, members, entries, snapshot }: OpenedMember): boolean {
+function hasNoCluster({ admission, members, entries, snapshot }: OpenedMember): boolean {
   const isEmpty = entries.length === 0 && snapshot === null;
   return isEmpty && (members.length === 0 || admission === 'joining');
 }
@@ -86,21 +86,21 @@ function bootstrapsAlone(
 
 export class GroupMember {
   readonly #options: GroupMemberOptions;
-  readonly #peers: PeerPort;
+  readonly #peerPort: PeerPort;
   readonly #peerCheck: PeerCheck;
   readonly #timelines: TimelineGuard;
   readonly #fence: Fence;
-  #opened: OpenedMember | null = null;
+  #openedMember: OpenedMember | null = null;
   #security: MemberSecurity | null = null;
   #net: PeerNet | null = null;
   #links: PeerLinks | null = null;
   #seeds: SeedNodes | null = null;
   #group: ServerPort | null = null;
   #stopping = false;
-  #waitsForRoom = true;
+  #waitsForDiskSpace = true;
   /** Resolves with false if the disk is too full to finish the log during shutdown. */
-  readonly #outOfRoom: Promise<boolean>;
-  #giveUpLog: () => void = () => {};
+  readonly #outOfDiskSpace: Promise<boolean>;
+  #abandonLogFlush: () => void = () => {};
 
   constructor(options: GroupMemberOptions) {
     const { config, platform, logger, restart } = options;
@@ -108,19 +108,19 @@ export class GroupMember {
     const requiresCredentials = (): boolean => this.#net?.requiresCredentials ?? true;
     const nodeId = config.raftNodeId;
     this.#options = options;
-    this.#outOfRoom = new Promise((resolve) => {
-      this.#giveUpLog = () => resolve(false);
+    this.#outOfDiskSpace = new Promise((resolve) => {
+      this.#abandonLogFlush = () => resolve(false);
     });
     this.#fence = new Fence({
       nodeId,
-      save: (change) => this.#opened!.stable.saveFence(this.#opened!.uuid, change),
+      save: (change) => this.#openedMember!.stable.saveFence(this.#openedMember!.uuid, change),
       now: () => clock.monotonic(),
       logger: logger.child('raft'),
-      fatal: (error) => this.#failed(error),
+      fatal: (error) => this.#handleFatalError(error),
     });
     this.#timelines = new TimelineGuard({
       nodeId,
-      uuid: () => this.#opened!.uuid,
+      uuid: () => this.#openedMember!.uuid,
       log: () => this.#guardedLog(),
       closeLinks: () => this.#links?.recheck(() => false),
       fence: (reason) => this.#fence.raise('recovery', reason),
@@ -139,7 +139,7 @@ export class GroupMember {
       requiresCredentials,
       now: () => clock.monotonic(),
     });
-    this.#peers = new PeerPort({
+    this.#peerPort = new PeerPort({
       nodeId,
       isReplica: config.raftRole === 'replica',
       peerCheck: this.#peerCheck,
@@ -156,7 +156,7 @@ export class GroupMember {
 
   /** Null until the Raft group has started. */
   get parts(): GroupParts | null {
-    return this.#peers.running;
+    return this.#peerPort.running;
   }
 
   /**
@@ -170,11 +170,11 @@ export class GroupMember {
       logPieceBytes: limits.logPieceBytes,
       logger: logger.child('storage'),
       fatal: (error) => {
-        this.#failed(error);
-        this.#giveUpLog();
+        this.#handleFatalError(error);
+        this.#abandonLogFlush();
       },
     });
-    this.#opened = opened;
+    this.#openedMember = opened;
     this.#fence.load(await opened.stable.load());
     await opened.space.start();
     await this.#options.checkPorts();
@@ -182,14 +182,14 @@ export class GroupMember {
     if (config.raftEnabled) {
       await listenOrExplain(config.raftAddr, '-raft-addr', (at) => links.listen(at));
     }
-    if (asksSeeds(config) && isOutside(opened)) this.#seeds = this.#askSeeds();
+    if (asksSeeds(config) && hasNoCluster(opened)) this.#seeds = this.#askSeeds();
     const settled = await settleMembers(opened, config, logger, () => this.#awaitContact());
     if (!settled?.joining) this.#seeds?.stop();
     if (config.raftEnabled && bootstrapsAlone(opened, settled)) await this.#fence.noteBootstrap();
     if (settled === null || this.#stopping) return null;
     const parts = this.#assemble(opened, settled);
     opened.entries = [];
-    this.#peers.running = parts;
+    this.#peerPort.running = parts;
     this.#group = new ServerPort(parts);
     parts.members.updateLinks();
     parts.replica.start();
@@ -198,7 +198,7 @@ export class GroupMember {
 
   /** Set while a new node waits for a cluster. */
   get contact(): Contact | null {
-    return this.#peers.contact;
+    return this.#peerPort.contact;
   }
 
   /** The fingerprint of this member's key; empty until the directories are open. */
@@ -222,7 +222,7 @@ export class GroupMember {
   /** Transfers leadership to another member if possible. Call before drain(). */
   async handOver(): Promise<void> {
     this.#stopping = true;
-    this.#peers.contact?.stopWaiting();
+    this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();
     if (this.parts === null) return;
     const { core, replica, clock, administration } = this.parts;
@@ -241,10 +241,10 @@ export class GroupMember {
 
   /** Stops the group, with a final snapshot if `save`. Call after drain(). */
   async stop(save: boolean): Promise<void> {
-    this.#stopWaitingForRoom();
+    this.#stopWaitingForDiskSpace();
     // The end of the log may never be committed, if there is no majority.
     const last = save ? this.parts?.own.takeLast(COMMIT_MS_MAX) : undefined;
-    await Promise.race([last?.catch(() => {}), this.#outOfRoom]);
+    await Promise.race([last?.catch(() => {}), this.#outOfDiskSpace]);
     this.parts?.replica.stop();
   }
 
@@ -259,7 +259,7 @@ export class GroupMember {
   /** Prepares the directories for the restart. Call after abandon(). */
   async setAside({ kind }: RestartOrder): Promise<void> {
     const { config, platform } = this.#options;
-    const { stable } = this.#opened!;
+    const { stable } = this.#openedMember!;
     const uuid = platform.entropy.uuid();
     if (kind === 'rejoin') {
       await stable.beginRejoin(config.raftNodeId, uuid);
@@ -272,12 +272,12 @@ export class GroupMember {
 
   /** Resolves when nothing is using the files any more. */
   async close(): Promise<void> {
-    this.#stopWaitingForRoom();
+    this.#stopWaitingForDiskSpace();
     await this.#links?.close();
-    if (this.#opened === null) return;
-    const { store, stable } = this.#opened;
+    if (this.#openedMember === null) return;
+    const { store, stable } = this.#openedMember;
     const closed = this.#closeStore(store).then(() => true);
-    if (!(await Promise.race([closed, this.#outOfRoom]))) await store.abandon();
+    if (!(await Promise.race([closed, this.#outOfDiskSpace]))) await store.abandon();
     await stable.close();
   }
 
@@ -293,9 +293,9 @@ export class GroupMember {
   }
 
   /** Fails writes that are waiting for disk space, because they would block the shutdown. */
-  #stopWaitingForRoom(): void {
-    this.#opened?.space.stop();
-    this.#waitsForRoom = false;
+  #stopWaitingForDiskSpace(): void {
+    this.#openedMember?.space.stop();
+    this.#waitsForDiskSpace = false;
   }
 
   async #awaitContact(): Contact['result'] {
@@ -303,9 +303,9 @@ export class GroupMember {
     const graceMs = seeksCluster(config) || config.discoveryMdns ? null : config.raftBootstrapGrace;
     const found = async (): Promise<boolean> => (await this.#seeds?.foundCluster()) ?? false;
     const contact = new Contact(config.raftNodeId, graceMs, platform.clock, found);
-    this.#peers.contact = contact;
+    this.#peerPort.contact = contact;
     const result = await contact.result;
-    this.#peers.contact = null;
+    this.#peerPort.contact = null;
     return result;
   }
 
@@ -355,7 +355,7 @@ export class GroupMember {
       net,
       clock,
       decodeEntry,
-      events: this.#peers,
+      events: this.#peerPort,
       tickMs: tickMsOf(config),
       self: () => this.#identity(),
     });
@@ -378,7 +378,7 @@ export class GroupMember {
   #assemble(opened: OpenedMember, settled: SettledMembers): GroupParts {
     const { logger, restart } = this.#options;
     const { stable, uuid } = opened;
-    const fatal = (error: unknown): void => this.#failed(error);
+    const fatal = (error: unknown): void => this.#handleFatalError(error);
     const { config } = this.#options;
     const nodeId = config.raftNodeId;
     return assemble({
@@ -407,12 +407,12 @@ export class GroupMember {
   }
 
   /** Exits the process, unless this node can rejoin its cluster or is already stopping. */
-  #failed(error: unknown): void {
+  #handleFatalError(error: unknown): void {
     const { fatal, restart, logger } = this.#options;
     const lost = error instanceof OperationalError && error.code === 'E_LOG_LOST';
     if (lost && allMembers(this.parts!.core.membership).length > 1) {
       restart({ reason: error.message, kind: 'rejoin' });
-    } else if (!this.#waitsForRoom && isDiskFull(error)) {
+    } else if (!this.#waitsForDiskSpace && isDiskFull(error)) {
       logger.warn('The disk is full: stopping without the last writes', { path: error.path });
     } else {
       fatal(error);
@@ -431,7 +431,7 @@ export class GroupMember {
         leads: role === 'leader',
       };
     }
-    const { entries, snapshot, admission } = this.#opened!;
+    const { entries, snapshot, admission } = this.#openedMember!;
     const { index: lastIndex = 0, term: lastTerm = 0 } = entries.at(-1) ?? snapshot ?? {};
     const { roster } = newestMembership(entries, snapshot) ?? NO_MEMBERS;
     return { lastIndex, lastTerm, roster, isAdmitted: admission === 'admitted', leads: false };
@@ -442,7 +442,7 @@ export class GroupMember {
     if (this.parts !== null) return this.parts.members.identity();
     const { config, level, profile } = this.#options;
     const { raftNodeId: nodeId, advertiseAddr, raftAdvertiseAddr } = config;
-    const { uuid, admission: standing } = this.#opened!;
+    const { uuid, admission: standing } = this.#openedMember!;
     const respAddress = formatAddress(advertiseAddr.host, advertiseAddr.port);
     const raftAddress = formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port);
     const { clusterId } = this.#peerCheck;

@@ -170,7 +170,7 @@ export interface MembershipStatus {
   };
   /** Why this node is fenced, if it is. */
   readonly fence?: FenceCause | undefined;
-  /** See Fence.claimedBy. */
+  /** A member of another cluster that lists this node as a member; empty for none. */
   readonly claimedBy?: string;
   /** UUID of this node's data directory. */
   readonly uuid: string;

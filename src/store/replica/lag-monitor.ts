@@ -38,11 +38,11 @@ const PROBE_RETRY_MS = 20;
 /** A probe that is unanswered for this long is considered lost. */
 const PROBE_TIMEOUT_MS = 2000;
 
-type State = 'level' | 'unsure' | 'behind';
+type LagState = 'level' | 'unsure' | 'behind';
 
 export class LagMonitor {
   readonly #parts: LagMonitorParts;
-  #state: State = 'unsure';
+  #state: LagState = 'unsure';
   /** When a leader was last known at the beginning of a turn, monotonic ms. */
   #leaderSeenAt = Number.NEGATIVE_INFINITY;
   /** ID of the last probe. IDs are negative, to distinguish them from those in reads.ts. */
@@ -50,14 +50,11 @@ export class LagMonitor {
   /** When the next probe is due, in monotonic ms. */
   #probeAt = 0;
   /** The read index still to be reached (0 for none), and the time spent on it so far. */
-  #index = 0;
-  #spentMs = 0;
-  /** When the last turn began, monotonic ms. */
-  #turnAt = 0;
-  /** When the present state began, monotonic ms. */
-  #since = 0;
-  /** The last log index at the time of the last probe. */
-  #lastIndex = 0;
+  #targetIndex = 0;
+  #catchUpMs = 0;
+  #lastTurnAt = 0;
+  #stateEnteredAt = 0;
+  #lastIndexAtProbe = 0;
 
   constructor(parts: LagMonitorParts) {
     this.#parts = parts;
@@ -76,18 +73,18 @@ export class LagMonitor {
   /** To be called at the beginning of each turn, before writes are given to the leader. */
   turn(now: number): void {
     const { core } = this.#parts;
-    this.#spentMs += Math.min(now - this.#turnAt, TURN_MS_MAX);
-    this.#turnAt = now;
+    this.#catchUpMs += Math.min(now - this.#lastTurnAt, TURN_MS_MAX);
+    this.#lastTurnAt = now;
     if (core.leader === '') return;
     const wasAway = now - this.#leaderSeenAt > OUT_OF_CONTACT_MS;
     this.#leaderSeenAt = now;
     if (wasAway) {
-      if (this.#state !== 'behind') this.#enter('unsure', now);
-      this.#probe(now);
-    } else if (this.#index > 0) {
-      this.#compare(now);
-    } else if (now >= this.#probeAt && !this.#quiet) {
-      this.#probe(now);
+      if (this.#state !== 'behind') this.#enterState('unsure', now);
+      this.#sendProbe(now);
+    } else if (this.#targetIndex > 0) {
+      this.#checkProgress(now);
+    } else if (now >= this.#probeAt && !this.#canSkipProbe) {
+      this.#sendProbe(now);
     }
   }
 
@@ -99,58 +96,58 @@ export class LagMonitor {
       this.#probeAt = now + PROBE_RETRY_MS;
       return;
     }
-    this.#index = index;
-    this.#spentMs = 0;
-    this.#compare(now);
+    this.#targetIndex = index;
+    this.#catchUpMs = 0;
+    this.#checkProgress(now);
   }
 
   /** True if no probe is needed: the member is caught up, and leads or has no new entries. */
-  get #quiet(): boolean {
+  get #canSkipProbe(): boolean {
     const { role, lastIndex } = this.#parts.core;
-    return this.#state === 'level' && (role === 'leader' || lastIndex === this.#lastIndex);
+    return this.#state === 'level' && (role === 'leader' || lastIndex === this.#lastIndexAtProbe);
   }
 
-  #probe(now: number): void {
+  #sendProbe(now: number): void {
     const { core } = this.#parts;
-    this.#index = 0;
+    this.#targetIndex = 0;
     this.#probeAt = now + PROBE_TIMEOUT_MS;
-    this.#lastIndex = core.lastIndex;
+    this.#lastIndexAtProbe = core.lastIndex;
     core.readIndex(--this.#probeId);
   }
 
-  #compare(now: number): void {
+  #checkProgress(now: number): void {
     const { core, machine } = this.#parts;
     const limitMs = this.#state === 'unsure' ? UNSURE_MS_MAX : LAG_MS_MAX;
     // A leader never counts as lagging, because no other member could serve its clients sooner.
-    if (machine.appliedIndex >= this.#index || core.role === 'leader') {
+    if (machine.appliedIndex >= this.#targetIndex || core.role === 'leader') {
       this.#probeAt = now + PROBE_MS;
-      this.#index = 0;
-      if (this.#state !== 'level') this.#caughtUp(now);
+      this.#targetIndex = 0;
+      if (this.#state !== 'level') this.#markCaughtUp(now);
     } else if (this.#state === 'behind') {
-      if (this.#spentMs > CAUGHT_UP_MS) this.#probe(now);
-    } else if (this.#spentMs > limitMs) {
-      this.#fellBehind(now);
+      if (this.#catchUpMs > CAUGHT_UP_MS) this.#sendProbe(now);
+    } else if (this.#catchUpMs > limitMs) {
+      this.#markBehind(now);
     }
   }
 
-  #fellBehind(now: number): void {
+  #markBehind(now: number): void {
     const { logger, onBehind } = this.#parts;
     logger.warn('This member is lagging; refusing clients until it has caught up');
-    this.#enter('behind', now);
+    this.#enterState('behind', now);
     onBehind();
   }
 
-  #caughtUp(now: number): void {
+  #markCaughtUp(now: number): void {
     const { logger, schedule } = this.#parts;
-    const ms = Math.round(now - this.#since);
+    const ms = Math.round(now - this.#stateEnteredAt);
     if (this.#state === 'behind') logger.info('Caught up: clients are served again', { ms });
-    this.#enter('level', now);
+    this.#enterState('level', now);
     // Release the held writes.
     schedule();
   }
 
-  #enter(state: State, now: number): void {
+  #enterState(state: LagState, now: number): void {
     this.#state = state;
-    this.#since = now;
+    this.#stateEnteredAt = now;
   }
 }

@@ -9,7 +9,7 @@ import { PeerRefusals } from '../peer/refusals.js';
 import { SHUTTING_DOWN } from './errors.js';
 import type { Group, GroupView } from './group.js';
 
-const NONE = { count: 0, p50: 0, p99: 0, max: 0 };
+const NO_LATENCIES = { count: 0, p50: 0, p99: 0, max: 0 };
 
 export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock): Group {
   return {
@@ -41,7 +41,12 @@ function emptyView(nodeId: string, clock: Clock): GroupView {
     leaderId: '',
     capacities: { own: 0, hardLimit: 0 },
     reports: { own: () => '', ask: async () => new Map() },
-    latencies: () => ({ fsync: NONE, queue: NONE, commit: NONE, apply: NONE }),
+    latencies: () => ({
+      fsync: NO_LATENCIES,
+      queue: NO_LATENCIES,
+      commit: NO_LATENCIES,
+      apply: NO_LATENCIES,
+    }),
     status: () => ({
       enabled: true,
       nodeId,

@@ -41,7 +41,7 @@ export interface PeerPortParts {
   readonly isReplica: boolean;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
-  /** See PeerNet. */
+  /** True if a cluster secret or a CA is configured. */
   readonly requiresCredentials: () => boolean;
   readonly logger: Logger;
   /** Discards this node's empty single-node cluster, so that it can join another. */
@@ -115,7 +115,7 @@ export class PeerPort implements LinkEvents {
 
   onClockAnswer(from: string, answer: ClockAnswer): void {
     this.running?.clocks.onAnswer(from, answer);
-    // Only a new leader has writes that wait for the clocks, and it is awake.
+    // A sleeping replica needs no turn: only a new leader, which is awake, waits for clock replies.
     if (!this.running?.replica.timers.asleep) this.running?.replica.schedule();
   }
 
@@ -178,7 +178,7 @@ export class PeerPort implements LinkEvents {
 
   onRefused(nodeId: string, { code, reason }: HandshakeRefusal, key: string): void {
     this.#parts.peerCheck.refusals.set(nodeId, reason);
-    // Anyone can answer at the address of a member that is down.
+    // Trust the refusal only if it comes with the member's key: another node may have its address.
     if (!this.#parts.peerCheck.hasKey(nodeId, key)) return;
     if (code === 'removed') this.running?.members.noteRemoved();
     else if (code === 'superseded') this.#parts.fence.raise('recovery', reason);
@@ -205,7 +205,7 @@ export class PeerPort implements LinkEvents {
       return refusalOf(needsUpgrade('the role replica'));
     }
     if (hello.kind === 'join' && running !== null) {
-      const answer = answerJoin(hello, this.#standing(running));
+      const answer = answerJoin(hello, this.#ownStanding(running));
       if (answer.refusal !== null) return this.#applyJoinAnswer(answer);
       const rival = running.formation.invite(hello.clusterId);
       return rival === ''
@@ -215,7 +215,7 @@ export class PeerPort implements LinkEvents {
     const refusal = this.#parts.peerCheck.checkHello(hello);
     if (refusal === null) this.contact?.offer(hello);
     if (refusal === null || running === null) return refusal;
-    const standing = this.#standing(running);
+    const standing = this.#ownStanding(running);
     const answer = mayLeave ? answerLatePeer(hello, standing) : null;
     if (!answer?.leave && isClaim(hello, standing)) {
       // An operator who recovered this node has chosen its data.
@@ -232,7 +232,7 @@ export class PeerPort implements LinkEvents {
     return refusal;
   }
 
-  #standing({ core, machine, ownCluster }: GroupParts): OwnStanding {
+  #ownStanding({ core, machine, ownCluster }: GroupParts): OwnStanding {
     const { nodeId, peerCheck } = this.#parts;
     const members = allMembers(core.membership);
     return {

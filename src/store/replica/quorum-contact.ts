@@ -3,44 +3,44 @@
 
 import type { RaftCore } from '../raft/core.js';
 
-type Core = Pick<RaftCore<unknown>, 'openRound' | 'confirmedRound'>;
+type HeartbeatRounds = Pick<RaftCore<unknown>, 'openRound' | 'confirmedRound'>;
 
-/** Liveness messages can keep a leader in office while its heartbeats go unanswered. */
+/** Bounds the unconfirmed rounds, which pile up while followers send only liveness messages. */
 const OPEN_ROUNDS_MAX = 64;
 
 export class QuorumContact {
-  readonly #core: Core;
+  readonly #core: HeartbeatRounds;
   /** Unconfirmed rounds, oldest first. */
-  #rounds: { readonly round: number; readonly openedAt: number }[] = [];
+  #openRounds: { readonly round: number; readonly openedAt: number }[] = [];
   #confirmedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(core: Core) {
+  constructor(core: HeartbeatRounds) {
     this.#core = core;
   }
 
   /** When the last confirmed round was opened, in monotonic ms. Its answers may have been slow. */
   get confirmedAt(): number {
-    this.#settle();
+    this.#collectConfirmedRounds();
     return this.#confirmedAt;
   }
 
   beforeHeartbeat(now: number): void {
-    this.#settle();
-    this.#rounds.push({ round: this.#core.openRound(), openedAt: now });
-    if (this.#rounds.length > OPEN_ROUNDS_MAX) this.#rounds.shift();
+    this.#collectConfirmedRounds();
+    this.#openRounds.push({ round: this.#core.openRound(), openedAt: now });
+    if (this.#openRounds.length > OPEN_ROUNDS_MAX) this.#openRounds.shift();
   }
 
   /** Call when the role changes, because each term numbers its rounds from 1. */
   reset(): void {
-    this.#rounds = [];
+    this.#openRounds = [];
     this.#confirmedAt = Number.NEGATIVE_INFINITY;
   }
 
-  #settle(): void {
-    if (this.#rounds.length === 0) return;
+  #collectConfirmedRounds(): void {
+    if (this.#openRounds.length === 0) return;
     const { confirmedRound } = this.#core;
-    while (this.#rounds.length > 0 && this.#rounds[0]!.round <= confirmedRound) {
-      this.#confirmedAt = this.#rounds.shift()!.openedAt;
+    while (this.#openRounds.length > 0 && this.#openRounds[0]!.round <= confirmedRound) {
+      this.#confirmedAt = this.#openRounds.shift()!.openedAt;
     }
   }
 }

@@ -7,10 +7,9 @@ const BATCHING_THRESHOLD = 4;
 /** Window of the moving averages, in requests. */
 const AVERAGE_WINDOW = 16;
 /** Maximum number of turns to wait, with and without new clients arriving. */
-const GROWING_TURNS = 4;
-const QUIET_TURNS = 6;
-/** Maximum wait for the next client. */
-const QUIET_MS = 0.05;
+const GROWING_TURNS_MAX = 4;
+const QUIET_TURNS_MAX = 6;
+const CLIENT_WAIT_MS = 0.05;
 /**
  * Waking from sleep costs a quarter of a local round trip, so the node busy-polls for the answer.
  * The budget per client is about half the time needed to serve that client.
@@ -21,18 +20,17 @@ const SPIN_MS_MAX = 0.3;
 export class ReadPace {
   /** True if the next turn should run immediately, even without new input. */
   needsTurn = false;
-  /** Moving averages. #inTime is the share of answers that arrived within the polling budget. */
+  /** Moving averages. #spinHitRate is the share of answers that arrive while busy-polling. */
   #clientsPerRequest = 0;
-  #inTime = 0;
-  /** Number of clients in the request in flight; 0 if there is none. */
-  #clients = 0;
+  #spinHitRate = 0;
+  #clientsInFlight = 0;
   /** End of the polling budget, in monotonic ms. */
   #spinUntil = 0;
   /** Expected batch size: the waiting clients plus those just answered, who usually read again. */
-  #expected = 0;
+  #expectedClients = 0;
   /** The batch size in the previous turn, and when it last grew, in monotonic ms. */
-  #gathered = 0;
-  #grownAt = 0;
+  #lastBatchSize = 0;
+  #batchGrewAt = 0;
   #growingTurns = 0;
   #quietTurns = 0;
 
@@ -45,36 +43,37 @@ export class ReadPace {
       this.needsTurn &&= now < this.#spinUntil;
       return false;
     }
-    if (this.#clients > 0) this.#answered(waiting, now);
+    if (this.#clientsInFlight > 0) this.#recordAnswer(waiting, now);
     this.needsTurn = waiting > 0 && this.#awaitsMore(waiting, now);
     if (waiting === 0 || this.needsTurn) return false;
-    this.#asked(waiting, now);
+    this.#recordRequest(waiting, now);
     return true;
   }
 
   #awaitsMore(waiting: number, now: number): boolean {
-    if (this.#clientsPerRequest < BATCHING_THRESHOLD || waiting >= this.#expected) return false;
-    if (waiting === this.#gathered) {
-      return now - this.#grownAt < QUIET_MS && this.#quietTurns++ < QUIET_TURNS;
+    if (this.#clientsPerRequest < BATCHING_THRESHOLD || waiting >= this.#expectedClients)
+      return false;
+    if (waiting === this.#lastBatchSize) {
+      return now - this.#batchGrewAt < CLIENT_WAIT_MS && this.#quietTurns++ < QUIET_TURNS_MAX;
     }
-    this.#gathered = waiting;
-    this.#grownAt = now;
-    return this.#growingTurns++ < GROWING_TURNS;
+    this.#lastBatchSize = waiting;
+    this.#batchGrewAt = now;
+    return this.#growingTurns++ < GROWING_TURNS_MAX;
   }
 
-  #asked(clients: number, now: number): void {
-    this.#clients = clients;
+  #recordRequest(clients: number, now: number): void {
+    this.#clientsInFlight = clients;
     this.#clientsPerRequest += (clients - this.#clientsPerRequest) / AVERAGE_WINDOW;
     this.#spinUntil = now + Math.min(SPIN_MS_MAX, clients * SPIN_MS_PER_CLIENT);
-    this.needsTurn = this.#clientsPerRequest >= BATCHING_THRESHOLD && this.#inTime > 0.5;
-    this.#gathered = 0;
+    this.needsTurn = this.#clientsPerRequest >= BATCHING_THRESHOLD && this.#spinHitRate > 0.5;
+    this.#lastBatchSize = 0;
     this.#growingTurns = 0;
     this.#quietTurns = 0;
   }
 
-  #answered(waiting: number, now: number): void {
-    this.#inTime += (Number(now < this.#spinUntil) - this.#inTime) / AVERAGE_WINDOW;
-    this.#expected = waiting + this.#clients;
-    this.#clients = 0;
+  #recordAnswer(waiting: number, now: number): void {
+    this.#spinHitRate += (Number(now < this.#spinUntil) - this.#spinHitRate) / AVERAGE_WINDOW;
+    this.#expectedClients = waiting + this.#clientsInFlight;
+    this.#clientsInFlight = 0;
   }
 }

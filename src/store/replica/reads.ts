@@ -37,31 +37,26 @@ const RETRY_MS_MAX = 1600;
 export class Reads {
   #onCurrent: () => void = () => {};
   #isCurrent = false;
-  readonly #ask: (id: number) => void;
-  #turn: PendingRead[] = [];
+  readonly #requestReadIndex: (id: number) => void;
+  #nextBatch: PendingRead[] = [];
   #nextId = 1;
   #retryMs = RETRY_MS_MIN;
   #polledAt = 0;
-  /** Dispatched in this turn. */
-  #fresh: ReadBatch | null = null;
-  /**
-   * True if speculation was valid for the last batch. On a lagging member it would double the work.
-   */
+  #justDispatched: ReadBatch | null = null;
+  /** True if the last batch's speculative results were valid. If not, speculation is skipped. */
   #wasInTime = false;
-  /** Requests in flight, by ID. */
-  readonly #asked = new Map<number, ReadBatch>();
-  /** Batches to retry at the next poll. */
-  readonly #refused: ReadBatch[] = [];
+  readonly #inFlightById = new Map<number, ReadBatch>();
+  readonly #batchesToRetry: ReadBatch[] = [];
   /** Answered, and waiting for the machine to reach the index; by ascending index. */
   readonly #confirmed = new RingBuffer<ConfirmedBatch>();
 
   /** `ask` starts a ReadIndex request; the answer comes through answered(). */
   constructor(ask: (id: number) => void) {
-    this.#ask = ask;
+    this.#requestReadIndex = ask;
   }
 
   add(read: PendingRead): void {
-    this.#turn.push(read);
+    this.#nextBatch.push(read);
   }
 
   get isCurrent(): boolean {
@@ -70,15 +65,15 @@ export class Reads {
 
   /** Reads for which no request was sent yet. */
   get waiting(): number {
-    return this.#turn.length;
+    return this.#nextBatch.length;
   }
 
   get isPending(): boolean {
-    return this.#asked.size + this.#refused.length + this.#confirmed.length > 0;
+    return this.#inFlightById.size + this.#batchesToRetry.length + this.#confirmed.length > 0;
   }
 
   get isAsking(): boolean {
-    return this.#asked.size > 0;
+    return this.#inFlightById.size > 0;
   }
 
   /**
@@ -86,33 +81,33 @@ export class Reads {
    * share the next one.
    */
   dispatch(now: number): void {
-    if (this.#turn.length === 0 || this.#asked.size > 0) return;
-    const batch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now, earlyIndex: -1 };
-    this.#turn = [];
-    this.#fresh = batch;
+    if (this.#nextBatch.length === 0 || this.#inFlightById.size > 0) return;
+    const batch = { id: 0, reads: this.#nextBatch, arrivedAt: now, askedAt: now, earlyIndex: -1 };
+    this.#nextBatch = [];
+    this.#justDispatched = batch;
     this.#send(batch, now);
   }
 
   /** Runs the new batch speculatively. Call after its request has been sent. */
   runEarly(appliedIndex: number): void {
-    const batch = this.#fresh;
-    this.#fresh = null;
-    if (batch === null || !this.#asked.has(batch.id)) return;
+    const batch = this.#justDispatched;
+    this.#justDispatched = null;
+    if (batch === null || !this.#inFlightById.has(batch.id)) return;
     batch.earlyIndex = appliedIndex;
     if (this.#wasInTime) for (const read of batch.reads) read.runEarly?.();
   }
 
   /** The answer to a request; `index` is -1 if it is refused. */
   answered(id: number, index: number, appliedIndex: number): void {
-    const batch = this.#asked.get(id);
+    const batch = this.#inFlightById.get(id);
     if (batch === undefined) return;
-    this.#asked.delete(id);
+    this.#inFlightById.delete(id);
     if (index >= 0) this.#backOffFrom(this.#polledAt - batch.askedAt);
     this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
     if (index < 0) {
-      this.#refused.push(batch);
+      this.#batchesToRetry.push(batch);
     } else if (index <= appliedIndex && this.#confirmed.length === 0) {
-      this.#run(batch.reads, this.#wasInTime);
+      this.#runReads(batch.reads, this.#wasInTime);
     } else {
       this.#confirmed.push({ index, arrivedAt: batch.arrivedAt, reads: batch.reads });
     }
@@ -123,34 +118,34 @@ export class Reads {
     for (let next = this.#confirmed.peek(); next !== undefined; next = this.#confirmed.peek()) {
       if (next.index > index) return;
       this.#confirmed.shift();
-      this.#run(next.reads, false);
+      this.#runReads(next.reads, false);
     }
   }
 
   /** Called often: repeats requests, and fails reads that arrived before `before`. */
   poll(now: number, before: number): void {
     this.#polledAt = now;
-    for (const [id, batch] of this.#asked) {
+    for (const [id, batch] of this.#inFlightById) {
       if (now - batch.askedAt < this.#retryMs && batch.arrivedAt >= before) continue;
       this.#backOffFrom(this.#retryMs);
-      this.#asked.delete(id);
-      this.#refused.push(batch);
+      this.#inFlightById.delete(id);
+      this.#batchesToRetry.push(batch);
     }
-    for (const batch of this.#refused.splice(0)) {
+    for (const batch of this.#batchesToRetry.splice(0)) {
       if (batch.arrivedAt >= before) this.#send(batch, now);
-      else fail(batch.reads, READ_TIMEOUT);
+      else failReads(batch.reads, READ_TIMEOUT);
     }
     while ((this.#confirmed.peek()?.arrivedAt ?? before) < before) {
-      fail(this.#confirmed.shift()!.reads, READ_TIMEOUT);
+      failReads(this.#confirmed.shift()!.reads, READ_TIMEOUT);
     }
   }
 
   failAll(error: ErrorReply): void {
-    fail(this.#turn.splice(0), error);
-    for (const { reads } of this.#asked.values()) fail(reads, error);
-    for (const { reads } of this.#refused.splice(0)) fail(reads, error);
-    this.#asked.clear();
-    while (this.#confirmed.length > 0) fail(this.#confirmed.shift()!.reads, error);
+    failReads(this.#nextBatch.splice(0), error);
+    for (const { reads } of this.#inFlightById.values()) failReads(reads, error);
+    for (const { reads } of this.#batchesToRetry.splice(0)) failReads(reads, error);
+    this.#inFlightById.clear();
+    while (this.#confirmed.length > 0) failReads(this.#confirmed.shift()!.reads, error);
   }
 
   /**
@@ -169,7 +164,7 @@ export class Reads {
     this.#onCurrent();
   }
 
-  #run(reads: readonly PendingRead[], earlyCounts: boolean): void {
+  #runReads(reads: readonly PendingRead[], earlyCounts: boolean): void {
     this.becomeCurrent();
     for (const read of reads) read.onReadable(earlyCounts);
   }
@@ -182,11 +177,11 @@ export class Reads {
     batch.id = this.#nextId++;
     batch.askedAt = now;
     batch.earlyIndex = -1;
-    this.#asked.set(batch.id, batch);
-    this.#ask(batch.id);
+    this.#inFlightById.set(batch.id, batch);
+    this.#requestReadIndex(batch.id);
   }
 }
 
-function fail(reads: readonly PendingRead[], error: ErrorReply): void {
+function failReads(reads: readonly PendingRead[], error: ErrorReply): void {
   for (const read of reads) read.onFailed(error);
 }

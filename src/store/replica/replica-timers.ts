@@ -28,11 +28,11 @@ const POLL_MS = 50;
 const SLEEP_POLL_MS_MIN = 450;
 const SLEEP_POLL_MS_MAX = 600;
 /** A timer that is later than this indicates an event-loop stall. */
-const LATE_MS = 50;
+const STALL_THRESHOLD_MS = 50;
 /** A larger step of the wall clock causes a poll, which compares the members' clocks. */
 const CLOCK_STEP_MS = 50;
 /** Elections and new links have follow-up work, so the replica stays awake this long. */
-const SETTLE_MS = 1000;
+const STAY_AWAKE_MS = 1000;
 /** Under more load than this, fixed intervals are cheaper than moving the alarm. */
 const TURNS_PER_MS_MAX = 1;
 
@@ -51,7 +51,7 @@ export class ReplicaTimers {
   #polledAt = 0;
   #awakeUntil = 0;
   /** The wall clock minus the monotonic clock, at the last poll. */
-  #wallOffset = 0;
+  #wallOffsetMs = 0;
   #turnsSincePoll = 0;
 
   constructor(parts: ReplicaTimersParts) {
@@ -72,17 +72,17 @@ export class ReplicaTimers {
   }
 
   stop(): void {
-    this.#enter('stopped');
+    this.#enterState('stopped');
   }
 
   /** Call when the role, the membership or a link has changed. Takes effect at `endTurn`. */
   stayAwake(): void {
-    this.#awakeUntil = this.#parts.clock.monotonic() + SETTLE_MS;
+    this.#awakeUntil = this.#parts.clock.monotonic() + STAY_AWAKE_MS;
   }
 
   /** Delivers the ticks that have passed. Call before the core gets input; a turn must follow. */
   catchUp(): void {
-    if (this.asleep) this.#advance(0);
+    if (this.asleep) this.#deliverElapsedTicks(0);
   }
 
   /** Moves the alarm to the core's next deadline, or ends the sleep. */
@@ -99,7 +99,7 @@ export class ReplicaTimers {
     return !isBusy && now >= this.#awakeUntil && this.#parts.isQuiet(now);
   }
 
-  #enter(state: 'stopped' | 'awake' | 'asleep'): void {
+  #enterState(state: 'stopped' | 'awake' | 'asleep'): void {
     this.#state = state;
     this.#isWaking = false;
     for (const timer of [this.#ticker, this.#poller, this.#alarm]) timer?.cancel();
@@ -109,16 +109,16 @@ export class ReplicaTimers {
 
   #poll(now: number, elapsedMs: number): void {
     this.#polledAt = now;
-    this.#wallOffset = this.#parts.clock.now() - now;
+    this.#wallOffsetMs = this.#parts.clock.now() - now;
     this.#turnsSincePoll = 0;
     this.#parts.poll(elapsedMs);
   }
 
-  // Awake.
+  // While awake: ticks and polls at fixed intervals.
 
   #startIntervals(): void {
     const { clock, tickMs, announceSleep } = this.#parts;
-    this.#enter('awake');
+    this.#enterState('awake');
     // The liveness thread must see a few regular ticks before it judges their rate.
     announceSleep(3 * tickMs);
     this.#polledAt = clock.monotonic();
@@ -143,15 +143,15 @@ export class ReplicaTimers {
     }
     const now = clock.monotonic();
     const elapsedMs = now - this.#polledAt;
-    const isOnTime = elapsedMs <= POLL_MS + LATE_MS;
+    const isOnTime = elapsedMs <= POLL_MS + STALL_THRESHOLD_MS;
     if (isOnTime && tickMs <= POLL_MS && this.#maySleep(now, POLL_MS)) {
-      this.#enter('asleep');
+      this.#enterState('asleep');
       this.#tickedAt = now;
     }
-    this.#poll(now, Math.min(elapsedMs, POLL_MS + LATE_MS));
+    this.#poll(now, Math.min(elapsedMs, POLL_MS + STALL_THRESHOLD_MS));
   }
 
-  // Asleep.
+  // While asleep: a single alarm for the next deadline.
 
   #setAlarm(now: number): void {
     const { clock, core, tickMs, announceSleep } = this.#parts;
@@ -167,11 +167,11 @@ export class ReplicaTimers {
 
   readonly #onAlarm = (): void => {
     // Timers can fire slightly early.
-    this.#advance(this.#alarmTicks);
+    this.#deliverElapsedTicks(this.#alarmTicks);
     this.#parts.flush();
   };
 
-  #advance(ticksMin: number): void {
+  #deliverElapsedTicks(ticksMin: number): void {
     const { clock, tickMs, tick } = this.#parts;
     const now = clock.monotonic();
     const passed = Math.max(ticksMin, Math.floor((now - this.#tickedAt) / tickMs));
@@ -180,9 +180,9 @@ export class ReplicaTimers {
     this.#tickedAt += passed * tickMs;
     this.#alarmTicks -= ticks;
     if (ticks > 0) tick(ticks);
-    const hasStepped = Math.abs(clock.now() - now - this.#wallOffset) > CLOCK_STEP_MS;
+    const hasStepped = Math.abs(clock.now() - now - this.#wallOffsetMs) > CLOCK_STEP_MS;
     if (hasStepped || now - this.#polledAt >= SLEEP_POLL_MS_MIN) this.#poll(now, POLL_MS);
-    const isLate = (passed - ticks) * tickMs > LATE_MS;
+    const isLate = (passed - ticks) * tickMs > STALL_THRESHOLD_MS;
     if (this.asleep && (isLate || this.#isWaking)) this.#startIntervals();
   }
 }

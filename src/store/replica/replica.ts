@@ -43,7 +43,7 @@ import type { WritePath } from './writes/write-path.js';
 export interface ReplicaParts extends GroupContext {
   /** Duration of one Raft tick. */
   readonly tickMs: number;
-  /** See Replica.requestTimeoutMs. */
+  /** How long a client waits for a write or a linearizable read. */
   readonly requestTimeoutMs: number;
   /** Lease reads are enabled, so the core needs the current time. */
   readonly leaseReads: boolean;
@@ -72,15 +72,15 @@ export interface ReplicaParts extends GroupContext {
   readonly onTurnStart: () => void;
   /** The replies of this turn are complete: write them out. */
   readonly onTurnEnd: () => void;
-  /** See Server.onGap. */
+  /** Called when local clients may have missed entries, and so messages or invalidations. */
   readonly onGap: () => void;
 }
 
 /** Requests or disk writes that take longer wake the replica, which then polls for timeouts. */
 const QUIET_PENDING_MS = 50;
-/** More log than this between two polls wakes the replica, because polls free entries. */
+/** The replica wakes if the log grows by more than this between polls, which trim its memory. */
 const QUIET_LOG_BYTES = 256 * 1024;
-/** A long sleep may include a long script, which must not count as a disk stall. */
+/** Caps the ticks that one sleep adds to the disk-stall timer: a long script may have run. */
 const DISK_TICKS_MAX = 15;
 
 export class Replica {
@@ -110,7 +110,7 @@ export class Replica {
    * clock, so that a stall does not expire all of them at once.
    */
   #awakeMs = 0;
-  #polledLogBytes = 0;
+  #logBytesAtLastPoll = 0;
   /** Since when requests or disk writes have been pending, in monotonic ms. */
   #pendingSince = Number.POSITIVE_INFINITY;
 
@@ -156,7 +156,7 @@ export class Replica {
   schedule(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
-    this.#clock.endOfTurn(() => this.#turn());
+    this.#clock.endOfTurn(() => this.#runTurn());
   }
 
   /**
@@ -191,7 +191,7 @@ export class Replica {
     if (this.#parts.leaseReads) this.#core.advance(this.#clock.monotonic());
   }
 
-  #turn(): void {
+  #runTurn(): void {
     this.timers.catchUp();
     if (this.timers.stopped) return;
     this.#parts.onTurnStart();
@@ -213,7 +213,7 @@ export class Replica {
       this.#parts.subscribers.flush();
       if (this.#links.hasUrgentFrames || !this.#writes.holdsNotices) this.#links.flush();
       this.#members.updateLinks();
-      this.#apply();
+      this.#applyCommitted();
       this.#inTurn = false;
       this.#parts.onTurnEnd();
       if (!this.#isDataReplaced) this.#reads.runEarly(this.#machine.appliedIndex);
@@ -229,7 +229,7 @@ export class Replica {
     this.updateLeaseClock();
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
       if (ready.fault !== '') throw lostLog(ready.fault, this.#parts.nodeId);
-      if (ready.change !== null) this.#roleChanged(ready.change);
+      if (ready.change !== null) this.#onRoleChange(ready.change);
       for (const message of ready.messages) this.#links.send(message);
       this.#makeDurable(ready);
       for (const { id, index } of ready.reads) {
@@ -242,14 +242,14 @@ export class Replica {
     }
   }
 
-  #roleChanged(change: RoleChange): void {
+  #onRoleChange(change: RoleChange): void {
     const { logger, nodeId } = this.#parts;
     logRole(logger, change, nodeId, this.#core.votesGranted);
     if (change.role === 'candidate') this.elections++;
     this.timers.stayAwake();
     this.quorumContact.reset();
     if (change.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
-    // A long command may follow before the next tick.
+    // Update the liveness thread now, because a long command may block the next tick.
     this.#links.tick(change.term, change.leader);
     this.#parts.clocks.poll();
     this.#writes.roleChanged();
@@ -276,7 +276,7 @@ export class Replica {
       if (admitted) stable.saveAdmitted().catch(fatal);
       // Process the completion now instead of at the end of the event-loop iteration.
       if (this.#inTurn) this.schedule();
-      else this.#turn();
+      else this.#runTurn();
     });
   }
 
@@ -285,7 +285,7 @@ export class Replica {
     return this.#transfer.installing || this.#core.quarantined;
   }
 
-  #apply(): void {
+  #applyCommitted(): void {
     if (this.#isDataReplaced) return;
     const { applier, integrity, own } = this.#parts;
     const before = this.#machine.appliedIndex;
@@ -308,7 +308,7 @@ export class Replica {
       this.#writes.proposals.bytes > 0 || this.#reads.isPending || durable.oldest !== null;
     this.#pendingSince = isPending ? Math.min(this.#pendingSince, now) : Number.POSITIVE_INFINITY;
     if (now - this.#pendingSince > QUIET_PENDING_MS) return false;
-    if (store.logBytes - this.#polledLogBytes > QUIET_LOG_BYTES) return false;
+    if (store.logBytes - this.#logBytesAtLastPoll > QUIET_LOG_BYTES) return false;
     if (own.running || this.#transfer.installing || integrity.quarantined) return false;
     if (subscribers.isSyncing || this.#links.isDelayed || this.#members.gone) return false;
     if (lag.unsure || lag.behind || (staleness.limitMs > 0 && !core.isAlone)) return false;
@@ -337,7 +337,7 @@ export class Replica {
     const { own, integrity, changes, administration, clocks } = this.#parts;
     const now = this.#clock.monotonic();
     this.#awakeMs += elapsedMs;
-    this.#polledLogBytes = this.#parts.store.logBytes;
+    this.#logBytesAtLastPoll = this.#parts.store.logBytes;
     const before = this.#awakeMs - this.requestTimeoutMs;
     this.#reads.poll(this.#awakeMs, before);
     this.#parts.staleness.poll(now);
@@ -348,7 +348,7 @@ export class Replica {
       this.#writes.proposals.failAll();
       this.#parts.onGap();
     }
-    this.#followLeaderless();
+    this.#reportLeaderLoss();
     clocks.poll();
     this.#parts.capacities.poll();
     changes.poll();
@@ -358,7 +358,7 @@ export class Replica {
     this.schedule();
   }
 
-  #followLeaderless(): void {
+  #reportLeaderLoss(): void {
     const { leaderless } = this;
     if (leaderless && !this.#wasLeaderless) this.#parts.onGap();
     this.#wasLeaderless = leaderless;

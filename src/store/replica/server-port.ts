@@ -39,7 +39,7 @@ import type { WritePath } from './writes/write-path.js';
 const WAITING_BYTES_MAX = 512 * 2 ** 20;
 
 /** During shutdown, stop waiting for pending writes after this long without a leader. */
-const ELECTION_MS_MAX = 500;
+const LEADERLESS_DRAIN_MS = 500;
 
 export class ServerPort implements Group {
   readonly machine: Machine;
@@ -226,7 +226,7 @@ export class ServerPort implements Group {
     await waitUntil(clock, limitMs, () => {
       const now = clock.monotonic();
       if (core.leader !== '') ledAt = now;
-      return this.waitingBytes === 0 || now - ledAt > ELECTION_MS_MAX;
+      return this.waitingBytes === 0 || now - ledAt > LEADERLESS_DRAIN_MS;
     });
     this.abandon();
   }

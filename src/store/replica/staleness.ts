@@ -41,7 +41,7 @@ export class Staleness {
   #probes: Probe[] = [];
   #nextId = FIRST_PROBE_ID;
   /** The data has all writes that were acknowledged before this time. All times are monotonic. */
-  #freshAt = Number.NEGATIVE_INFINITY;
+  #freshAsOf = Number.NEGATIVE_INFINITY;
   #probedAt = Number.NEGATIVE_INFINITY;
   #polledAt = Number.NEGATIVE_INFINITY;
   #graceUntil = Number.NEGATIVE_INFINITY;
@@ -64,9 +64,9 @@ export class Staleness {
 
   verdict(): StalenessVerdict {
     const now = this.#parts.clock.monotonic();
-    if (now - this.#freshAt <= this.#limitMs) return 'fresh';
-    this.#settle();
-    if (now - this.#freshAt <= this.#limitMs) return 'fresh';
+    if (now - this.#freshAsOf <= this.#limitMs) return 'fresh';
+    this.#updateFreshness();
+    if (now - this.#freshAsOf <= this.#limitMs) return 'fresh';
     this.#noteStall(now);
     if (now >= this.#graceUntil || this.#parts.core.leader === '') return 'stale';
     this.#hasWaiters = true;
@@ -76,9 +76,9 @@ export class Staleness {
   /** Called often. The caller schedules a turn. */
   poll(now: number): void {
     if (this.#limitMs > 0) {
-      this.#settle();
+      this.#updateFreshness();
       this.#noteStall(now);
-      this.#probe(now);
+      this.#sendProbeIfDue(now);
     }
     this.#polledAt = now;
     if (!this.#hasWaiters) return;
@@ -94,7 +94,7 @@ export class Staleness {
     else this.#probes[at]!.index = index;
   }
 
-  #probe(now: number): void {
+  #sendProbeIfDue(now: number): void {
     const { core } = this.#parts;
     const intervalMs = Math.min(this.#limitMs / PROBES_PER_LIMIT, INTERVAL_MS_MAX);
     if (now - this.#probedAt < intervalMs || core.leader === '') return;
@@ -105,17 +105,17 @@ export class Staleness {
     core.readIndex(id);
   }
 
-  #settle(): void {
+  #updateFreshness(): void {
     const { appliedIndex } = this.#parts.machine;
     const last = this.#probes.findLastIndex(({ index }) => index <= appliedIndex);
     if (last < 0) return;
-    this.#freshAt = this.#probes[last]!.sentAt;
+    this.#freshAsOf = this.#probes[last]!.sentAt;
     this.#probes.splice(0, last + 1);
   }
 
-  /** Only data that was fresh before the stall gets a grace period, so reads cannot wait forever. */
+  /** Only data that was fresh before the stall gets a grace period, so reads cannot hang. */
   #noteStall(now: number): void {
-    const wasFresh = this.#polledAt - this.#freshAt <= this.#limitMs;
+    const wasFresh = this.#polledAt - this.#freshAsOf <= this.#limitMs;
     if (!wasFresh || now - this.#polledAt <= STALL_MS) return;
     this.#graceUntil = now + GRACE_MS;
     this.#polledAt = now;

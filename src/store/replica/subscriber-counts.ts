@@ -23,8 +23,7 @@ export interface SubscriberCountsParts {
   readonly schedule: () => void;
 }
 
-/** Maximum number of names per frame. */
-const FRAME_NAMES = 4096;
+const NAMES_PER_FRAME = 4096;
 
 /** The counts reported by one member. */
 class MemberCounts {
@@ -41,8 +40,8 @@ class MemberCounts {
 export class SubscriberCounts implements RemoteSubscribers {
   own: OwnSubscribers = () => [];
   readonly #parts: SubscriberCountsParts;
-  readonly #members = new Map<string, MemberCounts>();
-  #changes: SubscriberCount[] = [];
+  readonly #countsByMember = new Map<string, MemberCounts>();
+  #unsentChanges: SubscriberCount[] = [];
   /** The counts still to be sent to each newly connected member. */
   readonly #initialSyncs = new Map<string, Iterator<SubscriberCount>>();
 
@@ -51,19 +50,19 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   changed(kind: CountedSubscription, name: string, count: number): void {
-    if (this.#changes.length === 0) this.#parts.schedule();
-    this.#changes.push({ kind, name, count });
+    if (this.#unsentChanges.length === 0) this.#parts.schedule();
+    this.#unsentChanges.push({ kind, name, count });
   }
 
   countOf(kind: CountedSubscription, name: string): number {
     let sum = 0;
-    for (const member of this.#members.values()) sum += member[kind].get(name) ?? 0;
+    for (const member of this.#countsByMember.values()) sum += member[kind].get(name) ?? 0;
     return sum;
   }
 
   countMatching(channel: string): number {
     let sum = 0;
-    for (const { patterns } of this.#members.values()) {
+    for (const { patterns } of this.#countsByMember.values()) {
       if (patterns.size === 0) continue;
       patterns.forEachMatch(channel, (count) => {
         sum += count;
@@ -73,14 +72,15 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   *names(kind: CountedSubscription): IterableIterator<string> {
-    for (const member of this.#members.values()) {
+    for (const member of this.#countsByMember.values()) {
       for (const [name] of member[kind].entries()) yield name;
     }
   }
 
   onPeer(from: string, { fresh, counts }: SubscriberNote): void {
-    let member = this.#members.get(from);
-    if (member === undefined || fresh) this.#members.set(from, (member = new MemberCounts()));
+    let member = this.#countsByMember.get(from);
+    if (member === undefined || fresh)
+      this.#countsByMember.set(from, (member = new MemberCounts()));
     for (const count of counts) member.note(count);
   }
 
@@ -91,29 +91,29 @@ export class SubscriberCounts implements RemoteSubscribers {
 
   onLinkUp(to: string): void {
     this.#parts.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
-    this.#initialSyncs.set(to, this.#all());
+    this.#initialSyncs.set(to, this.#localCounts());
     this.#parts.schedule();
   }
 
   /** Subscribers on an unreachable member are not counted. */
   onLinkDown(from: string): void {
-    this.#members.delete(from);
+    this.#countsByMember.delete(from);
   }
 
   /** Sends pending updates. Call once per turn. */
   flush(): void {
-    if (this.#changes.length > 0) this.#sendChanges();
+    if (this.#unsentChanges.length > 0) this.#sendChanges();
     if (this.#initialSyncs.size > 0) this.#continueInitialSyncs();
   }
 
   #sendChanges(): void {
-    const changes = this.#changes;
-    this.#changes = [];
+    const changes = this.#unsentChanges;
+    this.#unsentChanges = [];
     const { core, links } = this.#parts;
     const members = allMembers(core.membership).filter((id) => id !== core.id && links.isUp(id));
     if (members.length === 0) return;
-    for (let at = 0; at < changes.length; at += FRAME_NAMES) {
-      const counts = changes.slice(at, at + FRAME_NAMES);
+    for (let at = 0; at < changes.length; at += NAMES_PER_FRAME) {
+      const counts = changes.slice(at, at + NAMES_PER_FRAME);
       const frame = encodeSubscribers({ fresh: false, counts });
       for (const id of members) links.sendFrame(id, frame);
     }
@@ -128,7 +128,7 @@ export class SubscriberCounts implements RemoteSubscribers {
       let next = left.next();
       while (next.done !== true) {
         counts.push(next.value);
-        if (counts.length === FRAME_NAMES) break;
+        if (counts.length === NAMES_PER_FRAME) break;
         next = left.next();
       }
       if (next.done === true) this.#initialSyncs.delete(id);
@@ -138,7 +138,7 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   /** Iterates over the local counts. Concurrent changes are sent separately. */
-  *#all(): IterableIterator<SubscriberCount> {
+  *#localCounts(): IterableIterator<SubscriberCount> {
     for (const kind of SUBSCRIPTION_KINDS) {
       for (const [name, { size }] of this.own(kind)) yield { kind, name, count: size };
     }

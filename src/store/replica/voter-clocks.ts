@@ -38,11 +38,11 @@ const REPLY_WAIT_MS = 500;
 /** Slower replies are too imprecise to use. */
 const TRIP_MS_MAX = 1000;
 /** A larger forward step of the clock may indicate a system suspend. */
-const SLEEP_MS_MIN = 1000;
+const SUSPEND_MS_MIN = 1000;
 /** Members report their clocks in whole milliseconds. */
 const RESOLUTION_MS = 1;
 /** Each newer sample multiplies the stored sample's uncertainty by this factor. */
-const AGING = 1.2;
+const SAMPLE_AGING_FACTOR = 1.2;
 /** A clock this far behind cluster time is considered faulty. */
 const FAULTY_CLOCK_MS = 1000;
 /** Clock differences of at least this size are logged. */
@@ -50,26 +50,25 @@ const WARN_SKEW_MS = 1000;
 
 export class VoterClocks {
   readonly #parts: VoterClocksParts;
-  readonly #others = new Map<string, OffsetSample>();
-  /** Monotonic ms. */
+  readonly #peerOffsets = new Map<string, OffsetSample>();
+  /** When the next probe is due, in monotonic ms. */
   #probeAt = 0;
-  #askedLeader = '';
+  #leaderAtLastProbe = '';
   /** When this node became the leader, in monotonic ms; null if it is not the leader. */
-  #leadsSince: number | null = null;
-  /** True if a quorum of voters can be probed. */
+  #leaderSince: number | null = null;
   #canProbeQuorum = false;
   #isSkewed = false;
-  #isDisputed = false;
+  #clocksDisagree = false;
   /** Offset of the wall clock from the monotonic clock at the last poll, in ms. */
-  #ahead: number;
+  #wallOffsetMs: number;
   /** The last value of Clock.slept(). */
-  #slept: number;
+  #suspendedMs: number;
 
   constructor(parts: VoterClocksParts) {
     this.#parts = parts;
     const { clock } = parts;
-    this.#ahead = clock.now() - clock.monotonic();
-    this.#slept = clock.slept?.() ?? 0;
+    this.#wallOffsetMs = clock.now() - clock.monotonic();
+    this.#suspendedMs = clock.slept?.() ?? 0;
   }
 
   /**
@@ -86,7 +85,7 @@ export class VoterClocks {
     const { voters } = core.membership;
     const trips = voters.flatMap((id) => {
       if (id === core.id) return 0;
-      const known = this.#others.get(id);
+      const known = this.#peerOffsets.get(id);
       return known !== undefined && links.isUp(id) ? known.tripMs - RESOLUTION_MS : [];
     });
     return trips.sort((a, b) => a - b)[majority(voters.length) - 1] ?? 0;
@@ -97,25 +96,25 @@ export class VoterClocks {
     const { core, clock } = this.#parts;
     this.#detectSuspend();
     const now = clock.monotonic();
-    if (now >= this.#probeAt || core.leader !== this.#askedLeader) {
+    if (now >= this.#probeAt || core.leader !== this.#leaderAtLastProbe) {
       this.#probeAt = now + (core.role === 'leader' && this.awaited ? URGENT_PROBE_MS : PROBE_MS);
-      this.#askedLeader = core.leader;
+      this.#leaderAtLastProbe = core.leader;
       for (const id of allMembers(core.membership)) this.ask(id);
     }
-    this.#compare();
+    this.#updateClusterTime();
   }
 
   /** Advances cluster time after a system suspend, but not after the clock was merely set. */
   #detectSuspend(): void {
     const { clock, time } = this.#parts;
     const ahead = clock.now() - clock.monotonic();
-    const step = ahead - this.#ahead;
-    this.#ahead = ahead;
-    if (step < SLEEP_MS_MIN || clock.slept === undefined) return;
+    const step = ahead - this.#wallOffsetMs;
+    this.#wallOffsetMs = ahead;
+    if (step < SUSPEND_MS_MIN || clock.slept === undefined) return;
     const slept = clock.slept();
-    const ms = Math.min(step, slept - this.#slept);
-    this.#slept = slept;
-    if (ms >= SLEEP_MS_MIN) time.skip(ms);
+    const ms = Math.min(step, slept - this.#suspendedMs);
+    this.#suspendedMs = slept;
+    if (ms >= SUSPEND_MS_MIN) time.skip(ms);
   }
 
   ask(id: string): void {
@@ -140,48 +139,48 @@ export class VoterClocks {
     if (tripMs > TRIP_MS_MAX) return;
     if (from === core.leader && time >= 0) this.#parts.time.syncWithLeader(time, goal, tripMs);
     const offsetMs = clock + tripMs / 2 - now;
-    const known = this.#others.get(from);
+    const known = this.#peerOffsets.get(from);
     // Prefer the sample with the shorter round trip, unless the peer's clock has stepped.
     const agrees =
       Math.abs(offsetMs - (known?.offsetMs ?? 0)) <= (tripMs + (known?.tripMs ?? 0)) / 2;
     if (known === undefined || !agrees || tripMs <= known.tripMs) {
-      this.#others.set(from, { offsetMs, tripMs: tripMs + RESOLUTION_MS });
+      this.#peerOffsets.set(from, { offsetMs, tripMs: tripMs + RESOLUTION_MS });
     } else {
-      known.tripMs *= AGING;
+      known.tripMs *= SAMPLE_AGING_FACTOR;
     }
-    this.#compare();
+    this.#updateClusterTime();
   }
 
-  #compare(): void {
+  #updateClusterTime(): void {
     const { core, time, machine } = this.#parts;
     const { voters } = core.membership;
     const able = voters.filter((id) => id === core.id || this.#canProbe(id));
     this.#canProbeQuorum = able.length >= majority(voters.length);
     if (core.role === 'leader') {
-      if (!time.isCurrent) this.#begin(able);
-      const spread = this.#spread();
-      time.lead(this.#majorityAhead(), spread);
-      if (time.isCurrent) this.#reportDispute(spread);
+      if (!time.isCurrent) this.#initializeTime(able);
+      const spread = this.#quorumSpreadMs();
+      time.lead(this.#medianOffsetMs(), spread);
+      if (time.isCurrent) this.#logDisagreement(spread);
     } else {
-      this.#isDisputed = false;
-      this.#leadsSince = null;
+      this.#clocksDisagree = false;
+      this.#leaderSince = null;
       time.follow();
     }
     machine.clocksAhead = time.clocksAhead;
     this.#logSkew(machine.clocksAhead);
   }
 
-  #begin(able: readonly string[]): void {
+  #initializeTime(able: readonly string[]): void {
     const { core, time, clock } = this.#parts;
     const now = clock.monotonic();
-    this.#leadsSince ??= now;
-    const isComplete = able.every((id) => id === core.id || this.#others.has(id));
-    const isLate = now - this.#leadsSince > REPLY_WAIT_MS;
+    this.#leaderSince ??= now;
+    const isComplete = able.every((id) => id === core.id || this.#peerOffsets.has(id));
+    const isLate = now - this.#leaderSince > REPLY_WAIT_MS;
     if (!this.#canProbeQuorum) {
       // Without a quorum of clocks, a new log starts from the local clock.
       time.begin(time.hasBegun ? null : 0);
     } else if (isComplete || isLate) {
-      const ahead = this.#majorityAhead(time.forEntry() - now - FAULTY_CLOCK_MS);
+      const ahead = this.#medianOffsetMs(time.forEntry() - now - FAULTY_CLOCK_MS);
       if (ahead !== null || isComplete) time.begin(ahead);
     }
   }
@@ -191,7 +190,7 @@ export class VoterClocks {
    * Clocks whose `offsetMs` is below `least` are faulty: they count towards the quorum, but not the
    * median.
    */
-  #majorityAhead(least = Number.NEGATIVE_INFINITY): number | null {
+  #medianOffsetMs(least = Number.NEGATIVE_INFINITY): number | null {
     const { core, clock } = this.#parts;
     const { voters } = core.membership;
     const own = clock.now() - clock.monotonic();
@@ -208,7 +207,7 @@ export class VoterClocks {
   #knownClocks(own: number): readonly number[] {
     const { core } = this.#parts;
     return core.membership.voters
-      .flatMap((id) => (id === core.id ? own : (this.#others.get(id)?.offsetMs ?? [])))
+      .flatMap((id) => (id === core.id ? own : (this.#peerOffsets.get(id)?.offsetMs ?? [])))
       .sort((a, b) => b - a);
   }
 
@@ -216,18 +215,18 @@ export class VoterClocks {
    * The width of the range in which no quorum of all voters is ahead and none is behind, ms. It is
    * 0 if the number of voters is odd and all their clocks are known.
    */
-  #spread(): number {
+  #quorumSpreadMs(): number {
     const { core, clock } = this.#parts;
     const clocks = this.#knownClocks(clock.now() - clock.monotonic());
     const quorum = majority(core.membership.voters.length);
     return clocks.length < quorum ? 0 : clocks.at(-quorum)! - clocks[quorum - 1]!;
   }
 
-  #reportDispute(spread: number): void {
+  #logDisagreement(spread: number): void {
     const { logger } = this.#parts;
-    const isDisputed = spread >= (this.#isDisputed ? WARN_SKEW_MS / 2 : WARN_SKEW_MS);
-    if (isDisputed === this.#isDisputed) return;
-    this.#isDisputed = isDisputed;
+    const isDisputed = spread >= (this.#clocksDisagree ? WARN_SKEW_MS / 2 : WARN_SKEW_MS);
+    if (isDisputed === this.#clocksDisagree) return;
+    this.#clocksDisagree = isDisputed;
     if (isDisputed) {
       logger.warn('No quorum of clocks agrees; cluster time runs at monotonic speed', {
         differenceMs: Math.round(spread),

@@ -9,7 +9,7 @@ import { type AtlasValues, atlasSettings } from '../settings/atlas-settings.js';
 import { tlsFilesOf } from '../settings/client-ports.js';
 import type { Server } from './server.js';
 
-const FILES: readonly Setting[] = [
+const TLS_SETTINGS: readonly Setting[] = [
   atlasSettings.tlsCertFile,
   atlasSettings.tlsKeyFile,
   atlasSettings.tlsCaCertFile,
@@ -25,7 +25,7 @@ export class ClientTls {
   constructor(server: Server, logger: Logger) {
     this.#server = server;
     this.#logger = logger;
-    this.#use(server.settings.values);
+    this.#loadCertificates(server.settings.values);
   }
 
   /** Switches to the server that takes over once the data is loaded. */
@@ -33,7 +33,8 @@ export class ClientTls {
     this.#server = server;
     server.instruments.certificateExpiresAt = this.#port.expiresAt;
     server.instruments.tlsKey = this.#port.tlsKey;
-    const concerns = (rows: readonly Setting[]): boolean => rows.some((row) => FILES.includes(row));
+    const concerns = (rows: readonly Setting[]): boolean =>
+      rows.some((row) => TLS_SETTINGS.includes(row));
     server.settings.onCheck((next, rows) => {
       if (concerns(rows)) openTls(tlsFilesOf(next));
     });
@@ -53,14 +54,14 @@ export class ClientTls {
 
   reload(): void {
     try {
-      this.#use(this.#server.settings.values);
+      this.#loadCertificates(this.#server.settings.values);
       this.#logger.info('Client port certificate reloaded');
     } catch (error) {
       this.#logger.error('Client port certificate reload failed', { error });
     }
   }
 
-  #use(values: AtlasValues): void {
+  #loadCertificates(values: AtlasValues): void {
     this.#port.use(tlsFilesOf(values));
     this.#server.instruments.tlsKey = this.#port.tlsKey;
     this.#server.instruments.certificateExpiresAt = this.#port.expiresAt;

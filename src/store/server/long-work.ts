@@ -8,10 +8,10 @@ import { LATER, type ServerResult } from './command.js';
 import type { Server } from './server.js';
 
 /** About one millisecond of work. */
-const STEPS_EACH_TURN = 1000;
+const ITERATIONS_PER_TURN = 1000;
 
-interface Work {
-  /** Runs one turn's steps. Returns true when the task is done. */
+interface IncrementalTask {
+  /** Advances the task for one event-loop turn. Returns true when it is done. */
   runSteps(): boolean;
 }
 
@@ -20,7 +20,7 @@ const byServer = new WeakMap<Server, LongWork>();
 export class LongWork {
   readonly #clock: Clock;
   /** Unfinished tasks, served round-robin. */
-  readonly #waiting: Work[] = [];
+  readonly #tasks: IncrementalTask[] = [];
 
   static of(server: Server): LongWork {
     let found = byServer.get(server);
@@ -32,11 +32,11 @@ export class LongWork {
     this.#clock = clock;
   }
 
-  /** Runs the first steps synchronously. `onDone` receives the iterator's return value. */
+  /** Starts an iterator now and finishes it in later turns. `onDone` gets its return value. */
   do<T>(steps: Iterator<unknown, T>, onDone: (result: T) => void): void {
-    const work: Work = {
+    const work: IncrementalTask = {
       runSteps() {
-        for (let i = 0; i < STEPS_EACH_TURN; i++) {
+        for (let i = 0; i < ITERATIONS_PER_TURN; i++) {
           const step = steps.next();
           if (step.done !== true) continue;
           onDone(step.value);
@@ -45,10 +45,10 @@ export class LongWork {
         return false;
       },
     };
-    if (!work.runSteps()) this.#wait(work);
+    if (!work.runSteps()) this.#enqueue(work);
   }
 
-  /** Runs a command's steps. Returns its reply, or LATER if it needs more turns. */
+  /** Runs a command written as an iterator. Returns its reply, or LATER if it needs more turns. */
   answer(client: Client, steps: Iterator<unknown, Reply>): ServerResult {
     let result: ServerResult = LATER;
     let isLate = false;
@@ -60,16 +60,16 @@ export class LongWork {
     return result;
   }
 
-  #wait(work: Work): void {
-    this.#waiting.push(work);
-    if (this.#waiting.length === 1) this.#clock.endOfTurn(() => this.#turn());
+  #enqueue(work: IncrementalTask): void {
+    this.#tasks.push(work);
+    if (this.#tasks.length === 1) this.#clock.endOfTurn(() => this.#runNextTask());
   }
 
-  #turn(): void {
-    const work = this.#waiting[0]!;
+  #runNextTask(): void {
+    const work = this.#tasks[0]!;
     const isDone = work.runSteps();
-    this.#waiting.shift();
-    if (!isDone) this.#waiting.push(work);
-    if (this.#waiting.length > 0) this.#clock.endOfTurn(() => this.#turn());
+    this.#tasks.shift();
+    if (!isDone) this.#tasks.push(work);
+    if (this.#tasks.length > 0) this.#clock.endOfTurn(() => this.#runNextTask());
   }
 }

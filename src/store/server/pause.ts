@@ -3,7 +3,7 @@
 import type { Gate, Server } from './server.js';
 
 /** Commands that go through the log here, but are not writes in Redis. */
-const NO_WRITES: readonly string[] = ['script|load'];
+const WRITE_PAUSE_EXEMPT: readonly string[] = ['script|load'];
 
 class Pause implements Gate {
   readonly stopsExpiry = true;
@@ -19,7 +19,7 @@ class Pause implements Gate {
     if (name === 'client|unpause') return false;
     if (this.mode === 'all') return true;
     // Redis treats PFCOUNT as a possible write.
-    return name === 'pfcount' || (mayWrite && !NO_WRITES.includes(name));
+    return name === 'pfcount' || (mayWrite && !WRITE_PAUSE_EXEMPT.includes(name));
   }
 }
 

@@ -34,9 +34,8 @@ export interface BackupScheduleOptions {
 }
 
 /** How often the idle loop checks for shutdown, and how long shutdown waits for a running round. */
-const STOP_MS = 100;
-const STOP_MS_MAX = 1_000;
-/** Tolerated clock skew between members. */
+const STOP_POLL_MS = 100;
+const STOP_WAIT_MS = 1_000;
 const CLOCK_SKEW_MS_MAX = 60_000;
 
 /** The state of the member that is currently responsible for backups. */
@@ -71,27 +70,27 @@ export function backupMember(
 export class ScheduledBackups {
   readonly #options: BackupScheduleOptions;
   readonly status: BackupStatus = { madeAt: 0, loggedAt: 0, problem: '' };
-  #current: BackupRun | null = null;
+  #currentRun: BackupRun | null = null;
   #stopped = false;
-  readonly #running: Promise<void>;
+  readonly #loopDone: Promise<void>;
 
   constructor(options: BackupScheduleOptions) {
     this.#options = options;
-    this.#running = this.#run();
+    this.#loopDone = this.#runLoop();
   }
 
   /** Abandons a running backup, without waiting for an unresponsive target. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    await settledWithin(this.#options.server.clock, this.#running, STOP_MS_MAX);
-    this.#release();
+    await settledWithin(this.#options.server.clock, this.#loopDone, STOP_WAIT_MS);
+    this.#closeCurrentRun();
   }
 
   readonly #throwIfStopped = (): void => {
     if (this.#stopped) throw new Error('this node is stopping');
   };
 
-  async #run(): Promise<void> {
+  async #runLoop(): Promise<void> {
     const { server, logger, logIntervalMs } = this.#options;
     while (!this.#stopped) {
       try {
@@ -101,7 +100,7 @@ export class ScheduledBackups {
       } catch (error) {
         const problem = reasonOf(error);
         // Drop the cached state, so that the next round lists the target again.
-        this.#release();
+        this.#closeCurrentRun();
         if (this.#stopped) return;
         if (problem !== this.status.problem) logger.error('Backup failed', { problem });
         this.status.problem = problem;
@@ -114,39 +113,39 @@ export class ScheduledBackups {
   async #sleepUntil(until: number): Promise<void> {
     const { clock } = this.#options.server;
     while (!this.#stopped && clock.monotonic() < until) {
-      await pause(clock, Math.min(STOP_MS, until - clock.monotonic()));
+      await pause(clock, Math.min(STOP_POLL_MS, until - clock.monotonic()));
     }
   }
 
   async #runRound(): Promise<void> {
     const { members, group } = this.#options.server;
     if (group.appliedIndex === 0 || group.quarantine !== null) return;
-    // A backup from the lost site would pass for the newest one.
+    // A fenced node has outdated data, and its backup would be mistaken for the newest one.
     if (group.membership().fence !== undefined) return;
     const { nodeId } = group.status();
     const list = await members.list();
-    const problems = await this.#problems(nodeId);
+    const problems = await this.#collectProblems(nodeId);
     if (backupMember(list, problems) !== nodeId) {
-      this.#release();
+      this.#closeCurrentRun();
       const { problem } = this.status;
       // Reuse the first message: it may name a random file, and a changed message is logged again.
       if (problem !== '') await this.#probeTarget().catch(() => Promise.reject(new Error(problem)));
       return;
     }
-    if (this.#current === null) {
-      this.#current = await this.#resume();
+    if (this.#currentRun === null) {
+      this.#currentRun = await this.#resume();
       const member = backupMember(list);
       const problem = problems.get(member ?? '');
       if (member !== nodeId && problem !== undefined) {
         this.#options.logger.warn('Taking over scheduled backups', { insteadOf: member, problem });
       }
     }
-    await this.#archiveLog(this.#current);
-    if (this.#isDue(this.#current.backup)) await this.#takeBackup(this.#current);
+    await this.#archiveLog(this.#currentRun);
+    if (this.#isDue(this.#currentRun.backup)) await this.#takeBackup(this.#currentRun);
   }
 
   /** Collects each member's last backup error. */
-  async #problems(nodeId: string): Promise<ReadonlyMap<string, string>> {
+  async #collectProblems(nodeId: string): Promise<ReadonlyMap<string, string>> {
     const problems = new Map<string, string>();
     for (const [id, text] of await this.#options.server.group.reports.ask()) {
       const { backup_problem: problem = '' } = JSON.parse(text || '{}') as Partial<MemberReport>;
@@ -172,9 +171,9 @@ export class ScheduledBackups {
     return { place, backup, log: null };
   }
 
-  #release(): void {
-    this.#current?.log?.close();
-    this.#current = null;
+  #closeCurrentRun(): void {
+    this.#currentRun?.log?.close();
+    this.#currentRun = null;
   }
 
   /** The complete backups of this cluster, the oldest first. */
@@ -186,9 +185,7 @@ export class ScheduledBackups {
     return backups.filter(({ about }) => about.cluster === clusterId && leadsTo(about, tip));
   }
 
-  /**
-   * Archives new entries. After a gap in the log, it drops the reference so a new backup is due.
-   */
+  /** Archives new entries. After a gap in the log, it makes a new full backup due. */
   async #archiveLog(current: BackupRun): Promise<void> {
     if (current.backup === null) return;
     const { group, clock } = this.#options.server;
@@ -245,11 +242,11 @@ export class ScheduledBackups {
     } finally {
       copy.close();
     }
-    await this.#removeOld(current.place);
+    await this.#applyRetention(current.place);
   }
 
   /** Applies the retention limit and removes the leftovers of interrupted backups. */
-  async #removeOld(place: BackupTarget): Promise<void> {
+  async #applyRetention(place: BackupTarget): Promise<void> {
     const { keep, logger, server } = this.#options;
     const own = await this.#ownBackups(place);
     for (const { folder } of own.slice(0, -keep)) {

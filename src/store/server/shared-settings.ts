@@ -25,7 +25,7 @@ export class SharedSettings {
   readonly #server: Server;
   readonly #logger: Logger;
   #config: Config;
-  #comparison: 'due' | 'running' | 'done' = 'due';
+  #comparisonState: 'due' | 'running' | 'done' = 'due';
   readonly #onCurrent: () => void;
 
   /** `onCurrent` is called when this node first knows the present state of the cluster. */
@@ -35,34 +35,32 @@ export class SharedSettings {
     this.#logger = logger;
     this.#onCurrent = onCurrent;
     const { group } = server;
-    group.machine.settings.onChange = () => this.#follow();
+    group.machine.settings.onChange = () => this.#applyClusterSettings();
     group.services.whenCurrent(() => this.#becomeCurrent());
     // Before its first entry a cluster has no settings.
-    if (group.appliedIndex > 0) this.#follow();
+    if (group.appliedIndex > 0) this.#applyClusterSettings();
   }
 
-  /**
-   * False until a single node has written its configuration, which would overwrite a CONFIG SET.
-   */
+  /** False until a single node has written its configuration, which would undo a CONFIG SET. */
   get ready(): boolean {
-    return this.#comparison === 'done' || !this.isAlone;
+    return this.#comparisonState === 'done' || !this.isAlone;
   }
 
   /** Applies a reload and schedules a new comparison. Throws a ConfigError for an invalid value. */
   reload({ config, changed }: Reload): void {
     this.#server.settings.reload(config, changed);
     this.#config = config;
-    this.#comparison = 'due';
+    this.#comparisonState = 'due';
   }
 
   /** Runs a pending comparison after a read barrier. Call about twice per second. */
   poll(): void {
-    if (this.#comparison !== 'due') return;
-    this.#comparison = 'running';
+    if (this.#comparisonState !== 'due') return;
+    this.#comparisonState = 'running';
     this.#server.group.read({
-      onReadable: () => this.#compare(),
+      onReadable: () => this.#reconcile(),
       onFailed: () => {
-        this.#comparison = 'due';
+        this.#comparisonState = 'due';
       },
     });
   }
@@ -71,7 +69,7 @@ export class SharedSettings {
     return this.#server.group.membership().members.length === 1;
   }
 
-  #follow(): void {
+  #applyClusterSettings(): void {
     const { group, settings } = this.#server;
     const changes = [...clusterSettings].map(([name, row]) => {
       return { row, value: readClusterSetting(name, group.machine.settings.text(name)) };
@@ -79,14 +77,14 @@ export class SharedSettings {
     settings.apply(changes);
   }
 
-  #compare(): void {
+  #reconcile(): void {
     const { group } = this.#server;
     if (group.machine.slots.commonElsewhere !== '') {
-      this.#comparison = 'done';
+      this.#comparisonState = 'done';
       return;
     }
     const counts = this.isAlone || group.machine.settings.areInitial;
-    const pairs = counts ? this.#differing().flat() : [];
+    const pairs = counts ? this.#differingSettings().flat() : [];
     const own = configuredHash(this.#config.requirepass);
     const user = group.machine.users.default;
     const rules = [UNLESS_PASSWORD_SET, ...passwordRules(own)];
@@ -95,12 +93,12 @@ export class SharedSettings {
       ...(own !== '' && user.passwordSince === 0 ? [setUserCommand(user.name, rules)] : []),
     ];
     if (commands.length === 0) {
-      this.#finish();
+      this.#warnOfDifferences();
       return;
     }
     const write = internalTransaction(commands, NODE, (error) => {
-      if (error === null) this.#finish();
-      else this.#comparison = 'due';
+      if (error === null) this.#warnOfDifferences();
+      else this.#comparisonState = 'due';
     });
     group.write(write);
   }
@@ -121,9 +119,9 @@ export class SharedSettings {
     }
   }
 
-  #finish(): void {
+  #warnOfDifferences(): void {
     const { machine } = this.#server.group;
-    for (const [setting, here] of this.#differing()) {
+    for (const [setting, here] of this.#differingSettings()) {
       const toChange = `CONFIG SET ${setting} ${here}`;
       const fields = { setting, here, cluster: machine.settings.text(setting), toChange };
       this.#logger.warn('A setting of this node differs from that of the cluster', fields);
@@ -135,11 +133,10 @@ export class SharedSettings {
         toChange: 'CONFIG SET requirepass PASSWORD, at any member',
       });
     }
-    this.#comparison = 'done';
+    this.#comparisonState = 'done';
   }
 
-  /** The configured settings whose values differ from the cluster's. */
-  #differing(): NamedText[] {
+  #differingSettings(): NamedText[] {
     const { settings } = this.#server.group.machine;
     return givenClusterSettings(this.#config).filter(
       ([name, text]) => settings.text(name) !== text,

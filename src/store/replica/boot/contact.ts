@@ -16,9 +16,9 @@ export class Contact {
   /** `none`: the grace period expired. `stopped`: stopWaiting() was called. */
   readonly result: Promise<Invitation | 'none' | 'stopped'>;
   readonly #nodeId: string;
-  readonly #timer: Timer | null;
+  readonly #graceTimer: Timer | null;
   readonly #seedsFoundCluster: () => Promise<boolean>;
-  #settle: (result: Invitation | 'none' | 'stopped') => void = () => {};
+  #resolveResult: (result: Invitation | 'none' | 'stopped') => void = () => {};
 
   /** The node waits indefinitely if `graceMs` is null, or if a seed node is in a cluster. */
   constructor(
@@ -30,29 +30,29 @@ export class Contact {
     this.#seedsFoundCluster = seedsFoundCluster;
     this.#nodeId = nodeId;
     this.result = new Promise((resolve) => {
-      this.#settle = resolve;
+      this.#resolveResult = resolve;
     });
-    this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.giveUp());
+    this.#graceTimer = graceMs === null ? null : clock.after(graceMs, () => this.giveUp());
   }
 
   /** Ends the grace period early, so that the node forms a single-node cluster. */
   giveUp(): void {
-    this.#timer?.cancel();
+    this.#graceTimer?.cancel();
     void this.#seedsFoundCluster().then((found) => {
-      if (!found) this.#settle('none');
+      if (!found) this.#resolveResult('none');
     });
   }
 
   stopWaiting(): void {
-    this.#timer?.cancel();
-    this.#settle('stopped');
+    this.#graceTimer?.cancel();
+    this.#resolveResult('stopped');
   }
 
   /** Accepts the first hello that lists this node as a member. */
   offer(hello: Hello): void {
     const members = parseMembers(hello.members);
     if (members === null || !members.some(({ id }) => id === this.#nodeId)) return;
-    this.#timer?.cancel();
-    this.#settle({ members, clusterId: hello.clusterId });
+    this.#graceTimer?.cancel();
+    this.#resolveResult({ members, clusterId: hello.clusterId });
   }
 }

@@ -23,7 +23,7 @@ export interface FirstSnapshotOptions {
 }
 
 const KEYS_PER_STEP = 1024;
-const ORIGINS = 'helios-part-origins';
+const ORIGINS_AUX_KEY = 'helios-part-origins';
 
 /**
  * The snapshot keeps the machine's index and term, and replaces the log on disk. Deduplication
@@ -42,7 +42,7 @@ export async function writeFirstSnapshot(
   const members = [{ id, uuid: store.owner, key: '', address: '', promote: true }];
   const roster = { ...NO_ROSTER, clusterId, members, level: machine.level };
   const meta = { ...position, membership: membershipOf([id], [], roster) };
-  const aux = auxOf(meta, { ...position, parts: { ...parts, [ORIGINS]: [] } });
+  const aux = auxOf(meta, { ...position, parts: { ...parts, [ORIGINS_AUX_KEY]: [] } });
   const adoption = await Adoption.begin(store);
   await writeSnapshot(machine.keyspace, aux, adoption.sink);
   const { hardState } = await stable.load();

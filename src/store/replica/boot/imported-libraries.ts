@@ -21,7 +21,7 @@ export class ImportedLibraries {
   }
 
   add(code: string): void {
-    const name = nameOf(code);
+    const name = libraryNameOf(code);
     this.#skipped.delete(name);
     try {
       this.#functions?.add(code, true);
@@ -46,7 +46,7 @@ export class ImportedLibraries {
       return;
     }
     // Delete all replaced libraries first: a function may have moved from one to another.
-    for (const code of codes) this.#delete(nameOf(code));
+    for (const code of codes) this.#delete(libraryNameOf(code));
     for (const code of codes) this.add(code);
   }
 
@@ -62,6 +62,6 @@ export class ImportedLibraries {
 }
 
 /** The first line of a library's code has its name: `#!lua name=counters`. */
-function nameOf(code: string): string {
+function libraryNameOf(code: string): string {
   return /^#![^\n]*\sname=([^\s]+)/.exec(code)?.[1] ?? '?';
 }

@@ -28,20 +28,20 @@ export interface Step extends Pick<LogRecord, 'seed' | 'outOfMemory'> {
 
 /** Maps log indexes to timestamps. */
 export class EntryTimes {
-  #first = 0;
+  #firstIndex = 0;
   readonly #times: number[] = [];
 
   /** A repeated index overwrites the tail. Gaps between backups get the last known time. */
   add({ index, time }: LogRecord): void {
-    if (this.#times.length === 0 || index < this.#first) this.#first = index;
-    const before = index - this.#first;
+    if (this.#times.length === 0 || index < this.#firstIndex) this.#firstIndex = index;
+    const before = index - this.#firstIndex;
     if (before < this.#times.length) this.#times.length = before;
     while (this.#times.length < before) this.#times.push(this.last);
     this.#times.push(time);
   }
 
   get first(): number {
-    return this.#first;
+    return this.#firstIndex;
   }
 
   get last(): number {
@@ -57,12 +57,12 @@ export class EntryTimes {
       if (this.#times[middle]! < time) low = middle + 1;
       else high = middle;
     }
-    return this.#first + low;
+    return this.#firstIndex + low;
   }
 }
 
 /** These commands imply that the key exists, even if it was created before the log starts. */
-const KEEPS_VALUE = /^(?:p?expire(?:at)?|getex)$/i;
+const TTL_COMMANDS = /^(?:p?expire(?:at)?|getex)$/i;
 
 export class KeyReplay implements KeyspaceListener {
   readonly #machine: Machine;
@@ -76,7 +76,8 @@ export class KeyReplay implements KeyspaceListener {
     this.#key = key;
     this.#times = times;
     machine.keyspace.addListener(this);
-    machine.keyspace.onFieldExpired = (db, of, field) => this.#note(db, 'hexpired', of, field);
+    machine.keyspace.onFieldExpired = (db, of, field) =>
+      this.#recordExpiry(db, 'hexpired', of, field);
   }
 
   /** Returns the key's commands and the resulting expiry events, in order. */
@@ -84,24 +85,24 @@ export class KeyReplay implements KeyspaceListener {
     const first = steps.find(({ isAboutKey }) => isAboutKey);
     for (const step of steps) {
       const { event, isAboutKey } = step;
-      this.#advance(event.time);
-      if (step === first && this.#times.first > 1 && KEEPS_VALUE.test(event.command[0]!)) {
-        this.#apply({ ...step, event: { ...event, command: ['SET', this.#key, ''] } });
+      this.#advanceTime(event.time);
+      if (step === first && this.#times.first > 1 && TTL_COMMANDS.test(event.command[0]!)) {
+        this.#replayCommand({ ...step, event: { ...event, command: ['SET', this.#key, ''] } });
       }
       if (isAboutKey) this.#events.push(event);
-      this.#apply(step);
+      this.#replayCommand(step);
     }
-    this.#advance(this.#times.last);
+    this.#advanceTime(this.#times.last);
     return this.#events;
   }
 
   keyChanged(db: number, key: string, event: EventName): void {
-    if (event === 'expired') this.#note(db, event, key);
+    if (event === 'expired') this.#recordExpiry(db, event, key);
   }
 
   databaseChanged(): void {}
 
-  #note(db: number, ...command: readonly [EventName, key: string, field?: string]): void {
+  #recordExpiry(db: number, ...command: readonly [EventName, key: string, field?: string]): void {
     if (command[1] !== this.#key) return;
     const { time } = this.#machine;
     const words = command.map(String);
@@ -109,23 +110,23 @@ export class KeyReplay implements KeyspaceListener {
   }
 
   /** Advances to `time`, stopping at each expiry deadline on the way. */
-  #advance(time: number): void {
+  #advanceTime(time: number): void {
     const { keyspace } = this.#machine;
     for (let at = keyspace.nextDeadline(); at <= time; at = keyspace.nextDeadline()) {
-      this.#enter({ kind: 'tick', time: at, seed: 0, outOfMemory: false });
+      this.#applyRecord({ kind: 'tick', time: at, seed: 0, outOfMemory: false });
     }
   }
 
-  #apply({ event: { time, db, command }, seed, outOfMemory }: Step): void {
+  #replayCommand({ event: { time, db, command }, seed, outOfMemory }: Step): void {
     const chunk = encodeCommand(command);
     const write = { chunk, start: 0, end: chunk.length, db, endDb: db, watchIndex: 0, user: NODE };
     const { runs, payload } = buildPayload([write], ++this.#seq);
     const origin = { node: 'log', incarnation: 1 };
     const own = runs.map((run) => ({ ...run, ...origin }));
-    this.#enter({ kind: 'batch', time, seed, outOfMemory, runs: own, payload });
+    this.#applyRecord({ kind: 'batch', time, seed, outOfMemory, runs: own, payload });
   }
 
-  #enter(
+  #applyRecord(
     record: Omit<LogRecord, 'index' | 'term' | 'runs' | 'payload'> & Partial<LogRecord>,
   ): void {
     const { appliedIndex, appliedTerm: term } = this.#machine;

@@ -52,8 +52,8 @@ export async function keyHistory(
   const { disk } = platform;
   const place = await openTarget(from, disk, env);
   const isStored = isBucket(from) || (await hasBackups(place));
-  const { files, aux } = isStored ? await storedLog(place) : await ownLog(disk, from);
-  const search = new Search(commands, key, usersIn(aux));
+  const { files, aux } = isStored ? await backupLog(place) : await dataDirLog(disk, from);
+  const search = new KeySearch(commands, key, usersIn(aux));
   const times = new EntryTimes();
   let steps: Step[] = [];
   let last = 0;
@@ -76,9 +76,9 @@ export async function keyHistory(
   return new KeyReplay(machine, key, times).run(steps);
 }
 
-const WITH_CODE = { withCode: true };
+const INCLUDE_LUA_CODE = { withCode: true };
 
-async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
+async function backupLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
   const { backups } = await listBackups(place);
   const newest = backups.at(-1);
   if (newest === undefined) {
@@ -96,11 +96,11 @@ async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise
       }
     }
   }
-  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`, WITH_CODE);
+  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`, INCLUDE_LUA_CODE);
   return { files: files(), aux };
 }
 
-async function ownLog(disk: Disk, from: string): Promise<LogFiles> {
+async function dataDirLog(disk: Disk, from: string): Promise<LogFiles> {
   const inside = `${from}/${AOF_DIRECTORY}`;
   const directory = (await disk.exists(inside)) ? inside : from;
   const names = (await disk.exists(directory)) ? await disk.list(directory) : [];
@@ -118,7 +118,9 @@ async function ownLog(disk: Disk, from: string): Promise<LogFiles> {
   }
   const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);
   const path = `${directory}/${base}`;
-  const { aux } = names.includes(base) ? await readAux(disk, path, WITH_CODE) : { aux: new Map() };
+  const { aux } = names.includes(base)
+    ? await readAux(disk, path, INCLUDE_LUA_CODE)
+    : { aux: new Map() };
   return { files: files(), aux };
 }
 
@@ -130,9 +132,9 @@ function usersIn(aux: AuxFields): ReadonlyMap<number, string> {
 }
 
 /** Commands that change what EVALSHA and FCALL run. */
-const LOADS = /^(?:script|function)\|/;
+const SCRIPT_LOADING_COMMANDS = /^(?:script|function)\|/;
 
-class Search {
+class KeySearch {
   readonly #commands: Catalogue;
   readonly #key: string;
   readonly #users: ReadonlyMap<number, string>;
@@ -150,10 +152,10 @@ class Search {
     if (kind !== 'batch') return [];
     const steps: Step[] = [];
     const note = (run: OriginRun, args: readonly string[]): void => {
-      const isAboutKey = this.#concerns(args);
-      const command = isAboutKey ? args : this.#loads(args);
+      const isAboutKey = this.#affectsKey(args);
+      const command = isAboutKey ? args : this.#scriptLoadCommand(args);
       if (command === null) return;
-      const event = { index, time, db: this.#reader.db, user: this.#nameOf(run), command };
+      const event = { index, time, db: this.#reader.db, user: this.#userNameOf(run), command };
       steps.push({ event, isAboutKey, seed, outOfMemory });
     };
     this.#reader.reset(payload);
@@ -172,16 +174,16 @@ class Search {
   }
 
   /** Returns a command that loads the same script or functions as `args`, or null. */
-  #loads(args: readonly string[]): readonly string[] | null {
+  #scriptLoadCommand(args: readonly string[]): readonly string[] | null {
     const name = this.#commands.find(args)?.name ?? '';
-    if (LOADS.test(name)) return args;
+    if (SCRIPT_LOADING_COMMANDS.test(name)) return args;
     const [, body = ''] = args;
     if (name !== 'eval' || this.#scripts.has(body)) return null;
     this.#scripts.add(body);
     return ['SCRIPT', 'LOAD', body];
   }
 
-  #concerns(args: readonly string[]): boolean {
+  #affectsKey(args: readonly string[]): boolean {
     const command = this.#commands.find(args);
     if (command === null) return false;
     const { keys, categories, flags } = command;
@@ -190,7 +192,7 @@ class Search {
     return isOfAll || keysOf(keys, args).some(({ at }) => args[at] === this.#key);
   }
 
-  #nameOf({ user }: OriginRun): string {
+  #userNameOf({ user }: OriginRun): string {
     if (user === NODE) return '';
     return this.#users.get(user) ?? (user === 0 ? 'default' : `user ${user}`);
   }

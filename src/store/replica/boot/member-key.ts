@@ -10,9 +10,8 @@ import type { Platform } from '../../../platform/platform.js';
 import { type OperatorTrust, type OwnKey, voucherText } from '../../peer/peer-net.js';
 import type { Config } from '../../settings/load.js';
 
-const FILE = 'member.key';
-/** Read and write for the owner only. */
-const PRIVATE = 0o600;
+const KEY_FILE = 'member.key';
+const OWNER_ONLY_MODE = 0o600;
 
 export interface MemberSecurity {
   readonly own: OwnKey;
@@ -32,22 +31,22 @@ export async function readSecurity(
   const { raftDataDir, raftTlsKeyFile, raftTlsCertFile, raftTlsCaFile } = config;
   const authorities = await readConfiguredFile(disk, raftTlsCaFile);
   if (raftTlsCaFile !== '' && certificateIn(authorities) === null) {
-    throw unusable(`${raftTlsCaFile} has no certificate in PEM form`);
+    throw memberKeyError(`${raftTlsCaFile} has no certificate in PEM form`);
   }
   const trust = { secrets: config.clusterSecret, authorities };
   if (raftTlsKeyFile === '') {
-    return { own: inUse ?? (await ownKey(raftDataDir, disk, memberKeys, logger)), trust };
+    return { own: inUse ?? (await loadOrCreateKey(raftDataDir, disk, memberKeys, logger)), trust };
   }
   const files = [raftTlsKeyFile, raftTlsCertFile].map((path) => readConfiguredFile(disk, path));
   const pem = (await Promise.all(files)).join('\n');
   const fault = memberKeys.faultOf(pem);
-  if (fault !== '') throw unusable(`${raftTlsKeyFile} and ${raftTlsCertFile}: ${fault}`);
+  if (fault !== '') throw memberKeyError(`${raftTlsKeyFile} and ${raftTlsCertFile}: ${fault}`);
   // Peers may still know this member by its previous key.
-  const before = inUse ?? (await storedKey(raftDataDir, disk));
+  const before = inUse ?? (await readKeyFile(raftDataDir, disk));
   if (before === null || memberKeys.faultOf(before.pem) !== '') {
     return { own: { pem, endorsement: '' }, trust };
   }
-  return { own: endorsed(pem, config.raftNodeId, memberKeys, before), trust };
+  return { own: endorseKey(pem, config.raftNodeId, memberKeys, before), trust };
 }
 
 /** Generates and stores a new key. The old key signs it, so that peers accept it automatically. */
@@ -56,18 +55,18 @@ export async function replaceKey(
   { disk, memberKeys }: Platform,
   old: OwnKey,
 ): Promise<OwnKey> {
-  const next = endorsed(memberKeys.create(), raftNodeId, memberKeys, old);
-  await save(raftDataDir, disk, next);
+  const next = endorseKey(memberKeys.create(), raftNodeId, memberKeys, old);
+  await saveKey(raftDataDir, disk, next);
   return next;
 }
 
 /** Deletes the key, so that the next start generates a new one. */
 export function forgetKey({ raftDataDir }: Config, disk: Disk): Promise<void> {
-  return disk.remove(`${raftDataDir}/${FILE}`);
+  return disk.remove(`${raftDataDir}/${KEY_FILE}`);
 }
 
 /** Signs the new key with the key that it replaces. */
-function endorsed(pem: string, nodeId: string, keys: MemberKeys, old: OwnKey): OwnKey {
+function endorseKey(pem: string, nodeId: string, keys: MemberKeys, old: OwnKey): OwnKey {
   const key = keys.fingerprintOf(pem);
   // Only the certificate is new.
   if (key === keys.fingerprintOf(old.pem)) return { ...old, pem };
@@ -75,34 +74,34 @@ function endorsed(pem: string, nodeId: string, keys: MemberKeys, old: OwnKey): O
   return { pem, endorsement: keys.endorse(old.pem, text) };
 }
 
-async function ownKey(
+async function loadOrCreateKey(
   directory: string,
   disk: Disk,
   keys: MemberKeys,
   logger: Logger,
 ): Promise<OwnKey> {
-  const path = `${directory}/${FILE}`;
+  const path = `${directory}/${KEY_FILE}`;
   if (await disk.exists(path)) {
-    const found = await storedKey(directory, disk);
+    const found = await readKeyFile(directory, disk);
     const fault = found === null ? 'corrupt key file' : keys.faultOf(found.pem);
     if (found !== null && fault === '') return found;
     const next = 'if peers refuse this node, run RAFT.READMIT on another member';
     logger.error('Member key is damaged; generating a new key', { path, fault, next });
   }
   const made = { pem: keys.create(), endorsement: '' };
-  await save(directory, disk, made);
+  await saveKey(directory, disk, made);
   logger.info('Generated a new member key', { key: keys.fingerprintOf(made.pem) });
   return made;
 }
 
-async function save(directory: string, disk: Disk, key: OwnKey): Promise<void> {
+async function saveKey(directory: string, disk: Disk, key: OwnKey): Promise<void> {
   const text = `${JSON.stringify(key)}\n`;
-  await disk.replaceFile(`${directory}/${FILE}`, Buffer.from(text), PRIVATE);
+  await disk.replaceFile(`${directory}/${KEY_FILE}`, Buffer.from(text), OWNER_ONLY_MODE);
 }
 
 /** Null if the key file is missing or corrupt. */
-async function storedKey(directory: string, disk: Disk): Promise<OwnKey | null> {
-  const path = `${directory}/${FILE}`;
+async function readKeyFile(directory: string, disk: Disk): Promise<OwnKey | null> {
+  const path = `${directory}/${KEY_FILE}`;
   if (!(await disk.exists(path))) return null;
   const bytes = await disk.readFile(path);
   try {
@@ -119,10 +118,10 @@ async function readConfiguredFile(disk: Disk, path: string): Promise<string> {
   try {
     return (await disk.readFile(path)).toString('utf8');
   } catch (error) {
-    throw unusable(`${path} cannot be read: ${(error as Error).message}`);
+    throw memberKeyError(`${path} cannot be read: ${(error as Error).message}`);
   }
 }
 
-function unusable(what: string): OperationalError {
+function memberKeyError(what: string): OperationalError {
   return new OperationalError('E_MEMBER_KEY', what);
 }

@@ -55,7 +55,7 @@ export interface OpenOptions {
   readonly level: number;
   readonly platform: Platform;
   readonly logger: Logger;
-  /** See ReplicationLimits. */
+  /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes?: number;
   readonly fatal: (error: unknown) => void;
 }
@@ -81,8 +81,7 @@ export interface OpenedMember {
   readonly snapshot: SnapshotMeta | null;
 }
 
-/** Errors that mean that files are damaged or missing. */
-const DAMAGED: ReadonlySet<string> = new Set([
+const DAMAGE_ERROR_CODES: ReadonlySet<string> = new Set([
   'E_LOG_CORRUPT',
   'E_LOG_MISSING',
   'E_MANIFEST',
@@ -102,7 +101,7 @@ export async function openMember(options: OpenOptions): Promise<OpenedMember> {
   await refuseUnfinishedRestore(disk, dataDir);
   // Refuses an unknown format before opening anything, because that changes files.
   await oldestFormatIn(disk, `${dataDir}/${AOF_DIRECTORY}`);
-  const space = openSpace(options);
+  const space = createDiskSpace(options);
   const stable = await openStable(options, space);
   try {
     return await openOrRejoin(options, space, stable);
@@ -135,7 +134,7 @@ async function openOrRejoin(
 }
 
 function isDamage(error: unknown): error is OperationalError {
-  return error instanceof OperationalError && DAMAGED.has(error.code);
+  return error instanceof OperationalError && DAMAGE_ERROR_CODES.has(error.code);
 }
 
 /** True if no other member is known. The stored roster takes precedence over the configuration. */
@@ -322,9 +321,7 @@ export function newestMembership(
   return membership;
 }
 
-/**
- * Refuses -raft=false on a multi-node cluster's data, because the node would never get a quorum.
- */
+/** Refuses -raft=false on a multi-node cluster's data: the node would never get a quorum. */
 function requireSingleMember(membership: Membership | null, { dataDir, raftNodeId }: Config): void {
   const members = membership === null ? [] : allMembers(membership);
   if (members.every((id) => id === raftNodeId)) return;
@@ -367,7 +364,7 @@ function soleCopyLostError({ dataDir, raftDataDir }: Config): OperationalError {
   );
 }
 
-function openSpace({ config, platform, logger }: OpenOptions): DiskSpace {
+function createDiskSpace({ config, platform, logger }: OpenOptions): DiskSpace {
   const { disk, clock } = platform;
   const { dataDir, raftDataDir } = config;
   return new DiskSpace({

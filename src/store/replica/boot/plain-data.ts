@@ -20,7 +20,7 @@ export interface PlainReport extends ImportReport {
   readonly libraries: readonly string[];
 }
 
-const SEED = 1;
+const REPLAY_RANDOM_SEED = 1;
 
 /** `machine` must be empty. `now` is Unix time in ms. Rejects with an OperationalError. */
 export async function loadPlainData(
@@ -32,7 +32,7 @@ export async function loadPlainData(
   const { keyspace, scripting } = machine;
   machine.beginCluster();
   const libraries = new ImportedLibraries(scripting?.functions ?? null);
-  const run = commandsInto(machine);
+  const run = createCommandSink(machine);
   const sink: CommandSink = (args, db) => {
     if (args[0]!.toLowerCase() === 'function') libraries.run(args);
     else run(args, db);
@@ -47,7 +47,7 @@ export async function loadPlainData(
  * Executes the commands of an append-only file, all at time 0: keys that have expired by now
  * existed when the later commands were logged, and Redis logs each expiry as a DEL.
  */
-function commandsInto({ keyspace, level }: Machine): CommandSink {
+function createCommandSink({ keyspace, level }: Machine): CommandSink {
   const context = new ExecutionContext(keyspace);
   context.level = level;
   return (args, db) => {
@@ -55,7 +55,7 @@ function commandsInto({ keyspace, level }: Machine): CommandSink {
       throw replayError(args, `database ${db} does not exist here`);
     const command = dataCommands.find(args);
     if (command === null) throw replayError(args, 'the command is not known here');
-    context.begin(0, 0, SEED, db);
+    context.begin(0, 0, REPLAY_RANDOM_SEED, db);
     let bug: unknown = null;
     const trims = command.name === 'xadd' || command.name === 'xtrim';
     const replayed = trims ? withoutTrimLimit(args) : args;

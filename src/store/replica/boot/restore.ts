@@ -73,7 +73,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const { disk } = platform;
   await refuseUsedDirectory(disk, dataDir);
   const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
-  const { last, ...loaded } = await load(options, machine);
+  const { last, ...loaded } = await loadSource(options, machine);
   const { slots } = machine;
   // An older feature level would discard these keys, which may be the only copy.
   if (slots.arriving?.complete && machine.level < SHARD_RECOVERY_LEVEL) machine.beginCluster();
@@ -87,10 +87,10 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   return { ...loaded, time: last.time, index, keys: left, expired: keys - left, isGroup };
 }
 
-type Loaded = ReplayEnd &
+type LoadResult = ReplayEnd &
   Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
 
-async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> {
+async function loadSource(options: RestoreOptions, machine: Machine): Promise<LoadResult> {
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
   const own = { libraries: [], users: [], plain: null, from };

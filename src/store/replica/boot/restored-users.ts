@@ -16,7 +16,7 @@ import {
 } from '../../settings/redis-users.js';
 import { CONF_NAMES } from '../../storage/redis-conf.js';
 
-const NO_CONF =
+const MISSING_CONF_NOTICE =
   'Passwords and ACL users are not in the data files. Restore from the redis.conf to carry them over.';
 
 /** Returns lines that tell the operator what was carried over and what is missing. */
@@ -27,13 +27,13 @@ export async function restoreUsers(
   now: number,
 ): Promise<readonly string[]> {
   const conf = await findConf(disk, from);
-  if (conf === null) return [NO_CONF];
+  if (conf === null) return [MISSING_CONF_NOTICE];
   const lines: string[] = [];
   const restored: string[] = [];
   const { level } = users;
   // The new cluster consists of this version only.
   users.level = FEATURE_LEVEL;
-  for (const user of definitionsIn(conf, lines)) {
+  for (const user of readConfiguredUsers(conf, lines)) {
     const reply = users.set(user.name, user.rules, now);
     if (!(reply instanceof ErrorReply)) {
       restored.push(textOfBytes(user.name));
@@ -58,7 +58,7 @@ async function findConf(disk: Disk, from: string): Promise<string | null> {
   return name === undefined ? null : `${from}/${name}`;
 }
 
-function definitionsIn(conf: string, lines: string[]): readonly ConfiguredUser[] {
+function readConfiguredUsers(conf: string, lines: string[]): readonly ConfiguredUser[] {
   const report = (label: string, problem: string): void => {
     lines.push(`Passwords or users may be missing: ${label}: ${problem}`);
   };

@@ -14,22 +14,22 @@ import {
 import { readSmallFile } from '../../../platform/small-file.js';
 import type { Config } from '../../settings/load.js';
 
-/** The cluster answers once it has changed its membership. */
-const ANSWER_MS_MAX = 20_000;
+/** Long, because the cluster answers a join request only after the membership change. */
+const POST_TIMEOUT_MS = 20_000;
 /** A bootstrap node waits this long for each unreachable seed node. */
-const READ_MS_MAX = 5000;
+const GET_TIMEOUT_MS = 5000;
 const CA_BYTES_MAX = 1024 * 1024;
 
 type Request = readonly [method: 'GET' | 'POST', path: string, body: string];
 
 export class SeedNode {
-  readonly #place: HttpTarget;
+  readonly #target: HttpTarget;
   readonly #config: Config;
   readonly #entropy: Entropy;
   readonly #keys: PasswordKeys;
 
   constructor(place: HttpTarget, config: Config, entropy: Entropy, keys: PasswordKeys) {
-    this.#place = place;
+    this.#target = place;
     this.#config = config;
     this.#entropy = entropy;
     this.#keys = keys;
@@ -57,11 +57,11 @@ export class SeedNode {
     const file = tlsCaCertFile === '' ? null : readSmallFile(tlsCaCertFile, CA_BYTES_MAX);
     const protocol = tlsCertFile === '' ? 'http:' : 'https:';
     const reply = await httpRequest(
-      { ...this.#place, protocol, path },
+      { ...this.#target, protocol, path },
       {
         method,
         body,
-        timeoutMs: method === 'GET' ? READ_MS_MAX : ANSWER_MS_MAX,
+        timeoutMs: method === 'GET' ? GET_TIMEOUT_MS : POST_TIMEOUT_MS,
         headers: { 'content-type': 'application/json', ...(authorization && { authorization }) },
         ca: file === null ? undefined : asciiText(file),
       },

@@ -12,7 +12,7 @@ import type { MemberProfile } from '../../peer/handshake.js';
 import type { Config } from '../../settings/load.js';
 import { SeedNode } from './seed-node.js';
 
-const PAUSE_MS = 1000;
+const RETRY_DELAY_MS = 1000;
 
 export interface SeedNodesParts {
   readonly config: Config;
@@ -45,7 +45,7 @@ export function seeksCluster(config: Config): boolean {
 export class SeedNodes {
   readonly #parts: SeedNodesParts;
   readonly #keys = new PasswordKeys();
-  #timer: Timer | null = null;
+  #retryTimer: Timer | null = null;
   #stopped = false;
   #hasFoundCluster = false;
   readonly #firstRound: Promise<void>;
@@ -54,7 +54,7 @@ export class SeedNodes {
 
   constructor(parts: SeedNodesParts) {
     this.#parts = parts;
-    this.#firstRound = this.#ask();
+    this.#firstRound = this.#tryAllSeeds();
   }
 
   /** Waits until every seed node has been tried. True if one of them is in a cluster. */
@@ -65,10 +65,10 @@ export class SeedNodes {
 
   stop(): void {
     this.#stopped = true;
-    this.#timer?.cancel();
+    this.#retryTimer?.cancel();
   }
 
-  async #ask(): Promise<void> {
+  async #tryAllSeeds(): Promise<void> {
     if (this.#parts.isMember()) return;
     const problems: string[] = [];
     for (const seed of this.#parts.config.raftSeedNodes) {
@@ -76,7 +76,7 @@ export class SeedNodes {
       try {
         for (const place of await resolveTargets(seed.host, seed.port)) {
           if (this.#stopped) return;
-          const problem = await this.#askAt(place).then(() => '', String);
+          const problem = await this.#requestJoin(place).then(() => '', String);
           if (problem === '') return;
           problems.push(`${name}: ${problem}`);
         }
@@ -86,11 +86,11 @@ export class SeedNodes {
     }
     if (this.#stopped) return;
     this.#logProblem(problems.join('; '));
-    this.#timer = this.#parts.clock.after(PAUSE_MS, () => void this.#ask());
+    this.#retryTimer = this.#parts.clock.after(RETRY_DELAY_MS, () => void this.#tryAllSeeds());
   }
 
   /** Rejects if the cluster does not add this node. */
-  async #askAt(place: HttpTarget): Promise<void> {
+  async #requestJoin(place: HttpTarget): Promise<void> {
     const { config, profile, entropy, key, invited } = this.#parts;
     const seed = new SeedNode(place, config, entropy, this.#keys);
     const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];

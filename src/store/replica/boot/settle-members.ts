@@ -19,7 +19,7 @@ export interface SettledMembers {
   readonly newPeers: readonly MemberAddress[];
 }
 
-const NO_PEERS = { newPeers: [] };
+const NO_NEW_PEERS = { newPeers: [] };
 
 /** Resolves with null if this node stops while it waits for a member to contact it. */
 export async function settleMembers(
@@ -33,17 +33,16 @@ export async function settleMembers(
   const { host, port } = config.raftAdvertiseAddr;
   const joining = admission === 'joining';
   const configured = configuredMembers(config);
-  // A node that has left its cluster ignores a peer list of only itself, or it would bootstrap
-  // again.
+  // A node that left its cluster ignores a peer list of only itself, or it would bootstrap again.
   const isAlone = configured.every((peer) => peer.id === id);
   if (configured.length > 0 && !(isAlone && opened.hasLeft)) {
-    const newPeers = compareMembers(configured, opened, id, logger);
+    const newPeers = findNewPeers(configured, opened, id, logger);
     const members = newPeers.length > 0 ? [{ id, host, port }] : configured;
-    if (opened.members.length === 0) await stable.saveMembership(textOf(members));
+    if (opened.members.length === 0) await stable.saveMembership(formatInitialRoster(members));
     return { members, joining, newPeers };
   }
   if (opened.members.length > 0 || joining) {
-    return { members: opened.members, joining, ...NO_PEERS };
+    return { members: opened.members, joining, ...NO_NEW_PEERS };
   }
   const isNew = opened.entries.length === 0 && opened.snapshot === null;
   const found = config.raftEnabled && isNew ? await awaitContact() : 'none';
@@ -51,21 +50,21 @@ export async function settleMembers(
   const alone: Invitation = { members: [{ id, host, port }], clusterId: '' };
   const { members, clusterId } = found === 'none' ? alone : found;
   if (clusterId !== '') await stable.beginRejoin(id, uuid);
-  await stable.saveMembership(textOf(members));
-  return { members, joining: clusterId !== '', ...NO_PEERS };
+  await stable.saveMembership(formatInitialRoster(members));
+  return { members, joining: clusterId !== '', ...NO_NEW_PEERS };
 }
 
 export function configuredMembers({ raftMembers }: Config): readonly MemberAddress[] {
   return raftMembers.map(({ id, address }) => ({ id, ...address }));
 }
 
-function textOf(members: readonly MemberAddress[]): string {
+function formatInitialRoster(members: readonly MemberAddress[]): string {
   const rows = members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
   return formatRoster(initialRoster(rows));
 }
 
 /** The configured peers, if the log is that of a cluster that never had another member. */
-function compareMembers(
+function findNewPeers(
   configured: readonly MemberAddress[],
   opened: OpenedMember,
   self: string,

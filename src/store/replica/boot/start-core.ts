@@ -70,7 +70,7 @@ export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
       electionTicks: electionTicksOf(config),
       heartbeatTicks: TICKS_PER_HEARTBEAT,
       ...limits,
-      ...(config.raftLeaseReads ? { lease: leaseOf(config, platform) } : {}),
+      ...(config.raftLeaseReads ? { lease: leaseConfigOf(config, platform) } : {}),
     },
     { hardState, snapshot: opened.snapshot ?? initial, entries, admission, firstRoster },
     new Rng(platform.entropy.seed48()),
@@ -84,7 +84,10 @@ export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
   );
 }
 
-function leaseOf({ raftElectionTimeout: promiseMs }: Config, { clock }: Platform): LeaseConfig {
+function leaseConfigOf(
+  { raftElectionTimeout: promiseMs }: Config,
+  { clock }: Platform,
+): LeaseConfig {
   const durationMs = promiseMs / (1 + CLOCK_DRIFT_MAX);
   return { durationMs, promiseMs, startedAt: clock.monotonic() };
 }

@@ -56,12 +56,11 @@ export interface AdministrationParts
   readonly changes: LeaderChanges;
 }
 
-/** How long the leader waits for a change to be committed. */
-const COMMIT_MS = 15_000;
+const COMMIT_WAIT_MS = 15_000;
 /** How long a deposed leader waits to learn whether its change committed. */
-const DEPOSED_MS = 1000;
+const DEPOSED_WAIT_MS = 1000;
 /** How long a change waits to hear from all members, which a new leader has not done yet. */
-const ALIVE_MS = 1000;
+const ALL_ALIVE_WAIT_MS = 1000;
 
 interface Operation {
   /** Minimum and maximum number of arguments. */
@@ -105,7 +104,7 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
       args: [1, 2],
       run: (self, [id, option]) => self.demote(id!, option),
       isDone: ({ learners, roster }, [id, option = 'replica']) =>
-        learners.includes(id!) && wantedRole(rosterMember(roster, id!)!) === roleNamed(option),
+        learners.includes(id!) && wantedRole(rosterMember(roster, id!)!) === parseRole(option),
     },
   ],
   [
@@ -141,24 +140,24 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
 ]);
 
 /** The role that an option of ADDPEER or DEMOTE names. */
-function roleNamed(option = ''): WantedRole | undefined {
+function parseRole(option = ''): WantedRole | undefined {
   const role = option.toLowerCase();
   return role === 'replica' || role === 'spare' ? role : undefined;
 }
 
 function requestedRole([word, ...args]: readonly string[]): WantedRole | undefined {
-  if (word === 'addpeer') return roleNamed(args.slice(2).at(-1));
-  return word === 'demote' ? roleNamed(args[1]) : undefined;
+  if (word === 'addpeer') return parseRole(args.slice(2).at(-1));
+  return word === 'demote' ? parseRole(args[1]) : undefined;
 }
 
-const ADDED_AS: Readonly<Record<WantedRole, string>> = {
+const ADDED_ROLE_TEXTS: Readonly<Record<WantedRole, string>> = {
   voter: 'a learner now and becomes a voter by itself when it has caught up',
   spare: 'a spare replica now and becomes a voter when one is needed',
   replica: 'a read replica now',
 };
 
 /** Announces a graceful shutdown. It has no response. */
-const STOPPING = 'stopping';
+const STOPPING_REQUEST = 'stopping';
 
 const NOT_LEADER: AdminOutcome = {
   outcome: 'refused',
@@ -170,7 +169,6 @@ const DEPOSED: AdminOutcome = {
   moved: true,
 };
 
-/** What the core's refusals mean to the operator. */
 const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, string>> = {
   'leadership is being transferred': 'leadership is being transferred; retry shortly',
   'another change is in progress':
@@ -184,22 +182,22 @@ const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, s
 export class Administration {
   readonly #parts: AdministrationParts;
   readonly #requests: LeaderRequests;
-  readonly #own: OwnOperations;
+  readonly #ownOperations: OwnOperations;
   readonly #placement: OwnPlacement;
   readonly #recovery: Recovery;
   readonly #send: (to: string, request: AdminRequest) => void;
   readonly reports: MemberReports;
-  #lastId = 0;
+  #lastRequestId = 0;
 
   constructor(parts: AdministrationParts) {
     this.#parts = parts;
     const { nodeId, clock, core, links, schedule } = parts;
-    this.#own = new OwnOperations(parts);
+    this.#ownOperations = new OwnOperations(parts);
     this.#send = (to, request) => {
       links.sendFrame(to, encodeAdminRequest(request));
       schedule();
     };
-    const asking = { nodeId, clock, newId: () => ++this.#lastId, send: this.#send };
+    const asking = { nodeId, clock, newId: () => ++this.#lastRequestId, send: this.#send };
     this.#requests = new LeaderRequests({
       ...asking,
       leader: () => (core.role === 'leader' || links.isUp(core.leader) ? core.leader : ''),
@@ -208,7 +206,7 @@ export class Administration {
     this.#placement = new OwnPlacement({
       ...parts,
       askLeader: (words) => this.#requests.ask(words),
-      notify: (to, words) => this.#send(to, { id: ++this.#lastId, words }),
+      notify: (to, words) => this.#send(to, { id: ++this.#lastRequestId, words }),
     });
     this.reports = new MemberReports({
       ...asking,
@@ -229,12 +227,12 @@ export class Administration {
       return refused(needsUpgrade(`the role ${role}`));
     }
     if (word === 'recover') return this.#recovery.run(words.slice(1));
-    return this.#own.run(word, id) ?? this.#requests.ask(words);
+    return this.#ownOperations.run(word, id) ?? this.#requests.ask(words);
   }
 
   async onRequest(from: string, { id, words, again }: AdminRequest): Promise<void> {
     const { links, schedule, members } = this.#parts;
-    if (words[0] === STOPPING) {
+    if (words[0] === STOPPING_REQUEST) {
       members.stopping.add(from);
       return;
     }
@@ -258,7 +256,7 @@ export class Administration {
   announceShutdown(): void {
     for (const { id, connected } of this.#parts.members.list()) {
       if (connected && id !== this.#parts.nodeId) {
-        this.#send(id, { id: ++this.#lastId, words: [STOPPING] });
+        this.#send(id, { id: ++this.#lastRequestId, words: [STOPPING_REQUEST] });
       }
     }
     // Flush now, because shutdown may not run another turn.
@@ -302,7 +300,7 @@ export class Administration {
     if (isDone === undefined) return null;
     const { core, clock } = this.#parts;
     // A change of the earlier leader may still be committed, or be lost.
-    await waitUntil(clock, COMMIT_MS, () => core.role !== 'leader' || core.membershipSettled);
+    await waitUntil(clock, COMMIT_WAIT_MS, () => core.role !== 'leader' || core.membershipSettled);
     if (!core.membershipSettled) return DEPOSED;
     return isDone(core.membership, args) ? done('OK') : null;
   }
@@ -313,20 +311,20 @@ export class Administration {
 
   /** `options`: the fingerprint of the node's key, then its role. Both are optional. */
   async add(id: string, address: string, options: readonly string[]): Promise<AdminOutcome> {
-    const role = roleNamed(options.at(-1));
+    const role = parseRole(options.at(-1));
     const [expected, extra] = role === undefined ? options : options.slice(0, -1);
     if (extra !== undefined) return refused(`expected REPLICA or SPARE, not ${extra}`);
-    const newcomer = await this.#ask(id, address);
+    const newcomer = await this.#inviteNewcomer(id, address);
     if (typeof newcomer === 'string') return refused(newcomer);
     const { key } = newcomer;
     if (key !== (expected ?? key)) return refused(`the node at ${address} has another key, ${key}`);
     const outcome = await this.change((membership) => planAdd(membership, newcomer, role));
     if (outcome.outcome !== 'done') return outcome;
-    return done(`${id} is ${ADDED_AS[joiningRole(newcomer, role)]}; its key is ${key}`);
+    return done(`${id} is ${ADDED_ROLE_TEXTS[joiningRole(newcomer, role)]}; its key is ${key}`);
   }
 
   async demote(id: string, option = 'replica'): Promise<AdminOutcome> {
-    const role = roleNamed(option);
+    const role = parseRole(option);
     if (role === undefined) return refused(`expected REPLICA or SPARE, not ${option}`);
     return this.change((membership, facts) => planDemote(membership, facts, id, role));
   }
@@ -334,7 +332,7 @@ export class Administration {
   /** Adds all of these nodes or none. Each must first confirm that it is empty. */
   async addAll(nodes: readonly MemberAddress[]): Promise<AdminOutcome> {
     const answers = await Promise.all(
-      nodes.map(({ id, host, port }) => this.#ask(id, formatAddress(host, port))),
+      nodes.map(({ id, host, port }) => this.#inviteNewcomer(id, formatAddress(host, port))),
     );
     const faults = answers.filter((answer) => typeof answer === 'string');
     if (faults.length > 0) return refused(faults.join('; '));
@@ -362,13 +360,13 @@ export class Administration {
   }
 
   async replace(old: string, id: string, address: string): Promise<AdminOutcome> {
-    const newcomer = await this.#ask(id, address);
+    const newcomer = await this.#inviteNewcomer(id, address);
     if (typeof newcomer === 'string') return refused(newcomer);
     return this.change((membership, facts) => planReplace(membership, facts, old, newcomer));
   }
 
   /** Validates the ID and address, then fetches the node's identity. A string is a refusal. */
-  async #ask(id: string, address: string): Promise<Newcomer | string> {
+  async #inviteNewcomer(id: string, address: string): Promise<Newcomer | string> {
     const { core } = this.#parts;
     const to = parseAddress(id, address);
     if (to === null) return `${id} ${address}: expected an id and host:port`;
@@ -392,7 +390,7 @@ export class Administration {
 
   async change(plan: (membership: Membership, facts: MemberLookup) => Plan): Promise<AdminOutcome> {
     const { core, changes, schedule, clock } = this.#parts;
-    await waitUntil(clock, ALIVE_MS, () => changes.allAlive());
+    await waitUntil(clock, ALL_ALIVE_WAIT_MS, () => changes.allAlive());
     if (core.role !== 'leader') return NOT_LEADER;
     if (isJoint(core.membership)) return refused(CORE_REFUSALS['another change is in progress']);
     const planned = plan(core.membership, changes.facts);
@@ -403,16 +401,16 @@ export class Administration {
     if (typeof entry === 'string') return refused(CORE_REFUSALS[entry]);
     this.#parts.logger.info(what, { member, index: entry.index });
     schedule();
-    return this.#committed(entry.index, entry.term);
+    return this.#awaitCommit(entry.index, entry.term);
   }
 
   /** Waits for the end of the change that begins at this entry, with its joint steps. */
-  async #committed(index: number, term: number): Promise<AdminOutcome> {
+  async #awaitCommit(index: number, term: number): Promise<AdminOutcome> {
     const { core, clock } = this.#parts;
     const isOver = (): boolean => core.commitIndex >= index && !isJoint(core.committedMembership);
     const leads = (): boolean => core.role === 'leader' && core.term === term;
-    await waitUntil(clock, COMMIT_MS, () => isOver() || !leads());
-    if (!leads()) await waitUntil(clock, DEPOSED_MS, isOver);
+    await waitUntil(clock, COMMIT_WAIT_MS, () => isOver() || !leads());
+    if (!leads()) await waitUntil(clock, DEPOSED_WAIT_MS, isOver);
     if (isOver()) {
       return core.isCommitted(index, term)
         ? done('OK')
@@ -429,7 +427,7 @@ export class Administration {
     if (!core.transferLeadership(to)) return refused('no other voter can be reached');
     const target = core.status().transferee;
     schedule();
-    await waitUntil(clock, COMMIT_MS, () => {
+    await waitUntil(clock, COMMIT_WAIT_MS, () => {
       return core.role !== 'leader' || core.status().transferee === '';
     });
     if (core.role === 'leader' && core.term === term) {

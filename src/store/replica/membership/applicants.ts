@@ -22,22 +22,21 @@ export interface ApplicantsParts extends GroupContext {
 }
 
 /** Refused nodes redial twice per second, so an applicant that is silent this long has stopped. */
-const FRESH_MS = 5000;
-/** Interval between attempts to add applicants. */
-const PAUSE_MS = 1000;
+const APPLICANT_TTL_MS = 5000;
+const ADD_INTERVAL_MS = 1000;
 const APPLICANTS_MAX = 16;
 
 interface Applicant extends MemberAddress {
-  /** Monotonic ms. */
+  /** When the applicant last connected, in monotonic ms. */
   readonly at: number;
 }
 
 export class Applicants {
   readonly #parts: ApplicantsParts;
   /** Applicants that the operator has to add, by id. */
-  readonly #waiting = new Map<string, Applicant>();
-  #adding = false;
-  #addAt = 0;
+  readonly #awaitingOperator = new Map<string, Applicant>();
+  #isAdding = false;
+  #nextAddAt = 0;
 
   constructor(parts: ApplicantsParts) {
     this.#parts = parts;
@@ -46,9 +45,9 @@ export class Applicants {
   /** The nodes that wait for the operator. */
   get waiting(): GroupStatus['applicants'] {
     const { clock, core } = this.#parts;
-    const since = clock.monotonic() - FRESH_MS;
+    const since = clock.monotonic() - APPLICANT_TTL_MS;
     const members = allMembers(core.membership);
-    return [...this.#waiting.values()]
+    return [...this.#awaitingOperator.values()]
       .filter(({ id, at }) => at > since && !members.includes(id))
       .map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
   }
@@ -65,9 +64,9 @@ export class Applicants {
     const peers = (parseMembers(hello.members) ?? []).map(({ id }) => id);
     const isOurs = peers.every((id) => id === applicant.id || members.includes(id));
     if (!isOurs || members.length === 1 || !this.#mayJoin(hello, applicant)) {
-      this.#waiting.delete(applicant.id);
-      if (this.#waiting.size < APPLICANTS_MAX) {
-        this.#waiting.set(applicant.id, { ...applicant, at: clock.monotonic() });
+      this.#awaitingOperator.delete(applicant.id);
+      if (this.#awaitingOperator.size < APPLICANTS_MAX) {
+        this.#awaitingOperator.set(applicant.id, { ...applicant, at: clock.monotonic() });
       }
       return null;
     }
@@ -86,13 +85,13 @@ export class Applicants {
 
   async #add({ id, host, port }: MemberAddress): Promise<void> {
     const { core, clock, administration, logger } = this.#parts;
-    if (this.#adding || core.leader === '' || clock.monotonic() < this.#addAt) return;
-    this.#adding = true;
+    if (this.#isAdding || core.leader === '' || clock.monotonic() < this.#nextAddAt) return;
+    this.#isAdding = true;
     const address = formatAddress(host, port);
     const role = core.membership.roster.replication === undefined ? [] : ['spare'];
     const { outcome, text } = await administration.run(['addpeer', id, address, ...role]);
-    this.#adding = false;
-    this.#addAt = clock.monotonic() + PAUSE_MS;
+    this.#isAdding = false;
+    this.#nextAddAt = clock.monotonic() + ADD_INTERVAL_MS;
     if (outcome === 'done') {
       logger.info('Adding a node that is missing from the peer list', { node: id, address });
     } else

@@ -28,14 +28,14 @@ export function placementProfile(values: Values<typeof placementSettings>): Plac
 export function declaredPlacement(profile: PlacementProfile): DeclaredPlacement {
   const { availabilityZone, raftPriority, raftReplication } = placementSettings;
   return {
-    zone: parsed(availabilityZone, profile.zone) ?? '',
-    priority: parsed(raftPriority, profile.priority) ?? DEFAULT_PRIORITY,
+    zone: parseOrNull(availabilityZone, profile.zone) ?? '',
+    priority: parseOrNull(raftPriority, profile.priority) ?? DEFAULT_PRIORITY,
     isReplica: profile.role === 'replica',
-    replication: parsed(raftReplication, profile.replication) ?? 0,
+    replication: parseOrNull(raftReplication, profile.replication) ?? 0,
   };
 }
 
-function parsed<T>({ kind }: Setting<T>, text: string | undefined): T | null {
+function parseOrNull<T>({ kind }: Setting<T>, text: string | undefined): T | null {
   const value = text === undefined ? null : kind.parse(text);
   return value instanceof InvalidValue ? null : value;
 }

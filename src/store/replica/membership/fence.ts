@@ -15,8 +15,8 @@ export interface FenceParts {
   readonly fatal: (error: unknown) => void;
 }
 
-/** Refused peers redial twice per second, so a claim that is not repeated in this time is over. */
-const CLAIM_MS = 5000;
+/** How long `claimedBy` stays set after a handshake. Refused peers redial twice per second. */
+const CLAIM_TTL_MS = 5000;
 
 export class Fence {
   /** Undefined unless the node is fenced. */
@@ -37,7 +37,7 @@ export class Fence {
 
   /** A member of another cluster that currently lists this node as a member; empty for none. */
   get claimedBy(): string {
-    return this.#parts.now() - this.#claimedAt < CLAIM_MS ? this.#claimant : '';
+    return this.#parts.now() - this.#claimedAt < CLAIM_TTL_MS ? this.#claimant : '';
   }
 
   /** Takes over the stored state. Call this before the node contacts peers or serves clients. */

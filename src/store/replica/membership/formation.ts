@@ -27,25 +27,23 @@ export interface FormationParts {
 const LOG_INTERVAL_MS = 10_000;
 const LOG_INTERVAL_MS_MAX = 300_000;
 /** Members that start together find each other within this time. */
-const QUIET_MS = 2000;
+const FIRST_LOG_DELAY_MS = 2000;
 /** How long an invitation reserves this node for the inviting cluster. */
-const INVITED_MS = 15_000;
+const INVITATION_TTL_MS = 15_000;
 
 export class Formation {
   readonly #parts: FormationParts;
-  #logAt: number;
-  /** The reason that was logged last. */
-  #lastLogged = '';
-  #allowed = true;
+  #nextLogAt: number;
+  #lastLoggedReason = '';
+  #mayBootstrap = true;
   /** The inviting cluster, and when its reservation expires, in monotonic ms. */
   #invitedBy = '';
   #invitedUntil = 0;
-  /** Current delay before the same reason is logged again. */
-  #pauseMs = LOG_INTERVAL_MS;
+  #logBackoffMs = LOG_INTERVAL_MS;
 
   constructor(parts: FormationParts) {
     this.#parts = parts;
-    this.#logAt = parts.clock.monotonic() + QUIET_MS;
+    this.#nextLogAt = parts.clock.monotonic() + FIRST_LOG_DELAY_MS;
     this.poll();
   }
 
@@ -57,7 +55,7 @@ export class Formation {
     const now = this.#parts.clock.monotonic();
     if (now < this.#invitedUntil && clusterId !== this.#invitedBy) return this.#invitedBy;
     this.#invitedBy = clusterId;
-    this.#invitedUntil = now + INVITED_MS;
+    this.#invitedUntil = now + INVITATION_TTL_MS;
     this.poll();
     return '';
   }
@@ -65,11 +63,11 @@ export class Formation {
   /** Called at each tick. */
   poll(): void {
     const { core, clock } = this.#parts;
-    const missing = this.#clusterExists() ? [] : this.#missing();
+    const missing = this.#clusterExists() ? [] : this.#unconfirmedMembers();
     const isInvited = clock.monotonic() < this.#invitedUntil;
     const allowed = missing.length === 0 && !isInvited;
-    if (allowed !== this.#allowed) core.mayBootstrap = allowed;
-    this.#allowed = allowed;
+    if (allowed !== this.#mayBootstrap) core.mayBootstrap = allowed;
+    this.#mayBootstrap = allowed;
     if (missing.length > 0) this.#logWaiting(missing);
   }
 
@@ -77,39 +75,38 @@ export class Formation {
   #logWaiting(missing: readonly MemberAddress[]): void {
     const { clock, logger } = this.#parts;
     const now = clock.monotonic();
-    if (now < this.#logAt && this.#lastLogged === '') return;
+    if (now < this.#nextLogAt && this.#lastLoggedReason === '') return;
     const [why, fields] = this.#waitReason(missing);
     const said = JSON.stringify([why, fields]);
-    if (now < this.#logAt && this.#lastLogged === said) return;
-    this.#pauseMs =
-      this.#lastLogged === said
-        ? nextBackoffMs(this.#pauseMs, LOG_INTERVAL_MS, LOG_INTERVAL_MS_MAX)
+    if (now < this.#nextLogAt && this.#lastLoggedReason === said) return;
+    this.#logBackoffMs =
+      this.#lastLoggedReason === said
+        ? nextBackoffMs(this.#logBackoffMs, LOG_INTERVAL_MS, LOG_INTERVAL_MS_MAX)
         : LOG_INTERVAL_MS;
-    this.#logAt = now + this.#pauseMs;
-    this.#lastLogged = said;
+    this.#nextLogAt = now + this.#logBackoffMs;
+    this.#lastLoggedReason = said;
     logger.warn(why, fields);
   }
 
-  /** True once a cluster is known to exist. */
   #clusterExists(): boolean {
     const { core } = this.#parts;
     return core.admission !== 'new' || core.lastIndex > 0;
   }
 
   /** Members that have not yet reported an empty log and the same peer list. */
-  #missing(): MemberAddress[] {
+  #unconfirmedMembers(): MemberAddress[] {
     const { known, without, nodeId, peerCheck } = this.#parts;
     return known.filter(({ id }) => {
       if (id === nodeId) return false;
       const greeting = peerCheck.lastGreeting(id);
       // An excluded peer still counts if it responds.
       if (greeting === null) return !without.includes(id);
-      return hasData(greeting) || !this.#hasSameList(greeting);
+      return hasData(greeting) || !this.#hasSamePeerList(greeting);
     });
   }
 
   /** Peer lists that merely overlap could each form a quorum, causing split brain. */
-  #hasSameList({ members }: LastGreeting): boolean {
+  #hasSamePeerList({ members }: LastGreeting): boolean {
     const theirs = idsOf(parseMembers(members) ?? []);
     return theirs === idsOf(this.#parts.known);
   }

@@ -33,7 +33,7 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
   if (hello.to !== nodeId) return refuse(`this node is ${nodeId}, not ${hello.to}`);
   if (clusterId !== '' && clusterId === hello.clusterId) return ACCEPTED;
   if (admission !== 'admitted' && !self.hasData) return ACCEPTED;
-  if (self.alone && !self.hasData) return leave(nodeId);
+  if (self.alone && !self.hasData) return leaveAndRetry(nodeId);
   const what = self.alone ? 'has data of its own' : 'is a member of another cluster';
   return refuse(
     `${nodeId} ${what} (cluster ${clusterId}). To delete that data: ` +
@@ -49,8 +49,8 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
 export function answerLatePeer(hello: Hello, self: OwnStanding): JoinAnswer | null {
   const { nodeId, clusterId } = self;
   if (hello.to !== nodeId || hello.clusterId === clusterId) return null;
-  if (!lists(hello, nodeId) || !self.alone) return null;
-  if (!self.hasData) return leave(nodeId);
+  if (!listsMember(hello, nodeId) || !self.alone) return null;
+  if (!self.hasData) return leaveAndRetry(nodeId);
   if (isClaim(hello, self)) {
     return refuse(
       `${nodeId} has started a second cluster, which has data. To delete that data and rejoin: ` +
@@ -73,14 +73,16 @@ export function answerLatePeer(hello: Hello, self: OwnStanding): JoinAnswer | nu
 /** True if the greeting comes from a member of another cluster whose roster has this node's ID. */
 export function isClaim(hello: Hello, { nodeId, clusterId }: OwnStanding): boolean {
   const isForeign = clusterId !== '' && hello.clusterId !== '' && hello.clusterId !== clusterId;
-  return isForeign && hello.standing === 'admitted' && hello.to === nodeId && lists(hello, nodeId);
+  return (
+    isForeign && hello.standing === 'admitted' && hello.to === nodeId && listsMember(hello, nodeId)
+  );
 }
 
-function lists({ members }: Hello, nodeId: string): boolean {
+function listsMember({ members }: Hello, nodeId: string): boolean {
   return parseMembers(members)?.some(({ id }) => id === nodeId) ?? false;
 }
 
-function leave(nodeId: string): JoinAnswer {
+function leaveAndRetry(nodeId: string): JoinAnswer {
   return {
     refusal: refusalOf(`${nodeId} is leaving its empty single-node cluster; retry`, 'again'),
     leave: true,

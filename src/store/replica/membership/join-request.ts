@@ -13,9 +13,9 @@ import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
 
 /** Overall timeout, including the time that the node needs to leave its own cluster. */
-const ANSWER_MS = 10_000;
+const JOIN_TIMEOUT_MS = 10_000;
 /** How long to wait if nothing at all answers at the address. */
-const SILENCE_MS = 4000;
+const NO_RESPONSE_TIMEOUT_MS = 4000;
 
 export interface JoinRequest {
   readonly to: MemberAddress;
@@ -39,14 +39,14 @@ export function askToJoin(request: JoinRequest): Promise<AuthenticatedPeer | str
       dialer.close();
       resolve(answer);
     };
-    const silence = clock.after(SILENCE_MS, () => {
+    const silence = clock.after(NO_RESPONSE_TIMEOUT_MS, () => {
       if (refused !== '') return;
       end(
         `nothing answers at ${where}. Start ${to.id} there with -raft=true and that ` +
           '-raft-addr, and without peers',
       );
     });
-    const limit = clock.after(ANSWER_MS, () => end(refused));
+    const limit = clock.after(JOIN_TIMEOUT_MS, () => end(refused));
     const dialer = new Dialer({
       target: { nodeId: to.id, host: to.host, port: to.port },
       kind: 'join',

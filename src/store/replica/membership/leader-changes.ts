@@ -26,23 +26,21 @@ export interface LeaderChangesParts extends MembersParts {
 type GroupCore = LeaderChangesParts['core'];
 
 /** Refused members retry the handshake twice per second, so an older greeting is stale. */
-const FRESH_MS = 2000;
-/** Interval for checking the learners' progress. */
-const CAUGHT_UP_MS = 100;
+const GREETING_TTL_MS = 2000;
+const LEARNER_CHECK_INTERVAL_MS = 100;
 
 export class LeaderChanges {
   readonly #parts: LeaderChangesParts;
   /** Learners that have replicated the log as of the previous check. */
-  #caughtUp: ReadonlySet<string> = new Set();
+  #caughtUpLearners: ReadonlySet<string> = new Set();
   #lastIndexAtCheck = 0;
-  #checkedAt: number;
-  #leads = false;
+  #learnersCheckedAt: number;
+  #isLeader = false;
   /** Members that have accepted entries from this leader. */
-  readonly #replicating = new Set<string>();
-  /** Members that were reported as too small for the data. */
-  readonly #tooSmall = new Set<string>();
+  readonly #replicatingPeers = new Set<string>();
+  readonly #loggedTooSmall = new Set<string>();
   /** The last logged reason for not replacing each unreachable voter. */
-  readonly #notReplaced = new Map<string, string>();
+  readonly #replacementBlockers = new Map<string, string>();
   /** End of the cooldown after a replacement, monotonic ms. */
   #replaceAt = 0;
   readonly #preferred: PreferredLeader;
@@ -52,16 +50,16 @@ export class LeaderChanges {
     this.#preferred = new PreferredLeader(parts);
     this.health = parts.health;
     this.#parts = parts;
-    this.#checkedAt = parts.clock.monotonic();
+    this.#learnersCheckedAt = parts.clock.monotonic();
   }
 
   /** Looks up a member's current state. */
-  readonly facts: MemberLookup = (id) => this.#allFacts(this.#parts.core.status().peers)(id);
+  readonly facts: MemberLookup = (id) => this.#memberLookup(this.#parts.core.status().peers)(id);
 
   /** Leader: every member was heard within an election timeout. */
   allAlive(): boolean {
     const { core } = this.#parts;
-    const facts = this.#allFacts(core.status().peers);
+    const facts = this.#memberLookup(core.status().peers);
     return allMembers(core.membership).every((id) => facts(id).alive);
   }
 
@@ -97,29 +95,29 @@ export class LeaderChanges {
   /** Makes the next automatic change, if this node is the leader. */
   poll(): void {
     const { core } = this.#parts;
-    const led = this.#leads;
-    this.#leads = core.role === 'leader';
-    const peers = this.#leads ? core.status().peers : [];
+    const led = this.#isLeader;
+    this.#isLeader = core.role === 'leader';
+    const peers = this.#isLeader ? core.status().peers : [];
     this.health.observe(peers);
     this.#preferred.observe();
-    if (!this.#leads) return;
+    if (!this.#isLeader) return;
     if (!led) {
-      this.#caughtUp = new Set();
-      this.#replicating.clear();
+      this.#caughtUpLearners = new Set();
+      this.#replicatingPeers.clear();
       this.#lastIndexAtCheck = core.lastIndex;
     }
     this.#logReplication(peers);
     this.#checkLearners(peers);
     this.#logTooSmall(peers);
-    const facts = this.#allFacts(peers);
+    const facts = this.#memberLookup(peers);
     const change = planChange(core.membership, facts);
-    if (change !== null) this.#make(change);
+    if (change !== null) this.#tryPropose(change);
     this.#replaceLostVoter(facts);
     this.#preferred.handOver(facts);
   }
 
   /** False if the core refuses the change for now. */
-  #make(change: PlannedChange): boolean {
+  #tryPropose(change: PlannedChange): boolean {
     const { core, logger } = this.#parts;
     assertAutomaticChange(core.membership, change);
     const { what, member } = change;
@@ -137,15 +135,15 @@ export class LeaderChanges {
     if (roster.replication === undefined || afterMs === 0 || !core.membershipSettled) return;
     if (clock.monotonic() < this.#replaceAt) return;
     const lost = wantedVoters(roster).filter((id) => (facts(id).unreachableMs ?? 0) >= afterMs);
-    if (lost.length === 0) this.#notReplaced.clear();
+    if (lost.length === 0) this.#replacementBlockers.clear();
     for (const member of lost) {
       const plan = planReplacement(core.membership, facts, member);
       if (typeof plan !== 'string') {
-        if (this.#make(plan)) this.#replaceAt = clock.monotonic() + afterMs;
+        if (this.#tryPropose(plan)) this.#replaceAt = clock.monotonic() + afterMs;
         return;
       }
-      if (this.#notReplaced.get(member) === plan) continue;
-      this.#notReplaced.set(member, plan);
+      if (this.#replacementBlockers.get(member) === plan) continue;
+      this.#replacementBlockers.set(member, plan);
       logger.warn('Cannot replace an unreachable voter', { member, reason: plan });
     }
   }
@@ -153,8 +151,8 @@ export class LeaderChanges {
   /** The documentation quotes this log message, so its wording must not change. */
   #logReplication(peers: readonly PeerStatus[]): void {
     for (const { id, state, match } of peers) {
-      if (state !== 'replicate' || this.#replicating.has(id)) continue;
-      this.#replicating.add(id);
+      if (state !== 'replicate' || this.#replicatingPeers.has(id)) continue;
+      this.#replicatingPeers.add(id);
       this.#parts.logger.info('Log replication successful', { peer: id, matchIndex: match });
     }
   }
@@ -164,9 +162,9 @@ export class LeaderChanges {
     for (const { id } of peers) {
       const reason = capacities.refusal(id);
       if (reason === null) {
-        this.#tooSmall.delete(id);
-      } else if (!this.#tooSmall.has(id)) {
-        this.#tooSmall.add(id);
+        this.#loggedTooSmall.delete(id);
+      } else if (!this.#loggedTooSmall.has(id)) {
+        this.#loggedTooSmall.add(id);
         logger.warn('Member has too little memory for the data', { member: id, reason });
       }
     }
@@ -174,18 +172,18 @@ export class LeaderChanges {
 
   #checkLearners(peers: readonly PeerStatus[]): void {
     const { core, clock } = this.#parts;
-    if (clock.monotonic() - this.#checkedAt < CAUGHT_UP_MS) return;
+    if (clock.monotonic() - this.#learnersCheckedAt < LEARNER_CHECK_INTERVAL_MS) return;
     // A learner that may not vote yet would be a useless voter: a quorum might depend on it.
     const level = peers.filter(
       ({ state, match, admitted }) =>
         state === 'replicate' && match >= this.#lastIndexAtCheck && admitted,
     );
-    this.#caughtUp = new Set(level.map(({ id }) => id));
+    this.#caughtUpLearners = new Set(level.map(({ id }) => id));
     this.#lastIndexAtCheck = core.lastIndex;
-    this.#checkedAt = clock.monotonic();
+    this.#learnersCheckedAt = clock.monotonic();
   }
 
-  #allFacts(peers: readonly PeerStatus[]): MemberLookup {
+  #memberLookup(peers: readonly PeerStatus[]): MemberLookup {
     const byId = new Map(peers.map((peer) => [peer.id, peer]));
     return (id) => this.#factsOf(id, byId.get(id));
   }
@@ -207,7 +205,7 @@ export class LeaderChanges {
       admitted: greeting.standing === 'admitted',
       level: greeting.level,
       declared: greeting.declared,
-      fresh: clock.monotonic() - greeting.at < FRESH_MS,
+      fresh: clock.monotonic() - greeting.at < GREETING_TTL_MS,
     };
     const alive = links.isUp(id) && (peer?.alive ?? false);
     const endpoint = links.endpointOf(id);
@@ -215,7 +213,7 @@ export class LeaderChanges {
     const tooSmall = this.#parts.capacities.refusal(id);
     const times = this.health.timesOf(id);
     // Under load, a member behind a long link is always a round trip behind.
-    const caughtUp = this.#caughtUp.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
+    const caughtUp = this.#caughtUpLearners.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
     const healthyMs = tooSmall || members.stopping.has(id) ? null : times.healthyMs;
     return { ...times, healthyMs, seen, alive, caughtUp, tooSmall, reachedAt, knownAddress };
   }

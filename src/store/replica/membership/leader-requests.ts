@@ -33,16 +33,16 @@ interface Request {
 }
 
 /** Request timeout. It exceeds the leader's own time limits. */
-const LIMIT_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** Without a leader for this long there is probably no majority. */
-const LEADERLESS_MS = 2000;
+const LEADER_WAIT_MS = 2000;
 const REQUESTS_MAX = 64;
 
 const NO_LEADER = refused('no leader is known here; retry later or on another node');
 
 export class LeaderRequests {
   readonly #parts: LeaderRequestsParts;
-  readonly #waiting = new Set<Request>();
+  readonly #pending = new Set<Request>();
 
   constructor(parts: LeaderRequestsParts) {
     this.#parts = parts;
@@ -53,12 +53,12 @@ export class LeaderRequests {
     const { clock, leader } = this.#parts;
     const to = leader();
     if (to === '') return Promise.resolve(NO_LEADER);
-    if (this.#waiting.size >= REQUESTS_MAX) {
+    if (this.#pending.size >= REQUESTS_MAX) {
       return Promise.resolve(refused('too many requests are waiting'));
     }
     return new Promise((resolve) => {
-      const limit = clock.after(LIMIT_MS, () => {
-        this.#end(request, unknown(`${request.to || request.first} did not answer in time`));
+      const limit = clock.after(REQUEST_TIMEOUT_MS, () => {
+        this.#complete(request, unknown(`${request.to || request.first} did not answer in time`));
       });
       const request: Request = {
         words,
@@ -70,38 +70,39 @@ export class LeaderRequests {
         mayHaveRun: false,
         since: 0,
       };
-      this.#waiting.add(request);
+      this.#pending.add(request);
       this.#send(request);
     });
   }
 
   onResponse({ id, ...outcome }: AdminResponse): void {
-    for (const request of this.#waiting) {
+    for (const request of this.#pending) {
       if (request.id !== id) continue;
       // This node may not know the new leader yet: follow() asks it.
-      if (outcome.moved === true) this.#lost(request, outcome.outcome === 'unknown');
-      else this.#end(request, outcome);
+      if (outcome.moved === true) this.#markLeaderLost(request, outcome.outcome === 'unknown');
+      else this.#complete(request, outcome);
     }
   }
 
   /** Retries the requests sent to `nodeId`, since they or their responses may have been lost. */
   linkDown(nodeId: string): void {
-    for (const request of this.#waiting) if (request.to === nodeId) this.#lost(request, true);
+    for (const request of this.#pending)
+      if (request.to === nodeId) this.#markLeaderLost(request, true);
     this.follow();
   }
 
   /** Resends pending requests after a leader change. Call periodically. */
   follow(): void {
-    if (this.#waiting.size === 0) return;
+    if (this.#pending.size === 0) return;
     const { leader, nodeId, clock } = this.#parts;
     const to = leader();
-    for (const request of this.#waiting) {
+    for (const request of this.#pending) {
       // A locally executed request completes by itself, even if this node is deposed.
       if (request.to === nodeId) continue;
-      if (request.to !== '' && request.to !== to) this.#lost(request, true);
+      if (request.to !== '' && request.to !== to) this.#markLeaderLost(request, true);
       if (request.to !== '') continue;
       if (to !== '') this.#retry(request, to);
-      else if (clock.monotonic() - request.since > LEADERLESS_MS) this.#giveUp(request);
+      else if (clock.monotonic() - request.since > LEADER_WAIT_MS) this.#giveUp(request);
     }
   }
 
@@ -117,7 +118,7 @@ export class LeaderRequests {
     }
   }
 
-  #lost(request: Request, mayHaveRun: boolean): void {
+  #markLeaderLost(request: Request, mayHaveRun: boolean): void {
     request.to = '';
     request.id = 0;
     request.mayHaveRun ||= mayHaveRun;
@@ -128,7 +129,7 @@ export class LeaderRequests {
     const [word, target = to] = request.words;
     // The requested transfer of leadership has happened.
     if (word === 'transfer' && request.mayHaveRun && target === to && to !== request.first) {
-      this.#end(request, { outcome: 'done', text: 'OK' });
+      this.#complete(request, { outcome: 'done', text: 'OK' });
       return;
     }
     request.to = to;
@@ -137,11 +138,11 @@ export class LeaderRequests {
 
   #giveUp(request: Request): void {
     const lost = `${request.first} was lost before it answered, and there is no new leader`;
-    this.#end(request, request.mayHaveRun ? unknown(lost) : NO_LEADER);
+    this.#complete(request, request.mayHaveRun ? unknown(lost) : NO_LEADER);
   }
 
-  #end(request: Request, outcome: AdminOutcome): void {
-    if (!this.#waiting.delete(request)) return;
+  #complete(request: Request, outcome: AdminOutcome): void {
+    if (!this.#pending.delete(request)) return;
     request.limit.cancel();
     request.resolve(outcome);
   }

@@ -1,15 +1,15 @@
 // Remembers when entries reached this node's log, so that lag can be expressed as a time.
 
 interface Sample {
-  /** The last entry that arrived at about this time. */
+  /** The last log index when the sample was taken. */
   index: number;
-  /** Monotonic ms. */
+  /** When the sample was taken, in monotonic ms. */
   readonly at: number;
 }
 
 const SAMPLES_MAX = 2048;
-/** Samples are merged if their ages differ by less than this fraction. A year then needs 900. */
-const PRECISION = 0.02;
+/** Merge samples whose ages differ by less than this fraction. A year then needs 900 samples. */
+const MERGE_AGE_RATIO = 0.02;
 
 export class LogAges {
   #samples: Sample[] = [];
@@ -21,7 +21,7 @@ export class LogAges {
     while ((samples.at(-1)?.index ?? 0) > lastIndex) samples.pop();
     if (samples.at(-1)?.index === lastIndex) return;
     samples.push({ index: lastIndex, at: now });
-    if (samples.length > SAMPLES_MAX) this.#merge(now);
+    if (samples.length > SAMPLES_MAX) this.#mergeSamples(now);
   }
 
   /** Age in ms of the entry after `index`, at most this node's uptime; 0 if there is none. */
@@ -30,11 +30,14 @@ export class LogAges {
     return now - (this.#samples[last + 1]?.at ?? now);
   }
 
-  #merge(now: number): void {
+  #mergeSamples(now: number): void {
     const kept: Sample[] = [];
     for (const sample of this.#samples) {
       const previous = kept.at(-1);
-      if (previous !== undefined && sample.at - previous.at <= PRECISION * (now - sample.at)) {
+      if (
+        previous !== undefined &&
+        sample.at - previous.at <= MERGE_AGE_RATIO * (now - sample.at)
+      ) {
         previous.index = sample.index;
       } else {
         kept.push(sample);

@@ -6,7 +6,8 @@ import { rosterFrom } from '../../raft/membership-json.js';
 import { initialRoster, NO_ROSTER } from '../../raft/roster.js';
 import type { Roster } from '../../raft/types.js';
 
-const MEMBER = /^([^=,\s]{1,200})=(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:,\s]+)):([1-9][0-9]{0,4})$/;
+const MEMBER_PATTERN =
+  /^([^=,\s]{1,200})=(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:,\s]+)):([1-9][0-9]{0,4})$/;
 
 export function formatAddress(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
@@ -21,7 +22,7 @@ export function parseMembers(text: string): MemberAddress[] | null {
   if (text === '') return [];
   const members: MemberAddress[] = [];
   for (const part of text.split(',')) {
-    const match = MEMBER.exec(part);
+    const match = MEMBER_PATTERN.exec(part);
     if (match === null || Number(match[4]) > 65_535) return null;
     members.push({ id: match[1]!, host: match[2] ?? match[3]!, port: Number(match[4]) });
   }

@@ -10,7 +10,7 @@ export const STEADY_MS = 3000;
 /** A member with more lag does not keep up. */
 const LAG_MS_MAX = 1000;
 /** A health report is valid for this long; see own-placement.ts. */
-const REPORT_MS = 1500;
+const REPORT_TTL_MS = 1500;
 
 /** Each is the time for which a state has lasted, or null if the member is not in that state. */
 export interface HealthTimes {
@@ -21,8 +21,8 @@ export interface HealthTimes {
   readonly healthyMs: number | null;
 }
 
-/** Monotonic ms. */
-interface Observed {
+/** All times are in monotonic ms. */
+interface MemberTimestamps {
   readonly since: number;
   unreachableSince: number | null;
   keepsUpSince: number | null;
@@ -32,8 +32,8 @@ interface Observed {
 
 export class MemberHealth {
   readonly #context: GroupContext;
-  readonly #ages = new LogAges();
-  readonly #members = new Map<string, Observed>();
+  readonly #logAges = new LogAges();
+  readonly #members = new Map<string, MemberTimestamps>();
   #term = 0;
   #observedAt = 0;
 
@@ -45,7 +45,7 @@ export class MemberHealth {
   observe(peers: readonly PeerStatus[]): void {
     const { core, clock } = this.#context;
     const now = clock.monotonic();
-    this.#ages.record(core.lastIndex, now);
+    this.#logAges.record(core.lastIndex, now);
     if (core.term !== this.#term) this.#members.clear();
     this.#term = core.term;
     this.#observedAt = now;
@@ -58,7 +58,7 @@ export class MemberHealth {
   onReport(id: string, isHealthy: boolean): void {
     const member = this.#members.get(id);
     if (member === undefined) return;
-    member.reportExpiresAt = isHealthy ? this.#context.clock.monotonic() + REPORT_MS : 0;
+    member.reportExpiresAt = isHealthy ? this.#context.clock.monotonic() + REPORT_TTL_MS : 0;
     if (!isHealthy) member.healthySince = null;
   }
 
@@ -77,7 +77,7 @@ export class MemberHealth {
   lagMs({ id, match }: PeerStatus): number {
     const { clock, links } = this.#context;
     const now = clock.monotonic();
-    if (match > 0) return Math.round(this.#ages.ageAfter(match, now));
+    if (match > 0) return Math.round(this.#logAges.ageAfter(match, now));
     // The member has acknowledged nothing in this term, so its position is unknown.
     const waited = now - (this.#members.get(id)?.since ?? now);
     const silence = links.silenceOf(id);
@@ -95,7 +95,7 @@ export class MemberHealth {
     this.#members.set(id, member);
     const isReachable = alive && this.#context.links.isUp(id);
     const follows = isReachable && admitted && state === 'replicate';
-    const keepsUp = follows && this.#ages.ageAfter(match, now) <= LAG_MS_MAX;
+    const keepsUp = follows && this.#logAges.ageAfter(match, now) <= LAG_MS_MAX;
     const isHealthy = keepsUp && now < member.reportExpiresAt;
     member.unreachableSince = isReachable ? null : (member.unreachableSince ?? now);
     member.keepsUpSince = keepsUp ? (member.keepsUpSince ?? now) : null;

@@ -15,19 +15,18 @@ export interface MemberReportsParts {
 
 /** The admin request `report TOPIC`. Every member answers it, not only the leader. */
 export const REPORT = 'report';
-const ANSWER_MS = 300;
+const DEFAULT_TIMEOUT_MS = 300;
 
 export class MemberReports implements Reports {
   own: Reports['own'] = () => '';
   readonly #parts: MemberReportsParts;
-  /** Pending callbacks by request ID. */
-  readonly #waiting = new Map<number, (response: AdminResponse | null) => void>();
+  readonly #callbacksById = new Map<number, (response: AdminResponse | null) => void>();
 
   constructor(parts: MemberReportsParts) {
     this.#parts = parts;
   }
 
-  async ask(what = '', timeoutMs = ANSWER_MS): Promise<ReadonlyMap<string, string>> {
+  async ask(what = '', timeoutMs = DEFAULT_TIMEOUT_MS): Promise<ReadonlyMap<string, string>> {
     const { nodeId, others } = this.#parts;
     const reports = new Map([[nodeId, this.own(what)]]);
     const ask = async (id: string): Promise<void> => {
@@ -39,7 +38,7 @@ export class MemberReports implements Reports {
   }
 
   onResponse(response: AdminResponse): void {
-    this.#waiting.get(response.id)?.(response);
+    this.#callbacksById.get(response.id)?.(response);
   }
 
   /** Null if the member does not answer in time. */
@@ -47,10 +46,10 @@ export class MemberReports implements Reports {
     const { newId, send, clock } = this.#parts;
     const id = newId();
     return new Promise((resolve) => {
-      const limit = clock.after(withinMs, () => this.#waiting.get(id)?.(null));
-      this.#waiting.set(id, (response) => {
+      const limit = clock.after(withinMs, () => this.#callbacksById.get(id)?.(null));
+      this.#callbacksById.set(id, (response) => {
         limit.cancel();
-        this.#waiting.delete(id);
+        this.#callbacksById.delete(id);
         resolve(response);
       });
       send(to, { id, words: [REPORT, what] });

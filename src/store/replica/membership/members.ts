@@ -36,9 +36,9 @@ export interface MembersParts extends GroupContext {
 }
 
 /** Interval between reconnects that present a rotated key to the leader. */
-const KEY_SHOWN_MS = 2000;
+const KEY_ANNOUNCE_INTERVAL_MS = 2000;
 /** Links to removed members stay open for this long: an answer may be on its way. */
-const OLD_LINK_MS = 1000;
+const OLD_LINK_GRACE_MS = 1000;
 
 export class Members {
   /** Members that announced a graceful shutdown and have not reconnected. */
@@ -48,18 +48,16 @@ export class Members {
   #membership: Membership | null = null;
   #committed: Membership | null = null;
   /** The value of PeerCheck.changes when the links were last updated. */
-  #greeted = 0;
-  #targets: readonly MemberAddress[] = [];
-  #discovered: ReadonlyMap<string, string> = new Map();
+  #seenPeerChanges = 0;
+  #dialTargets: readonly MemberAddress[] = [];
+  #discoveredAddresses: ReadonlyMap<string, string> = new Map();
   /** When the links to removed members are closed, monotonic ms; 0 for never. */
-  #closeOldAt = 0;
-  /** Another member said that this node was removed. */
-  #toldRemoved = false;
+  #closeOldLinksAt = 0;
+  #peerReportedRemoval = false;
   /** The value of `removed` at the last poll. */
   #wasRemoved = false;
-  #saved: Membership | null = null;
-  /** Monotonic ms. */
-  #shownAt = Number.NEGATIVE_INFINITY;
+  #savedMembership: Membership | null = null;
+  #keyAnnouncedAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: MembersParts) {
     this.#parts = parts;
@@ -70,7 +68,7 @@ export class Members {
     const { nodeId, uuid, level, respAddress, raftAddress, profile } = this.#parts;
     const { core, peerCheck } = this.#parts;
     const { clusterId } = peerCheck;
-    const members = formatMembers(this.#addresses(core.membership));
+    const members = formatMembers(this.#addressesOf(core.membership));
     const standing = core.admission;
     return {
       nodeId,
@@ -88,7 +86,7 @@ export class Members {
 
   /** The handshake that invites `newcomer`, which it lists as a member. */
   invitation(newcomer: MemberAddress): MemberIdentity {
-    const list = [...this.#addresses(this.#parts.core.membership), newcomer];
+    const list = [...this.#addressesOf(this.#parts.core.membership), newcomer];
     return { ...this.identity(), members: formatMembers(list) };
   }
 
@@ -108,7 +106,7 @@ export class Members {
     return parseAddress(id, this.addressOf(id));
   }
 
-  /** See GroupStatus. */
+  /** The members that refuse this node's connections, with their reasons. */
   get refusedBy(): ReadonlyMap<string, string> {
     return this.#parts.peerCheck.refusals;
   }
@@ -126,12 +124,12 @@ export class Members {
     if (admission !== 'admitted' || committedMembership.roster.clusterId === '') return false;
     // After a restart, this node may not know yet that the entry that added it is committed.
     const known = [committedMembership, core.membership].flatMap(allMembers);
-    return this.#toldRemoved || !known.includes(nodeId);
+    return this.#peerReportedRemoval || !known.includes(nodeId);
   }
 
   /** A peer reported this node's removal. Removal is permanent: rejoining needs a new UUID. */
   noteRemoved(): void {
-    this.#toldRemoved = true;
+    this.#peerReportedRemoval = true;
   }
 
   list(): MemberInfo[] {
@@ -166,7 +164,7 @@ export class Members {
 
   /** By member ID: Raft addresses from discovery, which are dialed in addition to the roster's. */
   alsoDial(addresses: ReadonlyMap<string, string>): void {
-    this.#discovered = addresses;
+    this.#discoveredAddresses = addresses;
     this.#membership = null;
     this.#parts.schedule();
   }
@@ -176,17 +174,17 @@ export class Members {
     const { core, peerCheck, links } = this.#parts;
     const { membership, committedMembership } = core;
     const same = membership === this.#membership && committedMembership === this.#committed;
-    if (same && peerCheck.changes === this.#greeted) return;
+    if (same && peerCheck.changes === this.#seenPeerChanges) return;
     this.#membership = membership;
     this.#committed = committedMembership;
     const members = allMembers(membership);
     for (const id of members) peerCheck.unlisted.delete(id);
-    this.#greeted = peerCheck.changes;
+    this.#seenPeerChanges = peerCheck.changes;
     const targets = this.#targetsFor(membership);
-    const old = this.#targets.filter(({ id }) => !targets.some((target) => target.id === id));
+    const old = this.#dialTargets.filter(({ id }) => !targets.some((target) => target.id === id));
     links.setMembers([...targets, ...old]);
-    this.#targets = targets;
-    this.#closeOldAt = this.#parts.clock.monotonic() + OLD_LINK_MS;
+    this.#dialTargets = targets;
+    this.#closeOldLinksAt = this.#parts.clock.monotonic() + OLD_LINK_GRACE_MS;
     links.recheck((member) => peerCheck.isAccepted(member) || !members.includes(member.nodeId));
   }
 
@@ -199,8 +197,8 @@ export class Members {
     this.#closeOldLinks();
     this.#announceNewKey();
     const committed = core.committedMembership;
-    if (committed !== this.#saved && committed.roster.clusterId !== '') {
-      this.#saved = committed;
+    if (committed !== this.#savedMembership && committed.roster.clusterId !== '') {
+      this.#savedMembership = committed;
       onCommitted(committed.roster);
     }
     const { removed } = this;
@@ -219,16 +217,17 @@ export class Members {
     const { leader, membership } = core;
     const known = rosterMember(membership.roster, nodeId)?.key ?? net.key;
     if (known === net.key || leader === nodeId || !links.isUp(leader)) return;
-    if (clock.monotonic() - this.#shownAt < KEY_SHOWN_MS) return;
-    this.#shownAt = clock.monotonic();
+    if (clock.monotonic() - this.#keyAnnouncedAt < KEY_ANNOUNCE_INTERVAL_MS) return;
+    this.#keyAnnouncedAt = clock.monotonic();
     links.reconnect(leader);
   }
 
   #closeOldLinks(): void {
-    if (this.#closeOldAt === 0 || this.#parts.clock.monotonic() < this.#closeOldAt) return;
-    this.#closeOldAt = 0;
+    if (this.#closeOldLinksAt === 0 || this.#parts.clock.monotonic() < this.#closeOldLinksAt)
+      return;
+    this.#closeOldLinksAt = 0;
     const { links, peerCheck } = this.#parts;
-    links.setMembers(this.#targets);
+    links.setMembers(this.#dialTargets);
     links.recheck((member) => peerCheck.isAccepted(member));
   }
 
@@ -236,7 +235,7 @@ export class Members {
   #targetsFor(membership: Membership): MemberAddress[] {
     const { nodeId, known, peerCheck, core } = this.#parts;
     const targets = new Map<string, MemberAddress>();
-    for (const member of this.#addresses(membership)) targets.set(member.id, member);
+    for (const member of this.#addressesOf(membership)) targets.set(member.id, member);
     const leaving = core.committedMembership.roster.members;
     const others = [...leaving.map(({ id, address }) => [id, address]), ...peerCheck.unlisted];
     for (const [id, address] of others) {
@@ -247,14 +246,14 @@ export class Members {
     return [...targets.values()].map((target) => {
       const { id } = target;
       const heard = parseAddress(id, peerCheck.lastGreeting(id)?.address ?? '');
-      const discovered = parseAddress(id, this.#discovered.get(id) ?? '');
+      const discovered = parseAddress(id, this.#discoveredAddresses.get(id) ?? '');
       const others = [discovered, heard, known.find((member) => member.id === id)];
       const other = others.find((at) => at && (at.host !== target.host || at.port !== target.port));
       return other ? { ...target, alternative: other } : target;
     });
   }
 
-  #addresses(membership: Membership): MemberAddress[] {
+  #addressesOf(membership: Membership): MemberAddress[] {
     const ids = allMembers(membership);
     if (ids.length === 0) return [...this.#parts.known];
     return ids.flatMap((id) => this.endpointOf(id) ?? []);

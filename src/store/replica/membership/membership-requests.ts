@@ -143,7 +143,7 @@ function validateKey({ members }: Roster, { id, key }: Newcomer): string | null 
 
 export function planRemove(membership: Membership, facts: MemberLookup, id: string): Plan {
   const { voters, learners, roster } = membership;
-  if (!allMembers(membership).includes(id)) return unknown(membership, id);
+  if (!allMembers(membership).includes(id)) return notAMember(membership, id);
   const staying = voters.filter((voter) => voter !== id);
   const fault = validateVoters(membership, staying, facts, `without ${id}`);
   if (fault !== null) return fault;
@@ -159,7 +159,7 @@ export function planRemove(membership: Membership, facts: MemberLookup, id: stri
 export function planPromote(membership: Membership, facts: MemberLookup, id: string): Plan {
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
-  if (row === null) return unknown(membership, id);
+  if (row === null) return notAMember(membership, id);
   if (voters.includes(id)) {
     if (row.promote) return `${id} is a voter already`;
     return { ...same(membership, withRole(row, 'voter')), what: 'Voter will not be demoted' };
@@ -191,7 +191,7 @@ export function planDemote(
 ): Plan {
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
-  if (row === null) return unknown(membership, id);
+  if (row === null) return notAMember(membership, id);
   const notSpare = role === 'spare' ? validateSpare(roster, row) : null;
   if (notSpare !== null) return notSpare;
   const stays = withRole(row, role);
@@ -231,7 +231,7 @@ export function planReplication(membership: Membership, text: string): Plan {
 
 export function planPlacement(membership: Membership, id: string, to: MemberPlacement): Plan {
   const row = rosterMember(membership.roster, id);
-  if (row === null) return unknown(membership, id);
+  if (row === null) return notAMember(membership, id);
   if (membership.roster.level < ZONES_LEVEL) return needsUpgrade('a zone or priority');
   return { ...same(membership, withPlacement(row, to)), what: 'Member has a new zone or priority' };
 }
@@ -241,7 +241,7 @@ export function planReadmit(membership: Membership, facts: MemberLookup, node: N
   const { voters, learners, roster } = membership;
   const { id, uuid, key, address } = node;
   const row = rosterMember(roster, id);
-  if (row === null) return unknown(membership, id);
+  if (row === null) return notAMember(membership, id);
   const copied = validateKey(roster, node);
   if (copied !== null) return copied;
   const changed = withMember(roster, { ...row, uuid, key, address });
@@ -271,7 +271,7 @@ export function planReplace(
   newcomer: Newcomer,
 ): Plan {
   const { voters, learners, roster } = membership;
-  if (!allMembers(membership).includes(old)) return unknown(membership, old);
+  if (!allMembers(membership).includes(old)) return notAMember(membership, old);
   const role = joiningRole(newcomer);
   const fault =
     faultOf(membership, newcomer) ?? validateKey(roster, newcomer) ?? validateRole(roster, role);
@@ -320,6 +320,6 @@ function same(membership: Membership, row: RosterMember): PlannedChange {
   return { voters, learners, roster: withMember(roster, row), what: '', member: row.id };
 }
 
-function unknown(membership: Membership, id: string): string {
+function notAMember(membership: Membership, id: string): string {
   return `${id} is not a member; the members are ${allMembers(membership).join(', ')}`;
 }

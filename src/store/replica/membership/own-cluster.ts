@@ -19,16 +19,15 @@ export interface OwnClusterParts extends GroupContext {
   readonly reset: (reason: string) => void;
 }
 
-/** Interval for querying the peers. */
-const ASK_MS = 1000;
+const PEER_QUERY_INTERVAL_MS = 1000;
 /** Interval for logging which peers are missing. */
 const LOG_INTERVAL_MS = 10_000;
 
 export class OwnCluster {
   readonly #parts: OwnClusterParts;
   #state: 'alone' | 'asking' | 'decided';
-  #askAt = 0;
-  #logAt = 0;
+  #nextQueryAt = 0;
+  #nextLogAt = 0;
 
   constructor(parts: OwnClusterParts) {
     this.#parts = parts;
@@ -47,7 +46,7 @@ export class OwnCluster {
 
   poll(): void {
     const { clock, core, machine, reset } = this.#parts;
-    if (this.#state !== 'alone' || clock.monotonic() < this.#askAt) return;
+    if (this.#state !== 'alone' || clock.monotonic() < this.#nextQueryAt) return;
     if (!core.membershipSettled || machine.appliedIndex < core.commitIndex) return;
     this.#state = 'asking';
     if (hasData(core, machine)) void this.#addPeers();
@@ -60,13 +59,13 @@ export class OwnCluster {
     const { outcome, text } = await administration.addAll(newPeers);
     const now = clock.monotonic();
     this.#state = outcome === 'done' ? 'decided' : 'alone';
-    this.#askAt = now + ASK_MS;
+    this.#nextQueryAt = now + PEER_QUERY_INTERVAL_MS;
     if (outcome === 'done') {
       logger.info('This node has data; adding its peers to its cluster', {
         peers: namesOf(newPeers),
       });
-    } else if (now >= this.#logAt) {
-      this.#logAt = now + LOG_INTERVAL_MS;
+    } else if (now >= this.#nextLogAt) {
+      this.#nextLogAt = now + LOG_INTERVAL_MS;
       logger.warn('This node has data and refuses clients until all its peers can join it', {
         peers: namesOf(newPeers),
         reason: text,

@@ -15,9 +15,8 @@ import { type DeclaredPlacement, declaredPlacement } from './declared-placement.
 export const HEALTH = 'health';
 export const PLACE = 'place';
 
-const REPORT_MS = 250;
-/** Interval for comparing the settings with the roster. */
-const COMPARE_MS = 500;
+const HEALTH_REPORT_INTERVAL_MS = 250;
+const ROSTER_CHECK_INTERVAL_MS = 500;
 
 export interface OwnPlacementParts extends GroupContext {
   readonly profile: MemberProfile;
@@ -29,11 +28,11 @@ export interface OwnPlacementParts extends GroupContext {
 
 export class OwnPlacement {
   readonly #parts: OwnPlacementParts;
-  readonly #warnings = new Set<string>();
+  readonly #loggedWarnings = new Set<string>();
   #wasHealthy = false;
-  #reportAt = 0;
-  #compareAt = 0;
-  #isAsking = false;
+  #nextReportAt = 0;
+  #nextRosterCheckAt = 0;
+  #isRequestPending = false;
 
   constructor(parts: OwnPlacementParts) {
     this.#parts = parts;
@@ -46,11 +45,11 @@ export class OwnPlacement {
     const now = clock.monotonic();
     this.#reportHealth(now);
     // A node that is catching up has an outdated roster.
-    if (now < this.#compareAt || !this.#parts.isHealthy()) return;
-    this.#compareAt = now + COMPARE_MS;
+    if (now < this.#nextRosterCheckAt || !this.#parts.isHealthy()) return;
+    this.#nextRosterCheckAt = now + ROSTER_CHECK_INTERVAL_MS;
     const declared = declaredPlacement(profile);
     if (!core.isAlone) this.#warnIfIgnored(declared);
-    if (roster.level >= ZONES_LEVEL) void this.#record(declared);
+    if (roster.level >= ZONES_LEVEL) void this.#requestPlacement(declared);
   }
 
   /** Below ZONES_LEVEL no member is a candidate, so older leaders get no reports. */
@@ -63,20 +62,20 @@ export class OwnPlacement {
     if (!isCandidate || !links.isUp(core.leader)) return;
     const reached = voters.filter((id) => id === nodeId || links.isUp(id));
     const isHealthy = this.#parts.isHealthy() && reached.length >= majority(voters.length);
-    if (isHealthy === this.#wasHealthy && now < this.#reportAt) return;
+    if (isHealthy === this.#wasHealthy && now < this.#nextReportAt) return;
     this.#wasHealthy = isHealthy;
-    this.#reportAt = now + REPORT_MS;
+    this.#nextReportAt = now + HEALTH_REPORT_INTERVAL_MS;
     notify(core.leader, [HEALTH, isHealthy ? 'yes' : 'no']);
   }
 
-  async #record({ zone, priority }: DeclaredPlacement): Promise<void> {
+  async #requestPlacement({ zone, priority }: DeclaredPlacement): Promise<void> {
     const { core, nodeId, askLeader } = this.#parts;
     const { roster } = core.membership;
     const isRecorded = zoneOf(roster, nodeId) === zone && priorityOf(roster, nodeId) === priority;
-    if (isRecorded || this.#isAsking) return;
-    this.#isAsking = true;
+    if (isRecorded || this.#isRequestPending) return;
+    this.#isRequestPending = true;
     await askLeader([PLACE, nodeId, zone, String(priority)]);
-    this.#isAsking = false;
+    this.#isRequestPending = false;
   }
 
   #warnIfIgnored({ priority, isReplica, replication }: DeclaredPlacement): void {
@@ -103,8 +102,8 @@ export class OwnPlacement {
   }
 
   #warnOnce(message: string, fields: LogFields): void {
-    if (this.#warnings.has(message)) return;
-    this.#warnings.add(message);
+    if (this.#loggedWarnings.has(message)) return;
+    this.#loggedWarnings.add(message);
     this.#parts.logger.warn(message, fields);
   }
 }

@@ -26,10 +26,10 @@ export interface LastGreeting {
   readonly address: string;
   /** The peer's member list; see MemberIdentity.members. */
   readonly members: string;
-  /** See MemberProfile. */
+  /** Bytes of data that fit into the peer's memory. Missing before version 0.4.0. */
   readonly capacity: string | undefined;
   readonly declared: DeclaredPlacement;
-  /** Monotonic ms. */
+  /** When the handshake arrived, in monotonic ms. */
   readonly at: number;
 }
 
@@ -45,16 +45,14 @@ export interface PeerCheckParts {
   readonly now: () => number;
 }
 
-const UNLISTED_MAX = 16;
+const UNLISTED_PEERS_MAX = 16;
 
 export class PeerCheck {
   /** This node's cluster; empty until it joins one. */
   clusterId = '';
   /** The roster stored on disk, used until the log supplies one. */
   storedRoster: Roster = NO_ROSTER;
-  /**
-   * Until there is a roster, only these keys and trusted peers are accepted. Null accepts any key.
-   */
+  /** Until there is a roster, only these keys and trusted peers may connect. Null allows all. */
   invitedBy: readonly string[] | null = null;
   readonly #parts: PeerCheckParts;
   readonly #greetings = new Map<string, LastGreeting>();
@@ -78,7 +76,7 @@ export class PeerCheck {
 
   /** The vouchers that prove this key to a member that does not know it yet. */
   vouchersFor(key: string): readonly Voucher[] {
-    return vouchersFor(this.#orStored(this.#parts.membership()), key);
+    return vouchersFor(this.#rosterOrStored(this.#parts.membership()), key);
   }
 
   checkHello(hello: Hello): HandshakeRefusal | null {
@@ -124,11 +122,10 @@ export class PeerCheck {
         at,
       });
     } else if (refusal === null) {
-      // Evict the oldest: a node without a cluster accepts any peer, and the leader may connect
-      // last.
+      // Evict the oldest peer: a clusterless node accepts anyone, and the leader may connect last.
       this.unlisted.delete(id);
       const [oldest] = this.unlisted.keys();
-      if (this.unlisted.size >= UNLISTED_MAX) this.unlisted.delete(oldest!);
+      if (this.unlisted.size >= UNLISTED_PEERS_MAX) this.unlisted.delete(oldest!);
       this.unlisted.set(id, address);
     }
     return refusal;
@@ -151,14 +148,14 @@ export class PeerCheck {
 
   /** Whether the roster has this key for this id. */
   hasKey(id: string, key: string): boolean {
-    return rosterMember(this.#orStored(this.#parts.membership()), id)?.key === key;
+    return rosterMember(this.#rosterOrStored(this.#parts.membership()), id)?.key === key;
   }
 
   #refusalFor(member: AuthenticatedPeer): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
-    const roster = this.#orStored(this.#parts.membership());
-    const committed = this.#orStored(this.#parts.committed());
-    if (roster.clusterId === '' && !this.#isInvited(member)) return uninvited(id);
+    const roster = this.#rosterOrStored(this.#parts.membership());
+    const committed = this.#rosterOrStored(this.#parts.committed());
+    if (roster.clusterId === '' && !this.#isInvited(member)) return uninvitedRefusal(id);
     if (committed.removed.includes(uuid)) return removed(id);
     const row = rosterMember(roster, id);
     // Until its removal is committed a member is needed: it may be the leader.
@@ -168,19 +165,19 @@ export class PeerCheck {
     if (this.#isFellowMember(member, row, committed)) return null;
     if (row !== null && !member.trusted && !this.#holdsMemberKey(member, row)) {
       const seenAt = this.#greetings.get(id)?.address ?? '';
-      return unproven(member, row, seenAt === member.raftAddress ? '' : seenAt);
+      return unknownKeyRefusal(member, row, seenAt === member.raftAddress ? '' : seenAt);
     }
     if (roster.removed.includes(uuid)) {
       return refusalOf(`${id} is about to be removed`, 'again', 'identity');
     }
-    return this.#refusalByData(member, row);
+    return this.#checkDirectory(member, row);
   }
 
   /** True if the peer is an authenticated, admitted member of this cluster, on any timeline. */
   #isFullMember(member: AuthenticatedPeer, byRoster: HandshakeRefusal | null): boolean {
     if (byRoster === null) return member.standing === 'admitted';
-    const row = rosterMember(this.#orStored(this.#parts.membership()), member.nodeId);
-    return this.#isFellowMember(member, row, this.#orStored(this.#parts.committed()));
+    const row = rosterMember(this.#rosterOrStored(this.#parts.membership()), member.nodeId);
+    return this.#isFellowMember(member, row, this.#rosterOrStored(this.#parts.committed()));
   }
 
   #isInvited({ key, trusted }: AuthenticatedPeer): boolean {
@@ -188,7 +185,7 @@ export class PeerCheck {
   }
 
   /** Checks the data directory of a node that is already authenticated. */
-  #refusalByData(member: AuthenticatedPeer, row: RosterMember | null): HandshakeRefusal | null {
+  #checkDirectory(member: AuthenticatedPeer, row: RosterMember | null): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const own = this.clusterId;
     if (own !== '' && member.clusterId !== '' && member.clusterId !== own) {
@@ -210,8 +207,8 @@ export class PeerCheck {
     }
     if (own === '' && this.#parts.requiresCredentials() && !member.trusted)
       return untrusted(id, this.#parts.nodeId);
-    // This node has no cluster, and the other one is in a cluster with this node. Its members need
-    // not be those in this node's configuration.
+    // This node has no cluster yet, and the peer's cluster lists it as a member. Accept the peer
+    // even if it is missing from the configured peer list.
     if (own === '' && member.clusterId !== '' && member.standing === 'admitted') return null;
     const members = allMembers(this.#parts.membership());
     // A node that waits to be added to a cluster knows no members.
@@ -244,7 +241,7 @@ export class PeerCheck {
     return row.uuid !== '' && row.uuid === uuid && !this.#parts.requiresCredentials();
   }
 
-  #orStored({ roster }: Membership): Roster {
+  #rosterOrStored({ roster }: Membership): Roster {
     return roster.clusterId === '' ? this.storedRoster : roster;
   }
 }
@@ -273,7 +270,7 @@ function removed(id: string): HandshakeRefusal {
   );
 }
 
-function uninvited(id: string): HandshakeRefusal {
+function uninvitedRefusal(id: string): HandshakeRefusal {
   const reason = `${id} is not a member of the cluster that this node has asked to join`;
   return refusalOf(reason, '', 'key');
 }
@@ -282,7 +279,7 @@ function uninvited(id: string): HandshakeRefusal {
  * Refuses an unknown key: an unrelated node at the member's address, the member after losing its
  * disk, or a node with a duplicate id. `seenAt`: another address where the member was seen.
  */
-function unproven(
+function unknownKeyRefusal(
   { nodeId: id }: AuthenticatedPeer,
   { key }: RosterMember,
   seenAt: string,

@@ -11,7 +11,7 @@ import type { MemberLookup } from './member-facts.js';
 import { STEADY_MS } from './member-health.js';
 
 /** A leader that lasts this long has not failed, and its backoff is reset. */
-const TENURE_MS = 60_000;
+const STABLE_TENURE_MS = 60_000;
 const BACKOFF_MS_MAX = 300_000;
 
 interface Backoff {
@@ -27,7 +27,7 @@ export class PreferredLeader {
   #leader = '';
   #leaderSince = 0;
   /** The target of this node's transfer until the outcome is known; otherwise empty. */
-  #target = '';
+  #transferTarget = '';
 
   constructor(context: GroupContext) {
     this.#context = context;
@@ -38,15 +38,15 @@ export class PreferredLeader {
     const { core, clock } = this.#context;
     const { leader } = core;
     if (leader === '') return;
-    if (this.#target !== '' && core.status().transferee === '') {
-      if (leader !== this.#target) this.#backOff(this.#target);
-      this.#target = '';
+    if (this.#transferTarget !== '' && core.status().transferee === '') {
+      if (leader !== this.#transferTarget) this.#backOff(this.#transferTarget);
+      this.#transferTarget = '';
     }
     if (leader === this.#leader) return;
     const now = clock.monotonic();
     const previous = this.#leader;
-    if (now - this.#leaderSince >= TENURE_MS) this.#backoffs.delete(previous);
-    else if (this.#preferredTo(leader).includes(previous)) this.#backOff(previous);
+    if (now - this.#leaderSince >= STABLE_TENURE_MS) this.#backoffs.delete(previous);
+    else if (this.#votersRankedAbove(leader).includes(previous)) this.#backOff(previous);
     this.#leader = leader;
     this.#leaderSince = now;
   }
@@ -54,13 +54,13 @@ export class PreferredLeader {
   /** Leader: starts a transfer if one is due. */
   handOver(facts: MemberLookup): void {
     const { core, nodeId, logger } = this.#context;
-    const target = this.#preferredTo(nodeId).find((id) => this.#isEligible(id, facts));
+    const target = this.#votersRankedAbove(nodeId).find((id) => this.#isEligible(id, facts));
     if (target === undefined || !core.membershipSettled || core.status().transferee !== '') return;
     const { roster } = core.membership;
     const waitMs = priorityOf(roster, nodeId) === 0 ? 0 : STEADY_MS;
     const { healthyMs, caughtUp } = facts(target);
     if (!caughtUp || (healthyMs ?? 0) < waitMs || !core.transferLeadership(target)) return;
-    this.#target = target;
+    this.#transferTarget = target;
     logger.info('Transferring leadership to a voter with a higher priority', {
       member: target,
       priority: priorityOf(roster, target),
@@ -68,7 +68,7 @@ export class PreferredLeader {
   }
 
   /** The voters with a higher priority than this member, highest first. */
-  #preferredTo(member: string): string[] {
+  #votersRankedAbove(member: string): string[] {
     const { voters, roster } = this.#context.core.membership;
     return voters
       .filter((id) => priorityOf(roster, id) > priorityOf(roster, member))

@@ -37,15 +37,15 @@ export interface RecoveryParts extends GroupContext {
 /** The subject of a request for a SurvivorReport. */
 export const SURVIVOR_REPORT = 'survivor';
 
-/** No leader may be heard for this long. A new or flapping link needs that time to connect. */
-const QUIET_MS = 1500;
-const REPORT_MS = 2000;
+/** Recovery requires this long without a leader, which gives new links time to connect. */
+const LEADER_SILENCE_MS = 1500;
+const REPORT_TIMEOUT_MS = 2000;
 /** How long to wait for the links to stopping or silent members to close. */
-const DISCONNECT_MS = 5000;
+const DISCONNECT_WAIT_MS = 5000;
 /** How long a recovery may take to be committed on this node's disk. */
-const COMMIT_MS = 15_000;
+const COMMIT_WAIT_MS = 15_000;
 
-const DROPS_ARRIVAL =
+const MIGRATION_LOSS_REFUSAL =
   'this node may have the only copy of migrated slots, which a recovery deletes until all members ' +
   'are upgraded: stop it and run helios-cli restore on its data directory, or add FORCE ' +
   '(helios-cli: --force) to delete their keys';
@@ -87,8 +87,8 @@ export class Recovery {
     const before = timelines.current?.id;
     // The operator may have stopped the other members only a moment ago.
     await this.#awaitDisconnect((id) => members.stopping.has(id));
-    await waitUntil(clock, QUIET_MS, () => core.leader === '');
-    await waitUntil(clock, QUIET_MS, () => core.leader !== '');
+    await waitUntil(clock, LEADER_SILENCE_MS, () => core.leader === '');
+    await waitUntil(clock, LEADER_SILENCE_MS, () => core.leader !== '');
     const unfit = this.#ownRefusal();
     if (unfit !== null) return refused(unfit);
     const reports = await this.#collectReports();
@@ -98,9 +98,9 @@ export class Recovery {
       recoveryRefusal({ nodeId, membership: core.membership, log: core, reports, force });
     // FORCE overrides both refusals, so the operator must see both.
     const reasons = refusal === null ? [] : [refusal];
-    if (!force && this.#wouldDropArrival()) reasons.push(DROPS_ARRIVAL);
+    if (!force && this.#wouldLoseMigration()) reasons.push(MIGRATION_LOSS_REFUSAL);
     if (reasons.length > 0) return refused(reasons.join('. Also, '));
-    const silent = this.#connected().find((id) => !reports.has(id));
+    const silent = this.#connectedIds().find((id) => !reports.has(id));
     if (silent !== undefined) {
       return refused(`${silent} is connected but does not answer: stop it, or try again`);
     }
@@ -113,7 +113,7 @@ export class Recovery {
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
     if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
     if (this.#hasTimelines) return null;
-    const connected = this.#connected();
+    const connected = this.#connectedIds();
     if (connected.length > 0) {
       return (
         `${connected.join(', ')} can be reached. Until all members are upgraded, stop all but ` +
@@ -128,7 +128,7 @@ export class Recovery {
   }
 
   /** True if the log ends with a complete incoming migration that this feature level discards. */
-  #wouldDropArrival(): boolean {
+  #wouldLoseMigration(): boolean {
     const { core, machine } = this.#parts;
     if (!this.#hasTimelines || core.membership.roster.level >= SHARD_RECOVERY_LEVEL) return false;
     const { arriving } = machine.slots;
@@ -152,27 +152,31 @@ export class Recovery {
     return this.#parts.core.membership.roster.level >= TIMELINES_LEVEL;
   }
 
-  #others(): string[] {
+  #otherMembers(): string[] {
     const { core, nodeId } = this.#parts;
     return allMembers(core.membership).filter((id) => id !== nodeId);
   }
 
-  #connected(): string[] {
-    return this.#others().filter((id) => this.#parts.links.isUp(id));
+  #connectedIds(): string[] {
+    return this.#otherMembers().filter((id) => this.#parts.links.isUp(id));
   }
 
   async #awaitDisconnect(isLeaving: (id: string) => boolean): Promise<void> {
-    await waitUntil(this.#parts.clock, DISCONNECT_MS, () => !this.#connected().some(isLeaving));
+    await waitUntil(
+      this.#parts.clock,
+      DISCONNECT_WAIT_MS,
+      () => !this.#connectedIds().some(isLeaving),
+    );
   }
 
   async #collectReports(): Promise<ReadonlyMap<string, SurvivorReport>> {
     const reports = new Map<string, SurvivorReport>();
     const ask = async (id: string): Promise<void> => {
-      const response = await this.#reports.askMember(id, SURVIVOR_REPORT, REPORT_MS);
+      const response = await this.#reports.askMember(id, SURVIVOR_REPORT, REPORT_TIMEOUT_MS);
       const report = parseReport(response?.text ?? '');
       if (report !== null) reports.set(id, report);
     };
-    await Promise.all(this.#connected().map(ask));
+    await Promise.all(this.#connectedIds().map(ask));
     // A link to a machine that has lost power stays open until its keep-alive expires.
     await this.#awaitDisconnect((id) => !reports.has(id));
     return reports;
@@ -181,10 +185,12 @@ export class Recovery {
   async #promote(running: readonly string[]): Promise<AdminOutcome> {
     const { nodeId, core, machine, links, logger, schedule, clock } = this.#parts;
     const { membership, lastIndex } = core;
-    const others = this.#others();
+    const others = this.#otherMembers();
     const survivors = this.#hasTimelines ? survivorsOf(membership, running) : [nodeId];
     const roster = recoveredRoster(membership, nodeId, survivors);
-    const next = this.#hasTimelines ? { ...roster, timeline: this.#fork(survivors) } : roster;
+    const next = this.#hasTimelines
+      ? { ...roster, timeline: this.#newTimeline(survivors) }
+      : roster;
     const lastEntry = this.#describeLastEntry();
     if (others.length === 0 || !core.recover(others, next)) {
       return refused(
@@ -192,13 +198,13 @@ export class Recovery {
           'its disk is stalled',
       );
     }
-    // Every link must show its timeline again.
+    // Close all links, so that new handshakes compare the timelines.
     links.recheck(() => false);
     const lost = others.filter((id) => !survivors.includes(id));
     logger.warn('Recovering without the other voters', { lost: lost.join(','), lastEntry });
     schedule();
     const isApplied = (): boolean => machine.appliedIndex > lastIndex;
-    if (!(await waitUntil(clock, COMMIT_MS, isApplied))) {
+    if (!(await waitUntil(clock, COMMIT_WAIT_MS, isApplied))) {
       return unknown('the recovery was not finished in time');
     }
     const kept = others.filter((id) => survivors.includes(id));
@@ -209,7 +215,7 @@ export class Recovery {
     );
   }
 
-  #fork(survivors: readonly string[]): Timeline {
+  #newTimeline(survivors: readonly string[]): Timeline {
     const { nodeId, core, timelines, newUuid } = this.#parts;
     const { lastIndex, lastTerm, commitIndex } = core;
     const { roster } = core.membership;

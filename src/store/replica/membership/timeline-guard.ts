@@ -33,7 +33,7 @@ export interface TimelineGuardParts {
 type Peer = Pick<AuthenticatedPeer, 'nodeId' | 'clusterId' | 'timeline'>;
 
 /** Refused peers redial twice per second, so a rival that is silent for this long has stopped. */
-const RIVAL_MS = 5000;
+const RIVAL_TTL_MS = 5000;
 
 export class TimelineGuard {
   readonly #parts: TimelineGuardParts;
@@ -41,53 +41,53 @@ export class TimelineGuard {
    * The peer whose timeline this node has adopted. Adoption need not be durable: after a restart,
    * the log either has the timeline or is compared with the fork again.
    */
-  #adopted: Peer | null = null;
+  #adoptedFrom: Peer | null = null;
   /** When each member of a rival timeline last made contact. */
-  readonly #rivals = new Map<string, number>();
+  readonly #rivalsSeenAt = new Map<string, number>();
 
   constructor(parts: TimelineGuardParts) {
     this.#parts = parts;
   }
 
   get current(): Timeline | undefined {
-    return this.isPending ? this.#adopted!.timeline : this.#parts.log().roster.timeline;
+    return this.isPending ? this.#adoptedFrom!.timeline : this.#parts.log().roster.timeline;
   }
 
   /** True from adopting a timeline until its first entry is in the log. */
   get isPending(): boolean {
-    if (this.#adopted === null) return false;
-    return supersedes(this.#adopted.timeline, this.#parts.log().roster.timeline);
+    if (this.#adoptedFrom === null) return false;
+    return supersedes(this.#adoptedFrom.timeline, this.#parts.log().roster.timeline);
   }
 
   get rivals(): string[] {
-    const since = this.#parts.now() - RIVAL_MS;
-    return [...this.#rivals].filter(([, at]) => at > since).map(([id]) => id);
+    const since = this.#parts.now() - RIVAL_TTL_MS;
+    return [...this.#rivalsSeenAt].filter(([, at]) => at > since).map(([id]) => id);
   }
 
-  /** Checks a peer that is not known to be a full member, and so cannot change this node's state. */
+  /** Checks a peer that is not known to be a full member, so cannot change this node's state. */
   compare({ nodeId, timeline }: Peer): HandshakeRefusal | null {
-    return timeline?.id === this.current?.id ? null : this.#notYet(nodeId);
+    return timeline?.id === this.current?.id ? null : this.#retryLater(nodeId);
   }
 
   /** Checks an authenticated full member, and acts on its timeline. Null accepts the link. */
   meet(peer: Peer): HandshakeRefusal | null {
     const log = this.#parts.log();
     // An empty node may still be taken into another cluster.
-    if (log.lastIndex === 0 && peer.clusterId !== this.#adopted?.clusterId) this.#adopt(null);
+    if (log.lastIndex === 0 && peer.clusterId !== this.#adoptedFrom?.clusterId) this.#adopt(null);
     const own = this.current;
     const { nodeId, timeline } = peer;
     if (timeline?.id === own?.id) return null;
     if (supersedes(own, timeline)) {
-      return own!.survivors.includes(nodeId) ? this.#notYet(nodeId) : superseded(nodeId, own!);
+      return own!.survivors.includes(nodeId) ? this.#retryLater(nodeId) : superseded(nodeId, own!);
     }
     // Recovering a node that was removed earlier must not stop the cluster that it left.
     if (!supersedes(timeline, own) || log.roster.removed.includes(timeline!.uuid)) {
       return this.#refuseRival(nodeId);
     }
-    return this.#yieldTo(peer, timeline!, log);
+    return this.#yieldToTimeline(peer, timeline!, log);
   }
 
-  #yieldTo(peer: Peer, timeline: Timeline, log: GuardedLog): HandshakeRefusal | null {
+  #yieldToTimeline(peer: Peer, timeline: Timeline, log: GuardedLog): HandshakeRefusal | null {
     const { nodeId, uuid, logger, resync } = this.#parts;
     // The promoted node may not know the newest members, and an emptied node may rejoin.
     const isLost = log.isAdmitted
@@ -100,7 +100,7 @@ export class TimelineGuard {
     }
     if (log.leads || !precedesFork(log, log.roster.timeline?.id ?? '', timeline.fork)) {
       resync(`the cluster was recovered from ${timeline.node}, which lacks entries of this log`);
-      return this.#notYet(peer.nodeId);
+      return this.#retryLater(peer.nodeId);
     }
     logger.warn('Following the recovered cluster', { from: timeline.node, timeline: timeline.id });
     this.#adopt(peer);
@@ -108,8 +108,8 @@ export class TimelineGuard {
   }
 
   #adopt(peer: Peer | null): void {
-    if (peer === this.#adopted) return;
-    this.#adopted = peer;
+    if (peer === this.#adoptedFrom) return;
+    this.#adoptedFrom = peer;
     this.#parts.closeLinks();
   }
 
@@ -119,11 +119,11 @@ export class TimelineGuard {
     if (!this.rivals.includes(id)) {
       logger.error('Split brain: a member was recovered separately', { member: id, next });
     }
-    this.#rivals.set(id, now());
+    this.#rivalsSeenAt.set(id, now());
     return refusalOf(`${id} and ${nodeId} were recovered separately: ${next}`, '', 'cluster');
   }
 
-  #notYet(id: string): HandshakeRefusal {
+  #retryLater(id: string): HandshakeRefusal {
     const reason = `${id} and ${this.#parts.nodeId} are not yet on the same timeline after a recovery`;
     return refusalOf(reason, 'again', 'cluster');
   }

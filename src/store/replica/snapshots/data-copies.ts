@@ -49,7 +49,7 @@ export class DataCopies {
       try {
         const { aux } = await readAux(disk, snapshot.path);
         const file = await disk.open(snapshot.path, { create: false, readOnly: true });
-        return this.#copyOf(snapshot, Number(aux.get('helios-time')), file, log);
+        return this.#createCopy(snapshot, Number(aux.get('helios-time')), file, log);
       } catch (error) {
         log.close();
         // Retry if a newer snapshot has replaced the file.
@@ -62,7 +62,7 @@ export class DataCopies {
     return new MemberLog({ ...this.#parts, uuid: () => this.#parts.status().uuid }, stored);
   }
 
-  #copyOf(
+  #createCopy(
     { index, term, bytes }: SnapshotFile,
     time: number,
     file: DiskFile,

@@ -4,14 +4,14 @@ import type { Membership } from '../../raft/types.js';
 import type { DigestVerdict } from '../group.js';
 
 /** Checkpoints remembered for each member. */
-const KEPT = 4;
+const CHECKPOINTS_KEPT = 4;
 
 export class DigestComparison {
-  readonly #self: string;
+  readonly #nodeId: string;
   readonly #digests = new Map<string, Map<number, string>>();
 
   constructor(self: string) {
-    this.#self = self;
+    this.#nodeId = self;
   }
 
   /** Records a digest. Later digests from the same member at the same index are ignored. */
@@ -23,7 +23,7 @@ export class DigestComparison {
     }
     if (known.has(index)) return;
     known.set(index, digest);
-    if (known.size > KEPT) known.delete(Math.min(...known.keys()));
+    if (known.size > CHECKPOINTS_KEPT) known.delete(Math.min(...known.keys()));
   }
 
   /** Forgets the digests of members for which `keep` is false. */
@@ -37,11 +37,11 @@ export class DigestComparison {
 
   /** The newest checkpoint of which this member has a digest; 0 for none. */
   get newestOwn(): number {
-    return Math.max(0, ...(this.#digests.get(this.#self)?.keys() ?? []));
+    return Math.max(0, ...(this.#digests.get(this.#nodeId)?.keys() ?? []));
   }
 
   verdict(index: number, membership: Membership): DigestVerdict {
-    const own = this.digestOf(this.#self, index);
+    const own = this.digestOf(this.#nodeId, index);
     if (own === null) return 'open';
     const majority = this.majorityDigest(index, membership);
     if (majority !== null) return majority === own ? 'agreed' : 'differs';
@@ -52,13 +52,13 @@ export class DigestComparison {
 
   /** The digest of a majority at `index`; null if none agrees, or too few are known. */
   majorityDigest(index: number, { voters, outgoing }: Membership): string | null {
-    const majority = this.#majority(voters, index);
-    const joint = outgoing.length === 0 ? majority : this.#majority(outgoing, index);
+    const majority = this.#majorityDigestOf(voters, index);
+    const joint = outgoing.length === 0 ? majority : this.#majorityDigestOf(outgoing, index);
     return majority === joint ? majority : null;
   }
 
   /** The digest that more than half of `ids` have; null if there is none. */
-  #majority(ids: readonly string[], index: number): string | null {
+  #majorityDigestOf(ids: readonly string[], index: number): string | null {
     const counts = new Map<string, number>();
     for (const id of ids) {
       const digest = this.digestOf(id, index);

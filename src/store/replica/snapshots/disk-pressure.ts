@@ -14,10 +14,10 @@ export interface DiskUse {
 }
 
 /** A compaction must free this many bytes, and this share of what it writes. */
-const GAIN_MIN = 2 ** 20;
+const GAIN_BYTES_MIN = 2 ** 20;
 const GAIN_SHARE_MIN = 0.25;
-/** Allows for an estimate that is too low. */
-const MARGIN = 1.1;
+/** Safety factor, in case the next snapshot is larger than estimated. */
+const SIZE_MARGIN = 1.1;
 
 /** The log and its history take more than half of the space that they could grow into. */
 export function isDiskLow({ spare, log, history, nextSnapshot }: DiskUse): boolean {
@@ -27,5 +27,8 @@ export function isDiskLow({ spare, log, history, nextSnapshot }: DiskUse): boole
 /** A new snapshot fits on the disk and frees enough space to be worth writing. */
 export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUse): boolean {
   const gain = log + snapshot - nextSnapshot;
-  return gain >= Math.max(GAIN_MIN, GAIN_SHARE_MIN * nextSnapshot) && free > MARGIN * nextSnapshot;
+  return (
+    gain >= Math.max(GAIN_BYTES_MIN, GAIN_SHARE_MIN * nextSnapshot) &&
+    free > SIZE_MARGIN * nextSnapshot
+  );
 }

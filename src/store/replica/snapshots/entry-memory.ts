@@ -3,15 +3,15 @@
 
 /** Retention limits: normally, for a lagging member, and during a snapshot. */
 const KEPT_BYTES_MAX = 8 * 2 ** 20;
-const LATE_BYTES_MAX = 64 * 2 ** 20;
+const LAGGING_BYTES_MAX = 64 * 2 ** 20;
 const SNAPSHOT_BYTES_MAX = 24 * 2 ** 20;
 /**
  * A single node trims at this size, so that V8 frees entries in the young generation. Older entries
  * would wait for a full collection, and malloc would keep most of their memory.
  */
-const ALONE_BYTES_MAX = 128 * 1024;
+const SINGLE_NODE_BYTES_MAX = 128 * 1024;
 /** Trimming starts this many entries above the limit, so that it runs in batches. */
-const EXCESS = 64;
+const TRIM_BATCH = 64;
 
 /** The subset of RaftCore that this file uses. */
 export interface EntrySource {
@@ -44,8 +44,9 @@ export class EntryMemory {
     const { appliedIndex, appliedBytes, firstIndex, isAlone } = this.#core;
     if (inSnapshot && !isAlone && appliedBytes <= SNAPSHOT_BYTES_MAX) return;
     const excess = appliedIndex - firstIndex - this.#entriesKept;
-    const bytesMax = isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
-    if (excess > EXCESS || appliedBytes > bytesMax) this.#core.trim(this.keepFrom(appliedIndex));
+    const bytesMax = isAlone ? SINGLE_NODE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
+    if (excess > TRIM_BATCH || appliedBytes > bytesMax)
+      this.#core.trim(this.keepFrom(appliedIndex));
   }
 
   /** The first entry at or before `index` that stays in memory; `index` + 1 for none. */
@@ -60,7 +61,7 @@ export class EntryMemory {
       const entry = kept[i]!;
       if (entry.index > index) continue;
       bytes += entry.body.bytes.length;
-      if (bytes > (entry.index > sharedIndex ? LATE_BYTES_MAX : KEPT_BYTES_MAX)) break;
+      if (bytes > (entry.index > sharedIndex ? LAGGING_BYTES_MAX : KEPT_BYTES_MAX)) break;
       if (entry.index === this.#applier.lastSkipped) break;
       from = entry.index;
     }

@@ -14,12 +14,12 @@ export type FeederParts = Pick<
   'nodeId' | 'core' | 'store' | 'links' | 'disk' | 'clock'
 >;
 
-/** Read and sent at a time; each read takes a turn of the event loop, which is long under load. */
+/** Bytes per append message. Large, because each disk read costs an event-loop turn. */
 const APPEND_BYTES = 4 * 2 ** 20;
 /** Maximum number of unacknowledged bytes. */
 const WINDOW_BYTES = 16 * 2 ** 20;
 /** Log of this size is sent even if the snapshot is smaller. */
-const CHEAP_BYTES = 8 * 2 ** 20;
+const SMALL_LOG_BYTES = 8 * 2 ** 20;
 /** The attempt ends after this time without an acknowledgement, ms. */
 const STALL_MS_MAX = 5000;
 /** Unacknowledged entries are sent again after this time, ms. */
@@ -55,10 +55,10 @@ export async function feedHistory(
   if (bytes === null) return 'cannot';
   // The log after the snapshot is needed in any case.
   const instead = bytes - store.logBytes;
-  const cheap = instead <= Math.max(CHEAP_BYTES, store.snapshot?.bytes ?? 0);
+  const cheap = instead <= Math.max(SMALL_LOG_BYTES, store.snapshot?.bytes ?? 0);
   if (!cheap && taken === null) return 'cannot';
   try {
-    return await new Feed(parts, peer, reader, begun, taken).run();
+    return await new HistoryFeed(parts, peer, reader, begun, taken).run();
   } catch {
     // A file was removed meanwhile or is damaged: the snapshot still works.
     return 'cannot';
@@ -72,18 +72,18 @@ function firstToSend({ hint, base }: BulkProgress): number {
   return Math.max(1, Math.min(hint + 1, base));
 }
 
-class Feed {
+class HistoryFeed {
   readonly #parts: FeederParts;
   readonly #peer: string;
   readonly #reader: HistoryReader;
-  readonly #taken: SnapshotPosition | null;
+  readonly #peerSnapshot: SnapshotPosition | null;
   readonly #term: number;
   /** The next entry to send, and the term of the one before it if known. */
-  #next: number;
+  #nextIndex: number;
   #prevTerm: number | null = null;
-  #match: number;
+  #matchIndex: number;
   #refusals: number;
-  #refused = 0;
+  #rewindCount = 0;
   /** Appends that are not acknowledged. */
   readonly #inFlight: { first: number; last: number; bytes: number }[] = [];
   /** Monotonic ms of the last answer, and of the last append. */
@@ -100,10 +100,10 @@ class Feed {
     this.#parts = parts;
     this.#peer = peer;
     this.#reader = reader;
-    this.#taken = taken;
+    this.#peerSnapshot = taken;
     this.#term = begun.term;
-    this.#next = firstToSend(begun);
-    this.#match = begun.match;
+    this.#nextIndex = firstToSend(begun);
+    this.#matchIndex = begun.match;
     this.#refusals = begun.refusals;
     this.#progressAt = parts.clock.monotonic();
   }
@@ -113,11 +113,11 @@ class Feed {
     for (;;) {
       const progress = core.bulkProgress(this.#peer);
       if (progress === null || progress.term !== this.#term) return 'done';
-      if (this.#refused > REFUSALS_MAX) return 'cannot';
-      const silentMs = this.#update(progress);
+      if (this.#rewindCount > REFUSALS_MAX) return 'cannot';
+      const silentMs = this.#handleProgress(progress);
       if (silentMs >= STALL_MS_MAX || !links.isUp(this.#peer)) return 'silent';
-      if (this.#next <= progress.base && this.#inFlightBytes < WINDOW_BYTES) {
-        if (!(await this.#send(progress))) return 'cannot';
+      if (this.#nextIndex <= progress.base && this.#inFlightBytes < WINDOW_BYTES) {
+        if (!(await this.#sendAppend(progress))) return 'cannot';
       } else {
         await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       }
@@ -129,26 +129,26 @@ class Feed {
   }
 
   /** Returns the time since the peer's last answer, ms. */
-  #update({ match, hint, refusals }: BulkProgress): number {
+  #handleProgress({ match, hint, refusals }: BulkProgress): number {
     const now = this.#parts.clock.monotonic();
-    if (match > this.#match) {
-      this.#match = match;
+    if (match > this.#matchIndex) {
+      this.#matchIndex = match;
       this.#progressAt = this.#sentAt = now;
       while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) this.#inFlight.shift();
     }
     if (refusals > this.#refusals) {
       this.#refusals = refusals;
-      this.#refused++;
+      this.#rewindCount++;
       this.#progressAt = now;
       // Back up to before the mismatch, or to the end of the peer's log.
-      const refused = this.#inFlight[0]?.first ?? this.#next;
+      const refused = this.#inFlight[0]?.first ?? this.#nextIndex;
       this.#inFlight.length = 0;
-      this.#next = Math.max(match + 1, Math.min(hint + 1, refused - 1));
+      this.#nextIndex = Math.max(match + 1, Math.min(hint + 1, refused - 1));
       this.#prevTerm = null;
     }
     if (this.#inFlight.length > 0 && now - this.#sentAt >= RESEND_MS) {
       this.#inFlight.length = 0;
-      this.#next = match + 1;
+      this.#nextIndex = match + 1;
       this.#prevTerm = null;
     }
     return now - this.#progressAt;
@@ -157,12 +157,14 @@ class Feed {
   /** Null if unknown. A snapshot's last entry may already have been compacted. */
   async #termAt(index: number): Promise<number | null> {
     if (index === 0) return 0;
-    return index === this.#taken?.index ? this.#taken.term : this.#reader.termAt(index);
+    return index === this.#peerSnapshot?.index
+      ? this.#peerSnapshot.term
+      : this.#reader.termAt(index);
   }
 
   /** Returns false if the next entries are not on disk. */
-  async #send({ base }: BulkProgress): Promise<boolean> {
-    const next = this.#next;
+  async #sendAppend({ base }: BulkProgress): Promise<boolean> {
+    const next = this.#nextIndex;
     const prevIndex = next - 1;
     const prevTerm = this.#prevTerm ?? (await this.#termAt(prevIndex));
     const records = await this.#reader.read(next, base, APPEND_BYTES);
@@ -170,7 +172,7 @@ class Feed {
     if (prevTerm === null || last === undefined) return false;
     const { core, links, nodeId } = this.#parts;
     const progress = core.bulkProgress(this.#peer);
-    // An answer that came while reading is handled first.
+    // If the peer refused an append during the disk read, handle that before sending more.
     const moved = progress === null || progress.refusals !== this.#refusals;
     if (moved || progress.term !== this.#term) return true;
     links.send({
@@ -187,7 +189,7 @@ class Feed {
     const bytes = records.reduce((sum, record) => sum + record.bytes.length, 0);
     this.#sentAt = this.#parts.clock.monotonic();
     this.#inFlight.push({ first: next, last: last.index, bytes });
-    this.#next = last.index + 1;
+    this.#nextIndex = last.index + 1;
     this.#prevTerm = last.term;
     return true;
   }

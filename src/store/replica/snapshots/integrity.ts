@@ -14,9 +14,9 @@ import { DigestComparison } from './digest-comparison.js';
  * How long to wait for other members' digests. The local snapshot duration is added, because
  * another member may take twice as long.
  */
-const AGREE_MS_MAX = 5000;
+const DIGEST_WAIT_MS = 5000;
 /** Interval between snapshot requests, which rotate among the healthy members. */
-const ASK_MS = 1000;
+const SNAPSHOT_REQUEST_INTERVAL_MS = 1000;
 
 export interface IntegrityParts extends GroupContext {
   /** The quarantine has begun: fail the requests clients are waiting on. */
@@ -26,18 +26,18 @@ export interface IntegrityParts extends GroupContext {
 export class Integrity {
   readonly #parts: IntegrityParts;
   readonly #comparison: DigestComparison;
-  #quarantine = '';
+  #quarantineReason = '';
   /** The checkpoint at which the quarantine began. */
-  #differsAt = 0;
-  #asked = 0;
-  #askAt = 0;
+  #mismatchIndex = 0;
+  #snapshotRequests = 0;
+  #nextRequestAt = 0;
   /** After a rebuild, the index at which the quarantine ends; otherwise 0. */
-  #rebuildingTo = 0;
+  #quarantineEndIndex = 0;
   #mismatches = 0;
-  #splits = 0;
-  #splitAt = 0;
+  #splitVerdictCount = 0;
+  #lastSplitIndex = 0;
   /** Callbacks waiting for a verdict, by checkpoint index. */
-  readonly #waiting = new Map<number, (verdict: DigestVerdict) => void>();
+  readonly #verdictWaiters = new Map<number, (verdict: DigestVerdict) => void>();
 
   constructor(parts: IntegrityParts) {
     this.#parts = parts;
@@ -46,18 +46,18 @@ export class Integrity {
 
   /** True while clients cannot be served from this member's data. */
   get quarantined(): boolean {
-    return this.#quarantine !== '';
+    return this.#quarantineReason !== '';
   }
 
   status(): IntegrityStatus {
     const checkpoint = this.#comparison.newestOwn;
     return {
-      quarantine: this.#quarantine,
+      quarantine: this.#quarantineReason,
       checkpoint,
       digest: this.#comparison.digestOf(this.#parts.nodeId, checkpoint) ?? '',
       verdict: this.#verdict(checkpoint),
       mismatches: this.#mismatches,
-      splits: this.#splits,
+      splits: this.#splitVerdictCount,
     };
   }
 
@@ -67,14 +67,14 @@ export class Integrity {
    */
   compare(index: number, digest: string, walkMs: number): Promise<DigestVerdict> {
     this.#comparison.note(this.#parts.nodeId, index, digest);
-    for (const id of this.#others()) this.#sendDigest(id, index);
-    this.#check(index);
+    for (const id of this.#otherMembers()) this.#sendDigest(id, index);
+    this.#actOnVerdict(index);
     const verdict = this.#verdict(index);
     if (verdict !== 'open') return Promise.resolve(verdict);
     return new Promise((resolve) => {
-      const limitMs = AGREE_MS_MAX + walkMs;
-      const limit = this.#parts.clock.after(limitMs, () => this.#settled(index, 'open'));
-      this.#waiting.set(index, (found) => {
+      const limitMs = DIGEST_WAIT_MS + walkMs;
+      const limit = this.#parts.clock.after(limitMs, () => this.#resolveWaiter(index, 'open'));
+      this.#verdictWaiters.set(index, (found) => {
         limit.cancel();
         resolve(found);
       });
@@ -83,7 +83,7 @@ export class Integrity {
 
   /** Ends all waiting comparisons with `open`. */
   stopWaiting(): void {
-    for (const index of [...this.#waiting.keys()]) this.#settled(index, 'open');
+    for (const index of [...this.#verdictWaiters.keys()]) this.#resolveWaiter(index, 'open');
   }
 
   onDigest(from: string, { index, digest, wanted }: DigestNote): void {
@@ -92,10 +92,10 @@ export class Integrity {
     this.#comparison.forget((id) => id === this.#parts.nodeId || members.includes(id));
     this.#comparison.note(from, index, digest);
     if (wanted) this.#sendDigest(from, index);
-    this.#check(index);
+    this.#actOnVerdict(index);
   }
 
-  /** The last digest may have been lost while the link was down. */
+  /** Resends the latest digest, which may have been lost while the link was down. */
   onLinkUp(nodeId: string): void {
     this.#sendDigest(nodeId, this.#comparison.newestOwn);
   }
@@ -103,34 +103,34 @@ export class Integrity {
   /** Called often: in quarantine, asks a member for its snapshot. */
   poll(): void {
     const { core, links, clock } = this.#parts;
-    if (!core.quarantined || clock.monotonic() < this.#askAt) return;
-    this.#askAt = clock.monotonic() + ASK_MS;
-    const right = this.#comparison.majorityDigest(this.#differsAt, core.membership);
-    const holders = this.#others().filter(
-      (id) => links.isUp(id) && this.#comparison.digestOf(id, this.#differsAt) === right,
+    if (!core.quarantined || clock.monotonic() < this.#nextRequestAt) return;
+    this.#nextRequestAt = clock.monotonic() + SNAPSHOT_REQUEST_INTERVAL_MS;
+    const right = this.#comparison.majorityDigest(this.#mismatchIndex, core.membership);
+    const holders = this.#otherMembers().filter(
+      (id) => links.isUp(id) && this.#comparison.digestOf(id, this.#mismatchIndex) === right,
     );
-    const asked = holders[this.#asked++ % holders.length];
+    const asked = holders[this.#snapshotRequests++ % holders.length];
     if (asked === undefined) return;
     // The entries after the snapshot are applied again, so they must still be in memory.
-    links.sendSnapshotWanted(asked, Math.max(this.#differsAt, core.firstIndex - 1));
+    links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, core.firstIndex - 1));
   }
 
   /** The data was replaced. Clients are served again when the machine has applied `until`. */
   rebuilt(until: number): void {
-    this.#rebuildingTo = until;
+    this.#quarantineEndIndex = until;
     this.#comparison.forget((id) => id !== this.#parts.nodeId);
   }
 
   /** Returns true if this ends the quarantine. */
   applied(index: number): boolean {
-    if (this.#rebuildingTo === 0 || index < this.#rebuildingTo) return false;
-    this.#rebuildingTo = 0;
-    this.#quarantine = '';
+    if (this.#quarantineEndIndex === 0 || index < this.#quarantineEndIndex) return false;
+    this.#quarantineEndIndex = 0;
+    this.#quarantineReason = '';
     this.#parts.logger.warn('Quarantine over: the data matches the quorum again', { index });
     return true;
   }
 
-  #others(): string[] {
+  #otherMembers(): string[] {
     return allMembers(this.#parts.core.membership).filter((id) => id !== this.#parts.nodeId);
   }
 
@@ -145,22 +145,22 @@ export class Integrity {
     this.#parts.links.sendDigest(to, { index, digest, wanted });
   }
 
-  #check(index: number): void {
+  #actOnVerdict(index: number): void {
     const verdict = this.#verdict(index);
-    if (verdict === 'split' && index > this.#splitAt) this.#reportSplit(index);
+    if (verdict === 'split' && index > this.#lastSplitIndex) this.#reportSplit(index);
     if (verdict === 'differs' && !this.quarantined) this.#enterQuarantine(index);
-    if (verdict !== 'open') this.#settled(index, verdict);
+    if (verdict !== 'open') this.#resolveWaiter(index, verdict);
   }
 
-  #settled(index: number, verdict: DigestVerdict): void {
-    const resolve = this.#waiting.get(index);
-    this.#waiting.delete(index);
+  #resolveWaiter(index: number, verdict: DigestVerdict): void {
+    const resolve = this.#verdictWaiters.get(index);
+    this.#verdictWaiters.delete(index);
     resolve?.(verdict);
   }
 
   #reportSplit(index: number): void {
-    this.#splitAt = index;
-    this.#splits++;
+    this.#lastSplitIndex = index;
+    this.#splitVerdictCount++;
     this.#parts.logger.error(
       "The members' data differs and no majority agrees: it is unknown which data is right",
       { index, digests: this.#describeDigests(index) },
@@ -170,9 +170,9 @@ export class Integrity {
   #enterQuarantine(index: number): void {
     const { core, logger, onQuarantine } = this.#parts;
     this.#mismatches++;
-    this.#quarantine = `data differs from the majority's at index ${index}`;
-    this.#differsAt = index;
-    this.#askAt = 0;
+    this.#quarantineReason = `data differs from the majority's at index ${index}`;
+    this.#mismatchIndex = index;
+    this.#nextRequestAt = 0;
     logger.error(
       "QUARANTINE: this member's data differs from the majority's; refusing clients until the data is replaced",
       { index, digests: this.#describeDigests(index) },

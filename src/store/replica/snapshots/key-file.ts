@@ -10,7 +10,7 @@ import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { KeyFile } from '../group.js';
 import { SLICE_MS, writeInSlices } from './snapshot-walk.js';
 
-interface Ports {
+interface KeyFileDependencies {
   readonly machine: Machine;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -21,7 +21,7 @@ interface Ports {
  * slice, and may throw to cancel. On failure the file is removed.
  */
 export async function writeKeyFile(
-  { machine, disk, clock }: Ports,
+  { machine, disk, clock }: KeyFileDependencies,
   sink: SnapshotSink,
   isForValkey: boolean,
   begun: () => void,

@@ -25,39 +25,39 @@ export interface LogCopyParts {
 }
 
 /** Target size of an archived segment. */
-const PIECE_BYTES = 4 * 2 ** 20;
+const SEGMENT_BYTES = 4 * 2 ** 20;
 /** How long files are kept without progress, ms. */
-const KEPT_MS_MAX = 15 * 60_000;
+const RETENTION_MS_MAX = 15 * 60_000;
 /** How long to wait for an applied entry to appear on disk. */
-const WRITTEN_MS_MAX = 10_000;
+const DISK_WAIT_MS_MAX = 10_000;
 const POLL_MS = 5;
 
 export class MemberLog implements LogCopy {
   readonly #parts: LogCopyParts;
   readonly #reader: HistoryReader;
   /** The last archived index, and the time of the last progress. */
-  #stored: number;
+  #archivedIndex: number;
   #progressAt = 0;
-  readonly #hold: { readonly from: number };
+  readonly #retentionHold: { readonly from: number };
 
   constructor(parts: LogCopyParts, stored: number) {
     const { store, disk, clock } = parts;
     this.#parts = parts;
     this.#reader = new HistoryReader(disk, () => store.files, new Pacer(clock, SLICE_MS));
-    this.#stored = stored;
-    const neededFrom = (): number => this.#neededFrom();
-    this.#hold = {
+    this.#archivedIndex = stored;
+    const neededFrom = (): number => this.#oldestNeededIndex();
+    this.#retentionHold = {
       get from() {
         return neededFrom();
       },
     };
-    store.copies.add(this.#hold);
+    store.copies.add(this.#retentionHold);
     this.moved();
   }
 
   get end(): number {
     const { appliedIndex } = this.#parts.machine;
-    if (appliedIndex === this.#stored) this.moved();
+    if (appliedIndex === this.#archivedIndex) this.moved();
     return appliedIndex;
   }
 
@@ -67,16 +67,16 @@ export class MemberLog implements LogCopy {
   }
 
   async log(after: Position): Promise<CopiedSegment> {
-    if (after.index > this.#stored) {
-      this.#stored = after.index;
+    if (after.index > this.#archivedIndex) {
+      this.#archivedIndex = after.index;
       this.moved();
     }
     const first = after.index + 1;
     const known = await this.#reader.termAt(after.index);
-    const records = await this.#read(first);
+    const records = await this.#readRecords(first);
     // A disaster recovery may have replaced the entries at these indexes.
     const isOther = known !== null && known !== after.term;
-    if (isOther || records[0]!.record.term < after.term) throw gap(first);
+    if (isOther || records[0]!.record.term < after.term) throw logGapError(first);
     const { index, term, time } = records.at(-1)!.record;
     const header = segmentHeader(first, this.#parts.uuid());
     const bytes = Buffer.concat([header, ...records.map((record) => record.bytes)]);
@@ -84,39 +84,39 @@ export class MemberLog implements LogCopy {
   }
 
   close(): void {
-    this.#parts.store.copies.delete(this.#hold);
+    this.#parts.store.copies.delete(this.#retentionHold);
     void this.#reader.close();
   }
 
-  #neededFrom(): number {
-    const isUsed = this.#parts.clock.monotonic() - this.#progressAt < KEPT_MS_MAX;
-    return isUsed ? this.#stored : Number.POSITIVE_INFINITY;
+  #oldestNeededIndex(): number {
+    const isUsed = this.#parts.clock.monotonic() - this.#progressAt < RETENTION_MS_MAX;
+    return isUsed ? this.#archivedIndex : Number.POSITIVE_INFINITY;
   }
 
   /** Reads at least one record, or rejects with E_LOG_GAP. */
-  async #read(first: number): Promise<readonly LoggedRecord[]> {
+  async #readRecords(first: number): Promise<readonly LoggedRecord[]> {
     const { machine, clock } = this.#parts;
     const records: LoggedRecord[] = [];
     let bytes = 0;
     const more = async (): Promise<boolean> => {
       const next = first + records.length;
-      const found = await this.#reader.read(next, machine.appliedIndex, PIECE_BYTES - bytes);
+      const found = await this.#reader.read(next, machine.appliedIndex, SEGMENT_BYTES - bytes);
       for (const record of found) bytes += record.bytes.length;
       records.push(...found);
       return found.length > 0;
     };
-    const until = clock.monotonic() + WRITTEN_MS_MAX;
+    const until = clock.monotonic() + DISK_WAIT_MS_MAX;
     while (!(await more())) {
       const isLate = clock.monotonic() > until;
-      if (isLate || this.#reader.bytesFrom(first) === null) throw gap(first);
+      if (isLate || this.#reader.bytesFrom(first) === null) throw logGapError(first);
       await pause(clock, POLL_MS);
     }
-    while (bytes < PIECE_BYTES && (await more()));
+    while (bytes < SEGMENT_BYTES && (await more()));
     return records;
   }
 }
 
-function gap(index: number): OperationalError {
+function logGapError(index: number): OperationalError {
   const what = `entry ${index} is missing from this member's log, or does not continue the backup`;
   return new OperationalError('E_LOG_GAP', what);
 }

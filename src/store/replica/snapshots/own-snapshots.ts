@@ -36,40 +36,40 @@ class SupersededError extends Error {
   }
 }
 
-const NOTHING = 'this node has no data: it is not a member of a cluster yet, or not any more';
+const NO_DATA_MESSAGE =
+  'this node has no data: it is not a member of a cluster yet, or not any more';
 
 /** The log ends with uncommitted entries at shutdown, so no final snapshot can replace it. */
 class UncommittedTailError extends Error {}
 
 export class OwnSnapshots {
   readonly #parts: OwnSnapshotParts;
-  readonly #memory: EntryMemory;
+  readonly #entryMemory: EntryMemory;
   /** True if the running snapshot was cancelled. */
   #cancelled = false;
   #running = false;
-  /** Applies to the running attempt, whose walk may not have begun yet. */
-  #hurried = false;
+  /** True if the running snapshot skips its pauses. May be set before it starts writing. */
+  #atFullSpeed = false;
   /** The current or most recent attempt. */
   #attempt: Promise<unknown> = Promise.resolve();
   #walk: SnapshotWalk | null = null;
   /** True once the final snapshot before shutdown is requested. No other snapshot may start. */
-  #ending = false;
-  #lastOk = true;
-  /** Index and digest of this member's last snapshot. */
-  #written = { index: 0, digest: '' };
-  #lastMs = 0;
+  #stopping = false;
+  #lastSucceeded = true;
+  #lastSnapshot = { index: 0, digest: '' };
+  #lastDurationMs = 0;
   #failures = 0;
   /** By how much the last snapshot was larger than the keyspace, for example because of scripts. */
-  #extraBytes = 0;
+  #overheadBytes = 0;
   /** The running snapshot was started for lack of disk space. */
   #compacting = false;
   /** The last checkpoint that this node appended as the leader. */
-  #proposed = { index: 0, term: 0 };
+  #lastCheckpoint = { index: 0, term: 0 };
 
   constructor(parts: OwnSnapshotParts) {
     this.#parts = parts;
-    this.#memory = new EntryMemory(parts.core, parts.applier, parts.entriesKept);
-    parts.applier.onCheckpoint = (index) => this.#checkpoint(index);
+    this.#entryMemory = new EntryMemory(parts.core, parts.applier, parts.entriesKept);
+    parts.applier.onCheckpoint = (index) => this.#snapshotAtCheckpoint(index);
   }
 
   get running(): boolean {
@@ -85,8 +85,8 @@ export class OwnSnapshots {
     return {
       snapshotRunning: this.#running,
       lastSnapshotAt: due.lastAt,
-      lastSnapshotOk: this.#lastOk,
-      lastSnapshotMs: this.#lastMs,
+      lastSnapshotOk: this.#lastSucceeded,
+      lastSnapshotMs: this.#lastDurationMs,
       snapshotFailures: this.#failures,
       logBytes: store.logBytes,
       historyBytes: store.historyBytes,
@@ -98,7 +98,7 @@ export class OwnSnapshots {
 
   /** The digest of the snapshot at `index`; empty unless it was taken since start-up. */
   digestAt(index: number): string {
-    return this.#written.index === index ? this.#written.digest : '';
+    return this.#lastSnapshot.index === index ? this.#lastSnapshot.digest : '';
   }
 
   /** Waits for the snapshot that is being taken, or takes one, at full speed. */
@@ -110,7 +110,7 @@ export class OwnSnapshots {
 
   /** Finishes the running snapshot at full speed, because a backup or a member waits for it. */
   hurry(): void {
-    this.#hurried = true;
+    this.#atFullSpeed = true;
     this.#walk?.hurry();
   }
 
@@ -125,8 +125,8 @@ export class OwnSnapshots {
     const use = this.#diskUse();
     const isLow = space.full || isDiskLow(use);
     if (isLow) this.#removeHistory();
-    if (this.#running || base.adopting || this.#ending || integrity.quarantined) return;
-    if (isLow && !space.blocked && (this.#lastOk || due.retryDue) && compactionHelps(use)) {
+    if (this.#running || base.adopting || this.#stopping || integrity.quarantined) return;
+    if (isLow && !space.blocked && (this.#lastSucceeded || due.retryDue) && compactionHelps(use)) {
       this.#compact(use);
       return;
     }
@@ -143,15 +143,15 @@ export class OwnSnapshots {
   /** Trims the in-memory log, except while a rebuild may need to replay it. */
   trimMemory(): void {
     const { base, integrity } = this.#parts;
-    if (!base.adopting && !integrity.quarantined) this.#memory.trim(this.#running);
+    if (!base.adopting && !integrity.quarantined) this.#entryMemory.trim(this.#running);
   }
 
   /** Leader: appends a checkpoint, unless the last one is not applied yet. */
   proposeCheckpoint(): void {
     const { core, machine, appendCheckpoint } = this.#parts;
-    const { index, term } = this.#proposed;
+    const { index, term } = this.#lastCheckpoint;
     if (term === core.term && index > machine.appliedIndex) return;
-    this.#proposed = { index: appendCheckpoint(), term: core.term };
+    this.#lastCheckpoint = { index: appendCheckpoint(), term: core.term };
   }
 
   /**
@@ -162,34 +162,38 @@ export class OwnSnapshots {
     const { core, store, base, machine, clock } = this.#parts;
     if (this.#running) return Promise.reject(new Error('Background save already in progress'));
     if (base.adopting) return Promise.reject(new SupersededError());
-    if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NOTHING));
+    if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NO_DATA_MESSAGE));
     const { generation } = base;
-    const ending = this.#ending;
+    const ending = this.#stopping;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;
-    return this.#begin(hurried, async () => {
+    return this.#startAttempt(hurried, async () => {
       // The snapshot can replace the log up to here.
       const index = await store.rotate();
       const isApplied = (): boolean => machine.appliedIndex >= index;
-      await waitUntil(clock, limitMs, () => isApplied() || isObsolete() || ending !== this.#ending);
+      await waitUntil(
+        clock,
+        limitMs,
+        () => isApplied() || isObsolete() || ending !== this.#stopping,
+      );
       if (isObsolete()) throw new SupersededError();
       if (!isApplied())
         throw new UncommittedTailError(`entry ${index} of the log is not committed yet`);
-      return this.#write(this.#beginWalk(), false);
+      return this.#writeAndInstall(this.#beginWalk(), false);
     });
   }
 
   /** Stops the snapshot that is being written; false if there is none. The log is kept. */
   cancel(): boolean {
-    if (this.#walk === null || this.#ending) return false;
+    if (this.#walk === null || this.#stopping) return false;
     this.#cancelled = true;
     this.#walk.cancel();
     return true;
   }
 
-  /** See LocalSnapshots. */
+  /** Exports the keys as an RDB file for a Redis replica, after any running snapshot. */
   async writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
     const { base, clock, store, space } = this.#parts;
-    const isOver = (): boolean => base.closed || this.#ending;
+    const isOver = (): boolean => base.closed || this.#stopping;
     const isFree = (): boolean => !this.#running && !base.adopting;
     // A snapshot can start before this function resumes, so check again after each wait.
     do await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
@@ -217,7 +221,7 @@ export class OwnSnapshots {
    */
   async takeLast(limitMs: number): Promise<void> {
     const { machine, store } = this.#parts;
-    this.#ending = true;
+    this.#stopping = true;
     this.hurry();
     this.#parts.integrity.stopWaiting();
     await this.#attempt.catch(() => {});
@@ -239,7 +243,7 @@ export class OwnSnapshots {
       log: store.logBytes,
       history: store.historyBytes,
       snapshot: store.snapshot?.bytes ?? 0,
-      nextSnapshot: machine.keyspace.bytes + this.#extraBytes,
+      nextSnapshot: machine.keyspace.bytes + this.#overheadBytes,
     };
   }
 
@@ -268,22 +272,22 @@ export class OwnSnapshots {
   }
 
   /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
-  #checkpoint(index: number): void {
+  #snapshotAtCheckpoint(index: number): void {
     const { base, lag, logger, machine, due } = this.#parts;
     assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
-    if (this.#ending || base.closed) return;
+    if (this.#stopping || base.closed) return;
     if (this.#running || lag.behind) {
       const reason = this.#running ? 'a snapshot is being written' : 'this member is catching up';
       logger.info('Checkpoint skipped', { index, reason });
       return;
     }
     due.checkpointed();
-    this.#begin(false, () => this.#write(this.#beginWalk(), true)).catch(() => {});
+    this.#startAttempt(false, () => this.#writeAndInstall(this.#beginWalk(), true)).catch(() => {});
   }
 
-  #begin(hurried: boolean, work: () => Promise<SnapshotMeta>): Promise<void> {
+  #startAttempt(hurried: boolean, work: () => Promise<SnapshotMeta>): Promise<void> {
     assert(!this.#running, 'one snapshot is taken at a time');
-    this.#hurried = hurried;
+    this.#atFullSpeed = hurried;
     this.#running = true;
     const attempt = this.#runAttempt(work);
     this.#attempt = attempt;
@@ -297,11 +301,11 @@ export class OwnSnapshots {
     try {
       const { index, term } = await work();
       // A compaction is local, and must not postpone the checkpoint that the others wait for.
-      if (!this.#compacting || !this.#lastOk) due.succeeded(applied);
-      this.#lastOk = true;
-      this.#lastMs = clock.monotonic() - begun;
+      if (!this.#compacting || !this.#lastSucceeded) due.succeeded(applied);
+      this.#lastSucceeded = true;
+      this.#lastDurationMs = clock.monotonic() - begun;
       const bytes = store.snapshot?.bytes ?? 0;
-      logger.info('Snapshot written', { index, term, bytes, ms: Math.round(this.#lastMs) });
+      logger.info('Snapshot written', { index, term, bytes, ms: Math.round(this.#lastDurationMs) });
     } catch (error) {
       if (base.closed) throw error;
       if (this.#cancelled) {
@@ -316,7 +320,7 @@ export class OwnSnapshots {
         logger.info('Snapshot skipped', { reason: error.message });
         throw error;
       }
-      this.#lastOk = false;
+      this.#lastSucceeded = false;
       this.#failures++;
       due.failed();
       logger.error('Snapshot failed; the log is kept', { error: String(error) });
@@ -346,12 +350,12 @@ export class OwnSnapshots {
       logBytes: () => store.logBytes,
       logBytesMax: due.logBytesMax,
     };
-    this.#walk = new SnapshotWalk(ports, meta, this.#hurried);
+    this.#walk = new SnapshotWalk(ports, meta, this.#atFullSpeed);
     return this.#walk;
   }
 
   /** `compared` is true at a checkpoint, where the members compare digests. */
-  async #write(walk: SnapshotWalk, compared: boolean): Promise<SnapshotMeta> {
+  async #writeAndInstall(walk: SnapshotWalk, compared: boolean): Promise<SnapshotMeta> {
     const { core, store, clock, base, integrity, schedule } = this.#parts;
     const { meta } = walk;
     const { generation } = base;
@@ -359,7 +363,7 @@ export class OwnSnapshots {
     const begun = clock.monotonic();
     const dataBytes = this.#parts.machine.keyspace.bytes;
     const sink = await walk.write(() => store.createSnapshot());
-    if (compared && !this.#ending && !isObsolete()) {
+    if (compared && !this.#stopping && !isObsolete()) {
       const walkMs = clock.monotonic() - begun;
       const verdict = await integrity.compare(meta.index, walk.digest, walkMs);
       if (verdict === 'differs') {
@@ -377,9 +381,9 @@ export class OwnSnapshots {
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
       await this.#linkDump(store.snapshot!.path);
       base.meta = meta;
-      this.#extraBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
-      this.#written = { index: meta.index, digest: walk.digest };
-      core.compact(meta, this.#memory.keepFrom(meta.index));
+      this.#overheadBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
+      this.#lastSnapshot = { index: meta.index, digest: walk.digest };
+      core.compact(meta, this.#entryMemory.keepFrom(meta.index));
       // A new member gets the snapshot, so it need not know which entry was skipped.
       if (this.#parts.applier.lastSkipped > 0) await store.dropHistory();
     });

@@ -19,7 +19,7 @@ const CATCH_UP_MS = 60_000;
 /** How long a member may take to install a snapshot that it has loaded, ms. */
 const INSTALL_MS_MAX = 10_000;
 /** Minimum interval between snapshots taken because the log is unreadable. */
-const RENEW_MS = 10_000;
+const RENEW_INTERVAL_MS = 10_000;
 
 export interface ServedSnapshotParts extends SnapshotParts {
   readonly own: OwnSnapshots;
@@ -34,28 +34,28 @@ export interface ServedSnapshotParts extends SnapshotParts {
 export class ServedSnapshots {
   readonly #parts: ServedSnapshotParts;
   /** Members in quarantine that are being sent a snapshot. */
-  readonly #rebuilding = new Set<string>();
+  readonly #rebuildingPeers = new Set<string>();
   /**
    * The latest stream number for each member. A new stream cancels the previous one, or the two
    * would keep displacing each other at the receiver.
    */
-  readonly #streams = new Map<string, number>();
+  readonly #latestStreamIds = new Map<string, number>();
   /** The last snapshot that each member accepted, with the time in monotonic ms. */
-  readonly #taken = new Map<string, SnapshotPosition & { readonly at: number }>();
+  readonly #accepted = new Map<string, SnapshotPosition & { readonly at: number }>();
   /** The snapshot last verified after a failed transfer. */
-  #verified: SnapshotFile | null = null;
+  #lastVerifiedFile: SnapshotFile | null = null;
   /** Earliest time for the next replacement snapshot, in monotonic ms. */
-  #renewsFrom = Number.NEGATIVE_INFINITY;
+  #nextRenewalAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ServedSnapshotParts) {
     this.#parts = parts;
-    parts.store.neededFrom = () => this.#neededFrom();
+    parts.store.neededFrom = () => this.#oldestNeededIndex();
   }
 
   /** Leader: catches `peer` up, and reports the result to the core. */
   async sendTo(peer: string): Promise<void> {
     const { core, base, logger, schedule } = this.#parts;
-    const taken = this.#takenBy(peer);
+    const taken = this.#snapshotAcceptedBy(peer);
     const fed = await feedHistory(this.#parts, peer, taken);
     if (fed === 'done') {
       if (core.role === 'leader') logger.info('Member caught up from the log on disk', { peer });
@@ -65,8 +65,8 @@ export class ServedSnapshots {
     const isUseless = fed === 'cannot' && taken?.index === base.meta?.index;
     if (isUseless) this.#renew(peer);
     const needsIt = fed === 'cannot' && !isUseless;
-    const sent = needsIt && (await this.#stream(peer, () => core.role === 'leader'));
-    if (sent) await this.#installed(peer);
+    const sent = needsIt && (await this.#streamSnapshot(peer, () => core.role === 'leader'));
+    if (sent) await this.#awaitInstall(peer);
     core.snapshotSent(peer, sent);
     schedule();
   }
@@ -74,18 +74,18 @@ export class ServedSnapshots {
   /** `peer` is in quarantine and needs a snapshot at `index` or later. */
   sendForRebuild(peer: string, index: number): void {
     const { core, base, integrity, own } = this.#parts;
-    if (this.#rebuilding.has(peer) || integrity.quarantined) return;
+    if (this.#rebuildingPeers.has(peer) || integrity.quarantined) return;
     if ((base.meta?.index ?? 0) < index) {
       own.hurry();
       if (core.role === 'leader' && !own.running) own.proposeCheckpoint();
       return;
     }
-    this.#rebuilding.add(peer);
-    void this.#stream(peer, () => true).then(() => this.#rebuilding.delete(peer));
+    this.#rebuildingPeers.add(peer);
+    void this.#streamSnapshot(peer, () => true).then(() => this.#rebuildingPeers.delete(peer));
   }
 
   /** Streams the snapshot while `wanted()` holds. Resolves with true if `peer` accepted it. */
-  async #stream(peer: string, wanted: () => boolean): Promise<boolean> {
+  async #streamSnapshot(peer: string, wanted: () => boolean): Promise<boolean> {
     const { core, store, disk, net, clock, logger, self, chunkBytes, base } = this.#parts;
     const { checkMember: check } = this.#parts;
     const to = this.#parts.addressOf(peer);
@@ -95,8 +95,8 @@ export class ServedSnapshots {
     // The base is being replaced: `meta` is still that of the old file.
     if (file.index !== meta.index) return false;
     const begin = { term: core.term, meta, bytes: file.bytes };
-    const stream = (this.#streams.get(peer) ?? 0) + 1;
-    this.#streams.set(peer, stream);
+    const stream = (this.#latestStreamIds.get(peer) ?? 0) + 1;
+    this.#latestStreamIds.set(peer, stream);
     const fault = await sendSnapshot({
       to,
       self,
@@ -107,10 +107,10 @@ export class ServedSnapshots {
       disk,
       net,
       clock,
-      wanted: () => !base.closed && wanted() && this.#streams.get(peer) === stream,
+      wanted: () => !base.closed && wanted() && this.#latestStreamIds.get(peer) === stream,
     });
     if (fault === '') {
-      this.#taken.set(peer, { index: meta.index, term: meta.term, at: clock.monotonic() });
+      this.#accepted.set(peer, { index: meta.index, term: meta.term, at: clock.monotonic() });
       logger.info('Snapshot sent', { peer, index: meta.index });
       return true;
     }
@@ -123,30 +123,30 @@ export class ServedSnapshots {
   #renew(peer: string): void {
     const { clock, logger, own } = this.#parts;
     own.hurry();
-    if (own.running || clock.monotonic() < this.#renewsFrom) return;
-    this.#renewsFrom = clock.monotonic() + RENEW_MS;
+    if (own.running || clock.monotonic() < this.#nextRenewalAt) return;
+    this.#nextRenewalAt = clock.monotonic() + RENEW_INTERVAL_MS;
     logger.warn('Member cannot catch up from the log on disk; taking a snapshot', { peer });
     own.take(true).catch(() => {});
   }
 
   /** The snapshot of this node from which the member is catching up; null if there is none. */
-  #takenBy(peer: string): SnapshotPosition | null {
+  #snapshotAcceptedBy(peer: string): SnapshotPosition | null {
     const { core, clock } = this.#parts;
-    const taken = this.#taken.get(peer);
+    const taken = this.#accepted.get(peer);
     if (taken === undefined || clock.monotonic() - taken.at > CATCH_UP_MS) return null;
     return (core.bulkProgress(peer)?.match ?? 0) >= taken.index ? taken : null;
   }
 
   /** Waits for the peer to install the snapshot, so that the core does not request another. */
-  async #installed(peer: string): Promise<void> {
+  async #awaitInstall(peer: string): Promise<void> {
     const { core, clock } = this.#parts;
-    const { index } = this.#taken.get(peer)!;
+    const { index } = this.#accepted.get(peer)!;
     const isInstalled = (): boolean => (core.bulkProgress(peer)?.match ?? index) >= index;
     await waitUntil(clock, INSTALL_MS_MAX, isInstalled);
   }
 
   /** The oldest entry that a connected member lacks; Infinity unless this node is the leader. */
-  #neededFrom(): number {
+  #oldestNeededIndex(): number {
     const { core, links } = this.#parts;
     const connected = core.status().peers.filter(({ id, alive }) => alive && links.isUp(id));
     return Math.min(...connected.map(({ match }) => match + 1));
@@ -155,8 +155,8 @@ export class ServedSnapshots {
   /** Verifies a snapshot once after a failed transfer, and replaces it if it is corrupt. */
   async #verify(file: SnapshotFile): Promise<void> {
     const { store, disk, clock, logger, base, own } = this.#parts;
-    if (this.#verified === file || base.closed) return;
-    this.#verified = file;
+    if (this.#lastVerifiedFile === file || base.closed) return;
+    this.#lastVerifiedFile = file;
     try {
       await verifyRdb(disk, file.path, new Pacer(clock, SLICE_MS, REST_MS));
     } catch (error) {

@@ -14,8 +14,8 @@ import { type AuxFields, type AuxValue, FUNCTIONS, SCRIPTS } from '../../storage
 import type { LoadReport } from '../../storage/rdb/reader.js';
 import type { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 
-/** The feature level determines which other parts exist. */
-const LEVEL = 'helios-part-level';
+/** The AUX field with the feature level, which determines what other fields must exist. */
+const LEVEL_KEY = 'helios-part-level';
 
 export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
   const aux = new Map<string, AuxValue>([
@@ -45,10 +45,12 @@ export function parseAux(
   machine: Pick<Machine, 'fieldsAt'>,
   what = 'the snapshot',
 ): { meta: SnapshotMeta; state: MachineState } {
-  const aux = inPresentFormat(found);
+  const aux = toCurrentFormat(found);
   const meta = parseMeta(aux, what);
   const time = numberField(aux, 'helios-time');
-  const fields = machine.fieldsAt(aux.has(LEVEL) ? Number(jsonField(aux, LEVEL)) : BASE_LEVEL);
+  const fields = machine.fieldsAt(
+    aux.has(LEVEL_KEY) ? Number(jsonField(aux, LEVEL_KEY)) : BASE_LEVEL,
+  );
   const unknown = [...aux.keys()].find((field) => mustBeKnown(field) && !fields.includes(field));
   if (unknown !== undefined)
     throw partsMismatchError(what, unknown, 'a part that this program lacks');
@@ -61,10 +63,10 @@ export function parseAux(
 
 /** Throws as parseAux does. */
 export function membershipOfSnapshot(found: AuxFields, what: string): SnapshotMeta['membership'] {
-  return parseMeta(inPresentFormat(found), what).membership;
+  return parseMeta(toCurrentFormat(found), what).membership;
 }
 
-function inPresentFormat(found: AuxFields): AuxFields {
+function toCurrentFormat(found: AuxFields): AuxFields {
   return found.get('helios-format') === String(FIRST_FORMAT) ? auxToFormat4(found) : found;
 }
 
@@ -86,17 +88,17 @@ function partsMismatchError(what: string, field: string, problem: string): Opera
   );
 }
 
-/** Fields besides the parts that are equal on all members at one index. */
-const POSITION: readonly string[] = ['helios-index', 'helios-term', 'helios-time'];
+/** AUX fields for the log position. They are equal on all members, so the digest covers them. */
+const POSITION_FIELDS: readonly string[] = ['helios-index', 'helios-term', 'helios-time'];
 
 /** The digest of the whole state. Call it once, when `writer` has finished. */
 export function withState(writer: SnapshotWriter, aux: AuxFields): string {
   const { digest, layoutDigest, listsDigest } = writer;
   digest.merge(listsDigest);
-  if (Number(aux.get(LEVEL)) >= KEY_LAYOUT_LEVEL) digest.merge(layoutDigest);
+  if (Number(aux.get(LEVEL_KEY)) >= KEY_LAYOUT_LEVEL) digest.merge(layoutDigest);
   for (const [name, text] of aux) {
     if (typeof text !== 'string') continue;
-    if (POSITION.includes(name) || isPartField(name)) digest.addText(name, text);
+    if (POSITION_FIELDS.includes(name) || isPartField(name)) digest.addText(name, text);
   }
   return digest.toString();
 }

@@ -21,7 +21,7 @@ export class SnapshotBase {
   adopting = false;
   /** True after shutdown. No work may start, because a restarted node may own the files. */
   closed = false;
-  #changes: Promise<unknown> = Promise.resolve();
+  #changeQueue: Promise<unknown> = Promise.resolve();
 
   /** `meta` describes the snapshot found on disk. */
   constructor(meta: SnapshotMeta | null) {
@@ -30,8 +30,8 @@ export class SnapshotBase {
 
   /** Runs `work` after the changes that were begun before it. */
   change(work: () => Promise<void>): Promise<void> {
-    const done = this.#changes.then(work);
-    this.#changes = done.catch(() => {});
+    const done = this.#changeQueue.then(work);
+    this.#changeQueue = done.catch(() => {});
     return done;
   }
 
@@ -45,6 +45,6 @@ export class SnapshotBase {
 
   /** Resolves when no change is under way. */
   async idle(): Promise<void> {
-    await this.#changes;
+    await this.#changeQueue;
   }
 }

@@ -29,7 +29,7 @@ export interface ReceivedSnapshot {
 }
 
 /** An incomplete snapshot on disk. */
-interface Part {
+interface PartialFile {
   readonly from: string;
   readonly begin: SnapshotBegin;
   readonly sink: SnapshotSink;
@@ -37,9 +37,9 @@ interface Part {
   received: number;
 }
 
-interface Incoming {
+interface Transfer {
   readonly link: AcceptedLink;
-  readonly part: Part;
+  readonly part: PartialFile;
   /** Monotonic ms of its last frame. */
   progressAt: number;
   /** Writes frames to disk one after another. */
@@ -60,26 +60,25 @@ export interface ReceiverPort {
 }
 
 /** A complete snapshot that is being loaded, and the links that wait for the outcome. */
-interface Loading {
+interface LoadingSnapshot {
   readonly from: string;
   readonly begin: SnapshotBegin;
   readonly links: Set<AcceptedLink>;
 }
 
-/** Keep-alive interval while a snapshot is loading. */
-const ALIVE_MS = 1000;
+const KEEP_ALIVE_MS = 1000;
 /** A stream without frames for this long may be replaced by another sender's, ms. */
 const STALLED_MS = 10_000;
 /** How long a partial file is kept for resuming. */
-const KEPT_MS_MAX = 120_000;
+const RESUME_WINDOW_MS = 120_000;
 
 export class SnapshotReceiver {
   readonly #port: ReceiverPort;
-  #incoming: Incoming | null = null;
-  #opening: AcceptedLink | null = null;
-  #loading: Loading | null = null;
+  #incoming: Transfer | null = null;
+  #openingLink: AcceptedLink | null = null;
+  #loading: LoadingSnapshot | null = null;
   /** The partial file from an interrupted stream. */
-  #resumable: Part | null = null;
+  #resumable: PartialFile | null = null;
   #resumeTimer: Timer | null = null;
 
   constructor(port: ReceiverPort) {
@@ -88,7 +87,7 @@ export class SnapshotReceiver {
 
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void {
     if (kind === FrameKind.snapshotBegin) {
-      void this.#begin(link, body);
+      void this.#beginTransfer(link, body);
       return;
     }
     // The snapshot is complete already.
@@ -101,22 +100,22 @@ export class SnapshotReceiver {
     incoming.progressAt = this.#port.clock.monotonic();
     link.pause();
     const step = async (): Promise<void> => {
-      await this.#take(incoming, kind, body);
+      await this.#writeFrame(incoming, kind, body);
       link.resume();
     };
     incoming.work = incoming.work.then(step).catch((error) => this.#fail(incoming, String(error)));
   }
 
   onClose(link: AcceptedLink): void {
-    if (this.#opening === link) this.#opening = null;
+    if (this.#openingLink === link) this.#openingLink = null;
     this.#loading?.links.delete(link);
     const incoming = this.#incoming;
     if (incoming?.link !== link) return;
     incoming.progressAt = Number.NEGATIVE_INFINITY;
-    incoming.work = incoming.work.then(() => this.#keep(incoming));
+    incoming.work = incoming.work.then(() => this.#suspendTransfer(incoming));
   }
 
-  async #begin(link: AcceptedLink, body: Buffer): Promise<void> {
+  async #beginTransfer(link: AcceptedLink, body: Buffer): Promise<void> {
     const begin = decodeBegin(body);
     const fault = typeof begin === 'string' ? begin : this.#checkTerm(begin);
     if (fault !== null || typeof begin === 'string') {
@@ -129,24 +128,24 @@ export class SnapshotReceiver {
       link.send(encodeProgress(begin.bytes));
       return;
     }
-    const rival = this.#rivalOf(link, begin);
+    const rival = this.#competingSender(link, begin);
     if (rival !== null) {
       this.#refuse(link, `a snapshot of ${rival} is on its way`);
       return;
     }
     link.pause();
     const before = this.#incoming;
-    this.#opening = link;
+    this.#openingLink = link;
     if (before !== null) {
       before.link.close();
-      await before.work.then(() => this.#keep(before));
+      await before.work.then(() => this.#suspendTransfer(before));
     }
-    const part = await this.#partFor(link.hello.nodeId, begin);
-    if (this.#opening !== link) {
+    const part = await this.#openPartialFile(link.hello.nodeId, begin);
+    if (this.#openingLink !== link) {
       this.#keepForResume(part);
       return;
     }
-    this.#opening = null;
+    this.#openingLink = null;
     const progressAt = this.#port.clock.monotonic();
     this.#incoming = { link, part, progressAt, work: Promise.resolve() };
     link.send(encodeProgress(part.received));
@@ -159,7 +158,7 @@ export class SnapshotReceiver {
   }
 
   /** Returns the sender of an active stream that takes precedence over the new stream, or null. */
-  #rivalOf({ hello }: AcceptedLink, { term }: SnapshotBegin): string | null {
+  #competingSender({ hello }: AcceptedLink, { term }: SnapshotBegin): string | null {
     const present = this.#incoming;
     if (present === null) return null;
     const { from, begin } = present.part;
@@ -169,7 +168,7 @@ export class SnapshotReceiver {
   }
 
   /** Returns the sender's resumable partial file, or creates a new file. */
-  async #partFor(from: string, begin: SnapshotBegin): Promise<Part> {
+  async #openPartialFile(from: string, begin: SnapshotBegin): Promise<PartialFile> {
     const left = this.#takeResumable();
     if (left !== null && left.from === from && isSameSnapshot(left.begin, begin)) {
       return { ...left, begin };
@@ -178,10 +177,10 @@ export class SnapshotReceiver {
     return { from, begin, sink: await this.#port.createSink(), received: 0 };
   }
 
-  async #take(incoming: Incoming, kind: number, body: Buffer): Promise<void> {
+  async #writeFrame(incoming: Transfer, kind: number, body: Buffer): Promise<void> {
     if (this.#incoming !== incoming) return;
     if (kind === FrameKind.snapshotEnd) {
-      await this.#end(incoming);
+      await this.#finishTransfer(incoming);
       return;
     }
     const chunk = kind === FrameKind.snapshotChunk ? decodeChunk(body) : 'unexpected frame';
@@ -200,7 +199,7 @@ export class SnapshotReceiver {
     link.send(encodeProgress(part.received));
   }
 
-  async #end(incoming: Incoming): Promise<void> {
+  async #finishTransfer(incoming: Transfer): Promise<void> {
     const { link, part } = incoming;
     const { from, begin, sink, received } = part;
     if (received !== begin.bytes) {
@@ -209,13 +208,13 @@ export class SnapshotReceiver {
     }
     await sink.finish();
     this.#incoming = null;
-    void this.#handOver({ from, begin, links: new Set([link]) }, sink);
+    void this.#loadAndAcknowledge({ from, begin, links: new Set([link]) }, sink);
   }
 
-  async #handOver(loading: Loading, sink: SnapshotSink): Promise<void> {
+  async #loadAndAcknowledge(loading: LoadingSnapshot, sink: SnapshotSink): Promise<void> {
     const { from, begin, links } = loading;
     this.#loading = loading;
-    const alive = this.#port.clock.every(ALIVE_MS, () => {
+    const alive = this.#port.clock.every(KEEP_ALIVE_MS, () => {
       for (const link of links) link.send(encodeProgress(begin.bytes));
     });
     const reason = await this.#port.onReceived({ from, begin, sink });
@@ -225,7 +224,7 @@ export class SnapshotReceiver {
   }
 
   /** The stream broke. The sender can continue with what was received. */
-  #keep(incoming: Incoming): void {
+  #suspendTransfer(incoming: Transfer): void {
     if (this.#incoming !== incoming) return;
     this.#incoming = null;
     const { part, link } = incoming;
@@ -234,15 +233,15 @@ export class SnapshotReceiver {
     this.#keepForResume(part);
   }
 
-  #keepForResume(part: Part): void {
+  #keepForResume(part: PartialFile): void {
     void this.#takeResumable()?.sink.abort();
     this.#resumable = part;
-    this.#resumeTimer = this.#port.clock.after(KEPT_MS_MAX, () => {
+    this.#resumeTimer = this.#port.clock.after(RESUME_WINDOW_MS, () => {
       void this.#takeResumable()?.sink.abort();
     });
   }
 
-  #takeResumable(): Part | null {
+  #takeResumable(): PartialFile | null {
     const left = this.#resumable;
     this.#resumable = null;
     this.#resumeTimer?.cancel();
@@ -251,7 +250,7 @@ export class SnapshotReceiver {
   }
 
   /** Discards the partial file after a protocol or disk error. */
-  #fail(incoming: Incoming, reason: string): void {
+  #fail(incoming: Transfer, reason: string): void {
     if (this.#incoming !== incoming) return;
     this.#incoming = null;
     // A chunk may still be being written to the file.
@@ -259,9 +258,7 @@ export class SnapshotReceiver {
     this.#refuse(incoming.link, reason);
   }
 
-  /**
-   * Removes partial files, whose names a restarted node may reuse. Call after closing the links.
-   */
+  /** Removes partial files, whose names a restarted node may reuse. Close the links first. */
   async close(): Promise<void> {
     await this.#incoming?.work;
     await this.#takeResumable()?.sink.abort();

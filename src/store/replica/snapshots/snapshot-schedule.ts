@@ -9,7 +9,7 @@ import type { LogStore } from '../../storage/log-store.js';
 export interface SnapshotPolicy {
   /** A snapshot is due after this many writes, if the log is large enough; 0 for never. */
   readonly intervalWrites: number;
-  /** The same after this time in ms, or after any write if the data is small; 0 for never. */
+  /** A snapshot is due after this time if the log is large or the data is small; 0 for never. */
   readonly intervalMs: number;
   /** Least time between two snapshots, ms. */
   readonly intervalMsMin: number;
@@ -18,7 +18,7 @@ export interface SnapshotPolicy {
 /** If the log is smaller than this share of the snapshot, a new one is not worth writing. */
 const LOG_SHARE_MIN = 0.5;
 /** A snapshot up to this size is cheap enough to rewrite at every interval. */
-const CHEAP_BYTES = 4 * 2 ** 20;
+const SMALL_SNAPSHOT_BYTES = 4 * 2 ** 20;
 /** Members compare digests at checkpoints, so writes lead to a checkpoint within a day. */
 const CHECKPOINT_MS_MAX = 86_400_000;
 /** A snapshot is always due when the log has this size, bytes. */
@@ -32,9 +32,8 @@ const ENTRY_OVERHEAD_BYTES = 600;
  * A snapshot is also due when replaying the log would take longer than both this limit and loading
  * the last snapshot.
  */
-const REPEATED_MS_MAX = 2000;
-/** Estimated snapshot loading speed, in bytes per ms. */
-const LOADED_PER_MS = 50_000;
+const REPLAY_MS_MAX = 2000;
+const LOAD_BYTES_PER_MS = 50_000;
 /** A failed snapshot is tried again after this time, ms. */
 const RETRY_MS = 30_000;
 
@@ -52,15 +51,15 @@ export class SnapshotSchedule {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly #machine: ScheduledMachine;
   readonly #store: Pick<LogStore, 'logBytes' | 'snapshot'>;
-  readonly #memory: { readonly hardLimit: number };
+  readonly #capacity: { readonly hardLimit: number };
   /** Wall clock when the last snapshot ended. */
-  #lastAt: number;
+  #endedAtUnixMs: number;
   /** Monotonic time when the last snapshot ended. */
   #endedAt: number;
-  #last: SnapshotMark;
+  #lastMark: SnapshotMark;
   /** When the daily checkpoint is due, in monotonic ms, and the write count at the last one. */
   #checkpointAt: number;
-  #checkpointWrites = 0;
+  #writesAtCheckpoint = 0;
   /** When a failed snapshot is tried again, monotonic ms; 0 if the last one succeeded. */
   #retryAt = 0;
 
@@ -72,26 +71,26 @@ export class SnapshotSchedule {
     store: Pick<LogStore, 'logBytes' | 'snapshot'>,
     memory = { hardLimit: Number.POSITIVE_INFINITY },
   ) {
-    this.#memory = memory;
+    this.#capacity = memory;
     this.#policy = policy;
     this.#clock = clock;
     this.#machine = machine;
     this.#store = store;
-    this.#lastAt = clock.now();
+    this.#endedAtUnixMs = clock.now();
     this.#endedAt = clock.monotonic();
-    this.#last = this.mark();
+    this.#lastMark = this.mark();
     // The age of the snapshot counts, so that frequent restarts cannot postpone the checkpoint.
     const age = Math.max(0, clock.now() - machine.time);
     this.#checkpointAt = this.#endedAt + Math.max(policy.intervalMs, CHECKPOINT_MS_MAX - age);
   }
 
   get logBytesMax(): number {
-    const share = LOG_SHARE_OF_MEMORY * this.#memory.hardLimit;
+    const share = LOG_SHARE_OF_MEMORY * this.#capacity.hardLimit;
     return Math.min(LOG_BYTES_MAX, Math.max(LOG_BYTES_MIN, share));
   }
 
   get lastAt(): number {
-    return this.#lastAt;
+    return this.#endedAtUnixMs;
   }
 
   mark(): SnapshotMark {
@@ -103,13 +102,13 @@ export class SnapshotSchedule {
   checkpointed(): void {
     const intervalMs = Math.max(this.#policy.intervalMs, CHECKPOINT_MS_MAX);
     this.#checkpointAt = this.#clock.monotonic() + intervalMs;
-    this.#checkpointWrites = this.#machine.writes;
+    this.#writesAtCheckpoint = this.#machine.writes;
   }
 
   succeeded(begun: SnapshotMark): void {
-    this.#lastAt = this.#clock.now();
+    this.#endedAtUnixMs = this.#clock.now();
     this.#endedAt = this.#clock.monotonic();
-    this.#last = begun;
+    this.#lastMark = begun;
     this.#retryAt = 0;
   }
 
@@ -126,7 +125,7 @@ export class SnapshotSchedule {
   get due(): boolean {
     if (this.#retryAt > 0) return false;
     const { intervalWrites, intervalMs, intervalMsMin } = this.#policy;
-    const writes = this.#machine.writes - this.#last.writes;
+    const writes = this.#machine.writes - this.#lastMark.writes;
     const { logBytes } = this.#store;
     if (writes > 0 && logBytes > this.logBytesMax) return true;
     const now = this.#clock.monotonic();
@@ -137,7 +136,7 @@ export class SnapshotSchedule {
     if (this.#isReplaySlow) return true;
     const isWorthwhile = logBytes >= LOG_SHARE_MIN * this.#snapshotBytes;
     if (intervalMs > 0 && age >= intervalMs) {
-      return isWorthwhile || this.#snapshotBytes <= CHEAP_BYTES || this.#hasTooManyEntries;
+      return isWorthwhile || this.#snapshotBytes <= SMALL_SNAPSHOT_BYTES || this.#hasTooManyEntries;
     }
     return intervalWrites > 0 && writes >= intervalWrites && isWorthwhile;
   }
@@ -148,25 +147,25 @@ export class SnapshotSchedule {
 
   /** More than half of the data in a large snapshot has been deleted or has expired. */
   get #hasShrunk(): boolean {
-    const { dataBytes } = this.#last;
+    const { dataBytes } = this.#lastMark;
     const freed = dataBytes - this.#machine.keyspace.bytes;
     const bytes = this.#snapshotBytes;
-    return bytes > CHEAP_BYTES && freed > Math.max(dataBytes, bytes) / 2;
+    return bytes > SMALL_SNAPSHOT_BYTES && freed > Math.max(dataBytes, bytes) / 2;
   }
 
   #isComparisonDue(now: number): boolean {
-    const hasWrites = this.#machine.writes > this.#checkpointWrites;
+    const hasWrites = this.#machine.writes > this.#writesAtCheckpoint;
     return this.#policy.intervalMs > 0 && hasWrites && now >= this.#checkpointAt;
   }
 
   get #isReplaySlow(): boolean {
-    const replayMs = (this.#machine.work - this.#last.work) / WORK_PER_MS;
-    return replayMs > Math.max(REPEATED_MS_MAX, this.#snapshotBytes / LOADED_PER_MS);
+    const replayMs = (this.#machine.work - this.#lastMark.work) / WORK_PER_MS;
+    return replayMs > Math.max(REPLAY_MS_MAX, this.#snapshotBytes / LOAD_BYTES_PER_MS);
   }
 
   /** Light traffic makes small entries, which need far more memory than disk space. */
   get #hasTooManyEntries(): boolean {
-    const entries = this.#machine.appliedIndex - this.#last.appliedIndex;
+    const entries = this.#machine.appliedIndex - this.#lastMark.appliedIndex;
     return this.#store.logBytes + entries * ENTRY_OVERHEAD_BYTES > this.logBytesMax;
   }
 

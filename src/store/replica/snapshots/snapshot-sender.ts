@@ -25,7 +25,7 @@ const WINDOW_CHUNKS = 8;
 const STALL_MS_MAX = 10_000;
 const CHECKSUM_BYTES = 8;
 /** Blocks sending on a new connection until the receiver reports its resume offset. */
-const UNKNOWN = Number.POSITIVE_INFINITY;
+const OFFSET_UNKNOWN = Number.POSITIVE_INFINITY;
 
 export interface SendOptions {
   readonly to: MemberAddress;
@@ -55,7 +55,7 @@ export async function sendSnapshot(options: SendOptions): Promise<string> {
     const { bytes } = options.begin;
     const tail = await readBytes(file, Math.max(0, bytes - CHECKSUM_BYTES), CHECKSUM_BYTES);
     const begin = { ...options.begin, checksum: tail.toString('hex') };
-    return await new Sender(options, begin, file).outcome;
+    return await new SnapshotSender(options, begin, file).outcome;
   } catch (error) {
     return `snapshot file: ${String(error)}`;
   } finally {
@@ -63,38 +63,37 @@ export async function sendSnapshot(options: SendOptions): Promise<string> {
   }
 }
 
-class Sender {
+class SnapshotSender {
   readonly outcome: Promise<string>;
   readonly #clock: Clock;
   readonly #begin: SnapshotBegin;
   readonly #file: DiskFile;
   readonly #dialer: Dialer;
-  readonly #watch: Timer;
-  readonly #wanted: () => boolean;
+  readonly #stallTimer: Timer;
+  readonly #isWanted: () => boolean;
   readonly #chunkBytes: number;
-  #finish: (outcome: string) => void = () => {};
+  #resolveOutcome: (outcome: string) => void = () => {};
   #finished = false;
   /** Number of the connection in use; 0 if there is none. */
-  #connection = 0;
-  #connections = 0;
-  #refused = 'no connection';
-  /** Bytes acknowledged and bytes sent. */
-  #acknowledged = 0;
+  #connectionId = 0;
+  #connectionCount = 0;
+  #stallReason = 'no connection';
+  #ackedBytes = 0;
   #sent = 0;
   #reading = false;
-  #ended = false;
+  #endFrameSent = false;
   #progressAt: number;
 
   constructor(options: SendOptions, begin: SnapshotBegin, file: DiskFile) {
     const { to, self, net, check, clock, wanted } = options;
     this.#chunkBytes = options.chunkBytes;
-    this.#wanted = wanted;
+    this.#isWanted = wanted;
     this.#clock = clock;
     this.#begin = begin;
     this.#file = file;
     this.#progressAt = clock.monotonic();
     this.outcome = new Promise((resolve) => {
-      this.#finish = resolve;
+      this.#resolveOutcome = resolve;
     });
     this.#dialer = new Dialer({
       target: { nodeId: to.id, host: to.host, port: to.port },
@@ -106,23 +105,23 @@ class Sender {
       events: {
         onUp: () => this.#onConnected(),
         onDown: () => {
-          this.#connection = 0;
-          this.#sent = UNKNOWN;
-          this.#refused = 'connection lost';
+          this.#connectionId = 0;
+          this.#sent = OFFSET_UNKNOWN;
+          this.#stallReason = 'connection lost';
         },
         onRefused: ({ reason }) => this.#end(reason),
         onFault: (reason) => this.#end(reason),
         onFrame: (kind, body) => this.#receive(kind, body),
       },
     });
-    this.#watch = clock.every(STALL_MS_MAX / 10, () => this.#checkProgress());
+    this.#stallTimer = clock.every(STALL_MS_MAX / 10, () => this.#checkProgress());
   }
 
   #onConnected(): void {
-    this.#connection = ++this.#connections;
-    this.#ended = false;
-    this.#refused = 'the receiver is not responding';
-    this.#sent = UNKNOWN;
+    this.#connectionId = ++this.#connectionCount;
+    this.#endFrameSent = false;
+    this.#stallReason = 'the receiver is not responding';
+    this.#sent = OFFSET_UNKNOWN;
     this.#dialer.send([encodeBegin(this.#begin)]);
   }
 
@@ -133,7 +132,7 @@ class Sender {
     }
     if (kind !== FrameKind.snapshotProgress) return;
     const offset = decodeProgress(body);
-    const first = this.#sent === UNKNOWN;
+    const first = this.#sent === OFFSET_UNKNOWN;
     if (
       typeof offset === 'string' ||
       offset > this.#begin.bytes ||
@@ -143,31 +142,30 @@ class Sender {
       return;
     }
     if (first) this.#sent = offset;
-    this.#acknowledged = offset;
+    this.#ackedBytes = offset;
     this.#progressAt = this.#clock.monotonic();
-    void this.#stream();
+    void this.#fillWindow();
   }
 
-  /** Sends until the window is full. */
-  async #stream(): Promise<void> {
+  async #fillWindow(): Promise<void> {
     if (this.#reading) return;
     this.#reading = true;
     const { bytes } = this.#begin;
     const size = this.#chunkBytes;
-    const window = (): number => Math.min(bytes, this.#acknowledged + size * WINDOW_CHUNKS);
+    const window = (): number => Math.min(bytes, this.#ackedBytes + size * WINDOW_CHUNKS);
     try {
       while (!this.#finished && this.#sent < window()) {
-        const connection = this.#connection;
+        const connection = this.#connectionId;
         const offset = this.#sent;
         const chunk = await readBytes(this.#file, offset, Math.min(size, bytes - offset));
         if (chunk.length === 0) throw new Error(`the file ends at ${offset} of ${bytes} bytes`);
         // On a new connection the member says where to continue.
-        if (connection !== this.#connection || this.#sent !== offset) continue;
+        if (connection !== this.#connectionId || this.#sent !== offset) continue;
         this.#dialer.send(encodeChunk(offset, chunk));
         this.#sent = offset + chunk.length;
       }
-      if (this.#sent === bytes && !this.#ended && !this.#finished) {
-        this.#ended = true;
+      if (this.#sent === bytes && !this.#endFrameSent && !this.#finished) {
+        this.#endFrameSent = true;
         this.#dialer.send([encodeEnd()]);
       }
     } catch (error) {
@@ -178,15 +176,15 @@ class Sender {
   }
 
   #checkProgress(): void {
-    if (!this.#wanted()) this.#end('the snapshot is no longer needed');
-    if (this.#clock.monotonic() - this.#progressAt >= STALL_MS_MAX) this.#end(this.#refused);
+    if (!this.#isWanted()) this.#end('the snapshot is no longer needed');
+    if (this.#clock.monotonic() - this.#progressAt >= STALL_MS_MAX) this.#end(this.#stallReason);
   }
 
   #end(outcome: string): void {
     if (this.#finished) return;
     this.#finished = true;
-    this.#watch.cancel();
+    this.#stallTimer.cancel();
     this.#dialer.close();
-    this.#finish(outcome);
+    this.#resolveOutcome(outcome);
   }
 }

@@ -34,7 +34,7 @@ const SLICE_BYTES_MAX = 2 * 2 ** 20;
 const SAVED_BYTES_MAX = 12 * 2 ** 20;
 const LOG_SHARE_MAX = 1 / 4;
 /** Slice length once the pauses have ended. Shorter slices would fall behind a busy event loop. */
-const LATE_SLICE_MS = 4;
+const CATCH_UP_SLICE_MS = 4;
 
 export interface WalkPorts {
   readonly machine: Machine;
@@ -114,7 +114,7 @@ export class SnapshotWalk {
     const logBytesMax = LOG_SHARE_MAX * this.#ports.logBytesMax;
     if (copiedBytes <= SAVED_BYTES_MAX && logBytes <= logBytesMax) return;
     this.hurry();
-    this.#pacer.sliceMs = LATE_SLICE_MS;
+    this.#pacer.sliceMs = CATCH_UP_SLICE_MS;
   }
 }
 

@@ -27,10 +27,10 @@ export interface TransferParts extends SnapshotParts {
   readonly sharesTimeline: (id: string) => boolean;
 }
 
-const STOPPING = 'this node is stopping';
+const STOPPING_MESSAGE = 'this node is stopping';
 
 /** A received snapshot, loaded beside the running state. */
-interface Staged {
+interface StagedSnapshot {
   readonly meta: SnapshotMeta;
   readonly sink: SnapshotSink;
   readonly keyspace: Keyspace;
@@ -40,7 +40,7 @@ interface Staged {
 export class StateTransfer {
   readonly receiver: SnapshotReceiver;
   readonly #parts: TransferParts;
-  #staged: Staged | null = null;
+  #staged: StagedSnapshot | null = null;
   #installing = false;
 
   constructor(parts: TransferParts) {
@@ -150,7 +150,7 @@ export class StateTransfer {
           `the snapshot is at ${meta.index}/${meta.term}, but index ${begin.meta.index} was announced`,
         );
       }
-      if (base.closed) return STOPPING;
+      if (base.closed) return STOPPING_MESSAGE;
       if (!this.#parts.sharesTimeline(from)) {
         await sink.abort();
         return 'the cluster was recovered during the transfer';
@@ -161,11 +161,11 @@ export class StateTransfer {
         return 'another snapshot is being installed';
       }
       this.#staged = { meta, sink, keyspace, state };
-      this.#offer(from, begin.term, meta);
+      this.#offerToCore(from, begin.term, meta);
       return '';
     } catch (error) {
       // A restarted node may own the files by now.
-      if (base.closed) return STOPPING;
+      if (base.closed) return STOPPING_MESSAGE;
       logger.error('Received snapshot is not usable', { from, error: String(error) });
       await sink.abort();
       return String(error);
@@ -173,7 +173,7 @@ export class StateTransfer {
   }
 
   /** Asks the core whether it wants the staged snapshot. */
-  #offer(from: string, term: number, meta: SnapshotMeta): void {
+  #offerToCore(from: string, term: number, meta: SnapshotMeta): void {
     const { core, nodeId, schedule } = this.#parts;
     if (!core.quarantined) {
       core.step({ type: 'snapshot', from, to: nodeId, term, meta });

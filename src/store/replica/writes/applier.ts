@@ -20,7 +20,7 @@ export class Applier {
   readonly #sink: ResultSink;
   readonly #clock: Clock;
   /** Entries up to here are applied for the second time: no client waits for their results. */
-  #repeatedTo = 0;
+  #replayEnd = 0;
   /** Called after a checkpoint is applied and before the next entry is. */
   onCheckpoint: (index: number) => void = () => {};
 
@@ -45,7 +45,7 @@ export class Applier {
 
   /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
   repeatTo(index: number): void {
-    this.#repeatedTo = index;
+    this.#replayEnd = index;
   }
 
   /** Returns false if the time slice ended with entries remaining. */
@@ -60,7 +60,7 @@ export class Applier {
       if (entries.length === 0) return true;
       for (const entry of entries) {
         assert(entry.index <= this.#core.commitIndex, 'only committed entries are applied');
-        this.#entries.apply(entry.body, entry.index > this.#repeatedTo ? this.#sink : NO_RESULTS);
+        this.#entries.apply(entry.body, entry.index > this.#replayEnd ? this.#sink : NO_RESULTS);
         assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
         if (this.#clock.monotonic() > deadline) break;

@@ -6,66 +6,67 @@ import type { WriteStages } from '../group.js';
 
 export class CommitTimer {
   readonly #clock: Clock;
-  readonly #queue = new LatencyWindow();
-  readonly #commit = new LatencyWindow();
-  readonly #apply = new LatencyWindow();
+  readonly #queueLatency = new LatencyWindow();
+  readonly #commitLatency = new LatencyWindow();
+  readonly #applyLatency = new LatencyWindow();
   /** When the oldest waiting write arrived, in monotonic ms; 0 if there is none. */
   #queuedAt = 0;
   /** The entry being timed (0 for none), and monotonic ms of when its present stage began. */
-  #index = 0;
-  #at = 0;
+  #sampledIndex = 0;
+  #stageStart = 0;
   #isCommitted = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A write waits for the next entry. */
+  /** Call when a write starts waiting for the next entry. */
   queued(): void {
     if (this.#queuedAt === 0) this.#queuedAt = this.#clock.monotonic();
   }
 
-  /** All writes that waited are in this entry. */
+  /** Call when the waiting writes have been appended as entry `index`. */
   appended(index: number): void {
-    if (this.#index === 0) {
-      this.#index = index;
-      this.#at = this.#clock.monotonic();
+    if (this.#sampledIndex === 0) {
+      this.#sampledIndex = index;
+      this.#stageStart = this.#clock.monotonic();
       this.#isCommitted = false;
-      if (this.#queuedAt !== 0) this.#queue.record((this.#at - this.#queuedAt) * 1000);
+      if (this.#queuedAt !== 0)
+        this.#queueLatency.record((this.#stageStart - this.#queuedAt) * 1000);
     }
     this.#queuedAt = 0;
   }
 
   committed(index: number): void {
-    if (this.#index === 0 || this.#isCommitted || index < this.#index) return;
+    if (this.#sampledIndex === 0 || this.#isCommitted || index < this.#sampledIndex) return;
     this.#isCommitted = true;
-    this.#endStage(this.#commit);
+    this.#endStage(this.#commitLatency);
   }
 
   applied(index: number): void {
-    if (this.#index === 0 || index < this.#index) return;
-    this.#endStage(this.#apply);
-    this.#index = 0;
+    if (this.#sampledIndex === 0 || index < this.#sampledIndex) return;
+    this.#endStage(this.#applyLatency);
+    this.#sampledIndex = 0;
   }
 
   /** The role or the term has changed: the entry may never be applied. */
   forget(): void {
-    this.#index = 0;
+    this.#sampledIndex = 0;
     this.#queuedAt = 0;
   }
 
-  /** Microseconds. */
+  /** The latency of each stage, in microseconds. */
   summary(): WriteStages {
     return {
-      queue: this.#queue.summary(),
-      commit: this.#commit.summary(),
-      apply: this.#apply.summary(),
+      queue: this.#queueLatency.summary(),
+      commit: this.#commitLatency.summary(),
+      apply: this.#applyLatency.summary(),
     };
   }
 
   #endStage(window: LatencyWindow): void {
     const now = this.#clock.monotonic();
-    window.record((now - this.#at) * 1000);
-    this.#at = now;
+    window.record((now - this.#stageStart) * 1000);
+    this.#stageStart = now;
   }
 }

@@ -20,7 +20,7 @@ export interface RecordBytes {
   readonly endsSegment?: boolean;
 }
 
-interface Job {
+interface DiskWrite {
   readonly hardState: HardState | null;
   readonly records: readonly RecordBytes[];
   readonly done: () => void;
@@ -30,14 +30,12 @@ interface Job {
 export class DurableStream {
   readonly #sinks: DurableSinks;
   /** Submitted and not completed, in order. */
-  readonly #jobs = new RingBuffer<Job>();
+  readonly #jobs = new RingBuffer<DiskWrite>();
   /** Jobs that wait for a hard state that is being saved. */
-  readonly #held = new RingBuffer<Job>();
+  readonly #held = new RingBuffer<DiskWrite>();
   #saving = false;
-  /** Jobs started so far. */
-  #started = 0;
-  /** Jobs completed so far. */
-  #ended = 0;
+  #startedJobs = 0;
+  #endedJobs = 0;
 
   constructor(sinks: DurableSinks) {
     this.#sinks = sinks;
@@ -45,7 +43,7 @@ export class DurableStream {
 
   /** Changes when the oldest job ends; null if there is no job. */
   get oldest(): number | null {
-    return this.#jobs.length === 0 ? null : this.#ended;
+    return this.#jobs.length === 0 ? null : this.#endedJobs;
   }
 
   /**
@@ -53,16 +51,19 @@ export class DurableStream {
    * there is nothing to write and no other job.
    */
   submit(hardState: HardState | null, records: readonly RecordBytes[], done: () => void): void {
-    const job: Job = { hardState, records, done, finished: false };
+    const job: DiskWrite = { hardState, records, done, finished: false };
     this.#jobs.push(job);
     // A `done` callback may submit after a save has ended but before the held jobs have started.
     if (this.#saving || this.#held.length > 0) this.#held.push(job);
     else this.#start(job);
   }
 
-  #start(job: Job): void {
-    assert(this.#jobs.at(this.#started - this.#ended) === job, 'disk writes start in order');
-    this.#started++;
+  #start(job: DiskWrite): void {
+    assert(
+      this.#jobs.at(this.#startedJobs - this.#endedJobs) === job,
+      'disk writes start in order',
+    );
+    this.#startedJobs++;
     if (job.hardState === null) {
       this.#append(job);
       return;
@@ -78,15 +79,15 @@ export class DurableStream {
     );
   }
 
-  #append(job: Job): void {
+  #append(job: DiskWrite): void {
     if (job.records.length === 0) this.#finish(job);
     else this.#sinks.appendRecords(job.records, () => this.#finish(job));
   }
 
-  #finish(job: Job): void {
+  #finish(job: DiskWrite): void {
     job.finished = true;
     while (this.#jobs.peek()?.finished === true) {
-      this.#ended++;
+      this.#endedJobs++;
       this.#jobs.shift()!.done();
     }
   }

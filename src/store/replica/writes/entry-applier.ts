@@ -8,15 +8,14 @@ import type { Machine, ResultSink } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { crcOf } from '../../storage/record.js';
 
-const SHOWN_MAX = 60;
+const PREVIEW_LENGTH_MAX = 60;
 
 export class EntryApplier {
   /** Index of the last entry that was skipped; 0 for none. */
   lastSkipped = 0;
   readonly #machine: Machine;
   readonly #logger: Pick<Logger, 'warn' | 'error'>;
-  /** CRCs of the entries to skip, by index. */
-  readonly #skips = new Map<number, string>();
+  readonly #crcsToSkip = new Map<number, string>();
 
   /** Construct this after loading the snapshot and before applying any entry. */
   constructor(
@@ -27,14 +26,14 @@ export class EntryApplier {
     this.#machine = machine;
     this.#logger = logger;
     for (const { index, crc } of skips) {
-      if (index > machine.appliedIndex) this.#skips.set(index, crc);
+      if (index > machine.appliedIndex) this.#crcsToSkip.set(index, crc);
       else logger.warn('-skip-entry has no effect: the entry is in the snapshot', { index, crc });
     }
   }
 
   apply(logged: LoggedRecord, sink: ResultSink): void {
     const { record } = logged;
-    if (this.#skips.size > 0 && this.#isSkipped(logged)) {
+    if (this.#crcsToSkip.size > 0 && this.#isSkipped(logged)) {
       this.#machine.skip(record, sink);
       return;
     }
@@ -42,13 +41,13 @@ export class EntryApplier {
       this.#machine.apply(record, sink);
     } catch (error) {
       if (error instanceof OperationalError) throw error;
-      throw this.#failure(logged, error);
+      throw this.#reportApplyFailure(logged, error);
     }
   }
 
   #isSkipped({ record, bytes }: LoggedRecord): boolean {
     const { index } = record;
-    const given = this.#skips.get(index);
+    const given = this.#crcsToSkip.get(index);
     if (given === undefined) return false;
     const crc = crcOf(bytes);
     if (given !== crc) {
@@ -57,34 +56,34 @@ export class EntryApplier {
       return false;
     }
     this.lastSkipped = index;
-    this.#logger.warn('Entry skipped', { index, crc, writes: writesIn(record) });
+    this.#logger.warn('Entry skipped', { index, crc, writes: countWrites(record) });
     return true;
   }
 
-  #failure({ record, bytes }: LoggedRecord, error: unknown): OperationalError {
+  #reportApplyFailure({ record, bytes }: LoggedRecord, error: unknown): OperationalError {
     const { index } = record;
     const stack = error instanceof Error ? error.stack : undefined;
     this.#logger.error('Bug: an entry cannot be applied', { index, error: String(error), stack });
     const command = this.#machine.lastCommand(record);
-    const at = command === null ? record.kind : shownCommand(command);
+    const at = command === null ? record.kind : commandPreview(command);
     const mark = `${index}:${crcOf(bytes)}`;
     return new OperationalError(
       'E_ENTRY',
       `entry ${mark} of the log cannot be applied (${at}): ${String(error)}. If every member crashes ` +
         `here, start all of them with -skip-entry=${mark}, which skips the ` +
-        `${writesIn(record)} writes of the entry. If only this member does, start it with empty ` +
+        `${countWrites(record)} writes of the entry. If only this member does, start it with empty ` +
         'directories: it gets its data from the others.',
       { cause: error },
     );
   }
 }
 
-function writesIn({ runs }: LogRecord): number {
+function countWrites({ runs }: LogRecord): number {
   return runs.reduce((sum, { count }) => sum + count, 0);
 }
 
 /** The name and the first argument, which is the key of most commands. */
-function shownCommand([name = '', first = '']: readonly string[]): string {
+function commandPreview([name = '', first = '']: readonly string[]): string {
   const text = `${name} ${first}`.trim().replace(/[^\x20-\x7e]/g, '?');
-  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
+  return text.length > PREVIEW_LENGTH_MAX ? `${text.slice(0, PREVIEW_LENGTH_MAX)}...` : text;
 }

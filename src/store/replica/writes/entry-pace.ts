@@ -12,8 +12,7 @@ const IN_FLIGHT_MAX = 4;
 const BATCHING_THRESHOLD = 4;
 /** Window of the moving average, in entries. */
 const AVERAGE_WINDOW = 16;
-/** Maximum time to delay an entry while writes keep arriving. */
-const GATHER_MS = 2;
+const BATCH_DELAY_MS_MAX = 2;
 /** Applying this many bytes of cheap writes takes about as long as an fsync. */
 const CHEAP_ENTRY_BYTES = 16 * 1024;
 
@@ -21,14 +20,14 @@ export class EntryPace {
   /** A moving average. */
   #writesPerEntry = 0;
   /** The batch size in the previous turn, and when the batch began, in monotonic ms. */
-  #gatheredBytes = 0;
-  #gathersSince = 0;
+  #lastBatchBytes = 0;
+  #batchStartedAt = 0;
   /** Number of consecutive small entries with only cheap writes from the leader's clients. */
-  #cheapEntries = 0;
+  #cheapStreak = 0;
 
   /** Call for a slow or forwarded write, whose commit followers must learn without delay. */
   expediteCommits(): void {
-    this.#cheapEntries = 0;
+    this.#cheapStreak = 0;
   }
 
   /**
@@ -36,14 +35,14 @@ export class EntryPace {
    * follower, and lets followers apply entries while they sync the next.
    */
   get commitsMayWait(): boolean {
-    return this.#cheapEntries > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= BATCHING_THRESHOLD;
+    return this.#cheapStreak > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= BATCHING_THRESHOLD;
   }
 
   /** Records the size of a new entry. */
   made(writes: number, bytes: number): void {
-    this.#cheapEntries = bytes <= CHEAP_ENTRY_BYTES ? this.#cheapEntries + 1 : 0;
+    this.#cheapStreak = bytes <= CHEAP_ENTRY_BYTES ? this.#cheapStreak + 1 : 0;
     this.#writesPerEntry += (writes - this.#writesPerEntry) / AVERAGE_WINDOW;
-    this.#gatheredBytes = 0;
+    this.#lastBatchBytes = 0;
   }
 
   /**
@@ -52,10 +51,10 @@ export class EntryPace {
    */
   awaitsMore(waitingBytes: number, now: number): boolean {
     if (this.#writesPerEntry < BATCHING_THRESHOLD || waitingBytes >= FULL_BATCH_BYTES) return false;
-    if (this.#gatheredBytes === 0) this.#gathersSince = now;
-    const hasGrown = waitingBytes > this.#gatheredBytes;
-    this.#gatheredBytes = waitingBytes;
-    return hasGrown && now - this.#gathersSince < GATHER_MS;
+    if (this.#lastBatchBytes === 0) this.#batchStartedAt = now;
+    const hasGrown = waitingBytes > this.#lastBatchBytes;
+    this.#lastBatchBytes = waitingBytes;
+    return hasGrown && now - this.#batchStartedAt < BATCH_DELAY_MS_MAX;
   }
 
   /** True if another entry may be appended while `inFlight` entries are uncommitted. */

@@ -14,7 +14,7 @@ export class ExpiryTicker {
   readonly #time: Pick<ClusterTime, 'msUntil'>;
   readonly #proposeTick: () => void;
   #timer: Timer | null = null;
-  #timerAt = Number.POSITIVE_INFINITY;
+  #armedDeadline = Number.POSITIVE_INFINITY;
   #lastTickAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -29,30 +29,30 @@ export class ExpiryTicker {
 
   /** A key expires at `deadline`, by the time of the log; Infinity for never. */
   expect(deadline: number): void {
-    if (deadline >= this.#timerAt) return;
+    if (deadline >= this.#armedDeadline) return;
     this.stop();
-    if (deadline < Number.POSITIVE_INFINITY) this.#wait(deadline);
+    if (deadline < Number.POSITIVE_INFINITY) this.#armTimer(deadline);
   }
 
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#timerAt = Number.POSITIVE_INFINITY;
+    this.#armedDeadline = Number.POSITIVE_INFINITY;
   }
 
-  #wait(deadline: number): void {
+  #armTimer(deadline: number): void {
     const sinceTick = this.#clock.monotonic() - this.#lastTickAt;
     const ms = Math.max(this.#time.msUntil(deadline), TICK_MS_MIN - sinceTick);
-    this.#timerAt = deadline;
+    this.#armedDeadline = deadline;
     this.#timer = this.#clock.after(Math.ceil(Math.min(ms, WAIT_MS_MAX)), () => {
-      this.#fire(deadline);
+      this.#onTimer(deadline);
     });
   }
 
-  #fire(deadline: number): void {
+  #onTimer(deadline: number): void {
     this.stop();
     if (this.#time.msUntil(deadline) > 0) {
-      this.#wait(deadline);
+      this.#armTimer(deadline);
       return;
     }
     this.#lastTickAt = this.#clock.monotonic();

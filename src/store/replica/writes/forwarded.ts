@@ -3,9 +3,9 @@
 
 export class Forwarded {
   readonly #nodeId: string;
-  readonly #counts = new Map<string, number>();
+  readonly #countByLeader = new Map<string, number>();
   #leader = '';
-  #numbered = 0;
+  #writesAtLastSample = 0;
 
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
@@ -13,15 +13,15 @@ export class Forwarded {
 
   /** `leader` is empty if unknown. `numbered` is the total number of writes sent so far. */
   follow(leader: string, numbered: number): void {
-    const count = numbered - this.#numbered;
+    const count = numbered - this.#writesAtLastSample;
     if (count > 0 && this.#leader !== '' && this.#leader !== this.#nodeId) {
-      this.#counts.set(this.#leader, (this.#counts.get(this.#leader) ?? 0) + count);
+      this.#countByLeader.set(this.#leader, (this.#countByLeader.get(this.#leader) ?? 0) + count);
     }
     this.#leader = leader;
-    this.#numbered = numbered;
+    this.#writesAtLastSample = numbered;
   }
 
   get counts(): ReadonlyMap<string, number> {
-    return this.#counts;
+    return this.#countByLeader;
   }
 }

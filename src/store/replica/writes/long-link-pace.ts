@@ -19,11 +19,10 @@ export class LongLinkPace {
   roundTripMs = 0;
   readonly #clock: Clock;
   readonly #schedule: () => void;
-  /** Payload sizes of the latest entries, as a ring that `#made` indexes. */
-  readonly #sizes = new Uint32Array(IN_FLIGHT_MAX);
-  #made = 0;
-  /** Monotonic ms. */
-  #madeAt = 0;
+  /** Payload sizes of the latest entries, as a ring that `#entryCount` indexes. */
+  readonly #recentSizes = new Uint32Array(IN_FLIGHT_MAX);
+  #entryCount = 0;
+  #lastEntryAt = 0;
   #timer: Timer | null = null;
 
   /** `schedule` asks for a turn of the replica. */
@@ -33,8 +32,8 @@ export class LongLinkPace {
   }
 
   made(bytes: number, now: number): void {
-    this.#sizes[this.#made++ % IN_FLIGHT_MAX] = bytes;
-    this.#madeAt = now;
+    this.#recentSizes[this.#entryCount++ % IN_FLIGHT_MAX] = bytes;
+    this.#lastEntryAt = now;
   }
 
   /**
@@ -42,9 +41,9 @@ export class LongLinkPace {
    * is scheduled for the end of the interval.
    */
   admits(inFlight: number): boolean {
-    if (this.roundTripMs < ROUND_TRIP_MS_MIN || this.#isFull(inFlight)) return false;
+    if (this.roundTripMs < ROUND_TRIP_MS_MIN || this.#isWindowFull(inFlight)) return false;
     const intervalMs = Math.max(INTERVAL_MS_MIN, this.roundTripMs / ENTRIES_PER_ROUND_TRIP);
-    const waitMs = this.#madeAt + intervalMs - this.#clock.monotonic();
+    const waitMs = this.#lastEntryAt + intervalMs - this.#clock.monotonic();
     if (waitMs <= 0) return true;
     this.#timer ??= this.#clock.after(Math.ceil(waitMs), this.#onInterval);
     return false;
@@ -54,11 +53,11 @@ export class LongLinkPace {
     this.#timer?.cancel();
   }
 
-  #isFull(inFlight: number): boolean {
+  #isWindowFull(inFlight: number): boolean {
     if (inFlight >= IN_FLIGHT_MAX) return true;
     let bytes = 0;
-    for (let i = Math.max(0, this.#made - inFlight); i < this.#made; i++) {
-      bytes += this.#sizes[i % IN_FLIGHT_MAX]!;
+    for (let i = Math.max(0, this.#entryCount - inFlight); i < this.#entryCount; i++) {
+      bytes += this.#recentSizes[i % IN_FLIGHT_MAX]!;
     }
     return bytes >= IN_FLIGHT_BYTES_MAX;
   }

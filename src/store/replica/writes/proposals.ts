@@ -28,7 +28,7 @@ export class Proposals implements ResultSink {
   onFirstApply: (() => void) | null = null;
   /** Not yet given a sequence number, oldest first, with their arrival times. */
   readonly #queue = new RingBuffer<PendingWrite>();
-  readonly #arrivals = new RingBuffer<number>();
+  readonly #arrivedAt = new RingBuffer<number>();
   #queuedBytes = 0;
   /** Given sequence numbers and not yet applied, oldest first. */
   readonly #batches = new RingBuffer<ProposalBatch>();
@@ -61,25 +61,25 @@ export class Proposals implements ResultSink {
 
   add(write: PendingWrite, now: number): void {
     this.#queue.push(write);
-    this.#arrivals.push(now);
+    this.#arrivedAt.push(now);
     this.#queuedBytes += write.end - write.start;
   }
 
   /** Assigns sequence numbers to the next batch of queued writes. Null if the queue is empty. */
   nextBatch(): ProposalBatch | null {
-    const arrivedAt = this.#arrivals.peek();
+    const arrivedAt = this.#arrivedAt.peek();
     if (arrivedAt === undefined) return null;
     const writes: PendingWrite[] = [];
     let taken = 0;
     while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX) {
       const write = this.#queue.shift()!;
-      this.#arrivals.shift();
+      this.#arrivedAt.shift();
       taken += write.end - write.start;
       writes.push(write);
     }
     this.#queuedBytes -= taken;
     const firstSeq = this.#nextSeq;
-    assert(this.#queue.length === this.#arrivals.length, 'each queued write has an arrival time');
+    assert(this.#queue.length === this.#arrivedAt.length, 'each queued write has an arrival time');
     this.#nextSeq += writes.length;
     const { runs, chunks, bytes } = gatherPayload(writes, firstSeq);
     this.#batchedBytes += bytes;
@@ -106,12 +106,10 @@ export class Proposals implements ResultSink {
 
   applied(seq: number, reply: Reply): void {
     this.#writeOf(seq)?.onApplied(reply);
-    this.#retire(seq);
+    this.#dropBatchIfDone(seq);
   }
 
-  /**
-   * Call after installing a snapshot that contains writes up to `lastSeq`. Their replies are lost.
-   */
+  /** Call after installing a snapshot with the writes up to `lastSeq`. Their replies are lost. */
   skipTo(lastSeq: number): void {
     for (const batch of this.unapplied(0)) {
       for (let i = 0; i < batch.writes.length; i++) {
@@ -130,7 +128,7 @@ export class Proposals implements ResultSink {
    * block later writes. `patient` writes time out only if `leaderless`.
    */
   expire(before: number, leaderless: boolean): void {
-    while (this.#queue.length > 0 && this.#arrivals.peek()! < before) {
+    while (this.#queue.length > 0 && this.#arrivedAt.peek()! < before) {
       this.#failFirstQueued(CLUSTER_DOWN);
     }
     for (const batch of this.unapplied(0)) {
@@ -160,7 +158,7 @@ export class Proposals implements ResultSink {
 
   #failFirstQueued(error: ErrorReply): void {
     const write = this.#queue.shift()!;
-    this.#arrivals.shift();
+    this.#arrivedAt.shift();
     this.#queuedBytes -= write.end - write.start;
     write.onFailed(error);
   }
@@ -173,7 +171,7 @@ export class Proposals implements ResultSink {
     return write;
   }
 
-  #retire(seq: number): void {
+  #dropBatchIfDone(seq: number): void {
     const batch = this.#batches.peek()!;
     if (seq === batch.firstSeq + batch.writes.length - 1) this.#dropFirstBatch(batch);
   }

@@ -31,8 +31,8 @@ const TAKEN: OfferResult = { taken: true };
 
 export class Sequencer {
   #waiting: Contribution[] = [];
-  /** Contributions in the content that peek() showed last. */
-  #peeked = 0;
+  /** Number of waiting batches that the last peek() included. */
+  #peekedCount = 0;
   /** Bytes of payload waiting. */
   bytes = 0;
   /** Highest logged or waiting sequence number, by node and incarnation. */
@@ -48,12 +48,12 @@ export class Sequencer {
     tail: Iterable<LogRecord>,
   ): void {
     this.#waiting = [];
-    this.#peeked = 0;
+    this.#peekedCount = 0;
     this.bytes = 0;
     this.#lastSeq.clear();
     this.#appliedSeq = appliedSeq;
     for (const record of tail) {
-      for (const run of record.runs) this.#note(run, run.node, run.incarnation);
+      for (const run of record.runs) this.#recordLoggedRun(run, run.node, run.incarnation);
     }
   }
 
@@ -64,7 +64,7 @@ export class Sequencer {
   /** Accepts writes unless there is a sequence gap. Duplicates are accepted and dropped. */
   offer(contribution: Contribution): OfferResult {
     const { node, incarnation, runs } = contribution;
-    const key = keyOf(node, incarnation);
+    const key = originKey(node, incarnation);
     const last = this.#lastSeq.get(key) ?? this.#appliedSeq(node, incarnation);
     if (runs[0]!.firstSeq > last + 1) return { taken: false, expectedSeq: last + 1 };
     const end = runs[runs.length - 1]!;
@@ -75,9 +75,7 @@ export class Sequencer {
     return TAKEN;
   }
 
-  /**
-   * The content of the next entry, or null. It stays until drop(), since the core may not take it.
-   */
+  /** The next entry's content, or null. It stays until drop(), since the core may refuse it. */
   peek(): EntryContent | null {
     if (this.#waiting.length === 0) return null;
     const runs: OriginRun[] = [];
@@ -88,37 +86,37 @@ export class Sequencer {
       const { node, incarnation, runs: proposed } = waiting;
       const full = bytes + waiting.bytes > ENTRY_BYTES_MAX;
       if (used > 0 && (full || runs.length + proposed.length > ENTRY_RUNS_MAX)) break;
-      for (const run of proposed) append(runs, run, node, incarnation);
+      for (const run of proposed) appendRun(runs, run, node, incarnation);
       for (const chunk of waiting.chunks) chunks.push(chunk);
       bytes += waiting.bytes;
       used++;
     }
-    this.#peeked = used;
+    this.#peekedCount = used;
     return { runs, chunks, bytes };
   }
 
   /** Removes the writes that peek() returned, once they are in the log. */
   drop(): void {
-    assert(this.#peeked > 0, 'only writes that went into an entry are dropped');
-    const gone = this.#waiting.splice(0, this.#peeked);
+    assert(this.#peekedCount > 0, 'only writes that went into an entry are dropped');
+    const gone = this.#waiting.splice(0, this.#peekedCount);
     for (const { bytes } of gone) this.bytes -= bytes;
     assert(!this.empty || this.bytes === 0, 'an empty sequencer holds no bytes');
-    this.#peeked = 0;
+    this.#peekedCount = 0;
   }
 
-  #note(run: WriteRun, node: string, incarnation: number): void {
-    const key = keyOf(node, incarnation);
+  #recordLoggedRun(run: WriteRun, node: string, incarnation: number): void {
+    const key = originKey(node, incarnation);
     const last = this.#lastSeq.get(key) ?? this.#appliedSeq(node, incarnation);
     if (run.firstSeq === last + 1) this.#lastSeq.set(key, last + run.count);
   }
 }
 
-function keyOf(node: string, incarnation: number): string {
+function originKey(node: string, incarnation: number): string {
   return `${incarnation}/${node}`;
 }
 
 /** Appends a run, merging it with the previous run if they are contiguous. */
-function append(runs: OriginRun[], run: WriteRun, node: string, incarnation: number): void {
+function appendRun(runs: OriginRun[], run: WriteRun, node: string, incarnation: number): void {
   const { firstSeq, count, watchIndex, user } = run;
   const last = runs[runs.length - 1];
   if (

@@ -48,18 +48,18 @@ export class WritePath {
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
   readonly #sequencer = new Sequencer();
-  readonly #ticker: ExpiryTicker;
+  readonly #expiryTicker: ExpiryTicker;
   readonly #forwarded: Forwarded;
   readonly #pace = new EntryPace();
-  readonly #longLink: LongLinkPace;
-  #expiresInTime = true;
+  readonly #longLinkPace: LongLinkPace;
+  #activeExpiry = true;
   /** Index of the last tick entry that `expireNow` appended. */
   #tickIndex = 0;
   /** The time of the last poll: precise enough for time limits. */
-  #now = 0;
+  #lastPollAt = 0;
   #resentAt = 0;
   /** The last applied entry that had left the log in memory at the previous turn. */
-  #trimmed = 0;
+  #lastTrimmedIndex = 0;
 
   constructor(parts: WritePathParts) {
     this.#parts = parts;
@@ -67,15 +67,15 @@ export class WritePath {
     this.#machine = parts.machine;
     this.timer = new CommitTimer(parts.clock);
     this.#forwarded = new Forwarded(parts.nodeId);
-    this.#longLink = new LongLinkPace(parts.clock, parts.schedule);
-    this.#ticker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
+    this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
+    this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
 
   /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
     if (write.isQuick !== true) this.#pace.expediteCommits();
-    this.proposals.add(write, this.#now);
+    this.proposals.add(write, this.#lastPollAt);
   }
 
   /** Gives this node's new writes to the leader. */
@@ -126,7 +126,7 @@ export class WritePath {
       for (const chunk of content.chunks) buffers.release(chunk);
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
       this.#pace.made(writes, content.bytes);
-      this.#longLink.made(content.bytes, now);
+      this.#longLinkPace.made(content.bytes, now);
       this.timer.appended(entry.index);
     }
   }
@@ -169,7 +169,7 @@ export class WritePath {
 
   /** Sends the unapplied writes from number `fromSeq` on again, in order. */
   resend(fromSeq: number): void {
-    this.#resentAt = this.#now;
+    this.#resentAt = this.#lastPollAt;
     if (this.#core.role !== 'leader' && !this.#leaderIsUp()) return;
     for (const batch of this.proposals.unapplied(fromSeq)) this.#submitBatch(batch);
   }
@@ -184,9 +184,9 @@ export class WritePath {
         (node, incarnation) => this.#machine.lastSeq(node, incarnation),
         tail.map((entry) => entry.body.record),
       );
-      this.#expectTick();
+      this.#scheduleExpiryTick();
     } else {
-      this.#ticker.stop();
+      this.#expiryTicker.stop();
     }
     this.resend(0);
   }
@@ -199,22 +199,22 @@ export class WritePath {
   /** The machine has applied entries up to `index`. */
   applied(index: number): void {
     this.timer.applied(index);
-    this.#expectTick();
+    this.#scheduleExpiryTick();
   }
 
-  #expectTick(): void {
-    if (this.#core.role !== 'leader' || !this.#expiresInTime) return;
-    this.#ticker.expect(this.#machine.keyspace.nextDeadline());
+  #scheduleExpiryTick(): void {
+    if (this.#core.role !== 'leader' || !this.#activeExpiry) return;
+    this.#expiryTicker.expect(this.#machine.keyspace.nextDeadline());
   }
 
   get activeExpiry(): boolean {
-    return this.#expiresInTime;
+    return this.#activeExpiry;
   }
 
   set activeExpiry(inTime: boolean) {
-    this.#expiresInTime = inTime;
-    if (inTime) this.#expectTick();
-    else this.#ticker.stop();
+    this.#activeExpiry = inTime;
+    if (inTime) this.#scheduleExpiryTick();
+    else this.#expiryTicker.stop();
   }
 
   /** Leader: appends a tick if a key has to expire, unless there is one already. */
@@ -226,9 +226,10 @@ export class WritePath {
 
   /** Fails the writes that arrived before `before` and sends late ones again. */
   poll(now: number, before: number, leaderless: boolean): void {
-    this.#now = now;
+    this.#lastPollAt = now;
     this.#parts.links.buffers.poll();
-    if (this.#core.role === 'leader') this.#longLink.roundTripMs = this.#parts.clocks.quorumTripMs;
+    if (this.#core.role === 'leader')
+      this.#longLinkPace.roundTripMs = this.#parts.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
@@ -249,8 +250,8 @@ export class WritePath {
   }
 
   stop(): void {
-    this.#longLink.stop();
-    this.#ticker.stop();
+    this.#longLinkPace.stop();
+    this.#expiryTicker.stop();
   }
 
   /** Number of this node's last write in the machine's state. */
@@ -259,14 +260,14 @@ export class WritePath {
   }
 
   /**
-   * An applied entry is on disk. One turn after it has left the log, the core has handed over all
-   * messages that contain it, so only a link can still be using it.
+   * Returns the buffers of trimmed entries to the pool. It waits one turn, so that the core has
+   * emitted all messages with those entries, and until the links have sent them.
    */
   #releaseBuffers(): void {
     const { links } = this.#parts;
     const trimmed = Math.min(this.#core.firstIndex - 1, this.#machine.appliedIndex);
-    const index = Math.min(trimmed, this.#trimmed);
-    this.#trimmed = trimmed;
+    const index = Math.min(trimmed, this.#lastTrimmedIndex);
+    this.#lastTrimmedIndex = trimmed;
     if (links.buffers.oldestHeld <= index && links.isDrained) links.buffers.releaseThrough(index);
   }
 
@@ -301,6 +302,6 @@ export class WritePath {
     const inFlight = this.#core.lastIndex - this.#core.commitIndex;
     const waitingBytes = this.proposals.queuedBytes + this.#sequencer.bytes;
     if (this.#pace.allows(inFlight, waitingBytes)) return false;
-    return waitingBytes === 0 || !this.#longLink.admits(inFlight);
+    return waitingBytes === 0 || !this.#longLinkPace.admits(inFlight);
   }
 }

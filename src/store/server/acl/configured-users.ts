@@ -20,7 +20,7 @@ import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { deleteUsersCommand, setUserCommand } from './user-writes.js';
 
-type Definitions = readonly ConfiguredUser[] | null;
+type UserDefinitions = readonly ConfiguredUser[] | null;
 /** The hash of each user's rules, by name. */
 type Fingerprints = ReadonlyMap<string, string>;
 
@@ -36,7 +36,7 @@ interface UsersOptions {
 const HOLD_MS_MAX = 10_000;
 
 /** Throws a ConfigError that lists every invalid definition. */
-export function buildUsers(definitions: Definitions, commands: Catalogue): Users {
+export function buildUsers(definitions: UserDefinitions, commands: Catalogue): Users {
   const users = new Users(commands);
   users.level = FEATURE_LEVEL;
   const problems = (definitions ?? []).flatMap((user) => {
@@ -47,26 +47,26 @@ export function buildUsers(definitions: Definitions, commands: Catalogue): Users
   return users;
 }
 
-function fingerprintsOf(definitions: Definitions): Fingerprints {
+function fingerprintsOf(definitions: UserDefinitions): Fingerprints {
   return new Map(definitions?.map(({ name, rules }) => [name, sha256(JSON.stringify(rules))]));
 }
 
 export class ConfiguredUsers {
   readonly #options: UsersOptions;
   readonly #path: string;
-  #definitions: Definitions;
-  #record: { readonly cluster: string; readonly users: Fingerprints } | null = null;
-  #isDue: boolean;
-  #isRunning = false;
+  #definitions: UserDefinitions;
+  #lastApplied: { readonly cluster: string; readonly users: Fingerprints } | null = null;
+  #needsSync: boolean;
+  #isSyncing = false;
   #lastError = '';
   /** Admits each waiting connection; null once connections no longer wait. */
-  #waiting: Map<Connection, () => void> | null = null;
+  #heldConnections: Map<Connection, () => void> | null = null;
 
-  constructor(definitions: Definitions, options: UsersOptions) {
+  constructor(definitions: UserDefinitions, options: UsersOptions) {
     this.#definitions = definitions;
     this.#options = options;
     this.#path = `${options.directory}/configured-users`;
-    this.#isDue = definitions !== null;
+    this.#needsSync = definitions !== null;
   }
 
   /** To be called before clients can connect. */
@@ -76,20 +76,21 @@ export class ConfiguredUsers {
     if (await disk.exists(this.#path)) {
       try {
         const { cluster, users } = JSON.parse((await disk.readFile(this.#path)).toString());
-        this.#record = { cluster, users: new Map(users) };
+        this.#lastApplied = { cluster, users: new Map(users) };
       } catch (error) {
         logger.warn('Record of configured users is unreadable; ignoring it', { error });
       }
     }
-    if (String([...fingerprintsOf(this.#definitions)]) === String([...(this.#record?.users ?? [])]))
+    if (
+      String([...fingerprintsOf(this.#definitions)]) ===
+      String([...(this.#lastApplied?.users ?? [])])
+    )
       return;
-    this.#waiting = new Map();
+    this.#heldConnections = new Map();
     clock.after(HOLD_MS_MAX, () => this.#stopHolding());
   }
 
-  /**
-   * Keeps the built-in default user, which is open to all, from standing in for a configured one.
-   */
+  /** Enforces a configured default user at once, because the built-in one has no password. */
   guard({ access, commands }: Server): void {
     if (!this.#definitions?.some(({ name }) => name === 'default')) return;
     access.pendingDefault = buildUsers(this.#definitions, commands).default;
@@ -97,13 +98,13 @@ export class ConfiguredUsers {
 
   /** Delays `accept` until the users exist, because few clients retry after WRONGPASS. */
   admit(connection: Connection, accept: () => void): void {
-    if (this.#waiting === null) {
+    if (this.#heldConnections === null) {
       accept();
       return;
     }
-    this.#waiting.set(connection, accept);
+    this.#heldConnections.set(connection, accept);
     const drop = (): void => {
-      if (this.#waiting?.delete(connection)) connection.destroy();
+      if (this.#heldConnections?.delete(connection)) connection.destroy();
     };
     connection.onEnd?.(drop);
     connection.onClose(drop);
@@ -111,29 +112,29 @@ export class ConfiguredUsers {
 
   /** Drops the connections that still wait. */
   close(): void {
-    for (const connection of this.#waiting?.keys() ?? []) connection.destroy();
-    this.#waiting = null;
+    for (const connection of this.#heldConnections?.keys() ?? []) connection.destroy();
+    this.#heldConnections = null;
   }
 
   #stopHolding(): void {
-    const waiting = this.#waiting?.values() ?? [];
-    this.#waiting = null;
+    const waiting = this.#heldConnections?.values() ?? [];
+    this.#heldConnections = null;
     for (const accept of waiting) accept();
   }
 
-  reload(definitions: Definitions): void {
+  reload(definitions: UserDefinitions): void {
     this.#definitions = definitions;
-    this.#isDue = definitions !== null;
+    this.#needsSync = definitions !== null;
   }
 
   /** To be called periodically. Retries until the cluster has the changes. */
   poll(server: Server): void {
-    if (!this.#isDue || this.#isRunning) return;
-    this.#isDue = false;
-    this.#isRunning = true;
+    if (!this.#needsSync || this.#isSyncing) return;
+    this.#needsSync = false;
+    this.#isSyncing = true;
     const end = (succeeded: boolean): void => {
-      this.#isRunning = false;
-      this.#isDue ||= !succeeded;
+      this.#isSyncing = false;
+      this.#needsSync ||= !succeeded;
     };
     server.group.read({
       onReadable: () => void this.#synchronize(server).then(end),
@@ -145,7 +146,7 @@ export class ConfiguredUsers {
     const { group, access } = server;
     const { disk, logger } = this.#options;
     const definitions = this.#definitions ?? [];
-    const commands = this.#changes(server, definitions);
+    const commands = this.#aclCommands(server, definitions);
     const error = await new Promise<ErrorReply | null>((resolve) => {
       if (commands.length === 0) resolve(null);
       else group.write(internalTransaction(commands, NODE, resolve));
@@ -158,14 +159,14 @@ export class ConfiguredUsers {
     }
     const cluster = group.membership().clusterId;
     const users = fingerprintsOf(definitions);
-    this.#record = { cluster, users };
+    this.#lastApplied = { cluster, users };
     await disk
       .replaceFile(this.#path, Buffer.from(JSON.stringify({ cluster, users: [...users] })), 0o600)
       .catch((error: unknown) => logger.warn('Record of configured users not saved', { error }));
     access.pendingDefault = null;
     this.#stopHolding();
     if (commands.length > 0) logger.info('Configured users applied', { changes: commands.length });
-    for (const { name: user, label } of this.#differing(server, definitions)) {
+    for (const { name: user, label } of this.#usersThatDiffer(server, definitions)) {
       logger.warn("A configured user differs from the cluster's; keeping the cluster's", {
         user,
         definedAt: label,
@@ -174,7 +175,7 @@ export class ConfiguredUsers {
     return true;
   }
 
-  #differing(
+  #usersThatDiffer(
     { group, commands }: Server,
     definitions: readonly ConfiguredUser[],
   ): ConfiguredUser[] {
@@ -185,12 +186,12 @@ export class ConfiguredUsers {
     );
   }
 
-  #changes(server: Server, definitions: readonly ConfiguredUser[]): (readonly string[])[] {
+  #aclCommands(server: Server, definitions: readonly ConfiguredUser[]): (readonly string[])[] {
     const { users, slots } = server.group.machine;
     // Users belong to the shard that owns slot 0.
     if (slots.commonElsewhere !== '') return [];
     const { clusterId, members } = server.group.membership();
-    const before = this.#record?.cluster === clusterId ? this.#record.users : null;
+    const before = this.#lastApplied?.cluster === clusterId ? this.#lastApplied.users : null;
     const now = fingerprintsOf(definitions);
     const neverHadUsers = users.dump().next === new Users(server.commands).dump().next;
     const isToWrite = ({ name }: ConfiguredUser): boolean => {
@@ -200,7 +201,7 @@ export class ConfiguredUsers {
         (name === 'default' ? users.default.passwordSince === 0 : neverHadUsers)
       );
     };
-    const written = this.#differing(server, definitions).filter(isToWrite);
+    const written = this.#usersThatDiffer(server, definitions).filter(isToWrite);
     const removed = [...(before?.keys() ?? [])].filter(
       (name) => name !== 'default' && !now.has(name) && users.find(name) !== undefined,
     );

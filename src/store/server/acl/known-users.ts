@@ -14,7 +14,7 @@ export class KnownUsers {
   readonly #logger: Logger;
   readonly #server: Server;
   #saving = false;
-  #changed = false;
+  #isDirty = false;
 
   constructor(disk: Disk, directory: string, logger: Logger, server: Server) {
     this.#disk = disk;
@@ -30,7 +30,7 @@ export class KnownUsers {
     const { access, commands } = this.#server;
     try {
       const json = text.slice(text.indexOf(' ') + 1);
-      if (text !== sealed(json)) throw new Error('the checksum does not match');
+      if (text !== withChecksum(json)) throw new Error('the checksum does not match');
       const users = new Users(commands);
       users.load(JSON.parse(json) as UsersDump);
       access.lastKnown = users;
@@ -43,22 +43,22 @@ export class KnownUsers {
   follow(): void {
     const { access, group } = this.#server;
     access.lastKnown = null;
-    group.machine.users.onChange(() => this.#save());
-    this.#save();
+    group.machine.users.onChange(() => this.#scheduleSave());
+    this.#scheduleSave();
   }
 
-  #save(): void {
-    this.#changed = true;
-    if (!this.#saving) void this.#write();
+  #scheduleSave(): void {
+    this.#isDirty = true;
+    if (!this.#saving) void this.#writeWhileDirty();
   }
 
-  async #write(): Promise<void> {
+  async #writeWhileDirty(): Promise<void> {
     this.#saving = true;
-    while (this.#changed) {
-      this.#changed = false;
+    while (this.#isDirty) {
+      this.#isDirty = false;
       const dump = JSON.stringify(this.#server.group.machine.users.dump());
       await this.#disk
-        .replaceFile(this.#path, Buffer.from(sealed(dump)), 0o600)
+        .replaceFile(this.#path, Buffer.from(withChecksum(dump)), 0o600)
         .catch((error: unknown) =>
           this.#logger.warn('Failed to save the ACL user cache', { error }),
         );
@@ -67,6 +67,6 @@ export class KnownUsers {
   }
 }
 
-function sealed(json: string): string {
+function withChecksum(json: string): string {
   return `${sha256(json)} ${json}`;
 }

@@ -4,20 +4,20 @@
 export { withHash } from '../../settings/redis-users.js';
 
 /** Commands are padded to this many arguments, which few changes exceed. */
-const WORDS = 31;
+const PADDED_ARG_COUNT = 31;
 
 /** Version 7.0 of redis-server fails when ACL commands in a log have different lengths. */
-function padded(command: readonly string[]): readonly string[] {
-  const padding = Array.from({ length: WORDS - command.length }, () => '');
+function padArguments(command: readonly string[]): readonly string[] {
+  const padding = Array.from({ length: PADDED_ARG_COUNT - command.length }, () => '');
   return [...command, ...padding];
 }
 
 export function setUserCommand(name: string, rules: readonly string[]): readonly string[] {
-  return padded(['ACL', 'SETUSER', name, ...rules]);
+  return padArguments(['ACL', 'SETUSER', name, ...rules]);
 }
 
 export function deleteUsersCommand(names: readonly string[]): readonly string[] {
-  return padded(['ACL', 'DELUSER', ...names]);
+  return padArguments(['ACL', 'DELUSER', ...names]);
 }
 
 /** Revokes a login session. `expires` is the session's own expiry, as Unix time in ms. */

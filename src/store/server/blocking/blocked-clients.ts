@@ -27,8 +27,7 @@ import {
   WaitQueues,
 } from './wait-queues.js';
 
-/** Maximum number of changed keys handled per turn. */
-const SERVED_EACH_TURN = 1000;
+const KEYS_PER_TURN_MAX = 1000;
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
@@ -36,19 +35,18 @@ export class BlockedClients {
   readonly #server: Server;
   readonly #queues: WaitQueues;
   readonly #waiters = new Map<Client, BlockedClient>();
-  readonly #turns: FairnessDelay;
-  readonly #work: LongWork;
-  /** `serve` will be called at the end of the turn. */
-  #servesSoon = false;
+  readonly #fairness: FairnessDelay;
+  readonly #longWork: LongWork;
+  #isServeScheduled = false;
 
   constructor(server: Server, rng: Rng) {
     this.#server = server;
-    this.#turns = new FairnessDelay(rng);
-    this.#work = LongWork.of(server);
-    this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#cause);
+    this.#fairness = new FairnessDelay(rng);
+    this.#longWork = LongWork.of(server);
+    this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#changeCause);
     server.waits = this.#queues;
-    server.onWait = (client, command, args) => this.#begin(client, command, args);
-    server.group.machine.on('remotePop', () => this.#turns.noteContention());
+    server.onWait = (client, command, args) => this.#blockClient(client, command, args);
+    server.group.machine.on('remotePop', () => this.#fairness.noteContention());
     // Defer this until the current entry has been applied.
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
     server.onClientClosed((client) => {
@@ -58,19 +56,19 @@ export class BlockedClients {
   }
 
   /** The client whose write is being applied, or the read hold of the current pop attempt. */
-  get #cause(): WaitQueue['cause'] {
+  get #changeCause(): WaitQueue['cause'] {
     const { writer } = this.#server;
     const waiter = writer && this.#waiters.get(writer);
     return waiter?.hold ?? writer;
   }
 
-  /** To be called after entries were applied: serves those whose keys have changed. */
+  /** Serves the clients whose keys have changed. Call after applying entries. */
   serve(): void {
-    if (!this.#queues.hasChanged || !this.#mayTry) return;
-    for (let served = 0; served < SERVED_EACH_TURN; served++) {
+    if (!this.#queues.hasChanged || !this.#canWrite) return;
+    for (let served = 0; served < KEYS_PER_TURN_MAX; served++) {
       const queue = this.#queues.takeChanged();
       if (queue === null) return;
-      this.#serve(queue);
+      this.#serveQueue(queue);
     }
     this.#serveSoon();
   }
@@ -91,10 +89,10 @@ export class BlockedClients {
   }
 
   #serveSoon(): void {
-    if (this.#servesSoon) return;
-    this.#servesSoon = true;
+    if (this.#isServeScheduled) return;
+    this.#isServeScheduled = true;
     this.#server.clock.endOfTurn(() => {
-      this.#servesSoon = false;
+      this.#isServeScheduled = false;
       this.serve();
     });
   }
@@ -112,20 +110,20 @@ export class BlockedClients {
   }
 
   /** False while writes are refused or paused. */
-  get #mayTry(): boolean {
+  get #canWrite(): boolean {
     const { group, gate, clock } = this.#server;
     if (group.refusal() !== null) return false;
     return gate === null || clock.monotonic() >= gate.until || !gate.holds('', true);
   }
 
   /** Starts attempts for as many waiters as the key can serve, in FIFO order. */
-  #serve(queue: WaitQueue): void {
+  #serveQueue(queue: WaitQueue): void {
     const { first } = queue;
     if (first === null || queue.turn === 'later') return;
-    const supply = this.#available(queue, first.waiter);
+    const supply = this.#availableElements(queue, first.waiter);
     let free = typeof supply === 'number' ? supply - queue.attempts : 0;
     if (queue.turn === 'now') queue.turn = 'open';
-    else if (free > 0 && !first.waiter.reads && this.#yields(queue)) return;
+    else if (free > 0 && !first.waiter.reads && this.#delayForFairness(queue)) return;
     let hold: ReadHold | null = null;
     for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
       const { waiter } = place;
@@ -135,7 +133,7 @@ export class BlockedClients {
         continue;
       }
       free--;
-      if (!waiter.reads) hold ??= holdFor(queue);
+      if (!waiter.reads) hold ??= takeReadHold(queue);
       waiter.hold = hold;
       if (hold !== null) hold.attempts += 1;
       this.#attempt(waiter, queue, waiter.wait.retry(queue.key));
@@ -143,8 +141,8 @@ export class BlockedClients {
   }
 
   /** May delay the queue so that other nodes get a chance. Returns true if it did. */
-  #yields(queue: WaitQueue): boolean {
-    const ms = this.#turns.delay();
+  #delayForFairness(queue: WaitQueue): boolean {
+    const ms = this.#fairness.delay();
     if (ms === 0) return false;
     queue.turn = 'later';
     this.#server.clock.after(ms, () => {
@@ -155,18 +153,18 @@ export class BlockedClients {
     return true;
   }
 
-  #available({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
+  #availableElements({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
     const { keyspace, time } = this.#server.group.machine;
     return wait.supply(key, keyspace.database(db), time);
   }
 
   // One waiter, from its first attempt to its answer.
 
-  #begin(client: Client, command: Command, args: readonly string[]): void {
+  #blockClient(client: Client, command: Command, args: readonly string[]): void {
     const waiter = new BlockedClient(client, command, args, this.#waitOf(client, command, args));
     this.#waiters.set(client, waiter);
     client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
-    this.#work.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
+    this.#longWork.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
   }
 
   #waitOf({ db }: Client, command: Command, args: readonly string[]): KeyWait {
@@ -177,23 +175,23 @@ export class BlockedClients {
   #initialCheck(waiter: BlockedClient): void {
     const { client, reads } = waiter;
     const { group } = this.#server;
-    const nothing = (): void => this.#foundNothing(waiter);
+    const nothing = (): void => this.#keepWaiting(waiter);
     const recheck = (): void => {
       const onReadable = (): void => {
         if (waiter.ended) return;
         waiter.wait = this.#waitOf(client, waiter.command, waiter.args);
-        this.#tryFirst(waiter, nothing);
+        this.#makeFirstAttempt(waiter, nothing);
       };
       group.read({ onReadable, onFailed: (error) => this.#answer(waiter, error) });
     };
-    if (group.canReadNow || (reads && client.readOnlyMode)) this.#tryFirst(waiter, nothing);
+    if (group.canReadNow || (reads && client.readOnlyMode)) this.#makeFirstAttempt(waiter, nothing);
     else if (reads) recheck();
-    else this.#tryFirst(waiter, recheck);
+    else this.#makeFirstAttempt(waiter, recheck);
   }
 
   /** Makes the first attempt if any key has data or the wrong type; else calls `otherwise`. */
-  #tryFirst(waiter: BlockedClient, otherwise: () => void): void {
-    this.#work.do(this.#findReadyQueue(waiter), (queue) => {
+  #makeFirstAttempt(waiter: BlockedClient, otherwise: () => void): void {
+    this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
       else this.#attempt(waiter, queue, waiter.args);
@@ -203,7 +201,7 @@ export class BlockedClients {
   *#findReadyQueue(waiter: BlockedClient): Generator<void, WaitQueue | null> {
     for (const { queue } of waiter.places) {
       if (waiter.ended) return null;
-      const supply = this.#available(queue, waiter);
+      const supply = this.#availableElements(queue, waiter);
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
       // Earlier waiters are served first.
       if (supply > 0) waiter.missed.add(queue);
@@ -217,7 +215,7 @@ export class BlockedClients {
     const { group } = this.#server;
     if (waiter.reads) {
       const reply = group.machine.read(command, args, db, group.now(), 0, client.user.permissions);
-      if (isNothing(reply)) this.#foundNothing(waiter);
+      if (isNilReply(reply)) this.#keepWaiting(waiter);
       else this.#answer(waiter, reply);
       return;
     }
@@ -234,9 +232,9 @@ export class BlockedClients {
         this.#answer(waiter, reply);
         return;
       }
-      this.#foundNothing(waiter);
+      this.#keepWaiting(waiter);
     };
-    group.write(new Attempt(this.#server, waiter, args, onEnd));
+    group.write(new PopAttempt(this.#server, waiter, args, onEnd));
   }
 
   /** Releases the read hold, after any follow-up attempts have started. */
@@ -246,15 +244,14 @@ export class BlockedClients {
     if (hold !== null) this.#server.clock.soon(() => hold.end());
   }
 
-  /** True if the client stays blocked after this attempt. */
   #staysBlocked(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
-    if (isNothing(reply) || reply instanceof Undecided) return true;
+    if (isNilReply(reply) || reply instanceof Undecided) return true;
     if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
     if (!applied) return reply.code !== 'UNKNOWN';
-    return this.#available(queue, waiter) instanceof ErrorReply;
+    return this.#availableElements(queue, waiter) instanceof ErrorReply;
   }
 
-  #foundNothing(waiter: BlockedClient): void {
+  #keepWaiting(waiter: BlockedClient): void {
     waiter.busy = false;
     if (waiter.missed.size > 0) {
       for (const queue of waiter.missed) this.#queues.touch(queue);
@@ -296,13 +293,13 @@ export class BlockedClients {
   #remove(waiter: BlockedClient): void {
     waiter.ended = true;
     waiter.timer?.cancel();
-    this.#work.do(this.#queues.remove(waiter), () => {});
+    this.#longWork.do(this.#queues.remove(waiter), () => {});
     this.#waiters.delete(waiter.client);
   }
 }
 
 /** A pop attempt. Its client gets notifications about the change after the reply. */
-class Attempt extends InternalWrite {
+class PopAttempt extends InternalWrite {
   readonly #server: Server;
   readonly #waiter: BlockedClient;
 
@@ -328,13 +325,13 @@ class Attempt extends InternalWrite {
 }
 
 /** Returns the read hold for the client that changed the key, or null if none is needed. */
-function holdFor(queue: WaitQueue): ReadHold | null {
+function takeReadHold(queue: WaitQueue): ReadHold | null {
   const { cause } = queue;
   queue.cause = null;
   if (!(cause instanceof ReadHold)) return cause && new ReadHold(cause);
   return cause.tryExtend() ? cause : null;
 }
 
-function isNothing(reply: Reply): boolean {
+function isNilReply(reply: Reply): boolean {
   return reply === null || reply === NULL_ARRAY;
 }

@@ -5,8 +5,8 @@
 
 import type { Rng } from '../../../base/rng.js';
 
-/** In ms. Long enough for a follower to see an element and propose a pop. */
-const DELAY_MAX = 4;
+/** Long enough for a follower to see an element and propose a pop. */
+const DELAY_MS_MAX = 4;
 /** Number of attempts to delay after seeing a competing attempt. */
 const CONTENDED_ATTEMPTS = 32;
 /** Without contention, one in this many attempts is delayed. */
@@ -31,6 +31,6 @@ export class FairnessDelay {
     this.#attempts += 1;
     if (this.#delaysLeft > 0) this.#delaysLeft -= 1;
     else if (this.#attempts % UNCONTENDED_DELAY_EVERY > 0) return 0;
-    return this.#rng.below(DELAY_MAX);
+    return this.#rng.below(DELAY_MS_MAX);
   }
 }

@@ -15,14 +15,14 @@ export class ReadHold {
   /** Attempts under way. */
   attempts = 0;
   /** Limits how far the hold follows a chain of attempts, because BLMOVEs can form a cycle. */
-  #left = 8;
+  #extensionsLeft = 8;
 
   constructor(client: Client) {
     this.release = client.holdReads();
   }
 
   tryExtend(): boolean {
-    return this.#left-- > 0;
+    return this.#extensionsLeft-- > 0;
   }
 
   /** An attempt has ended. */
@@ -84,7 +84,7 @@ export class WaitLink {
 export class WaitQueue {
   readonly db: number;
   readonly key: string;
-  /** See KeyWait.queue. */
+  /** Distinguishes the queues of one key, for example by consumer group. */
   readonly name: string;
   /** The next queue of the same key. */
   sibling: WaitQueue | null;
@@ -127,21 +127,21 @@ export class WaitQueue {
 export class WaitQueues implements KeyspaceListener {
   readonly #keyspace: Keyspace;
   /** Returns the cause of the change that is being applied. */
-  readonly #cause: () => WaitQueue['cause'];
+  readonly #currentCause: () => WaitQueue['cause'];
   /** For each database: the first queue of each key. */
   readonly #byKey: Map<string, WaitQueue>[];
-  #size = 0;
+  #queueCount = 0;
   /** Number of keys with blocked XREADGROUP clients, which a deletion unblocks. */
   groupKeys = 0;
   /** Queues to recheck, and an iterator over them. */
   readonly #changed = new Set<WaitQueue>();
-  #order = this.#changed.values();
+  #changedCursor = this.#changed.values();
   /** The queues still to be rechecked after a database was flushed or swapped. */
-  readonly #databases = new Map<number, Iterator<WaitQueue>>();
+  readonly #databaseScans = new Map<number, Iterator<WaitQueue>>();
 
   constructor(keyspace: Keyspace, cause: () => WaitQueue['cause']) {
     this.#keyspace = keyspace;
-    this.#cause = cause;
+    this.#currentCause = cause;
     this.#byKey = keyspace.databases.map(() => new Map());
   }
 
@@ -154,7 +154,7 @@ export class WaitQueues implements KeyspaceListener {
   *add(waiter: BlockedClient): Generator<void, void> {
     for (const key of waiter.wait.keys) {
       if (waiter.ended) return;
-      const queue = this.#queueOf(waiter, key);
+      const queue = this.#getOrCreateQueue(waiter, key);
       // A key may be named twice.
       if (queue.last?.waiter !== waiter) waiter.places.push(queue.add(waiter));
       yield;
@@ -166,12 +166,12 @@ export class WaitQueues implements KeyspaceListener {
     for (const place of places) {
       const { queue } = place;
       queue.remove(place);
-      if (queue.size === 0) this.#drop(queue);
+      if (queue.size === 0) this.#deleteQueue(queue);
       yield;
     }
   }
 
-  #queueOf({ db, wait }: BlockedClient, key: string): WaitQueue {
+  #getOrCreateQueue({ db, wait }: BlockedClient, key: string): WaitQueue {
     const byKey = this.#byKey[db]!;
     const first = byKey.get(key) ?? null;
     for (let queue = first; queue !== null; queue = queue.sibling) {
@@ -180,11 +180,11 @@ export class WaitQueues implements KeyspaceListener {
     const queue = new WaitQueue(db, key, wait.queue, first);
     if (isConsumerGroup(queue) && !hasGroup(first)) this.groupKeys++;
     byKey.set(key, queue);
-    if (this.#size++ === 0) this.#keyspace.addListener(this);
+    if (this.#queueCount++ === 0) this.#keyspace.addListener(this);
     return queue;
   }
 
-  #drop(queue: WaitQueue): void {
+  #deleteQueue(queue: WaitQueue): void {
     const { db, key, sibling } = queue;
     this.#changed.delete(queue);
     const byKey = this.#byKey[db]!;
@@ -197,11 +197,11 @@ export class WaitQueues implements KeyspaceListener {
       before.sibling = sibling;
     }
     if (isConsumerGroup(queue) && !hasGroup(byKey.get(key) ?? null)) this.groupKeys--;
-    if (--this.#size === 0) this.#keyspace.removeListener(this);
+    if (--this.#queueCount === 0) this.#keyspace.removeListener(this);
   }
 
   get hasChanged(): boolean {
-    return this.#changed.size > 0 || this.#databases.size > 0;
+    return this.#changed.size > 0 || this.#databaseScans.size > 0;
   }
 
   /**
@@ -210,18 +210,18 @@ export class WaitQueues implements KeyspaceListener {
    */
   takeChanged(): WaitQueue | null {
     if (this.#changed.size > 0) {
-      let next = this.#order.next();
+      let next = this.#changedCursor.next();
       if (next.done === true) {
-        this.#order = this.#changed.values();
-        next = this.#order.next();
+        this.#changedCursor = this.#changed.values();
+        next = this.#changedCursor.next();
       }
       this.#changed.delete(next.value!);
       return next.value!;
     }
-    for (const [db, left] of this.#databases) {
+    for (const [db, left] of this.#databaseScans) {
       const next = left.next();
       if (next.done !== true) return next.value;
-      this.#databases.delete(db);
+      this.#databaseScans.delete(db);
     }
     return null;
   }
@@ -234,16 +234,16 @@ export class WaitQueues implements KeyspaceListener {
   keyChanged(db: number, key: string): void {
     const first = this.#byKey[db]!.get(key) ?? null;
     for (let queue = first; queue !== null; queue = queue.sibling) {
-      queue.cause = this.#cause();
+      queue.cause = this.#currentCause();
       this.#changed.add(queue);
     }
   }
 
   databaseChanged(db: number): void {
-    this.#databases.set(db, this.#allOf(db));
+    this.#databaseScans.set(db, this.#queuesInDatabase(db));
   }
 
-  *#allOf(db: number): Generator<WaitQueue, void> {
+  *#queuesInDatabase(db: number): Generator<WaitQueue, void> {
     for (const first of this.#byKey[db]!.values()) {
       for (let queue: WaitQueue | null = first; queue !== null; queue = queue.sibling) yield queue;
     }

@@ -25,7 +25,7 @@ const row = rowsOf('server');
 const NON_SECRET_RULE =
   /^([-+~&%(].*|on|off|nopass|(all|reset)(keys|channels)|(all|no)commands|reset(pass)?)$/is;
 
-function list(_client: Client, _args: readonly string[], { access }: Server): Reply {
+function aclList(_client: Client, _args: readonly string[], { access }: Server): Reply {
   return access.users.all.map(({ name, rules }) => `user ${name} ${rules}`);
 }
 
@@ -46,7 +46,7 @@ function getUser(_client: Client, args: readonly string[], { access }: Server): 
   });
 }
 
-function cat(_client: Client, args: readonly string[], { commands }: Server): Reply {
+function aclCat(_client: Client, args: readonly string[], { commands }: Server): Reply {
   if (args.length > 3) return wrongArity('acl|cat');
   if (args[2] === undefined) return CATEGORIES;
   const category = CATEGORIES.find((one) => one === args[2]!.toLowerCase());
@@ -85,15 +85,15 @@ function dryRun(client: Client, args: readonly string[], server: Server): Reply 
   return denial === null ? OK : describeDenial(permissions!, command, full, denial);
 }
 
-const LOG_COUNT = 10;
+const DEFAULT_LOG_COUNT = 10;
 
-function log(_client: Client, args: readonly string[], { clock, instruments }: Server): Reply {
+function aclLog(_client: Client, args: readonly string[], { clock, instruments }: Server): Reply {
   if (args.length > 3) return wrongArity('acl|log');
   if (args[2]?.toLowerCase() === 'reset') {
     instruments.aclLog.reset();
     return OK;
   }
-  const count = args[2] === undefined ? LOG_COUNT : integer(args[2], NOT_INTEGER);
+  const count = args[2] === undefined ? DEFAULT_LOG_COUNT : integer(args[2], NOT_INTEGER);
   const now = clock.now();
   return instruments.aclLog.latest(count).map((entry) => logReply(entry, now));
 }
@@ -114,7 +114,7 @@ function logReply(entry: AclLogEntry, now: number): Reply {
 }
 
 /** Proposes an ACL change. `present` rewrites an error for the client. */
-function change(
+function proposeChange(
   client: Client,
   server: Server,
   command: readonly string[],
@@ -137,24 +137,29 @@ function setUser(client: Client, args: readonly string[], server: Server): Serve
   const command = setUserCommand(args[2]!, rules.map(withHash));
   // An error names the rule as the client wrote it.
   const restore = (text: string, rule: string): string => text.replace(withHash(rule), () => rule);
-  return change(client, server, command, ({ text }) => new ErrorReply(rules.reduce(restore, text)));
+  return proposeChange(
+    client,
+    server,
+    command,
+    ({ text }) => new ErrorReply(rules.reduce(restore, text)),
+  );
 }
 
 function delUser(client: Client, args: readonly string[], server: Server): ServerResult {
   // Names with spaces are never users; the log uses them to revoke logins.
   const names = args.slice(2).filter((name) => !name.includes(' '));
-  return change(client, server, deleteUsersCommand(names));
+  return proposeChange(client, server, deleteUsersCommand(names));
 }
 
-const FILE_IS_INPUT = refusal(
+const ACL_FILE_READ_ONLY = refusal(
   'Users are saved in the replicated log, and the ACL file is never written. SIGHUP reloads it',
 );
 
 function refuseFileCommand(_client: Client, _args: readonly string[], server: Server): Reply {
-  return server.settings.values.aclFile === '' ? NO_FILE : FILE_IS_INPUT;
+  return server.settings.values.aclFile === '' ? NO_ACL_FILE : ACL_FILE_READ_ONLY;
 }
 
-const NO_FILE = new ErrorReply(
+const NO_ACL_FILE = new ErrorReply(
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
     'via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis ' +
     'configuration file set) in order to store users in the Redis configuration.',
@@ -167,13 +172,13 @@ export const aclCommands: readonly ServerCommand[] = [
   row('acl|users', 2, ADMIN, (_c, _a, { access }) => access.users.all.map(({ name }) => name), {
     docs: ['6.0.0', 'O(N) for N users', 'Lists the names of the users.'],
   }),
-  row('acl|list', 2, ADMIN, list, {
+  row('acl|list', 2, ADMIN, aclList, {
     docs: ['6.0.0', 'O(N) for N users', 'Lists the users with their rules.'],
   }),
   row('acl|getuser', 3, ADMIN, getUser, {
     docs: ['6.0.0', 'O(N) for N rules', 'Returns the rules of a user.'],
   }),
-  row('acl|cat', -2, NO_SCRIPT, cat, {
+  row('acl|cat', -2, NO_SCRIPT, aclCat, {
     docs: ['6.0.0', 'O(1)', 'Lists the categories, or the commands of one.'],
   }),
   row('acl|genpass', -2, NO_SCRIPT, genPass, {
@@ -182,7 +187,7 @@ export const aclCommands: readonly ServerCommand[] = [
   row('acl|dryrun', -4, ADMIN, dryRun, {
     docs: ['7.0.0', 'O(1)', 'Returns whether a user may run a command.'],
   }),
-  row('acl|log', -2, ADMIN, log, {
+  row('acl|log', -2, ADMIN, aclLog, {
     docs: ['6.0.0', 'O(N) for N entries', 'Lists recent ACL denials on this node.'],
   }),
   row('acl|setuser', -3, ADMIN, setUser, {

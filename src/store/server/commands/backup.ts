@@ -14,7 +14,7 @@ import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
 const row = rowsOf('server');
 
 /** BEGIN returns nil if the snapshot takes longer than this, and the client retries. */
-const BEGIN_MS_MAX = 5_000;
+const BEGIN_WAIT_MS = 5_000;
 
 const NEEDS_FULL_ACCESS = new ErrorReply('NOPERM A backup needs a user with full permissions');
 const NOT_BEGUN = refusal('BACKUP BEGIN must be called first');
@@ -26,19 +26,18 @@ interface OpenCopy {
   readonly chunks: AsyncIterator<Uint8Array>;
 }
 
-/** The open backup of each client. */
-const copies = new WeakMap<Server, Map<Client, Promise<OpenCopy>>>();
+const openBackups = new WeakMap<Server, Map<Client, Promise<OpenCopy>>>();
 
-function copiesOf(server: Server): Map<Client, Promise<OpenCopy>> {
-  const known = copies.get(server);
+function openBackupsOf(server: Server): Map<Client, Promise<OpenCopy>> {
+  const known = openBackups.get(server);
   if (known !== undefined) return known;
   const open = new Map<Client, Promise<OpenCopy>>();
-  copies.set(server, open);
-  server.onClientClosed((client) => end(open, client));
+  openBackups.set(server, open);
+  server.onClientClosed((client) => closeBackup(open, client));
   return open;
 }
 
-function end(open: Map<Client, Promise<OpenCopy>>, client: Client): void {
+function closeBackup(open: Map<Client, Promise<OpenCopy>>, client: Client): void {
   const copy = open.get(client);
   open.delete(client);
   copy?.then(
@@ -47,12 +46,12 @@ function end(open: Map<Client, Promise<OpenCopy>>, client: Client): void {
   );
 }
 
-function begin(client: Client, _args: readonly string[], server: Server): ServerResult {
+function backupBegin(client: Client, _args: readonly string[], server: Server): ServerResult {
   if (client.inMulti) return NOT_IN_MULTI;
   const refused = operatorRefusal(client);
   if (refused !== null) return refused;
   if (client.user.permissions !== null) return NEEDS_FULL_ACCESS;
-  const open = copiesOf(server);
+  const open = openBackupsOf(server);
   const begun = open.get(client) ?? openCopy(server);
   open.set(client, begun);
   let isAnswered = false;
@@ -61,7 +60,7 @@ function begin(client: Client, _args: readonly string[], server: Server): Server
     isAnswered = true;
     timer.cancel();
   };
-  const timer = server.clock.after(BEGIN_MS_MAX, () => answer(null));
+  const timer = server.clock.after(BEGIN_WAIT_MS, () => answer(null));
   begun.then(
     ({ copy, isCurrent }) => answer(mapOf({ ...copy.facts, current: isCurrent ? 1 : 0 })),
     (error: unknown) => {
@@ -80,11 +79,11 @@ async function openCopy({ group }: Server): Promise<OpenCopy> {
   return { copy, isCurrent, chunks: copy.snapshot()[Symbol.asyncIterator]() };
 }
 
-/** A command that answers with a part of the client's copy. */
-function part(next: (open: OpenCopy, args: readonly string[]) => Promise<Reply>) {
+/** Builds a handler that replies with the next piece of the client's open backup. */
+function withOpenBackup(next: (open: OpenCopy, args: readonly string[]) => Promise<Reply>) {
   return (client: Client, args: readonly string[], server: Server): ServerResult => {
     if (client.inMulti) return NOT_IN_MULTI;
-    const open = copiesOf(server).get(client);
+    const open = openBackupsOf(server).get(client);
     if (open === undefined) return NOT_BEGUN;
     open
       .then((copy) => next(copy, args))
@@ -96,12 +95,15 @@ function part(next: (open: OpenCopy, args: readonly string[]) => Promise<Reply>)
   };
 }
 
-async function snapshot({ chunks }: OpenCopy): Promise<Reply> {
+async function nextSnapshotChunk({ chunks }: OpenCopy): Promise<Reply> {
   const { done, value } = await chunks.next();
   return done ? null : latin1(value);
 }
 
-async function log({ copy }: OpenCopy, [, , index, term]: readonly string[]): Promise<Reply> {
+async function nextLogSegment(
+  { copy }: OpenCopy,
+  [, , index, term]: readonly string[],
+): Promise<Reply> {
   const after = { index: Number(index), term: Number(term) };
   if (!(after.index < copy.end)) return refusal('There is nothing after this entry yet');
   const piece = await copy.log(after);
@@ -113,14 +115,14 @@ function latin1({ buffer, byteOffset, length }: Uint8Array): string {
 }
 
 export const backupCommands: readonly ServerCommand[] = [
-  row('backup|begin', 2, ADMIN, begin, {
+  row('backup|begin', 2, ADMIN, backupBegin, {
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Starts a backup of this node; retry if it returns nil.'],
   }),
-  row('backup|snapshot', 2, ADMIN, part(snapshot), {
+  row('backup|snapshot', 2, ADMIN, withOpenBackup(nextSnapshotChunk), {
     docs: ['7.2.0', 'O(1)', 'Returns the next bytes of the snapshot; nil at the end.'],
   }),
-  row('backup|log', 4, ADMIN, part(log), {
+  row('backup|log', 4, ADMIN, withOpenBackup(nextLogSegment), {
     docs: ['7.2.0', 'O(N) for N entries', 'Returns the next entries after this one.'],
   }),
 ];

@@ -10,28 +10,28 @@ import { clientTypeOf, FLAG_LETTERS, flagsOf, isOfType } from '../info/client-li
 import type { Server } from '../server.js';
 import { refusal } from './row.js';
 
-type Test = (client: Client) => boolean;
+type ClientPredicate = (client: Client) => boolean;
 
 export interface ClientFilter {
   /** The requested client IDs, in order; null for all clients. */
   readonly ids: readonly number[] | null;
   readonly skipMe: boolean;
-  readonly tests: readonly Test[];
+  readonly tests: readonly ClientPredicate[];
 }
 
-function secondsOf(name: string, text: string): number {
+function parseSecondsToMs(name: string, text: string): number {
   const seconds = integer(text, refusal(`${name} is not an integer or out of range`));
   if (seconds < 1) throw refusal(`${name} should be greater than 0`);
   return seconds * 1000;
 }
 
-function refuseUnknown(text: string, known: string, name: string): void {
+function rejectUnknownLetters(text: string, known: string, name: string): void {
   const unknown = [...text].filter((letter) => !known.includes(letter)).join('');
   if (unknown !== '') throw refusal(`Unknown ${name} found in the provided filter: ${unknown}`);
 }
 
 /** Each function builds a predicate from its argument, or throws Valkey's error. */
-const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>> = {
+const FILTERS: Readonly<Record<string, (value: string, server: Server) => ClientPredicate>> = {
   type(value) {
     const type = clientTypeOf(value);
     if (type === undefined) throw refusal(`Unknown client type '${value}'`);
@@ -46,17 +46,17 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>>
     return (client) => client.user === user;
   },
   maxage(value, { group }) {
-    const age = secondsOf('maxage', value);
+    const age = parseSecondsToMs('maxage', value);
     const now = group.now();
     return (client) => now - client.connectedAt >= age;
   },
   idle(value, { group }) {
-    const idle = secondsOf('idle', value);
+    const idle = parseSecondsToMs('idle', value);
     const now = group.now();
     return (client) => now - client.lastActiveAt >= idle;
   },
   flags(value) {
-    refuseUnknown(value, FLAG_LETTERS, 'flags');
+    rejectUnknownLetters(value, FLAG_LETTERS, 'flags');
     return (client) => [...value].every((letter) => flagsOf(client).includes(letter));
   },
   name: (value) => (client) => client.name === value,
@@ -68,12 +68,12 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>>
     return (client) => client.db === db;
   },
   capa(value) {
-    refuseUnknown(value, 'r', 'capa');
+    rejectUnknownLetters(value, 'r', 'capa');
     return (client) => value === '' || client.followsRedirects;
   },
 };
 
-const BAD_IDS = {
+const INVALID_ID_ERRORS = {
   list: refusal('Invalid client ID'),
   kill: refusal('client-id should be greater than 0'),
 } as const;
@@ -84,8 +84,8 @@ export function readFilter(
   server: Server,
   purpose: 'list' | 'kill',
 ): ClientFilter {
-  const badId = BAD_IDS[purpose];
-  const tests = new Map<string, Test>();
+  const badId = INVALID_ID_ERRORS[purpose];
+  const tests = new Map<string, ClientPredicate>();
   let ids: readonly number[] | null = null;
   let skips = purpose === 'kill';
   for (let at = 2; at < args.length; at++) {
@@ -94,9 +94,9 @@ export function readFilter(
     if (value === undefined) throw SYNTAX;
     const name = word.replace(/^not-/, '');
     if (name === 'id') {
-      const found = [idOf(value, badId)];
+      const found = [parseClientId(value, badId)];
       while (at + 1 < args.length && isId(args[at + 1]!, purpose)) {
-        found.push(idOf(args[++at]!, badId));
+        found.push(parseClientId(args[++at]!, badId));
       }
       if (word === 'id') ids = found;
       else tests.set(word, (client) => !found.includes(client.id));
@@ -119,7 +119,7 @@ function isId(word: string, purpose: 'list' | 'kill'): boolean {
   return name !== 'skipme' && name !== 'id' && !Object.hasOwn(FILTERS, name);
 }
 
-function idOf(text: string, error: ErrorReply): number {
+function parseClientId(text: string, error: ErrorReply): number {
   const id = integer(text, error);
   if (id < 1) throw error;
   return id;

@@ -20,14 +20,14 @@ export function clientList(client: Client, args: readonly string[], server: Serv
   const local = filtered(server, client, readFilter(args, server, 'list'));
   // A transaction cannot wait for other members.
   if (settings.values.clientListScope === 'node' || client.inMulti) {
-    return new VerbatimReply('txt', linesOf(local, server));
+    return new VerbatimReply('txt', formatClients(local, server));
   }
   const request = CLIENTS_REPORT + JSON.stringify(args);
   if (request.length > REQUEST_LENGTH_MAX) {
     return refusal('the filters are too long for client-list-scope shard');
   }
   const { nodeId } = group.status();
-  let text = linesOf(local, server, ` node=${nodeId}`);
+  let text = formatClients(local, server, ` node=${nodeId}`);
   void group.reports.ask(request, REPORT_TIMEOUT_MS).then((reports) => {
     for (const [id, report] of reports) {
       if (id !== nodeId && report.startsWith(CLIENTS_REPORT))
@@ -44,14 +44,14 @@ export function clientsReport(server: Server, request: string): string {
     const args: unknown = JSON.parse(request.slice(CLIENTS_REPORT.length));
     if (!Array.isArray(args) || !args.every((arg) => typeof arg === 'string')) return '';
     const clients = filtered(server, null, readFilter(args, server, 'list'));
-    return CLIENTS_REPORT + linesOf(clients, server, ` node=${server.group.status().nodeId}`);
+    return CLIENTS_REPORT + formatClients(clients, server, ` node=${server.group.status().nodeId}`);
   } catch (error) {
     if (error instanceof ErrorReply || error instanceof SyntaxError) return '';
     throw error;
   }
 }
 
-function linesOf(clients: readonly Client[], { group }: Server, suffix = ''): string {
+function formatClients(clients: readonly Client[], { group }: Server, suffix = ''): string {
   const now = group.now();
   return clients.map((client) => `${clientLine(client, now)}${suffix}\n`).join('');
 }

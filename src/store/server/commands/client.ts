@@ -59,7 +59,7 @@ function setInfo(client: Client, args: readonly string[]): Reply {
   return OK;
 }
 
-function reply(client: Client, args: readonly string[]): ServerResult {
+function clientReply(client: Client, args: readonly string[]): ServerResult {
   const mode = args[2]!.toLowerCase();
   if (mode === 'on') {
     client.replyMode = 'on';
@@ -72,34 +72,33 @@ function reply(client: Client, args: readonly string[]): ServerResult {
 }
 
 /** Helios never sends REDIRECT, so the capability is only recorded. */
-function capabilities(client: Client, args: readonly string[]): Reply {
+function clientCapa(client: Client, args: readonly string[]): Reply {
   client.followsRedirects = args.slice(2).some((word) => word.toLowerCase() === 'redirect');
   return OK;
 }
 
-/** Parses ON or OFF. */
-function isOn(text: string): boolean {
+function parseOnOff(text: string): boolean {
   const word = text.toLowerCase();
   if (word !== 'on' && word !== 'off') throw SYNTAX;
   return word === 'on';
 }
 
 function noTouch(client: Client, args: readonly string[]): Reply {
-  client.noTouch = isOn(args[2]!);
+  client.noTouch = parseOnOff(args[2]!);
   return OK;
 }
 
 function noEvict(client: Client, args: readonly string[]): Reply {
-  client.noEvict = isOn(args[2]!);
+  client.noEvict = parseOnOff(args[2]!);
   return OK;
 }
 
-function maintenance(client: Client, args: readonly string[], server: Server): Reply {
+function maintNotifications(client: Client, args: readonly string[], server: Server): Reply {
   const [, , , option, endpoint] = args;
   const isKnown = option === undefined || option.toLowerCase() === 'moving-endpoint-type';
   if (!isKnown || (args.length !== 3 && args.length !== 5)) return SYNTAX;
   const news = MaintenanceNotifications.of(server);
-  if (isOn(args[2]!)) news.tell(client, endpoint?.toLowerCase() !== 'none');
+  if (parseOnOff(args[2]!)) news.tell(client, endpoint?.toLowerCase() !== 'none');
   else news.forget(client);
   return OK;
 }
@@ -155,13 +154,13 @@ export const clientCommands: readonly ServerCommand[] = [
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     docs: ['7.2.0', 'O(1)', 'Sets the name or version of the client library.'],
   }),
-  row('client|maint_notifications', -3, NO_SCRIPT, maintenance, {
+  row('client|maint_notifications', -3, NO_SCRIPT, maintNotifications, {
     docs: ['8.4.0', 'O(1)', 'Enables or disables notifications of shutdowns and failovers.'],
   }),
-  row('client|capa', -3, NO_SCRIPT, capabilities, {
+  row('client|capa', -3, NO_SCRIPT, clientCapa, {
     docs: ['8.0.0', 'O(1)', 'Declares client capabilities, which CLIENT LIST can filter by.'],
   }),
-  row('client|reply', 3, NO_SCRIPT, reply, {
+  row('client|reply', 3, NO_SCRIPT, clientReply, {
     docs: ['3.2.0', 'O(1)', 'Turns replies on or off, or skips the next one.'],
   }),
   row('client|no-touch', 3, NO_SCRIPT, noTouch, {

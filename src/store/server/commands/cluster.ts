@@ -21,8 +21,8 @@ import { meetShard } from './shards.js';
 
 const row = rowsOf('cluster');
 
-const DISABLED = refusal('This instance has cluster support disabled');
-const FIXED = refusal(
+const CLUSTER_DISABLED = refusal('This instance has cluster support disabled');
+const UNSUPPORTED_CHANGE = refusal(
   'The leader owns all slots of its group: GROUPS MOVE moves them, and RAFT commands change members',
 );
 const BAD_SLOT = refusal('Invalid slot');
@@ -34,7 +34,7 @@ function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
 }
 
 /** As in Redis, failed replicas are left out, but a range always names its primary. */
-function slots(server: Server, client: Client): Reply {
+function clusterSlots(server: Server, client: Client): Reply {
   const rows = shardsSeenBy(server, client).flatMap(({ members, ranges }) => {
     const nodes = members
       .filter(({ connected }, i) => connected || i === 0)
@@ -43,7 +43,7 @@ function slots(server: Server, client: Client): Reply {
           host,
           port,
           name,
-          presentFields({ 'availability-zone': zone || undefined }),
+          mapOfDefined({ 'availability-zone': zone || undefined }),
         ],
       );
     return ranges.map(([first, last]) => ({ first, last, nodes }));
@@ -52,10 +52,10 @@ function slots(server: Server, client: Client): Reply {
   return rows.map(({ first, last, nodes }) => [first, last, ...nodes]);
 }
 
-function shards(server: Server, client: Client): Reply {
+function clusterShards(server: Server, client: Client): Reply {
   return shardsSeenBy(server, client).map(({ members, ranges }) => {
     const nodes = members.map((member, i) =>
-      presentFields({
+      mapOfDefined({
         id: member.name,
         port: member.plainPort,
         'tls-port': member.tlsPort || undefined,
@@ -71,7 +71,7 @@ function shards(server: Server, client: Client): Reply {
   });
 }
 
-function presentFields(fields: Readonly<Record<string, Reply | undefined>>): MapReply {
+function mapOfDefined(fields: Readonly<Record<string, Reply | undefined>>): MapReply {
   const entries = Object.entries(fields);
   return new MapReply(
     entries.flatMap(([name, value]) => (value === undefined ? [] : [name, value])),
@@ -79,7 +79,7 @@ function presentFields(fields: Readonly<Record<string, Reply | undefined>>): Map
 }
 
 /** One line for each member of a group, in the format of Redis' nodes.conf. */
-function linesOf({ members, ranges }: ViewedShard, epoch: number): string[] {
+function shardNodeLines({ members, ranges }: ViewedShard, epoch: number): string[] {
   const [leader] = members;
   return members.map((member) => {
     const { name, host, port, peerPort, isSelf, connected } = member;
@@ -104,15 +104,15 @@ function linesOf({ members, ranges }: ViewedShard, epoch: number): string[] {
 
 function nodeLines(server: Server, client: Client): string[] {
   const { term } = server.group.status();
-  return shardsSeenBy(server, client).flatMap((shard) => linesOf(shard, term));
+  return shardsSeenBy(server, client).flatMap((shard) => shardNodeLines(shard, term));
 }
 
 function info(server: Server): Reply {
   const fields = clusterInfo(server);
-  return text(Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`));
+  return verbatimText(Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`));
 }
 
-function text(lines: readonly string[]): Reply {
+function verbatimText(lines: readonly string[]): Reply {
   return new VerbatimReply('txt', lines.join(''));
 }
 
@@ -137,11 +137,11 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
   const shard = all.find(({ members }) => members.some(({ name }) => name === wanted));
   if (shard === undefined) return refusal(`Unknown node ${id}`);
   if (shard.members[0]!.name !== wanted) return refusal('The specified node is not a master');
-  return linesOf(shard, server.group.status().term).slice(1);
+  return shardNodeLines(shard, server.group.status().term).slice(1);
 }
 
 /** The connections that this node has opened to other members. */
-function links(server: Server, client: Client): Reply {
+function clusterLinks(server: Server, client: Client): Reply {
   return ownMembers(server, client)
     .filter(({ isSelf, connected }) => connected && !isSelf)
     .map(({ name }) => mapOf({ direction: 'to', node: name }));
@@ -157,29 +157,29 @@ function countFailureReports(server: Server, client: Client, args: readonly stri
   return member.connected ? 0 : 1;
 }
 
-type Answer = (server: Server, client: Client, args: readonly string[]) => Reply;
+type ClusterHandler = (server: Server, client: Client, args: readonly string[]) => Reply;
 
 const QUERY_FLAGS: readonly CommandFlag[] = ['stale'];
 const ADMIN_QUERY_FLAGS: readonly CommandFlag[] = ['admin', 'stale'];
-const CHANGES: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
+const CHANGE_FLAGS: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
 const NONDETERMINISTIC: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
 
-function enabled(answer: Answer): Serve {
+function clusterOnly(answer: ClusterHandler): Serve {
   return (client, args, server) =>
-    isInClusterMode(server) ? answer(server, client, args) : DISABLED;
+    isInClusterMode(server) ? answer(server, client, args) : CLUSTER_DISABLED;
 }
 
 const meet: Serve = (client, args, server) => {
   if (server.group.machine.slots.map !== null) return meetShard(client, args, server);
-  return isInClusterMode(server) ? FIXED : DISABLED;
+  return isInClusterMode(server) ? UNSUPPORTED_CHANGE : CLUSTER_DISABLED;
 };
 
-const answers: readonly ServerCommand[] = [
-  row('cluster|meet', -4, CHANGES, meet, {
+const supportedCommands: readonly ServerCommand[] = [
+  row('cluster|meet', -4, CHANGE_FLAGS, meet, {
     audited: true,
     docs: ['3.0.0', 'O(1)', 'Tells this shard the new address of another shard.'],
   }),
-  row('cluster|info', 2, QUERY_FLAGS, enabled(info), {
+  row('cluster|info', 2, QUERY_FLAGS, clusterOnly(info), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(1)', 'Returns the state of the cluster.'],
   }),
@@ -187,17 +187,19 @@ const answers: readonly ServerCommand[] = [
     'cluster|nodes',
     2,
     QUERY_FLAGS,
-    enabled((server, client) => text(nodeLines(server, client).map((line) => `${line}\n`))),
+    clusterOnly((server, client) =>
+      verbatimText(nodeLines(server, client).map((line) => `${line}\n`)),
+    ),
     {
       ...NONDETERMINISTIC,
       docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
     },
   ),
-  row('cluster|slots', 2, ALWAYS, enabled(slots), {
+  row('cluster|slots', 2, ALWAYS, clusterOnly(clusterSlots), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
   }),
-  row('cluster|shards', 2, ALWAYS, enabled(shards), {
+  row('cluster|shards', 2, ALWAYS, clusterOnly(clusterShards), {
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
   }),
@@ -205,7 +207,7 @@ const answers: readonly ServerCommand[] = [
     'cluster|myid',
     2,
     QUERY_FLAGS,
-    enabled((server, client) => ownMembers(server, client).find(({ isSelf }) => isSelf)!.name),
+    clusterOnly((server, client) => ownMembers(server, client).find(({ isSelf }) => isSelf)!.name),
     {
       docs: ['3.0.0', 'O(1)', 'Returns the id of this node.'],
     },
@@ -214,7 +216,7 @@ const answers: readonly ServerCommand[] = [
     'cluster|myshardid',
     2,
     QUERY_FLAGS,
-    enabled(({ group }) => sha1Hex(group.membership().clusterId)),
+    clusterOnly(({ group }) => sha1Hex(group.membership().clusterId)),
     {
       ...NONDETERMINISTIC,
       docs: ['7.2.0', 'O(1)', 'Returns the id of the shard of this node.'],
@@ -224,7 +226,7 @@ const answers: readonly ServerCommand[] = [
     'cluster|keyslot',
     3,
     QUERY_FLAGS,
-    enabled((_server, _client, args) => keySlot(args[2]!)),
+    clusterOnly((_server, _client, args) => keySlot(args[2]!)),
     {
       docs: ['3.0.0', 'O(N), N bytes', 'Returns the slot of a key.'],
     },
@@ -233,66 +235,71 @@ const answers: readonly ServerCommand[] = [
     'cluster|countkeysinslot',
     3,
     QUERY_FLAGS,
-    enabled((server, _client, args) => keysInSlot(server, args[2]!).length),
+    clusterOnly((server, _client, args) => keysInSlot(server, args[2]!).length),
     {
       docs: ['3.0.0', 'O(N), N keys in the database', 'Counts the keys of a slot.'],
     },
   ),
-  row('cluster|getkeysinslot', 4, QUERY_FLAGS, enabled(getKeysInSlot), {
+  row('cluster|getkeysinslot', 4, QUERY_FLAGS, clusterOnly(getKeysInSlot), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N keys in the database', 'Returns keys of a slot.'],
   }),
-  row('cluster|links', 2, QUERY_FLAGS, enabled(links), {
+  row('cluster|links', 2, QUERY_FLAGS, clusterOnly(clusterLinks), {
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Lists the members that this node is connected to.'],
   }),
-  row('cluster|count-failure-reports', 3, ADMIN_QUERY_FLAGS, enabled(countFailureReports), {
+  row('cluster|count-failure-reports', 3, ADMIN_QUERY_FLAGS, clusterOnly(countFailureReports), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Returns 1 if this node is not connected to a member.'],
   }),
   row(
     'cluster|bumpepoch',
     2,
-    CHANGES,
-    enabled(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
+    CHANGE_FLAGS,
+    clusterOnly(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
     {
       ...NONDETERMINISTIC,
       docs: ['3.0.0', 'O(1)', 'Returns the Raft term as the epoch, without changing it.'],
     },
   ),
   ...['replicas', 'slaves'].map((name) =>
-    row(`cluster|${name}`, 3, ADMIN_QUERY_FLAGS, enabled(replicas), {
+    row(`cluster|${name}`, 3, ADMIN_QUERY_FLAGS, clusterOnly(replicas), {
       ...NONDETERMINISTIC,
       docs: [name === 'slaves' ? '3.0.0' : '5.0.0', 'O(N), N members', 'Lists the replicas.'],
     }),
   ),
 ];
 
-type Refused = readonly [name: string, arity: number, flags: readonly CommandFlag[], since: string];
+type UnsupportedRow = readonly [
+  name: string,
+  arity: number,
+  flags: readonly CommandFlag[],
+  since: string,
+];
 
-const REFUSED: readonly Refused[] = [
+const UNSUPPORTED_COMMANDS: readonly UnsupportedRow[] = [
   ['reset', -2, ['admin', 'noscript', 'stale'], '3.0.0'],
-  ['addslots', -3, CHANGES, '3.0.0'],
-  ['addslotsrange', -4, CHANGES, '7.0.0'],
-  ['delslots', -3, CHANGES, '3.0.0'],
-  ['delslotsrange', -4, CHANGES, '7.0.0'],
-  ['flushslots', 2, CHANGES, '3.0.0'],
-  ['setslot', -4, CHANGES, '3.0.0'],
-  ['forget', 3, CHANGES, '3.0.0'],
-  ['replicate', 3, CHANGES, '3.0.0'],
-  ['failover', -2, CHANGES, '3.0.0'],
-  ['saveconfig', 2, CHANGES, '3.0.0'],
-  ['set-config-epoch', 3, CHANGES, '3.0.0'],
+  ['addslots', -3, CHANGE_FLAGS, '3.0.0'],
+  ['addslotsrange', -4, CHANGE_FLAGS, '7.0.0'],
+  ['delslots', -3, CHANGE_FLAGS, '3.0.0'],
+  ['delslotsrange', -4, CHANGE_FLAGS, '7.0.0'],
+  ['flushslots', 2, CHANGE_FLAGS, '3.0.0'],
+  ['setslot', -4, CHANGE_FLAGS, '3.0.0'],
+  ['forget', 3, CHANGE_FLAGS, '3.0.0'],
+  ['replicate', 3, CHANGE_FLAGS, '3.0.0'],
+  ['failover', -2, CHANGE_FLAGS, '3.0.0'],
+  ['saveconfig', 2, CHANGE_FLAGS, '3.0.0'],
+  ['set-config-epoch', 3, CHANGE_FLAGS, '3.0.0'],
 ];
 
 export const clusterCommands: readonly ServerCommand[] = [
-  ...answers,
-  ...REFUSED.map(([name, arity, flags, since]) =>
+  ...supportedCommands,
+  ...UNSUPPORTED_COMMANDS.map(([name, arity, flags, since]) =>
     row(
       `cluster|${name}`,
       arity,
       flags,
-      enabled(() => FIXED),
+      clusterOnly(() => UNSUPPORTED_CHANGE),
       {
         docs: [since, 'O(1)', 'Always fails: GROUPS moves slots, and RAFT changes members.'],
       },

@@ -37,15 +37,15 @@ export function infoReply(command: Command, commands: CommandLookup): Reply {
 function specificationReply({ use, place }: KeySpecification): Reply {
   return mapOf({
     flags: words(use.split(' ')),
-    begin_search: beginSearch(place),
+    begin_search: beginSearchReply(place),
     find_keys: mapOf({
       type: place.type === 'keyword' ? 'range' : place.type,
-      spec: mapOf(findKeys(place)),
+      spec: mapOf(findKeysSpec(place)),
     }),
   });
 }
 
-function beginSearch(place: KeySearch): Reply {
+function beginSearchReply(place: KeySearch): Reply {
   if (place.type === 'unknown') return mapOf({ type: 'unknown', spec: mapOf({}) });
   if (place.type !== 'keyword') {
     return mapOf({ type: 'index', spec: mapOf({ index: place.begin }) });
@@ -54,7 +54,7 @@ function beginSearch(place: KeySearch): Reply {
   return mapOf({ type: 'keyword', spec });
 }
 
-function findKeys(place: KeySearch): Record<string, number> {
+function findKeysSpec(place: KeySearch): Record<string, number> {
   if (place.type === 'unknown') return {};
   if (place.type === 'keynum') return { keynumidx: 0, firstkey: 1, keystep: place.step };
   if (place.type === 'keyword') {
@@ -64,7 +64,7 @@ function findKeys(place: KeySearch): Record<string, number> {
   return { lastkey: place.lastKey, keystep: place.step, limit: 0 };
 }
 
-const FLAGS = ['optional', 'multiple', 'multiple_token'] as const;
+const ARGUMENT_FLAGS = ['optional', 'multiple', 'multiple_token'] as const;
 
 /** The parts of a command's documentation that can change between versions. */
 export interface CommandTexts {
@@ -110,7 +110,7 @@ function argumentReplies(nodes: readonly SyntaxNode[], keyCount: number): readon
     if (parts.length === 0) items.push('display_text', name);
     if (isKey) items.push('key_spec_index', Math.min(keysBefore++, keyCount - 1));
     if (token !== '') items.push('token', token);
-    const flags = FLAGS.filter((flag) => node[flag]);
+    const flags = ARGUMENT_FLAGS.filter((flag) => node[flag]);
     if (flags.length > 0) items.push('flags', words(flags));
     if (parts.length > 0) items.push('arguments', parts.map(describe));
     return new MapReply(items);

@@ -20,19 +20,23 @@ import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './
 import { RELEASED_DOCS } from './released-docs.js';
 import { ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 
-function all(_args: readonly string[], commands: CommandLookup): Reply {
+function describeAll(_args: readonly string[], commands: CommandLookup): Reply {
   return commands.firstWords.map((command) => infoReply(command, commands));
 }
 
-function info(args: readonly string[], commands: CommandLookup): Reply {
-  if (args.length === 2) return all(args, commands);
+function commandInfo(args: readonly string[], commands: CommandLookup): Reply {
+  if (args.length === 2) return describeAll(args, commands);
   return args.slice(2).map((name) => {
     const command = commands.get(name);
     return command === undefined ? null : infoReply(command, commands);
   });
 }
 
-function docs(args: readonly string[], commands: CommandLookup, textsOf = currentTexts): Reply {
+function commandDocs(
+  args: readonly string[],
+  commands: CommandLookup,
+  textsOf = currentTexts,
+): Reply {
   const asked = args.slice(2).map((name) => commands.get(name));
   const found = args.length === 2 ? commands.firstWords : asked.filter((one) => one !== undefined);
   return new MapReply(found.flatMap((command) => docsItems(command, commands, textsOf)));
@@ -43,7 +47,7 @@ const NO_TEXTS: CommandTexts = { summary: '', complexity: '', syntax: '' };
 /** A script may store the reply, so members of all versions must produce the same one. */
 function docsInScript({ scripting, level }: CommandContext, args: readonly string[]): Reply {
   const textsOf = level < STABLE_DOCS_LEVEL ? releasedTexts : () => NO_TEXTS;
-  return docs(args, scripting!.commands.upTo(level), textsOf);
+  return commandDocs(args, scripting!.commands.upTo(level), textsOf);
 }
 
 function releasedTexts(command: Command): CommandTexts {
@@ -55,10 +59,10 @@ function releasedTexts(command: Command): CommandTexts {
   return { summary: textOf('summary'), complexity: textOf('complexity'), syntax: textOf('syntax') };
 }
 
-type Test = (command: Command) => boolean;
+type Predicate = (command: Command) => boolean;
 
 /** COMMAND LIST FILTERBY; there are no modules. */
-const FILTERS: Readonly<Record<string, (value: string, commands: CommandLookup) => Test>> = {
+const FILTERS: Readonly<Record<string, (value: string, commands: CommandLookup) => Predicate>> = {
   module: () => () => false,
   aclcat(value, commands) {
     const category = CATEGORIES.find((name) => name === value.toLowerCase());
@@ -68,7 +72,7 @@ const FILTERS: Readonly<Record<string, (value: string, commands: CommandLookup) 
   pattern: (value) => (command) => globMatches(value, command.name, true),
 };
 
-function list(args: readonly string[], commands: CommandLookup): Reply {
+function commandList(args: readonly string[], commands: CommandLookup): Reply {
   if (args.length === 2) return commands.rows.map((command) => command.name);
   const kind = args[3]?.toLowerCase() ?? '';
   if (args.length !== 5 || args[2]!.toLowerCase() !== 'filterby' || !Object.hasOwn(FILTERS, kind)) {
@@ -106,14 +110,14 @@ function getKeysAndFlags(args: readonly string[], commands: CommandLookup): Repl
   return keysReply(args, commands, (key, use) => [key, words(use.split(' '))]);
 }
 
-type Describe = (args: readonly string[], commands: CommandLookup) => Reply;
+type CatalogueQuery = (args: readonly string[], commands: CommandLookup) => Reply;
 
 /** Scripts see the commands that all members know. */
 function row(
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
-  reply: Describe,
+  reply: CatalogueQuery,
   facts: CommandFacts & { readonly run?: Run },
 ): ServerCommand {
   return rowsOf('server')(
@@ -129,7 +133,7 @@ function row(
 }
 
 export const commandCommands: readonly ServerCommand[] = [
-  row('command', -1, ALWAYS, all, {
+  row('command', -1, ALWAYS, describeAll, {
     categories: ['+connection'],
     tips: ['nondeterministic_output_order'],
     docs: ['2.8.13', 'O(N) for N commands', 'Describes all commands.'],
@@ -138,19 +142,19 @@ export const commandCommands: readonly ServerCommand[] = [
     categories: ['+connection'],
     docs: ['2.8.13', 'O(1)', 'Counts the commands.'],
   }),
-  row('command|info', -2, ALWAYS, info, {
+  row('command|info', -2, ALWAYS, commandInfo, {
     categories: ['+connection'],
     tips: ['nondeterministic_output_order'],
     docs: ['2.8.13', 'O(N) for N commands', 'Describes commands.'],
   }),
-  row('command|docs', -2, ALWAYS, docs, {
+  row('command|docs', -2, ALWAYS, commandDocs, {
     run: inScripts(docsInScript),
     differs: 'In a script, it omits descriptions and arguments, which change between versions.',
     categories: ['+connection'],
     tips: ['nondeterministic_output_order'],
     docs: ['7.0.0', 'O(N) for N commands', 'Returns the documentation of commands.'],
   }),
-  row('command|list', -2, ALWAYS, list, {
+  row('command|list', -2, ALWAYS, commandList, {
     categories: ['+connection'],
     tips: ['nondeterministic_output_order'],
     docs: ['7.0.0', 'O(N) for N commands', 'Lists the names of commands.'],

@@ -31,8 +31,7 @@ function configGet(_client: Client, args: readonly string[], server: Server): Re
   return new MapReply([...found].flat());
 }
 
-/** Converts changes of cluster settings into commands for the log. */
-function sharedChanges(changes: readonly SettingChange[]): (readonly string[])[] {
+function clusterSettingCommands(changes: readonly SettingChange[]): (readonly string[])[] {
   const pairs = changes
     .filter(({ row }) => isClusterSetting(row))
     .flatMap(({ row, value }) => [namesOf(row)[0]!, row.kind.formatRedis(value)]);
@@ -57,7 +56,7 @@ function configSet(client: Client, args: readonly string[], server: Server): Ser
   const { settings, group } = server;
   const changes = settings.check(args.slice(2));
   if (typeof changes === 'string') return new ErrorReply(changes);
-  const shared = sharedChanges(changes);
+  const shared = clusterSettingCommands(changes);
   const setOwn = (): Reply => {
     settings.apply(changes.filter(({ row }) => row.scope !== 'cluster'));
     server.instruments.slowlog.trim();

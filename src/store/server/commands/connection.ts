@@ -116,13 +116,13 @@ function hello(client: Client, args: readonly string[], server: Server): ServerR
   const greet = (): Reply => {
     if (name !== null) client.name = name;
     if (version === 2 || version === 3) client.protocol = version;
-    return greeting(client, server);
+    return helloReply(client, server);
   };
   if (user !== null) return logIn(client, server, user, 'hello', greet);
   return client.authenticated ? greet() : HELLO_NO_AUTH;
 }
 
-function greeting(client: Client, server: Server): Reply {
+function helloReply(client: Client, server: Server): Reply {
   const zone = server.settings.values.availabilityZone;
   const fields = {
     server: 'redis',
@@ -156,10 +156,10 @@ function selectInScript(context: CommandContext, args: readonly string[]): Reply
 }
 
 function reset(client: Client, _args: readonly string[], server: Server): ServerResult {
-  return LongWork.of(server).answer(client, stepsOfReset(client, server));
+  return LongWork.of(server).answer(client, resetIncrementally(client, server));
 }
 
-function* stepsOfReset(client: Client, server: Server): Generator<void, Reply> {
+function* resetIncrementally(client: Client, server: Server): Generator<void, Reply> {
   yield* PubSub.of(server).leave(client);
   client.multi.discard();
   client.db = 0;
@@ -195,7 +195,7 @@ function readOnlyMode(on: boolean): Serve {
 const row = rowsOf('connection');
 const clusterRow = rowsOf('cluster');
 
-const BEFORE_AUTH: readonly CommandFlag[] = [
+const NO_AUTH_FLAGS: readonly CommandFlag[] = [
   'noscript',
   'loading',
   'stale',
@@ -205,12 +205,12 @@ const BEFORE_AUTH: readonly CommandFlag[] = [
 ];
 
 export const connectionCommands: readonly ServerCommand[] = [
-  row('auth', -2, BEFORE_AUTH, auth, {
+  row('auth', -2, NO_AUTH_FLAGS, auth, {
     withoutGroup: true,
     hides: (at) => at >= 1,
     docs: ['1.0.0', 'O(1)', 'Authenticates the connection.'],
   }),
-  row('hello', -1, BEFORE_AUTH, hello, {
+  row('hello', -1, NO_AUTH_FLAGS, hello, {
     withoutGroup: true,
     // Keep the word AUTH visible, so that logins can be recognized.
     hides: (at, args) => at > 2 || (at === 2 && !/^auth$/i.test(args[2]!)),
@@ -238,13 +238,13 @@ export const connectionCommands: readonly ServerCommand[] = [
     databases: (args) => [Number(args[1])],
     docs: ['1.0.0', 'O(1)', 'Selects the database of the connection.'],
   }),
-  row('quit', -1, BEFORE_AUTH, quit, {
+  row('quit', -1, NO_AUTH_FLAGS, quit, {
     withoutGroup: true,
     route: 'leave',
     whileSubscribed: true,
     docs: ['1.0.0', 'O(1)', 'Closes the connection after all replies are sent.'],
   }),
-  row('reset', 1, BEFORE_AUTH, reset, {
+  row('reset', 1, NO_AUTH_FLAGS, reset, {
     route: 'leave',
     whileSubscribed: true,
     docs: ['6.2.0', 'O(1)', 'Resets the connection to the state of a new one.'],

@@ -36,17 +36,20 @@ const EXISTS_ALREADY = refusal(
 /** A day; longer is a mistake. */
 const SLEEP_MAX_SECONDS = 86_400;
 /** The limit in a transaction or script, where sleeping blocks the whole node. */
-const STOP_MAX_SECONDS = 1;
+const BLOCKING_SLEEP_MAX_SECONDS = 1;
 
 /** Parses seconds, up to `most`, and returns milliseconds. */
-function sleepMs(text: string, most: number): number | ErrorReply {
+function parseSleepMs(text: string, most: number): number | ErrorReply {
   const seconds = parseDouble(text);
   const isPossible = seconds !== null && seconds >= 0 && seconds <= most;
   return isPossible ? seconds * 1000 : refusal(`DEBUG SLEEP takes seconds from 0 to ${most} here`);
 }
 
 function sleep(client: Client, args: readonly string[], server: Server): ServerResult {
-  const ms = sleepMs(args[2]!, client.inMulti ? STOP_MAX_SECONDS : SLEEP_MAX_SECONDS);
+  const ms = parseSleepMs(
+    args[2]!,
+    client.inMulti ? BLOCKING_SLEEP_MAX_SECONDS : SLEEP_MAX_SECONDS,
+  );
   if (typeof ms !== 'number') return ms;
   if (client.inMulti) {
     stopThread(ms);
@@ -60,14 +63,14 @@ function sleep(client: Client, args: readonly string[], server: Server): ServerR
 
 /** Sleeping is charged as work, so it counts against the script's time limit. */
 function sleepInScript({ stop }: CommandContext, args: readonly string[]): Reply {
-  const ms = sleepMs(args[2]!, STOP_MAX_SECONDS);
+  const ms = parseSleepMs(args[2]!, BLOCKING_SLEEP_MAX_SECONDS);
   if (typeof ms !== 'number') return ms;
   work.units += Math.floor(ms * WORK_PER_MS);
   stop(ms);
   return OK;
 }
 
-/** Any number but 0 turns it on, as in Redis. */
+/** Any number but 0 enables active expiry, as in Redis. */
 function setActiveExpire(_client: Client, args: readonly string[], server: Server): Reply {
   const isOn = Number.parseInt(args[2]!, 10) !== 0;
   server.group.entries.activeExpiry = isOn;
@@ -98,7 +101,7 @@ function reload(client: Client, args: readonly string[], { clock, group }: Serve
 }
 
 /** One reply of each type, to test decoders (DEBUG PROTOCOL). */
-const SAMPLES: Readonly<Record<string, Reply>> = {
+const SAMPLE_REPLIES: Readonly<Record<string, Reply>> = {
   string: 'Hello World',
   integer: 12345,
   double: new DoubleReply(3141 / 1000),
@@ -118,13 +121,15 @@ const SAMPLES: Readonly<Record<string, Reply>> = {
   false: false,
 };
 
-function protocol(args: readonly string[]): Reply {
+function debugProtocol(args: readonly string[]): Reply {
   const name = args[2]!.toLowerCase();
-  if (Object.hasOwn(SAMPLES, name)) return SAMPLES[name]!;
-  return refusal(`Wrong protocol type name. Please use one of: ${Object.keys(SAMPLES).join('|')}`);
+  if (Object.hasOwn(SAMPLE_REPLIES, name)) return SAMPLE_REPLIES[name]!;
+  return refusal(
+    `Wrong protocol type name. Please use one of: ${Object.keys(SAMPLE_REPLIES).join('|')}`,
+  );
 }
 
-function unknown(_client: Client, args: readonly string[]): Reply {
+function unknownSubcommand(_client: Client, args: readonly string[]): Reply {
   return refusal(`unknown subcommand '${args[1]}'. Try DEBUG HELP.`);
 }
 
@@ -133,7 +138,7 @@ function error(_client: Client, args: readonly string[]): Reply {
 }
 
 export const debugCommands: readonly ServerCommand[] = [
-  row('debug', -2, ADMIN, unknown, {
+  row('debug', -2, ADMIN, unknownSubcommand, {
     docs: ['1.0.0', 'Depends on subcommand.', 'Functions for tests.'],
   }),
   row('debug|sleep', 3, ['admin', ...ALWAYS], sleep, {
@@ -148,8 +153,8 @@ export const debugCommands: readonly ServerCommand[] = [
     differs: 'It does the same as `DEBUG RELOAD`.',
     docs: ['1.0.0', 'O(N)', 'Checks that the data can be loaded from disk.'],
   }),
-  row('debug|protocol', 3, ['admin', ...ALWAYS], (_client, args) => protocol(args), {
-    run: inScripts((_context, args) => protocol(args)),
+  row('debug|protocol', 3, ['admin', ...ALWAYS], (_client, args) => debugProtocol(args), {
+    run: inScripts((_context, args) => debugProtocol(args)),
     docs: ['1.0.0', 'O(1)', 'Returns an example of a reply type.'],
   }),
   populateCommand,

@@ -9,7 +9,7 @@ import type { Server } from '../server.js';
 import { ALWAYS, rowsOf } from './row.js';
 
 /** As Redis writes it in HELP: `<value>`, and `(ONE|OTHER)`. */
-function markedSyntax(command: Command): string {
+function helpSyntax(command: Command): string {
   return syntaxOf(command)
     .replaceAll('<', '(')
     .replaceAll('>', ')')
@@ -20,7 +20,7 @@ function markedSyntax(command: Command): string {
 /** Two lines for each command; `prefix` is left out of the names. */
 export function helpReply(title: string, prefix: string, rows: readonly Command[]): Reply {
   const lines = rows.flatMap((row) => [
-    `${row.name.slice(prefix.length).toUpperCase()} ${markedSyntax(row)}`.trimEnd(),
+    `${row.name.slice(prefix.length).toUpperCase()} ${helpSyntax(row)}`.trimEnd(),
     `    ${row.summary}`,
   ]);
   return [title, ...lines].map((line) => new SimpleString(line));
@@ -33,9 +33,9 @@ function help(_client: Client, args: readonly string[], { commands }: Server): R
   return helpReply(`${title}. Subcommands are:`, `${parent.name}|`, rows);
 }
 
-type Parent = readonly [name: string, group: Command['group'], since: string];
+type ContainerCommand = readonly [name: string, group: Command['group'], since: string];
 
-const PARENTS: readonly Parent[] = [
+const PARENTS: readonly ContainerCommand[] = [
   ['acl', 'server', '6.0.0'],
   ['backup', 'server', '7.2.0'],
   ['client', 'connection', '5.0.0'],

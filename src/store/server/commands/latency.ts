@@ -9,7 +9,7 @@ import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
-function latest(_client: Client, _args: readonly string[], server: Server): Reply {
+function latencyLatest(_client: Client, _args: readonly string[], server: Server): Reply {
   const events = server.instruments.latency.events();
   return events.map(({ event, last, max }) => [event, last.time, last.latency, max]);
 }
@@ -47,8 +47,8 @@ function reset(_client: Client, args: readonly string[], server: Server): Reply 
   return server.instruments.latency.reset(args.slice(2));
 }
 
-/** Characters from low to high. */
-const LEVELS = ' _.-=o*#';
+/** The characters that LATENCY GRAPH draws, from the lowest latency to the highest. */
+const GLYPHS = ' _.-=o*#';
 const GRAPH_COLUMNS = 80;
 
 function graph(_client: Client, args: readonly string[], server: Server): Reply {
@@ -59,7 +59,7 @@ function graph(_client: Client, args: readonly string[], server: Server): Reply 
   const high = Math.max(...latencies);
   const low = Math.min(...latencies);
   const span = Math.max(1, high - low);
-  const bars = latencies.map((ms) => LEVELS[Math.round(((ms - low) / span) * (LEVELS.length - 1))]);
+  const bars = latencies.map((ms) => GLYPHS[Math.round(((ms - low) / span) * (GLYPHS.length - 1))]);
   const ages = `${samples.length} samples, one a second at most, oldest first`;
   const text = `${event} - high ${high} ms, low ${low} ms (${ages})\n${bars.join('')}\n`;
   return new VerbatimReply('txt', text);
@@ -101,7 +101,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 export const latencyCommands: readonly ServerCommand[] = [
-  row('latency|latest', 2, ADMIN, latest, {
+  row('latency|latest', 2, ADMIN, latencyLatest, {
     tips: ['nondeterministic_output', 'request_policy:all_nodes', 'response_policy:special'],
     docs: ['2.8.13', 'O(1)', 'Returns the latest and the largest latency of each event.'],
   }),

@@ -70,7 +70,7 @@ function stats(_client: Client, _args: readonly string[], server: Server): Reply
 }
 
 /** MEMORY DOCTOR ignores waste below this size. */
-const SMALL_BYTES = 64 * 1024 * 1024;
+const NEGLIGIBLE_BYTES = 64 * 1024 * 1024;
 const WASTE_RATIO = 2;
 
 function doctor(_client: Client, _args: readonly string[], server: Server): Reply {
@@ -80,13 +80,13 @@ function doctor(_client: Client, _args: readonly string[], server: Server): Repl
   if (maxmemory > 0 && dataset > 0.9 * maxmemory) {
     found.push(`Data takes ${humanBytes(dataset)} of maxmemory ${humanBytes(maxmemory)}.`);
   }
-  if (rss > SMALL_BYTES && rss > WASTE_RATIO * used) {
+  if (rss > NEGLIGIBLE_BYTES && rss > WASTE_RATIO * used) {
     found.push(`The process holds ${humanBytes(rss)} for ${humanBytes(used)} in use.`);
   }
-  if (peak > SMALL_BYTES && peak > WASTE_RATIO * used) {
+  if (peak > NEGLIGIBLE_BYTES && peak > WASTE_RATIO * used) {
     found.push(`The peak was ${humanBytes(peak)}: some load needs far more than is in use now.`);
   }
-  if (clients > SMALL_BYTES) {
+  if (clients > NEGLIGIBLE_BYTES) {
     found.push(`Client buffers take ${humanBytes(clients)}: see omem and qbuf of CLIENT LIST.`);
   }
   if (found.length === 0) found.push('No memory problems were found.');

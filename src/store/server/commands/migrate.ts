@@ -18,16 +18,15 @@ import { Shards } from '../sharding/shards.js';
 import { refusal, rowsOf } from './row.js';
 
 const NO_KEY = new SimpleString('NOKEY');
-const KEY_TWICE = refusal(
+const KEY_MUST_BE_EMPTY = refusal(
   'When using MIGRATE KEYS option, the key argument must be set to the empty string',
 );
-const CHANGED = refusal('a key changed during the transfer and was kept: retry with REPLACE');
+const KEY_CHANGED = refusal('a key changed during the transfer and was kept: retry with REPLACE');
 const DEFAULT_TIMEOUT_MS = 1000;
 const TIMEOUT_MS_MAX = 3_600_000;
-/** The first argument that may be an option. */
-const OPTIONS = 6;
+const FIRST_OPTION_INDEX = 6;
 
-interface Options {
+interface MigrateOptions {
   readonly copy: boolean;
   readonly replace: boolean;
   /** The arguments of AUTH. */
@@ -39,12 +38,12 @@ interface Options {
 }
 
 /** Null for a syntax error. */
-function optionsIn(args: readonly string[]): Options | null {
+function parseOptions(args: readonly string[]): MigrateOptions | null {
   let copy = false;
   let replace = false;
   let login: readonly string[] = [];
   const secrets = new Set<number>();
-  for (let at = OPTIONS; at < args.length; at++) {
+  for (let at = FIRST_OPTION_INDEX; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
     const count = word === 'auth' ? 1 : word === 'auth2' ? 2 : 0;
     if (word === 'keys') return { copy, replace, login, secrets, keysAt: at + 1 };
@@ -61,11 +60,11 @@ function optionsIn(args: readonly string[]): Options | null {
 class Migration {
   readonly #server: Server;
   readonly #client: Client;
-  readonly #options: Options;
+  readonly #options: MigrateOptions;
   readonly #link: ShardLink;
   readonly #db: number;
 
-  constructor(server: Server, client: Client, options: Options, link: ShardLink) {
+  constructor(server: Server, client: Client, options: MigrateOptions, link: ShardLink) {
     this.#server = server;
     this.#client = client;
     this.#options = options;
@@ -82,7 +81,7 @@ class Migration {
     for (const key of keys) {
       if (!this.#server.clients.has(this.#client.id)) break;
       try {
-        failure = (await this.#move(key)) ?? failure;
+        failure = (await this.#moveKey(key)) ?? failure;
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error;
         failure ??= targetError(error);
@@ -91,7 +90,7 @@ class Migration {
     return failure ?? OK;
   }
 
-  async #move(key: string): Promise<ErrorReply | null> {
+  async #moveKey(key: string): Promise<ErrorReply | null> {
     const { group } = this.#server;
     const { keyspace } = group.machine;
     const db = keyspace.database(this.#db);
@@ -105,15 +104,15 @@ class Migration {
     const ttl = expireAt === 0 ? 0 : Math.max(1, expireAt - now);
     const replace = this.#options.replace ? ['REPLACE'] : [];
     await this.#link.ask('RESTORE', key, String(Math.ceil(ttl)), payload, ...replace);
-    return this.#options.copy ? null : this.#delete(key, index);
+    return this.#options.copy ? null : this.#deleteIfUnchanged(key, index);
   }
 
   /** Deletes the key unless it has changed after `index`: the other server lacks the change. */
-  #delete(key: string, index: number): Promise<ErrorReply | null> {
+  #deleteIfUnchanged(key: string, index: number): Promise<ErrorReply | null> {
     const bytes = encodeTransaction([key], null, [encodeCommand(['DEL', key])]);
     return new Promise((resolve) => {
       const onEnd = (reply: Reply): void => {
-        const failure = reply === NULL_ARRAY ? CHANGED : reply;
+        const failure = reply === NULL_ARRAY ? KEY_CHANGED : reply;
         resolve(failure instanceof ErrorReply ? failure : null);
       };
       this.#server.group.write(new InternalWrite(bytes, this.#db, NODE, onEnd, false, index));
@@ -126,11 +125,11 @@ function targetError(error: RefusedError): ErrorReply {
 }
 
 function migrate(client: Client, args: readonly string[], server: Server): ServerResult {
-  const options = optionsIn(args);
+  const options = parseOptions(args);
   if (options === null) return SYNTAX;
   const [, host, port, key, db, timeout] = args as [string, string, string, string, string, string];
   const { keysAt } = options;
-  if (keysAt >= 0 && key !== '') return KEY_TWICE;
+  if (keysAt >= 0 && key !== '') return KEY_MUST_BE_EMPTY;
   const wait = integer(timeout);
   const target = { host, port: integer(port) };
   const targetDb = String(integer(db));
@@ -190,14 +189,14 @@ const keys: readonly KeySpecification[] = [
     place: { type: 'range', begin: 3, lastKey: 0, step: 1 },
     use: 'RW access delete',
     useIn: () => 'RW access delete',
-    find: (args) => ((optionsIn(args)?.keysAt ?? -1) < 0 ? [3] : []),
+    find: (args) => ((parseOptions(args)?.keysAt ?? -1) < 0 ? [3] : []),
   },
   {
     place: { type: 'keyword', begin: -2, word: 'KEYS', which: 'all' },
     use: 'RW access delete',
     useIn: () => 'RW access delete',
     find: (args) => {
-      const at = optionsIn(args)?.keysAt ?? -1;
+      const at = parseOptions(args)?.keysAt ?? -1;
       return at < 0 ? [] : args.slice(at).map((_, i) => at + i);
     },
   },
@@ -211,7 +210,7 @@ export const migrateCommands: readonly ServerCommand[] = [
     throughLog: true,
     categories: ['+dangerous'],
     tips: ['nondeterministic_output'],
-    hides: (at, args) => optionsIn(args)?.secrets.has(at) ?? at >= OPTIONS,
+    hides: (at, args) => parseOptions(args)?.secrets.has(at) ?? at >= FIRST_OPTION_INDEX,
     differs: 'It connects only to addresses in `migrate_to`, over TLS if `tls_port` is set.',
     docs: ['2.6.0', 'O(N) for N bytes', 'Moves keys to another server.'],
   }),

@@ -31,7 +31,7 @@ export function stopMonitoring(client: Client, server: Server): void {
   watchers.delete(client);
   if (watchers.size > 0) return;
   server.onCommand = null;
-  showScripts(server, null);
+  monitorScriptCalls(server, null);
 }
 
 function monitor(client: Client, _args: readonly string[], server: Server): Reply {
@@ -40,18 +40,18 @@ function monitor(client: Client, _args: readonly string[], server: Server): Repl
   watchers.add(client);
   client.monitoring = true;
   const show = (command: Command | null, args: readonly string[], db: number, by: string): void => {
-    const line = new SimpleString(lineOf(redact(command, args), db, by, server));
+    const line = new SimpleString(monitorLine(redact(command, args), db, by, server));
     for (const watcher of watchers) watcher.push(line);
   };
   server.onCommand = ({ db, remote }, args) => show(server.commands.find(args), args, db, remote);
-  showScripts(server, show);
+  monitorScriptCalls(server, show);
   return OK;
 }
 
-type Show = (command: Command, args: readonly string[], db: number, by: string) => void;
+type CommandObserver = (command: Command, args: readonly string[], db: number, by: string) => void;
 
 /** Reports the commands that scripts call, but only for this node's own clients. */
-function showScripts({ group: { machine } }: Server, show: Show | null): void {
+function monitorScriptCalls({ group: { machine } }: Server, show: CommandObserver | null): void {
   if (machine.scripting === null) return;
   machine.scripting.running.onCall =
     show &&
@@ -62,7 +62,7 @@ function showScripts({ group: { machine } }: Server, show: Show | null): void {
 }
 
 /** Seconds since 1970 with six decimals, database and address, then each argument in quotes. */
-function lineOf(args: readonly string[], db: number, by: string, server: Server): string {
+function monitorLine(args: readonly string[], db: number, by: string, server: Server): string {
   const now = server.clock.now();
   const seconds = Math.floor(now / 1000);
   const micros = String(Math.floor((now - seconds * 1000) * 1000)).padStart(6, '0');

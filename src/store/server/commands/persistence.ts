@@ -11,10 +11,10 @@ import { inScripts, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
-const SAVING = refusal('Background save already in progress');
+const SAVE_IN_PROGRESS = refusal('Background save already in progress');
 const CANCELLED = new SimpleString('Background saving cancelled');
 const NOT_SAVING = refusal('Background saving is currently not in progress or scheduled');
-const REWRITING = refusal('Background append only file rewriting already in progress');
+const ALREADY_REWRITING = refusal('Background append only file rewriting already in progress');
 const SAVE_TEXTS = [
   new SimpleString('Background saving started'),
   new SimpleString('Background saving scheduled'),
@@ -25,7 +25,7 @@ const REWRITE_TEXTS = [
 ] as const;
 
 function save(client: Client, _args: readonly string[], server: Server): ServerResult {
-  if (server.group.persistence().snapshotRunning) return SAVING;
+  if (server.group.persistence().snapshotRunning) return SAVE_IN_PROGRESS;
   if (client.inMulti) return NOT_IN_MULTI;
   server.group.services.snapshots.take(true).then(
     () => client.resolve(OK),
@@ -54,40 +54,40 @@ function startSnapshot(
 }
 
 const SCHEDULE_POLL_MS = 100;
-const scheduled = new WeakMap<Server, Timer>();
+const scheduledSaves = new WeakMap<Server, Timer>();
 
 /** Starts a snapshot after the running one, which lacks the writes since it began. */
-function schedule(server: Server): void {
-  if (scheduled.has(server)) return;
+function scheduleSave(server: Server): void {
+  if (scheduledSaves.has(server)) return;
   const timer = server.clock.every(SCHEDULE_POLL_MS, () => {
     if (server.group.persistence().snapshotRunning) return;
-    unschedule(server);
+    cancelScheduledSave(server);
     server.group.services.snapshots.take(false).catch(() => {});
   });
-  scheduled.set(server, timer);
+  scheduledSaves.set(server, timer);
 }
 
-function unschedule(server: Server): boolean {
-  scheduled.get(server)?.cancel();
-  return scheduled.delete(server);
+function cancelScheduledSave(server: Server): boolean {
+  scheduledSaves.get(server)?.cancel();
+  return scheduledSaves.delete(server);
 }
 
 function bgsave(client: Client, args: readonly string[], server: Server): Reply {
   if (args.length === 2 && args[1]!.toLowerCase() === 'cancel') {
-    const wasScheduled = unschedule(server);
+    const wasScheduled = cancelScheduledSave(server);
     return server.group.services.snapshots.cancel() || wasScheduled ? CANCELLED : NOT_SAVING;
   }
   if (args.length > 2 || (args.length === 2 && args[1]!.toLowerCase() !== 'schedule'))
     return SYNTAX;
   if (args.length === 2 && server.group.persistence().snapshotRunning) {
-    schedule(server);
+    scheduleSave(server);
     return SAVE_TEXTS[1];
   }
-  return startSnapshot(client, server, SAVING, SAVE_TEXTS);
+  return startSnapshot(client, server, SAVE_IN_PROGRESS, SAVE_TEXTS);
 }
 
 function bgrewriteaof(client: Client, _args: readonly string[], server: Server): Reply {
-  return startSnapshot(client, server, REWRITING, REWRITE_TEXTS);
+  return startSnapshot(client, server, ALREADY_REWRITING, REWRITE_TEXTS);
 }
 
 function lastsave(_client: Client, _args: readonly string[], server: Server): Reply {

@@ -13,7 +13,7 @@ import type { Server } from '../server.js';
 import { refusal, rowsOf } from './row.js';
 
 /** A command with many channels sends its replies in batches of this size. */
-const REPLIES_AT_ONCE = 1000;
+const REPLY_BATCH_SIZE = 1000;
 
 function subscribe(kind: SubscriptionKind): Serve {
   return (client, args, server) => {
@@ -21,10 +21,10 @@ function subscribe(kind: SubscriptionKind): Serve {
     const run = (): ServerResult =>
       kind === 'shardChannels'
         ? subscribeInShard(client, server, names)
-        : answerEach(client, server, PubSub.of(server).subscribe(client, kind, names));
+        : replyInBatches(client, server, PubSub.of(server).subscribe(client, kind, names));
     // A subscribed client has already passed the read barrier.
     if (client.subscribed || client.inExec || server.group.canReadNow) return run();
-    whenUpToDate(client, server, () => {
+    afterReadBarrier(client, server, () => {
       const result = run();
       if (result !== LATER) client.resolve(result);
     });
@@ -41,17 +41,17 @@ function subscribeInShard(client: Client, server: Server, names: readonly string
     yield* pubsub.subscribe(client, 'shardChannels', names);
     if (redirection() !== null) yield* pubsub.unsubscribe(client, 'shardChannels', names);
   }
-  return redirection() ?? answerEach(client, server, replies());
+  return redirection() ?? replyInBatches(client, server, replies());
 }
 
 /** There may be a million replies: they are made and sent in several turns. */
-function answerEach(client: Client, server: Server, replies: Iterable<Reply>): ServerResult {
+function replyInBatches(client: Client, server: Server, replies: Iterable<Reply>): ServerResult {
   if (client.inExec) return new SeveralReplies([...replies]);
   function* steps(): Generator<void, Reply> {
     let made: Reply[] = [];
     for (const reply of replies) {
       made.push(reply);
-      if (made.length === REPLIES_AT_ONCE) {
+      if (made.length === REPLY_BATCH_SIZE) {
         client.push(new SeveralReplies(made));
         made = [];
       }
@@ -69,7 +69,7 @@ function answerEach(client: Client, server: Server, replies: Iterable<Reply>): S
  * closes the connection instead of replying with an error: clients resubscribe after a reconnect,
  * but an error can crash them (ioredis).
  */
-function whenUpToDate(client: Client, { group, clients }: Server, run: () => void): void {
+function afterReadBarrier(client: Client, { group, clients }: Server, run: () => void): void {
   group.read({
     onReadable: () => {
       if (!clients.has(client.id)) return;
@@ -83,7 +83,7 @@ function whenUpToDate(client: Client, { group, clients }: Server, run: () => voi
 function unsubscribe(kind: SubscriptionKind): Serve {
   return (client, args, server) => {
     const names = args.length === 1 ? null : args.slice(1);
-    return answerEach(client, server, PubSub.of(server).unsubscribe(client, kind, names));
+    return replyInBatches(client, server, PubSub.of(server).unsubscribe(client, kind, names));
   };
 }
 
@@ -103,7 +103,7 @@ function listNames(kind: SubscriptionKind): Serve {
   };
 }
 
-function countEach(kind: SubscriptionKind): Serve {
+function countSubscribers(kind: SubscriptionKind): Serve {
   return (_client, args, server) =>
     args.slice(2).flatMap((name) => [name, PubSub.of(server).countOf(kind, name)]);
 }
@@ -113,7 +113,7 @@ const FLAGS: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale']
 const NOT_IN_SCRIPTS = 'Scripts cannot call it, because subscribers are not replicated.';
 const QUERY_FLAGS: readonly CommandFlag[] = ['pubsub', 'loading', 'stale'];
 const WHILE_SUBSCRIBED = { whileSubscribed: true } as const;
-const ON_SHARDS = { ...WHILE_SUBSCRIBED, keys: [shardChannels(1, -1)] };
+const SHARD_CHANNEL_OPTIONS = { ...WHILE_SUBSCRIBED, keys: [shardChannels(1, -1)] };
 
 export const pubsubCommands: readonly ServerCommand[] = [
   row('subscribe', -2, FLAGS, subscribe('channels'), {
@@ -128,7 +128,7 @@ export const pubsubCommands: readonly ServerCommand[] = [
   }),
   row('ssubscribe', -2, FLAGS, subscribe('shardChannels'), {
     channels: { which: 'all', arePatterns: false },
-    ...ON_SHARDS,
+    ...SHARD_CHANNEL_OPTIONS,
     docs: ['7.0.0', 'O(N), N channels', 'Receives the messages of shard channels.'],
   }),
   row('unsubscribe', -1, FLAGS, unsubscribe('channels'), {
@@ -140,7 +140,7 @@ export const pubsubCommands: readonly ServerCommand[] = [
     docs: ['2.0.0', 'O(N), N patterns', 'Ends subscriptions to some or all patterns.'],
   }),
   row('sunsubscribe', -1, FLAGS, unsubscribe('shardChannels'), {
-    ...ON_SHARDS,
+    ...SHARD_CHANNEL_OPTIONS,
     docs: ['7.0.0', 'O(N), N channels', 'Ends subscriptions to some or all shard channels.'],
   }),
   row('pubsub|channels', -2, QUERY_FLAGS, listNames('channels'), {
@@ -157,7 +157,7 @@ export const pubsubCommands: readonly ServerCommand[] = [
       docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
     },
   ),
-  row('pubsub|numsub', -2, QUERY_FLAGS, countEach('channels'), {
+  row('pubsub|numsub', -2, QUERY_FLAGS, countSubscribers('channels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['2.8.0', 'O(N), N channels', 'Counts the subscribers of channels at all members.'],
   }),
@@ -165,7 +165,7 @@ export const pubsubCommands: readonly ServerCommand[] = [
     differs: NOT_IN_SCRIPTS,
     docs: ['7.0.0', 'O(N), N channels', 'Lists the shard channels with subscribers.'],
   }),
-  row('pubsub|shardnumsub', -2, QUERY_FLAGS, countEach('shardChannels'), {
+  row('pubsub|shardnumsub', -2, QUERY_FLAGS, countSubscribers('shardChannels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['7.0.0', 'O(N), N channels', 'Counts the subscribers of shard channels.'],
   }),

@@ -22,7 +22,7 @@ type Member = ReturnType<Server['group']['membership']>['members'][number];
 /** Texts may quote what the client sent; an error reply is one line. */
 const TEXT_LENGTH_MAX = 1000;
 
-function replyTo({ outcome, text }: Outcome): Reply {
+function outcomeReply({ outcome, text }: Outcome): Reply {
   const line = text.replace(/[^\x20-\x7e]/g, '?').slice(0, TEXT_LENGTH_MAX);
   if (outcome === 'done') return line === 'OK' ? OK : line;
   return outcome === 'refused' ? refusal(line) : new ErrorReply(`UNKNOWN outcome: ${line}`);
@@ -39,7 +39,7 @@ export function ask(client: Client, request: readonly string[], server: Server):
   if (client.inMulti) return NOT_IN_MULTI;
   const refused = operatorRefusal(client);
   if (refused !== null) return refused;
-  void execute(request, server).then((outcome) => client.resolve(replyTo(outcome)));
+  void execute(request, server).then((outcome) => client.resolve(outcomeReply(outcome)));
   return LATER;
 }
 
@@ -53,17 +53,17 @@ function listPeers(client: Client, _args: readonly string[], server: Server): Se
   if (client.inMulti) return NOT_IN_MULTI;
   void server.members
     .listPromptly()
-    .then((all) => client.resolve(all.map((each) => lineOf(each, client, server))));
+    .then((all) => client.resolve(all.map((each) => formatMember(each, client, server))));
   return LATER;
 }
 
-function lineOf(member: Member, client: Client, server: Server): Reply {
+function formatMember(member: Member, client: Client, server: Server): Reply {
   const { id, address, role, leader, promote, connected } = member;
   const { state, match, lag, uuid, key, stopped } = member;
   const shown = leader ? 'leader' : role;
   const stays = role === 'learner' && !promote ? ' stays=learner' : '';
   return (
-    `id=${id} role=${shown}${stays} addr=${address} resp=${placeOf(member, client, server)} ` +
+    `id=${id} role=${shown}${stays} addr=${address} resp=${addressFor(member, client, server)} ` +
     `connected=${connected ? 'yes' : 'no'}${stopped ? ' stopped=yes' : ''} state=${state} match=${match} lag=${lag} uuid=${uuid} ` +
     `key=${key}${placementFields(member)}${member.unresponsive ? ' unresponsive=yes' : ''}`
   );
@@ -80,7 +80,11 @@ function placementFields({ spare, zone, priority, lagMs }: Member): string {
 }
 
 /** The member's address as reachable by `client`; empty if unknown. */
-function placeOf({ respAddress, tlsPort }: Member, client: Client, { settings }: Server): string {
+function addressFor(
+  { respAddress, tlsPort }: Member,
+  client: Client,
+  { settings }: Server,
+): string {
   const at = parseEndpoint(respAddress, false);
   if (at instanceof InvalidValue) return '';
   return formatEndpoint(reachedBy(client, settings, { ...at, tlsPort: Number(tlsPort) }));
@@ -92,13 +96,13 @@ function status(_client: Client, _args: readonly string[], server: Server): Repl
     .join('');
 }
 
-function ready(client: Client, _args: readonly string[], { readiness }: Server): ServerResult {
+function raftReady(client: Client, _args: readonly string[], { readiness }: Server): ServerResult {
   void readiness.check().then((problem) => client.resolve(problem ?? OK));
   return LATER;
 }
 
 /** A follower's reply is not an error, so that health checks do not inflate the error counters. */
-function primary(client: Client, _args: readonly string[], server: Server): ServerResult {
+function raftPrimary(client: Client, _args: readonly string[], server: Server): ServerResult {
   void server.readiness.check().then((problem) => {
     client.resolve(problem ?? (server.topology.isMasterFor(client) ? OK : 'REPLICA'));
   });
@@ -110,9 +114,9 @@ function help(_client: Client, _args: readonly string[], { commands }: Server): 
   return helpReply('RAFT.<word> [<arg> ...], at any node. Words are:', 'raft.', rows);
 }
 
-type Change = readonly [name: string, arity: number, summary: string];
+type AdminCommandRow = readonly [name: string, arity: number, summary: string];
 
-const CHANGES: readonly Change[] = [
+const ADMIN_COMMANDS: readonly AdminCommandRow[] = [
   ['addpeer', -3, 'Adds a read replica, or a learner that becomes a voter once it has caught up.'],
   ['removepeer', 2, 'Removes a member, which may be the leader, and keeps its data.'],
   ['promote', 2, 'Makes a learner a voter.'],
@@ -125,14 +129,14 @@ const CHANGES: readonly Change[] = [
   ['recover', -2, 'Makes this node the only voter after a permanent loss of quorum.'],
   ['rotatekey', 2, 'Gives this node a new key.'],
 ];
-/** These exist without the prefix too. */
-const SHORT: ReadonlySet<string> = new Set(['addpeer', 'removepeer', 'listpeers']);
+/** These commands also exist without the `RAFT.` prefix. */
+const UNPREFIXED_ALIASES: ReadonlySet<string> = new Set(['addpeer', 'removepeer', 'listpeers']);
 
 const row = rowsOf('cluster');
 
 export const raftCommands: readonly ServerCommand[] = [
-  ...CHANGES.flatMap(([word, arity, summary]) => {
-    const names = SHORT.has(word) ? [`raft.${word}`, word] : [`raft.${word}`];
+  ...ADMIN_COMMANDS.flatMap(([word, arity, summary]) => {
+    const names = UNPREFIXED_ALIASES.has(word) ? [`raft.${word}`, word] : [`raft.${word}`];
     const docs = ['7.2.0', 'O(N) for N members', summary] as const;
     const audited = word !== 'listpeers';
     const serve = audited ? administer : listPeers;
@@ -151,11 +155,11 @@ export const raftCommands: readonly ServerCommand[] = [
   row('raft.status', 1, ALWAYS, status, {
     docs: ['7.2.0', 'O(1)', 'Returns the state of the Raft group as this node sees it.'],
   }),
-  row('raft.ready', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], ready, {
+  row('raft.ready', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], raftReady, {
     withoutGroup: true,
     docs: ['7.2.0', 'O(1)', 'Returns OK if this node serves clients. Needs no password.'],
   }),
-  row('raft.primary', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], primary, {
+  row('raft.primary', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], raftPrimary, {
     level: PRIMARY_CHECK_LEVEL,
     withoutGroup: true,
     docs: [

@@ -16,9 +16,9 @@ import { forOperators, forShards } from './shards.js';
 const row = rowsOf('cluster');
 
 /** Normalizes an argument. Throws RefusedError. */
-type Parser = (shards: Shards, text: string) => string;
+type ArgumentParser = (shards: Shards, text: string) => string;
 
-function parseSwitch(_shards: Shards, text: string): string {
+function parseOnOff(_shards: Shards, text: string): string {
   if (/^(?:on|off)$/i.test(text)) return text.toLowerCase();
   throw new RefusedError('ERR expected ON or OFF');
 }
@@ -28,13 +28,12 @@ function parseSlot(_shards: Shards, text: string): string {
   throw new RefusedError(`ERR expected a slot from 0 to ${SLOTS - 1}`);
 }
 
-/** The arguments of each action. */
-const ACTIONS = new Map<string, readonly Parser[]>([
+const PARSERS_BY_ACTION = new Map<string, readonly ArgumentParser[]>([
   ['start', []],
   ['stop', []],
   ['pause', []],
   ['resume', []],
-  ['auto', [parseSwitch]],
+  ['auto', [parseOnOff]],
   ['drain', [resolveShard]],
   ['mark', [resolveShard]],
   ['undrain', [resolveShard]],
@@ -44,7 +43,7 @@ const ACTIONS = new Map<string, readonly Parser[]>([
 
 async function rebalance(shards: Shards, [word = '', ...args]: Args): Promise<Reply> {
   const action = word.toLowerCase();
-  const parsers = ACTIONS.get(action);
+  const parsers = PARSERS_BY_ACTION.get(action);
   if (parsers?.length !== args.length) return SYNTAX;
   const values = parsers.map((parse, at) => parse(shards, args[at]!));
   await shards.rebalancer.request([action, ...values]);

@@ -92,18 +92,18 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
 }
 
 function sync(client: Client, _args: Args, server: Server): ServerResult {
-  return follow(client, server, null, false);
+  return attachReplica(client, server, null, false);
 }
 
 /** `PSYNC id offset` names the first missing byte. `? -1` requests a full sync. */
 function psync(client: Client, [, id, next]: Args, server: Server): ServerResult {
   const offset = Number(next) - 1;
-  return follow(client, server, offset > 0 ? { id: id!, offset } : null, true);
+  return attachReplica(client, server, offset > 0 ? { id: id!, offset } : null, true);
 }
 
 const FILTER_NEEDS_RDB_ONLY = refusal('rdb-filter-only requires rdb-only');
 
-function follow(
+function attachReplica(
   client: Client,
   server: Server,
   from: { id: string; offset: number } | null,

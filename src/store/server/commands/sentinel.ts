@@ -21,7 +21,7 @@ import { ask } from './raft.js';
 import { ADMIN, ALWAYS, mapOf, refusal, rowsOf } from './row.js';
 
 /** The fields that all instances have; values are texts, as in Redis. */
-function instance(
+function instanceFields(
   server: Server,
   { id, host, port, connected }: TopologyMember,
   name: string,
@@ -51,7 +51,7 @@ function masterMap(client: Client, server: Server, name: string): MapReply {
   const { leader, members } = server.topology.seenBy(client);
   const others = String(members.length - 1);
   return mapOf({
-    ...instance(server, leader, name, 'master'),
+    ...instanceFields(server, leader, name, 'master'),
     ...reportedRole('master'),
     'config-epoch': String(term),
     'num-slaves': others,
@@ -73,7 +73,7 @@ function replicas(client: Client, _args: readonly string[], server: Server): Rep
     .filter(({ id }) => id !== leader.id)
     .map((member) =>
       mapOf({
-        ...instance(server, member, formatEndpoint(member), 'slave'),
+        ...instanceFields(server, member, formatEndpoint(member), 'slave'),
         ...reportedRole('slave'),
         'master-link-down-time': '0',
         'master-link-status': up ? 'ok' : 'err',
@@ -96,7 +96,7 @@ function sentinels(client: Client, _args: readonly string[], server: Server): Re
     .map((member) => {
       const port = cameThrough(client, sentinelPort) ? sentinelPort : member.port;
       return mapOf({
-        ...instance(server, { ...member, port }, sha1Hex(member.id), 'sentinel'),
+        ...instanceFields(server, { ...member, port }, sha1Hex(member.id), 'sentinel'),
         'last-hello-message': '0',
         'voted-leader': sha1Hex(leader.id),
         'voted-leader-epoch': String(term),
@@ -120,7 +120,7 @@ function checkQuorum(_client: Client, _args: readonly string[], server: Server):
 }
 
 /** SENTINEL CONFIG is read-only. Tools use it to find this node's address. */
-function configuration(client: Client, args: readonly string[], server: Server): Reply {
+function sentinelConfig(client: Client, args: readonly string[], server: Server): Reply {
   const self = server.topology.seenBy(client).members.find(({ isSelf }) => isSelf);
   const values: Record<string, string> = {
     'announce-hostnames': 'yes',
@@ -154,7 +154,7 @@ const WRONG_PORT = refusal(
 );
 
 /** Tools such as RedisInsight take any server that answers SENTINEL for a Sentinel. */
-function confined(serve: Serve): Serve {
+function restrictToSentinelPort(serve: Serve): Serve {
   return (client, args, server) => {
     const { sentinelPort, sentinelPortOnly } = server.settings.values;
     if (sentinelPortOnly && !cameThrough(client, sentinelPort)) return WRONG_PORT;
@@ -164,7 +164,7 @@ function confined(serve: Serve): Serve {
 
 const serverRow = rowsOf('server');
 const row: typeof serverRow = (name, arity, flags, serve, facts) =>
-  serverRow(name, arity, flags, confined(serve), facts);
+  serverRow(name, arity, flags, restrictToSentinelPort(serve), facts);
 
 /** A node that was removed does not know who leads now: clients ask the next one. */
 const masterAddress: Serve = (client, _args, { topology, group }) => {
@@ -178,30 +178,30 @@ const masters: Serve = (client, _args, server) => [
 ];
 const master: Serve = (client, args, server) => masterMap(client, server, args[2]!);
 
-const sinceOf = (name: string): string => (name.startsWith('master') ? '2.8.4' : '9.0.0');
+const versionAdded = (name: string): string => (name.startsWith('master') ? '2.8.4' : '9.0.0');
 
 export const sentinelCommands: readonly ServerCommand[] = [
-  // Valkey 9 has a second name for each of the first three.
+  // Valkey 9 adds a `primary` alias for each `master` subcommand.
   ...(['master', 'primary'] as const).map((word) =>
     row(`sentinel|get-${word}-addr-by-name`, 3, ALWAYS, masterAddress, {
-      docs: [sinceOf(word), 'O(1)', 'Returns where clients reach the leader.'],
+      docs: [versionAdded(word), 'O(1)', 'Returns where clients reach the leader.'],
     }),
   ),
   ...(['masters', 'primaries'] as const).map((name) =>
     row(`sentinel|${name}`, 2, ALWAYS, masters, {
-      docs: [sinceOf(name), 'O(1)', 'Describes the leader, in a list of one.'],
+      docs: [versionAdded(name), 'O(1)', 'Describes the leader, in a list of one.'],
     }),
   ),
   ...(['master', 'primary'] as const).map((name) =>
     row(`sentinel|${name}`, 3, ALWAYS, master, {
-      docs: [sinceOf(name), 'O(1)', 'Describes the leader.'],
+      docs: [versionAdded(name), 'O(1)', 'Describes the leader.'],
     }),
   ),
   row('sentinel|failover', 3, ADMIN, (client, _args, server) => ask(client, ['transfer'], server), {
     audited: true,
     docs: ['2.8.4', 'O(1)', 'Transfers leadership to another member.'],
   }),
-  row('sentinel|config', -3, ALWAYS, configuration, {
+  row('sentinel|config', -3, ALWAYS, sentinelConfig, {
     docs: ['6.2.0', 'O(1)', 'Returns the parameters of a Sentinel that match a pattern.'],
   }),
   row('sentinel|is-master-down-by-addr', 6, ALWAYS, isDown, {

@@ -46,8 +46,8 @@ const row = rowsOf('cluster');
 
 const BAD_SLOTS = refusal(`expected slots such as 0-99,200, from 0 to ${SLOTS - 1}`);
 const NO_MIGRATION = refusal('no slots are being moved');
-const IMPORTS = refusal('an import is in progress: finish or cancel it first');
-const EXPECTED = 'Expected: the client port of a Helios node';
+const IMPORT_RUNNING = refusal('an import is in progress: finish or cancel it first');
+const ADDRESS_HINT = 'Expected: the client port of a Helios node';
 const REJOIN_HINT =
   'If it was a shard of this cluster before its recovery, add FORCE (helios-cli: --force), which ' +
   'deletes its keys in the slots of other shards';
@@ -57,34 +57,34 @@ const NOT_AN_ADMINISTRATOR = new ErrorReply(
   'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
 );
 
-type Work = (shards: Shards, args: Args, client: Client) => Promise<Reply>;
+type ShardHandler = (shards: Shards, args: Args, client: Client) => Promise<Reply>;
 
 /** Answers when `work` is done; what it throws becomes an error reply. */
-function later(client: Client, work: Promise<Reply>): ServerResult {
-  work.catch(errorOf).then((reply) => client.resolve(reply));
+function defer(client: Client, work: Promise<Reply>): ServerResult {
+  work.catch(toErrorReply).then((reply) => client.resolve(reply));
   return LATER;
 }
 
-function errorOf(error: unknown): ErrorReply {
+function toErrorReply(error: unknown): ErrorReply {
   return error instanceof RefusedError
     ? new ErrorReply(sanitizeErrorMessage(error))
     : refusal(sanitizeErrorMessage(error));
 }
 
 /** Wraps an operator's subcommand. `work` gets the arguments after the subcommand name. */
-export function forOperators(work: Work): ServerCommand['serve'] {
+export function forOperators(work: ShardHandler): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.inMulti) return NOT_IN_MULTI;
     const refused = operatorRefusal(client);
     if (refused !== null) return refused;
     const shards = Shards.of(server);
     if (shards?.slots.isRemoved && work !== acceptJoin) return REMOVED;
-    return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
+    return shards === null ? UNSHARDED : defer(client, work(shards, args.slice(2), client));
   };
 }
 
 /** For commands that hand out or accept a shard secret, which is as powerful as any user. */
-function forAdministrators(work: Work): ServerCommand['serve'] {
+function forAdministrators(work: ShardHandler): ServerCommand['serve'] {
   const serve = forOperators(work);
   return (client, args, server) => {
     const isAllowed = client.user.permissions?.allowsCommand(server.commands.get('acl|setuser')!);
@@ -93,7 +93,7 @@ function forAdministrators(work: Work): ServerCommand['serve'] {
 }
 
 /** Parses `[AUTH [username] password]` into the arguments of AUTH; null for a syntax error. */
-function loginIn([word, ...login]: Args): Args | null {
+function parseAuthOption([word, ...login]: Args): Args | null {
   if (word === undefined) return [];
   return word.toLowerCase() === 'auth' && login.length > 0 && login.length <= 2 ? login : null;
 }
@@ -103,9 +103,9 @@ function followsAuth(at: number, args: Args): boolean {
   return auth >= 0 && at > auth;
 }
 
-// For operators.
+// Subcommands for operators.
 
-function list(client: Client, _args: Args, server: Server): Reply {
+function listShards(client: Client, _args: Args, server: Server): Reply {
   const { slots } = server.group.machine;
   const shards = Shards.of(server);
   if (slots.map === null || slots.isRemoved || shards === null) return [];
@@ -167,7 +167,7 @@ function secretState({ slots: { secrets }, keyring }: Shards): string {
 
 /** Returns the generation of the new secret. The rotation completes in the background. */
 async function rotateSecret(shards: Shards, args: Args): Promise<Reply> {
-  const login = loginIn(args);
+  const login = parseAuthOption(args);
   if (login === null) return SYNTAX;
   if (shards.slots.map === null) return UNSHARDED;
   const answers = await reconnectShards(shards, login, null);
@@ -177,18 +177,18 @@ async function rotateSecret(shards: Shards, args: Args): Promise<Reply> {
   return (await shards.keyring.create(latest)).generation;
 }
 
-function crossings(_client: Client, _args: Args, server: Server): Reply {
+function listCrossSlotCommands(_client: Client, _args: Args, server: Server): Reply {
   const { found } = server.instruments.slotCrossings;
   const all = [...found].sort(([, a], [, b]) => b.count - a.count);
   return all.map(([name, { count, keys }]) => [name, count, ...keys]);
 }
 
-/** `host:port [FORCE] [AUTH [username] password]`, where the address is a member of an empty shard. */
-async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> {
+/** `host:port [FORCE] [AUTH [username] password]`. The address is a member of an empty shard. */
+async function addShard(shards: Shards, [address, ...options]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
   if (at instanceof InvalidValue) return refusal(`the address ${at.what}`);
   const force = options[0]?.toLowerCase() === 'force';
-  const login = loginIn(options.slice(Number(force)));
+  const login = parseAuthOption(options.slice(Number(force)));
   if (login === null) return SYNTAX;
   const link = shards.connect(at);
   /** Prefixes remote errors with the address, so that they are not mistaken for local ones. */
@@ -197,7 +197,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
       const reason = reasonOf(error).replace(/^ERR /, '');
       const isOther = reason.startsWith('unknown command');
       const why = isOther ? 'it does not know GROUPS' : reason;
-      const hint = isOther || !(error instanceof RefusedError) ? `. ${EXPECTED}` : '';
+      const hint = isOther || !(error instanceof RefusedError) ? `. ${ADDRESS_HINT}` : '';
       throw new Error(`${formatEndpoint(at)}: ${why}${hint}`);
     });
   try {
@@ -206,12 +206,12 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
     try {
       await askNewShard('GROUPS', 'JOIN', shards.place.id);
     } catch (error) {
-      const moved = link.closed ? null : await relocated(shards, at);
+      const moved = link.closed ? null : await findRelocatedShard(shards, at);
       if (moved !== null) return moved;
       // The real request repeats the checks that FORCE does not override.
       if (!force || !reasonOf(error).includes('add FORCE')) throw error;
     }
-    return await join(shards, { at, link, force }, (invitation) =>
+    return await inviteShard(shards, { at, link, force }, (invitation) =>
       askNewShard('GROUPS', 'JOIN', invitation),
     );
   } finally {
@@ -220,7 +220,7 @@ async function add(shards: Shards, [address, ...options]: Args): Promise<Reply> 
 }
 
 /** Returns the ID of the shard that has moved to this address, or null. */
-async function relocated(shards: Shards, at: Endpoint): Promise<string | null> {
+async function findRelocatedShard(shards: Shards, at: Endpoint): Promise<string | null> {
   const { map, self } = shards.slots;
   if (map === null) return null;
   const before = new Map(map.shards);
@@ -246,7 +246,7 @@ export const meetShard = forOperators(async (shards, [host = '', port = '', ...r
   }
 });
 
-async function join(
+async function inviteShard(
   shards: Shards,
   { at, link, force }: { at: Endpoint; link: ShardLink; force: boolean },
   ask: (invitation: string) => Promise<string>,
@@ -333,7 +333,7 @@ async function claim(shards: Shards, args: Args): Promise<Reply> {
   for (let at = 0; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
     if (word === 'auth') {
-      login = loginIn(args.slice(at));
+      login = parseAuthOption(args.slice(at));
       break;
     }
     if (word === 'force') {
@@ -359,11 +359,11 @@ async function claim(shards: Shards, args: Args): Promise<Reply> {
 async function migrate(shards: Shards, [slots, target]: Args): Promise<Reply> {
   if (shards.slots.map === null) return UNSHARDED;
   if (parseSlots(slots!) === null) return BAD_SLOTS;
-  if (shards.server.group.machine.imports.status !== null) return IMPORTS;
+  if (shards.server.group.machine.imports.status !== null) return IMPORT_RUNNING;
   return shards.write('move', findShard(shards.slots, target!), slots!);
 }
 
-async function cancel(shards: Shards): Promise<Reply> {
+async function cancelMigration(shards: Shards): Promise<Reply> {
   const { leaving, arriving } = shards.slots;
   if (leaving === null && arriving !== null) return cancelIncoming(shards, arriving);
   if (leaving === null) return NO_MIGRATION;
@@ -391,7 +391,7 @@ async function remove(shards: Shards, [name]: Args): Promise<Reply> {
   return OK;
 }
 
-// For other shards.
+// Subcommands that other shards send.
 
 interface Handshake {
   readonly shard: string;
@@ -400,7 +400,7 @@ interface Handshake {
 
 const handshakes = new WeakMap<Client, Handshake>();
 
-function hello(client: Client, [, , shard, theirs]: Args, server: Server): Reply {
+function beginHandshake(client: Client, [, , shard, theirs]: Args, server: Server): Reply {
   const shards = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
   if (shards === null || map === null) return UNSHARDED;
@@ -414,7 +414,7 @@ function hello(client: Client, [, , shard, theirs]: Args, server: Server): Reply
   return [ours, answerFor(founding), id, secrets.generation, ...accepted.map(answerFor)].join(' ');
 }
 
-function prove(client: Client, [, , proof]: Args, server: Server): Reply {
+function verifyProof(client: Client, [, , proof]: Args, server: Server): Reply {
   const shards = Shards.of(server);
   const handshake = handshakes.get(client);
   handshakes.delete(client);
@@ -430,7 +430,7 @@ function prove(client: Client, [, , proof]: Args, server: Server): Reply {
   return OK;
 }
 
-export function forShards(work: Work): ServerCommand['serve'] {
+export function forShards(work: ShardHandler): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.user !== server.group.machine.users.node) return NOT_A_SHARD;
     if (client.inMulti) return NOT_IN_MULTI;
@@ -438,7 +438,7 @@ export function forShards(work: Work): ServerCommand['serve'] {
     const refused = server.group.refusal();
     if (refused !== null) return refused;
     const shards = Shards.of(server);
-    return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
+    return shards === null ? UNSHARDED : defer(client, work(shards, args.slice(2), client));
   };
 }
 
@@ -450,7 +450,7 @@ function readBarrier({ server }: Shards): Promise<void> {
   });
 }
 
-async function news(shards: Shards, [theirs]: Args, client: Client): Promise<Reply> {
+async function exchangeGossip(shards: Shards, [theirs]: Args, client: Client): Promise<Reply> {
   await readBarrier(shards);
   if (shards.slots.map === null) return UNSHARDED;
   if (shards.slots.isRemoved) return REMOVED;
@@ -459,7 +459,7 @@ async function news(shards: Shards, [theirs]: Args, client: Client): Promise<Rep
   return JSON.stringify(shards.news(asked));
 }
 
-async function fate(shards: Shards, [number]: Args): Promise<Reply> {
+async function migrationOutcome(shards: Shards, [number]: Args): Promise<Reply> {
   await readBarrier(shards);
   return shards.slots.fateOf(Number(number));
 }
@@ -476,7 +476,7 @@ const REMOTE_CHANGES: ReadonlySet<string> = new Set([
   'publish',
 ]);
 
-async function tell(shards: Shards, [change, ...args]: Args): Promise<Reply> {
+async function applyRemoteChange(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await readBarrier(shards);
   if (change === 'leave' && shards.server.group.machine.level < SHARD_REMOVAL_LEVEL) {
@@ -500,16 +500,16 @@ function acceptSecret(client: Client, args: Args, server: Server): ServerResult 
 }
 
 /** Accepts changes of shared state only. MULTI or SELECT, for example, would corrupt the entry. */
-async function log(shards: Shards, command: Args): Promise<Reply> {
+async function writeSharedChange(shards: Shards, command: Args): Promise<Reply> {
   const isShared = shards.server.commands.find(command)?.changesCommon === true;
   return isShared ? shards.writeToLog(command) : SYNTAX;
 }
 
-const HANDSHAKE: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
-const BETWEEN_SHARDS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
+const HANDSHAKE_FLAGS: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
+const INTER_SHARD_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
 
 export const shardCommands: readonly ServerCommand[] = [
-  row('groups|list', 2, ADMIN, list, {
+  row('groups|list', 2, ADMIN, listShards, {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N groups', 'Lists the shards and their slots.'],
   }),
@@ -517,7 +517,7 @@ export const shardCommands: readonly ServerCommand[] = [
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N moves', 'Lists the slot migrations from or to this shard.'],
   }),
-  row('groups|crossslot', 2, ADMIN, crossings, {
+  row('groups|crossslot', 2, ADMIN, listCrossSlotCommands, {
     level: SHARDING_LEVEL,
     docs: [
       '7.2.0',
@@ -525,7 +525,7 @@ export const shardCommands: readonly ServerCommand[] = [
       'Lists the cross-slot commands that this node has received.',
     ],
   }),
-  row('groups|add', -3, ADMIN, forAdministrators(add), {
+  row('groups|add', -3, ADMIN, forAdministrators(addShard), {
     level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 3,
@@ -542,7 +542,7 @@ export const shardCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['7.2.0', 'O(N) for N slots', 'Claims unserved slots for this shard.'],
   }),
-  row('groups|cancel', 2, ADMIN, forOperators(cancel), {
+  row('groups|cancel', 2, ADMIN, forOperators(cancelMigration), {
     level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Cancels a slot migration that is not yet decided.'],
@@ -572,45 +572,45 @@ export const shardCommands: readonly ServerCommand[] = [
     hides: followsAuth,
     docs: ['7.2.0', 'O(N) for N shards', 'Replaces the secret between shards.'],
   }),
-  row('groups|secret', 4, BETWEEN_SHARDS, acceptSecret, {
+  row('groups|secret', 4, INTER_SHARD_FLAGS, acceptSecret, {
     level: SEALED_SECRETS_LEVEL,
     audited: true,
     hides: (at) => at > 2,
     docs: ['7.2.0', 'O(N) for N members', 'Stores a new secret that another shard sends.'],
   }),
-  row('groups|hello', 4, HANDSHAKE, hello, {
+  row('groups|hello', 4, HANDSHAKE_FLAGS, beginHandshake, {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Starts authentication between two shards.'],
   }),
-  row('groups|prove', 3, HANDSHAKE, prove, {
+  row('groups|prove', 3, HANDSHAKE_FLAGS, verifyProof, {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Completes authentication between two shards.'],
   }),
-  row('groups|news', 3, BETWEEN_SHARDS, forShards(news), {
+  row('groups|news', 3, INTER_SHARD_FLAGS, forShards(exchangeGossip), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Exchanges slot ownership with another shard.'],
   }),
-  row('groups|fate', 3, BETWEEN_SHARDS, forShards(fate), {
+  row('groups|fate', 3, INTER_SHARD_FLAGS, forShards(migrationOutcome), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Reports the outcome of a migration to another shard.'],
   }),
-  row('groups|tell', -3, BETWEEN_SHARDS, forShards(tell), {
+  row('groups|tell', -3, INTER_SHARD_FLAGS, forShards(applyRemoteChange), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N slots', 'Records a step of an incoming migration.'],
   }),
-  row('groups|forward', -3, BETWEEN_SHARDS, forShards(acceptChange), {
+  row('groups|forward', -3, INTER_SHARD_FLAGS, forShards(acceptChange), {
     level: FORWARDING_LEVEL,
     hides: (at) => at > 1,
     docs: ['7.2.0', 'O(N) for N shards', "Applies a client's change that another shard forwards."],
   }),
-  row('groups|log', -3, BETWEEN_SHARDS, forShards(log), {
+  row('groups|log', -3, INTER_SHARD_FLAGS, forShards(writeSharedChange), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Changes shared state on behalf of another shard.'],
   }),
   row(
     'groups|piece',
     -5,
-    [...BETWEEN_SHARDS, 'denyoom'],
+    [...INTER_SHARD_FLAGS, 'denyoom'],
     forShards((shards, args) => shards.write('piece', ...args)),
     {
       level: SHARDING_LEVEL,

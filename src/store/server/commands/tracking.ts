@@ -45,19 +45,19 @@ function parseOptions(args: Args, server: Server): Options {
 const PREFIXES_MAX = 1000;
 
 /** Validates the options against each other and against the client's current tracking mode. */
-function checked({ flags, prefixes, redirect }: Options, client: Client): TrackingOptions {
+function validateOptions({ flags, prefixes, redirect }: Options, client: Client): TrackingOptions {
   const old = client.tracking;
   const [isBcast, isOptIn, isOptOut] = ['bcast', 'optin', 'optout'].map((flag) => flags.has(flag));
   if (!isBcast && prefixes.length > 0) {
     throw refusal('PREFIX option requires BCAST mode to be enabled');
   }
-  if (old !== null && (old.mode === 'bcast') !== isBcast) throw switched('BCAST mode on/off');
+  if (old !== null && (old.mode === 'bcast') !== isBcast) throw switchError('BCAST mode on/off');
   if (isBcast && (isOptIn || isOptOut)) {
     throw refusal('OPTIN and OPTOUT are not compatible with BCAST');
   }
   if (isOptIn && isOptOut) throw refusal("You can't specify both OPTIN mode and OPTOUT mode");
   if ((isOptIn && old?.mode === 'optout') || (isOptOut && old?.mode === 'optin')) {
-    throw switched('OPTIN/OPTOUT mode');
+    throw switchError('OPTIN/OPTOUT mode');
   }
   const [mode = 'all'] = (['bcast', 'optin', 'optout'] as const).filter((flag) => flags.has(flag));
   checkPrefixes(prefixes, [...(old?.prefixes ?? [])].sort());
@@ -65,7 +65,7 @@ function checked({ flags, prefixes, redirect }: Options, client: Client): Tracki
   return { mode, prefixes: new Set(wanted), noLoop: flags.has('noloop'), redirect };
 }
 
-function switched(what: string): ErrorReply {
+function switchError(what: string): ErrorReply {
   return refusal(
     `You can't switch ${what} before disabling tracking for this client, and then re-enabling it ` +
       'with a different mode.',
@@ -91,13 +91,13 @@ function checkPrefixes(added: Args, existing: Args): void {
   });
 }
 
-function track(client: Client, args: Args, server: Server): Reply {
+function clientTracking(client: Client, args: Args, server: Server): Reply {
   const options = parseOptions(args, server);
   const word = args[2]!.toLowerCase();
   if (word !== 'on' && word !== 'off') throw SYNTAX;
   if (word === 'off') Tracking.of(server).stop(client);
   else if (client.inExec) throw notInMulti('CLIENT TRACKING ON');
-  else Tracking.of(server).start(client, checked(options, client));
+  else Tracking.of(server).start(client, validateOptions(options, client));
   return OK;
 }
 
@@ -106,7 +106,7 @@ function notInMulti(command: string): ErrorReply {
   return refusal(`${command} is not allowed inside a transaction: call it before MULTI`);
 }
 
-function caching(client: Client, args: Args): Reply {
+function clientCaching(client: Client, args: Args): Reply {
   const { tracking } = client;
   if (tracking === null) {
     return refusal(
@@ -144,11 +144,11 @@ function trackingInfo({ tracking }: Client): Reply {
 const row = rowsOf('connection');
 
 export const trackingCommands: readonly ServerCommand[] = [
-  row('client|tracking', -3, NO_SCRIPT, track, {
+  row('client|tracking', -3, NO_SCRIPT, clientTracking, {
     differs: 'With `NOLOOP`, a key stays tracked after the client itself has changed it.',
     docs: ['6.0.0', 'O(1)', 'Sets whether this client is told when keys that it has read change.'],
   }),
-  row('client|caching', 3, NO_SCRIPT, caching, {
+  row('client|caching', 3, NO_SCRIPT, clientCaching, {
     immediate: true,
     docs: ['6.0.0', 'O(1)', 'Sets whether the keys that the next command reads are tracked.'],
   }),

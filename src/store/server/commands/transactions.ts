@@ -10,7 +10,7 @@ import { rowsOf } from './row.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'];
 
-const routed = (): never => assertNever(undefined as never, 'dispatch runs this command');
+const runByDispatch = (): never => assertNever(undefined as never, 'dispatch runs this command');
 
 function unwatch(client: Client): Reply {
   client.multi.unwatch();
@@ -20,19 +20,19 @@ function unwatch(client: Client): Reply {
 const row = rowsOf('transactions');
 
 export const transactionCommands: readonly ServerCommand[] = [
-  row('multi', 1, FLAGS, routed, {
+  row('multi', 1, FLAGS, runByDispatch, {
     route: 'multi',
     docs: ['1.2.0', 'O(1)', 'Starts a transaction.'],
   }),
-  row('exec', 1, ['noscript', 'loading', 'stale', 'skip_slowlog'], routed, {
+  row('exec', 1, ['noscript', 'loading', 'stale', 'skip_slowlog'], runByDispatch, {
     route: 'exec',
     docs: ['1.2.0', 'Depends on the commands', 'Runs the commands of the transaction.'],
   }),
-  row('discard', 1, FLAGS, routed, {
+  row('discard', 1, FLAGS, runByDispatch, {
     route: 'discard',
     docs: ['2.0.0', 'O(N) for N commands', 'Discards the commands of the transaction.'],
   }),
-  row('watch', -2, FLAGS, routed, {
+  row('watch', -2, FLAGS, runByDispatch, {
     keys: [keysFrom(1, 'RO')],
     route: 'watch',
     docs: [

@@ -19,7 +19,7 @@ interface WaitCondition {
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
 /** Replies once enough members have the write, or on timeout. Inside MULTI it does not wait. */
-function awaitHolders(client: Client, server: Server, condition: WaitCondition): ServerResult {
+function awaitReplicas(client: Client, server: Server, condition: WaitCondition): ServerResult {
   const { members, clock, clients, group } = server;
   const index = client.lastWriteIndex;
   let holders = members.holders(index);
@@ -47,22 +47,22 @@ function awaitHolders(client: Client, server: Server, condition: WaitCondition):
 
 function wait(client: Client, args: readonly string[], server: Server): ServerResult {
   const wanted = integer(args[1]!, NOT_INTEGER);
-  return awaitHolders(client, server, {
+  return awaitReplicas(client, server, {
     timeout: milliseconds(args[2]!),
     isEnough: (holders) => holders >= wanted,
     reply: (holders) => holders,
   });
 }
 
-const LOCAL_RANGE = refusal('value is out of range, value must between 0 and 1');
+const NUMLOCAL_OUT_OF_RANGE = refusal('value is out of range, value must between 0 and 1');
 
 function waitAof(client: Client, args: readonly string[], server: Server): ServerResult {
-  const wantedLocal = integer(args[1]!, LOCAL_RANGE);
-  if (wantedLocal < 0 || wantedLocal > 1) return LOCAL_RANGE;
+  const wantedLocal = integer(args[1]!, NUMLOCAL_OUT_OF_RANGE);
+  if (wantedLocal < 0 || wantedLocal > 1) return NUMLOCAL_OUT_OF_RANGE;
   const wanted = integer(args[2]!, NOT_POSITIVE);
   if (wanted < 0) return NOT_POSITIVE;
   const local = (): number => (server.group.persistence().pendingFsync === 0 ? 1 : 0);
-  return awaitHolders(client, server, {
+  return awaitReplicas(client, server, {
     timeout: milliseconds(args[3]!),
     isEnough: (holders) => local() >= wantedLocal && holders >= wanted,
     reply: (holders) => [local(), holders],
@@ -70,13 +70,13 @@ function waitAof(client: Client, args: readonly string[], server: Server): Serve
 }
 
 /** WAIT returns 0 in a script, because the script's writes are not complete yet. */
-const NOT_YET = 0;
+const ACKS_IN_SCRIPT = 0;
 
 const row = rowsOf('generic');
 
 export const waitCommands: readonly ServerCommand[] = [
   row('wait', 3, [], wait, {
-    run: inScripts(() => NOT_YET),
+    run: inScripts(() => ACKS_IN_SCRIPT),
     categories: ['+connection', '-keyspace'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     differs: 'Every acknowledged write is already on a quorum; this can wait for more members.',

@@ -3,7 +3,7 @@
 // command code in the CPU caches, from which interleaved system calls would evict it.
 
 /** Input above this many bytes runs immediately: it is a batch by itself, and must not pile up. */
-const SHORT = 4096;
+const DEFERRED_BYTES_MAX = 4096;
 
 /** A connection that has new input. */
 export interface Arrival {
@@ -13,10 +13,10 @@ export interface Arrival {
 export class Arrivals {
   readonly #beforeRun: () => void;
   readonly #scheduleEndOfTurn: () => void;
-  #waiting: Arrival[] = [];
-  #isFirst = true;
+  #deferred: Arrival[] = [];
+  #isFirstInTurn = true;
 
-  /** `beforeRun` is called when input is about to run. `scheduleEndOfTurn` asks for a call of `endTurn`. */
+  /** `beforeRun` is called before input runs. `scheduleEndOfTurn` requests a call of `endTurn`. */
   constructor(beforeRun: () => void, scheduleEndOfTurn: () => void) {
     this.#beforeRun = beforeRun;
     this.#scheduleEndOfTurn = scheduleEndOfTurn;
@@ -24,24 +24,24 @@ export class Arrivals {
 
   /** `bytes` is the size of the connection's unprocessed input. */
   add(arrival: Arrival, bytes: number): void {
-    const waits = !this.#isFirst && bytes <= SHORT;
-    this.#isFirst = false;
-    this.#waiting.push(arrival);
+    const waits = !this.#isFirstInTurn && bytes <= DEFERRED_BYTES_MAX;
+    this.#isFirstInTurn = false;
+    this.#deferred.push(arrival);
     if (waits) this.#scheduleEndOfTurn();
     else this.run();
   }
 
   /** Runs the deferred input. */
   run(): void {
-    if (this.#waiting.length === 0) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
+    if (this.#deferred.length === 0) return;
+    const waiting = this.#deferred;
+    this.#deferred = [];
     this.#beforeRun();
     for (const arrival of waiting) arrival.runInput();
   }
 
   endTurn(): void {
     this.run();
-    this.#isFirst = true;
+    this.#isFirstInTurn = true;
   }
 }

@@ -42,7 +42,7 @@ export class Backpressure implements SlicedConnection {
   /** The command just decoded has not been dispatched yet. */
   postponed = false;
   /** The HOLD bits that are set. Commands run only while there are none. */
-  #holds = 0;
+  #holdBits = 0;
   readonly #owner: BackpressureOwner;
   readonly #slices: TimeSlices;
 
@@ -56,7 +56,7 @@ export class Backpressure implements SlicedConnection {
   }
 
   get runs(): boolean {
-    return this.#holds === 0;
+    return this.#holdBits === 0;
   }
 
   get closed(): boolean {
@@ -64,28 +64,28 @@ export class Backpressure implements SlicedConnection {
   }
 
   isHeld(why: Hold): boolean {
-    return (this.#holds & why) !== 0;
+    return (this.#holdBits & why) !== 0;
   }
 
   hold(why: Hold): void {
-    this.#holds |= why;
+    this.#holdBits |= why;
   }
 
   release(why: Hold): void {
-    if ((this.#holds & why) === 0) return;
-    this.#holds &= ~why;
+    if ((this.#holdBits & why) === 0) return;
+    this.#holdBits &= ~why;
     this.#owner.wake();
   }
 
   /** The command being dispatched is dispatched again once `why` is released. */
   postpone(why: Hold): void {
     this.postponed = true;
-    this.#holds |= why;
+    this.#holdBits |= why;
   }
 
   /** Called when no reply is pending any more. */
   onSettled(): void {
-    if (this.#holds === 0) {
+    if (this.#holdBits === 0) {
       if (this.inputEnded) this.#owner.wake();
       return;
     }
@@ -122,7 +122,7 @@ export class Backpressure implements SlicedConnection {
   }
 
   resume(): void {
-    this.#holds &= ~HOLD.SLICE;
+    this.#holdBits &= ~HOLD.SLICE;
     this.#owner.wakeUp();
     // One socket read happens before the connection can be paused again.
     if (this.#owner.decoder.reserved > LONG_INPUT) this.#slices.chargeBytes(READ_BYTES);

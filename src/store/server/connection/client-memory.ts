@@ -6,18 +6,18 @@ import type { AtlasValues } from '../../settings/atlas-settings.js';
 import type { Session, SessionServer } from './session.js';
 
 /** Buffer sizes are summed after this much network traffic. */
-const CHECK_BYTES = 8 * 1024 * 1024;
+const CHECK_INTERVAL_BYTES = 8 * 1024 * 1024;
 /** Caps on queued input: in general, and for an unauthenticated client. */
-const WAITING_MAX = 1024 * 1024 * 1024;
-const UNAUTHENTICATED_MAX = 1024 * 1024;
+const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
+const UNAUTHENTICATED_BYTES_MAX = 1024 * 1024;
 
 export class ClientMemory {
   readonly #server: SessionServer;
   /** Bytes received and sent at the last check. */
-  #checkedAt = 0;
+  #trafficAtCheck = 0;
   /** The last sum of all buffers, and the traffic counter at that time. */
-  #used = 0;
-  #countedAt = 0;
+  #usedBytes = 0;
+  #trafficAtSum = 0;
 
   constructor(server: SessionServer) {
     this.#server = server;
@@ -25,50 +25,50 @@ export class ClientMemory {
 
   /** To be called at the end of each turn. */
   endTurn(): void {
-    const traffic = this.#traffic;
-    if (Math.abs(traffic - this.#checkedAt) < CHECK_BYTES) return;
-    this.#checkedAt = traffic;
+    const traffic = this.#trafficBytes;
+    if (Math.abs(traffic - this.#trafficAtCheck) < CHECK_INTERVAL_BYTES) return;
+    this.#trafficAtCheck = traffic;
     this.check();
   }
 
   /** The memory that this node can spare for client buffers; always enough for one command. */
-  get #affordable(): number {
+  get #budgetBytes(): number {
     const { group, settings } = this.#server;
     return Math.max(group.capacities.own, 2 * settings.values.clientQueryBufferLimit);
   }
 
-  get #limit(): number {
+  get #limitBytes(): number {
     const configured = clientMemoryLimit(this.#server.settings.values);
-    return Number.isFinite(configured) ? Math.min(configured, this.#affordable) : configured;
+    return Number.isFinite(configured) ? Math.min(configured, this.#budgetBytes) : configured;
   }
 
-  get #traffic(): number {
+  get #trafficBytes(): number {
     const { bytesIn, bytesOut } = this.#server.stats;
     return bytesIn + bytesOut;
   }
 
   /** True if the connection may buffer more input. */
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
-    if (!authenticated && inputBytes >= UNAUTHENTICATED_MAX) return false;
-    const limit = Math.min(this.#limit, WAITING_MAX, this.#affordable / 2);
+    if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return false;
+    const limit = Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
     // At worst, all traffic since the last count is still buffered.
-    const since = Math.abs(this.#traffic - this.#countedAt);
-    if (inputBytes + this.#used + since < limit) return true;
-    if (since > limit / 32) this.#count();
-    return inputBytes + this.#used < limit;
+    const since = Math.abs(this.#trafficBytes - this.#trafficAtSum);
+    if (inputBytes + this.#usedBytes + since < limit) return true;
+    if (since > limit / 32) this.#sumBuffers();
+    return inputBytes + this.#usedBytes < limit;
   }
 
-  #count(): void {
-    this.#used = 0;
-    for (const { memory } of this.#server.clients.values()) this.#used += memory;
-    this.#countedAt = this.#traffic;
+  #sumBuffers(): void {
+    this.#usedBytes = 0;
+    for (const { memory } of this.#server.clients.values()) this.#usedBytes += memory;
+    this.#trafficAtSum = this.#trafficBytes;
   }
 
   check(): void {
     const { clients, stats, warn } = this.#server;
-    const limit = this.#limit;
-    this.#count();
-    if (this.#used <= limit) return;
+    const limit = this.#limitBytes;
+    this.#sumBuffers();
+    if (this.#usedBytes <= limit) return;
     const evictable = [...clients.values()].filter(({ noEvict }) => !noEvict);
     let excess = evictable.reduce((sum, { memory }) => sum + memory, -limit);
     if (excess <= 0) return;

@@ -48,7 +48,7 @@ export class CommandEntry {
   readonly whileSubscribed: boolean;
   /** True if the command can run before the data is loaded. */
   readonly whileLoading: boolean;
-  /** See ServerFacts. */
+  /** True if the command can run before the Raft group has started. */
   readonly withoutGroup: boolean;
   readonly times: ClientTimes | null;
   readonly level: number;

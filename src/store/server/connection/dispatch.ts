@@ -31,8 +31,10 @@ import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
 /** The memory needed to index a blocked command under one of its keys. */
-const WAITING_BYTES = 500;
-const TOO_LARGE = new ErrorReply('ERR transaction too large: see client-query-buffer-limit');
+const WAITER_BYTES = 500;
+const TRANSACTION_TOO_LARGE = new ErrorReply(
+  'ERR transaction too large: see client-query-buffer-limit',
+);
 
 type Handler = (
   server: SessionServer,
@@ -53,8 +55,14 @@ const HANDLERS: Readonly<Record<CommandRoute, Handler>> = {
   watch: dispatchWatch,
 };
 
-/** These act at once inside MULTI; all others are queued. */
-const UNQUEUED: ReadonlySet<CommandRoute> = new Set(['exec', 'discard', 'multi', 'watch', 'leave']);
+/** These commands run at once inside MULTI; all others are queued. */
+const NEVER_QUEUED: ReadonlySet<CommandRoute> = new Set([
+  'exec',
+  'discard',
+  'multi',
+  'watch',
+  'leave',
+]);
 
 export function dispatch(server: SessionServer, session: Session): void {
   const request = session.decoder;
@@ -77,40 +85,40 @@ export function dispatch(server: SessionServer, session: Session): void {
   if (server.group.machine.slots.map !== null) {
     const place = placeOf(session, entry!);
     if (place === 'waits') session.backpressure.postpone(HOLD.GATE);
-    else if (place !== null) refuseElsewhere(server, session, entry!, place);
+    else if (place !== null) rejectWrongShard(server, session, entry!, place);
     if (place !== null) return;
   } else if (entry!.mayCrossSlots) {
     noteCrossing(session, entry!);
   }
-  if (server.gate !== null && mustWait(server, session, entry!, request)) {
+  if (server.gate !== null && isHeldByGate(server, session, entry!, request)) {
     session.backpressure.postpone(HOLD.GATE);
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
-  if (stale === null) accept(server, session, entry!, request);
+  if (stale === null) routeCommand(server, session, entry!, request);
   else if (stale === 'waits') session.backpressure.postpone(HOLD.GATE);
   else reject(server, session, entry, stale);
 }
 
-function accept(
+function routeCommand(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
   request: RequestDecoder,
 ): void {
   const { route } = entry;
-  if (session.multi.transaction !== null && !UNQUEUED.has(route)) {
-    queue(server, session, entry, request, session.multi.transaction);
+  if (session.multi.transaction !== null && !NEVER_QUEUED.has(route)) {
+    queueInTransaction(server, session, entry, request, session.multi.transaction);
     return;
   }
-  const waiting = entry.waits === null ? null : waitingArguments(server, session, entry, request);
+  const waiting = entry.waits === null ? null : blockingArguments(server, session, entry, request);
   const forwards = entry.changesFunctions && forwardsChanges(server);
-  if (session.replies.length > 0 && (waiting !== null || forwards || needsReplies(entry))) {
+  if (session.replies.length > 0 && (waiting !== null || forwards || awaitsReplies(entry))) {
     session.backpressure.postpone(HOLD.ORDER);
     return;
   }
   const isLong = session.meanMicros > LONG_MICROS;
-  if ((isLong || server.slices.over) && !hasTime(server, session, entry)) return;
+  if ((isLong || server.slices.over) && !admitToSlice(server, session, entry)) return;
   session.lastCommand = entry.name;
   session.commandsProcessed++;
   const { tracking } = session;
@@ -119,7 +127,7 @@ function accept(
   // MONITOR shows a script before the commands that it calls.
   const isShown = onCommand !== null && entry.isShown;
   if (isShown && entry.runsScript) onCommand(session, request.arguments());
-  if (waiting !== null) dispatchWait(server, session, entry, request, waiting);
+  if (waiting !== null) dispatchBlocking(server, session, entry, request, waiting);
   else if (forwards) dispatchForward(server, session, entry, request);
   else if (route === 'write') dispatchWrite(server, session, entry, request);
   else if (route === 'read') dispatchRead(server, session, entry, request);
@@ -133,7 +141,7 @@ function accept(
  * True if the command may start in this time slice. Otherwise it is postponed, or refused if the
  * client has half-closed. Reads that need a read index wait in the reply queue instead.
  */
-function hasTime(server: SessionServer, session: Session, entry: CommandEntry): boolean {
+function admitToSlice(server: SessionServer, session: Session, entry: CommandEntry): boolean {
   const { slices } = server;
   const { route } = entry;
   const writes = session.writes(entry);
@@ -154,12 +162,12 @@ function hasTime(server: SessionServer, session: Session, entry: CommandEntry): 
 }
 
 /** Whether a command waits for the replies of those before it. */
-function needsReplies({ server, immediate, route }: CommandEntry): boolean {
+function awaitsReplies({ server, immediate, route }: CommandEntry): boolean {
   return server !== null && !immediate && (route === 'server' || route === 'leave');
 }
 
 /** The arguments if this is a blocking command; otherwise null. */
-function waitingArguments(
+function blockingArguments(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -205,7 +213,7 @@ function refusalOf(
   }
   if (quarantine !== null && usesData(entry)) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
-  if (growthRefusal !== null && deniedWithoutRoom(session, entry)) return growthRefusal;
+  if (growthRefusal !== null && deniedOnFullDisk(session, entry)) return growthRefusal;
   if (!entry.whileSubscribed && session.protocol === 2 && session.subscribed) {
     return notWhileSubscribed(entry.name);
   }
@@ -257,7 +265,7 @@ function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
 }
 
 /** Deletions and expiry commands are allowed, as are transactions that contain nothing else. */
-function deniedWithoutRoom(session: Session, entry: CommandEntry): boolean {
+function deniedOnFullDisk(session: Session, entry: CommandEntry): boolean {
   const { transaction } = session.multi;
   if (transaction !== null && entry.route === 'exec') return transaction.needsRoom;
   return entry.needsRoom;
@@ -271,19 +279,19 @@ function notWhileSubscribed(name: string): ErrorReply {
   );
 }
 
-const QUOTED_MAX = 128;
+const QUOTED_LENGTH_MAX = 128;
 
 function unknownCommand(server: SessionServer, request: RequestDecoder): ErrorReply {
   const word = request.argument(0);
   if (server.commands.get(word) !== undefined && !word.includes('|')) {
-    const sub = untilNul(request.argument(1)).slice(0, QUOTED_MAX);
+    const sub = untilNul(request.argument(1)).slice(0, QUOTED_LENGTH_MAX);
     return new ErrorReply(`ERR unknown subcommand '${sub}'. Try ${word.toUpperCase()} HELP.`);
   }
   let args = '';
-  for (let i = 1; i < request.count && args.length < QUOTED_MAX; i++) {
-    args += `'${untilNul(request.argument(i)).slice(0, QUOTED_MAX - args.length)}' `;
+  for (let i = 1; i < request.count && args.length < QUOTED_LENGTH_MAX; i++) {
+    args += `'${untilNul(request.argument(i)).slice(0, QUOTED_LENGTH_MAX - args.length)}' `;
   }
-  const name = untilNul(word).slice(0, QUOTED_MAX);
+  const name = untilNul(word).slice(0, QUOTED_LENGTH_MAX);
   return new ErrorReply(`ERR unknown command '${name}', with args beginning with: ${args}`);
 }
 
@@ -309,11 +317,8 @@ function reject(
   session.replies.add(error);
 }
 
-/**
- * Refuses a request that belongs to another shard. EXEC gets the bare error, so that clients follow
- * it.
- */
-function refuseElsewhere(
+/** Refuses a request for another shard. EXEC gets the bare MOVED, so that clients follow it. */
+function rejectWrongShard(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -328,7 +333,7 @@ function refuseElsewhere(
   session.replies.add(error);
 }
 
-function mustWait(
+function isHeldByGate(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -344,7 +349,7 @@ function mustWait(
   return gate?.holds(entry.name, mayWrite) === true && clock.monotonic() < gate.until;
 }
 
-function queue(
+function queueInTransaction(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -357,7 +362,7 @@ function queue(
   if (transaction.failed || transaction.queue(entry, chunk, start, end)) {
     session.replies.add(QUEUED);
   } else {
-    reject(server, session, entry, TOO_LARGE);
+    reject(server, session, entry, TRANSACTION_TOO_LARGE);
   }
 }
 
@@ -376,7 +381,7 @@ function redirectToLeader(
   return movedTo(keySlot(args[key.at]!), leader);
 }
 
-// Routes.
+// One handler per route.
 
 function dispatchRead(
   server: SessionServer,
@@ -485,7 +490,7 @@ function withClusterTimes(
   return { chunk, start: 0, end: chunk.length };
 }
 
-function dispatchWait(
+function dispatchBlocking(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -502,7 +507,7 @@ function dispatchWait(
     return;
   }
   server.executor.record(session, entry, 0, false, null);
-  session.answerLater(entry, args, request.end - request.start + args.length * WAITING_BYTES);
+  session.answerLater(entry, args, request.end - request.start + args.length * WAITER_BYTES);
   server.onWait!(session, entry.data!, args);
 }
 

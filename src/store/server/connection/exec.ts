@@ -15,21 +15,30 @@ const NESTED_MULTI = new ErrorReply('ERR MULTI calls can not be nested');
 const EXEC_WITHOUT_MULTI = new ErrorReply('ERR EXEC without MULTI');
 const DISCARD_WITHOUT_MULTI = new ErrorReply('ERR DISCARD without MULTI');
 const WATCH_IN_MULTI = new ErrorReply('ERR WATCH inside MULTI is not allowed');
-const WATCH_SEVERAL = new ErrorReply(
+const WATCH_ACROSS_DATABASES = new ErrorReply(
   'ERR WATCH on keys of more than one database is not supported',
 );
 const ABORTED = new ErrorReply('EXECABORT Transaction discarded because of previous errors.');
 
 /** Runs a read task now if possible, and otherwise queues it in reply order. */
-function read(session: Session, entry: CommandEntry, held: number, task: () => Reply): void {
+function runOrQueueRead(
+  session: Session,
+  entry: CommandEntry,
+  held: number,
+  task: () => Reply,
+): void {
   const { db, observer, readOnlyMode, server } = session;
   const run = observer === null ? task : server.executor.observed(observer, task);
   if (session.canReadNow) session.send(run());
   else session.replies.addRead(entry, [], db, readOnlyMode, held, run);
 }
 
-/** Records the command's statistics and queues its reply. */
-function answer(server: SessionServer, session: Session, entry: CommandEntry, reply: Reply): void {
+function recordAndReply(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  reply: Reply,
+): void {
   server.executor.record(session, entry, 0, reply instanceof ErrorReply, null);
   session.replies.add(reply);
 }
@@ -41,13 +50,13 @@ export function dispatchMulti(
   request: RequestDecoder,
 ): void {
   if (session.multi.transaction !== null) {
-    answer(server, session, entry, NESTED_MULTI);
+    recordAndReply(server, session, entry, NESTED_MULTI);
     return;
   }
   const { chunk, start, end } = request;
   const { commandMax } = server.requestLimits;
   session.multi.transaction = new Transaction(session.db, chunk, start, end, commandMax);
-  answer(server, session, entry, OK);
+  recordAndReply(server, session, entry, OK);
 }
 
 export function dispatchDiscard(
@@ -57,7 +66,7 @@ export function dispatchDiscard(
 ): void {
   const reply = session.multi.transaction === null ? DISCARD_WITHOUT_MULTI : OK;
   if (reply === OK) session.multi.discard();
-  answer(server, session, entry, reply);
+  recordAndReply(server, session, entry, reply);
 }
 
 export function dispatchWatch(
@@ -67,17 +76,17 @@ export function dispatchWatch(
   request: RequestDecoder,
 ): void {
   if (session.multi.transaction !== null) {
-    answer(server, session, entry, WATCH_IN_MULTI);
+    recordAndReply(server, session, entry, WATCH_IN_MULTI);
     return;
   }
   const { db } = session;
   const args = request.arguments();
-  read(session, entry, request.end - request.start, () => {
+  runOrQueueRead(session, entry, request.end - request.start, () => {
     const failed = session.multi.watch !== null && session.multi.watch.db !== db;
     server.executor.record(session, entry, 0, failed, args);
     const elsewhere = server.group.machine.slots.guard.refusal(entry.row, args, false);
     if (elsewhere !== null) return elsewhere;
-    if (failed) return WATCH_SEVERAL;
+    if (failed) return WATCH_ACROSS_DATABASES;
     session.multi.watchKeys(db, args.slice(1), server.executor.now);
     return OK;
   });
@@ -92,18 +101,18 @@ export function dispatchExec(
 ): void {
   const { transaction, watch } = session.multi;
   if (transaction === null) {
-    answer(server, session, entry, EXEC_WITHOUT_MULTI);
+    recordAndReply(server, session, entry, EXEC_WITHOUT_MULTI);
   } else if (transaction.failed) {
     session.multi.discard();
-    answer(server, session, entry, ABORTED);
+    recordAndReply(server, session, entry, ABORTED);
   } else if (watch !== null && server.watches.isTouched(watch, server.executor.now)) {
     session.multi.discard();
-    answer(server, session, entry, NULL_ARRAY);
+    recordAndReply(server, session, entry, NULL_ARRAY);
   } else {
     const { onCommand } = server;
     if (onCommand !== null) transaction.forEachShown((args) => onCommand(session, args));
     if (transaction.mayWrite) execThroughLog(server, session, entry, request, transaction);
-    else execHere(server, session, entry, transaction);
+    else execLocally(server, session, entry, transaction);
     if (transaction.selects && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
   }
 }
@@ -137,7 +146,7 @@ function execThroughLog(
   );
 }
 
-function execHere(
+function execLocally(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
@@ -146,7 +155,7 @@ function execHere(
   const { executor, watches } = server;
   session.multi.transaction = null;
   const isWatched = session.multi.watch !== null;
-  read(session, entry, transaction.heldBytes, () => {
+  runOrQueueRead(session, entry, transaction.heldBytes, () => {
     const { watch } = session.multi;
     const touched = watch !== null && watches.isTouched(watch, executor.now);
     session.multi.unwatch();

@@ -30,8 +30,8 @@ export class Executor {
   readonly #settings: Settings;
   readonly #slices: TimeSlices;
   readonly #rng: Rng;
-  /** See Group.safeExpiryTime; as of this turn. */
-  #certain = 0;
+  /** Keys that expired by this time are gone for all clients. Updated once per turn. */
+  #safeExpiryTime = 0;
   /** The restricted client whose read is running, so that ACL denials can be attributed. */
   reader: Client | null = null;
   /** Audited actions of the scripts in the write that is being applied. */
@@ -54,7 +54,7 @@ export class Executor {
   /** Call it before commands run in a new turn; returns the time. */
   beginTurn(): number {
     this.now = this.#group.now();
-    this.#certain = this.#group.safeExpiryTime(this.now);
+    this.#safeExpiryTime = this.#group.safeExpiryTime(this.now);
     this.#lastReadEnd = 0;
     return this.now;
   }
@@ -74,8 +74,8 @@ export class Executor {
     const reusesTime = follows && this.#lastReadEnd !== 0;
     const started = reusesTime ? this.#lastReadEnd : this.#clock.monotonic();
     const reply = client.noTouch
-      ? this.#readUntouched(client, command, args, db)
-      : this.#readFor(client, command, args, db);
+      ? this.#readWithoutTouch(client, command, args, db)
+      : this.#readAsClient(client, command, args, db);
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
     this.record(client, entry, micros, reply instanceof ErrorReply, args);
@@ -105,7 +105,7 @@ export class Executor {
     const { stats } = this.#group.machine.keyspace;
     const { hits, misses } = stats;
     const started = this.#clock.monotonic();
-    const reply = this.#readUntouched(client, entry.data!, args, db);
+    const reply = this.#readWithoutTouch(client, entry.data!, args, db);
     this.#lastReadEnd = this.#clock.monotonic();
     this.#slices.charge(client, (this.#lastReadEnd - started) * 1000);
     stats.hits = hits;
@@ -124,14 +124,14 @@ export class Executor {
     };
   }
 
-  #readFor(client: Client, command: Command, args: readonly string[], db: number): Reply {
+  #readAsClient(client: Client, command: Command, args: readonly string[], db: number): Reply {
     const { machine } = this.#group;
     const { permissions } = client.user;
     // Keep the seed a small integer, which V8 does not allocate on the heap.
     const seed = this.#rng.uint32() >>> 2;
     const { expiresOnRead } = this.#server;
     const { now } = this;
-    const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#certain;
+    const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#safeExpiryTime;
     if (expiresOnRead) this.#group.entries.expireNow();
     if (permissions === null) return machine.read(command, args, db, now, seed, null, goneBy);
     this.reader = client;
@@ -141,11 +141,11 @@ export class Executor {
   }
 
   /** CLIENT NO-TOUCH: the access stamps of keys stay as they are. */
-  #readUntouched(client: Client, command: Command, args: readonly string[], db: number): Reply {
+  #readWithoutTouch(client: Client, command: Command, args: readonly string[], db: number): Reply {
     const { keyspace } = this.#group.machine;
     const { markAccess } = keyspace;
     keyspace.markAccess = (stamp) => stamp;
-    const reply = this.#readFor(client, command, args, db);
+    const reply = this.#readAsClient(client, command, args, db);
     keyspace.markAccess = markAccess;
     return reply;
   }
@@ -177,9 +177,7 @@ export class Executor {
     return result;
   }
 
-  /**
-   * Reports an audited command to Server.onAction. A deferred command is reported when it replies.
-   */
+  /** Reports an audited command to Server.onAction, once the command has its reply. */
   noteAction(
     client: Client,
     { server: command }: CommandEntry,
@@ -200,7 +198,7 @@ export class Executor {
     failed: boolean,
     args: readonly string[] | null,
   ): void {
-    const stats = entry.stats ?? this.#statsOf(entry);
+    const stats = entry.stats ?? this.#createStats(entry);
     stats.calls++;
     stats.micros += micros;
     if (failed) stats.failed++;
@@ -212,7 +210,7 @@ export class Executor {
 
   /** Counts a command that was refused. */
   reject(entry: CommandEntry): void {
-    (entry.stats ?? this.#statsOf(entry)).rejected++;
+    (entry.stats ?? this.#createStats(entry)).rejected++;
   }
 
   /** Records a slow command in SLOWLOG and LATENCY. */
@@ -233,7 +231,7 @@ export class Executor {
     return latencyMonitorThreshold > 0 && micros >= latencyMonitorThreshold * 1000;
   }
 
-  #statsOf(entry: CommandEntry): CommandStats {
+  #createStats(entry: CommandEntry): CommandStats {
     entry.stats = new CommandStats(entry.route);
     this.stats.commands.set(entry.name, entry.stats);
     return entry.stats;

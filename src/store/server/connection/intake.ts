@@ -9,7 +9,7 @@ import type { Backpressure } from './backpressure.js';
 import { HOLD } from './hold.js';
 
 /** A client with a full input buffer is disconnected after reading nothing for this long. */
-const STUCK_MS = 60_000;
+const DEADLOCK_TIMEOUT_MS = 60_000;
 
 /** What Intake needs from its connection. */
 export interface IntakeOwner {
@@ -25,7 +25,7 @@ export class Intake {
   readonly #connection: Connection;
   #paused = false;
   /** Unsent bytes at the last check, and the Unix time in ms when that number last changed. */
-  #unsent = 0;
+  #lastUnsentBytes = 0;
   #progressAt = 0;
 
   constructor(owner: IntakeOwner, connection: Connection) {
@@ -39,14 +39,14 @@ export class Intake {
 
   /** Pauses or resumes the socket. Call whenever input is held back or may be released. */
   updateFlow(): void {
-    const reads = this.#owner.backpressure.runs || this.#readsAhead;
+    const reads = this.#owner.backpressure.runs || this.#mayBufferInput;
     if (reads !== this.#paused) return;
     this.#paused = !reads;
     if (reads) this.#connection.resume();
     else this.#connection.pause();
   }
 
-  get #readsAhead(): boolean {
+  get #mayBufferInput(): boolean {
     const owner = this.#owner;
     if (owner.backpressure.isHeld(HOLD.SLICE)) return false;
     return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
@@ -58,8 +58,8 @@ export class Intake {
     const owner = this.#owner;
     const unsent = this.#connection.unsentBytes ?? this.#connection.pendingBytes;
     const isFull = this.#paused && owner.backpressure.isHeld(HOLD.OUTPUT);
-    if (!isFull || unsent !== this.#unsent) this.#progressAt = now;
-    this.#unsent = unsent;
-    return now - this.#progressAt >= STUCK_MS;
+    if (!isFull || unsent !== this.#lastUnsentBytes) this.#progressAt = now;
+    this.#lastUnsentBytes = unsent;
+    return now - this.#progressAt >= DEADLOCK_TIMEOUT_MS;
   }
 }

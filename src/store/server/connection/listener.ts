@@ -11,8 +11,7 @@ export function listen(
   server: Pick<RespServer, 'settings' | 'accept'>,
   at: { host: string; port: number },
 ): Promise<Listener> {
-  // Half open: a client may close its side after its last command and still want the reply (`printf
-  // ... | nc`).
+  // Allow half-open sockets: a client such as `nc` closes its side and still expects the replies.
   const keepAliveSeconds = (): number => server.settings.values.tcpKeepalive;
   return net.listen({ ...at, halfOpen: true, keepAliveSeconds }, (connection) =>
     server.accept(connection),

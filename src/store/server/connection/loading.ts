@@ -7,7 +7,7 @@ import { HOLD } from './hold.js';
 import type { Session, SessionServer } from './session.js';
 
 /** How long commands wait before they are refused. */
-const WAIT_MS_MAX = 5000;
+const LOAD_WAIT_MS = 5000;
 
 export const LOADING = new ErrorReply(
   'LOADING This node is loading its data; the command was not executed',
@@ -21,25 +21,25 @@ export function waitsForData(
 ): ErrorReply | 'waits' | null {
   if (server.readiness.opening) {
     if (entry.withoutGroup) return null;
-  } else if (needsNothingLoaded(server, entry) || !server.readiness.isLoading) {
+  } else if (mayRunWhileLoading(server, entry) || !server.readiness.isLoading) {
     return null;
   } else if (session.readOnlyMode && entry.route === 'read') {
     return null;
   }
   const now = server.clock.monotonic();
   session.loadWaitStartedAt ??= now;
-  return now - session.loadWaitStartedAt < WAIT_MS_MAX ? 'waits' : LOADING;
+  return now - session.loadWaitStartedAt < LOAD_WAIT_MS ? 'waits' : LOADING;
 }
 
 /** Gated commands must wait too, because the feature level comes from the log. */
-function needsNothingLoaded(server: SessionServer, entry: CommandEntry): boolean {
+function mayRunWhileLoading(server: SessionServer, entry: CommandEntry): boolean {
   return entry.whileLoading && entry.level <= server.group.machine.level;
 }
 
 /** Resumes connections whose wait has timed out. Call periodically while loading. */
 export function releaseTimedOut(server: SessionServer, sessions: Iterable<Session>): void {
   const { readiness, clock } = server;
-  const waits = readiness.isLoading ? WAIT_MS_MAX : Number.NEGATIVE_INFINITY;
+  const waits = readiness.isLoading ? LOAD_WAIT_MS : Number.NEGATIVE_INFINITY;
   const before = clock.monotonic() - waits;
   for (const session of sessions) {
     const { loadWaitStartedAt } = session;

@@ -13,9 +13,9 @@ import type { Server } from '../server.js';
  * Flush early at this many characters. At twice the size, V8 and malloc would each map new memory
  * for every write.
  */
-const FLUSH_AT = 64 * 1024;
+const FLUSH_THRESHOLD_CHARS = 64 * 1024;
 /** Writes of at least this many bytes count against the time slice. */
-const LONG_OUTPUT = 64 * 1024;
+const LARGE_WRITE_BYTES = 64 * 1024;
 /** High-water mark: commands pause above this many unsent bytes. */
 const OUTPUT_HIGH = 1024 * 1024;
 /** Fallback limit in bytes, where Redis has none by default. */
@@ -38,14 +38,14 @@ export interface OutputOwner {
   disconnect(why: string): void;
 }
 
-const OVER_LIMIT = 'is not reading its replies: see client-output-buffer-limit';
+const LIMIT_REASON = 'is not reading its replies: see client-output-buffer-limit';
 
 export class Output {
   readonly #owner: OutputOwner;
   readonly #connection: Connection;
-  #text = '';
+  #pendingText = '';
   /** Pushes that wait for the reply to the write that has caused them. */
-  readonly #held: (Reply | SharedPush)[] = [];
+  readonly #deferredPushes: (Reply | SharedPush)[] = [];
   /** Total bytes written to the connection. */
   sentBytes = 0;
   /** ms since 1970 at which the soft limit was first seen exceeded; 0 while it is not. */
@@ -58,7 +58,7 @@ export class Output {
 
   /** Bytes of replies not yet accepted by the kernel. */
   get bytes(): number {
-    return this.#text.length + this.#connection.pendingBytes;
+    return this.#pendingText.length + this.#connection.pendingBytes;
   }
 
   append(reply: Reply): void {
@@ -66,9 +66,9 @@ export class Output {
       const mayBeLong = typeof reply === 'object' && reply !== OK;
       const long = mayBeLong ? encodeLongList(reply, this.#owner.protocol) : null;
       if (long === null) this.#appendText(encodeReply(reply, this.#owner.protocol));
-      else this.#appendList(long);
+      else this.#appendBuffers(long);
     } catch (error) {
-      this.#tooLong(error);
+      this.#dropOversizedReply(error);
     }
   }
 
@@ -76,19 +76,19 @@ export class Output {
     try {
       const encoded = push.encoded(this.#owner.protocol);
       if (typeof encoded === 'string') this.#appendText(encoded);
-      else this.#appendList([encoded]);
+      else this.#appendBuffers([encoded]);
     } catch (error) {
-      this.#tooLong(error);
+      this.#dropOversizedReply(error);
     }
   }
 
   hold(push: Reply | SharedPush): void {
-    this.#held.push(push);
+    this.#deferredPushes.push(push);
   }
 
   appendHeld(): void {
-    if (this.#held.length === 0) return;
-    for (const push of this.#held.splice(0)) {
+    if (this.#deferredPushes.length === 0) return;
+    for (const push of this.#deferredPushes.splice(0)) {
       if (this.#owner.closed) return;
       if (push instanceof SharedPush) this.appendShared(push);
       else this.append(push);
@@ -96,24 +96,23 @@ export class Output {
   }
 
   /** Disconnects a client whose reply exceeds V8's maximum string length. */
-  #tooLong(error: unknown): void {
+  #dropOversizedReply(error: unknown): void {
     if (!(error instanceof RangeError)) throw error;
     this.#owner.disconnect('has asked for a reply of more than 512 MB');
   }
 
   #appendText(added: string): void {
-    const text = this.#text;
-    this.#text = text + added;
+    const text = this.#pendingText;
+    this.#pendingText = text + added;
     if (text === '') this.#owner.needsFlush();
-    if (this.#text.length >= FLUSH_AT) this.flush();
+    if (this.#pendingText.length >= FLUSH_THRESHOLD_CHARS) this.flush();
   }
 
-  /** Appends raw bytes. */
   appendBytes(parts: readonly Buffer[]): void {
-    if (parts.length > 0) this.#appendList(parts);
+    if (parts.length > 0) this.#appendBuffers(parts);
   }
 
-  #appendList(parts: readonly Buffer[]): void {
+  #appendBuffers(parts: readonly Buffer[]): void {
     this.flush();
     const size = parts.reduce((sum, { length }) => sum + length, 0);
     this.#write(parts, size);
@@ -121,46 +120,45 @@ export class Output {
 
   /** Hands the replies to the socket. */
   flush(): void {
-    const text = this.#text;
+    const text = this.#pendingText;
     if (text === '') return;
-    this.#text = '';
+    this.#pendingText = '';
     this.#write(text, text.length);
   }
 
   #write(data: string | readonly Buffer[], size: number): void {
-    const { hard } = this.#limit();
+    const { hard } = this.#bufferLimits();
     // As in Redis, output that exceeds the hard limit is not sent at all.
     if (hard > 0 && size + this.#connection.pendingBytes > hard) {
-      this.#owner.disconnect(OVER_LIMIT);
+      this.#owner.disconnect(LIMIT_REASON);
       return;
     }
     this.#owner.server.stats.bytesOut += size;
     this.sentBytes += size;
     if (typeof data === 'string') this.#connection.write(data);
     else this.#connection.writev(data);
-    if (size >= LONG_OUTPUT) this.#owner.chargeOutput(size);
+    if (size >= LARGE_WRITE_BYTES) this.#owner.chargeOutput(size);
     const pending = this.#connection.pendingBytes;
     if (pending <= OUTPUT_HIGH) return;
     this.#owner.holdOutput();
-    // Without a limit a single reply may have any size; further output behind it ends the
-    // connection.
-    if (pending > OUTPUT_LIMIT && pending > size) this.#owner.disconnect(OVER_LIMIT);
+    // Without a configured limit, one reply may have any size, but a backlog of several may not.
+    if (pending > OUTPUT_LIMIT && pending > size) this.#owner.disconnect(LIMIT_REASON);
   }
 
   /** To be called once a second. `now`: ms since 1970. */
   check(now: number): void {
     const pending = this.#connection.pendingBytes;
-    const { soft, softSeconds } = this.#limit();
+    const { soft, softSeconds } = this.#bufferLimits();
     if (soft === 0 || pending <= soft) this.#softLimitSince = 0;
     else if (this.#softLimitSince === 0) this.#softLimitSince = now;
-    else if (now - this.#softLimitSince >= softSeconds * 1000) this.#owner.disconnect(OVER_LIMIT);
+    else if (now - this.#softLimitSince >= softSeconds * 1000) this.#owner.disconnect(LIMIT_REASON);
   }
 
   clear(): void {
-    this.#text = '';
+    this.#pendingText = '';
   }
 
-  #limit(): OutputLimit {
+  #bufferLimits(): OutputLimit {
     const { server, subscribed, isReplica } = this.#owner;
     const { normal, slave, pubsub } = server.settings.values.clientOutputBufferLimit;
     if (isReplica) return slave;

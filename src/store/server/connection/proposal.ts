@@ -30,7 +30,7 @@ export class Proposal implements PendingWrite {
   /** Bytes of memory retained until the write completes. */
   readonly held: number;
   readonly slot: number;
-  /** See TimeSlices.beginWrite. */
+  /** The run time reserved for this write; 0 unless the client's commands are slow. */
   readonly expectedMicros: number;
   /** Monotonic ms at which this node began to execute it. */
   startedAt = 0;
@@ -71,7 +71,7 @@ export class Proposal implements PendingWrite {
 
   beforeApply(): void {
     const session = this.session;
-    if (this.entry.mayBeAudited) auditOrphans(session);
+    if (this.entry.mayBeAudited) auditTimedOutScripts(session);
     if (session.closed) return;
     session.replies.runAhead(this.slot, this.pass);
     session.server.writer = session;
@@ -89,7 +89,7 @@ export class Proposal implements PendingWrite {
     const args = executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;
     const failed = reply instanceof ErrorReply;
     executor.record(session, this.entry, micros, failed, args);
-    if (this.entry.mayBeAudited) audit(this, reply);
+    if (this.entry.mayBeAudited) auditWrite(this, reply);
     if (session.closed) return;
     session.lastWriteIndex = group.machine.appliedIndex;
     const transaction = this.transaction;
@@ -110,8 +110,8 @@ export class Proposal implements PendingWrite {
     const session = this.session;
     session.server.slices.endWrite(this.expectedMicros);
     if (this.entry.mayBeAudited) {
-      auditOrphans(session);
-      audit(this, error);
+      auditTimedOutScripts(session);
+      auditWrite(this, error);
     }
     if (session.closed) return;
     session.server.executor.reject(this.entry);
@@ -120,7 +120,7 @@ export class Proposal implements PendingWrite {
 }
 
 /** Reports the actions of scripts that were applied after their timeout, so have no client. */
-function auditOrphans({ server: { access, executor, onAction } }: Session): void {
+function auditTimedOutScripts({ server: { access, executor, onAction } }: Session): void {
   if (executor.scriptActions.length === 0) return;
   const unknown = { user: access.users.node, remote: '(timed-out client)' };
   for (const { words, reply } of executor.scriptActions.splice(0)) {
@@ -129,7 +129,10 @@ function auditOrphans({ server: { access, executor, onAction } }: Session): void
 }
 
 /** Reports the audited actions of a write, even if its client has disconnected. */
-function audit({ session, entry, transaction, chunk, start, db }: Proposal, reply: Reply): void {
+function auditWrite(
+  { session, entry, transaction, chunk, start, db }: Proposal,
+  reply: Reply,
+): void {
   const { access, executor, onAction } = session.server;
   if (executor.scriptActions.length === 0 && !(transaction ?? entry.row).audited) return;
   const actions = executor.scriptActions.splice(0).concat(transaction?.actions(reply) ?? []);

@@ -32,9 +32,9 @@ const SLOT_BYTES = 200;
  * limit therefore starts low and doubles as slots are answered, while the expected replies fit in
  * BYTES_MAX.
  */
-const SLOTS_FIRST = 1000;
+const INITIAL_SLOT_LIMIT = 1000;
 /** Bounds the estimated time of queued reads, which all run at once before a following write. */
-const AHEAD_MICROS_MAX = 8000;
+const QUEUED_READ_MICROS_MAX = 8000;
 /** Speculation stops after a longer reply, whose cost is charged only when it is sent. */
 const EARLY_BYTES_MAX = 4096;
 
@@ -56,7 +56,7 @@ export class QueuedRead {
   readonly entry: CommandEntry;
   readonly args: readonly string[];
   readonly db: number;
-  /** The pass in which it arrived. */
+  /** The run of the decoder in which the read arrived. */
   readonly pass: number;
   /** True for a local read, which needs no read index. */
   readonly local: boolean;
@@ -87,8 +87,8 @@ export class QueuedRead {
 }
 
 /** Placeholder in a reserved slot. */
-const UNKNOWN = Symbol('unknown');
-type Slot = Reply | QueuedRead | typeof UNKNOWN | typeof NOTHING;
+const PENDING = Symbol('unknown');
+type Slot = Reply | QueuedRead | typeof PENDING | typeof NOTHING;
 
 /** Speculative replies for consecutive slots, starting at `first`. */
 interface EarlyReplies {
@@ -99,24 +99,24 @@ interface EarlyReplies {
 /** A read index request that covers all reads up to `pass`. */
 class ReadTicket implements PendingRead {
   readonly #queue: ReplyQueue;
-  readonly #pass: number;
-  #early: EarlyReplies | null = null;
+  readonly #decodePass: number;
+  #earlyReplies: EarlyReplies | null = null;
 
   constructor(queue: ReplyQueue, pass: number) {
     this.#queue = queue;
-    this.#pass = pass;
+    this.#decodePass = pass;
   }
 
   runEarly(): void {
-    this.#early = this.#queue.runEarly(this.#pass);
+    this.#earlyReplies = this.#queue.runEarly(this.#decodePass);
   }
 
   onReadable(earlyCounts: boolean): void {
-    this.#queue.readable(this.#pass, earlyCounts ? this.#early : null);
+    this.#queue.readable(this.#decodePass, earlyCounts ? this.#earlyReplies : null);
   }
 
   onFailed(error: ErrorReply): void {
-    this.#queue.unreadable(this.#pass, error);
+    this.#queue.unreadable(this.#decodePass, error);
   }
 }
 
@@ -126,24 +126,24 @@ export class ReplyQueue {
   readonly #group: GroupRequests;
   readonly #slots = new RingBuffer<Slot>();
   /** Number of the first slot; they are numbered in order and never reused. */
-  #first = 0;
-  #bytes = 0;
+  #firstSlot = 0;
+  #heldBytes = 0;
   /** The input chunk of the last write. Writes that share a chunk are charged for it once. */
   #lastChunk: Buffer | null = null;
-  #slotsMax = SLOTS_FIRST;
+  #slotsMax = INITIAL_SLOT_LIMIT;
   /** The first slot and the bytes sent when #slotsMax was last adjusted. */
-  #measuredSlot = 0;
-  #measuredBytes = 0;
+  #slotAtAdjustment = 0;
+  #bytesAtAdjustment = 0;
 
-  #pass = 0;
-  /** Reads of passes up to here may run. */
+  #decodePass = 0;
+  /** Reads from decoder runs up to this number have passed their read barrier. */
   #readablePass = 0;
-  /** The latest pass that a ticket was requested for. */
+  /** The latest decoder run for which a read index was requested. */
   #ticketPass = 0;
   #needsTicket = false;
   /** Whether this pass has queued a read before any write, and whether it has reserved a slot. */
-  #passReads = false;
-  #passWrites = false;
+  #passHasReads = false;
+  #passHasWrites = false;
 
   constructor(owner: QueueOwner, backpressure: Backpressure, group: GroupRequests) {
     this.#owner = owner;
@@ -157,28 +157,29 @@ export class ReplyQueue {
 
   /** Memory retained by the queue. */
   get bytes(): number {
-    return this.#bytes + this.#slots.length * SLOT_BYTES;
+    return this.#heldBytes + this.#slots.length * SLOT_BYTES;
   }
 
   get pass(): number {
-    return this.#pass;
+    return this.#decodePass;
   }
 
   /** True if reads of this pass may run. A positive answer is cached for the pass. */
   get isPassReadable(): boolean {
-    if (this.#pass > this.#readablePass && this.#group.canReadNow) this.#readablePass = this.#pass;
-    return this.#pass <= this.#readablePass;
+    if (this.#decodePass > this.#readablePass && this.#group.canReadNow)
+      this.#readablePass = this.#decodePass;
+    return this.#decodePass <= this.#readablePass;
   }
 
   /** Call before each run of the decoder. */
   beginPass(): void {
-    this.#pass++;
-    this.#passReads = false;
-    this.#passWrites = false;
+    this.#decodePass++;
+    this.#passHasReads = false;
+    this.#passHasWrites = false;
   }
 
   endPass(): void {
-    if (!this.#passReads || this.#backpressure.closed) return;
+    if (!this.#passHasReads || this.#backpressure.closed) return;
     if (this.#group.canReadNow) this.advance();
     else this.#requestTicket();
   }
@@ -198,24 +199,24 @@ export class ReplyQueue {
     held: number,
     task: (() => Reply) | null,
   ): void {
-    if (!this.#passWrites && !local) this.#passReads = true;
-    this.#push(new QueuedRead(entry, args, db, this.#pass, local, held, task), held);
+    if (!this.#passHasWrites && !local) this.#passHasReads = true;
+    this.#push(new QueuedRead(entry, args, db, this.#decodePass, local, held, task), held);
     if (entry.fast) return;
     const aheadMicros = this.#backpressure.expectedMicros(entry) * this.#slots.length;
-    if (aheadMicros > AHEAD_MICROS_MAX) this.#backpressure.hold(HOLD.ORDER);
+    if (aheadMicros > QUEUED_READ_MICROS_MAX) this.#backpressure.hold(HOLD.ORDER);
   }
 
   /** Makes a slot for the command being dispatched and returns its number, for `fill`. */
   reserve(held: number): number {
-    this.#passWrites = true;
-    this.#push(UNKNOWN, held);
-    return this.#first + this.#slots.length - 1;
+    this.#passHasWrites = true;
+    this.#push(PENDING, held);
+    return this.#firstSlot + this.#slots.length - 1;
   }
 
   /** Delays later reads until the returned function is called. */
   holdReads(): () => void {
-    this.#push(UNKNOWN, 0);
-    const slot = this.#first + this.#slots.length - 1;
+    this.#push(PENDING, 0);
+    const slot = this.#firstSlot + this.#slots.length - 1;
     let isHeld = true;
     return () => {
       if (isHeld && !this.#backpressure.closed) this.fill(slot, NOTHING, 0);
@@ -226,9 +227,9 @@ export class ReplyQueue {
   /** `held` must be the value that was passed to reserve(). */
   fill(slot: number, reply: Reply | typeof NOTHING, held: number): void {
     const size = sizeOf(reply);
-    this.#bytes += size - held;
-    if (slot === this.#first) this.#sendFirst(reply, size);
-    else this.#slots.replace(slot - this.#first, reply);
+    this.#heldBytes += size - held;
+    if (slot === this.#firstSlot) this.#sendFirst(reply, size);
+    else this.#slots.replace(slot - this.#firstSlot, reply);
     this.advance();
   }
 
@@ -241,33 +242,33 @@ export class ReplyQueue {
 
   clear(): void {
     this.#slots.clear();
-    this.#bytes = 0;
+    this.#heldBytes = 0;
     this.#lastChunk = null;
   }
 
   #push(slot: Slot, held: number): void {
     this.#slots.push(slot);
-    this.#bytes += held;
-    if (this.#slots.length >= this.#slotsMax) this.#limitSlots();
-    if (this.#bytes >= BYTES_MAX) this.#backpressure.hold(HOLD.PENDING_REPLIES);
+    this.#heldBytes += held;
+    if (this.#slots.length >= this.#slotsMax) this.#adjustSlotLimit();
+    if (this.#heldBytes >= BYTES_MAX) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
-  #limitSlots(): void {
-    const answered = this.#first - this.#measuredSlot;
+  #adjustSlotLimit(): void {
+    const answered = this.#firstSlot - this.#slotAtAdjustment;
     if (answered >= this.#slotsMax / 2) {
-      const meanBytes = (this.#owner.sentBytes - this.#measuredBytes) / answered;
+      const meanBytes = (this.#owner.sentBytes - this.#bytesAtAdjustment) / answered;
       const most = Math.min(SLOTS_MAX, Math.ceil(BYTES_MAX / Math.max(1, meanBytes)));
       this.#slotsMax = Math.min(2 * this.#slotsMax, most);
-      this.#measuredSlot = this.#first;
-      this.#measuredBytes = this.#owner.sentBytes;
+      this.#slotAtAdjustment = this.#firstSlot;
+      this.#bytesAtAdjustment = this.#owner.sentBytes;
     }
     if (this.#slots.length >= this.#slotsMax) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
   #sendFirst(reply: Reply | typeof NOTHING, held: number): void {
     this.#slots.shift();
-    this.#first++;
-    this.#bytes -= held;
+    this.#firstSlot++;
+    this.#heldBytes -= held;
     if (reply !== NOTHING) this.#owner.send(reply);
   }
 
@@ -275,7 +276,7 @@ export class ReplyQueue {
   advance(): void {
     const slots = this.#slots;
     let follows = false;
-    for (let slot = slots.peek(); slot !== undefined && slot !== UNKNOWN; slot = slots.peek()) {
+    for (let slot = slots.peek(); slot !== undefined && slot !== PENDING; slot = slots.peek()) {
       if (!(slot instanceof QueuedRead)) this.#sendFirst(slot, sizeOf(slot));
       else if (this.#mayRun(slot)) this.#sendFirst(this.#owner.read(slot, follows), slot.held);
       else break;
@@ -283,9 +284,9 @@ export class ReplyQueue {
     }
     if (slots.length === 0) {
       this.#lastChunk = null;
-      this.#slotsMax = SLOTS_FIRST;
+      this.#slotsMax = INITIAL_SLOT_LIMIT;
       this.#backpressure.onSettled();
-    } else if (slots.length <= this.#slotsMax / 2 && this.#bytes <= BYTES_MAX / 2) {
+    } else if (slots.length <= this.#slotsMax / 2 && this.#heldBytes <= BYTES_MAX / 2) {
       this.#backpressure.release(HOLD.PENDING_REPLIES);
     }
   }
@@ -312,17 +313,17 @@ export class ReplyQueue {
   }
 
   #requestTicket(): void {
-    if (this.#ticketPass === this.#pass) return;
-    this.#ticketPass = this.#pass;
-    this.#group.read(new ReadTicket(this, this.#pass));
+    if (this.#ticketPass === this.#decodePass) return;
+    this.#ticketPass = this.#decodePass;
+    this.#group.read(new ReadTicket(this, this.#decodePass));
   }
 
   /** Runs the reads ahead of a write's slot, just before the write is applied. */
   runAhead(slot: number, pass: number): void {
     if (pass > this.#readablePass) this.#readablePass = pass;
-    while (this.#first < slot) {
+    while (this.#firstSlot < slot) {
       const first = this.#slots.peek();
-      if (first === undefined || first === UNKNOWN) return;
+      if (first === undefined || first === PENDING) return;
       if (first instanceof QueuedRead) this.#sendFirst(this.#owner.read(first), first.held);
       else this.#sendFirst(first, sizeOf(first));
     }
@@ -340,13 +341,13 @@ export class ReplyQueue {
       if (mayBeLong || sizeOf(reply) > EARLY_BYTES_MAX) break;
       read = this.#slots.at(replies.length);
     }
-    return { first: this.#first, replies };
+    return { first: this.#firstSlot, replies };
   }
 
   readable(pass: number, early: EarlyReplies | null): void {
     if (this.#backpressure.closed) return;
     if (pass > this.#readablePass) this.#readablePass = pass;
-    if (early?.first === this.#first && this.#group.quarantine === null) {
+    if (early?.first === this.#firstSlot && this.#group.quarantine === null) {
       for (const reply of early.replies) {
         const read = this.#slots.peek();
         if (!(read instanceof QueuedRead) || !this.#mayRun(read)) break;
@@ -356,12 +357,12 @@ export class ReplyQueue {
     this.advance();
   }
 
-  /** Fails the reads of a failed ticket. */
+  /** Fails the reads whose read index request has failed. */
   unreadable(pass: number, error: ErrorReply): void {
     if (this.#backpressure.closed) return;
     if (this.#ticketPass === pass) this.#ticketPass = 0;
     const slots = this.#slots;
-    for (let slot = slots.peek(); slot !== undefined && slot !== UNKNOWN; slot = slots.peek()) {
+    for (let slot = slots.peek(); slot !== undefined && slot !== PENDING; slot = slots.peek()) {
       if (!(slot instanceof QueuedRead)) this.#sendFirst(slot, sizeOf(slot));
       else if (slot.pass <= pass) this.#sendFirst(error, slot.held);
       else break;

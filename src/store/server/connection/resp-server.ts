@@ -52,11 +52,10 @@ export interface RespServerOptions {
   readonly onClientTurn?: () => void;
 }
 
-/** Connections are checked once in this many samples, which is once per second. */
-const CHECK_EVERY = Math.ceil(1000 / SAMPLE_INTERVAL_MS);
+const SAMPLES_PER_SECOND = Math.ceil(1000 / SAMPLE_INTERVAL_MS);
 /** How long a refused client has to read its error before the socket is destroyed. */
 const REFUSAL_LINGER_MS = 1000;
-const TOO_MANY = new ErrorReply('ERR max number of clients reached');
+const TOO_MANY_CLIENTS = new ErrorReply('ERR max number of clients reached');
 
 export class RespServer implements SessionServer {
   readonly clock: Clock;
@@ -95,19 +94,19 @@ export class RespServer implements SessionServer {
   readonly shutdown: (options: { save: boolean }) => void;
   readonly warn: (message: string) => void;
 
-  readonly #memory = new ClientMemory(this);
-  readonly #released: ReleasedMemory;
+  readonly #clientMemory = new ClientMemory(this);
+  readonly #idleCollector: ReleasedMemory;
   readonly #closeListeners: ((client: Client) => void)[] = [];
   readonly #gapListeners: (() => void)[] = [];
-  readonly #sampler: Timer;
-  readonly #hour: LastHour;
+  readonly #sampleTimer: Timer;
+  readonly #lastHour: LastHour;
   readonly #options: RespServerOptions;
   #gateTimer: Timer | null = null;
-  #samples = 0;
-  #nextId: number;
+  #sampleCount = 0;
+  #nextClientId: number;
   #limits: RequestLimits = DEFAULT_LIMITS;
-  #unflushed: Session[] = [];
-  #woken: Session[] = [];
+  #sessionsToFlush: Session[] = [];
+  #sessionsToWake: Session[] = [];
   #turnScheduled = false;
   readonly #endTurn = (): void => {
     this.#turnScheduled = false;
@@ -121,7 +120,7 @@ export class RespServer implements SessionServer {
     this.settings = options.settings;
     this.access = new Access(options.group.machine.users, options.settings);
     this.instruments = options.instruments;
-    this.#released = new ReleasedMemory(options.instruments.process);
+    this.#idleCollector = new ReleasedMemory(options.instruments.process);
     this.readiness = new Readiness(options.group, options.clock);
     this.readiness.onLoaded = () => this.setGate(this.gate);
     this.members = new MemberWatch(options.group, options.clock);
@@ -143,15 +142,15 @@ export class RespServer implements SessionServer {
       const client = this.writer ?? this.executor.reader;
       if (client !== null) noteDenial(this, client, ...denied);
     });
-    this.#hour = new LastHour(this.clock, options.group, this.stats);
+    this.#lastHour = new LastHour(this.clock, options.group, this.stats);
     // Each run of a member counts from its own random 48-bit offset, so an ID from another member
     // or from before a restart matches no client. IDs are needed before the membership is known.
-    this.#nextId = options.settings.values.raftEnabled ? options.seed + 1 : 1;
+    this.#nextClientId = options.settings.values.raftEnabled ? options.seed + 1 : 1;
     options.group.reports.own = (what) => {
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
-      return JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));
+      return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));
     };
-    this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample(), 'shared');
+    this.#sampleTimer = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample(), 'shared');
   }
 
   /** Starts a session. `login` is set if the client has already authenticated. */
@@ -159,8 +158,8 @@ export class RespServer implements SessionServer {
     this.stats.connectionsReceived++;
     this.slices.noteConnection();
     const { maxclients } = this.settings.values;
-    if (maxclients > 0 && this.clients.size >= maxclients && !this.#makeRoom()) {
-      this.#refuse(connection, TOO_MANY);
+    if (maxclients > 0 && this.clients.size >= maxclients && !this.#evictAnonymous()) {
+      this.#refuse(connection, TOO_MANY_CLIENTS);
       return;
     }
     const denied = this.access.refusal(connection.remote);
@@ -168,7 +167,7 @@ export class RespServer implements SessionServer {
       this.#refuse(connection, denied);
       return;
     }
-    const session = new Session(this, connection, this.#nextId++, this.group.now());
+    const session = new Session(this, connection, this.#nextClientId++, this.group.now());
     if (login !== null) {
       session.user = login.user;
       session.givenHash = login.givenHash;
@@ -192,13 +191,13 @@ export class RespServer implements SessionServer {
         continue;
       }
       const { givenHash, authenticated } = old;
-      this.#nextId = old.id;
+      this.#nextClientId = old.id;
       this.accept(connection, authenticated && givenHash !== '' ? { user, givenHash } : null);
       const next = [...this.clients.values()].at(-1);
       if (next?.connection === connection) next.inheritFrom(old);
       connection.deliver(rest);
     }
-    this.#nextId = Math.max(this.#nextId, before.#nextId);
+    this.#nextClientId = Math.max(this.#nextClientId, before.#nextClientId);
     before.close();
   }
 
@@ -206,7 +205,7 @@ export class RespServer implements SessionServer {
    * Closes the oldest unauthenticated connection, so that such clients cannot lock others out.
    * Returns false if there is none.
    */
-  #makeRoom(): boolean {
+  #evictAnonymous(): boolean {
     for (const session of this.clients.values()) {
       if (session.authenticated) continue;
       session.close('now');
@@ -224,7 +223,7 @@ export class RespServer implements SessionServer {
   }
 
   hasRoomFor(session: Session): boolean {
-    return this.#memory.hasRoomFor(session);
+    return this.#clientMemory.hasRoomFor(session);
   }
 
   /** Cached until the settings change. */
@@ -259,7 +258,7 @@ export class RespServer implements SessionServer {
 
   /** Flushes and closes all connections. The caller closes the listeners. */
   close(): void {
-    this.#sampler.cancel();
+    this.#sampleTimer.cancel();
     this.#gateTimer?.cancel();
     this.undecided.stop();
     this.flushOutputs();
@@ -271,31 +270,31 @@ export class RespServer implements SessionServer {
   }
 
   needsFlush(session: Session): void {
-    this.#unflushed.push(session);
+    this.#sessionsToFlush.push(session);
     this.#scheduleTurn();
   }
 
   wake(session: Session): void {
-    this.#woken.push(session);
+    this.#sessionsToWake.push(session);
     this.#scheduleTurn();
   }
 
   /** Runs deferred input and writes the replies. It also runs automatically after each turn. */
   flushOutputs(): void {
     this.arrivals.endTurn();
-    if (this.#woken.length > 0) {
-      const woken = this.#woken;
-      this.#woken = [];
+    if (this.#sessionsToWake.length > 0) {
+      const woken = this.#sessionsToWake;
+      this.#sessionsToWake = [];
       this.executor.beginTurn();
       for (const session of woken) session.wakeUp();
     }
-    if (this.#unflushed.length > 0) {
-      const sessions = this.#unflushed;
-      this.#unflushed = [];
+    if (this.#sessionsToFlush.length > 0) {
+      const sessions = this.#sessionsToFlush;
+      this.#sessionsToFlush = [];
       for (const session of sessions) session.flush();
     }
     this.slices.endTurn();
-    this.#memory.endTurn();
+    this.#clientMemory.endTurn();
   }
 
   #scheduleTurn(): void {
@@ -307,9 +306,9 @@ export class RespServer implements SessionServer {
   setGate(gate: Gate | null): void {
     const isChange = gate !== this.gate;
     this.gate = gate;
-    if (isChange) this.#expireGate();
+    if (isChange) this.#armGateTimer();
     if (isChange && gate === null) this.#options.onGateLifted?.();
-    this.#stopExpiry(gate?.stopsExpiry === true);
+    this.#setExpiryPaused(gate?.stopsExpiry === true);
     const waiting = [...this.clients.values()].filter((session) =>
       session.backpressure.isHeld(HOLD.GATE),
     );
@@ -319,7 +318,7 @@ export class RespServer implements SessionServer {
   }
 
   /** Pauses expiry only on a single node, because other members would serve expired keys. */
-  #stopExpiry(stops: boolean): void {
+  #setExpiryPaused(stops: boolean): void {
     const { group, expiresOnRead } = this;
     const inTime = !expiresOnRead && !(stops && group.membership().members.length === 1);
     if (group.entries.activeExpiry === inTime) return;
@@ -328,13 +327,13 @@ export class RespServer implements SessionServer {
   }
 
   /** Sets a timer if the gate expires before the next sample. A gate may extend its deadline. */
-  #expireGate(): void {
+  #armGateTimer(): void {
     const msLeft = (): number =>
       (this.gate?.until ?? Number.POSITIVE_INFINITY) - this.clock.monotonic();
     this.#gateTimer?.cancel();
     if (msLeft() > SAMPLE_INTERVAL_MS) return;
     this.#gateTimer = this.clock.after(Math.max(1, Math.ceil(msLeft())), () => {
-      if (msLeft() > 0) this.#expireGate();
+      if (msLeft() > 0) this.#armGateTimer();
       else this.setGate(null);
     });
   }
@@ -344,11 +343,11 @@ export class RespServer implements SessionServer {
     if (this.readiness.loading) releaseTimedOut(this, this.clients.values());
     const { bytes } = this.group.machine.keyspace;
     this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
-    this.#expireGate();
-    if (this.#samples++ % CHECK_EVERY !== 0) return;
-    this.#hour.sample();
+    this.#armGateTimer();
+    if (this.#sampleCount++ % SAMPLES_PER_SECOND !== 0) return;
+    this.#lastHour.sample();
     for (const session of [...this.clients.values()]) session.check(now);
-    this.#memory.check();
-    this.#released.check(bytes);
+    this.#clientMemory.check();
+    this.#idleCollector.check(bytes);
   }
 }

@@ -56,7 +56,7 @@ export interface SessionServer extends Server {
   sessionClosed(session: Session): void;
 }
 
-interface LateCommand {
+interface DeferredCommand {
   readonly slot: number;
   readonly entry: CommandEntry;
   readonly args: readonly string[];
@@ -113,10 +113,9 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   readonly #output: Output;
   readonly #intake: Intake;
   /** The command that returned LATER. */
-  #late: LateCommand | null = null;
-  /** The client has half-closed the connection. */
-  #allReceived = false;
-  #linger: Timer | null = null;
+  #deferred: DeferredCommand | null = null;
+  #isHalfClosed = false;
+  #lingerTimer: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
     this.id = id;
@@ -137,13 +136,13 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.#output = new Output(this, connection);
     this.#intake = new Intake(this, connection);
     connection.onData(
-      (chunk) => this.#received(chunk),
-      (lent) => this.#absorb(lent),
+      (chunk) => this.#onData(chunk),
+      (lent) => this.#tryBufferInput(lent),
     );
     connection.onDrain(() => this.backpressure.release(HOLD.OUTPUT));
-    connection.onEnd?.(() => this.#peerEnded());
+    connection.onEnd?.(() => this.#onHalfClose());
     connection.onClose(() => {
-      this.#linger?.cancel();
+      this.#lingerTimer?.cancel();
       this.#dispose();
     });
   }
@@ -170,7 +169,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   get blocked(): boolean {
-    return this.#late !== null || this.backpressure.isHeld(HOLD.GATE);
+    return this.#deferred !== null || this.backpressure.isHeld(HOLD.GATE);
   }
 
   get inputBytes(): number {
@@ -193,11 +192,11 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** True if the client has half-closed the connection and none of its input is still queued. */
   get inputEnded(): boolean {
-    return this.#allReceived && this.decoder.waiting === 0;
+    return this.#isHalfClosed && this.decoder.waiting === 0;
   }
 
   get answersLater(): boolean {
-    return this.#late !== null;
+    return this.#deferred !== null;
   }
 
   get hasRoom(): boolean {
@@ -216,26 +215,26 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   // Input.
 
-  #received(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     if (this.closed) return;
     this.decoder.feed(chunk);
-    this.#arrived(chunk.length);
+    this.#scheduleInput(chunk.length);
   }
 
   /** Copies bytes that need no decoding yet: the middle of a large value, or queued input. */
-  #absorb(lent: Buffer): boolean {
+  #tryBufferInput(lent: Buffer): boolean {
     if (this.closed || !this.decoder.absorb(lent)) return false;
-    this.#arrived(lent.length);
+    this.#scheduleInput(lent.length);
     return true;
   }
 
   runInput(): void {
     this.lastActiveAt = this.server.executor.now;
-    if (this.backpressure.runs) this.#process();
+    if (this.backpressure.runs) this.#processInput();
     else if (!this.closed) this.#intake.updateFlow();
   }
 
-  #arrived(bytes: number): void {
+  #scheduleInput(bytes: number): void {
     const { stats, arrivals, slices } = this.server;
     stats.bytesIn += bytes;
     this.receivedBytes += bytes;
@@ -252,15 +251,15 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    * Handles a half-close. Commands already received are still answered, but a client in a blocking
    * command is treated as disconnected.
    */
-  #peerEnded(): void {
+  #onHalfClose(): void {
     this.server.arrivals.run();
-    this.#allReceived = true;
-    if (this.#late === null) this.wake();
+    this.#isHalfClosed = true;
+    if (this.#deferred === null) this.wake();
     else this.close('now');
   }
 
   /** Decodes and dispatches until the input is used up or a command has to wait. */
-  #process(): void {
+  #processInput(): void {
     const { decoder, replies, server, backpressure } = this;
     replies.beginPass();
     while (backpressure.runs) {
@@ -270,7 +269,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
         const found = decoder.next();
         if (found === NEED_MORE) break;
         if (found === FAULT) {
-          this.#fault();
+          this.#reportProtocolError();
           break;
         }
       }
@@ -280,7 +279,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   /** Reports a protocol error after all pending replies. The decoder repeats it until then. */
-  #fault(): void {
+  #reportProtocolError(): void {
     if (this.replies.length > 0) {
       this.backpressure.hold(HOLD.ORDER);
       return;
@@ -305,7 +304,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   wakeUp(): void {
     if (this.closed) return;
     this.replies.wakeUp();
-    if (this.backpressure.runs) this.#process();
+    if (this.backpressure.runs) this.#processInput();
     if (this.#intake.paused) this.#intake.updateFlow();
     if (this.inputEnded && this.backpressure.runs && this.replies.length === 0) this.close('soon');
   }
@@ -317,16 +316,16 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    * meanwhile. `held`: the bytes of memory that the command retains.
    */
   answerLater(entry: CommandEntry, args: readonly string[], held: number): void {
-    assert(this.#late === null, 'one command waits at a time');
-    this.#late = { slot: this.replies.reserve(held), entry, args, held };
+    assert(this.#deferred === null, 'one command waits at a time');
+    this.#deferred = { slot: this.replies.reserve(held), entry, args, held };
     this.backpressure.hold(HOLD.ORDER);
   }
 
   resolve(reply: Reply, micros = 0): void {
     if (this.closed) return;
-    assert(this.#late !== null, 'a command waits for its answer');
-    const { slot, entry, args, held } = this.#late;
-    this.#late = null;
+    assert(this.#deferred !== null, 'a command waits for its answer');
+    const { slot, entry, args, held } = this.#deferred;
+    this.#deferred = null;
     this.onUnblock = null;
     if (reply instanceof ErrorReply && entry.stats !== null) entry.stats.failed++;
     this.server.executor.noteRunTime(this, entry, micros, args);
@@ -360,7 +359,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** Sends the reply of a command, unless the client has turned replies off. */
   send(reply: Reply): void {
-    const shown = reply instanceof ErrorReply ? this.#failed(reply) : reply;
+    const shown = reply instanceof ErrorReply ? this.#handleErrorReply(reply) : reply;
     if (this.replyMode === 'on') {
       this.#append(shown);
     } else {
@@ -371,7 +370,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closesAfterReply) this.close('soon');
   }
 
-  #failed(error: ErrorReply): ErrorReply {
+  #handleErrorReply(error: ErrorReply): ErrorReply {
     this.server.stats.countError(error);
     // This node was removed from the cluster. Closing makes the client try another member.
     if (error.code === 'CLUSTERDOWN' && this.server.group.removed) this.leave();
@@ -464,12 +463,11 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closed) return;
     if (when !== 'now') this.flush();
     if (this.closed) return;
-    // Lingering protects replies from the reset that unread input causes. None follows a plain
-    // QUIT.
+    // Linger, because unread input causes a TCP reset that drops replies. A clean QUIT has none.
     const isFinished = when === 'quit' && this.outputBytes + this.decoder.buffered === 0;
     if (when !== 'now' && !isFinished) {
       this.connection.end();
-      this.#linger = this.server.clock.after(LINGER_MS, () => this.connection.destroy());
+      this.#lingerTimer = this.server.clock.after(LINGER_MS, () => this.connection.destroy());
     } else {
       this.connection.destroy();
     }
@@ -481,7 +479,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.backpressure.hold(HOLD.CLOSED);
     this.#output.clear();
     this.replies.clear();
-    this.#late = null;
+    this.#deferred = null;
     this.onUnblock = null;
     this.multi.discard();
     this.server.sessionClosed(this);

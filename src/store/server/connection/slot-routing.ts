@@ -25,7 +25,7 @@ const FORWARD_IN_MULTI = new ErrorReply(
 class SlotUsage {
   /** -1 for none. */
   slot = -1;
-  #key = '';
+  #lastKey = '';
   /** Two keys of different slots. */
   crossing: readonly [string, string] | null = null;
   changesAll = false;
@@ -35,9 +35,9 @@ class SlotUsage {
     for (const at of routedPositions(row, args)) {
       const key = args[at]!;
       const slot = keySlot(key);
-      if (this.slot >= 0 && this.slot !== slot) this.crossing ??= [this.#key, key];
+      if (this.slot >= 0 && this.slot !== slot) this.crossing ??= [this.#lastKey, key];
       this.slot = slot;
-      this.#key = key;
+      this.#lastKey = key;
     }
   }
 
@@ -69,7 +69,6 @@ function routedPositions({ name, keys }: Command, args: readonly string[]): read
   return name === 'spublish' ? [1] : positions;
 }
 
-/** Decodes only the arguments needed to locate the keys. */
 function keyLocatorArgs({ keys }: Command, request: RequestDecoder): readonly string[] {
   const words = new Array<string>(request.count);
   for (const { place } of keys) {
@@ -89,7 +88,7 @@ function slotUsageOf({ multi: { transaction }, decoder }: Session, entry: Comman
 /** Sampling: the first requests of each command are all inspected, then one in SAMPLE_EVERY. */
 const UNSAMPLED_CALLS = 1000;
 const SAMPLE_EVERY = 13;
-const SCRIPT_LENGTH = 60;
+const SCRIPT_PREVIEW_LENGTH = 60;
 
 /** Called for commands with `mayCrossSlots` while the cluster is unsharded. */
 export function noteCrossing(session: Session, entry: CommandEntry): void {
@@ -98,7 +97,7 @@ export function noteCrossing(session: Session, entry: CommandEntry): void {
   const { crossing } = slotUsageOf(session, entry);
   if (crossing === null) return;
   const script = entry.runsScript
-    ? ` ${session.decoder.argument(1).slice(0, SCRIPT_LENGTH).replace(/\s+/g, ' ')}`
+    ? ` ${session.decoder.argument(1).slice(0, SCRIPT_PREVIEW_LENGTH).replace(/\s+/g, ' ')}`
     : '';
   const { slotCrossings } = session.server.instruments;
   slotCrossings.note(entry.name + script, crossing, isFrequent ? SAMPLE_EVERY : 1);
@@ -121,7 +120,7 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const isUndecided = !isQueued && waits(slots, use, writes);
   if (isUndecided && server.undecided.mayWait) return 'waits';
   if (use.slot >= 0) return slots.guard.refusalOf(use.slot, writes);
-  // Neither a flush nor a message would reach the cluster.
+  // On a removed shard, FLUSHALL and PUBLISH would not reach the rest of the cluster.
   if (slots.isRemoved && (use.changesAll || entry.row.flags.includes('pubsub'))) return REMOVED;
   return isUndecided ? new Undecided(-1) : null;
 }

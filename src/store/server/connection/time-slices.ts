@@ -24,15 +24,15 @@ export const LONG_MICROS = 3000;
 const REST_SHARE = 0.25;
 const REST_MS_MAX = 20;
 /** Weight of each command in the client's moving average. */
-const WEIGHT = 1 / 8;
+const AVERAGE_WEIGHT = 1 / 8;
 /** Estimated throughput for receiving or sending large values. */
 const BYTES_PER_MICRO = 300;
 /** Limits the estimated time of slow writes in the log, because they delay all later writes. */
-const WRITES_MICROS = 30_000;
+const SLOW_WRITE_MICROS_MAX = 30_000;
 /** Every nth slice runs in arrival order, which prevents starvation. */
-const IN_ORDER_EVERY = 4;
+const FIFO_SLICE_INTERVAL = 4;
 /** Node accepts one connection per turn. A slice waits up to this many turns for the backlog. */
-const ACCEPTING_TURNS = 32;
+const ACCEPT_TURNS_MAX = 32;
 
 export interface SlicedConnection {
   readonly closed: boolean;
@@ -44,7 +44,7 @@ export interface SlicedConnection {
   refuseReads(): void;
 }
 
-interface Waiting {
+interface WaitingConnection {
   readonly session: SlicedConnection;
   readonly micros: number;
   /** True if the waiting command is a write. */
@@ -59,19 +59,17 @@ export class TimeSlices {
   readonly #clock: Clock;
   readonly #beforeSlice: () => void;
   /** Microseconds used in this slice or, once it is over, in the budget for cheap commands. */
-  #used = 0;
-  /** True if the budget for cheap commands is used up too. */
-  #smallOver = false;
+  #usedMicros = 0;
+  #cheapBudgetSpent = false;
   /** Microseconds that the long writes in progress are expected to take. */
-  #writing = 0;
-  #waiting: Waiting[] = [];
-  #nextPlace = 0;
-  #slices = 0;
+  #slowWriteMicros = 0;
+  #waiting: WaitingConnection[] = [];
+  #nextArrivalOrder = 0;
+  #sliceCount = 0;
   /** True while waiting connections are being resumed. */
   #resuming = false;
-  /** True if the next slice is scheduled. */
-  #scheduled = false;
-  #hasAccepted = false;
+  #isSliceScheduled = false;
+  #sawNewConnection = false;
 
   /** `beforeSlice` is called before waiting connections are resumed. */
   constructor(clock: Clock, beforeSlice: () => void) {
@@ -81,83 +79,83 @@ export class TimeSlices {
 
   /** Counts a command that ran for `micros`. */
   charge(client: Client, micros: number): void {
-    client.meanMicros += (micros - client.meanMicros) * WEIGHT;
-    this.#used += micros;
-    if (this.#used > SLICE_MICROS) this.#end(micros);
+    client.meanMicros += (micros - client.meanMicros) * AVERAGE_WEIGHT;
+    this.#usedMicros += micros;
+    if (this.#usedMicros > SLICE_MICROS) this.#endSlice(micros);
   }
 
   /** Counts long replies, which may take far more time than their commands. */
   chargeOutput(client: Client, bytes: number): void {
-    client.meanMicros += (bytes / BYTES_PER_MICRO - client.meanMicros) * WEIGHT;
+    client.meanMicros += (bytes / BYTES_PER_MICRO - client.meanMicros) * AVERAGE_WEIGHT;
     this.chargeBytes(bytes);
   }
 
   /** Counts bytes of a long command that have arrived. */
   chargeBytes(bytes: number): void {
-    this.#used += bytes / BYTES_PER_MICRO;
-    if (this.#used > SLICE_MICROS) this.#end(0);
+    this.#usedMicros += bytes / BYTES_PER_MICRO;
+    if (this.#usedMicros > SLICE_MICROS) this.#endSlice(0);
   }
 
   /** Whether a command of `client` may run now. */
   admits(client: Pick<Client, 'meanMicros'>, isFast: boolean): boolean {
     if (!this.over) return true;
-    return isFast && !this.#smallOver && client.meanMicros <= SMALL_MICROS;
+    return isFast && !this.#cheapBudgetSpent && client.meanMicros <= SMALL_MICROS;
   }
 
   /** Whether a write of `client` may go into the log now. */
   admitsWrite({ meanMicros }: Pick<Client, 'meanMicros'>): boolean {
     if (meanMicros <= LONG_MICROS) return true;
     // Waiting writes go first, or new writes could starve them.
-    return this.#hasRoom && (this.#resuming || this.#waiting.length === 0);
+    return this.#canAdmitSlowWrite && (this.#resuming || this.#waiting.length === 0);
   }
 
-  get #hasRoom(): boolean {
-    return this.#writing < WRITES_MICROS;
+  get #canAdmitSlowWrite(): boolean {
+    return this.#slowWriteMicros < SLOW_WRITE_MICROS_MAX;
   }
 
   /** Reserves time for a slow client's write. Pass the result to `endWrite`. */
   beginWrite({ meanMicros }: Pick<Client, 'meanMicros'>): number {
     if (meanMicros <= LONG_MICROS) return 0;
     const expected = Math.round(meanMicros);
-    this.#writing += expected;
+    this.#slowWriteMicros += expected;
     return expected;
   }
 
   endWrite(expected: number): void {
     if (expected === 0) return;
-    this.#writing -= expected;
+    this.#slowWriteMicros -= expected;
     if (this.#waiting.length > 0) this.#schedule(0);
   }
 
   /** Queues `session` for a later slice. A lower `micros` runs first. */
   wait(session: SlicedConnection, micros: number, writes: boolean): void {
-    this.#waiting.push({ session, micros, writes, place: this.#nextPlace++ });
+    this.#waiting.push({ session, micros, writes, place: this.#nextArrivalOrder++ });
   }
 
   /** Call on each accept, since more connections may be in the backlog. */
   noteConnection(): void {
-    this.#hasAccepted = true;
+    this.#sawNewConnection = true;
   }
 
   /** Resets the budget at the end of a turn, unless it is exhausted. */
   endTurn(): void {
-    if (!this.over) this.#used = 0;
+    if (!this.over) this.#usedMicros = 0;
   }
 
   /** `micros` is the run time of the last command. */
-  #end(micros: number): void {
+  #endSlice(micros: number): void {
     if (this.over) {
-      this.#smallOver = true;
+      this.#cheapBudgetSpent = true;
       return;
     }
     this.over = true;
-    this.#used = 0;
+    this.#usedMicros = 0;
     this.#schedule(Math.min(REST_MS_MAX, Math.floor((micros * REST_SHARE) / 1000)));
   }
 
   #schedule(restMs: number): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
+    if (this.#isSliceScheduled) return;
+    this.#isSliceScheduled = true;
     // Wait two turns, so that the event loop reads new input in between.
     this.#clock.endOfTurn(() =>
       this.#clock.endOfTurn(() => {
@@ -167,25 +165,25 @@ export class TimeSlices {
     );
   }
 
-  #beginAfterAccepting(turns = ACCEPTING_TURNS): void {
-    const waits = this.#hasAccepted && turns > 0;
-    this.#hasAccepted = false;
+  #beginAfterAccepting(turns = ACCEPT_TURNS_MAX): void {
+    const waits = this.#sawNewConnection && turns > 0;
+    this.#sawNewConnection = false;
     if (waits) this.#clock.endOfTurn(() => this.#beginAfterAccepting(turns - 1));
-    else this.#begin();
+    else this.#beginSlice();
   }
 
-  #begin(): void {
+  #beginSlice(): void {
     this.#beforeSlice();
-    this.#scheduled = false;
+    this.#isSliceScheduled = false;
     this.over = false;
-    this.#smallOver = false;
-    this.#used = 0;
-    const order = ++this.#slices % IN_ORDER_EVERY === 0 ? byArrival : byTime;
+    this.#cheapBudgetSpent = false;
+    this.#usedMicros = 0;
+    const order = ++this.#sliceCount % FIFO_SLICE_INTERVAL === 0 ? byArrival : shortestFirst;
     const waiting = this.#waiting.filter(({ session }) => !session.closed).sort(order);
     this.#waiting = [];
     this.#resuming = true;
     for (const each of waiting) {
-      if (!this.over && (this.#hasRoom || !each.writes)) each.session.resume();
+      if (!this.over && (this.#canAdmitSlowWrite || !each.writes)) each.session.resume();
       else if (each.session.inputEnded) each.session.refuseReads();
       else this.#waiting.push(each);
     }
@@ -198,16 +196,14 @@ export function pipelineCost(each: number, commands: number): number {
   return each + Math.min(LONG_MICROS, each * (commands - 1));
 }
 
-/** Short work first. */
-function byTime(a: Waiting, b: Waiting): number {
+function shortestFirst(a: WaitingConnection, b: WaitingConnection): number {
   return halfClosedLast(a, b) || a.micros - b.micros;
 }
 
-function byArrival(a: Waiting, b: Waiting): number {
+function byArrival(a: WaitingConnection, b: WaitingConnection): number {
   return halfClosedLast(a, b) || a.place - b.place;
 }
 
-/** Half-closed clients go last. */
-function halfClosedLast(a: Waiting, b: Waiting): number {
+function halfClosedLast(a: WaitingConnection, b: WaitingConnection): number {
   return Number(a.session.inputEnded) - Number(b.session.inputEnded);
 }

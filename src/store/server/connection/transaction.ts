@@ -17,7 +17,7 @@ const COMMANDS_MAX = 1024 * 1024;
 
 const WOULD_WAIT = new ErrorReply('ERR this command cannot wait inside a transaction');
 
-interface Queued {
+interface QueuedCommand {
   readonly entry: CommandEntry;
   readonly chunk: Buffer;
   readonly start: number;
@@ -28,7 +28,7 @@ interface Queued {
 export class Transaction {
   /** A command was refused while queueing: EXEC will answer EXECABORT. */
   failed = false;
-  /** A command in the log part may change data. */
+  /** True if any queued command must go through the log. */
   mayWrite = false;
   denyOom = false;
   /** True if any command is a write or a script that may write. */
@@ -37,22 +37,19 @@ export class Transaction {
   needsRoom = false;
   /** One of the data commands is audited. */
   audited = false;
-  readonly #commands: Queued[] = [];
+  readonly #commands: QueuedCommand[] = [];
   /** Byte ranges of the logged commands. Adjacent commands share a range. */
-  readonly #parts: { readonly chunk: Buffer; readonly start: number; end: number }[] = [];
+  readonly #loggedRanges: { readonly chunk: Buffer; readonly start: number; end: number }[] = [];
   /** Retained memory in bytes, counting each input chunk in full. */
-  #held = 0;
+  #heldBytes = 0;
   #lastChunk: Buffer | null = null;
   /** Database selected at MULTI, and after the last SELECT queued. */
   readonly #dbAtMulti: number;
   #db: number;
-  #selects = false;
-  /**
-   * The input chunk that contains MULTI. If the whole transaction is contiguous in it, nothing is
-   * copied.
-   */
-  readonly #chunk: Buffer;
-  readonly #start: number;
+  #hasSelect = false;
+  /** The input chunk with MULTI. A transaction that is contiguous in it is not copied. */
+  readonly #multiChunk: Buffer;
+  readonly #multiStart: number;
   #contiguousEnd: number;
   /** True if the logged transaction begins with an injected SELECT, whose reply is dropped. */
   #hiddenSelect = false;
@@ -61,8 +58,8 @@ export class Transaction {
   constructor(db: number, chunk: Buffer, start: number, end: number, bytesMax: number) {
     this.#dbAtMulti = db;
     this.#db = db;
-    this.#chunk = chunk;
-    this.#start = start;
+    this.#multiChunk = chunk;
+    this.#multiStart = start;
     this.#contiguousEnd = end;
     this.#bytesMax = bytesMax;
   }
@@ -72,26 +69,26 @@ export class Transaction {
   }
 
   get heldBytes(): number {
-    return this.#held;
+    return this.#heldBytes;
   }
 
   get selects(): boolean {
-    return this.#selects;
+    return this.#hasSelect;
   }
 
   /** False when the transaction has grown too large. */
   queue(entry: CommandEntry, chunk: Buffer, start: number, end: number): boolean {
-    if (chunk !== this.#lastChunk) this.#held += chunk.length;
+    if (chunk !== this.#lastChunk) this.#heldBytes += chunk.length;
     this.#lastChunk = chunk;
-    const isFull = this.#commands.length >= COMMANDS_MAX || this.#held > this.#bytesMax;
-    if (isFull) return this.#overflow();
+    const isFull = this.#commands.length >= COMMANDS_MAX || this.#heldBytes > this.#bytesMax;
+    if (isFull) return this.#failAsTooLarge();
     let logged = entry.data !== null;
     if (entry.route === 'select') {
       const db = databaseIndex(nextCommand(chunk, start).args[1]!);
       logged = typeof db === 'number';
       if (typeof db === 'number') {
         this.#db = db;
-        this.#selects = true;
+        this.#hasSelect = true;
       }
     }
     if (entry.route === 'write') this.mayWrite = true;
@@ -99,38 +96,35 @@ export class Transaction {
     if (entry.denyOom) this.denyOom = true;
     if (entry.writes) this.writes = true;
     if (entry.needsRoom) this.needsRoom = true;
-    const follows = chunk === this.#chunk && start === this.#contiguousEnd;
+    const follows = chunk === this.#multiChunk && start === this.#contiguousEnd;
     this.#contiguousEnd = follows && logged ? end : -1;
     this.#commands.push({ entry, chunk, start, logged });
-    if (logged) this.#addPart(chunk, start, end);
+    if (logged) this.#addLoggedRange(chunk, start, end);
     return true;
   }
 
-  #addPart(chunk: Buffer, start: number, end: number): void {
-    const last = this.#parts.at(-1);
+  #addLoggedRange(chunk: Buffer, start: number, end: number): void {
+    const last = this.#loggedRanges.at(-1);
     if (last !== undefined && last.chunk === chunk && last.end === start) last.end = end;
-    else this.#parts.push({ chunk, start, end });
+    else this.#loggedRanges.push({ chunk, start, end });
   }
 
-  /**
-   * The log part: a WATCH when there is one, MULTI, the commands, EXEC. `chunk[start, end)` is the
-   * EXEC request.
-   */
+  /** Encodes WATCH, MULTI, the commands and EXEC for the log. `chunk[start, end)` is the EXEC. */
   bytes(
     watch: Watch | null,
     chunk: Buffer,
     start: number,
     end: number,
   ): Omit<WriteBytes, 'watchIndex' | 'user'> {
-    if (watch === null && chunk === this.#chunk && start === this.#contiguousEnd) {
-      return { chunk, start: this.#start, end, db: this.#dbAtMulti, endDb: this.#db };
+    if (watch === null && chunk === this.#multiChunk && start === this.#contiguousEnd) {
+      return { chunk, start: this.#multiStart, end, db: this.#dbAtMulti, endDb: this.#db };
     }
     const db = watch?.db ?? this.#dbAtMulti;
     this.#hiddenSelect = db !== this.#dbAtMulti;
     const bytes = encodeTransaction(
       watch?.keys ?? null,
       this.#hiddenSelect ? this.#dbAtMulti : null,
-      this.#parts.map((part) => part.chunk.subarray(part.start, part.end)),
+      this.#loggedRanges.map((part) => part.chunk.subarray(part.start, part.end)),
     );
     return { chunk: bytes, start: 0, end: bytes.length, db, endDb: this.#db };
   }
@@ -161,14 +155,14 @@ export class Transaction {
    */
   complete(reply: Reply, micros: number, client: Client, executor: Executor): Reply {
     if (!Array.isArray(reply)) return reply;
-    if (this.#selects) client.db = this.#db;
+    if (this.#hasSelect) client.db = this.#db;
     const share = micros / Math.max(1, this.#commands.length);
     let next = this.#hiddenSelect ? 1 : 0;
     return this.#commands.map((command): Reply => {
-      if (!command.logged) return counted(runServerCommand(command, client, executor), executor);
+      if (!command.logged) return countError(runServerCommand(command, client, executor), executor);
       const own = reply[next++] as Reply;
       executor.record(client, command.entry, share, own instanceof ErrorReply, null);
-      return counted(own, executor);
+      return countError(own, executor);
     });
   }
 
@@ -199,33 +193,33 @@ export class Transaction {
         return OK;
       }
       if (entry.data === null) {
-        return counted(runServerCommand(command, client, executor), executor);
+        return countError(runServerCommand(command, client, executor), executor);
       }
       const { args } = nextCommand(command.chunk, command.start);
       const denial = executor.denialInExec(client, entry, args);
-      return counted(denial ?? executor.read(client, entry, args, db), executor);
+      return countError(denial ?? executor.read(client, entry, args, db), executor);
     });
     client.db = db;
     return replies;
   }
 
-  #overflow(): boolean {
+  #failAsTooLarge(): boolean {
     this.failed = true;
     this.#commands.length = 0;
-    this.#parts.length = 0;
-    this.#held = 0;
+    this.#loggedRanges.length = 0;
+    this.#heldBytes = 0;
     this.#lastChunk = null;
     return false;
   }
 }
 
 /** INFO errorstats counts the errors inside the reply of EXEC too. */
-function counted(reply: Reply, executor: Executor): Reply {
+function countError(reply: Reply, executor: Executor): Reply {
   if (reply instanceof ErrorReply) executor.stats.countError(reply);
   return reply;
 }
 
-function runServerCommand(command: Queued, client: Client, executor: Executor): Reply {
+function runServerCommand(command: QueuedCommand, client: Client, executor: Executor): Reply {
   const { args } = nextCommand(command.chunk, command.start);
   const denial = executor.denialInExec(client, command.entry, args);
   if (denial !== null) return denial;

@@ -10,16 +10,16 @@ import type { Server } from '../server.js';
 /** After this time, clients get TRYAGAIN. */
 const WAIT_MS_MAX = 5000;
 
-interface Waiting {
+interface HeldReply {
   readonly refused: Undecided;
   readonly answer: (error: ErrorReply) => void;
 }
 
 export class UndecidedSlots {
   readonly #server: Server;
-  #waiting: Waiting[] = [];
-  /** Monotonic ms; null while nothing is undecided. */
-  #since: number | null = null;
+  #heldReplies: HeldReply[] = [];
+  /** When a migration began to await its decision, in monotonic ms; null if none does. */
+  #waitStart: number | null = null;
   #timer: Timer | null = null;
   #isCheckScheduled = false;
 
@@ -34,12 +34,14 @@ export class UndecidedSlots {
   }
 
   get mayWait(): boolean {
-    return this.#since === null || this.#server.clock.monotonic() - this.#since < WAIT_MS_MAX;
+    return (
+      this.#waitStart === null || this.#server.clock.monotonic() - this.#waitStart < WAIT_MS_MAX
+    );
   }
 
   /** Holds the reply to a refused write until the slot's owner is known. The write never runs. */
   answerLater(refused: Undecided, answer: (error: ErrorReply) => void): void {
-    this.#waiting.push({ refused, answer });
+    this.#heldReplies.push({ refused, answer });
     if (!this.#server.group.machine.slots.isUndecided) this.#recheck();
   }
 
@@ -64,18 +66,18 @@ export class UndecidedSlots {
     const { slots } = group.machine;
     if (!slots.isUndecided) {
       this.#timer?.cancel();
-      this.#since = null;
-    } else if (this.#since === null) {
-      this.#since = clock.monotonic();
+      this.#waitStart = null;
+    } else if (this.#waitStart === null) {
+      this.#waitStart = clock.monotonic();
       this.#timer = clock.after(WAIT_MS_MAX, () => this.#recheck());
     }
     const isOver = !this.mayWait;
-    const waiting = this.#waiting;
-    this.#waiting = [];
+    const waiting = this.#heldReplies;
+    this.#heldReplies = [];
     for (const each of waiting) {
       const { slot } = each.refused;
       const isOpen = slot < 0 ? slots.isUndecided : slots.isFrozen(slot) || slots.isArriving(slot);
-      if (isOpen && !isOver) this.#waiting.push(each);
+      if (isOpen && !isOver) this.#heldReplies.push(each);
       else each.answer((slot < 0 ? null : slots.guard.refusalOf(slot, false)) ?? each.refused);
     }
     // Commands that wait are dispatched again.

@@ -29,7 +29,7 @@ export class WatchTable implements KeyspaceListener {
   readonly #byKey: Map<string, Watch | Set<Watch>>[];
   readonly #machine: Machine;
   readonly #keyspace: Keyspace;
-  #count = 0;
+  #watchedKeyCount = 0;
 
   constructor(machine: Machine) {
     this.#machine = machine;
@@ -39,7 +39,7 @@ export class WatchTable implements KeyspaceListener {
 
   /** Number of watched keys over all connections. */
   get size(): number {
-    return this.#count;
+    return this.#watchedKeyCount;
   }
 
   /** `now`: ms since 1970. */
@@ -53,10 +53,10 @@ export class WatchTable implements KeyspaceListener {
     watch.keys.push(key);
     const at = this.#keyspace.database(watch.db).expireAt(key);
     if (at !== 0) {
-      if (at <= this.#deadline(now)) watch.dead.add(key);
+      if (at <= this.#expiryCutoff(now)) watch.dead.add(key);
       else watch.volatile.push(key);
     }
-    if (this.#count++ === 0) this.#keyspace.addListener(this);
+    if (this.#watchedKeyCount++ === 0) this.#keyspace.addListener(this);
   }
 
   remove(watch: Watch): void {
@@ -64,11 +64,11 @@ export class WatchTable implements KeyspaceListener {
     const { length } = watch.keys;
     if (length === 0) return;
     // Fast path: this is the only watch.
-    if (this.#count === length) marks.clear();
+    if (this.#watchedKeyCount === length) marks.clear();
     else for (const key of watch.keys) removeHolder(marks, key, watch);
     watch.keys.length = 0;
-    this.#count -= length;
-    if (this.#count === 0) this.#keyspace.removeListener(this);
+    this.#watchedKeyCount -= length;
+    if (this.#watchedKeyCount === 0) this.#keyspace.removeListener(this);
   }
 
   keyChanged(db: number, key: string): void {
@@ -89,7 +89,7 @@ export class WatchTable implements KeyspaceListener {
    * `now` is Unix time in ms.
    */
   isTouched(watch: Watch, now: number): boolean {
-    return watch.dirty || this.#hasExpired(watch, this.#deadline(now));
+    return watch.dirty || this.#hasExpired(watch, this.#expiryCutoff(now));
   }
 
   #hasExpired(watch: Watch, deadline: number): boolean {
@@ -101,15 +101,15 @@ export class WatchTable implements KeyspaceListener {
   }
 
   /** The expiry cutoff. Replicated time alone is not enough, because it stops without writes. */
-  #deadline(now: number): number {
+  #expiryCutoff(now: number): number {
     return Math.max(this.#machine.time, now);
   }
 }
 
-const NONE: readonly Watch[] = [];
+const NO_WATCHES: readonly Watch[] = [];
 
 function watchesOf(holders: Watch | Set<Watch> | undefined): Iterable<Watch> {
-  if (holders === undefined) return NONE;
+  if (holders === undefined) return NO_WATCHES;
   return holders instanceof Set ? holders : [holders];
 }
 

@@ -31,12 +31,12 @@ export class AccessStamps {
   /** The stamp after one more access. */
   readonly mark = (stamp: number): number => {
     if (!this.rules.lfu) return this.seconds;
-    const count = stamp === 0 ? NEW_KEY_COUNT : this.#increased(this.#decayed(stamp));
-    return (((this.#minutes() << 16) >>> 0) | count) >>> 0;
+    const count = stamp === 0 ? NEW_KEY_COUNT : this.#incrementCount(this.#decayedCount(stamp));
+    return (((this.#lfuMinutes() << 16) >>> 0) | count) >>> 0;
   };
 
   readonly read = (stamp: number): AccessReading => {
-    if (this.rules.lfu) return { kind: 'frequency', count: this.#decayed(stamp) };
+    if (this.rules.lfu) return { kind: 'frequency', count: this.#decayedCount(stamp) };
     return { kind: 'idle', seconds: stamp === 0 ? 0 : Math.max(0, this.seconds - stamp) };
   };
 
@@ -46,28 +46,28 @@ export class AccessStamps {
    */
   readonly place = (stamp: number, idleSeconds: number, frequency: number): number => {
     if (!this.rules.lfu) return idleSeconds < 0 ? stamp : Math.max(1, this.seconds - idleSeconds);
-    return frequency < 0 ? stamp : (((this.#minutes() << 16) >>> 0) | frequency) >>> 0;
+    return frequency < 0 ? stamp : (((this.#lfuMinutes() << 16) >>> 0) | frequency) >>> 0;
   };
 
   /** The key with the highest score is evicted first. */
   evictionScore(stamp: number): number {
-    return this.rules.lfu ? COUNT_MAX - this.#decayed(stamp) : this.seconds - stamp;
+    return this.rules.lfu ? COUNT_MAX - this.#decayedCount(stamp) : this.seconds - stamp;
   }
 
-  #minutes(): number {
+  #lfuMinutes(): number {
     return Math.floor(this.seconds / 60) & MINUTES_MASK;
   }
 
-  #decayed(stamp: number): number {
+  #decayedCount(stamp: number): number {
     const { decayMinutes } = this.rules;
     const count = stamp & COUNT_MAX;
     if (decayMinutes === 0) return count;
-    const age = (this.#minutes() - (stamp >>> 16)) & MINUTES_MASK;
+    const age = (this.#lfuMinutes() - (stamp >>> 16)) & MINUTES_MASK;
     return Math.max(0, count - Math.floor(age / decayMinutes));
   }
 
   /** The larger the count, the less likely it increases. */
-  #increased(count: number): number {
+  #incrementCount(count: number): number {
     if (count >= COUNT_MAX) return COUNT_MAX;
     const base = Math.max(0, count - NEW_KEY_COUNT);
     return this.#rng.float() < 1 / (base * this.rules.logFactor + 1) ? count + 1 : count;

@@ -21,35 +21,35 @@ import { type Victim, VictimSelector } from './victims.js';
 import { WriteBackpressure } from './write-backpressure.js';
 
 /** Eviction follows the write that needs it, so the data may exceed its limit by this share. */
-const OVERSHOOT = 1 / 16;
+const OVERSHOOT_SHARE = 1 / 16;
 
 export class MemoryPolicy {
   readonly #server: Server;
   readonly #group: Group;
   readonly #settings: Settings;
-  readonly #stamps: AccessStamps;
-  readonly #choice: VictimSelector;
-  readonly #pace: WriteBackpressure;
-  readonly #garbage: GarbageLimit;
+  readonly #accessStamps: AccessStamps;
+  readonly #victimSelector: VictimSelector;
+  readonly #backpressure: WriteBackpressure;
+  readonly #garbageLimit: GarbageLimit;
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
   #evictingBytes = 0;
   #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
   /** The last hard limit that the data fitted within. */
-  #fittedUnder = 0;
+  #lastLimitMet = 0;
 
   constructor(server: Server, rng: Rng) {
     this.#server = server;
     this.#group = server.group;
     this.#settings = server.settings;
-    this.#stamps = new AccessStamps(rng);
-    this.#choice = new VictimSelector(rng);
-    this.#pace = new WriteBackpressure(server);
+    this.#accessStamps = new AccessStamps(rng);
+    this.#victimSelector = new VictimSelector(rng);
+    this.#backpressure = new WriteBackpressure(server);
     const { instruments, clock } = server;
-    this.#garbage = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
+    this.#garbageLimit = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
     const { keyspace } = server.group.machine;
-    keyspace.markAccess = this.#stamps.mark;
-    keyspace.readAccess = this.#stamps.read;
-    keyspace.restoreAccess = this.#stamps.place;
+    keyspace.markAccess = this.#accessStamps.mark;
+    keyspace.readAccess = this.#accessStamps.read;
+    keyspace.restoreAccess = this.#accessStamps.place;
     this.reload();
     this.tick();
   }
@@ -57,28 +57,28 @@ export class MemoryPolicy {
   /** Reads the settings again; the new limit applies to the next command. */
   reload(): void {
     const { maxmemoryPolicy, maxmemorySamples, lfuLogFactor, lfuDecayTime } = this.#settings.values;
-    this.#stamps.rules = {
+    this.#accessStamps.rules = {
       lfu: maxmemoryPolicy.endsWith('-lfu'),
       logFactor: lfuLogFactor,
       decayMinutes: lfuDecayTime,
     };
     const isRandom = maxmemoryPolicy.endsWith('-random');
-    this.#choice.rules = {
+    this.#victimSelector.rules = {
       samples: isRandom ? 1 : maxmemorySamples,
-      volatile: this.#isVolatile,
+      volatile: this.#isVolatilePolicy,
       score: (table, slot) => {
         if (isRandom) return 0;
         if (maxmemoryPolicy === 'volatile-ttl') return -table.expireAt(slot);
-        return this.#stamps.evictionScore(table.accessAt(slot));
+        return this.#accessStamps.evictionScore(table.accessAt(slot));
       },
     };
-    this.#pace.restart();
+    this.#backpressure.restart();
     this.check();
   }
 
   /** Updates the clock of the stamps; to be called at least once a second. */
   tick(): void {
-    this.#stamps.seconds = Math.floor(this.#group.now() / 1000);
+    this.#accessStamps.seconds = Math.floor(this.#group.now() / 1000);
   }
 
   /** To be called after entries were applied. */
@@ -87,23 +87,23 @@ export class MemoryPolicy {
     const { hardLimit } = this.#group.capacities;
     const limit = effectiveMaxmemory(this.#server);
     const { bytes } = keyspace;
-    if (bytes <= hardLimit && !this.#server.readiness.loading) this.#fittedUnder = hardLimit;
+    if (bytes <= hardLimit && !this.#server.readiness.loading) this.#lastLimitMet = hardLimit;
     // The store is full when it has no room for another key.
     const excess = bytes + KEY_BYTES - limit;
     const mayEvict = this.#mayEvict(bytes);
-    const databases = mayEvict && excess > 0 ? this.#evictable() : [];
+    const databases = mayEvict && excess > 0 ? this.#evictableDatabases() : [];
     this.#group.entries.outOfMemory = (excess > 0 && databases.length === 0) || keyspace.isFull;
-    const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT));
+    const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT_SHARE));
     this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
     // Evictions enter the log ahead of the writes that backpressure releases.
     if (databases.length > 0) this.#makeRoom(databases, excess - this.#evictingBytes);
-    this.#pace.update(excess, limit, databases.length > 0);
-    this.#garbage.check(bytes, limit);
+    this.#backpressure.update(excess, limit, databases.length > 0);
+    this.#garbageLimit.check(bytes, limit);
   }
 
   /** Call after local reads, which produce garbage without applying an entry. */
   checkGarbage(): void {
-    this.#garbage.check(this.#group.machine.keyspace.bytes, effectiveMaxmemory(this.#server));
+    this.#garbageLimit.check(this.#group.machine.keyspace.bytes, effectiveMaxmemory(this.#server));
   }
 
   /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */
@@ -111,8 +111,8 @@ export class MemoryPolicy {
     const { maxmemory, maxmemoryPolicy } = this.#settings.values;
     if (maxmemory === 0 || maxmemoryPolicy === 'noeviction') return false;
     const { hardLimit } = this.#group.capacities;
-    if (maxmemory <= hardLimit || bytes <= hardLimit * (1 + OVERSHOOT)) return true;
-    return hardLimit === this.#fittedUnder || hardLimit === this.#group.machine.lastHardLimit;
+    if (maxmemory <= hardLimit || bytes <= hardLimit * (1 + OVERSHOOT_SHARE)) return true;
+    return hardLimit === this.#lastLimitMet || hardLimit === this.#group.machine.lastHardLimit;
   }
 
   #setLimits(refuseAbove: number, hard: number): void {
@@ -124,26 +124,25 @@ export class MemoryPolicy {
 
   #makeRoom(databases: readonly Database[], missing: number): void {
     if (missing <= 0 || !this.#group.leads || this.#group.refusal() !== null) return;
-    const victims = this.#choice.choose(databases, missing);
+    const victims = this.#victimSelector.choose(databases, missing);
     for (const database of databases) {
       const here = victims.filter((victim) => victim.database === database);
       if (here.length > 0) this.#evict(database, here);
     }
   }
 
-  get #isVolatile(): boolean {
+  get #isVolatilePolicy(): boolean {
     return this.#settings.values.maxmemoryPolicy.startsWith('volatile-');
   }
 
-  /** The databases with keys that may be evicted. */
-  #evictable(): readonly Database[] {
+  #evictableDatabases(): readonly Database[] {
     const { databases, isElsewhere } = this.#group.machine.keyspace;
-    this.#choice.isElsewhere = isElsewhere;
+    this.#victimSelector.isElsewhere = isElsewhere;
     const candidates = databases.filter(
       ({ isImporting, volatileSize, size }) =>
-        !isImporting && (this.#isVolatile ? volatileSize : size) > 0,
+        !isImporting && (this.#isVolatilePolicy ? volatileSize : size) > 0,
     );
-    return this.#choice.evictable(candidates);
+    return this.#victimSelector.evictable(candidates);
   }
 
   #evict({ index }: Database, victims: readonly Victim[]): void {
@@ -152,7 +151,7 @@ export class MemoryPolicy {
     this.#evictingBytes += bytes;
     const onEnd = (): void => {
       this.#evictingBytes -= bytes;
-      this.#choice.release(victims);
+      this.#victimSelector.release(victims);
     };
     this.#group.write(new InternalWrite([EVICT, ...keys], index, NODE, onEnd));
   }

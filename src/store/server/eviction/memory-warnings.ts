@@ -4,14 +4,14 @@ import type { Logger } from '../../../observe/logger.js';
 import { effectiveMaxmemory } from '../info/memory-limit.js';
 import type { Server } from '../server.js';
 
-const NEARLY_FULL = 0.8;
+const NEARLY_FULL_SHARE = 0.8;
 /** Warnings repeat only after the data has dropped below this share of the limit. */
-const RECOVERED = 0.7;
+const RECOVERED_SHARE = 0.7;
 
 export class MemoryWarnings {
   readonly #server: Server;
   readonly #logger: Pick<Logger, 'info' | 'warn'>;
-  #reported: 'nothing' | 'nearly full' | 'full' = 'nothing';
+  #lastWarning: 'nothing' | 'nearly full' | 'full' = 'nothing';
   #checkedMaxmemory = 0;
 
   constructor(server: Server, logger: Pick<Logger, 'info' | 'warn'>) {
@@ -46,15 +46,15 @@ export class MemoryWarnings {
     const remedy = limit === maxmemory ? 'raise maxmemory' : 'give the smallest voter more memory';
     const fields = { bytes, limit, next: `delete keys, or ${remedy}` };
     if (group.entries.outOfMemory) {
-      if (this.#reported === 'full') return;
+      if (this.#lastWarning === 'full') return;
       this.#logger.warn('Memory is full; writes that add data are refused', fields);
-      this.#reported = 'full';
-    } else if (this.#reported === 'nothing' && !evicts && bytes > NEARLY_FULL * limit) {
+      this.#lastWarning = 'full';
+    } else if (this.#lastWarning === 'nothing' && !evicts && bytes > NEARLY_FULL_SHARE * limit) {
       this.#logger.warn('Memory is nearly full', fields);
-      this.#reported = 'nearly full';
-    } else if (this.#reported !== 'nothing' && bytes < RECOVERED * limit) {
+      this.#lastWarning = 'nearly full';
+    } else if (this.#lastWarning !== 'nothing' && bytes < RECOVERED_SHARE * limit) {
       this.#logger.info('Memory use is back to normal', { bytes, limit });
-      this.#reported = 'nothing';
+      this.#lastWarning = 'nothing';
     }
   }
 }

@@ -10,12 +10,12 @@ import type { KeyTable } from '../../keyspace/key-table.js';
 import { SetValue } from '../../keyspace/set.js';
 import type { Value } from '../../keyspace/value.js';
 
-const TAG_END = '}:';
+const HASH_TAG_END = '}:';
 /** Hash tags examined per key. A prefix may contain tags of its own. */
 const TAGS_MAX = 4;
 /** Members of a set that are examined to tell whether it lists queues. */
-const MEMBERS_MAX = 16;
-const QUEUE_LISTS = ['queues', 'schedules'];
+const SAMPLED_MEMBERS_MAX = 16;
+const QUEUE_LIST_SUFFIXES = ['queues', 'schedules'];
 const SETTINGS_FIELD = /^(?:paused$|listened$|limit:|schedule:|slot:)/;
 const JOB_PART = /^job:\S{1,200}:\d+$/;
 /** The mail queue of version 0.1.0 has one of these keys while it holds mail. */
@@ -24,22 +24,22 @@ const LEGACY_MAIL_KEYS = ['pending', 'attempts', 'failed'];
 /** Caches what it has found, so an instance is only valid until the next write. */
 export class ProtectedKeys {
   readonly #table: KeyTable;
-  readonly #isElsewhere: ((key: string) => boolean) | null;
+  readonly #isOnOtherShard: ((key: string) => boolean) | null;
   /** `<prefix>{<name>}:` of the queues found so far. */
-  readonly #queues = new Set<string>();
+  readonly #knownQueuePrefixes = new Set<string>();
 
   /** `isElsewhere` tells whether a key belongs to another shard; null without sharding. */
   constructor(table: KeyTable, isElsewhere: ((key: string) => boolean) | null) {
     this.#table = table;
-    this.#isElsewhere = isElsewhere;
+    this.#isOnOtherShard = isElsewhere;
   }
 
   has(key: string): boolean {
     let end = 0;
     for (let tags = 0; tags < TAGS_MAX; tags++) {
-      const found = key.indexOf(TAG_END, end);
+      const found = key.indexOf(HASH_TAG_END, end);
       if (found < 0) break;
-      end = found + TAG_END.length;
+      end = found + HASH_TAG_END.length;
       const start = key.slice(0, end);
       if (start.endsWith('{cluster}:') || this.#isQueue(start)) return true;
       // The parts of a queue's first job are stored before the queue exists.
@@ -49,10 +49,10 @@ export class ProtectedKeys {
   }
 
   #isQueue(start: string): boolean {
-    if (this.#queues.has(start)) return true;
+    if (this.#knownQueuePrefixes.has(start)) return true;
     const isQueue =
       this.#hasJobCounts(start) || this.#hasSettings(start) || this.#hasLegacyMail(start);
-    if (isQueue) this.#queues.add(start);
+    if (isQueue) this.#knownQueuePrefixes.add(start);
     return isQueue;
   }
 
@@ -74,15 +74,15 @@ export class ProtectedKeys {
 
   /** A queue on another shard cannot be checked, and is assumed to exist. */
   #isQueueList(key: string): boolean {
-    const suffix = QUEUE_LISTS.find((name) => key.endsWith(name));
+    const suffix = QUEUE_LIST_SUFFIXES.find((name) => key.endsWith(name));
     if (suffix === undefined) return false;
     const names = this.#valueOf(key);
     if (!(names instanceof SetValue)) return false;
     const prefix = key.slice(0, -suffix.length);
-    const step = Math.ceil(names.size / MEMBERS_MAX);
+    const step = Math.ceil(names.size / SAMPLED_MEMBERS_MAX);
     const starts: string[] = [];
     for (let at = names.size - 1; at >= 0; at -= step) starts.push(`${prefix}{${names.at(at)}}:`);
-    return starts.some((start) => this.#isElsewhere?.(start) || this.#isQueue(start));
+    return starts.some((start) => this.#isOnOtherShard?.(start) || this.#isQueue(start));
   }
 
   #valueOf(key: string): Value | undefined {

@@ -12,11 +12,10 @@ import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { ProtectedKeys } from './protected-keys.js';
 
 /** Number of positions sampled, and keys chosen, per round. */
-const ROUND = 16;
+const KEYS_PER_ROUND = 16;
 /** Attempts to hit an evictable key with a random slot. */
 const TRIES_MAX = 16;
-/** Maximum number of slots scanned from one position. */
-const WALK_MAX = 10_000;
+const SCAN_SLOTS_MAX = 10_000;
 /** Scan budget per call, in slots. It takes a few milliseconds. */
 const SCAN_BUDGET = 200_000;
 /** Recognizing a protected key takes as long as passing over this many slots. */
@@ -25,9 +24,9 @@ const PROTECTED_COST = 20;
 const SWEEP_BUDGET = 100_000;
 const RECHECK_BUDGET = 2_000;
 /** Maximum number of pending evictions. Applying them in one entry takes a few milliseconds. */
-const CHOSEN_MAX = 10_000;
+const PENDING_MAX = 10_000;
 /** Maximum total length of the keys in one eviction command. */
-const CHARACTERS_MAX = 4 * 2 ** 20;
+const KEY_BYTES_MAX = 4 * 2 ** 20;
 
 export interface VictimRules {
   /** maxmemory-samples. */
@@ -54,7 +53,7 @@ interface Candidate {
   readonly score: number;
 }
 
-interface Sweep {
+interface SweepCursor {
   /** The slot of the evictable key that was found last, or the next slot to examine. */
   slot: number;
   /** Slots examined since an evictable key was found; infinite after a full pass. */
@@ -69,10 +68,9 @@ export class VictimSelector {
   isElsewhere: ((key: string) => boolean) | null = null;
   readonly #rng: Rng;
   /** Slots whose keys were chosen and not released yet. */
-  readonly #chosen = new Set<number>();
-  /** Remaining scan budget of the current call. */
+  readonly #pendingIds = new Set<number>();
   #scanBudget = 0;
-  readonly #sweeps = new WeakMap<KeyTable, Sweep>();
+  readonly #sweeps = new WeakMap<KeyTable, SweepCursor>();
 
   constructor(rng: Rng) {
     this.#rng = rng;
@@ -83,7 +81,7 @@ export class VictimSelector {
    * takes several calls to rule out a large database.
    */
   evictable(databases: readonly Database[]): readonly Database[] {
-    return databases.filter(({ table }) => this.#sweep(table));
+    return databases.filter(({ table }) => this.#sweepToEvictable(table));
   }
 
   /**
@@ -95,16 +93,16 @@ export class VictimSelector {
     let missing = bytes;
     let characters = 0;
     this.#scanBudget = SCAN_BUDGET;
-    while (missing > 0 && this.#chosen.size < CHOSEN_MAX && characters < CHARACTERS_MAX) {
+    while (missing > 0 && this.#pendingIds.size < PENDING_MAX && characters < KEY_BYTES_MAX) {
       if (this.#scanBudget <= 0) break;
-      const best = this.#best(databases);
+      const best = this.#bestCandidates(databases);
       if (best.length === 0) break;
       for (const { database, slot, id } of best) {
         if (missing <= 0) break;
         const key = database.table.keyAt(slot)!;
         const victim = { database, key, bytes: database.table.bytesAt(slot), id };
         victims.push(victim);
-        this.#chosen.add(id);
+        this.#pendingIds.add(id);
         missing -= victim.bytes;
         characters += key.length;
       }
@@ -113,13 +111,13 @@ export class VictimSelector {
   }
 
   release(victims: readonly Victim[]): void {
-    for (const { id } of victims) this.#chosen.delete(id);
+    for (const { id } of victims) this.#pendingIds.delete(id);
   }
 
   /** Samples one round of candidates, highest score first. */
-  #best(databases: readonly Database[]): readonly Candidate[] {
+  #bestCandidates(databases: readonly Database[]): readonly Candidate[] {
     const best: Candidate[] = [];
-    for (let i = 0; i < ROUND; i++) {
+    for (let i = 0; i < KEYS_PER_ROUND; i++) {
       this.#sample(databases[this.#rng.below(databases.length)]!, best);
     }
     if (best.length > 0) return best;
@@ -135,15 +133,15 @@ export class VictimSelector {
     const { samples, score } = this.rules;
     const { table } = database;
     const { slotCount } = table;
-    const isEvictable = this.#testFor(table);
-    const end = this.#scanBudget - WALK_MAX;
+    const isEvictable = this.#evictabilityTest(table);
+    const end = this.#scanBudget - SCAN_SLOTS_MAX;
     let slot = (from ?? this.#randomSlot(table, isEvictable)) % slotCount;
     let found = 0;
     for (let i = slotCount; i > 0 && found < samples && this.#scanBudget > end; i--) {
       this.#scanBudget--;
       if (isEvictable(slot)) {
         found++;
-        this.#offer(best, database, slot, score(table, slot));
+        this.#insertCandidate(best, database, slot, score(table, slot));
       }
       if (++slot === slotCount) slot = 0;
     }
@@ -157,12 +155,12 @@ export class VictimSelector {
   }
 
   /** Advances to the next evictable key. False if a full pass has found none. */
-  #sweep(table: KeyTable): boolean {
+  #sweepToEvictable(table: KeyTable): boolean {
     const { slotCount } = table;
     if (table.size === 0) return false;
     const sweep = this.#sweeps.get(table) ?? { slot: 0, misses: 0 };
     this.#sweeps.set(table, sweep);
-    const isEvictable = this.#testFor(table);
+    const isEvictable = this.#evictabilityTest(table);
     const probe = this.#randomSlot(table, isEvictable);
     if (isEvictable(probe)) sweep.slot = probe;
     this.#scanBudget = Number.isFinite(sweep.misses) ? SWEEP_BUDGET : RECHECK_BUDGET;
@@ -181,7 +179,7 @@ export class VictimSelector {
   }
 
   /** Tells whether the key in a slot may be evicted. Valid until the next write. */
-  #testFor(table: KeyTable): SlotTest {
+  #evictabilityTest(table: KeyTable): SlotTest {
     const protectedKeys = new ProtectedKeys(table, this.isElsewhere);
     return (slot) => {
       if (this.rules.volatile ? table.expireAt(slot) === 0 : !table.isUsed(slot)) return false;
@@ -193,13 +191,13 @@ export class VictimSelector {
   }
 
   /** Inserts a key into the sorted candidates, unless it scores too low or is already chosen. */
-  #offer(best: Candidate[], database: Database, slot: number, score: number): void {
-    if (best.length === ROUND && score <= best[ROUND - 1]!.score) return;
+  #insertCandidate(best: Candidate[], database: Database, slot: number, score: number): void {
+    if (best.length === KEYS_PER_ROUND && score <= best[KEYS_PER_ROUND - 1]!.score) return;
     const id = slot * DATABASE_COUNT + database.index;
-    if (this.#chosen.has(id) || best.some((other) => other.id === id)) return;
+    if (this.#pendingIds.has(id) || best.some((other) => other.id === id)) return;
     let at = best.length;
     while (at > 0 && best[at - 1]!.score < score) at--;
     best.splice(at, 0, { database, slot, id, score });
-    if (best.length > ROUND) best.pop();
+    if (best.length > KEYS_PER_ROUND) best.pop();
   }
 }

@@ -4,33 +4,28 @@
 
 import type { Gate, Server } from '../server.js';
 
-/** The data may exceed its limit by this share, or at least SLACK_MIN, before writes wait. */
+/** Writes wait once the data exceeds its limit by both this share and SLACK_BYTES_MIN. */
 const SLACK_SHARE = 1 / 64;
-const SLACK_MIN = 2 ** 20;
+const SLACK_BYTES_MIN = 2 ** 20;
 /** Estimated worst-case bytes of data created per byte of command. */
 const GROWTH_MAX = 8;
 /** A snapshot's backlog may be this large, or a share of the limit if that is more. */
-const BACKLOG_MIN = 16 * 2 ** 20;
+const BACKLOG_BYTES_MIN = 16 * 2 ** 20;
 const COPIED_SHARE = 1 / 16;
 const LOG_SHARE = 1 / 4;
-/**
- * The backlog may still grow by this many bytes per ms, so that writes slow down but never stop.
- */
-const TRICKLE = 2048;
+/** A snapshot's backlog may still grow at this rate, so that writes slow down but never stop. */
+const TRICKLE_BYTES_PER_MS = 2048;
 const UNGATED_BYTES = 64 * 2 ** 20;
 
 export class WriteBackpressure implements Gate {
-  /**
-   * The gate opens after write_timeout, so that writes fail instead of hanging without a leader.
-   */
+  /** The gate opens after write_timeout, so that writes fail rather than hang without a leader. */
   until = 0;
   readonly #server: Server;
   /** Maximum size of this node's unapplied writes. */
-  #waitingMax = Number.POSITIVE_INFINITY;
-  /** True if the gate has held back a command. */
-  #closed = false;
+  #waitingBytesMax = Number.POSITIVE_INFINITY;
+  #hasHeldWrite = false;
   /** The lowest excess seen since the limit was set. */
-  #excessMin = Number.POSITIVE_INFINITY;
+  #lowestExcess = Number.POSITIVE_INFINITY;
   /** When the running snapshot first exceeded its backlog, in monotonic ms. */
   #backloggedAt: number | null = null;
 
@@ -39,14 +34,14 @@ export class WriteBackpressure implements Gate {
   }
 
   holds(_name: string, mayWrite: boolean): boolean {
-    if (!mayWrite || this.#server.group.waitingBytes <= this.#waitingMax) return false;
-    this.#closed = true;
+    if (!mayWrite || this.#server.group.waitingBytes <= this.#waitingBytesMax) return false;
+    this.#hasHeldWrite = true;
     return true;
   }
 
   /** Call when the limit changes. Existing excess causes no backpressure unless it grows. */
   restart(): void {
-    this.#excessMin = Number.POSITIVE_INFINITY;
+    this.#lowestExcess = Number.POSITIVE_INFINITY;
   }
 
   /** `excess` is the data size above `limit`. `evicts` is true if any key can be evicted. */
@@ -55,17 +50,17 @@ export class WriteBackpressure implements Gate {
     const isBacklogged = this.#isBacklogged(limit);
     // CLIENT PAUSE uses the same gate and takes precedence.
     if (gate !== null && gate !== this) return;
-    const allowed = isBacklogged ? -1 : this.#allowed(excess, limit, evicts);
+    const allowed = isBacklogged ? -1 : this.#allowedWaitingBytes(excess, limit, evicts);
     // Far from the hard limit, commands do not pay for the gate.
     if (settings.values.maxmemory === 0 && allowed - group.waitingBytes > UNGATED_BYTES) {
       if (gate === this) this.#server.setGate(null);
       return;
     }
-    this.#waitingMax = group.refusal() === null ? allowed : Number.POSITIVE_INFINITY;
-    if (gate === this && this.#closed && group.waitingBytes > this.#waitingMax) return;
+    this.#waitingBytesMax = group.refusal() === null ? allowed : Number.POSITIVE_INFINITY;
+    if (gate === this && this.#hasHeldWrite && group.waitingBytes > this.#waitingBytesMax) return;
     this.until = clock.monotonic() + settings.values.writeTimeout;
-    if (gate === this && !this.#closed) return;
-    this.#closed = false;
+    if (gate === this && !this.#hasHeldWrite) return;
+    this.#hasHeldWrite = false;
     this.#server.setGate(this);
   }
 
@@ -77,19 +72,19 @@ export class WriteBackpressure implements Gate {
       return false;
     }
     const excess = Math.max(
-      backlog.copiedBytes - Math.max(BACKLOG_MIN, COPIED_SHARE * limit),
-      backlog.logBytes - Math.max(BACKLOG_MIN, LOG_SHARE * group.capacities.hardLimit),
+      backlog.copiedBytes - Math.max(BACKLOG_BYTES_MIN, COPIED_SHARE * limit),
+      backlog.logBytes - Math.max(BACKLOG_BYTES_MIN, LOG_SHARE * group.capacities.hardLimit),
     );
     if (excess <= 0) return false;
     this.#backloggedAt ??= clock.monotonic();
-    return excess > TRICKLE * (clock.monotonic() - this.#backloggedAt);
+    return excess > TRICKLE_BYTES_PER_MS * (clock.monotonic() - this.#backloggedAt);
   }
 
-  #allowed(excess: number, limit: number, evicts: boolean): number {
-    const slack = Math.max(SLACK_MIN, limit * SLACK_SHARE);
-    this.#excessMin = Math.max(0, Math.min(this.#excessMin, excess));
+  #allowedWaitingBytes(excess: number, limit: number, evicts: boolean): number {
+    const slack = Math.max(SLACK_BYTES_MIN, limit * SLACK_SHARE);
+    this.#lowestExcess = Math.max(0, Math.min(this.#lowestExcess, excess));
     // Evicting does not keep up: one write at a time.
-    if (evicts && excess > this.#excessMin + slack) return 0;
+    if (evicts && excess > this.#lowestExcess + slack) return 0;
     return slack + Math.max(0, -excess / GROWTH_MAX);
   }
 }

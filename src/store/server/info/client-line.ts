@@ -55,7 +55,7 @@ export function flagsOf(client: Client): string {
 const SEPARATORS = /[\s\p{C}\p{Z}\ufffd]/u;
 
 /** Escapes a user name if necessary, because ACL SETUSER rejects only ASCII whitespace. */
-function word(name: string): string {
+function escapeUserName(name: string): string {
   if (!SEPARATORS.test(Buffer.from(name, 'latin1').toString())) return name;
   const escaped = (byte: string): string =>
     `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
@@ -71,8 +71,8 @@ export function clientLine(client: Client, now: number): string {
     ['laddr', client.local],
     ['fd', -1],
     ['name', client.name],
-    ['age', seconds(now - client.connectedAt)],
-    ['idle', seconds(now - client.lastActiveAt)],
+    ['age', toSeconds(now - client.connectedAt)],
+    ['idle', toSeconds(now - client.lastActiveAt)],
     ['flags', flagsOf(client)],
     ['db', client.db],
     ['sub', channels],
@@ -91,7 +91,7 @@ export function clientLine(client: Client, now: number): string {
     ['tot-mem', client.memory],
     ['events', client.outputBytes > 0 ? 'rw' : 'r'],
     ['cmd', client.lastCommand === '' ? 'NULL' : client.lastCommand],
-    ['user', word(client.user.name)],
+    ['user', escapeUserName(client.user.name)],
     ['redir', client.tracking?.redirect ?? -1],
     ['resp', client.protocol],
     ['lib-name', client.libName],
@@ -100,6 +100,6 @@ export function clientLine(client: Client, now: number): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }
 
-function seconds(ms: number): number {
+function toSeconds(ms: number): number {
   return Math.max(0, Math.floor(ms / 1000));
 }

@@ -11,9 +11,9 @@ export const STEPS = 360;
 export const LINES = ['writes', 'reads', 'queue', 'fsync', 'commit', 'apply'] as const;
 export type ChartSeries = (typeof LINES)[number];
 
-/** The series in wire format, ending at step `until`. Null marks a missing value. */
+/** The series in wire format, ending at interval `until`. Null marks a missing value. */
 export type HourReport = Readonly<Record<ChartSeries, readonly (number | null)[]>> & {
-  /** Steps since 1970. */
+  /** Unix time in units of 10 seconds. */
   readonly until: number;
 };
 
@@ -21,40 +21,41 @@ export class LastHour {
   readonly #clock: Clock;
   readonly #group: GroupView;
   readonly #stats: ServerStats;
-  /** Ring buffers, indexed by step modulo STEPS. */
-  readonly #values = new Map(LINES.map((name) => [name, new Float32Array(STEPS)]));
-  #step: number;
-  #reads = 0;
-  #writes = 0;
-  /** Monotonic ms. */
-  #since: number;
+  /** One ring buffer per chart line, with a value for each 10-second interval. */
+  readonly #series = new Map(LINES.map((name) => [name, new Float32Array(STEPS)]));
+  #currentInterval: number;
+  #readsAtStart = 0;
+  #writesAtStart = 0;
+  /** When the current interval began, in monotonic ms. */
+  #startedAt: number;
 
   constructor(clock: Clock, group: GroupView, stats: ServerStats) {
     this.#clock = clock;
     this.#group = group;
     this.#stats = stats;
-    this.#step = this.#now();
-    this.#since = clock.monotonic();
-    for (const values of this.#values.values()) values.fill(Number.NaN);
+    this.#currentInterval = this.#intervalNow();
+    this.#startedAt = clock.monotonic();
+    for (const values of this.#series.values()) values.fill(Number.NaN);
   }
 
-  /** To be called several times in a step. */
+  /** Records the values of an interval once it has ended. Call every few seconds. */
   sample(): void {
-    const step = this.#now();
-    if (step === this.#step) return;
-    this.#end();
-    // Clear the steps skipped by a process pause or a clock change.
-    const skipped = step > this.#step ? Math.min(step - this.#step, STEPS) : STEPS;
+    const step = this.#intervalNow();
+    if (step === this.#currentInterval) return;
+    this.#closeInterval();
+    // Clear the intervals skipped by a process pause or a clock change.
+    const skipped =
+      step > this.#currentInterval ? Math.min(step - this.#currentInterval, STEPS) : STEPS;
     for (let at = 0; at < skipped; at++) {
-      for (const values of this.#values.values()) values[(step - at) % STEPS] = Number.NaN;
+      for (const values of this.#series.values()) values[(step - at) % STEPS] = Number.NaN;
     }
-    this.#step = step;
+    this.#currentInterval = step;
   }
 
   report(): HourReport {
-    const until = this.#step - 1;
+    const until = this.#currentInterval - 1;
     const lines = LINES.map((name) => {
-      const values = this.#values.get(name)!;
+      const values = this.#series.get(name)!;
       const ordered = Array.from(
         { length: STEPS - 1 },
         (_, at) => values[(until + 2 + at) % STEPS]!,
@@ -64,25 +65,25 @@ export class LastHour {
     return { until, ...(Object.fromEntries(lines) as Record<ChartSeries, (number | null)[]>) };
   }
 
-  #now(): number {
+  #intervalNow(): number {
     return Math.floor(this.#clock.now() / 1000 / STEP_SECONDS);
   }
 
-  #end(): void {
+  #closeInterval(): void {
     const now = this.#clock.monotonic();
-    const seconds = Math.max(1, (now - this.#since) / 1000);
+    const seconds = Math.max(1, (now - this.#startedAt) / 1000);
     const writes = this.#stats.callsOn('write');
     const reads = this.#stats.callsOn('read');
-    this.#note('writes', Math.max(0, writes - this.#writes) / seconds);
-    this.#note('reads', Math.max(0, reads - this.#reads) / seconds);
-    [this.#writes, this.#reads, this.#since] = [writes, reads, now];
+    this.#recordValue('writes', Math.max(0, writes - this.#writesAtStart) / seconds);
+    this.#recordValue('reads', Math.max(0, reads - this.#readsAtStart) / seconds);
+    [this.#writesAtStart, this.#readsAtStart, this.#startedAt] = [writes, reads, now];
     if (!this.#group.leads) return;
     for (const [name, { count, p50 }] of Object.entries(this.#group.latencies())) {
-      if (count > 0) this.#note(name as ChartSeries, p50);
+      if (count > 0) this.#recordValue(name as ChartSeries, p50);
     }
   }
 
-  #note(line: ChartSeries, value: number): void {
-    this.#values.get(line)![this.#step % STEPS] = value;
+  #recordValue(line: ChartSeries, value: number): void {
+    this.#series.get(line)![this.#currentInterval % STEPS] = value;
   }
 }

@@ -52,7 +52,7 @@ export function infoFields(server: Server): ReadonlyMap<string, string | number>
 }
 
 /** Counters that are always 0. They exist for dashboards that expect them. */
-const ABSENT = [
+const ZERO_COUNTERS = [
   'sync_full',
   'sync_partial_ok',
   'sync_partial_err',
@@ -104,7 +104,7 @@ function statsFields(server: Server): InfoField[] {
     ['acl_access_denied_key', stats.denials.key],
     ['acl_access_denied_channel', stats.denials.channel],
     ['acl_access_denied_db', stats.denials.database],
-    ...ABSENT.map((name): InfoField => [name, 0]),
+    ...ZERO_COUNTERS.map((name): InfoField => [name, 0]),
   ];
 }
 

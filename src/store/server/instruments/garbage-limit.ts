@@ -8,18 +8,18 @@ const MB = 2 ** 20;
 /** Reading the memory use costs a system call, so it is rare while memory is plentiful. */
 const CHECK_MS = 100;
 const TIGHT_CHECK_MS = 10;
-/** The process aims at twice the data limit, but at no less than this. */
-const TARGET_MIN = 512 * MB;
+/** The target for resident memory is twice the data limit, but at least this. */
+const TARGET_BYTES_MIN = 512 * MB;
 /** Above this share of the target, V8 starts its incremental collections earlier. */
 const TIGHT_SHARE = 0.3;
 /** This close to the target, garbage is collected at once. */
-const HEADROOM = 160 * MB;
-/** Less garbage is not worth a pause. */
+const HEADROOM_BYTES = 160 * MB;
+/** A forced collection needs at least this much garbage to be worth its pause. */
 const GARBAGE_MIN = 40 * MB;
 /** A larger heap would pause for too long. Incremental collection is enough there. */
 const HEAP_MAX = 512 * MB;
 /** The time between two forced collections is at least this multiple of their duration. */
-const REST_FACTOR = 2;
+const GC_INTERVAL_FACTOR = 2;
 
 type Runtime = Pick<ProcessFacts, 'memory' | 'collectOnce' | 'limitHeapGrowth'>;
 
@@ -27,10 +27,10 @@ export class GarbageLimit {
   readonly #process: Runtime;
   readonly #clock: Pick<Clock, 'monotonic'>;
   readonly #processLimit: number;
-  #nextCheck = 0;
-  #isTight = false;
+  #nextCheckAt = 0;
+  #isMemoryTight = false;
   /** The lowest memory use beyond the data since the last forced collection. */
-  #overhead = 0;
+  #overheadBytes = 0;
 
   /** `processLimit`: the memory that the process may use, in bytes. */
   constructor(process: Runtime, clock: Pick<Clock, 'monotonic'>, processLimit: number) {
@@ -42,19 +42,19 @@ export class GarbageLimit {
   /** Called in each turn, with the size of the data and its limit. */
   check(dataBytes: number, dataLimit: number): void {
     const now = this.#clock.monotonic();
-    if (now < this.#nextCheck) return;
-    this.#nextCheck = now + (this.#isTight ? TIGHT_CHECK_MS : CHECK_MS);
-    const target = Math.min(this.#processLimit, Math.max(TARGET_MIN, 2 * dataLimit));
+    if (now < this.#nextCheckAt) return;
+    this.#nextCheckAt = now + (this.#isMemoryTight ? TIGHT_CHECK_MS : CHECK_MS);
+    const target = Math.min(this.#processLimit, Math.max(TARGET_BYTES_MIN, 2 * dataLimit));
     const { rss, used, heapUsed } = this.#process.memory();
     const isTight = rss > TIGHT_SHARE * target;
-    if (isTight !== this.#isTight) this.#process.limitHeapGrowth?.(isTight);
-    this.#isTight = isTight;
-    this.#overhead = Math.min(this.#overhead, used - dataBytes);
-    const garbage = used - dataBytes - this.#overhead;
-    if (rss < target - HEADROOM || garbage < GARBAGE_MIN || heapUsed > HEAP_MAX) return;
+    if (isTight !== this.#isMemoryTight) this.#process.limitHeapGrowth?.(isTight);
+    this.#isMemoryTight = isTight;
+    this.#overheadBytes = Math.min(this.#overheadBytes, used - dataBytes);
+    const garbage = used - dataBytes - this.#overheadBytes;
+    if (rss < target - HEADROOM_BYTES || garbage < GARBAGE_MIN || heapUsed > HEAP_MAX) return;
     this.#process.collectOnce?.();
-    this.#overhead = this.#process.memory().used - dataBytes;
+    this.#overheadBytes = this.#process.memory().used - dataBytes;
     const end = this.#clock.monotonic();
-    this.#nextCheck = end + REST_FACTOR * (end - now);
+    this.#nextCheckAt = end + GC_INTERVAL_FACTOR * (end - now);
   }
 }

@@ -32,15 +32,15 @@ const RATE_SAMPLES = 3;
 /** The mean rate of a counter over the last samples. */
 class Rate {
   readonly #samples = new Float64Array(RATE_SAMPLES);
-  #at = 0;
-  #last = 0;
+  #nextSampleIndex = 0;
+  #lastTotal = 0;
 
   sample(total: number, elapsedMs: number): void {
-    const grown = Math.max(0, total - this.#last);
-    this.#last = total;
+    const grown = Math.max(0, total - this.#lastTotal);
+    this.#lastTotal = total;
     if (elapsedMs <= 0) return;
-    this.#samples[this.#at] = (grown * 1000) / elapsedMs;
-    this.#at = (this.#at + 1) % RATE_SAMPLES;
+    this.#samples[this.#nextSampleIndex] = (grown * 1000) / elapsedMs;
+    this.#nextSampleIndex = (this.#nextSampleIndex + 1) % RATE_SAMPLES;
   }
 
   get perSecond(): number {
@@ -67,7 +67,7 @@ export class Instruments {
   dataPeak = 0;
   /** Expiry of the client port's certificate, as Unix time in ms; 0 without TLS. */
   certificateExpiresAt = 0;
-  /** The fingerprint of that certificate's key. */
+  /** Fingerprint of the key in the client port's certificate. */
   tlsKey = '';
   /** Supplies this node's identity for discovery challenges. */
   discoveryIdentity: (() => ProvenIdentity) | null = null;

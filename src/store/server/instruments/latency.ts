@@ -80,14 +80,14 @@ export class LatencyMonitor {
   }
 }
 
-/** Buckets for each power of two: the relative error of a percentile is at most 1 / STEPS. */
-const STEPS = 16;
+/** Buckets per power of two. A percentile's relative error is at most 1 / SUB_BUCKETS. */
+const SUB_BUCKETS = 16;
 /** Longer durations count as 2^30 microseconds, about 18 minutes. */
 const EXPONENT_MAX = 30;
 
 /** Counts durations in buckets whose width grows with the value. Takes about 2 kB. */
 export class LatencyHistogram {
-  readonly #counts = new Uint32Array(STEPS * (EXPONENT_MAX - 2));
+  readonly #counts = new Uint32Array(SUB_BUCKETS * (EXPONENT_MAX - 2));
   count = 0;
 
   record(micros: number): void {
@@ -101,7 +101,7 @@ export class LatencyHistogram {
     let seen = 0;
     for (let bucket = 0; bucket < this.#counts.length; bucket++) {
       seen += this.#counts[bucket]!;
-      if (this.count > 0 && seen >= wanted) return topOf(bucket);
+      if (this.count > 0 && seen >= wanted) return upperBoundOf(bucket);
     }
     return 0;
   }
@@ -112,7 +112,7 @@ export class LatencyHistogram {
     let bucket = 0;
     let seen = 0;
     for (let limit = 1; seen < this.count; limit *= 2) {
-      while (bucket < this.#counts.length && topOf(bucket) <= limit)
+      while (bucket < this.#counts.length && upperBoundOf(bucket) <= limit)
         seen += this.#counts[bucket++]!;
       if (bucket === this.#counts.length) seen = this.count;
       if (seen > 0) rows.push([limit, seen]);
@@ -126,18 +126,17 @@ export class LatencyHistogram {
   }
 }
 
-/** Values below STEPS have a bucket each. */
+/** Values below SUB_BUCKETS have a bucket each. */
 function bucketOf(micros: number): number {
   const value = Math.min(Math.max(0, Math.ceil(micros)), 2 ** EXPONENT_MAX - 1);
-  if (value < STEPS) return value;
+  if (value < SUB_BUCKETS) return value;
   const exponent = 31 - Math.clz32(value);
   const shift = exponent - 4;
-  return (shift + 1) * STEPS + ((value >>> shift) - STEPS);
+  return (shift + 1) * SUB_BUCKETS + ((value >>> shift) - SUB_BUCKETS);
 }
 
-/** The largest value of a bucket. */
-function topOf(bucket: number): number {
-  if (bucket < STEPS) return bucket;
-  const shift = Math.floor(bucket / STEPS) - 1;
-  return (STEPS + (bucket % STEPS) + 1) * 2 ** shift - 1;
+function upperBoundOf(bucket: number): number {
+  if (bucket < SUB_BUCKETS) return bucket;
+  const shift = Math.floor(bucket / SUB_BUCKETS) - 1;
+  return (SUB_BUCKETS + (bucket % SUB_BUCKETS) + 1) * 2 ** shift - 1;
 }

@@ -6,8 +6,8 @@ import { within } from '../../../platform/deadline.js';
 import type { Group, MemberInfo } from '../../replica/group.js';
 
 /** Bounds of the polling interval in ms, which doubles after each poll. */
-const PAUSE_MIN = 5;
-const PAUSE_MAX = 100;
+const POLL_MS_MIN = 5;
+const POLL_MS_MAX = 100;
 /** Shorter than the time that `doctor` and `status` wait for a node. */
 const LEADER_REPLY_MS = 1500;
 
@@ -16,8 +16,8 @@ export class MemberWatch {
   readonly #clock: Clock;
   /** Callbacks that share each poll, until they return true. */
   readonly #watchers = new Set<(members: readonly MemberInfo[]) => boolean>();
-  #asking = false;
-  #pause = PAUSE_MIN;
+  #isPolling = false;
+  #pollIntervalMs = POLL_MS_MIN;
 
   constructor(group: Group, clock: Clock) {
     this.#group = group;
@@ -27,7 +27,7 @@ export class MemberWatch {
   /** Returns the leader's member list, or the local list if there is no leader. */
   async list(): Promise<readonly MemberInfo[]> {
     const { outcome, text } = await this.#group.services.administer(['listpeers']);
-    const listed = outcome === 'done' ? membersIn(text) : null;
+    const listed = outcome === 'done' ? parseMemberList(text) : null;
     return listed ?? this.#group.membership().members;
   }
 
@@ -46,10 +46,10 @@ export class MemberWatch {
    */
   followHolders(index: number, run: (holders: number) => boolean): void {
     this.#watchers.add((members) => run(this.holders(index, members)));
-    this.#pause = PAUSE_MIN;
-    if (this.#asking) return;
-    this.#asking = true;
-    void this.#ask();
+    this.#pollIntervalMs = POLL_MS_MIN;
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    void this.#pollLeader();
   }
 
   /** A lower bound on the other members that have `index`. An applied entry is on a quorum. */
@@ -60,18 +60,18 @@ export class MemberWatch {
     return Math.max(Math.floor(voters.length / 2), known.length);
   }
 
-  async #ask(): Promise<void> {
+  async #pollLeader(): Promise<void> {
     const members = await this.list();
     for (const watcher of this.#watchers) if (watcher(members)) this.#watchers.delete(watcher);
-    this.#asking = this.#watchers.size > 0;
-    if (!this.#asking) return;
-    this.#clock.after(this.#pause, () => void this.#ask());
-    this.#pause = nextBackoffMs(this.#pause, PAUSE_MIN, PAUSE_MAX);
+    this.#isPolling = this.#watchers.size > 0;
+    if (!this.#isPolling) return;
+    this.#clock.after(this.#pollIntervalMs, () => void this.#pollLeader());
+    this.#pollIntervalMs = nextBackoffMs(this.#pollIntervalMs, POLL_MS_MIN, POLL_MS_MAX);
   }
 }
 
 /** Null if the text is not a member list, as might come from a different version. */
-function membersIn(text: string): readonly MemberInfo[] | null {
+function parseMemberList(text: string): readonly MemberInfo[] | null {
   try {
     const members: unknown = JSON.parse(text);
     return Array.isArray(members) && members.every((each) => each !== null) ? members : null;

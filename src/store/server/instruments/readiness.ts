@@ -6,7 +6,7 @@ import type { GroupRequests, GroupView } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
 
 /** Shorter than the time limits of most health checks. */
-const ANSWER_MS_MAX = 1000;
+const CHECK_TIMEOUT_MS = 1000;
 
 const NOT_READABLE = new ErrorReply(
   'CLUSTERDOWN This node cannot answer reads: it has no leader, or is still catching up',
@@ -23,7 +23,7 @@ export class Readiness {
   readonly #group: GroupRequests & GroupView;
   readonly #clock: Clock;
   /** The read in progress, which concurrent checks share. */
-  #running: Promise<ErrorReply | null> | null = null;
+  #pendingCheck: Promise<ErrorReply | null> | null = null;
 
   constructor(group: GroupRequests & GroupView, clock: Clock) {
     this.#group = group;
@@ -41,29 +41,29 @@ export class Readiness {
 
   /** Null if it accepts writes and answers linearizable reads; otherwise the reason. */
   check(): Promise<ErrorReply | null> {
-    return this.loading ? Promise.resolve(this.#group.refusal() ?? LOADING) : this.#ask();
+    return this.loading ? Promise.resolve(this.#group.refusal() ?? LOADING) : this.#checkReady();
   }
 
   /** Runs a check, and ends the loading state if it succeeds. */
   async tryLoaded(): Promise<boolean> {
-    if ((await this.#ask()) !== null) return false;
+    if ((await this.#checkReady()) !== null) return false;
     this.loading = false;
     this.onLoaded();
     return true;
   }
 
-  #ask(): Promise<ErrorReply | null> {
+  #checkReady(): Promise<ErrorReply | null> {
     const refusal = this.#group.refusal();
     if (refusal !== null) return Promise.resolve(refusal);
-    this.#running ??= this.#read().finally(() => {
-      this.#running = null;
+    this.#pendingCheck ??= this.#tryReadBarrier().finally(() => {
+      this.#pendingCheck = null;
     });
-    return this.#running;
+    return this.#pendingCheck;
   }
 
-  #read(): Promise<ErrorReply | null> {
+  #tryReadBarrier(): Promise<ErrorReply | null> {
     return new Promise((resolve) => {
-      const timer = this.#clock.after(ANSWER_MS_MAX, () => resolve(NOT_READABLE));
+      const timer = this.#clock.after(CHECK_TIMEOUT_MS, () => resolve(NOT_READABLE));
       const end = (problem: ErrorReply | null): void => {
         timer.cancel();
         resolve(problem);

@@ -4,17 +4,16 @@
 
 import { type ProcessFacts, SMALL_HEAP } from '../../../platform/process.js';
 
-/** Minimum garbage, in bytes, that justifies a collection. */
-const GARBAGE_MIN = 32 * 2 ** 20;
+const GARBAGE_BYTES_MIN = 32 * 2 ** 20;
 /** Maximum interval between repeated collections, in checks. */
-const PAUSE_MAX = 32;
+const BACKOFF_MAX = 32;
 /** A node is idle if it uses at most this much CPU time between checks. A snapshot uses more. */
-const QUIET_SECONDS = 0.08;
+const IDLE_CPU_SECONDS_MAX = 0.08;
 /**
  * Collect after this many idle checks, and again after as many more. V8 shrinks the young
  * generation at the second collection, if little was allocated for five seconds.
  */
-const QUIET_CHECKS = 6;
+const IDLE_CHECKS_MIN = 6;
 /**
  * A collection also drops compiled code, which can take seconds to rebuild. The node must therefore
  * be idle for as long as it was busy, up to this many checks. If work resumes within this many
@@ -37,16 +36,15 @@ export class ReleasedMemory {
   /** Peak data size since the last release, in bytes. */
   #peakBytes = 0;
   /** At this size the data has grown back, and the release is cancelled. */
-  #refilled = 0;
+  #regrownBytes = 0;
   /** Checks from the last collection to the next one; 0 if there is nothing to collect. */
-  #pause = 0;
-  #wait = 0;
-  /** CPU seconds at the last check. */
-  #seconds = 0;
+  #gcBackoff = 0;
+  #checksUntilGc = 0;
+  #lastCpuSeconds = 0;
   /** Number of consecutive idle checks. */
   #idleChecks = Number.POSITIVE_INFINITY;
   /** Idle checks required before the first collection. */
-  #idleChecksNeeded = QUIET_CHECKS;
+  #idleChecksNeeded = IDLE_CHECKS_MIN;
   /** Busy checks since the last idle collection. */
   #busyChecks = 0;
   /** Initially null, because an earlier server in this process may have changed the V8 flag. */
@@ -59,17 +57,17 @@ export class ReleasedMemory {
 
   /** Call once per second with the data size. */
   check(bytes: number): void {
-    this.#afterWork(bytes);
-    this.#afterDeletion(bytes);
+    this.#collectWhenIdle(bytes);
+    this.#collectAfterDeletion(bytes);
   }
 
-  #afterWork(bytes: number): void {
+  #collectWhenIdle(bytes: number): void {
     const seconds = this.#cpuSeconds();
-    const isBusy = seconds - this.#seconds > QUIET_SECONDS;
-    this.#seconds = seconds;
+    const isBusy = seconds - this.#lastCpuSeconds > IDLE_CPU_SECONDS_MAX;
+    this.#lastCpuSeconds = seconds;
     if (isBusy && this.#idleChecks >= this.#idleChecksNeeded) {
       this.#idleChecksNeeded =
-        this.#idleChecks < IDLE_CHECKS_MAX ? 2 * this.#idleChecks : QUIET_CHECKS;
+        this.#idleChecks < IDLE_CHECKS_MAX ? 2 * this.#idleChecks : IDLE_CHECKS_MIN;
       this.#busyChecks = 0;
     }
     if (isBusy)
@@ -81,7 +79,7 @@ export class ReleasedMemory {
     if (this.#idleChecks <= 1) this.#configureMemoryReducer(bytes);
     const isTime =
       this.#idleChecks === this.#idleChecksNeeded ||
-      this.#idleChecks === this.#idleChecksNeeded + QUIET_CHECKS;
+      this.#idleChecks === this.#idleChecksNeeded + IDLE_CHECKS_MIN;
     if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();
   }
 
@@ -99,7 +97,7 @@ export class ReleasedMemory {
   #collect(): void {
     const before = this.#cpuSeconds();
     this.#process.collectGarbage();
-    this.#seconds += this.#cpuSeconds() - before;
+    this.#lastCpuSeconds += this.#cpuSeconds() - before;
   }
 
   #cpuSeconds(): number {
@@ -111,24 +109,24 @@ export class ReleasedMemory {
    * Collects only if the live heap is small, and smaller than the deleted data, because the pause
    * grows with it. Retries while something, such as a running snapshot, still references that data.
    */
-  #afterDeletion(bytes: number): void {
+  #collectAfterDeletion(bytes: number): void {
     this.#peakBytes = Math.max(this.#peakBytes, bytes);
-    if (this.#peakBytes - bytes >= Math.max(GARBAGE_MIN, bytes)) {
-      this.#refilled = (this.#peakBytes + bytes) / 2;
+    if (this.#peakBytes - bytes >= Math.max(GARBAGE_BYTES_MIN, bytes)) {
+      this.#regrownBytes = (this.#peakBytes + bytes) / 2;
       this.#peakBytes = bytes;
-      this.#pause = this.#wait = 1;
+      this.#gcBackoff = this.#checksUntilGc = 1;
     }
-    if (this.#pause === 0 || --this.#wait > 0) return;
-    const needed = this.#usedAtStart + 2 * bytes + GARBAGE_MIN;
+    if (this.#gcBackoff === 0 || --this.#checksUntilGc > 0) return;
+    const needed = this.#usedAtStart + 2 * bytes + GARBAGE_BYTES_MIN;
     const { used, heapUsed } = this.#process.memory();
     const isLong = Math.min(bytes, heapUsed) > LIVE_HEAP_MAX;
-    if (this.#pause > PAUSE_MAX || used < needed || isLong || bytes >= this.#refilled) {
-      this.#pause = 0;
+    if (this.#gcBackoff > BACKOFF_MAX || used < needed || isLong || bytes >= this.#regrownBytes) {
+      this.#gcBackoff = 0;
       return;
     }
     if (this.#idleChecks === 0 && used < needed + BUSY_GARBAGE_MAX) return;
     this.#collect();
-    this.#pause *= 2;
-    this.#wait = this.#pause;
+    this.#gcBackoff *= 2;
+    this.#checksUntilGc = this.#gcBackoff;
   }
 }

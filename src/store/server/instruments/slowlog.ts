@@ -47,7 +47,7 @@ export class Slowlog {
       id: this.#nextId++,
       time: Math.floor(now / 1000),
       micros: Math.round(micros),
-      args: shorten(args),
+      args: truncateArguments(args),
       remote: client.remote,
       clientName: client.name,
     });
@@ -71,7 +71,7 @@ export class Slowlog {
   }
 }
 
-function shorten(args: readonly string[]): readonly string[] {
+function truncateArguments(args: readonly string[]): readonly string[] {
   const kept = args.length > ARGS_MAX ? args.slice(0, ARGS_MAX - 1) : args;
   const short = kept.map(truncateArgument);
   if (kept !== args) short.push(`... (${args.length - ARGS_MAX + 1} more arguments)`);

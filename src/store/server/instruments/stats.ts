@@ -50,9 +50,7 @@ export class ServerStats {
   readonly errors = new Map<string, number>();
   /** By command name, in order of first use. */
   readonly commands = new Map<string, CommandStats>();
-  /**
-   * Calls from scripts, by command name. Kept apart, because request rates must not include them.
-   */
+  /** Calls from scripts, by command name. Separate, so that request rates exclude them. */
   readonly scriptCalls = new Map<string, { calls: number; failed: number }>();
 
   constructor(startedAt: number) {

@@ -26,25 +26,24 @@ interface TopologyView {
   readonly members: readonly TopologyMember[];
 }
 
-/** Leadership checks per election timeout. */
-const ROUNDS = 5;
+const CHECKS_PER_TIMEOUT = 5;
 const PERIOD_MS_MAX = 100;
 
 /** `leader` is null if the leader was lost. `before` is the previous leader, if any. */
-type Listener = (leader: TopologyMember | null, before: TopologyMember | null) => void;
+type LeaderListener = (leader: TopologyMember | null, before: TopologyMember | null) => void;
 
 export class Topology {
   readonly #group: GroupRequests & GroupView;
   readonly #clock: Clock;
   readonly #settings: Settings;
-  readonly #listeners: Listener[] = [];
+  readonly #listeners: LeaderListener[] = [];
   /** The leader last reported to the listeners; empty for none. */
   #notifiedLeaderId = '';
   /** The most recent leader with a known address. */
   #lastLeader: TopologyMember | null = null;
   /** When a quorum last confirmed this node's leadership, in monotonic ms. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
-  #checkAt = Number.NEGATIVE_INFINITY;
+  #nextCheckAt = Number.NEGATIVE_INFINITY;
 
   constructor(group: GroupRequests & GroupView, clock: Clock, settings: Settings) {
     this.#group = group;
@@ -67,7 +66,7 @@ export class Topology {
   }
 
   /** Calls `run` whenever the leader is lost or changes. */
-  onLeader(run: Listener): void {
+  onLeader(run: LeaderListener): void {
     this.#listeners.push(run);
   }
 
@@ -141,7 +140,7 @@ export class Topology {
       { ...advertiseAddr, id, match, peerPort, tlsPort, zone, connected: true, isSelf: true },
       ...peers.flatMap((peer) => {
         const place = parseEndpoint(peer.respAddress, false);
-        return place instanceof InvalidValue ? [] : [{ ...place, ...ofPeer(peer) }];
+        return place instanceof InvalidValue ? [] : [{ ...place, ...peerFields(peer) }];
       }),
     ];
     const { infersHost } = this.#settings;
@@ -165,9 +164,12 @@ export class Topology {
    */
   #confirmLeadership(): void {
     const askedAt = this.#clock.monotonic();
-    if (askedAt < this.#checkAt) return;
-    const periodMs = Math.min(PERIOD_MS_MAX, this.#settings.values.raftElectionTimeout / ROUNDS);
-    this.#checkAt = askedAt + periodMs;
+    if (askedAt < this.#nextCheckAt) return;
+    const periodMs = Math.min(
+      PERIOD_MS_MAX,
+      this.#settings.values.raftElectionTimeout / CHECKS_PER_TIMEOUT,
+    );
+    this.#nextCheckAt = askedAt + periodMs;
     if (askedAt - this.#group.confirmedAt < 1.5 * periodMs) return;
     this.#group.read({
       onReadable: () => {
@@ -178,7 +180,7 @@ export class Topology {
   }
 }
 
-function ofPeer(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'usesReachedHost'> {
+function peerFields(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'usesReachedHost'> {
   const { id, connected, match, address, tlsPort, zone = '' } = peer;
   const place = parseEndpoint(address, false);
   const peerPort = place instanceof InvalidValue ? 0 : place.port;

@@ -6,37 +6,39 @@ import { EVENTS, type EventName, type KeyspaceListener } from '../../keyspace/ev
 import type { Server } from '../server.js';
 import type { PubSub } from './pubsub.js';
 
-const CLASSES = new Map<string, readonly string[]>(Object.entries(EVENTS));
+const EVENTS_BY_CLASS = new Map<string, readonly string[]>(Object.entries(EVENTS));
 /** The event classes that `A` includes. */
-const COMMON = [...CLASSES.keys()].filter((letter) => letter !== 'none' && letter !== 'n');
+const ALL_CLASSES = [...EVENTS_BY_CLASS.keys()].filter(
+  (letter) => letter !== 'none' && letter !== 'n',
+);
 
 export class KeyspaceNotifications implements KeyspaceListener {
   readonly #server: Server;
   readonly #pubsub: PubSub;
-  #selected: ReadonlySet<string> = new Set();
+  #enabledEvents: ReadonlySet<string> = new Set();
   /** Whether to publish on `__keyspace@` channels (K) and on `__keyevent@` channels (E). */
-  #toKeys = false;
-  #toEvents = false;
+  #sendsKeyspace = false;
+  #sendsKeyevent = false;
 
   constructor(server: Server, pubsub: PubSub) {
     this.#server = server;
     this.#pubsub = pubsub;
-    server.settings.onChange(() => this.#select());
-    this.#select();
+    server.settings.onChange(() => this.#applySetting());
+    this.#applySetting();
   }
 
-  #select(): void {
+  #applySetting(): void {
     const { machine } = this.#server.group;
     const { keyspace } = machine;
     const letters = [...this.#server.settings.values.notifyKeyspaceEvents];
-    this.#toKeys = letters.includes('K');
-    this.#toEvents = letters.includes('E');
-    const isSent = this.#toKeys || this.#toEvents;
-    const classes = letters.flatMap((letter) => (letter === 'A' ? COMMON : letter));
-    const events = classes.flatMap((letter) => CLASSES.get(letter) ?? []);
+    this.#sendsKeyspace = letters.includes('K');
+    this.#sendsKeyevent = letters.includes('E');
+    const isSent = this.#sendsKeyspace || this.#sendsKeyevent;
+    const classes = letters.flatMap((letter) => (letter === 'A' ? ALL_CLASSES : letter));
+    const events = classes.flatMap((letter) => EVENTS_BY_CLASS.get(letter) ?? []);
     keyspace.removeListener(this);
-    this.#selected = new Set(isSent ? events : []);
-    if (this.#selected.size > 0) keyspace.addListener(this);
+    this.#enabledEvents = new Set(isSent ? events : []);
+    if (this.#enabledEvents.size > 0) keyspace.addListener(this);
     const missed = (db: number, key: string): void => {
       if (!machine.appliesForeign) this.#send(db, key, 'keymiss');
     };
@@ -44,7 +46,7 @@ export class KeyspaceNotifications implements KeyspaceListener {
   }
 
   keyChanged(db: number, key: string, event: EventName): void {
-    if (!this.#selected.has(event)) return;
+    if (!this.#enabledEvents.has(event)) return;
     // Skip copies of migrating keys, which may expire although the owner has extended their TTL.
     if (!this.#server.group.machine.keyspace.isElsewhere?.(key)) this.#send(db, key, event);
   }
@@ -54,7 +56,7 @@ export class KeyspaceNotifications implements KeyspaceListener {
   #send(db: number, key: string, event: string): void {
     const pubsub = this.#pubsub;
     if (pubsub.channels === 0 && pubsub.patterns === 0) return;
-    if (this.#toKeys) pubsub.publish(`__keyspace@${db}__:${key}`, event);
-    if (this.#toEvents) pubsub.publish(`__keyevent@${db}__:${event}`, key);
+    if (this.#sendsKeyspace) pubsub.publish(`__keyspace@${db}__:${key}`, event);
+    if (this.#sendsKeyevent) pubsub.publish(`__keyevent@${db}__:${event}`, key);
   }
 }

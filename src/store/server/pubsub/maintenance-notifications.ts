@@ -11,9 +11,9 @@ import type { Server } from '../server.js';
 /** How long shutdown waits for notified clients to move. */
 const MOVE_SECONDS = 2;
 /** How long shutdown waits to disconnect other clients after their next reply. */
-const LEAVE_MS_MAX = 250;
+const DISCONNECT_WAIT_MS = 250;
 /** In Cluster mode, shutdown also waits for clients to reconnect. redis-py takes 250 ms. */
-const RETURN_MS = 1000;
+const RECONNECT_WAIT_MS = 1000;
 /** The failover duration announced to clients. A failover usually takes one second. */
 const FAILOVER_SECONDS = 5;
 
@@ -72,7 +72,7 @@ export class MaintenanceNotifications {
     for (const client of clients.values()) client.closesWhenAnswered = true;
     await waitUntil(
       clock,
-      returns ? RETURN_MS : LEAVE_MS_MAX,
+      returns ? RECONNECT_WAIT_MS : DISCONNECT_WAIT_MS,
       () => !returns && clients.size === 0,
     );
   }

@@ -14,8 +14,7 @@ import { Subscriptions } from './subscriptions.js';
 
 export type SubscriptionKind = keyof SubscriptionCounts;
 
-/** The reply type names for each kind of subscription. */
-const WORDS = {
+const REPLY_TYPES = {
   channels: { subscribe: 'subscribe', unsubscribe: 'unsubscribe' },
   patterns: { subscribe: 'psubscribe', unsubscribe: 'punsubscribe' },
   shardChannels: { subscribe: 'ssubscribe', unsubscribe: 'sunsubscribe' },
@@ -24,12 +23,12 @@ const WORDS = {
 const byServer = new WeakMap<Server, PubSub>();
 
 export class PubSub implements SubscriptionCounts {
-  readonly #kinds = {
+  readonly #byKind = {
     channels: new Subscriptions(new Map<string, Set<Client>>()),
     patterns: new Subscriptions(new GlobIndex<Set<Client>>()),
     shardChannels: new Subscriptions(new Map<string, Set<Client>>()),
   } as const;
-  readonly #elsewhere: RemoteSubscribers;
+  readonly #remote: RemoteSubscribers;
 
   static of(server: Server): PubSub {
     return byServer.get(server)!;
@@ -39,8 +38,8 @@ export class PubSub implements SubscriptionCounts {
     byServer.set(server, this);
     const { machine, services } = server.group;
     const { subscribers } = services;
-    this.#elsewhere = subscribers;
-    subscribers.own = (kind) => this.#kinds[kind].byName.entries();
+    this.#remote = subscribers;
+    subscribers.own = (kind) => this.#byKind[kind].byName.entries();
     server.subscriptions = this;
     server.onClientClosed((client) => {
       if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
@@ -49,28 +48,28 @@ export class PubSub implements SubscriptionCounts {
     followMigrations(server, this);
     machine.on('publish', (channel, message, toShard) => {
       if (toShard) return this.#publishToShard(channel, message);
-      return this.publish(channel, message) + this.#receiversElsewhere(channel);
+      return this.publish(channel, message) + this.#countRemoteReceivers(channel);
     });
   }
 
   get channels(): number {
-    return this.#kinds.channels.byName.size;
+    return this.#byKind.channels.byName.size;
   }
 
   get patterns(): number {
-    return this.#kinds.patterns.byName.size;
+    return this.#byKind.patterns.byName.size;
   }
 
   get shardChannels(): number {
-    return this.#kinds.shardChannels.byName.size;
+    return this.#byKind.shardChannels.byName.size;
   }
 
   /** Yields one reply per name. */
   *subscribe(client: Client, kind: SubscriptionKind, names: readonly string[]): Generator<Reply> {
-    const subscriptions = this.#kinds[kind];
+    const subscriptions = this.#byKind[kind];
     for (const name of names) {
-      if (subscriptions.add(client, name)) this.#changed(client, kind, name);
-      yield new PushReply([WORDS[kind].subscribe, name, shownCount(client, kind)]);
+      if (subscriptions.add(client, name)) this.#updateCounts(client, kind, name);
+      yield new PushReply([REPLY_TYPES[kind].subscribe, name, countForReply(client, kind)]);
     }
   }
 
@@ -80,27 +79,27 @@ export class PubSub implements SubscriptionCounts {
     kind: SubscriptionKind,
     names: readonly string[] | null,
   ): Generator<Reply> {
-    const { unsubscribe } = WORDS[kind];
+    const { unsubscribe } = REPLY_TYPES[kind];
     let isAny = false;
-    for (const name of names ?? this.#kinds[kind].eachOf(client)) {
+    for (const name of names ?? this.#byKind[kind].eachOf(client)) {
       isAny = true;
       this.#remove(client, kind, name);
-      yield new PushReply([unsubscribe, name, shownCount(client, kind)]);
+      yield new PushReply([unsubscribe, name, countForReply(client, kind)]);
     }
-    if (!isAny) yield new PushReply([unsubscribe, null, shownCount(client, kind)]);
+    if (!isAny) yield new PushReply([unsubscribe, null, countForReply(client, kind)]);
   }
 
   /** Whether `test` holds for all names to which a client subscribes. */
   every(client: Client, test: (name: string, isPattern: boolean) => boolean): boolean {
-    return (Object.keys(this.#kinds) as SubscriptionKind[]).every((kind) =>
-      [...this.#kinds[kind].eachOf(client)].every((name) => test(name, kind === 'patterns')),
+    return (Object.keys(this.#byKind) as SubscriptionKind[]).every((kind) =>
+      [...this.#byKind[kind].eachOf(client)].every((name) => test(name, kind === 'patterns')),
     );
   }
 
-  /** Silently removes all subscriptions, in steps. PUBLISH counts each until it is removed. */
+  /** Removes all subscriptions without replies, yielding after each one. */
   *leave(client: Client): Generator<void, void> {
-    for (const kind of Object.keys(this.#kinds) as SubscriptionKind[]) {
-      for (const name of this.#kinds[kind].eachOf(client)) {
+    for (const kind of Object.keys(this.#byKind) as SubscriptionKind[]) {
+      for (const name of this.#byKind[kind].eachOf(client)) {
         this.#remove(client, kind, name);
         yield;
       }
@@ -108,22 +107,22 @@ export class PubSub implements SubscriptionCounts {
   }
 
   #remove(client: Client, kind: SubscriptionKind, name: string): void {
-    if (this.#kinds[kind].remove(client, name)) this.#changed(client, kind, name);
+    if (this.#byKind[kind].remove(client, name)) this.#updateCounts(client, kind, name);
   }
 
-  #changed(client: Client, kind: SubscriptionKind, name: string): void {
-    const subscriptions = this.#kinds[kind];
+  #updateCounts(client: Client, kind: SubscriptionKind, name: string): void {
+    const subscriptions = this.#byKind[kind];
     client.subscriptions[kind] = subscriptions.countOf(client);
-    this.#elsewhere.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
+    this.#remote.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
   }
 
   #closeAll(server: Server): void {
     for (const client of [...server.clients.values()]) if (client.subscribed) client.close('soon');
   }
 
-  /** Sends `sunsubscribe` for the shard channels that `test` selects, in steps. */
+  /** Sends `sunsubscribe` for the shard channels that `test` selects, yielding after each one. */
   *dropShardChannels(test: (channel: string) => boolean): Generator<void, void> {
-    for (const [channel, clients] of this.#kinds.shardChannels.byName) {
+    for (const [channel, clients] of this.#byKind.shardChannels.byName) {
       for (const client of clients) {
         if (!test(channel)) break;
         for (const push of this.unsubscribe(client, 'shardChannels', [channel])) client.push(push);
@@ -135,7 +134,7 @@ export class PubSub implements SubscriptionCounts {
 
   /** Sends each subscriber on this node its own version of a message. */
   publishEach(channel: string, messageFor: (client: Client) => string): void {
-    const { channels, patterns } = this.#kinds;
+    const { channels, patterns } = this.#byKind;
     const sendEach = (clients: Iterable<Client>, ...head: readonly string[]): void => {
       for (const client of clients) client.push(new PushReply([...head, messageFor(client)]));
     };
@@ -147,40 +146,40 @@ export class PubSub implements SubscriptionCounts {
 
   /** Sends a message to the subscribers on this node; returns how many times it was sent. */
   publish(channel: string, message: string): number {
-    const { channels, patterns } = this.#kinds;
-    let receivers = send(channels.byName.get(channel), 'message', channel, message);
+    const { channels, patterns } = this.#byKind;
+    let receivers = pushToAll(channels.byName.get(channel), 'message', channel, message);
     if (patterns.byName.size === 0) return receivers;
     patterns.byName.forEachMatch(channel, (clients, pattern) => {
-      receivers += send(clients, 'pmessage', pattern, channel, message);
+      receivers += pushToAll(clients, 'pmessage', pattern, channel, message);
     });
     return receivers;
   }
 
   #publishToShard(channel: string, message: string): number {
-    const { byName } = this.#kinds.shardChannels;
-    const receivers = send(byName.get(channel), 'smessage', channel, message);
-    return receivers + this.#elsewhere.countOf('shardChannels', channel);
+    const { byName } = this.#byKind.shardChannels;
+    const receivers = pushToAll(byName.get(channel), 'smessage', channel, message);
+    return receivers + this.#remote.countOf('shardChannels', channel);
   }
 
-  #receiversElsewhere(channel: string): number {
-    return this.#elsewhere.countOf('channels', channel) + this.#elsewhere.countMatching(channel);
+  #countRemoteReceivers(channel: string): number {
+    return this.#remote.countOf('channels', channel) + this.#remote.countMatching(channel);
   }
 
   // Totals across all members, for PUBSUB.
 
   namesOf(kind: SubscriptionKind): ReadonlySet<string> {
-    const names = new Set(this.#elsewhere.names(kind));
-    for (const [name] of this.#kinds[kind].byName.entries()) names.add(name);
+    const names = new Set(this.#remote.names(kind));
+    for (const [name] of this.#byKind[kind].byName.entries()) names.add(name);
     return names;
   }
 
   countOf(kind: SubscriptionKind, name: string): number {
-    const here = this.#kinds[kind].byName.get(name)?.size ?? 0;
-    return here + this.#elsewhere.countOf(kind, name);
+    const here = this.#byKind[kind].byName.get(name)?.size ?? 0;
+    return here + this.#remote.countOf(kind, name);
   }
 }
 
-function send(clients: ReadonlySet<Client> | undefined, ...items: readonly string[]): number {
+function pushToAll(clients: ReadonlySet<Client> | undefined, ...items: readonly string[]): number {
   if (clients === undefined) return 0;
   const push = new SharedPush(new PushReply(items));
   // Count first, because a push can disconnect a client and remove it from the set.
@@ -190,7 +189,7 @@ function send(clients: ReadonlySet<Client> | undefined, ...items: readonly strin
 }
 
 /** Channels and patterns are counted together. */
-function shownCount({ subscriptions }: Client, kind: SubscriptionKind): number {
+function countForReply({ subscriptions }: Client, kind: SubscriptionKind): number {
   const { channels, patterns, shardChannels } = subscriptions;
   return kind === 'shardChannels' ? shardChannels : channels + patterns;
 }

@@ -5,12 +5,12 @@ import type { GlobIndex } from '../../../base/glob-index.js';
 import type { Client } from '../client.js';
 
 /** Subscribers by name: a Map, or an index of patterns. */
-type Names<T> = Pick<GlobIndex<T>, 'size' | 'get' | 'set' | 'delete' | 'entries'>;
+type NameIndex<T> = Pick<GlobIndex<T>, 'size' | 'get' | 'set' | 'delete' | 'entries'>;
 
 /** Estimated memory per subscription, excluding its name. */
-const BYTES_EACH = 300;
+const SUBSCRIPTION_BYTES = 300;
 
-export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
+export class Subscriptions<N extends NameIndex<Set<Client>> = NameIndex<Set<Client>>> {
   readonly byName: N;
   readonly #byClient = new Map<Client, Set<string>>();
 
@@ -27,7 +27,7 @@ export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
     const subscribers = this.byName.get(name);
     if (subscribers === undefined) this.byName.set(name, new Set([client]));
     else subscribers.add(client);
-    client.featureBytes += name.length + BYTES_EACH;
+    client.featureBytes += name.length + SUBSCRIPTION_BYTES;
     return true;
   }
 
@@ -38,7 +38,7 @@ export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
     const subscribers = this.byName.get(name)!;
     subscribers.delete(client);
     if (subscribers.size === 0) this.byName.delete(name);
-    client.featureBytes -= name.length + BYTES_EACH;
+    client.featureBytes -= name.length + SUBSCRIPTION_BYTES;
     return true;
   }
 

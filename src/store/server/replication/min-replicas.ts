@@ -5,16 +5,16 @@ import type { Timer } from '../../../platform/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
 
-const CHECK_MS = 100;
-const TOO_FEW = new ErrorReply('NOREPLICAS Not enough good replicas to write.');
+const CHECK_INTERVAL_MS = 100;
+const NO_REPLICAS = new ErrorReply('NOREPLICAS Not enough good replicas to write.');
 
 /** Keeps `server.tooFewReplicas` up to date. */
 export function followReplicas(server: Server): void {
   let timer: Timer | null = null;
   const check = (): void => {
     const wanted = Number(server.settings.text('min-replicas-to-write'));
-    server.tooFewReplicas = wanted > 0 && connectedTo(server) < wanted ? TOO_FEW : null;
-    if (wanted > 0) timer ??= server.clock.every(CHECK_MS, check);
+    server.tooFewReplicas = wanted > 0 && countReplicas(server) < wanted ? NO_REPLICAS : null;
+    if (wanted > 0) timer ??= server.clock.every(CHECK_INTERVAL_MS, check);
     else {
       timer?.cancel();
       timer = null;
@@ -25,7 +25,7 @@ export function followReplicas(server: Server): void {
 }
 
 /** Counts connected members and online Redis replicas. */
-function connectedTo({ group, replication }: Server): number {
+function countReplicas({ group, replication }: Server): number {
   const members = group.status().peers.filter(({ connected }) => connected);
   const replicas = replication?.replicas.filter(({ state }) => state === 'online') ?? [];
   return members.length + replicas.length;

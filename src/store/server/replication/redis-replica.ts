@@ -11,7 +11,7 @@ import type { ReplicaStatus } from '../server.js';
 
 /** The RDB chunk size, and the number of unsent bytes at which the transfer pauses. */
 const CHUNK_BYTES = 256 * 1024;
-const UNSENT_MAX = 1024 * 1024;
+const UNSENT_BYTES_MAX = 1024 * 1024;
 
 export interface ReplicaOptions {
   /** REPLCONF listening-port and ip-address. */
@@ -42,8 +42,8 @@ export class RedisReplica implements ReplicaStatus {
   #receivedBytes = 0;
   readonly #usesPsync: boolean;
   /** Stream data buffered during the RDB transfer; null before and after it. */
-  #held: Buffer[] | null = null;
-  #heldBytes = 0;
+  #bufferedStream: Buffer[] | null = null;
+  #bufferedBytes = 0;
 
   /** Only a PSYNC replica is told the offset at which its RDB file was taken. */
   constructor(client: Client, options: ReplicaOptions, clock: Clock, usesPsync: boolean) {
@@ -80,7 +80,7 @@ export class RedisReplica implements ReplicaStatus {
   /** Starts a full resync whose RDB file corresponds to `offset`. */
   begin(id: string, offset: number): void {
     this.offset = offset;
-    this.#held = [];
+    this.#bufferedStream = [];
     if (this.#usesPsync) this.client.push(new SimpleString(`FULLRESYNC ${id} ${offset}`));
   }
 
@@ -99,18 +99,16 @@ export class RedisReplica implements ReplicaStatus {
       this.client.sendBytes(parts);
       return;
     }
-    if (this.#held === null) return;
-    this.#held.push(...parts);
-    this.#hold(parts.reduce((sum, { length }) => sum + length, 0));
-    if (heldMax === 0 || this.#heldBytes <= heldMax) return;
+    if (this.#bufferedStream === null) return;
+    this.#bufferedStream.push(...parts);
+    this.#addBufferedBytes(parts.reduce((sum, { length }) => sum + length, 0));
+    if (heldMax === 0 || this.#bufferedBytes <= heldMax) return;
     this.client.disconnect(
       'is a replica, and more was written during its full copy than client-output-buffer-limit allows',
     );
   }
 
-  /**
-   * Sends the RDB file and the buffered stream. Disconnects after `timeoutMs` without progress.
-   */
+  /** Sends the RDB file and the buffered stream. Disconnects after a stall of `timeoutMs`. */
   async copy(file: KeyFile, timeoutMs: number): Promise<void> {
     const { client } = this;
     this.state = 'send_bulk';
@@ -120,7 +118,7 @@ export class RedisReplica implements ReplicaStatus {
       at += chunk.length;
       client.sendBytes([chunk]);
       let unsent = client.outputBytes;
-      while (unsent > UNSENT_MAX && !this.gone) {
+      while (unsent > UNSENT_BYTES_MAX && !this.gone) {
         const before = unsent;
         await waitUntil(this.#clock, timeoutMs, () => this.gone || client.outputBytes < before);
         unsent = client.outputBytes;
@@ -134,13 +132,13 @@ export class RedisReplica implements ReplicaStatus {
     }
     this.state = 'online';
     this.heardAt = this.#clock.monotonic();
-    client.sendBytes(this.#held!);
-    this.#held = null;
-    this.#hold(-this.#heldBytes);
+    client.sendBytes(this.#bufferedStream!);
+    this.#bufferedStream = null;
+    this.#addBufferedBytes(-this.#bufferedBytes);
   }
 
-  #hold(bytes: number): void {
-    this.#heldBytes += bytes;
+  #addBufferedBytes(bytes: number): void {
+    this.#bufferedBytes += bytes;
     this.client.featureBytes += bytes;
   }
 

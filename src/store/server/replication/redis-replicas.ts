@@ -22,12 +22,12 @@ export class RedisReplicas implements Replication {
   readonly #options = new WeakMap<Client, ReplicaOptions>();
   #stream: ReplicationStream;
   /** Number of streams created, which makes their IDs unique. */
-  #count = 0;
+  #streamCount = 0;
   #timer: Timer | null = null;
-  /** Monotonic ms. */
+  /** When the last PING was sent, and when a replica was last connected, in monotonic ms. */
   #pingedAt = 0;
-  #neededAt = 0;
-  #copying = false;
+  #lastReplicaAt = 0;
+  #isFullSyncRunning = false;
 
   static of(server: Server): RedisReplicas {
     let found = byServer.get(server);
@@ -46,7 +46,7 @@ export class RedisReplicas implements Replication {
       if (replica !== undefined) replica.gone = true;
       this.#replicas.delete(client);
     });
-    server.onGap(() => this.#lost('this node may have missed writes'));
+    server.onGap(() => this.#forceFullResync('this node may have missed writes'));
   }
 
   get id(): string {
@@ -96,12 +96,12 @@ export class RedisReplicas implements Replication {
       this.#sendWithoutKeys(replica);
       return;
     }
-    this.#record();
+    this.#startRecording();
     this.#flush();
     Object.assign(client, { isReplica: true, replyMode: 'off', noEvict: true });
     this.#replicas.set(client, replica);
     const missing = from?.id === this.id ? this.#stream.after(from.offset) : null;
-    if (missing === null) void this.#copyAll();
+    if (missing === null) void this.#runFullSyncs();
     else replica.resume(this.id, from!.offset, missing);
   }
 
@@ -118,62 +118,62 @@ export class RedisReplicas implements Replication {
   }
 
   /** Runs full resyncs. Waiting replicas that need the same format share one RDB file. */
-  async #copyAll(): Promise<void> {
-    if (this.#copying) return;
-    this.#copying = true;
-    for (let waiting = this.#waiting; waiting.length > 0; waiting = this.#waiting) {
+  async #runFullSyncs(): Promise<void> {
+    if (this.#isFullSyncRunning) return;
+    this.#isFullSyncRunning = true;
+    for (let waiting = this.#awaitingRdb; waiting.length > 0; waiting = this.#awaitingRdb) {
       try {
         const { isValkey } = waiting[0]!.options;
         const file = await this.#server.group.services.snapshots.writeKeys(isValkey, () => {
-          waiting = this.#waiting.filter(({ options }) => options.isValkey === isValkey);
+          waiting = this.#awaitingRdb.filter(({ options }) => options.isValkey === isValkey);
           this.#flush();
           this.#stream.forceSelect();
           for (const replica of waiting) replica.begin(this.id, this.offset);
         });
-        const copies = waiting.map((each) => each.copy(file, this.#milliseconds('repl-timeout')));
+        const copies = waiting.map((each) => each.copy(file, this.#settingMs('repl-timeout')));
         void Promise.allSettled(copies).then(() => file.remove());
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         for (const replica of waiting) replica.fail(why);
       }
     }
-    this.#copying = false;
+    this.#isFullSyncRunning = false;
   }
 
-  get #waiting(): readonly RedisReplica[] {
+  get #awaitingRdb(): readonly RedisReplica[] {
     return [...this.#replicas.values()].filter(
       ({ state, gone }) => state === 'wait_bgsave' && !gone,
     );
   }
 
-  #record(): void {
+  #startRecording(): void {
     const { clock, group } = this.#server;
-    this.#neededAt = clock.monotonic();
+    this.#lastReplicaAt = clock.monotonic();
     if (this.#server.replication !== null) return;
     group.machine.setEffectsListener(this.#stream);
     this.#server.replication = this;
-    this.#timer = clock.every(CHECK_MS, () => this.#check());
+    this.#timer = clock.every(CHECK_MS, () => this.#pingAndCheckTimeouts());
   }
 
   /** Stops recording and drops the backlog. A returning replica then needs a full resync. */
-  #stop(): void {
+  #stopRecording(): void {
     this.#server.group.machine.setEffectsListener(null);
     this.#server.replication = null;
     this.#timer?.cancel();
     this.#stream = this.#newStream();
   }
 
-  #lost(why: string): void {
+  #forceFullResync(why: string): void {
     if (this.#server.replication === null) return;
     for (const { client } of this.#replicas.values()) {
       client.disconnect(`is a replica and needs a full resync: ${why}`);
     }
-    this.#stop();
+    this.#stopRecording();
   }
 
   #newStream(): ReplicationStream {
     const { clock, instruments, settings } = this.#server;
-    const id = sha1Hex(`${instruments.identity.runId} ${++this.#count}`);
+    const id = sha1Hex(`${instruments.identity.runId} ${++this.#streamCount}`);
     const stream = new ReplicationStream(id, (cause) =>
       settings.text(`lazyfree-lazy-${cause}`) === 'yes' ? 'UNLINK' : 'DEL',
     );
@@ -181,7 +181,7 @@ export class RedisReplicas implements Replication {
     // Defer this until the current entry has been applied.
     stream.onLost = (why) =>
       clock.endOfTurn(() => {
-        if (stream === this.#stream) this.#lost(why);
+        if (stream === this.#stream) this.#forceFullResync(why);
       });
     return stream;
   }
@@ -194,9 +194,9 @@ export class RedisReplicas implements Replication {
     for (const replica of this.#replicas.values()) replica.send(parts, hard);
   }
 
-  #check(): void {
+  #pingAndCheckTimeouts(): void {
     const now = this.#server.clock.monotonic();
-    const timeoutMs = this.#milliseconds('repl-timeout');
+    const timeoutMs = this.#settingMs('repl-timeout');
     for (const replica of this.#replicas.values()) {
       const { client, state } = replica;
       if (state === 'wait_bgsave') client.sendBytes(KEEPALIVE);
@@ -205,16 +205,16 @@ export class RedisReplicas implements Replication {
       }
     }
     if (this.#replicas.size > 0) {
-      this.#neededAt = now;
-      if (now - this.#pingedAt < this.#milliseconds('repl-ping-replica-period')) return;
+      this.#lastReplicaAt = now;
+      if (now - this.#pingedAt < this.#settingMs('repl-ping-replica-period')) return;
       this.#pingedAt = now;
       this.#stream.ping();
-    } else if (now - this.#neededAt > this.#milliseconds('repl-backlog-ttl')) {
-      this.#stop();
+    } else if (now - this.#lastReplicaAt > this.#settingMs('repl-backlog-ttl')) {
+      this.#stopRecording();
     }
   }
 
-  #milliseconds(parameter: string): number {
+  #settingMs(parameter: string): number {
     return 1000 * Number(this.#server.settings.text(parameter));
   }
 }

@@ -5,11 +5,11 @@ import type { DeletionCause, EffectsListener, PropagatedCommand } from '../../ma
 import { encodeReply } from '../../resp/encoder.js';
 
 /** Pending text is converted to a buffer once it reaches this length. */
-const PART_CHARS = 256 * 1024;
+const CHUNK_CHARS = 256 * 1024;
 
-interface Part {
+interface BacklogChunk {
   readonly bytes: Buffer;
-  /** Stream offset at the end of this part. */
+  /** Stream offset at the end of this chunk. */
   readonly end: number;
 }
 
@@ -25,9 +25,9 @@ export class ReplicationStream implements EffectsListener {
   offset = 1;
   /** Size of the backlog. */
   keptBytes = 0;
-  readonly #kept: Part[] = [];
-  #parts: Buffer[] = [];
-  #text = '';
+  readonly #backlog: BacklogChunk[] = [];
+  #pendingChunks: Buffer[] = [];
+  #pendingText = '';
   /** The database selected; -1 for none. */
   #db = -1;
 
@@ -37,13 +37,13 @@ export class ReplicationStream implements EffectsListener {
   }
 
   changed(commands: readonly PropagatedCommand[]): void {
-    if (this.#text === '' && this.#parts.length === 0) this.onFirst();
-    if (commands.length > 1) this.#add(['MULTI']);
+    if (this.#pendingText === '' && this.#pendingChunks.length === 0) this.onFirst();
+    if (commands.length > 1) this.#appendCommand(['MULTI']);
     for (const command of commands) {
       this.#select(command.db);
-      this.#add(command.args);
+      this.#appendCommand(command.args);
     }
-    if (commands.length > 1) this.#add(['EXEC']);
+    if (commands.length > 1) this.#appendCommand(['EXEC']);
   }
 
   lost(why: string): void {
@@ -52,8 +52,8 @@ export class ReplicationStream implements EffectsListener {
 
   /** Adds a keep-alive PING to the stream. */
   ping(): void {
-    if (this.#text === '' && this.#parts.length === 0) this.onFirst();
-    this.#add(['PING']);
+    if (this.#pendingText === '' && this.#pendingChunks.length === 0) this.onFirst();
+    this.#appendCommand(['PING']);
   }
 
   /** Forces a SELECT before the next command, because a new replica starts here. */
@@ -63,16 +63,16 @@ export class ReplicationStream implements EffectsListener {
 
   /** Returns the bytes added since the last call, and trims the backlog to `keptMax`. */
   take(keptMax: number): readonly Buffer[] {
-    this.#endPart();
-    const parts = this.#parts;
-    this.#parts = [];
+    this.#finishChunk();
+    const parts = this.#pendingChunks;
+    this.#pendingChunks = [];
     for (const bytes of parts) {
       this.offset += bytes.length;
       this.keptBytes += bytes.length;
-      this.#kept.push({ bytes, end: this.offset });
+      this.#backlog.push({ bytes, end: this.offset });
     }
-    while (this.keptBytes > keptMax && this.#kept.length > 0) {
-      this.keptBytes -= this.#kept.shift()!.bytes.length;
+    while (this.keptBytes > keptMax && this.#backlog.length > 0) {
+      this.keptBytes -= this.#backlog.shift()!.bytes.length;
     }
     return parts;
   }
@@ -80,7 +80,7 @@ export class ReplicationStream implements EffectsListener {
   /** Returns the backlog after `offset`, or null if the offset is outside it. */
   after(offset: number): readonly Buffer[] | null {
     if (offset > this.offset || offset < this.offset - this.keptBytes) return null;
-    return this.#kept
+    return this.#backlog
       .filter(({ end }) => end > offset)
       .map(({ bytes, end }) => bytes.subarray(Math.max(0, bytes.length - (end - offset))));
   }
@@ -88,16 +88,17 @@ export class ReplicationStream implements EffectsListener {
   #select(db: number): void {
     if (db === this.#db) return;
     this.#db = db;
-    this.#add(['SELECT', String(db)]);
+    this.#appendCommand(['SELECT', String(db)]);
   }
 
-  #add(args: readonly string[]): void {
-    this.#text += encodeReply(args, 2);
-    if (this.#text.length >= PART_CHARS) this.#endPart();
+  #appendCommand(args: readonly string[]): void {
+    this.#pendingText += encodeReply(args, 2);
+    if (this.#pendingText.length >= CHUNK_CHARS) this.#finishChunk();
   }
 
-  #endPart(): void {
-    if (this.#text !== '') this.#parts.push(Buffer.from(this.#text, 'latin1'));
-    this.#text = '';
+  #finishChunk(): void {
+    if (this.#pendingText !== '')
+      this.#pendingChunks.push(Buffer.from(this.#pendingText, 'latin1'));
+    this.#pendingText = '';
   }
 }

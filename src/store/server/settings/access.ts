@@ -8,7 +8,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from './settings.js';
 
 /** The subset of Client that this file reads. */
-interface Peer {
+interface ClientOrigin {
   /** `address:port`. */
   readonly remote: string;
   readonly givenHash: string;
@@ -19,7 +19,7 @@ const NOT_AN_OPERATOR = new ErrorReply(
     'the node itself (127.0.0.1)',
 );
 
-const PROTECTED = new ErrorReply(
+const PROTECTED_MODE_DENIED = new ErrorReply(
   'DENIED This node has no password, so protected mode accepts connections only from its own ' +
     'machine (127.0.0.1). To connect from others, set one there with "CONFIG SET requirepass ' +
     'PASSWORD", or start the node with -requirepass. In a network where nobody else connects, ' +
@@ -34,7 +34,7 @@ export class Access {
   /** The default user of the configuration, until the cluster has it. */
   pendingDefault: User | null = null;
   /** `requirepass` of this node, and its hash. */
-  #own = { text: '', hash: '' };
+  #localPassword = { text: '', hash: '' };
 
   constructor(users: Users, settings: Settings) {
     this.#users = users;
@@ -78,14 +78,15 @@ export class Access {
   #hashesOf(user: User): readonly string[] {
     if (user !== this.users.default || user.passwordSince > 0) return user.rules.passwords;
     const { requirepass: text } = this.#settings.values;
-    if (text !== this.#own.text) this.#own = { text, hash: configuredHash(text) };
-    return text === '' ? [] : [this.#own.hash];
+    if (text !== this.#localPassword.text)
+      this.#localPassword = { text, hash: configuredHash(text) };
+    return text === '' ? [] : [this.#localPassword.hash];
   }
 
   /** Returns the error if protected mode rejects this address; otherwise null. */
   refusal(remote: string): ErrorReply | null {
     const mayStay = !this.#settings.values.protectedMode || isLocal(remote) || !this.isOpen;
-    return mayStay ? null : PROTECTED;
+    return mayStay ? null : PROTECTED_MODE_DENIED;
   }
 }
 
@@ -108,6 +109,6 @@ export function isLocal(remote: string): boolean {
  * Refuses membership, user and password changes from a remote client that gave no password. ACLs
  * alone are not enough, because anyone can be the default user while it has no password.
  */
-export function operatorRefusal({ remote, givenHash }: Peer): ErrorReply | null {
+export function operatorRefusal({ remote, givenHash }: ClientOrigin): ErrorReply | null {
   return givenHash !== '' || isLocal(remote) ? null : NOT_AN_OPERATOR;
 }

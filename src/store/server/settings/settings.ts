@@ -15,11 +15,11 @@ const BY_NAME: ReadonlyMap<string, Setting> = new Map(
     .filter((row) => row.set !== undefined)
     .flatMap((row) => namesOf(row).map((name) => [name, row] as const)),
 );
-const KEYS: ReadonlyMap<Setting, string> = new Map(
+const KEY_BY_ROW: ReadonlyMap<Setting, string> = new Map(
   Object.entries<Setting>(atlasSettings).map(([key, row]) => [row, key]),
 );
 
-const OTHERS = ATLASD.redisRows.map((row) => [row, row.kind.parse(row.fallback)] as const);
+const REDIS_DEFAULTS = ATLASD.redisRows.map((row) => [row, row.kind.parse(row.fallback)] as const);
 
 /** The parameter with this name or alias, in any case. */
 export function parameter(name: string): Setting | undefined {
@@ -32,7 +32,7 @@ export interface SettingChange {
 }
 
 /** `changed` lists the affected settings. */
-type Listener = (values: AtlasValues, changed: readonly Setting[]) => void;
+type SettingsListener = (values: AtlasValues, changed: readonly Setting[]) => void;
 
 export class Settings {
   /** Replaced as a whole by each change. */
@@ -40,20 +40,20 @@ export class Settings {
   /** True if other machines can connect, and the operator has not named a host for them. */
   readonly infersHost: boolean;
   /** Values of the parameters that have no row in atlasSettings. */
-  readonly #others = new Map(OTHERS);
-  readonly #checks: Listener[] = [];
-  readonly #listeners: Listener[] = [];
+  readonly #redisValues = new Map(REDIS_DEFAULTS);
+  readonly #validators: SettingsListener[] = [];
+  readonly #listeners: SettingsListener[] = [];
 
   constructor(values: AtlasValues & Pick<Config, 'parameters' | 'bind' | 'hasAdvertisedHost'>) {
     this.values = values;
-    for (const [row, value] of values.parameters) this.#others.set(row, value);
+    for (const [row, value] of values.parameters) this.#redisValues.set(row, value);
     const { host, port } = values.listen;
     const isExposed = [values.listen, ...values.bind].some((each) => !isLoopback(each.host));
     this.infersHost = isExposed && !values.hasAdvertisedHost;
-    this.#others.set(parameter('port')!, port);
+    this.#redisValues.set(parameter('port')!, port);
     const all = values.bind.map((each) => (each.isOptional ? `-${each.host}` : each.host));
     const only = isWildcard(host) ? '*' : host;
-    this.#others.set(parameter('bind')!, all.length > 1 ? all.join(' ') : only);
+    this.#redisValues.set(parameter('bind')!, all.length > 1 ? all.join(' ') : only);
   }
 
   /** CONFIG GET: names and texts that a glob pattern matches, aliases too. */
@@ -70,12 +70,12 @@ export class Settings {
   }
 
   /** Registers a validator for proposed values. It rejects them by throwing an OperationalError. */
-  onCheck(run: Listener): void {
-    this.#checks.push(run);
+  onCheck(run: SettingsListener): void {
+    this.#validators.push(run);
   }
 
   /** `run` is called after each change, before CONFIG SET answers. */
-  onChange(run: Listener): void {
+  onChange(run: SettingsListener): void {
     this.#listeners.push(run);
   }
 
@@ -89,18 +89,18 @@ export class Settings {
     const changes: SettingChange[] = [];
     for (const [at, name] of names.entries()) {
       const row = parameter(name)!;
-      const value = this.#read(row, pairs[at * 2 + 1]!, changes);
+      const value = this.#parseNewValue(row, pairs[at * 2 + 1]!, changes);
       if (value instanceof InvalidValue) {
         return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${value.redis}`;
       }
       changes.push({ row, value });
     }
-    return this.#refusal(changes) ?? changes;
+    return this.#runValidators(changes) ?? changes;
   }
 
   apply(changes: readonly SettingChange[]): void {
     for (const { row, value } of changes) {
-      if (!KEYS.has(row)) this.#others.set(row, value);
+      if (!KEY_BY_ROW.has(row)) this.#redisValues.set(row, value);
     }
     this.values = this.#valuesAfter(changes);
     const rows = changes.map(({ row }) => row);
@@ -108,15 +108,15 @@ export class Settings {
   }
 
   #valuesAfter(changes: readonly SettingChange[]): AtlasValues {
-    const own = changes.filter(({ row }) => KEYS.has(row));
-    const changed = Object.fromEntries(own.map(({ row, value }) => [KEYS.get(row), value]));
+    const own = changes.filter(({ row }) => KEY_BY_ROW.has(row));
+    const changed = Object.fromEntries(own.map(({ row, value }) => [KEY_BY_ROW.get(row), value]));
     return { ...this.values, ...changed };
   }
 
-  #refusal(changes: readonly SettingChange[]): string | null {
+  #runValidators(changes: readonly SettingChange[]): string | null {
     const rows = changes.map(({ row }) => row);
     try {
-      for (const run of this.#checks) run(this.#valuesAfter(changes), rows);
+      for (const run of this.#validators) run(this.#valuesAfter(changes), rows);
       return null;
     } catch (error) {
       if (error instanceof OperationalError) return `ERR CONFIG SET failed - ${error.message}`;
@@ -129,10 +129,10 @@ export class Settings {
    * changing anything, if a value is invalid.
    */
   reload(values: AtlasValues, rows: readonly Setting[]): void {
-    const changes = [...KEYS]
+    const changes = [...KEY_BY_ROW]
       .filter(([row]) => row.secret === true || rows.includes(row))
       .map(([row, key]) => ({ row, value: values[key as keyof AtlasValues] as unknown }));
-    const refusal = this.#refusal(changes);
+    const refusal = this.#runValidators(changes);
     if (refusal !== null) throw new ConfigError([refusal.replace(/^ERR CONFIG SET failed - /, '')]);
     this.apply(changes);
   }
@@ -142,7 +142,7 @@ export class Settings {
     return row.secret === true && text !== '' ? REDACTED : text;
   }
 
-  #read(row: Setting, text: string, changes: readonly SettingChange[]): unknown {
+  #parseNewValue(row: Setting, text: string, changes: readonly SettingChange[]): unknown {
     const isSame = row.secret !== true && text === this.#textOf(row);
     if (isSame && (row.set === 'start' || row.set === 'protected')) return this.#valueOf(row);
     if (row.set === 'start') return new InvalidValue("can't set immutable config");
@@ -155,7 +155,7 @@ export class Settings {
   }
 
   #valueOf(row: Setting): unknown {
-    const key = KEYS.get(row);
-    return key === undefined ? this.#others.get(row) : this.values[key as keyof AtlasValues];
+    const key = KEY_BY_ROW.get(row);
+    return key === undefined ? this.#redisValues.get(row) : this.values[key as keyof AtlasValues];
   }
 }

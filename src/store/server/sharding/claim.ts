@@ -11,9 +11,9 @@ import type { Gossip, ShardsHost } from './host.js';
 import { RefusedError } from './link.js';
 
 /** Added to the epoch, to supersede ownership changes that only the lost shard knew about. */
-const MISSED_MAX = 1000;
+const EPOCH_JUMP = 1000;
 /** How long a claim waits for the source of an inherited migration to decide. */
-const DECISION_MS = 4000;
+const DECISION_WAIT_MS = 4000;
 const POLL_MS = 100;
 
 export interface Claim {
@@ -36,7 +36,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   if (claim.with !== null) await host.meet(claim.with);
   const refusals = new Map<string, RefusedError>();
   await awaitDecision(host);
-  const answers = await askAll(host, refusals);
+  const answers = await gossipWithAllShards(host, refusals);
   const { slots, place } = host;
   const addressOf = (id: string): string => formatEndpoint(slots.map!.shards.get(id)!.members[0]!);
   const silent = [...answers].find(([id, news]) => news === null && id !== slots.former);
@@ -51,7 +51,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
         `${remedy}, or add FORCE (helios-cli: --force) if it is permanently lost`,
     );
   }
-  const missing = claim.with === null ? undefined : missingBackup(slots.former, answers);
+  const missing = claim.with === null ? undefined : findUnrestored(slots.former, answers);
   if (missing !== undefined && claim.slots === null) {
     throw new RefusedError(
       `ERR the backup of the shard at ${addressOf(missing)} may have newer keys of these slots: ` +
@@ -81,7 +81,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   if (abandoned.length > 0 && !claim.force) throw new RefusedError(`ERR ${lossText(abandoned)}`);
   if (recordsLoss) await host.write('lost', place.id, formatSlots(lacking));
   if (wanted.length > 0) {
-    await host.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), formatSlots(wanted));
+    await host.write('claim', place.id, String(latest.lastEpoch + EPOCH_JUMP), formatSlots(wanted));
     host.logger.info('Slots claimed', { slots: wanted.length });
   }
   const lost = [...lacking].filter((slot) => !slots.owns(slot));
@@ -128,14 +128,14 @@ async function awaitDecision(host: ShardsHost): Promise<void> {
       if (host.slots.arriving !== null) throw error;
     });
     if (!isOpen) return;
-    if (waited >= DECISION_MS)
+    if (waited >= DECISION_WAIT_MS)
       throw new RefusedError('ERR a migration to this shard is undecided: try again');
     await pause(host.server.clock, POLL_MS);
   }
 }
 
 /** Includes shards that only other shards know. Null for a shard that fails to answer. */
-async function askAll(
+async function gossipWithAllShards(
   host: ShardsHost,
   refusals: Map<string, RefusedError>,
 ): Promise<ReadonlyMap<string, Gossip | null>> {
@@ -163,7 +163,7 @@ async function askAll(
  * When only restored shards answer, none of them knows of the migrations since its backup. Returns
  * a lost shard that none of them was restored from.
  */
-function missingBackup(
+function findUnrestored(
   former: string,
   answers: ReadonlyMap<string, Gossip | null>,
 ): string | undefined {

@@ -14,14 +14,14 @@ export interface ClockSample {
 }
 
 /** One round trip this fast is enough. On slower links, the fastest of several is used. */
-const FAST_MS = 20;
+const FAST_ROUND_TRIP_MS = 20;
 const SAMPLES_MAX = 5;
 /** A slower round trip cannot set the offset. */
 const ROUND_TRIP_MS_MAX = 500;
 /** The interval between two measurements, and the largest clock step that is tolerated. */
 const INTERVAL_MS = 1000;
 /** Ms per ms by which two slewing clocks can diverge: each runs at half to double speed. */
-const DRIFT_MAX = 1.5;
+const DRIFT_RATE_MAX = 1.5;
 
 export class ClockOffset {
   /** Add this to a time of the source to get the time of the target. */
@@ -42,12 +42,12 @@ export class ClockOffset {
     const startedAt = this.#monotonic();
     const isKnown = Number.isFinite(this.#measuredAt);
     let best = await sample();
-    for (let count = 1; count < SAMPLES_MAX && roundTripOf(best) > FAST_MS; count++) {
+    for (let count = 1; count < SAMPLES_MAX && roundTripOf(best) > FAST_ROUND_TRIP_MS; count++) {
       if (isKnown && this.#agreesWith(best)) break;
       const next = await sample();
       if (roundTripOf(next) < roundTripOf(best)) best = next;
     }
-    if (!this.#agreesWith(best)) this.#adopt(best);
+    if (!this.#agreesWith(best)) this.#setOffsetFrom(best);
     this.#measuredAt = startedAt;
   }
 
@@ -55,12 +55,12 @@ export class ClockOffset {
     return Math.abs(offsetOf(sample) - this.ms) <= roundTripOf(sample) / 2 + 1;
   }
 
-  #adopt(sample: ClockSample): void {
+  #setOffsetFrom(sample: ClockSample): void {
     if (roundTripOf(sample) > ROUND_TRIP_MS_MAX) {
       throw new Error('the clocks differ, and the target replies too slowly to measure the offset');
     }
     const offset = offsetOf(sample);
-    const drift = DRIFT_MAX * (this.#monotonic() - this.#measuredAt);
+    const drift = DRIFT_RATE_MAX * (this.#monotonic() - this.#measuredAt);
     if (Math.abs(offset - this.ms) > INTERVAL_MS + drift) throw new Error('a clock was changed');
     this.ms = offset;
   }

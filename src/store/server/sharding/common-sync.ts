@@ -11,7 +11,7 @@ import type { ShardTasks } from './tasks.js';
 
 /** Well below the smallest proto-max-bulk-len and client-query-buffer-limit. */
 const CHUNK_BYTES = 256 * 1024;
-/** The head start of the owner of slot 0. */
+/** Other shards wait this long for the owner of slot 0 to send a change before they relay it. */
 const RELAY_AFTER_MS = 1000;
 /** A shard that lags behind the owner for this long reports a problem. */
 const CHECK_AFTER_MS = 3000;
@@ -27,9 +27,9 @@ export class CommonSync {
   /** When each shard fell behind this shard, in monotonic ms. */
   readonly #behindSince = new Map<string, number>();
   /** The transfers in progress, by section and shard. */
-  readonly #sending = new Map<string, Promise<void>>();
+  readonly #transfers = new Map<string, Promise<void>>();
   /** The owner's version that this shard has to reach next, and when it was announced. */
-  #goal: { readonly news: Gossip | undefined; readonly at: number } | null = null;
+  #target: { readonly news: Gossip | undefined; readonly at: number } | null = null;
 
   /** `heard`: the latest news of each shard. */
   constructor(host: ShardsHost, tasks: ShardTasks, heard: ReadonlyMap<string, Gossip>) {
@@ -43,8 +43,8 @@ export class CommonSync {
     const { slots } = this.#host;
     const owner = slots.commonElsewhere;
     for (const shard of slots.map!.shards.keys()) {
-      if (shard === owner) this.#watchOwner(owner, now);
-      else this.#update(shard, now);
+      if (shard === owner) this.#checkLagBehindOwner(owner, now);
+      else this.#syncIfBehind(shard, now);
     }
   }
 
@@ -57,11 +57,11 @@ export class CommonSync {
   async deliver(shard: string, section: Section): Promise<void> {
     const name = `${section} ${shard}`;
     // A transfer that is already running may carry an older version.
-    await this.#sending.get(name)?.catch(() => {});
+    await this.#transfers.get(name)?.catch(() => {});
     const transfer =
-      this.#sending.get(name) ??
-      this.#send(shard, section).finally(() => this.#sending.delete(name));
-    this.#sending.set(name, transfer);
+      this.#transfers.get(name) ??
+      this.#send(shard, section).finally(() => this.#transfers.delete(name));
+    this.#transfers.set(name, transfer);
     await transfer;
   }
 
@@ -71,11 +71,12 @@ export class CommonSync {
     return SECTIONS.every((section) => versions[section] >= versionIn(news, section));
   }
 
-  #update(shard: string, now: number): void {
+  #syncIfBehind(shard: string, now: number): void {
     const { slots } = this.#host;
     const isOwner = slots.owns(COMMON_SLOT);
     const news = this.#latestGossip.get(shard);
-    if (isOwner && news?.sections !== undefined && !this.hasReached(news)) this.#overtake(news);
+    if (isOwner && news?.sections !== undefined && !this.hasReached(news))
+      this.#raiseVersionAbove(news);
     // A shard of 0.3.0 gets everything in one message, and fetches it itself if the owner is lost.
     const legacy: readonly Section[] = isOwner ? ['users'] : [];
     const outdated = (news?.sections === undefined ? legacy : SECTIONS).filter(
@@ -120,7 +121,7 @@ export class CommonSync {
    * After a restore, another shard can have a higher version than the new owner of slot 0. It would
    * ignore the owner's changes, so the owner continues above that version.
    */
-  #overtake(news: Gossip): void {
+  #raiseVersionAbove(news: Gossip): void {
     const host = this.#host;
     const isRecognised = news.map.some(
       ([from, , id]) => from === COMMON_SLOT && id === host.slots.self,
@@ -135,13 +136,13 @@ export class CommonSync {
     });
   }
 
-  #watchOwner(owner: string, now: number): void {
+  #checkLagBehindOwner(owner: string, now: number): void {
     const news = this.#latestGossip.get(owner);
-    this.#goal ??= { news, at: now };
-    const goal = this.#goal.news;
+    this.#target ??= { news, at: now };
+    const goal = this.#target.news;
     const isMet = news !== undefined && (this.hasReached(goal ?? news) || this.hasReached(news));
-    if (isMet && news !== goal) this.#goal = { news, at: now };
-    if (now - this.#goal.at < CHECK_AFTER_MS) return;
+    if (isMet && news !== goal) this.#target = { news, at: now };
+    if (now - this.#target.at < CHECK_AFTER_MS) return;
     this.#tasks.attempt('receive', owner, async () => {
       if (this.hasReached(await this.#host.exchangeGossip(owner))) return;
       throw new Error('its latest changes have not arrived');

@@ -59,7 +59,7 @@ export class ConditionRecorder {
     const { group } = server;
     if (now - this.#checkedAt < CHECK_MS || group.machine.level < SHARD_CONDITION_LEVEL) return;
     this.#checkedAt = now;
-    const stall = this.#stall(now);
+    const stall = this.#stallReason(now);
     const lagging = readReplicas(group.membership().members)
       .filter(({ connected, lagMs = 0 }) => !connected || lagMs > LAG_MS_MAX)
       .map(({ id }) => id);
@@ -68,7 +68,7 @@ export class ConditionRecorder {
     await this.#host.write('condition', stall, ...lagging);
   }
 
-  #stall(now: number): string {
+  #stallReason(now: number): string {
     const { slots, problem } = this.#host;
     const isUndelivered = slots.given.some(({ number }) => number === this.undelivered?.number);
     const copyProblem = slots.leaving === null ? '' : problem;

@@ -8,20 +8,23 @@ const FAILURES_MIN = 2;
 
 export class ShardFailureDetector {
   /** By shard: its consecutive failures, and when the first of these attempts began. */
-  readonly #streaks = new Map<string, { readonly failures: number; readonly since: number }>();
+  readonly #failureStreaks = new Map<
+    string,
+    { readonly failures: number; readonly since: number }
+  >();
 
   succeeded(shard: string): void {
-    this.#streaks.set(shard, { failures: 0, since: Number.POSITIVE_INFINITY });
+    this.#failureStreaks.set(shard, { failures: 0, since: Number.POSITIVE_INFINITY });
   }
 
   failed(shard: string, startedAt: number): void {
-    const { failures = 0, since = startedAt } = this.#streaks.get(shard) ?? {};
-    this.#streaks.set(shard, { failures: failures + 1, since: Math.min(since, startedAt) });
+    const { failures = 0, since = startedAt } = this.#failureStreaks.get(shard) ?? {};
+    this.#failureStreaks.set(shard, { failures: failures + 1, since: Math.min(since, startedAt) });
   }
 
   /** Null while the evidence is insufficient. */
   isReachable(shard: string, now: number): boolean | null {
-    const streak = this.#streaks.get(shard);
+    const streak = this.#failureStreaks.get(shard);
     if (streak === undefined) return null;
     if (streak.failures === 0) return true;
     const isLong = now - streak.since >= UNREACHABLE_AFTER_MS;
@@ -30,6 +33,7 @@ export class ShardFailureDetector {
 
   /** Discards the evidence on shards that this node no longer gossips with. */
   retain(isWatched: (shard: string) => boolean): void {
-    for (const shard of this.#streaks.keys()) if (!isWatched(shard)) this.#streaks.delete(shard);
+    for (const shard of this.#failureStreaks.keys())
+      if (!isWatched(shard)) this.#failureStreaks.delete(shard);
   }
 }

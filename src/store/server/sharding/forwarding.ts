@@ -27,9 +27,9 @@ type Commands = ForwardedChange['commands'];
 
 const RETRY_MS = 100;
 /** How long the owner recognizes retries and repeats of a change. */
-const RECEIPT_MS = 60_000;
+const DEDUP_WINDOW_MS = 60_000;
 /** The longest that the owner's reply waits for other shards. */
-const PROPAGATION_MS = 2000;
+const PROPAGATION_WAIT_MS = 2000;
 /** After these errors the owner has not executed the attempt, and a later one may succeed. */
 const TRANSIENT = /^(?:TRYAGAIN|CLUSTERDOWN|LOADING|BUSY)$/;
 
@@ -57,7 +57,7 @@ export function forwardChange(
   commands: Commands,
   onEnd: (reply: Reply) => void,
 ): void {
-  void new Forwarding(Shards.of(server)!, client, commands).run().then((reply) => {
+  void new ChangeForwarder(Shards.of(server)!, client, commands).run().then((reply) => {
     client.lastWriteIndex = server.group.appliedIndex;
     onEnd(reply);
   });
@@ -90,20 +90,20 @@ function sectionOf([first]: Commands): Section {
   return first![0]!.toLowerCase() === 'function' ? 'functions' : 'users';
 }
 
-interface Request {
+interface ForwardedRequest {
   readonly owner: string;
   readonly words: readonly string[];
 }
 
 /** One change, with its retries until `write_timeout`. */
-class Forwarding {
+class ChangeForwarder {
   readonly #shards: Shards;
   readonly #change: Omit<ForwardedChange, 'epoch' | 'expiresAt'>;
   readonly #deadline: number;
   /** A request that may have been applied. Only its owner knows, so retries must go there. */
-  #inDoubt: Request | null = null;
-  #problem = 'no answer';
-  #hasEnded = false;
+  #unconfirmed: ForwardedRequest | null = null;
+  #lastError = 'no answer';
+  #hasGivenUp = false;
 
   constructor(shards: Shards, { user, db }: Client, commands: Commands) {
     const { clock, settings } = shards.server;
@@ -112,7 +112,7 @@ class Forwarding {
     this.#deadline = clock.monotonic() + settings.values.writeTimeout;
   }
 
-  get #timeLeft(): number {
+  get #msLeft(): number {
     return Math.max(0, this.#deadline - this.#shards.server.clock.monotonic());
   }
 
@@ -121,17 +121,17 @@ class Forwarding {
     const { server, slots } = this.#shards;
     const { clock } = server;
     try {
-      const outcome = await within(clock, this.#retry(), this.#timeLeft);
+      const outcome = await within(clock, this.#retry(), this.#msLeft);
       const section = sectionOf(this.#change.commands);
       const isDone = (): boolean =>
         outcome.isError || slots.common.versions[section] >= outcome.version;
-      return (await waitUntil(clock, this.#timeLeft, isDone)) ? replyOf(outcome) : NOT_PROPAGATED;
+      return (await waitUntil(clock, this.#msLeft, isDone)) ? replyOf(outcome) : NOT_PROPAGATED;
     } catch (error) {
-      this.#hasEnded = true;
-      if (this.#inDoubt !== null) return UNCONFIRMED;
+      this.#hasGivenUp = true;
+      if (this.#unconfirmed !== null) return UNCONFIRMED;
       if (error instanceof RefusedError) return new ErrorReply(sanitizeErrorMessage(error));
       return new ErrorReply(
-        `CLUSTERDOWN The shard that owns slot 0 is unavailable (${this.#problem}); the command was not executed`,
+        `CLUSTERDOWN The shard that owns slot 0 is unavailable (${this.#lastError}); the command was not executed`,
       );
     }
   }
@@ -142,10 +142,10 @@ class Forwarding {
         return JSON.parse(await this.#attempt()) as ChangeOutcome;
       } catch (error) {
         const hasMoved = error instanceof RefusedError && error.message === OWNER_CHANGED.text;
-        if (hasMoved) this.#inDoubt = null;
+        if (hasMoved) this.#unconfirmed = null;
         const isFinal = error instanceof RefusedError && !hasMoved && !TRANSIENT.test(error.code);
-        if (this.#hasEnded || (isFinal && this.#inDoubt === null)) throw error;
-        this.#problem = sanitizeErrorMessage(error);
+        if (this.#hasGivenUp || (isFinal && this.#unconfirmed === null)) throw error;
+        this.#lastError = sanitizeErrorMessage(error);
       }
       await pause(this.#shards.server.clock, RETRY_MS);
     }
@@ -154,10 +154,10 @@ class Forwarding {
   async #attempt(): Promise<string> {
     const shards = this.#shards;
     const { slots } = shards;
-    // Until then, the client's user is one from before this shard was added.
+    // A new shard waits for the cluster's users: its own users predate joining the cluster.
     if (slots.common.versions.users === 0)
       throw new Error('ACL users have not been replicated to this shard yet');
-    const owner = this.#inDoubt?.owner ?? (slots.commonElsewhere || slots.self);
+    const owner = this.#unconfirmed?.owner ?? (slots.commonElsewhere || slots.self);
     if (owner === slots.self) return this.#send(owner, shards.server.group.now(), null);
     // On the shared link, a slow change would delay gossip, migrations and other changes.
     const link = await shards.openLink(owner);
@@ -173,21 +173,21 @@ class Forwarding {
 
   /** `now`: the owner's time. `link` is null if this shard is the owner. */
   async #send(owner: string, now: number, link: ShardLink | null): Promise<string> {
-    if (this.#hasEnded) throw new Error('the client already has its reply');
-    const earlier = this.#inDoubt;
+    if (this.#hasGivenUp) throw new Error('the client already has its reply');
+    const earlier = this.#unconfirmed;
     const epoch = this.#shards.slots.map?.epochOf(COMMON_SLOT) ?? 0;
-    const expiresAt = Math.ceil(now) + RECEIPT_MS;
+    const expiresAt = Math.ceil(now) + DEDUP_WINDOW_MS;
     const words = earlier?.words ?? encodeChange({ ...this.#change, epoch, expiresAt });
-    this.#inDoubt = { owner, words };
+    this.#unconfirmed = { owner, words };
     // A slow third shard must not turn a successful change into a timeout.
-    const waitMs = Math.floor(Math.min(PROPAGATION_MS, this.#timeLeft / 4));
+    const waitMs = Math.floor(Math.min(PROPAGATION_WAIT_MS, this.#msLeft / 4));
     const args = [String(waitMs), ...words];
     try {
       if (link === null) return await acceptChange(this.#shards, args);
       link.answerMs += waitMs;
       return await link.ask('GROUPS', 'FORWARD', ...args);
     } catch (error) {
-      if (error instanceof RefusedError && error.code !== 'UNKNOWN') this.#inDoubt = earlier;
+      if (error instanceof RefusedError && error.code !== 'UNKNOWN') this.#unconfirmed = earlier;
       throw error;
     }
   }

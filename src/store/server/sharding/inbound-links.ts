@@ -10,8 +10,8 @@ import { ANSWER_MS_MAX } from './link.js';
 export class InboundLinks {
   readonly #server: Server;
   readonly #keyring: Keyring;
-  readonly #secrets = new Map<Client, string>();
-  readonly #closing = new Map<Client, Timer>();
+  readonly #secretByClient = new Map<Client, string>();
+  readonly #closeTimers = new Map<Client, Timer>();
   #shardId: string;
 
   constructor(server: Server, keyring: Keyring) {
@@ -21,30 +21,30 @@ export class InboundLinks {
     this.#shardId = slots.self;
     slots.onChange(() => this.#closeAfterRecovery());
     server.onClientClosed((client) => {
-      this.#secrets.delete(client);
-      this.#closing.get(client)?.cancel();
-      this.#closing.delete(client);
+      this.#secretByClient.delete(client);
+      this.#closeTimers.get(client)?.cancel();
+      this.#closeTimers.delete(client);
     });
   }
 
   add(client: Client, secret: string): void {
-    this.#secrets.set(client, secret);
+    this.#secretByClient.set(client, secret);
   }
 
-  /** A recovered shard has a new id, and must not answer requests that are meant for the old one. */
+  /** A recovered shard has a new id, and must not answer requests meant for the old one. */
   #closeAfterRecovery(): void {
     const { self, former } = this.#server.group.machine.slots;
     const wasRecovered = former !== '' && former === this.#shardId && self !== former;
     this.#shardId = self;
-    if (wasRecovered) for (const client of [...this.#secrets.keys()]) client.close('now');
+    if (wasRecovered) for (const client of [...this.#secretByClient.keys()]) client.close('now');
   }
 
   /** Requests that are under way get time to finish. */
   closeRetired(): void {
     const { accepted } = this.#keyring.forLinks;
-    for (const [client, secret] of this.#secrets) {
-      if (accepted.includes(secret) || this.#closing.has(client)) continue;
-      this.#closing.set(
+    for (const [client, secret] of this.#secretByClient) {
+      if (accepted.includes(secret) || this.#closeTimers.has(client)) continue;
+      this.#closeTimers.set(
         client,
         this.#server.clock.after(ANSWER_MS_MAX, () => client.close('now')),
       );

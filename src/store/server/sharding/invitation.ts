@@ -16,9 +16,7 @@ export interface InvitationSecrets {
   readonly valid: readonly ShardSecret[];
 }
 
-/**
- * `canSeal`: the new shard has the feature level. Undefined if the founding secret is all it needs.
- */
+/** `canSeal`: the new shard supports sealed secrets. Undefined if the founding secret suffices. */
 export async function secretsForInvitation(
   shards: Shards,
   canSeal: boolean,
@@ -43,19 +41,19 @@ export function isShardSecret(value: unknown): value is ShardSecret {
   return isCount && typeof text === 'string' && isHex256(text);
 }
 
-function areSecrets(value: unknown): value is InvitationSecrets {
+function isInvitationSecrets(value: unknown): value is InvitationSecrets {
   const { acceptsFounding, valid } = (value ?? {}) as Record<string, unknown>;
   return typeof acceptsFounding === 'boolean' && Array.isArray(valid) && valid.every(isShardSecret);
 }
 
-/** Makes this empty shard part of the cluster whose node at `host` has sent the JSON `invitation`. */
+/** Joins this empty shard to the cluster whose node at `host` has sent the JSON `invitation`. */
 export async function acceptInvitation(
   shards: Shards,
   invitation: string,
   host: string,
 ): Promise<void> {
   const { secrets, force, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
-  if (secrets !== undefined && !(areSecrets(secrets) && shards.keyring.isSupported)) {
+  if (secrets !== undefined && !(isInvitationSecrets(secrets) && shards.keyring.isSupported)) {
     throw new RefusedError('ERR this shard cannot use the secrets of the invitation');
   }
   if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {

@@ -24,8 +24,8 @@ export class Keyring {
   readonly #state: ShardSecrets;
   readonly #entropy: Entropy;
   readonly #loadKey: () => Promise<SealingKey>;
-  readonly #opened = new WeakMap<SealedSecret, string | null>();
-  #loading: Promise<SealingKey> | null = null;
+  readonly #unsealedCache = new WeakMap<SealedSecret, string | null>();
+  #keyPromise: Promise<SealingKey> | null = null;
   #key: SealingKey | null = null;
 
   constructor(host: ShardsHost, entropy: Entropy, loadKey: () => Promise<SealingKey>) {
@@ -41,13 +41,13 @@ export class Keyring {
 
   /** The valid secrets that this node can open, oldest first. */
   get held(): readonly ShardSecret[] {
-    return this.#state.valid.flatMap((secret) => this.#open(secret) ?? []);
+    return this.#state.valid.flatMap((secret) => this.#unseal(secret) ?? []);
   }
 
   /** Null if there is no sealed secret, or this node cannot open the newest. */
   get newest(): ShardSecret | null {
     const secret = this.#state.valid.at(-1);
-    return secret === undefined ? null : this.#open(secret);
+    return secret === undefined ? null : this.#unseal(secret);
   }
 
   get forLinks(): LinkSecrets {
@@ -67,8 +67,8 @@ export class Keyring {
 
   /** Resolves with true if a quorum of the voters has a copy. */
   async store(secret: ShardSecret): Promise<boolean> {
-    await this.#register();
-    await this.#distribute(secret);
+    await this.#publishPublicKey();
+    await this.#sealForMembers(secret);
     return waitUntil(this.#host.server.clock, QUORUM_WAIT_MS, () => this.#hasQuorum(secret));
   }
 
@@ -78,8 +78,8 @@ export class Keyring {
     const { group } = this.#host.server;
     const members = new Set(group.membership().members.map(({ id }) => id));
     if (!members.has(this.#nodeId) || group.refusal() !== null) return;
-    await this.#register();
-    for (const secret of this.held) await this.#distribute(secret);
+    await this.#publishPublicKey();
+    for (const secret of this.held) await this.#sealForMembers(secret);
     if (!this.#host.leads) return;
     const removed = [...this.#state.recipients.keys()].find((id) => !members.has(id));
     if (removed !== undefined) await this.#host.write('secret', 'recipient', removed);
@@ -87,12 +87,12 @@ export class Keyring {
 
   /** Loads this node's key. An unsharded node never needs one. */
   async unlock(): Promise<SealingKey> {
-    this.#loading ??= this.#loadKey();
+    this.#keyPromise ??= this.#loadKey();
     try {
-      this.#key = await this.#loading;
+      this.#key = await this.#keyPromise;
       return this.#key;
     } catch (error) {
-      this.#loading = null;
+      this.#keyPromise = null;
       throw error;
     }
   }
@@ -101,14 +101,14 @@ export class Keyring {
     return this.#host.server.group.status().nodeId;
   }
 
-  async #register(): Promise<void> {
+  async #publishPublicKey(): Promise<void> {
     const { publicKey } = await this.unlock();
     const id = this.#nodeId;
     if (this.#state.recipients.get(id) === publicKey) return;
     await this.#host.write('secret', 'recipient', id, publicKey);
   }
 
-  async #distribute(secret: ShardSecret): Promise<void> {
+  async #sealForMembers(secret: ShardSecret): Promise<void> {
     const served = this.#keysWithCopy(secret);
     const copies = this.#host.server.group.membership().members.flatMap(({ id }) => {
       const key = this.#state.recipients.get(id);
@@ -133,14 +133,14 @@ export class Keyring {
     return new Set(this.#state.valid.find((each) => each.id === id)?.copies.map(([key]) => key));
   }
 
-  #open(secret: SealedSecret): ShardSecret | null {
+  #unseal(secret: SealedSecret): ShardSecret | null {
     const key = this.#key;
     if (key === null) return null;
-    let text = this.#opened.get(secret);
+    let text = this.#unsealedCache.get(secret);
     if (text === undefined) {
       const copy = secret.copies.find(([publicKey]) => publicKey === key.publicKey);
       text = copy === undefined ? null : key.open(copy[1]);
-      this.#opened.set(secret, text);
+      this.#unsealedCache.set(secret, text);
     }
     return text === null ? null : { generation: secret.generation, text };
   }

@@ -53,7 +53,7 @@ export class ShardLink {
   answerMs: number;
   closed = false;
   #onEnd: () => void = () => {};
-  #take = (chunk: Buffer): void => this.#parse(chunk);
+  #onData = (chunk: Buffer): void => this.#parse(chunk);
   readonly #parser = new RedisParser({
     returnBuffers: true,
     stringNumbers: true,
@@ -68,7 +68,7 @@ export class ShardLink {
   readonly #connection: Connection;
   readonly #pending: PendingRequest[] = [];
   /** Requests buffered until the connection opens; null afterwards. */
-  #unsent: Buffer[] | null = [];
+  #unsentRequests: Buffer[] | null = [];
 
   constructor(
     net: Connector,
@@ -80,11 +80,13 @@ export class ShardLink {
     this.#clock = clock;
     this.answerMs = answerMs;
     this.#connection = net.connect(to, () => {
-      for (const bytes of this.#unsent ?? []) this.#connection.write(bytes);
-      this.#unsent = null;
+      for (const bytes of this.#unsentRequests ?? []) this.#connection.write(bytes);
+      this.#unsentRequests = null;
     });
-    this.#connection.onData((chunk) => this.#take(chunk));
-    this.#connection.onClose((error) => this.#end(error ?? new Error('the connection ended')));
+    this.#connection.onData((chunk) => this.#onData(chunk));
+    this.#connection.onClose((error) =>
+      this.#closeWith(error ?? new Error('the connection ended')),
+    );
   }
 
   /** Resolves with the text of the reply. Rejects with RefusedError, or if the connection ends. */
@@ -95,18 +97,18 @@ export class ShardLink {
         return;
       }
       const timer = this.#clock.after(this.answerMs, () => {
-        this.#end(new Error(`no answer for ${this.answerMs / 1000} s`));
+        this.#closeWith(new Error(`no answer for ${this.answerMs / 1000} s`));
       });
       this.#pending.push({ resolve, reject, timer });
       const bytes = encodeCommand(words);
-      if (this.#unsent === null) this.#connection.write(bytes);
-      else this.#unsent.push(bytes);
+      if (this.#unsentRequests === null) this.#connection.write(bytes);
+      else this.#unsentRequests.push(bytes);
     });
   }
 
   /** Switches to raw mode: `take` receives all input, and write() replaces ask(). */
   pass(take: (chunk: Buffer) => void): void {
-    this.#take = take;
+    this.#onData = take;
   }
 
   write(bytes: Buffer): void {
@@ -151,10 +153,10 @@ export class ShardLink {
   }
 
   close(): void {
-    this.#end(new Error('the connection was closed'));
+    this.#closeWith(new Error('the connection was closed'));
   }
 
-  #end(error: Error): void {
+  #closeWith(error: Error): void {
     if (this.closed) return;
     this.closed = true;
     this.#connection.destroy();
@@ -169,7 +171,7 @@ export class ShardLink {
     try {
       this.#parser.execute(chunk);
     } catch {
-      this.#end(new Error('the reply is not valid RESP'));
+      this.#closeWith(new Error('the reply is not valid RESP'));
     }
   }
 

@@ -24,7 +24,7 @@ export async function reconnectShards(
   login: Login,
   seed: Endpoint | null,
 ): Promise<readonly Gossip[]> {
-  const first = seed === null ? null : await visit(shards, seed, null, login);
+  const first = seed === null ? null : await reconnectAt(shards, seed, null, login);
   const answers = first === null ? [] : [first];
   const visited = new Set([shards.place.id, first?.place.id]);
   for (;;) {
@@ -35,10 +35,10 @@ export async function reconnectShards(
     const round = known.filter(({ id }) => !visited.has(id));
     if (round.length === 0) return answers;
     for (const { id } of round) visited.add(id);
-    // Lost shards are waited for in parallel. Logins take turns, since each may create a secret.
+    // Probe in parallel, since lost shards time out. Log in one by one: each may create a secret.
     const found = await Promise.all(round.map((place) => findMember(shards, place)));
     for (const [index, at] of found.entries()) {
-      const news = at === null ? null : await visit(shards, at, round[index]!.id, login);
+      const news = at === null ? null : await reconnectAt(shards, at, round[index]!.id, login);
       if (news !== null) answers.push(news);
     }
   }
@@ -76,7 +76,7 @@ async function findMember(
 }
 
 /** Null if no shard of this cluster answers there. */
-async function visit(
+async function reconnectAt(
   shards: Shards,
   at: Endpoint,
   shard: string | null,

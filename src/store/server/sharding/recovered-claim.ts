@@ -9,7 +9,7 @@ import { awaitCommonState, reconnectShards } from './reconnect.js';
 import { Shards } from './shards.js';
 
 /** The reply to RAFT.RECOVER waits this long. A slower claim continues in the background. */
-const CLAIM_MS = 5000;
+const CLAIM_WAIT_MS = 5000;
 
 /** Resolves with a sentence for the operator; empty if no slots were given up. Never rejects. */
 export async function claimAfterRecovery(server: Server): Promise<string> {
@@ -17,7 +17,7 @@ export async function claimAfterRecovery(server: Server): Promise<string> {
   if (shards === null || !shards.slots.isJoined || shards.slots.self !== '') return '';
   try {
     const late = (): Error => new Error('another shard has not answered');
-    const { lost } = await within(server.clock, claim(shards), CLAIM_MS, late);
+    const { lost } = await within(server.clock, reconnectAndClaim(shards), CLAIM_WAIT_MS, late);
     if (lost.length > 0)
       return `This shard has claimed the slots whose keys it has, but ${lossText(lost)}`;
     return `This shard has claimed its slots. Next: helios-cli shards remove ${shards.slots.former}`;
@@ -27,7 +27,7 @@ export async function claimAfterRecovery(server: Server): Promise<string> {
   }
 }
 
-async function claim(shards: Shards): Promise<ClaimResult> {
+async function reconnectAndClaim(shards: Shards): Promise<ClaimResult> {
   await awaitCommonState(shards, await reconnectShards(shards, [], null));
   return claimSlots(shards, { slots: null, force: false, with: null });
 }

@@ -26,7 +26,7 @@ export class SecretRotation {
     const { slots } = this.#host;
     const shards = [...slots.map!.shards.keys()];
     if (slots.secrets.isRotating) {
-      this.#advance(shards);
+      this.#continueRotation(shards);
     } else if (slots.secrets.acceptsFounding && slots.owns(COMMON_SLOT) && shards.length > 0) {
       // The founding secret is in every backup, so it is replaced as soon as all are upgraded.
       const areUpgraded = shards.every((shard) => heard.get(shard)?.sections !== undefined);
@@ -34,7 +34,7 @@ export class SecretRotation {
     }
   }
 
-  #advance(shards: readonly string[]): void {
+  #continueRotation(shards: readonly string[]): void {
     const host = this.#host;
     const secret = this.#keyring.newest;
     if (secret === null) return;

@@ -50,7 +50,7 @@ const TICK_MS = 50;
 /** The gossip interval for each shard. */
 const GOSSIP_MS = 1000;
 /** The most pub/sub messages in flight to other shards. Further messages are dropped. */
-const RELAYED_MAX = 10_000;
+const RELAYS_IN_FLIGHT_MAX = 10_000;
 
 const byServer = new WeakMap<Server, Shards>();
 
@@ -68,24 +68,22 @@ export class Shards implements ShardsHost {
   problem = '';
   cancelled: ShardsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
-  readonly #condition = new ConditionRecorder(this);
+  readonly #conditionRecorder = new ConditionRecorder(this);
   readonly #parts: ShardsParts;
   /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
   readonly #gossipedAt = new Map<string, number>();
-  readonly #detector = new ShardFailureDetector();
-  /** Names of the running background tasks. */
-  readonly #running = new Set<string>();
+  readonly #failureDetector = new ShardFailureDetector();
+  readonly #runningTasks = new Set<string>();
   /** The shards whose `recordAdded` has not been applied yet. */
-  readonly #adding = new Set<string>();
-  /** The latest gossip from each shard. */
+  readonly #shardsBeingAdded = new Set<string>();
   readonly #latestGossip = new Map<string, Gossip>();
   /** ShardSecrets.oldestId when the links were opened. */
-  #oldestSecret = '';
+  #oldestSecretId = '';
   /** When the keyring is checked next, in monotonic ms. */
   #keyringDueAt = 0;
   /** The number of pub/sub messages in flight to other shards. */
-  #relayed = 0;
+  #relaysInFlight = 0;
   #timer: Timer | null = null;
   #stopped = false;
 
@@ -107,20 +105,20 @@ export class Shards implements ShardsHost {
     this.rebalancer = new Rebalancer(this, this.tasks);
     byServer.set(parts.server, this);
     this.#relayMessages();
-    this.slots.onChange(() => this.#follow());
-    this.#follow();
+    this.slots.onChange(() => this.#onStateChange());
+    this.#onStateChange();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#follow();
+    this.#onStateChange();
   }
 
-  #follow(): void {
+  #onStateChange(): void {
     // Gossip the change at the next tick.
     this.#gossipedAt.clear();
-    this.#detector.retain((shard) => this.slots.map?.shards.has(shard) === true);
-    if (!this.#stopped) this.#followSecrets();
+    this.#failureDetector.retain((shard) => this.slots.map?.shards.has(shard) === true);
+    if (!this.#stopped) this.#onSecretsChange();
     const runs = this.slots.isJoined && !this.#stopped;
     if (runs && this.#timer === null) {
       this.#timer = this.server.clock.every(TICK_MS, () => this.#tick());
@@ -143,13 +141,13 @@ export class Shards implements ShardsHost {
     }
   }
 
-  #followSecrets(): void {
+  #onSecretsChange(): void {
     const { oldestId, valid } = this.slots.secrets;
     this.#keyringDueAt = 0;
     if (valid.length > 0) this.keyring.unlock().catch(ignore);
     this.inbound.closeRetired();
-    if (oldestId === this.#oldestSecret) return;
-    this.#oldestSecret = oldestId;
+    if (oldestId === this.#oldestSecretId) return;
+    this.#oldestSecretId = oldestId;
     // The other side is about to close links that were authenticated with a retired secret.
     for (const link of this.#links.values()) void link.then((open) => open.drain()).catch(ignore);
     this.#links.clear();
@@ -162,8 +160,8 @@ export class Shards implements ShardsHost {
   #tick(): void {
     const now = this.server.clock.monotonic();
     if (this.keyring.isSupported && now >= this.#keyringDueAt) this.#maintainKeyring(now);
-    if (this.leads && this.server.group.refusal() === null) this.#lead(now);
-    else this.#detector.retain(() => false);
+    if (this.leads && this.server.group.refusal() === null) this.#runLeaderTasks(now);
+    else this.#failureDetector.retain(() => false);
     this.tasks.dropObsolete();
   }
 
@@ -179,7 +177,7 @@ export class Shards implements ShardsHost {
     });
   }
 
-  #lead(now: number): void {
+  #runLeaderTasks(now: number): void {
     const { slots } = this;
     for (const id of slots.map!.shards.keys()) {
       this.#recordHealth(id, now);
@@ -191,7 +189,7 @@ export class Shards implements ShardsHost {
     }
     this.commonSync.tick(now);
     if (this.keyring.isSupported) this.#rotation.tick(this.#latestGossip);
-    this.#startOnce('condition', () => this.#condition.update(now));
+    this.#startOnce('condition', () => this.#conditionRecorder.update(now));
     this.rebalancer.tick();
     this.sendDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
@@ -202,13 +200,13 @@ export class Shards implements ShardsHost {
   async #gossip(shard: string, now: number): Promise<void> {
     try {
       await this.exchangeGossip(shard);
-      this.#detector.succeeded(shard);
+      this.#failureDetector.succeeded(shard);
     } catch (error) {
       // A shard whose disk is full, or that is overloaded, still serves its slots.
       if (error instanceof RefusedError && /^(?:MISCONF|BUSY)$/.test(error.code)) {
-        this.#detector.succeeded(shard);
+        this.#failureDetector.succeeded(shard);
       } else {
-        this.#detector.failed(shard, now);
+        this.#failureDetector.failed(shard, now);
         // The member may be partitioned from the rest of its shard.
         void this.#links.get(shard)?.then((link) => link.drain(), ignore);
         this.#links.delete(shard);
@@ -219,7 +217,7 @@ export class Shards implements ShardsHost {
 
   /** The verdict goes through the log, so that all members tell their clients the same. */
   #recordHealth(shard: string, now: number): void {
-    const isReachable = this.#detector.isReachable(shard, now);
+    const isReachable = this.#failureDetector.isReachable(shard, now);
     const wasReachable = !this.slots.map!.shards.get(shard)!.isUnreachable;
     if (isReachable === null || isReachable === wasReachable || !this.#recordsHealth) return;
     this.#startOnce(`health of ${shard}`, async () => {
@@ -247,9 +245,9 @@ export class Shards implements ShardsHost {
 
   #relay(channel: string, message: string): void {
     for (const shard of this.slots.map!.shards.keys()) {
-      if (this.#relayed >= RELAYED_MAX) return;
-      this.#relayed += 1;
-      const ended = (): void => void (this.#relayed -= 1);
+      if (this.#relaysInFlight >= RELAYS_IN_FLIGHT_MAX) return;
+      this.#relaysInFlight += 1;
+      const ended = (): void => void (this.#relaysInFlight -= 1);
       this.tell(shard, 'publish', channel, message).then(ended, ended);
     }
   }
@@ -261,7 +259,7 @@ export class Shards implements ShardsHost {
         try {
           await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
         } catch (error) {
-          this.#condition.undelivered = { number, reason: sanitizeErrorMessage(error) };
+          this.#conditionRecorder.undelivered = { number, reason: sanitizeErrorMessage(error) };
           throw error;
         }
         await this.write('told', String(number));
@@ -280,8 +278,8 @@ export class Shards implements ShardsHost {
 
   /** Starts `work` unless a task of this name is still running. */
   #startOnce(name: string, work: () => Promise<void>): void {
-    if (this.#running.has(name)) return;
-    this.#running.add(name);
+    if (this.#runningTasks.has(name)) return;
+    this.#runningTasks.add(name);
     work()
       .catch((error: unknown) => {
         this.logger.debug('Background task for another shard failed', {
@@ -289,7 +287,7 @@ export class Shards implements ShardsHost {
           error: sanitizeErrorMessage(error),
         });
       })
-      .finally(() => this.#running.delete(name));
+      .finally(() => this.#runningTasks.delete(name));
   }
 
   get place(): ShardLocation {
@@ -357,27 +355,27 @@ export class Shards implements ShardsHost {
   }
 
   async meet(at: Endpoint): Promise<void> {
-    const shard = await this.#introduce(at, () => true);
+    const shard = await this.#meetShardAt(at, () => true);
     if (shard !== this.place.id) return;
     throw new Error(`${formatEndpoint(at)}: that node belongs to this shard`);
   }
 
   /** Records a new shard. Its first gossip must not replace the address that the operator gave. */
   async recordAdded(location: ShardLocation): Promise<void> {
-    this.#adding.add(location.id);
+    this.#shardsBeingAdded.add(location.id);
     try {
       await this.write('group', JSON.stringify(location), 'revive');
     } finally {
-      this.#adding.delete(location.id);
+      this.#shardsBeingAdded.delete(location.id);
     }
   }
 
   /** Records the new address of a shard of this cluster, and returns the shard's id. */
   relocate(at: Endpoint): Promise<string> {
-    return this.#introduce(at, (id) => id === this.place.id || this.slots.map!.shards.has(id));
+    return this.#meetShardAt(at, (id) => id === this.place.id || this.slots.map!.shards.has(id));
   }
 
-  async #introduce(at: Endpoint, accepts: (shard: string) => boolean): Promise<string> {
+  async #meetShardAt(at: Endpoint, accepts: (shard: string) => boolean): Promise<string> {
     const link = this.connect(at);
     try {
       const shard = await this.prove(link, null);
@@ -426,7 +424,7 @@ export class Shards implements ShardsHost {
       isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
     });
     const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
-    if (differs && !this.#adding.has(place.id)) {
+    if (differs && !this.#shardsBeingAdded.has(place.id)) {
       await this.write('group', location, isNew ? 'revive' : '');
     }
     for (const reported of [place, ...news.others]) this.#tryReportedAddresses(reported, host);

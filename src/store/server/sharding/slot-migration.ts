@@ -17,24 +17,23 @@ import type { FailedAttempts, ShardsHost } from './host.js';
 import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from './link.js';
 import { TargetFullError } from './target-memory.js';
 
-/** The size of one piece: the number of keys, and the bytes of keys and values. */
+/** Keys are sent in batches, called pieces, of at most this many keys and about this many bytes. */
 const PIECE_KEYS = 200;
 const PIECE_BYTES = 128 * 1024;
 /** Longer strings go in several pieces: each is an entry of the target's log. */
-const VALUE_BYTES = 2 ** 20;
+const VALUE_PART_BYTES = 2 ** 20;
 /** The migration works for SLICE_MS, then yields to clients for REST_MS. */
 const SLICE_MS = 2;
 const REST_MS = 1;
 /** The slots are frozen once at most this many keys are dirty, or the number stops shrinking. */
-const FEW_KEYS = 500;
+const FREEZE_KEYS_MAX = 500;
 /** Timeouts for a reply of the target: before the freeze, and while writes are blocked. */
 const TIMEOUT_MS = 20_000;
 const FROZEN_TIMEOUT_MS = 1000;
 /** After this many failed attempts, the migration counts as stalled until it gets further. */
-const STALLED_AFTER = 2;
+const STALL_ATTEMPTS = 2;
 const RETRY_MS = 50;
-/** The delay before a failed migration restarts. */
-const FAILED_MS = 500;
+const RESTART_DELAY_MS = 500;
 
 /** Error codes of the target after which a request is retried. */
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
@@ -57,9 +56,9 @@ export class SlotMigration {
   readonly #host: ShardsHost;
   readonly #slots: ReadonlySet<number>;
   readonly #target: string;
-  #number: number;
+  #migrationId: number;
   readonly #offset: ClockOffset;
-  /** Number of the next piece. */
+  /** Sequence number of the next batch of keys. */
   #next = 0;
   #piece: string[] = [];
   #pieceBytes = 0;
@@ -67,17 +66,17 @@ export class SlotMigration {
   /** The dirty keys, which must be sent again, by database and name. */
   #changed = new Map<string, ChangedKey>();
   /** True if a whole database has changed, so the set of dirty keys is incomplete. */
-  #lost = false;
+  #databaseReplaced = false;
   #timeoutMs = TIMEOUT_MS;
   readonly #failed: FailedAttempts;
-  /** As of the target's last gossip. */
+  /** The target's read replicas that were unreachable or behind in its last gossip. */
   #laggingReplicas: readonly string[] = [];
 
   constructor(host: ShardsHost) {
     assert(host.slots.leaving !== null, 'a migration runs only after the log has recorded it');
     const { number, slots, group: target } = host.slots.leaving;
     this.#host = host;
-    this.#number = number;
+    this.#migrationId = number;
     this.#failed =
       host.failedAttempts?.number === number
         ? host.failedAttempts
@@ -95,17 +94,17 @@ export class SlotMigration {
     try {
       await this.#attempt();
     } catch (error) {
-      if (slots.leaving?.number !== this.#number) {
+      if (slots.leaving?.number !== this.#migrationId) {
         this.#host.problem = '';
         // If this request is lost, the target asks for the outcome itself.
-        if (slots.fateOf(this.#number) === 'void') await this.#drop();
+        if (slots.fateOf(this.#migrationId) === 'void') await this.#discardAtTarget();
         return;
       }
       if (error instanceof RefusedError && error.code === 'OOM')
         return await this.#cancelForMemory(error);
       this.#host.problem = sanitizeErrorMessage(error);
       const fields = {
-        number: this.#number,
+        number: this.#migrationId,
         to: this.#target,
         reason: sanitizeErrorMessage(error),
       };
@@ -113,12 +112,12 @@ export class SlotMigration {
       const frozen = this.#failed.frozen + Number(slots.leaving.frozen);
       await this.#renew();
       this.#host.failedAttempts = {
-        number: this.#number,
+        number: this.#migrationId,
         count: this.#failed.count + 1,
         frozen,
         pieces: Math.max(this.#failed.pieces, this.#next),
       };
-      await pause(server.clock, FAILED_MS);
+      await pause(server.clock, RESTART_DELAY_MS);
     } finally {
       stopTracking();
     }
@@ -130,7 +129,7 @@ export class SlotMigration {
     const listener: KeyspaceListener = {
       keyChanged: () => {},
       databaseChanged: () => {
-        this.#lost = true;
+        this.#databaseReplaced = true;
       },
     };
     const markDirty = (index: number, key: string): void => {
@@ -147,9 +146,9 @@ export class SlotMigration {
   }
 
   /** Tells the target to discard the keys of a cancelled migration. */
-  async #drop(): Promise<void> {
+  async #discardAtTarget(): Promise<void> {
     const { self } = this.#host.slots;
-    await this.#host.tell(this.#target, 'drop', String(this.#number), self);
+    await this.#host.tell(this.#target, 'drop', String(this.#migrationId), self);
   }
 
   /** Cancels the migration, because retrying would keep the target full. */
@@ -161,12 +160,12 @@ export class SlotMigration {
       await host.write('rebalance', 'full', this.#target, String(needed), String(now));
     }
     await this.#cancel(`not enough memory at the target (${sanitizeErrorMessage(error)})`);
-    await this.#drop();
+    await this.#discardAtTarget();
   }
 
   async #cancel(reason: string): Promise<void> {
     const host = this.#host;
-    const number = this.#number;
+    const number = this.#migrationId;
     host.problem = '';
     host.cancelled = { number, reason };
     await host.write('cancel', String(number));
@@ -174,12 +173,12 @@ export class SlotMigration {
   }
 
   async #renew(): Promise<void> {
-    this.#number = Number(await this.#host.write('renew', String(this.#number)));
+    this.#migrationId = Number(await this.#host.write('renew', String(this.#migrationId)));
   }
 
   async #attempt(): Promise<void> {
     const host = this.#host;
-    const number = String(this.#number);
+    const number = String(this.#migrationId);
     if (this.#slots.has(COMMON_SLOT) && host.slots.rebalance.policy.version > 0) {
       const { sections } = await this.#retry(() => host.exchangeGossip(this.#target));
       if (sections === undefined) return this.#cancel(TARGET_TOO_OLD);
@@ -187,9 +186,9 @@ export class SlotMigration {
     await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
-    await this.#checkRoom();
-    await this.#sendAll();
-    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FEW_KEYS; ) {
+    await this.#checkTargetMemory();
+    await this.#sendAllKeys();
+    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FREEZE_KEYS_MAX; ) {
       if (this.#changed.size >= before) break;
       before = this.#changed.size;
       await this.#sendChanged();
@@ -204,7 +203,7 @@ export class SlotMigration {
     if (this.#slots.has(COMMON_SLOT)) await this.#sendSharedState();
     assert(this.#piece.length === 0, 'every key is sent before the copy is declared complete');
     await this.#tell('complete', String(this.#next));
-    this.#check();
+    this.#throwIfAborted();
     await host.write('give', number);
     host.problem = '';
     host.sendDecisions();
@@ -228,7 +227,7 @@ export class SlotMigration {
       return true;
     }
     await this.#cancel(`read replicas of the target are unreachable or behind (${replicas})`);
-    await this.#drop();
+    await this.#discardAtTarget();
     return false;
   }
 
@@ -271,15 +270,15 @@ export class SlotMigration {
   }
 
   /** Throws if this attempt can no longer succeed. */
-  #check(): void {
+  #throwIfAborted(): void {
     const { slots, leads } = this.#host;
     if (!leads) throw new Error('this node is no longer the leader');
-    if (slots.leaving?.number !== this.#number) throw new Error('the migration was cancelled');
-    if (this.#lost) throw new Error('a database was flushed, swapped or reloaded');
+    if (slots.leaving?.number !== this.#migrationId) throw new Error('the migration was cancelled');
+    if (this.#databaseReplaced) throw new Error('a database was flushed, swapped or reloaded');
   }
 
   /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
-  async #checkRoom(): Promise<void> {
+  async #checkTargetMemory(): Promise<void> {
     const { room } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
     if (room === undefined || room >= this.#host.server.group.machine.keyspace.bytes) return;
     let needed = 0;
@@ -290,17 +289,17 @@ export class SlotMigration {
     if (needed > room) throw new TargetFullError(needed, room);
   }
 
-  async #sendAll(): Promise<void> {
-    await this.#visitKeys((key) => this.#send(key));
-    await this.#flush();
+  async #sendAllKeys(): Promise<void> {
+    await this.#visitKeys((key) => this.#sendKey(key));
+    await this.#sendPiece();
   }
 
   async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
     for (const db of this.#host.server.group.machine.keyspace.databases) {
       const { table } = db;
-      // Keys that are added meanwhile are dirty.
+      // Keys added during the scan are marked dirty and sent later.
       for (const at of table.walk()) {
-        if (this.#isOver) await this.#rest();
+        if (this.#isSliceOver) await this.#yieldToClients();
         const key = table.keyAt(at);
         if (key === undefined || !this.#slots.has(keySlot(key))) continue;
         const visited = visit({ db, key }, table.bytesAt(at));
@@ -313,45 +312,45 @@ export class SlotMigration {
     const changed = this.#changed;
     this.#changed = new Map();
     for (const each of changed.values()) {
-      if (this.#isOver) await this.#rest();
-      const sent = this.#send(each);
+      if (this.#isSliceOver) await this.#yieldToClients();
+      const sent = this.#sendKey(each);
       if (sent !== null) await sent;
     }
-    await this.#flush();
+    await this.#sendPiece();
   }
 
-  get #isOver(): boolean {
+  get #isSliceOver(): boolean {
     return this.#host.server.clock.monotonic() > this.#sliceEnd;
   }
 
-  async #rest(): Promise<void> {
+  async #yieldToClients(): Promise<void> {
     const { clock } = this.#host.server;
     await pause(clock, REST_MS);
     this.#sliceEnd = clock.monotonic() + SLICE_MS;
-    this.#check();
+    this.#throwIfAborted();
   }
 
   /** Adds the key's current value to the piece. Returns a promise only if it must be awaited. */
-  #send({ db, key }: ChangedKey): Promise<void> | null {
+  #sendKey({ db, key }: ChangedKey): Promise<void> | null {
     const head = [String(db.index), key];
     const value = db.peek(key, this.#host.server.group.machine.time);
-    if (value === undefined) return this.#add(head, '0', '');
+    if (value === undefined) return this.#addToPiece(head, '0', '');
     const expireAt = db.expireAt(key);
     const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);
     const parts = migrationParts(value, this.#offset.ms);
     const first = parts.next();
     if (first.done !== true) return this.#sendLong(head, String(deadline), parts, first);
     const text = first.value;
-    if (text.length <= VALUE_BYTES) return this.#add(head, String(deadline), text);
-    const pieces = partsOf(text);
+    if (text.length <= VALUE_PART_BYTES) return this.#addToPiece(head, String(deadline), text);
+    const pieces = splitValue(text);
     return this.#sendLong(head, String(deadline), pieces, pieces.next());
   }
 
-  #add(head: readonly string[], deadline: string, part: string): Promise<void> | null {
+  #addToPiece(head: readonly string[], deadline: string, part: string): Promise<void> | null {
     this.#piece.push(...head, deadline, part);
     this.#pieceBytes += head[1]!.length + part.length;
     const hasRoom = this.#pieceBytes < PIECE_BYTES && this.#piece.length < 4 * PIECE_KEYS;
-    return hasRoom && deadline !== MORE ? null : this.#flush();
+    return hasRoom && deadline !== MORE ? null : this.#sendPiece();
   }
 
   async #sendLong(
@@ -365,22 +364,22 @@ export class SlotMigration {
       bytes += step.value?.length ?? 0;
       if (bytes > STRING_BYTES_MAX) throw new Error('a value is longer than 512 MB');
       if (step.done === true) {
-        await this.#add(head, deadline, step.value);
+        await this.#addToPiece(head, deadline, step.value);
         return;
       }
-      if (step.value !== null) await this.#add(head, MORE, step.value);
-      if (this.#isOver) await this.#rest();
+      if (step.value !== null) await this.#addToPiece(head, MORE, step.value);
+      if (this.#isSliceOver) await this.#yieldToClients();
     }
   }
 
-  async #flush(): Promise<void> {
+  async #sendPiece(): Promise<void> {
     const keys = this.#piece;
     this.#piece = [];
     this.#pieceBytes = 0;
-    this.#check();
+    this.#throwIfAborted();
     if (keys.length === 0) return;
     const { self } = this.#host.slots;
-    const head = [String(this.#number), self, String(this.#next++)];
+    const head = [String(this.#migrationId), self, String(this.#next++)];
     await this.#retry(() => this.#host.ask(this.#target, 'PIECE', ...head, ...keys));
     // Writes wait during the freeze, and the clocks were compared just before it.
     if (this.#offset.isDue && this.#host.slots.leaving?.frozen !== true)
@@ -390,13 +389,13 @@ export class SlotMigration {
   #tell(change: string, ...args: readonly string[]): Promise<string> {
     const { self } = this.#host.slots;
     return this.#retry(() => {
-      return this.#host.tell(this.#target, change, String(this.#number), self, ...args);
+      return this.#host.tell(this.#target, change, String(this.#migrationId), self, ...args);
     });
   }
 
   get #isStalled(): boolean {
     const { count, frozen, pieces } = this.#failed;
-    return frozen >= STALLED_AFTER || (count >= STALLED_AFTER && this.#next <= pieces);
+    return frozen >= STALL_ATTEMPTS || (count >= STALL_ATTEMPTS && this.#next <= pieces);
   }
 
   /** Retries a request after transient errors, such as a failover of the target. */
@@ -417,15 +416,15 @@ export class SlotMigration {
         if (isFinal || clock.monotonic() > until) throw refusal ?? error;
       }
       await pause(clock, RETRY_MS);
-      this.#check();
+      this.#throwIfAborted();
     }
   }
 }
 
-function* partsOf(text: string): Generator<string, string> {
+function* splitValue(text: string): Generator<string, string> {
   let from = 0;
-  for (; from + VALUE_BYTES < text.length; from += VALUE_BYTES) {
-    yield text.slice(from, from + VALUE_BYTES);
+  for (; from + VALUE_PART_BYTES < text.length; from += VALUE_PART_BYTES) {
+    yield text.slice(from, from + VALUE_PART_BYTES);
   }
   return text.slice(from);
 }

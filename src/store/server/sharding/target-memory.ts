@@ -5,7 +5,7 @@ import type { Server } from '../server.js';
 import { RefusedError } from './link.js';
 
 /** A migration leaves this share of the target's memory limit to the target's clients. */
-const HEADROOM = 0.05;
+const HEADROOM_SHARE = 0.05;
 
 /** The bytes that this shard can receive. A cache makes room by evicting keys. */
 export function roomForMigration(server: Server): number {
@@ -13,7 +13,10 @@ export function roomForMigration(server: Server): number {
   const isCache = maxmemory > 0 && maxmemoryPolicy.startsWith('allkeys-');
   if (isCache) return Number.MAX_SAFE_INTEGER;
   const limit = Math.min(effectiveMaxmemory(server), Number.MAX_SAFE_INTEGER);
-  return Math.max(0, Math.floor(limit * (1 - HEADROOM) - server.group.machine.keyspace.bytes));
+  return Math.max(
+    0,
+    Math.floor(limit * (1 - HEADROOM_SHARE) - server.group.machine.keyspace.bytes),
+  );
 }
 
 /** The keys of a migration do not fit into its target. */

@@ -8,8 +8,7 @@ const NO_CLIENTS: readonly number[] = [];
 export class TrackedKeys {
   /** Each value is a space-delimited list of client numbers, such as ` 0 12 `. */
   readonly #table = new KeyTable();
-  /** The cursor of `takeAny`. */
-  #slot = 0;
+  #evictionCursor = 0;
   /** Number of (key, client) pairs. */
   items = 0;
 
@@ -42,10 +41,10 @@ export class TrackedKeys {
 
   /** Evicts the next key in round-robin order. The table must not be empty. */
   takeAny(): { readonly key: string; readonly clients: readonly number[] } {
-    do this.#slot = (this.#slot + 1) % this.#table.slotCount;
-    while (!this.#table.isUsed(this.#slot));
-    const key = this.#table.keyAt(this.#slot)!;
-    return { key, clients: this.#takeSlot(this.#slot) };
+    do this.#evictionCursor = (this.#evictionCursor + 1) % this.#table.slotCount;
+    while (!this.#table.isUsed(this.#evictionCursor));
+    const key = this.#table.keyAt(this.#evictionCursor)!;
+    return { key, clients: this.#takeSlot(this.#evictionCursor) };
   }
 
   #takeSlot(slot: number): readonly number[] {

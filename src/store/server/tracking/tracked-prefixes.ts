@@ -3,10 +3,10 @@
 import type { Client } from '../client.js';
 
 /** If more keys of a prefix change in one turn, clients are told to invalidate everything. */
-const CHANGED_MAX = 100_000;
+const CHANGED_KEYS_MAX = 100_000;
 
 /** Estimated memory per client and prefix, excluding the prefix itself. */
-const BYTES_EACH = 200;
+const PREFIX_OVERHEAD_BYTES = 200;
 
 class Prefix {
   readonly clients = new Set<Client>();
@@ -17,7 +17,7 @@ class Prefix {
 export class TrackedPrefixes {
   /** By length, so that the time for a change does not grow with the number of prefixes. */
   readonly #byLength = new Map<number, Map<string, Prefix>>();
-  readonly #changed = new Set<Prefix>();
+  readonly #changedPrefixes = new Set<Prefix>();
   /** The writers of the pending changes; null stands for other nodes. */
   readonly #writers = new Set<Client | null>();
   size = 0;
@@ -36,16 +36,16 @@ export class TrackedPrefixes {
     }
     if (prefix.clients.has(client)) return;
     prefix.clients.add(client);
-    client.featureBytes += text.length + BYTES_EACH;
+    client.featureBytes += text.length + PREFIX_OVERHEAD_BYTES;
   }
 
   remove(text: string, client: Client): void {
     const prefixes = this.#byLength.get(text.length)!;
     const prefix = prefixes.get(text)!;
     prefix.clients.delete(client);
-    client.featureBytes -= text.length + BYTES_EACH;
+    client.featureBytes -= text.length + PREFIX_OVERHEAD_BYTES;
     if (prefix.clients.size > 0) return;
-    this.#changed.delete(prefix);
+    this.#changedPrefixes.delete(prefix);
     prefixes.delete(text);
     this.size--;
     if (prefixes.size === 0) this.#byLength.delete(text.length);
@@ -53,15 +53,15 @@ export class TrackedPrefixes {
 
   /** Records a change. Returns true if it is the first since the last flush. */
   keyChanged(key: string, writer: Client | null): boolean {
-    const had = this.#changed.size;
+    const had = this.#changedPrefixes.size;
     for (const [length, prefixes] of this.#byLength) {
       const prefix = length > key.length ? undefined : prefixes.get(key.slice(0, length));
-      if (prefix === undefined || prefix.changed.size > CHANGED_MAX) continue;
+      if (prefix === undefined || prefix.changed.size > CHANGED_KEYS_MAX) continue;
       prefix.changed.set(key, writer);
-      this.#changed.add(prefix);
+      this.#changedPrefixes.add(prefix);
       this.#writers.add(writer);
     }
-    return had === 0 && this.#changed.size > 0;
+    return had === 0 && this.#changedPrefixes.size > 0;
   }
 
   /** True if any pending change was not made by `client`. */
@@ -71,8 +71,8 @@ export class TrackedPrefixes {
 
   /** Calls `tell` with the clients and their invalidated keys, or null for all keys. */
   flush(tell: (clients: readonly Client[], keys: readonly string[] | null) => void): void {
-    for (const { changed, clients } of this.#changed) {
-      const keys = changed.size > CHANGED_MAX ? null : [...changed.keys()];
+    for (const { changed, clients } of this.#changedPrefixes) {
+      const keys = changed.size > CHANGED_KEYS_MAX ? null : [...changed.keys()];
       const [looping, others]: [Client[], Client[]] = [[], []];
       for (const client of clients) (client.tracking!.noLoop ? others : looping).push(client);
       tell(looping, keys);
@@ -82,7 +82,7 @@ export class TrackedPrefixes {
       }
       changed.clear();
     }
-    this.#changed.clear();
+    this.#changedPrefixes.clear();
     this.#writers.clear();
   }
 }

@@ -18,7 +18,7 @@ const KEY_BYTES = 256;
 /** Over the limit, evict this many keys per turn, or 1/8 of the excess if that is more. */
 const EVICTIONS_PER_TURN_MIN = 1000;
 /** The channel on which RESP2 clients receive invalidations. */
-const CHANNEL = '__redis__:invalidate';
+const INVALIDATE_CHANNEL = '__redis__:invalidate';
 
 export type TrackingOptions = Pick<TrackingState, 'mode' | 'prefixes' | 'noLoop' | 'redirect'>;
 
@@ -63,7 +63,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
    * Clients by number. Numbers are reused without purging the table, so a new client may get
    * harmless extra invalidations.
    */
-  readonly #clients: (Client | undefined)[] = [];
+  readonly #clientsByNumber: (Client | undefined)[] = [];
   #isTrimming = false;
 
   static of(server: Server): Tracking {
@@ -100,7 +100,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   /** Enables tracking or updates its options. New prefixes add to the existing ones. */
   start(client: Client, options: TrackingOptions): void {
     const old = this.#trackers.get(client);
-    const number = old?.number ?? this.#takeNumber(client);
+    const number = old?.number ?? this.#assignNumber(client);
     if (this.#trackers.size === 0) this.#server.group.machine.keyspace.addListener(this);
     for (const prefix of options.prefixes) this.#prefixes.add(prefix, client);
     const prefixes = new Set([...(old?.prefixes ?? []), ...options.prefixes]);
@@ -108,7 +108,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     const observer: ReadObserver =
       options.mode === 'bcast'
         ? () => this.#broadcastBefore(client)
-        : (command, args) => this.#remember(mark, command, args);
+        : (command, args) => this.#trackReadKeys(mark, command, args);
     const tracker = new Tracker({ ...options, prefixes }, number, observer);
     tracker.caching = old?.caching ?? false;
     this.#trackers.set(client, tracker);
@@ -120,21 +120,21 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     if (tracker === undefined) return;
     this.#trackers.delete(client);
     client.tracking = null;
-    this.#clients[tracker.number] = undefined;
+    this.#clientsByNumber[tracker.number] = undefined;
     for (const prefix of tracker.prefixes) this.#prefixes.remove(prefix, client);
     if (this.#trackers.size > 0) return;
     this.#server.group.machine.keyspace.removeListener(this);
     this.#keys = new TrackedKeys();
   }
 
-  #takeNumber(client: Client): number {
-    const free = this.#clients.indexOf(undefined);
-    const number = free < 0 ? this.#clients.length : free;
-    this.#clients[number] = client;
+  #assignNumber(client: Client): number {
+    const free = this.#clientsByNumber.indexOf(undefined);
+    const number = free < 0 ? this.#clientsByNumber.length : free;
+    this.#clientsByNumber[number] = client;
     return number;
   }
 
-  #remember(mark: string, command: Command, args: readonly string[]): void {
+  #trackReadKeys(mark: string, command: Command, args: readonly string[]): void {
     // A script's reads are tracked through the commands that it calls.
     if (command.group === 'scripting') return;
     for (const { at } of keysOf(command.keys, args)) this.#keys.add(args[at]!, mark);
@@ -142,13 +142,13 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   }
 
   #trimLater(): void {
-    if (this.#isTrimming || !this.#hasTooMany) return;
+    if (this.#isTrimming || !this.#isOverLimit) return;
     this.#isTrimming = true;
     // Trim after the reply is sent, or the invalidation would arrive before the value.
     this.#server.clock.soon(() => this.#trim());
   }
 
-  get #hasTooMany(): boolean {
+  get #isOverLimit(): boolean {
     const { trackingTableMaxKeys: max } = this.#server.settings.values;
     return max > 0 && (this.#keys.size > max || this.#keys.bytes > max * KEY_BYTES);
   }
@@ -157,13 +157,13 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     const excess = this.#keys.size - this.#server.settings.values.trackingTableMaxKeys;
     for (
       let left = Math.max(EVICTIONS_PER_TURN_MIN, excess / 8);
-      left > 0 && this.#hasTooMany;
+      left > 0 && this.#isOverLimit;
       left--
     ) {
       const { key, clients } = this.#keys.takeAny();
       this.#invalidate(this.#clientsOf(clients), [key]);
     }
-    this.#isTrimming = this.#hasTooMany;
+    this.#isTrimming = this.#isOverLimit;
     if (this.#isTrimming) this.#server.clock.endOfTurn(() => this.#trim());
   }
 
@@ -206,7 +206,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   /** Skips clients that have disconnected or switched to BCAST. */
   #clientsOf(numbers: readonly number[]): Client[] {
     return numbers.flatMap((number) => {
-      const client = this.#clients[number];
+      const client = this.#clientsByNumber[number];
       return client === undefined || client.tracking?.mode === 'bcast' ? [] : [client];
     });
   }
@@ -214,7 +214,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   /** `keys` null: every key may have changed. */
   #invalidate(clients: readonly Client[], keys: readonly string[] | null): void {
     const push = new SharedPush(new PushReply(['invalidate', keys]));
-    const message = new SharedPush(new PushReply(['message', CHANNEL, keys]));
+    const message = new SharedPush(new PushReply(['message', INVALIDATE_CHANNEL, keys]));
     for (const client of clients) {
       const redirect = client.tracking?.redirect;
       // An earlier push in this loop may have disconnected the client.

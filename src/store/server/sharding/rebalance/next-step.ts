@@ -46,7 +46,7 @@ function placementPlan({ policy, shards }: Survey): readonly PlannedMigration[] 
 
 export function nextStep(survey: Survey): RebalanceStep {
   const { policy, shards } = survey;
-  const waiting = awaitMigrations(shards);
+  const waiting = stepWhileMigrating(shards);
   if (waiting !== null) return waiting;
   const owned = shards.flatMap(({ slots }) => slots);
   if (owned.length !== SLOTS || new Set(owned).size !== SLOTS) {
@@ -58,10 +58,10 @@ export function nextStep(survey: Survey): RebalanceStep {
   const byId = new Map(shards.map((shard) => [shard.id, shard]));
   const shortageOf = ({ from, to, slots }: PlannedMigration): FullTarget | undefined => {
     const placement = slots.length === 1 && unplaced.has(slots[0]!) ? slots[0]! : null;
-    return shortage(byId.get(from)!, byId.get(to)!, placement);
+    return findShortage(byId.get(from)!, byId.get(to)!, placement);
   };
   const obstacleTo = (migration: PlannedMigration): string =>
-    obstacle(byId.get(migration.from)!, byId.get(migration.to)!, shortageOf(migration));
+    blockerOf(byId.get(migration.from)!, byId.get(migration.to)!, shortageOf(migration));
   const plan = pendingPlan(survey);
   const staying = shards.filter(({ id }) => !policy.draining.includes(id));
   if (staying.length === 0) {
@@ -85,7 +85,7 @@ export function nextStep(survey: Survey): RebalanceStep {
  * The last migration that did not fit into the target, unless the target has room for it now. Each
  * queue move (`slot`) has its own record, so that an oversized queue blocks nothing else.
  */
-function shortage(
+function findShortage(
   source: SurveyedShard,
   { id, report }: SurveyedShard,
   slot: number | null,
@@ -96,7 +96,7 @@ function shortage(
 }
 
 /** The rebalancer runs one migration at a time, and manual migrations take precedence. */
-function awaitMigrations(shards: readonly SurveyedShard[]): RebalanceStep | null {
+function stepWhileMigrating(shards: readonly SurveyedShard[]): RebalanceStep | null {
   const reports = shards.flatMap(({ report }) => report ?? []);
   const outgoing = reports.flatMap((report) => report.outgoing);
   const sources = reports.map(({ incoming }) => incoming).filter((id) => id !== '');
@@ -112,7 +112,7 @@ function awaitMigrations(shards: readonly SurveyedShard[]): RebalanceStep | null
 }
 
 /** Why slots cannot migrate between these shards now; empty if they can. */
-function obstacle(
+function blockerOf(
   source: SurveyedShard,
   target: SurveyedShard,
   failed: FullTarget | undefined,

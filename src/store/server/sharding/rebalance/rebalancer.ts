@@ -26,15 +26,15 @@ export class Rebalancer {
   readonly #host: ShardsHost;
   readonly #tasks: ShardTasks;
   /** By shard: the policy version that it has confirmed to this node. */
-  readonly #delivered = new Map<string, number>();
+  readonly #ackedVersions = new Map<string, number>();
 
   constructor(host: ShardsHost, tasks: ShardTasks) {
     this.#host = host;
     this.#tasks = tasks;
     this.reporter = new ShardReporter(host);
     host.slots.onChange(() => {
-      for (const shard of this.#delivered.keys()) {
-        if (host.slots.map?.shards.has(shard) !== true) this.#delivered.delete(shard);
+      for (const shard of this.#ackedVersions.keys()) {
+        if (host.slots.map?.shards.has(shard) !== true) this.#ackedVersions.delete(shard);
       }
     });
   }
@@ -49,10 +49,11 @@ export class Rebalancer {
     const { policy } = slots.rebalance;
     // Every shard passes the policy on, so that a restored owner of slot 0 catches up too.
     for (const shard of slots.map!.shards.keys()) {
-      if (this.#isBehind(shard)) this.#tasks.attempt('policy', shard, () => this.#deliver(shard));
+      if (this.#lacksPolicy(shard))
+        this.#tasks.attempt('policy', shard, () => this.#sendPolicy(shard));
     }
     if (!slots.owns(COMMON_SLOT) || policy.paused || !hasWork(policy, slots.shardIds)) return;
-    this.#tasks.attempt('rebalance', slots.self, () => this.#round());
+    this.#tasks.attempt('rebalance', slots.self, () => this.#runRound());
   }
 
   /** Changes the policy for an operator, at any node, and sends it to the available shards. */
@@ -121,18 +122,18 @@ export class Rebalancer {
     return shard === host.slots.self ? this.apply(step) : host.ask(shard, 'BALANCER', ...step);
   }
 
-  #isBehind(shard: string): boolean {
-    return (this.#delivered.get(shard) ?? 0) < this.#host.slots.rebalance.policy.version;
+  #lacksPolicy(shard: string): boolean {
+    return (this.#ackedVersions.get(shard) ?? 0) < this.#host.slots.rebalance.policy.version;
   }
 
-  async #deliver(shard: string): Promise<void> {
+  async #sendPolicy(shard: string): Promise<void> {
     const { policy } = this.#host.slots.rebalance;
     await this.#send(shard, 'adopt', JSON.stringify(policy));
-    this.#delivered.set(shard, policy.version);
+    this.#ackedVersions.set(shard, policy.version);
   }
 
   /** Rejects if the rebalance is blocked. ShardTasks then backs off and reports the reason. */
-  async #round(): Promise<void> {
+  async #runRound(): Promise<void> {
     const survey = await this.survey();
     const { policy, shards } = survey;
     if (policy.paused) return;
@@ -141,7 +142,7 @@ export class Rebalancer {
     const ids = shards.map(({ id }) => id);
     if (wantsBalance(policy, ids) && ids.some((id) => !policy.known.includes(id))) {
       await record('started');
-      if (!policy.running) this.#announce('Rebalance started automatically');
+      if (!policy.running) this.#logAndAudit('Rebalance started automatically');
       return;
     }
     const step = nextStep(survey);
@@ -151,25 +152,27 @@ export class Rebalancer {
       case 'wait':
         return pause(this.#host.server.clock, POLL_MS);
       case 'migrate':
-        return this.#order(survey, step.migration);
+        return this.#startMigration(survey, step.migration);
       case 'placed':
         await record('placed', formatSlots(step.slots));
         return;
       case 'done':
         await record('finished');
-        if (policy.running) this.#announce('Rebalance finished');
+        if (policy.running) this.#logAndAudit('Rebalance finished');
     }
   }
 
-  async #order({ policy, shards }: Survey, { from, to, slots }: PlannedMigration): Promise<void> {
+  async #startMigration(
+    { policy, shards }: Survey,
+    { from, to, slots }: PlannedMigration,
+  ): Promise<void> {
     const source = shards.find(({ id }) => id === from)!.report!;
-    if (source.policy.version < policy.version) await this.#deliver(from);
+    if (source.policy.version < policy.version) await this.#sendPolicy(from);
     const fence = [String(policy.version), String(source.lastAttempt)];
     await this.#send(from, 'migrate', ...fence, to, formatSlots(slots));
   }
 
-  /** Writes an event to the node's log and to the audit log. */
-  #announce(event: string): void {
+  #logAndAudit(event: string): void {
     const { server, logger } = this.#host;
     logger.info(event);
     server.onAction?.({ user: server.group.machine.users.node, remote: 'rebalancer' }, [event], OK);

@@ -76,7 +76,7 @@ export class ShardReporter {
       policy,
       slots: slots.map?.textOf(slots.self) ?? `0-${SLOTS - 1}`,
       lastAttempt: slots.lastAttempt,
-      outgoing: outgoingOf(this.#host),
+      outgoing: outgoingMigrations(this.#host),
       incoming: slots.arriving?.group ?? '',
       isDeleting: slots.old.size > 0,
       hasSharedState: slots.common.completeVersion > 0,
@@ -118,7 +118,7 @@ export function localNodes({ group, topology }: Server): readonly ShardNode[] {
   return nodes.sort((a, b) => rank(b) - rank(a) || (a.id < b.id ? -1 : 1));
 }
 
-function outgoingOf(host: ShardsHost): readonly RunningTransfer[] {
+function outgoingMigrations(host: ShardsHost): readonly RunningTransfer[] {
   const { self, leaving, given } = host.slots;
   const describe = (
     { group, slots }: Leaving | Handover,
