@@ -49,7 +49,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   const openDashboard = (node = 0, options = {}): Promise<MonitoredPage> =>
     openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[node]!)}/`, options);
 
-  it('shows the nodes, and loads nothing from other origins', async () => {
+  it('shows the nodes, and loads nothing from outside the cluster', async () => {
     const { page, errors, origins } = await openDashboard();
     const leader = await cluster.leader();
     await waitForSummary(page, `${leader.id} leads. All 3 nodes answer.`);
@@ -63,7 +63,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       await ask(cluster.ports[0]!, 'SET key value');
       return Number((await writes.allTextContents())[0]) > 0;
     });
-    expect(origins.size).toBe(1);
+    // The page fails over to another member if its own node answers slowly.
+    const members = cluster.daemons.map((node) => `http://127.0.0.1:${httpPort(node)}`);
+    expect(members).toEqual(expect.arrayContaining([...origins]));
     expect(errors).toEqual([]);
     await page.close();
   });
