@@ -16,7 +16,7 @@ export interface Printer {
  * A valid configuration, or the exit status: 0 after --help and similar, 2 for an invalid
  * configuration.
  */
-export type Configured =
+export type ConfigOrExit =
   | { readonly config: Config; readonly exitCode: null }
   | { readonly config: null; readonly exitCode: 0 | 2 };
 
@@ -25,7 +25,7 @@ export function configure(
   invocation: Invocation,
   output: Printer,
   validate: (config: Config) => void = () => {},
-): Configured {
+): ConfigOrExit {
   try {
     const command = loadConfig(invocation);
     if ('config' in command) validate(command.config);

@@ -1,7 +1,7 @@
 // The entry point of helios-atlasd: opens the log, starts a node, and exits on a fatal error.
 // node.ts assembles the parts; src/README.md is the tour.
 
-import { secretWords } from '../config/sources.js';
+import { secretArguments } from '../config/sources.js';
 import { createLogger, type ProcessLog } from '../observe/logger.js';
 import { type Platform, systemPlatform } from '../platform/platform.js';
 import { environment, exitFatal, onUncaught, packageVersion } from '../platform/process.js';
@@ -26,7 +26,7 @@ export async function main(config: Config, platform: Platform = systemPlatform):
   setHashSecret(platform.entropy.seed48(), platform.entropy.seed48());
   await startDaemon({
     log: logger,
-    secrets: [...config.secretArguments, ...secretWords(atlasSettings, config.origins)],
+    secrets: [...config.secretArguments, ...secretArguments(atlasSettings, config.origins)],
     notes: config.notes,
     create() {
       const node = new Node({ config, version: packageVersion(), logger, fatal, platform });

@@ -27,7 +27,7 @@ import { loadSealingKey } from '../store/replica/boot/sealing-key.js';
 import { electionTicksOf, type ReplicationLimits } from '../store/replica/boot/start-core.js';
 import { estimateCapacity } from '../store/replica/capacity.js';
 import type { Group } from '../store/replica/group.js';
-import { GroupMember, type RestartOrder } from '../store/replica/group-member.js';
+import { GroupMember, type RestartRequest } from '../store/replica/group-member.js';
 import { loadingGroup } from '../store/replica/loading-group.js';
 import { placementProfile } from '../store/replica/membership/declared-placement.js';
 import { formatAddress } from '../store/replica/membership/member-addresses.js';
@@ -72,7 +72,7 @@ export interface LifecycleOptions {
   /** The highest feature level this program supports. */
   readonly level: number;
   readonly shutdown: (save: boolean) => void;
-  readonly restart: (order: RestartOrder) => void;
+  readonly restart: (order: RestartRequest) => void;
   /** Reloads the configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
 }
@@ -371,7 +371,7 @@ export class NodeLifecycle {
   }
 
   /** Stops immediately and prepares the directories for the restart, as `order` specifies. */
-  async abandon(order: RestartOrder): Promise<void> {
+  async abandon(order: RestartRequest): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#shards?.stop();

@@ -7,7 +7,7 @@ import { systemPlatform } from '../platform/platform.js';
 import { FEATURE_LEVEL } from '../store/commands/spec.js';
 import type { GroupParts } from '../store/replica/assemble.js';
 import { REPLICATION_LIMITS } from '../store/replica/boot/start-core.js';
-import type { RestartOrder } from '../store/replica/group-member.js';
+import type { RestartRequest } from '../store/replica/group-member.js';
 import { type ReloadReport, reloadConfig } from '../store/settings/reload.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 
@@ -75,7 +75,7 @@ export class Node {
   }
 
   /** Restarts in-process. Ignored while an earlier restart is still in progress. */
-  restart(order: RestartOrder): void {
+  restart(order: RestartRequest): void {
     if (this.#restarting || this.#stopping) return;
     this.#restarting = true;
     this.#options.logger.warn('Starting again', { reason: order.reason });

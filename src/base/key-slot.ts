@@ -1,6 +1,6 @@
 // The hash slot in which Redis Cluster keeps a key: CRC-16 (XMODEM) of the key or of its hash tag.
 
-import { areEqual } from './latin1.js';
+import { rangesEqual } from './latin1.js';
 
 export const SLOTS = 16_384;
 
@@ -78,7 +78,8 @@ export class SlotsInBytes {
     const bytes = this.#bytes;
     const length = this.#cachedPrefixLength;
     const mayBeAlike = length > 0 && length <= end - start;
-    if (mayBeAlike && areEqual(bytes, this.#cachedKeyStart, start, length)) return this.#cachedSlot;
+    if (mayBeAlike && rangesEqual(bytes, this.#cachedKeyStart, start, length))
+      return this.#cachedSlot;
     let open = start;
     while (open < end && bytes[open] !== OPEN_BRACE) open++;
     let close = open + 1;
@@ -117,7 +118,7 @@ export function parseSlots(text: string): readonly number[] | null {
 }
 
 /** Groups sorted slots into inclusive `[from, to]` ranges. */
-export function rangesOf(slots: Iterable<number>): readonly (readonly [number, number])[] {
+export function toSlotRanges(slots: Iterable<number>): readonly (readonly [number, number])[] {
   const ranges: [number, number][] = [];
   for (const slot of slots) {
     const last = ranges.at(-1);
@@ -129,7 +130,7 @@ export function rangesOf(slots: Iterable<number>): readonly (readonly [number, n
 
 /** The inverse of parseSlots. */
 export function formatSlots(slots: Iterable<number>): string {
-  return rangesOf([...slots].sort((a, b) => a - b))
+  return toSlotRanges([...slots].sort((a, b) => a - b))
     .map(([from, to]) => (from === to ? String(from) : `${from}-${to}`))
     .join(',');
 }

@@ -4,7 +4,7 @@
 export const STRING_BYTES_MAX = 2 ** 29 - 24;
 
 /** The bytes [start, end) of an existing buffer. */
-export interface Span {
+export interface ByteSpan {
   bytes: Buffer;
   start: number;
   end: number;
@@ -133,7 +133,7 @@ export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, 
 }
 
 /** Compares two short ranges of one buffer without allocating. */
-export function areEqual(bytes: Buffer, one: number, other: number, length: number): boolean {
+export function rangesEqual(bytes: Buffer, one: number, other: number, length: number): boolean {
   const view = viewOf(bytes);
   let i = 0;
   while (i + 4 <= length && view.getInt32(one + i, true) === view.getInt32(other + i, true)) i += 4;

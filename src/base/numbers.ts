@@ -15,7 +15,7 @@ export function parseInt64(text: string): number | bigint | null {
   if (small !== null) return small;
   if (text.length < UNSAFE_DIGITS_MIN || !INTEGER.test(text)) return null;
   const big = BigInt(text);
-  return big >= INT64_MIN && big <= INT64_MAX ? narrow(big) : null;
+  return big >= INT64_MIN && big <= INT64_MAX ? toNumberIfSafe(big) : null;
 }
 
 /** A canonical decimal integer within +-(2^53 - 1), or null. */
@@ -43,11 +43,11 @@ export function addInt64(a: number | bigint, b: number | bigint): number | bigin
     if (Number.isSafeInteger(sum)) return sum;
   }
   const exact = BigInt(a) + BigInt(b);
-  return exact >= INT64_MIN && exact <= INT64_MAX ? narrow(exact) : null;
+  return exact >= INT64_MIN && exact <= INT64_MAX ? toNumberIfSafe(exact) : null;
 }
 
 /** Converts a bigint to a number if it is a safe integer. */
-export function narrow(value: bigint): number | bigint {
+export function toNumberIfSafe(value: bigint): number | bigint {
   const small = Number(value);
   return Number.isSafeInteger(small) ? small : value;
 }

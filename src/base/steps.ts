@@ -4,7 +4,7 @@
 export type Steps<T = void> = Generator<undefined, T>;
 
 /** Runs a generator to completion without pausing, and returns its result. */
-export function finish<T>(steps: Generator<unknown, T>): T {
+export function runToEnd<T>(steps: Generator<unknown, T>): T {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;

@@ -2,12 +2,12 @@
 
 /** ` (did you mean "x"?)` when one of `known` is close to `wrong`, otherwise the empty string. */
 export function didYouMean(wrong: string, known: Iterable<string>, prefix = ''): string {
-  const best = nearest(wrong, known);
+  const best = closestName(wrong, known);
   return best === null ? '' : ` (did you mean "${prefix}${best}"?)`;
 }
 
 /** The closest name within a third of its length (1 to 3 edits), or null. */
-export function nearest(wrong: string, known: Iterable<string>): string | null {
+export function closestName(wrong: string, known: Iterable<string>): string | null {
   let best: string | null = null;
   let bestDistance = Number.POSITIVE_INFINITY;
   for (const name of known) {

@@ -10,7 +10,7 @@ import {
   reachableAddress,
   text,
 } from '../config/kinds.js';
-import { programOf, setting, type Values } from '../config/setting.js';
+import { defineProgram, setting, type Values } from '../config/setting.js';
 import {
   type Invocation,
   type Loaded,
@@ -82,7 +82,7 @@ export const clusterSettings = {
   reset: setting('reset', boolean(), 'false', 'first delete the data of earlier runs in -data-dir'),
 };
 
-export const CLUSTER = programOf({
+export const CLUSTER = defineProgram({
   name: 'helios-cluster',
   summary: 'Starts a cluster of atlasd and SMTP nodes on this machine.',
   rows: clusterSettings,

@@ -68,13 +68,13 @@ export function shardsOf({ atlas }: Pick<ClusterPlan, 'atlas'>): readonly AtlasP
 }
 
 /** Replaces a wildcard listen address with the loopback address. */
-export function hostOf(host: string): string {
+export function connectableHost(host: string): string {
   if (!isWildcard(host)) return host;
   return host === '::' ? '::1' : '127.0.0.1';
 }
 
 export function addressOf(host: string, port: number): string {
-  return formatEndpoint({ host: hostOf(host), port });
+  return formatEndpoint({ host: connectableHost(host), port });
 }
 
 interface PortRequest {

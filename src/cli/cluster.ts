@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
 import { REDACTED } from '../config/kinds.js';
 import { infoText } from '../config/show.js';
-import { secretWords } from '../config/sources.js';
+import { secretArguments } from '../config/sources.js';
 import { hideInProcessList } from '../platform/process.js';
 import { Child, type ChildEvents } from './child.js';
 import {
@@ -159,7 +159,7 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
       return 0;
     }
     for (const note of command.config.notes) print(`helios-cluster: ${note}`);
-    hideInProcessList(secretWords(clusterSettings, command.config.origins), REDACTED);
+    hideInProcessList(secretArguments(clusterSettings, command.config.origins), REDACTED);
     cluster = await buildCluster(command.config, print);
   } catch (error) {
     return reportError(error, print, 2);

@@ -2,7 +2,7 @@
 
 import { CliSession } from './admin/session.js';
 import { joinShards } from './admin/shards/shards.js';
-import { addressOf, type ClusterPlan, hostOf, shardsOf } from './cluster-plan.js';
+import { addressOf, type ClusterPlan, connectableHost, shardsOf } from './cluster-plan.js';
 
 const NO_OUTPUT = { out: () => {}, error: () => {}, write: () => {}, clear: () => {} };
 
@@ -11,7 +11,7 @@ export async function joinPlannedShards(plan: ClusterPlan): Promise<void> {
   const { host, password } = plan;
   const [first, ...others] = shardsOf(plan).map(([node]) => node!.port);
   const at = {
-    hosts: [{ host: hostOf(host), port: first! }],
+    hosts: [{ host: connectableHost(host), port: first! }],
     tls: false,
     username: '',
     password,

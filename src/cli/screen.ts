@@ -6,13 +6,13 @@ import { formatEndpoint } from '../config/endpoint.js';
 import {
   addressOf,
   type ClusterPlan,
+  connectableHost,
   EXAMPLES,
   HELIOS_CLI,
-  hostOf,
   shardsOf,
 } from './cluster-plan.js';
 
-export interface ScreenFacts {
+export interface ReadyScreenInput {
   readonly plan: ClusterPlan;
   /** The leader id of each shard. */
   readonly leaders: readonly string[];
@@ -23,7 +23,7 @@ export interface ScreenFacts {
 }
 
 /** Paths in the suggested commands are relative to the working directory. */
-export function readyScreen(facts: ScreenFacts): string {
+export function readyScreen(facts: ReadyScreenInput): string {
   const { plan, dashboard } = facts;
   const parts = [['Helios is up.'], nodeTable(facts), redisHints(facts)];
   if (plan.smtp.length > 0) parts.push(mailHints(facts));
@@ -33,7 +33,7 @@ export function readyScreen(facts: ScreenFacts): string {
   return parts.map((lines) => `\n${lines.join('\n')}\n`).join('');
 }
 
-function nodeTable({ plan, leaders, pids }: ScreenFacts): string[] {
+function nodeTable({ plan, leaders, pids }: ReadyScreenInput): string[] {
   const rows = [['', 'clients', 'metrics', 'members', 'pid', '']];
   const pid = (name: string): string => String(pids.get(name) ?? '');
   const at = (port: number): string => formatEndpoint({ host: plan.host, port });
@@ -77,7 +77,7 @@ function nodeTable({ plan, leaders, pids }: ScreenFacts): string[] {
   );
 }
 
-function redisHints({ plan }: ScreenFacts): string[] {
+function redisHints({ plan }: ReadyScreenInput): string[] {
   const [first, second = first] = plan.atlas;
   const urls = plan.atlas.map(({ port }) => addressOf(plan.host, port)).join(',');
   const login = plan.password === '' ? [] : ['  export REDISCLI_AUTH=PASSWORD'];
@@ -92,7 +92,7 @@ function redisHints({ plan }: ScreenFacts): string[] {
   ];
 }
 
-function mailHints({ plan }: ScreenFacts): string[] {
+function mailHints({ plan }: ReadyScreenInput): string[] {
   const address = addressOf(plan.host, plan.smtp[0]!.port);
   const url = shellQuote(`smtp://${address}`);
   const lines = [
@@ -104,7 +104,7 @@ function mailHints({ plan }: ScreenFacts): string[] {
   return lines;
 }
 
-function failoverHints({ plan, leaders, pids }: ScreenFacts): string[] {
+function failoverHints({ plan, leaders, pids }: ReadyScreenInput): string[] {
   const [leader = ''] = leaders;
   const other = plan.atlas.find((node) => node.id !== leader)!;
   return [
@@ -119,7 +119,7 @@ function hasShards(plan: ClusterPlan): boolean {
 }
 
 function redisCli(plan: ClusterPlan, port: number): string {
-  const host = hostOf(plan.host);
+  const host = connectableHost(plan.host);
   const name = hasShards(plan) ? 'redis-cli -c' : 'redis-cli';
   return host === '127.0.0.1' ? `${name} -p ${port}` : `${name} -h ${host} -p ${port}`;
 }

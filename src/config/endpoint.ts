@@ -2,7 +2,7 @@
 // "*:6379"), and port 0 means any free port.
 
 import { splitHostPort } from '../base/host-port.js';
-import { InvalidValue, shown } from './problem.js';
+import { InvalidValue, quoted } from './problem.js';
 
 export { isLoopback } from '../base/host-port.js';
 
@@ -20,9 +20,9 @@ export function parseEndpoint(text: string, allInterfaces: boolean): Endpoint | 
   if (/^[0-9]+$/.test(text) && allInterfaces) return withPort('', text);
   if (text.startsWith('[')) return parseBracketed(text);
   const { host, port } = splitHostPort(text);
-  if (port === null) return new InvalidValue(`${shown(text)} has no port`);
+  if (port === null) return new InvalidValue(`${quoted(text)} has no port`);
   if (host.includes(':')) {
-    return new InvalidValue(`${shown(text)} has more than one colon; put IPv6 in brackets`);
+    return new InvalidValue(`${quoted(text)} has more than one colon; put IPv6 in brackets`);
   }
   if ((host === '' || host === '*') && allInterfaces) return withPort('', port);
   if (host === '') return new InvalidValue('has no host');
@@ -35,14 +35,14 @@ export function parseHost(text: string): string | InvalidValue {
   const isNumber = /^[0-9.]+$/.test(text);
   const isHost = isNumber ? isIpv4(text) : HOST_NAME.test(text) || isIpv6(text);
   if (isHost) return text;
-  return new InvalidValue(`${shown(text)} is not a host name or IP address`);
+  return new InvalidValue(`${quoted(text)} is not a host name or IP address`);
 }
 
 function parseBracketed(text: string): Endpoint | InvalidValue {
   const { host, port, isBracketed } = splitHostPort(text);
   const lacksAddress = isBracketed ? !isIpv6(host) : !text.includes(']');
-  if (lacksAddress) return new InvalidValue(`${shown(text)} has no IPv6 address in its brackets`);
-  if (!isBracketed || port === null) return new InvalidValue(`${shown(text)} has no port`);
+  if (lacksAddress) return new InvalidValue(`${quoted(text)} has no IPv6 address in its brackets`);
+  if (!isBracketed || port === null) return new InvalidValue(`${quoted(text)} has no port`);
   return withPort(host, port);
 }
 
@@ -59,7 +59,7 @@ function isIpv4(host: string): boolean {
 
 function withPort(host: string, text: string): Endpoint | InvalidValue {
   const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : -1;
-  if (port < 0 || port > 65_535) return new InvalidValue(`${shown(text)} is not a port`);
+  if (port < 0 || port > 65_535) return new InvalidValue(`${quoted(text)} is not a port`);
   return { host, port };
 }
 

@@ -6,7 +6,7 @@ import { didYouMean } from '../base/suggest.js';
 import { parseDuration } from './duration.js';
 import { type Endpoint, formatEndpoint, parseEndpoint, parseHost } from './endpoint.js';
 import { type Peer, parseNodeId, parsePeer } from './peers.js';
-import { InvalidValue, shown } from './problem.js';
+import { InvalidValue, quoted } from './problem.js';
 import { parseSize } from './size.js';
 
 export interface Kind<T> {
@@ -53,9 +53,9 @@ export function kind<T>(
 /** A line of text that matches `pattern`. */
 export function text(name: string, expected: string, pattern = /./): Kind<string> {
   const parse = (value: string): string | InvalidValue => {
-    if (/[\0\r\n]/.test(value)) return new InvalidValue(`${shown(value)} has a line break or NUL`);
+    if (/[\0\r\n]/.test(value)) return new InvalidValue(`${quoted(value)} has a line break or NUL`);
     if (pattern.test(value)) return value;
-    return new InvalidValue(value === '' ? 'is empty' : `${shown(value)} is not valid`);
+    return new InvalidValue(value === '' ? 'is empty' : `${quoted(value)} is not valid`);
   };
   return kind(name, expected, parse, { parseRedis: (value) => value });
 }
@@ -95,7 +95,7 @@ export function choice<const T extends string>(
   const also = others === '' ? '' : ` (also ${others})`;
   const parse = (value: string): T | InvalidValue =>
     known.get(value.toLowerCase()) ??
-    new InvalidValue(`${shown(value)} is not known${didYouMean(value, known.keys())}`);
+    new InvalidValue(`${quoted(value)} is not known${didYouMean(value, known.keys())}`);
   const formatRedis = (value: T): string =>
     aliases.find(([, meaning]) => meaning === value)?.[0] ?? value;
   const parseRedis = (value: string): T | InvalidValue => {
@@ -122,7 +122,7 @@ export function parseBoolean(word: string): boolean | undefined {
 
 export function boolean(): Kind<boolean> {
   const parse = (value: string): boolean | InvalidValue =>
-    parseBoolean(value) ?? new InvalidValue(`${shown(value)} is not a boolean`);
+    parseBoolean(value) ?? new InvalidValue(`${quoted(value)} is not a boolean`);
   return kind('true|false', 'true or false', parse, {
     parseRedis: (value) =>
       /^(?:yes|no)$/i.test(value)
@@ -133,7 +133,7 @@ export function boolean(): Kind<boolean> {
 }
 
 /** An upper bound that accepts any int64, and clamps it to the largest safe integer. */
-export const ANY = Number.MAX_SAFE_INTEGER;
+export const UNBOUNDED = Number.MAX_SAFE_INTEGER;
 const INT32_MAX = 2 ** 31 - 1;
 
 function checkRange(
@@ -143,25 +143,25 @@ function checkRange(
   max: number,
 ): number | InvalidValue {
   if (value >= min && value <= max) return value;
-  const top = max === ANY ? '9223372036854775807' : max;
+  const top = max === UNBOUNDED ? '9223372036854775807' : max;
   const redisError = `argument must be between ${min} and ${top} inclusive`;
   return new InvalidValue(`${shownValue} is out of range`, redisError);
 }
 
 export function integer(min: number, max = INT32_MAX): Kind<number> {
-  const range = max === ANY ? `${min} or more` : `from ${min} to ${max}`;
+  const range = max === UNBOUNDED ? `${min} or more` : `from ${min} to ${max}`;
   return kind('number', `a whole number ${range}`, (value) => {
     const number = parseInt64(value);
-    if (number !== null) return checkRange(Math.min(Number(number), ANY), value, min, max);
+    if (number !== null) return checkRange(Math.min(Number(number), UNBOUNDED), value, min, max);
     const redisError = "argument couldn't be parsed into an integer";
-    return new InvalidValue(`${shown(value)} is not a whole number`, redisError);
+    return new InvalidValue(`${quoted(value)} is not a whole number`, redisError);
   });
 }
 
 /** A size in bytes. A non-empty `zero` also allows 0, and describes its meaning. */
 export function size(min = '0', max = '', zero = ''): Kind<number> {
   const minBytes = parseSize(min) ?? 0;
-  const maxBytes = parseSize(max) ?? ANY;
+  const maxBytes = parseSize(max) ?? UNBOUNDED;
   const range = `of ${min}${max === '' ? ' or more' : ` to ${max}`}`;
   const orZero = zero === '' ? '' : ` or 0 (${zero})`;
   const expected = `an amount ${range}${orZero}, as in 100000, 64kb, 512mb or 2gb`;
@@ -170,7 +170,7 @@ export function size(min = '0', max = '', zero = ''): Kind<number> {
     if (bytes === 0 && zero !== '') return 0;
     if (bytes !== null) return checkRange(bytes, value, minBytes, maxBytes);
     const redisError = 'argument must be a memory value';
-    return new InvalidValue(`${shown(value)} is not an amount of memory`, redisError);
+    return new InvalidValue(`${quoted(value)} is not an amount of memory`, redisError);
   });
 }
 
@@ -187,7 +187,7 @@ export function duration(min: string, max: string, zero = ''): Kind<number> {
     if (ms === 0 && zero !== '') return 0;
     if (ms !== null) return checkRange(ms, value, minMs, maxMs);
     const what = /^[0-9.]+$/.test(value) ? 'has no unit' : 'is not a duration';
-    return new InvalidValue(`${shown(value)} ${what}`);
+    return new InvalidValue(`${quoted(value)} ${what}`);
   };
   const whole = integer(zero === '' ? Math.ceil(minMs) : 0, maxMs);
   return kind('duration', `${range}, with a unit as in 100ms, 5s, 1h30m or 500us`, parse, {

@@ -39,7 +39,7 @@ export class Problems {
 }
 
 /** Quotes and escapes a value for an error message, truncated to 60 characters. */
-export function shown(text: string): string {
+export function quoted(text: string): string {
   const cut = text.length > 60 ? `${text.slice(0, 57)}...` : text;
   return JSON.stringify(cut);
 }

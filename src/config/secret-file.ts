@@ -3,7 +3,7 @@
 import { reasonOf } from '../base/errors.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { readSmallFile } from '../platform/small-file.js';
-import { InvalidValue, shown } from './problem.js';
+import { InvalidValue, quoted } from './problem.js';
 
 const SECRET_BYTES_MAX = 64 * 1024;
 
@@ -15,14 +15,14 @@ export function readSecret(
 ): string | InvalidValue {
   try {
     const bytes = readSmallFile(file, bytesMax);
-    if (bytes === null) return invalidFile(`${shown(file)} is longer than ${bytesMax} bytes`);
+    if (bytes === null) return invalidFile(`${quoted(file)} is longer than ${bytesMax} bytes`);
     const text = hasAnyBytes ? bytes.toString() : decodeText(bytes);
     const secret = trimTrailingBlankLines(text);
-    return secret === '' ? invalidFile(`${shown(file)} is empty`) : secret;
+    return secret === '' ? invalidFile(`${quoted(file)} is empty`) : secret;
   } catch (error) {
-    if (error instanceof EncodingError) return invalidFile(`${shown(file)} ${reasonOf(error)}`);
+    if (error instanceof EncodingError) return invalidFile(`${quoted(file)} ${reasonOf(error)}`);
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown error';
-    return invalidFile(`cannot read ${shown(file)} (${code})`);
+    return invalidFile(`cannot read ${quoted(file)} (${code})`);
   }
 }
 

@@ -104,7 +104,7 @@ export interface Program<R extends Rows> extends ProgramSpec<R> {
   readonly byOption: ReadonlyMap<string, Setting>;
 }
 
-export function programOf<R extends Rows>(facts: ProgramSpec<R>): Program<R> {
+export function defineProgram<R extends Rows>(facts: ProgramSpec<R>): Program<R> {
   const rows = Object.values<Setting>(facts.rows);
   const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileSettingFor)];
   const known = [...own, ...(facts.legacy ?? [])];
@@ -118,7 +118,7 @@ export function programOf<R extends Rows>(facts: ProgramSpec<R>): Program<R> {
         [row.path, row.rivetq ?? ''].filter(Boolean).map((path) => [path, row] as const),
       ),
     ),
-    byVariable: new Map(known.map((row) => [variableOf(facts.prefix, row), row])),
+    byVariable: new Map(known.map((row) => [envNameOf(facts.prefix, row), row])),
     byOption: new Map([...named, ...known.map((row) => [flagOf(row), row] as const)]),
   };
 }
@@ -131,6 +131,6 @@ function fileSettingFor(secret: Setting): Setting {
 }
 
 /** A setting's environment variable, such as `HELIOS_DATA_DIR`. */
-export function variableOf(prefix: string, row: Setting): string {
+export function envNameOf(prefix: string, row: Setting): string {
   return prefix + flagOf(row).replaceAll('-', '_').toUpperCase();
 }

@@ -2,7 +2,7 @@
 
 import { packageVersion } from '../platform/process.js';
 import { REDACTED } from './kinds.js';
-import { flagOf, namesOf, type Program, type Rows, type Setting, variableOf } from './setting.js';
+import { envNameOf, flagOf, namesOf, type Program, type Rows, type Setting } from './setting.js';
 import type { Loaded, ParsedInvocation } from './sources.js';
 
 /** The output of --help, --version or --check-config. */
@@ -18,7 +18,7 @@ export function infoText<R extends Rows>(
 function helpText<R extends Rows>({ name, summary, rows, ...program }: Program<R>): string {
   const settings = Object.values<Setting>(rows).map((row) => {
     const defaultNote = row.fallback === '' ? '' : ` (default ${row.fallback})`;
-    const variable = variableOf(program.prefix, row);
+    const variable = envNameOf(program.prefix, row);
     const inFile = row.secret === true ? ` [${variable}_FILE: read from a file]` : '';
     return `  -${flagOf(row)} <${row.kind.name}>\n      ${row.help}${defaultNote} [${variable}]${inFile}`;
   });

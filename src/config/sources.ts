@@ -4,10 +4,10 @@
 
 import { readFileSync } from 'node:fs';
 import { reasonOf } from '../base/errors.js';
-import { nearest } from '../base/suggest.js';
+import { closestName } from '../base/suggest.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { type FlagArgument, readArguments } from './arguments.js';
-import { InvalidValue, Problems, shown } from './problem.js';
+import { InvalidValue, Problems, quoted } from './problem.js';
 import { readSecret } from './secret-file.js';
 import { isKubernetesServiceVariable } from './service-variables.js';
 import { flagOf, type Program, type Rows, type Setting, type Values } from './setting.js';
@@ -132,11 +132,11 @@ export class Sources<R extends Rows> {
       source = decodeText(readFileSync(file));
     } catch (error) {
       if (error instanceof EncodingError) {
-        this.problems.add(label, `${shown(file)} ${reasonOf(error)}`);
+        this.problems.add(label, `${quoted(file)} ${reasonOf(error)}`);
         return;
       }
       const code = (error as NodeJS.ErrnoException).code ?? 'unknown error';
-      this.problems.add(label, `cannot read ${shown(file)} (${code}); expected a YAML file`);
+      this.problems.add(label, `cannot read ${quoted(file)} (${code}); expected a YAML file`);
       return;
     }
     this.readText(file, source);
@@ -159,7 +159,7 @@ export class Sources<R extends Rows> {
     const { prefix, byVariable } = this.#program;
     if (prefix === '' || !name.startsWith(prefix) || name === `${prefix}PORT`) return;
     const known = [...byVariable.keys()].map((each) => each.slice(prefix.length));
-    const meant = nearest(name.slice(prefix.length), known);
+    const meant = closestName(name.slice(prefix.length), known);
     if (meant === null) return;
     this.problems.add(name, `unknown variable (did you mean "${prefix}${meant}"?); see --help`);
   }
@@ -270,7 +270,7 @@ export class Sources<R extends Rows> {
 }
 
 /** Command-line arguments to hide from the process list, such as passwords. */
-export function secretWords<R extends Rows>(rows: R, origins: Loaded<R>['origins']): string[] {
+export function secretArguments<R extends Rows>(rows: R, origins: Loaded<R>['origins']): string[] {
   const given = Object.entries<Setting>(rows).flatMap(([key, row]) => {
     const { source, file, text } = origins[key]!;
     const isWord = row.secret === true && source === 'flag' && file === undefined;

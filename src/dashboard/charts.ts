@@ -1,6 +1,6 @@
 // Line charts of the last hour: history from the nodes, extended with live samples.
 
-import type { ApiHistory, Member, Overview, WritePart } from '../gateway/api-types.js';
+import type { ApiHistory, Member, Overview, WriteStage } from '../gateway/api-types.js';
 import { type latency, type rate, timeOfDay } from './format.js';
 import uPlot from './uplot.js';
 
@@ -23,7 +23,7 @@ function sumRate(members: readonly Member[], of: 'reads_per_second' | 'writes_pe
 }
 
 /** The median latency of a write stage on the leader, in µs. Null if there were no writes. */
-function stageLatency(name: WritePart, { members }: Overview): number | null {
+function stageLatency(name: WriteStage, { members }: Overview): number | null {
   const measured = members.find((member) => member.is_leader)?.report?.latency_us[name];
   return measured === undefined || measured.count === 0 ? null : measured.p50;
 }
@@ -38,12 +38,12 @@ function networkLatencyHistory({ commit, fsync }: ApiHistory): (number | null)[]
   return commit.map((value, at) => (value === null ? null : Math.max(0, value - (fsync[at] ?? 0))));
 }
 
-function stageSeries(label: string, color: string, name: WritePart): Series {
+function stageSeries(label: string, color: string, name: WriteStage): Series {
   const value = (overview: Overview): number | null => stageLatency(name, overview);
   return { label, color, value, past: (history) => history[name] };
 }
 
-export const OPERATIONS: readonly Series[] = [
+export const OPERATION_SERIES: readonly Series[] = [
   {
     label: 'Writes',
     color: '--line-1',
@@ -58,7 +58,7 @@ export const OPERATIONS: readonly Series[] = [
   },
 ];
 
-export const WRITE_PARTS: readonly Series[] = [
+export const WRITE_STAGE_SERIES: readonly Series[] = [
   stageSeries('Queue', '--line-3', 'queue'),
   stageSeries('Disk', '--line-1', 'fsync'),
   { label: 'Other nodes', color: '--line-2', value: networkLatency, past: networkLatencyHistory },

@@ -2,7 +2,7 @@
 // other nodes.
 
 import { type ActionName, type Request, requestOf } from './actions.js';
-import { bodyOf } from './payload.js';
+import { serializeBody } from './payload.js';
 
 const READ_TIMEOUT_MS = 1500;
 /** A longer timeout for writes, which wait for a quorum. */
@@ -127,7 +127,7 @@ export class ApiConnection {
         ...(body === undefined ? {} : { 'content-type': 'application/json' }),
         ...(token === null ? {} : { authorization: `Bearer ${token}` }),
       },
-      ...(body === undefined ? {} : { body: bodyOf(body) }),
+      ...(body === undefined ? {} : { body: serializeBody(body) }),
       ...(msMax === null ? {} : { signal: AbortSignal.timeout(msMax) }),
     });
     if (answer.ok) return answer;

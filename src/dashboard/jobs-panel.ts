@@ -15,7 +15,7 @@ import { confirmAction } from './dialog.js';
 import { button, byId, setText } from './element.js';
 import { count, duration, list, relativeTime } from './format.js';
 import type { TableColumn } from './item-table.js';
-import { payloadIn, RawPayload } from './payload.js';
+import { extractPayload, RawPayload } from './payload.js';
 import {
   type Action,
   type ActionTarget,
@@ -34,7 +34,7 @@ const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
 const WORKERS_SHOWN = 5;
 const SCHEDULES_SHOWN = 5;
 
-export function pathOf(queue: string): string {
+export function queuePath(queue: string): string {
   return `v1/queues/${encodeURIComponent(queue)}`;
 }
 
@@ -133,7 +133,7 @@ export class JobsPanel {
       newest: String(state === 'dead'),
       limit: String(limit),
     });
-    const path = pathOf(name);
+    const path = queuePath(name);
     const [stats, { jobs }, { workers }, { schedules }] = await Promise.all([
       this.#connection.get<Queue>(`${path}/stats`),
       this.#connection.get<{ jobs: readonly ApiJobBrief[] }>(`${path}/jobs?${query}`),
@@ -264,7 +264,7 @@ export class JobsPanel {
   }
 
   #showJobDetails(id: string): void {
-    const path = `${pathOf(this.#queueName)}/jobs/${encodeURIComponent(id)}`;
+    const path = `${queuePath(this.#queueName)}/jobs/${encodeURIComponent(id)}`;
     const all = this.#actions();
     showDetails({
       title: `Job ${id}`,
@@ -285,7 +285,7 @@ export class JobsPanel {
             ...(group === '' ? [] : [['Group', group] as const]),
             ...Object.entries(headers).map(([name, value]) => [`Header ${name}`, value] as const),
           ],
-          text: payloadIn(text),
+          text: extractPayload(text),
           can: [...available.map(({ verb }) => verb), ...(this.#mayChange ? ['Add a copy'] : [])],
         };
       },
@@ -295,7 +295,7 @@ export class JobsPanel {
         ),
         'Add a copy': async () => {
           const text = await this.#connection.text(path);
-          return this.#promptAddJob(payloadIn(text), (JSON.parse(text) as ApiJob).priority);
+          return this.#promptAddJob(extractPayload(text), (JSON.parse(text) as ApiJob).priority);
         },
       },
     });

@@ -1,7 +1,7 @@
 // The dashboard's entry point. It logs in, then polls the cluster every second while visible.
 
 import type { ApiHistory, ApiUser, Overview } from '../gateway/api-types.js';
-import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
+import { Chart, OPERATION_SERIES, WRITE_STAGE_SERIES } from './charts.js';
 import { ApiConnection, ApiError } from './connection.js';
 import { DestinationsPanel } from './destinations-panel.js';
 import { confirmAction } from './dialog.js';
@@ -52,8 +52,8 @@ const panels: readonly (readonly [id: string, panel: { refresh(): Promise<void> 
 ];
 const refreshingPanelIds = new Set<string>();
 const charts = [
-  new Chart(byId('operations'), OPERATIONS, rate),
-  new Chart(byId('latency'), WRITE_PARTS, latency),
+  new Chart(byId('operations'), OPERATION_SERIES, rate),
+  new Chart(byId('latency'), WRITE_STAGE_SERIES, latency),
 ];
 /** Triggers the next refresh early, when a cluster event arrives. */
 let refreshEarly = (): void => {};

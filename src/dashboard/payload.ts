@@ -12,7 +12,7 @@ export class RawPayload {
 }
 
 /** Serializes a request body, embedding a raw payload verbatim. */
-export function bodyOf(fields: object): string {
+export function serializeBody(fields: object): string {
   const { payload, ...others } = fields as { readonly payload?: unknown };
   if (!(payload instanceof RawPayload)) return JSON.stringify(fields);
   return `${JSON.stringify(others).slice(0, -1)},"payload":${payload.text}}`.replace('{,', '{');
@@ -22,7 +22,7 @@ export function bodyOf(fields: object): string {
 const PAYLOAD_PREFIX = /"enqueued_at":\d+,"payload":/;
 
 /** Extracts a job's raw payload, pretty-printed if that is lossless. */
-export function payloadIn(job: string): string {
+export function extractPayload(job: string): string {
   const before = PAYLOAD_PREFIX.exec(job);
   if (before === null) return job;
   const text = job

@@ -6,7 +6,7 @@ import { confirmAction } from './dialog.js';
 import { button, byId, setText } from './element.js';
 import { count, duration, rate } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
-import { askToPause, type JobsPanel, pathOf } from './jobs-panel.js';
+import { askToPause, type JobsPanel, queuePath } from './jobs-panel.js';
 import { pluralize } from './work-list.js';
 
 interface QueueRow extends Queue {
@@ -161,7 +161,7 @@ export class QueuesPanel {
 
   /** Describes the queue's latest failure. Empty if it is unknown. */
   async #lastFailure(queue: string): Promise<string> {
-    const path = `${pathOf(queue)}/jobs?place=dead&brief=true&newest=true&limit=1`;
+    const path = `${queuePath(queue)}/jobs?place=dead&brief=true&newest=true&limit=1`;
     const { jobs } = await this.#connection
       .get<{ jobs: readonly { reason: string }[] }>(path)
       .catch(() => ({ jobs: [] }));

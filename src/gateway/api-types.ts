@@ -10,7 +10,7 @@ export interface Latency {
 }
 
 /** Stages of a write. `commit` lasts until a quorum has it on disk, and includes `fsync`. */
-export type WritePart = 'queue' | 'fsync' | 'commit' | 'apply';
+export type WriteStage = 'queue' | 'fsync' | 'commit' | 'apply';
 
 /** The part of a member's MemberReport that the dashboard relies on. */
 export interface Report {
@@ -38,7 +38,7 @@ export interface Report {
     readonly last_unix: number;
     readonly last_ok: boolean;
   };
-  readonly latency_us: Readonly<Record<WritePart, Latency>>;
+  readonly latency_us: Readonly<Record<WriteStage, Latency>>;
 }
 
 export type MemberState = 'alive' | 'suspect' | 'dead';
@@ -112,7 +112,7 @@ export interface Overview {
 
 /** Time series of the last hour, in the units of Report. Null marks a missing sample. */
 export type ApiHistory = Readonly<
-  Record<'writes' | 'reads' | WritePart, readonly (number | null)[]>
+  Record<'writes' | 'reads' | WriteStage, readonly (number | null)[]>
 > & {
   /** Seconds between samples. */
   readonly step: number;

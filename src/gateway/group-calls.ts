@@ -24,7 +24,7 @@ export function upToDate(group: Group): Promise<void> {
 }
 
 /** Resolves when the local data satisfies this node's `read_level`. */
-export async function readable({ group, settings, clock }: Server): Promise<void> {
+export async function untilReadable({ group, settings, clock }: Server): Promise<void> {
   if (settings.values.readLevel !== 'local') return upToDate(group);
   let stale = group.staleRefusal;
   while (stale === 'waits') {

@@ -1,22 +1,22 @@
 // Merges the members' statistics of the last hour, for the dashboard's charts.
 
 import {
+  CHART_SERIES,
   type ChartSeries,
   type HourReport,
-  LINES,
+  SAMPLES_PER_HOUR,
   STEP_SECONDS,
-  STEPS,
 } from '../store/server/info/last-hour.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiHistory } from './api-types.js';
 
-export const HOUR = 'hour';
+export const LAST_HOUR_TOPIC = 'hour';
 
 export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
-  const hours = [...(await group.reports.ask(HOUR)).values()].flatMap(parseHourReport);
+  const hours = [...(await group.reports.ask(LAST_HOUR_TOPIC)).values()].flatMap(parseHourReport);
   const until = Math.max(0, ...hours.map((hour) => hour.until));
-  const lines = LINES.map((line) => {
-    const values = Array.from({ length: STEPS - 1 }, (_, at) =>
+  const lines = CHART_SERIES.map((line) => {
+    const values = Array.from({ length: SAMPLES_PER_HOUR - 1 }, (_, at) =>
       sum(hours.map((hour) => hour[line][at + until - hour.until] ?? null)),
     );
     return [line, values];

@@ -5,10 +5,10 @@
 import { QueueKeys } from '../client/jobs/keys.js';
 import { JobQueue } from '../client/jobs/queue.js';
 import {
+  displayName,
   isQueueName,
   queueName,
   type StatsOrProblem,
-  shownName,
   statsOrProblem,
 } from '../client/jobs/queue-names.js';
 import { QueueView } from '../client/jobs/queue-view.js';
@@ -19,7 +19,7 @@ import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
 import { CachedValue } from './cached-value.js';
-import { readable } from './group-calls.js';
+import { untilReadable } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
 import { InternalClient } from './internal-client.js';
 import { LocalReads } from './local-reads.js';
@@ -105,7 +105,7 @@ export class JobQueues {
   #forbiddenError({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): HttpError {
     return new HttpError(
       403,
-      `the user ${nameOf(user)} may not ${use} the queue ${shownName(name)}`,
+      `the user ${nameOf(user)} may not ${use} the queue ${displayName(name)}`,
     );
   }
 
@@ -113,16 +113,16 @@ export class JobQueues {
   async names(caller: ApiCaller): Promise<readonly string[]> {
     return (await this.#queueNames())
       .filter((name) => this.#mayAccess(caller, name, 'read'))
-      .map(shownName);
+      .map(displayName);
   }
 
   /** Statistics of the queues that the caller may read. More queues mean a longer cache TTL. */
   async stats(caller: ApiCaller): Promise<AllStats> {
     // The cache must not hide that this node has exceeded its staleness limit.
-    if (this.#server.settings.values.readLevel === 'local') await readable(this.#server);
+    if (this.#server.settings.values.readLevel === 'local') await untilReadable(this.#server);
     const { time, queues } = await this.#statsCache.get();
     const allowed = queues.filter(([name]) => this.#mayAccess(caller, name, 'read'));
-    return { time, queues: allowed.map(([name, stats]) => [shownName(name), stats]) };
+    return { time, queues: allowed.map(([name, stats]) => [displayName(name), stats]) };
   }
 
   /** The queues whose names contain `find`, ranked by their dead and waiting jobs. */
@@ -155,7 +155,7 @@ export class JobQueues {
     shown: string,
     onlyEmpty: boolean,
   ): Promise<'deleted' | 'missing' | 'in use'> {
-    const name = (await this.#queueNames()).find((each) => shownName(each) === shown);
+    const name = (await this.#queueNames()).find((each) => displayName(each) === shown);
     if (name === undefined) return 'missing';
     if (isQueueName(name)) {
       const isGone = await this.of(caller, name, 'write').delete({ onlyEmpty });
@@ -184,7 +184,7 @@ export class JobQueues {
 
   async #allStats(): Promise<AllStats> {
     const { group } = this.#server;
-    await readable(this.#server);
+    await untilReadable(this.#server);
     const names = await this.#queueNames();
     const queues: NamedStats[] = [];
     for (const name of names) queues.push(await this.#statsOf(name));

@@ -1,5 +1,5 @@
 // Reads the local keyspace directly, for requests that touch thousands of keys. The cluster must be
-// unsharded, and the caller must first await `readable` (group-calls.ts).
+// unsharded, and the caller must first await `untilReadable` (group-calls.ts).
 
 import type { JobStore } from '../client/jobs/store.js';
 import { pause } from '../platform/deadline.js';

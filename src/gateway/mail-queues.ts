@@ -8,7 +8,7 @@ import type { Server } from '../store/server/server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { CachedValue } from './cached-value.js';
 import type { DataClient } from './data-client.js';
-import { readable } from './group-calls.js';
+import { untilReadable } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
 
 /** A request for the mail queue in one namespace. */
@@ -41,7 +41,7 @@ export class MailQueues {
   async read(call: MailCall): Promise<QueueControl> {
     if (this.#server.group.machine.slots.map !== null)
       return this.#queueControl(call, this.#storeForCaller(call));
-    await readable(this.#server);
+    await untilReadable(this.#server);
     const local = new LocalReads(this.#server, call.caller!.user.permissions);
     const refuse = (): never => {
       throw new Error('this view of the mail queue is read-only');

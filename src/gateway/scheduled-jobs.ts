@@ -5,7 +5,7 @@ import { reasonOf } from '../base/errors.js';
 import type { JobQueue } from '../client/jobs/queue.js';
 import { isQueueName } from '../client/jobs/queue-names.js';
 import { JobSchedule, repeatedJob } from '../client/jobs/schedule.js';
-import { planOf, planTextsIn } from '../client/jobs/slots.js';
+import { parsePlan, planTextsIn } from '../client/jobs/slots.js';
 import type { JobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
@@ -84,7 +84,7 @@ export class ScheduledJobs {
 
   /** Returns null if a client runs the plan, or if it is corrupt or from a newer version. */
   #start(queue: JobQueue, id: string, text: string): JobSchedule | null {
-    const plan = planOf(text);
+    const plan = parsePlan(text);
     if (plan?.job === undefined) return null;
     const { logger } = this.#options;
     const logFields = { queue: queue.name, schedule: id };

@@ -8,7 +8,7 @@ import type { JobStore } from '../client/jobs/store.js';
 import { systemClock } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { systemProcess } from '../platform/process.js';
-import { COUNTED, type Counted } from './limits/limit.js';
+import { type Counted, LIMITED_EVENTS } from './limits/limit.js';
 import type { Taken } from './limits/limits.js';
 import type { Caller } from './limits/uses.js';
 import { SmtpNode } from './node/node.js';
@@ -127,8 +127,8 @@ export class SharedMail {
    * const { refusal } = await mail.take('messages', { client: '192.0.2.1', user: 'ann' });
    */
   async take(of: Counted, caller: Caller, amount = 1): Promise<Taken> {
-    if (!COUNTED.includes(of)) {
-      throw new TypeError(`no limit counts ${of}; expected ${COUNTED.join(', ')}`);
+    if (!LIMITED_EVENTS.includes(of)) {
+      throw new TypeError(`no limit counts ${of}; expected ${LIMITED_EVENTS.join(', ')}`);
     }
     if (isIP(caller.client) === 0) {
       throw new TypeError(`client is ${caller.client}; expected an IP address`);

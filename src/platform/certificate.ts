@@ -27,7 +27,7 @@ const VALIDITY = der(
 );
 
 /** Returns a self-signed PEM certificate for an elliptic-curve private key. */
-export function certificateOf(key: KeyObject, commonName: string): string {
+export function selfSignedCertificate(key: KeyObject, commonName: string): string {
   const attribute = der(SEQUENCE, COMMON_NAME, der(UTF8_STRING, Buffer.from(commonName)));
   const name = der(SEQUENCE, der(SET, attribute));
   const publicKey = createPublicKey(key).export({ type: 'spki', format: 'der' });

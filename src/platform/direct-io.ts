@@ -110,7 +110,7 @@ export class DirectWriter {
 }
 
 /** The exact number of queued bytes that the kernel has not accepted yet. */
-export function unsentOf(socket: Socket): number {
+export function unsentBytes(socket: Socket): number {
   return handleOf(socket)?.writeQueueSize ?? socket.writableLength;
 }
 

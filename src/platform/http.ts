@@ -3,7 +3,7 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { remoteOf } from './net.js';
+import { remoteAddressOf } from './net.js';
 
 export interface HttpConnection {
   /** `address:port` of the client, with IPv6 addresses in brackets. */
@@ -214,7 +214,7 @@ export class Connections {
 
   #wrapSocket(socket: Socket): HttpConnection {
     return {
-      remote: remoteOf(socket),
+      remote: remoteAddressOf(socket),
       encrypted: 'encrypted' in socket,
       trusted: false,
       mayWait: (max) => this.#tryAdmitLongPoll(socket, max),

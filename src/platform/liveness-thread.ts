@@ -1,7 +1,7 @@
 // Starts and controls the liveness worker thread (liveness.ts).
 
 import { Worker } from 'node:worker_threads';
-import { type LivenessOrder, type LivenessThread, MainTicks } from './liveness.js';
+import { type LivenessOrder, type LivenessThread, MainThreadTicks } from './liveness.js';
 import type { LinkIdentity } from './member-keys.js';
 
 export interface WorkerData {
@@ -15,7 +15,7 @@ export type WorkerMessage = LivenessOrder | LinkIdentity;
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
 
 export class WorkerLiveness implements LivenessThread {
-  readonly #ticks = new MainTicks();
+  readonly #ticks = new MainThreadTicks();
   readonly #worker: Worker;
 
   /** `failed` is called if the thread crashes. */

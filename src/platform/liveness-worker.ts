@@ -2,13 +2,13 @@
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { systemClock } from './clock.js';
-import { Liveness, MainTicks } from './liveness.js';
+import { Liveness, MainThreadTicks } from './liveness.js';
 import type { WorkerData, WorkerMessage } from './liveness-thread.js';
 import { TlsMemberNet } from './member-net.js';
 
 const { words, tickMs, identity } = workerData as WorkerData;
 const net = new TlsMemberNet(identity);
-const liveness = new Liveness(new MainTicks(words), tickMs, systemClock, (to, opened) =>
+const liveness = new Liveness(new MainThreadTicks(words), tickMs, systemClock, (to, opened) =>
   net.connect(to, opened),
 );
 parentPort!.on('message', (message: WorkerMessage) => {

@@ -49,7 +49,7 @@ const IN_SCRIPT_FLAG = 2;
 const IDLE_POLLS_MAX = 10;
 
 /** Shared memory that the main thread writes and the worker reads. */
-export class MainTicks {
+export class MainThreadTicks {
   readonly words: Int32Array;
 
   constructor(words: Int32Array = new Int32Array(new SharedArrayBuffer(12))) {
@@ -97,7 +97,7 @@ interface HeartbeatLink {
 
 /** The worker thread's polling loop. */
 export class Liveness {
-  readonly #mainTicks: MainTicks;
+  readonly #mainTicks: MainThreadTicks;
   readonly #connect: Connect;
   readonly #clock: Clock;
   readonly #tickMs: number;
@@ -108,7 +108,7 @@ export class Liveness {
   #lastTickCount = 0;
   #pollsWithoutTick = 0;
 
-  constructor(main: MainTicks, tickMs: number, clock: Clock, connect: Connect) {
+  constructor(main: MainThreadTicks, tickMs: number, clock: Clock, connect: Connect) {
     const pollMs = TICKS_PER_POLL * tickMs;
     this.#mainTicks = main;
     this.#connect = connect;

@@ -12,7 +12,7 @@ import {
   verify,
   X509Certificate,
 } from 'node:crypto';
-import { certificateOf } from './certificate.js';
+import { selfSignedCertificate } from './certificate.js';
 
 /** A member's TLS credentials. */
 export interface LinkIdentity {
@@ -39,7 +39,7 @@ export const systemKeys: MemberKeys = {
   create() {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const pem = privateKey.export({ type: 'pkcs8', format: 'pem' });
-    return `${pem}${certificateOf(privateKey, 'helios member')}`;
+    return `${pem}${selfSignedCertificate(privateKey, 'helios member')}`;
   },
   faultOf(key) {
     const own = tryOrDefault(null, () => createPrivateKey(key));

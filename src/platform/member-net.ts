@@ -19,7 +19,7 @@ import {
   type ListenAt,
   type Listener,
   listenOn,
-  remoteOf,
+  remoteAddressOf,
   SocketConnection,
 } from './net.js';
 
@@ -146,7 +146,7 @@ export class TlsMemberNet implements MemberNet {
         handshakes.delete(oldest![0]);
         oldest![1].destroy();
       }
-      const remote = remoteOf(socket);
+      const remote = remoteAddressOf(socket);
       handshakes.set(remote, socket);
       // By the time this socket closes, a new connection may have reused its address.
       socket.once('close', () => {
@@ -158,7 +158,7 @@ export class TlsMemberNet implements MemberNet {
       if (socket.remoteAddress === undefined) return;
       // Prefer `reason`, because OpenSSL's full message includes source locations.
       const { reason = error.message } = error as Error & { readonly reason?: string };
-      failed(remoteOf(socket), reason);
+      failed(remoteAddressOf(socket), reason);
     });
     server.on('secureConnection', (socket) => {
       const connection = new MemberConnection(socket);

@@ -1,7 +1,7 @@
 // TCP connections. The simulator has its own implementation.
 
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
-import { DirectWriter, readFrom, unsentOf } from './direct-io.js';
+import { DirectWriter, readFrom, unsentBytes } from './direct-io.js';
 
 export type { Socket };
 
@@ -70,7 +70,7 @@ export class SocketConnection implements Connection {
 
   constructor(
     socket: Socket,
-    remote: string = remoteOf(socket),
+    remote: string = remoteAddressOf(socket),
     local: string = endpoint(socket.localAddress, socket.localPort),
   ) {
     this.#socket = socket;
@@ -91,7 +91,7 @@ export class SocketConnection implements Connection {
   }
 
   get unsentBytes(): number {
-    return unsentOf(this.#socket);
+    return unsentBytes(this.#socket);
   }
 
   write(data: string | Uint8Array): boolean {
@@ -178,7 +178,7 @@ export function listenOn(server: Server, at: { host: string; port: number }): Pr
 }
 
 /** `address:port` of the other side. */
-export function remoteOf({ remoteAddress, remotePort }: Socket): string {
+export function remoteAddressOf({ remoteAddress, remotePort }: Socket): string {
   return endpoint(remoteAddress, remotePort);
 }
 

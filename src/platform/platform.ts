@@ -8,7 +8,7 @@ import { readLuaBinary } from './lua-binary.js';
 import { type LinkIdentity, type MemberKeys, systemKeys } from './member-keys.js';
 import { type MemberNet, TlsMemberNet } from './member-net.js';
 import { type Net, tcp } from './net.js';
-import { type ProcessFacts, systemProcess } from './process.js';
+import { type ProcessInfo, systemProcess } from './process.js';
 
 export interface Platform {
   readonly clock: Clock;
@@ -18,7 +18,7 @@ export interface Platform {
   /** Creates the peer transport with this member's TLS identity. */
   readonly memberNet: (identity: LinkIdentity) => MemberNet;
   readonly entropy: Entropy;
-  readonly process: ProcessFacts;
+  readonly process: ProcessInfo;
   readonly openKeyValue: OpenKeyValue;
   /** The WebAssembly binary of the Lua interpreter; null if there is none. */
   readonly luaBinary: () => Uint8Array | null;

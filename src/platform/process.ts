@@ -9,7 +9,7 @@ import { OperationalError } from '../base/errors.js';
 import { cgroupMemoryLimit } from './memory-limit.js';
 
 /** Memory in bytes. */
-export interface MemoryUse {
+export interface MemoryUsage {
   /** Resident set of the process. */
   readonly rss: number;
   /** Used by the JavaScript heap and the memory tied to it (buffers). */
@@ -22,13 +22,13 @@ export interface MemoryUse {
 }
 
 /** CPU seconds used since the process started. */
-export interface CpuUse {
+export interface CpuUsage {
   readonly user: number;
   readonly system: number;
 }
 
 /** Information about this process and its host. Tests substitute their own implementation. */
-export interface ProcessFacts {
+export interface ProcessInfo {
   readonly pid: number;
   /** The script, or the runtime if there is none. */
   readonly executable: string;
@@ -41,8 +41,8 @@ export interface ProcessFacts {
   readonly totalMemory: number;
   /** The size at which V8's heap overflows, in bytes. */
   readonly heapLimit?: number;
-  memory(): MemoryUse;
-  cpu(): CpuUse;
+  memory(): MemoryUsage;
+  cpu(): CpuUsage;
   /** Seconds since the process started, with fractions. */
   uptime(): number;
   /** Runs a full garbage collection. False if the runtime does not allow it (no --expose-gc). */
@@ -58,10 +58,10 @@ export interface ProcessFacts {
 const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
 
 /** Up to this heap size, a full GC takes only tens of milliseconds. */
-export const SMALL_HEAP = 64 * 2 ** 20;
+export const SMALL_HEAP_BYTES = 64 * 2 ** 20;
 const LAST_RESORT_GC = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
 
-export const systemProcess: ProcessFacts = {
+export const systemProcess: ProcessInfo = {
   pid: process.pid,
   executable: process.argv[1] ?? process.execPath,
   hostname: hostname(),
@@ -84,7 +84,7 @@ export const systemProcess: ProcessFacts = {
     if (globalThis.gc === undefined) return false;
     globalThis.gc();
     // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
-    if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT_GC);
+    if (process.memoryUsage().heapUsed < SMALL_HEAP_BYTES) globalThis.gc(LAST_RESORT_GC);
     return true;
   },
   collectOnce: () => void globalThis.gc?.(),
@@ -96,7 +96,7 @@ export const systemProcess: ProcessFacts = {
 };
 
 /** Returns an external IP address of this machine, preferring IPv4, or else `fallback`. */
-export function outsideAddress(fallback = hostname()): string {
+export function externalAddress(fallback = hostname()): string {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   const outside = all.filter(({ internal, scopeid }) => !internal && !scopeid);
   const first = outside.find(({ family }) => family === 'IPv4') ?? outside[0];

@@ -17,7 +17,7 @@ import {
   type ListenAt,
   type Listener,
   listenOn,
-  remoteOf,
+  remoteAddressOf,
   SocketConnection,
 } from './net.js';
 
@@ -115,7 +115,7 @@ export class TlsPort {
 
 /** Includes the local port, because a client can use one source port for two listeners. */
 function connectionKey(socket: Socket): string {
-  return `${remoteOf(socket)} ${socket.localPort}`;
+  return `${remoteAddressOf(socket)} ${socket.localPort}`;
 }
 
 /** Throws E_TLS when the files cannot be used. */

@@ -10,7 +10,7 @@ import {
   type Invocation,
   type Loaded,
   type ParsedInvocation,
-  secretWords,
+  secretArguments,
 } from '../config/sources.js';
 import type { LogOutput } from '../observe/logger.js';
 import { hideInProcessList, packageVersion } from '../platform/process.js';
@@ -83,7 +83,7 @@ export function runDaemon<R extends Rows, Files>(
       return 0;
     }
     const log = spec.openLog(values);
-    const secrets = secretWords(program.rows, origins);
+    const secrets = secretArguments(program.rows, origins);
     await startDaemon({ log, secrets, notes, create: () => spec.create(values, files, log) });
     return null;
   });

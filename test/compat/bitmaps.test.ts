@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import { anyWriter, command, key, some, text } from './generators.js';
+import { command, key, someOf, text, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
   let comparison: Comparison;
@@ -27,7 +27,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
     command('set', key, fc.constantFrom('\xff\xff', '\x00\x00\x00', '\xff\xf0\x00')),
     command('setbit', key, position, bit),
     command('append', key, text),
-    ...anyWriter,
+    ...writesOfEveryType,
   ];
 
   it('return the same replies for bits and ranges', () =>
@@ -61,7 +61,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
           fc.constantFrom('and', 'OR', 'xor', 'not', 'nand'),
           key,
           key,
-          some(3, key),
+          someOf(3, key),
         ),
         command('bitop', 'not', key, key),
       ],
@@ -83,7 +83,7 @@ describe.skipIf(!HAS_REDIS)('bitmaps against redis-server', () => {
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(String),
     fc.constantFrom('9223372036854775807', '-9223372036854775808', '9223372036854775808', 'x'),
   );
-  const steps = some(
+  const steps = someOf(
     5,
     command('get', width, offset),
     command('set', width, offset, amount),

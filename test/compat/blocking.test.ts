@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep, until } from '../harness/waiting.js';
 import { recordComparedCommands } from './compared.js';
 import type { Command } from './comparison.js';
-import { command, some } from './generators.js';
+import { command, someOf } from './generators.js';
 
 const CLIENTS = 5;
 const REPLY_TIMEOUT_MS = 20_000;
@@ -31,7 +31,7 @@ const key = fc.constantFrom('a', 'b', 'c');
  */
 const sortKey = 'd';
 const unionKey = 'e';
-const keys = command(key, some(2, fc.constantFrom('a', 'b', sortKey, unionKey)));
+const keys = command(key, someOf(2, fc.constantFrom('a', 'b', sortKey, unionKey)));
 const value = fc.constantFrom('x', 'y', 'z');
 const score = fc.constantFrom('1', '2.5', '-1');
 const end = fc.constantFrom('left', 'right');
@@ -44,13 +44,13 @@ const blockingCommands = [
   command(fc.constantFrom('blpop', 'brpop', 'bzpopmin', 'bzpopmax'), keys, timeout),
   command('blmove', key, key, end, end, timeout),
   command('brpoplpush', key, key, timeout),
-  command('blmpop', timeout, '1', key, end, some(1, command('count', '2'))),
+  command('blmpop', timeout, '1', key, end, someOf(1, command('count', '2'))),
   command('blmpop', timeout, '2', key, key, end),
   command('bzmpop', timeout, '2', key, key, edge, 'count', '2'),
 ];
 const nonBlockingCommands = [
-  command(fc.constantFrom('rpush', 'lpush'), key, value, some(3, value)),
-  command('zadd', key, score, value, some(2, command(score, value))),
+  command(fc.constantFrom('rpush', 'lpush'), key, value, someOf(3, value)),
+  command('zadd', key, score, value, someOf(2, command(score, value))),
   command(fc.constantFrom('lpop', 'zpopmin', 'del', 'persist', 'llen'), key),
   command('set', key, value),
   command('rename', key, key),

@@ -10,11 +10,11 @@ import { setCommands } from '../../src/store/commands/sets/sets.js';
 import { sortedSetCommands } from '../../src/store/commands/sorted-sets/sorted-sets.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Oracle } from './oracle.js';
-import type { Tree } from './resp-tree.js';
+import type { ReplyTree } from './resp-tree.js';
 
 const rows = [hashCommands, listCommands, setCommands, sortedSetCommands].flat();
 
-function texts(tree: Tree): string[] {
+function texts(tree: ReplyTree): string[] {
   return tree.items.map((item) => item.text);
 }
 

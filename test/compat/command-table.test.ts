@@ -7,7 +7,7 @@ import { dataCommands, dataRows } from '../../src/store/commands/registry.js';
 import type { Command } from '../../src/store/commands/spec.js';
 import { IS_REDIS_7, isRedisAtLeast } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import type { Tree } from './resp-tree.js';
+import type { ReplyTree } from './resp-tree.js';
 
 /** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
 const isUnknownToRedis = ({ name, since }: Command) =>
@@ -24,7 +24,7 @@ const CHANGED_IN_7_2 = [
   'bzpopmax',
 ];
 
-function parseCommandInfo(tree: Tree) {
+function parseCommandInfo(tree: ReplyTree) {
   const [, arity, flags, first, last, step] = tree.items;
   return {
     arity: Number(arity!.text),
@@ -34,7 +34,7 @@ function parseCommandInfo(tree: Tree) {
 }
 
 /** `group since version` from the flat pairs of COMMAND DOCS. */
-function groupAndVersion(tree: Tree): string {
+function groupAndVersion(tree: ReplyTree): string {
   const value = (name: string) =>
     tree.items[tree.items.findIndex((item) => item.text === name) + 1]!.text;
   return `${value('group')} since ${value('since')}`;

@@ -12,7 +12,7 @@ import { dataCommands } from '../../src/store/commands/registry.js';
 import { IS_VALKEY } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { Oracle } from './oracle.js';
-import { type Order, type Protocol, render, type Tree, treeOfReply } from './resp-tree.js';
+import { type Order, type Protocol, type ReplyTree, render, treeOfReply } from './resp-tree.js';
 import { Subject } from './subject.js';
 import { isRejectedDifferently, isStoredDifferently } from './valkey-differences.js';
 
@@ -161,12 +161,12 @@ export class Comparison {
     return null;
   }
 
-  #plain(commands: readonly Command[]): Promise<Tree[]> {
+  #plain(commands: readonly Command[]): Promise<ReplyTree[]> {
     this.subject.now = Date.now();
     return this.oracle.send(commands);
   }
 
-  async #frozen(commands: readonly Command[]): Promise<Tree[]> {
+  async #frozen(commands: readonly Command[]): Promise<ReplyTree[]> {
     const ttl = 100_000;
     const probe = [
       ['set', CLOCK_KEY, '', 'px', String(ttl)],
@@ -180,7 +180,7 @@ export class Comparison {
     return results.items.slice(probe.length);
   }
 
-  #agree(args: Command, expected: Tree, actual: Tree, options: CompareOptions): boolean {
+  #agree(args: Command, expected: ReplyTree, actual: ReplyTree, options: CompareOptions): boolean {
     const order = orderOf(args, options);
     if (this.#comparable(expected, order) === this.#comparable(actual, order)) return true;
     const tolerance = options.tolerance?.(args) ?? 0;
@@ -192,7 +192,7 @@ export class Comparison {
    * Masks known differences. Helios streams are not radix trees, so node counts differ. Redis 7.0
    * has fewer consumer fields, counts trimmed entries as lag, and does not freeze time in MULTI.
    */
-  #comparable(tree: Tree, order: Order): string {
+  #comparable(tree: ReplyTree, order: Order): string {
     const hidden = this.oracle.isCurrent ? RADIX_NODE_COUNT : VERSION_DEPENDENT_FIELDS;
     return render(tree, order).replace(hidden, '');
   }

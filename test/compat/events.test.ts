@@ -7,7 +7,7 @@ import { EVENTS } from '../../src/store/keyspace/events.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, key, some } from './generators.js';
+import { command, key, someOf, writesOfEveryType } from './generators.js';
 
 /** Database, event and key, as in the channel and message of a key event notification. */
 type KeyEvent = readonly [db: number, event: string, key: string];
@@ -134,13 +134,13 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
   const index = fc.constantFrom('0', '1', '2', '-1', '-2');
   const ttl = fc.constantFrom('100000', '-1');
   const commands = [
-    ...anyWriter,
-    command('set', key, field, some(1, command('ex', '100'), 'keepttl', 'nx', 'xx', 'get')),
+    ...writesOfEveryType,
+    command('set', key, field, someOf(1, command('ex', '100'), 'keepttl', 'nx', 'xx', 'get')),
     command('setex', key, '100', field),
     command('setnx', key, field),
     command('getset', key, field),
     command('getdel', key),
-    command('getex', key, some(1, 'persist', command('ex', '100'), command('exat', '1'))),
+    command('getex', key, someOf(1, 'persist', command('ex', '100'), command('exat', '1'))),
     command('mset', key, field, key, field),
     command('msetnx', key, field, key, field),
     command('append', key, fc.constantFrom('', 'x')),
@@ -153,7 +153,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     command('bitop', 'or', key, key, key),
     command('lpush', key, field, field),
     command('rpushx', key, field),
-    command('lpop', key, some(1, fc.constantFrom('0', '2'))),
+    command('lpop', key, someOf(1, fc.constantFrom('0', '2'))),
     command('rpop', key),
     command('lmpop', '2', key, key, end),
     command('lmove', key, key, end, end),
@@ -176,7 +176,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     command('hincrby', key, field, '1'),
     command('hincrbyfloat', key, field, '1'),
     command('hdel', key, field, field),
-    command('zadd', key, some(1, 'nx', 'xx', 'gt', 'lt', 'incr'), score, field),
+    command('zadd', key, someOf(1, 'nx', 'xx', 'gt', 'lt', 'incr'), score, field),
     command('zincrby', key, score, field),
     command('zrem', key, field, field),
     command('zremrangebyrank', key, index, index),
@@ -189,10 +189,10 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     command('zinterstore', key, '2', key, key),
     command('zunionstore', key, '2', key, key),
     command('zdiffstore', key, '2', key, key),
-    command('xadd', key, some(1, command('maxlen', index)), '1-*', 'f', field),
+    command('xadd', key, someOf(1, command('maxlen', index)), '1-*', 'f', field),
     command('xdel', key, '1-0', '1-1'),
     command('xtrim', key, 'maxlen', index),
-    command('xgroup', 'create', key, 'g', '0', some(1, 'mkstream')),
+    command('xgroup', 'create', key, 'g', '0', someOf(1, 'mkstream')),
     command('xgroup', fc.constantFrom('createconsumer', 'delconsumer'), key, 'g', field),
     command('xgroup', 'destroy', key, 'g'),
     command('xgroup', 'setid', key, 'g', '0'),
@@ -202,9 +202,9 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
     command('rename', key, key),
     command('renamenx', key, key),
     command('move', key, '1'),
-    command('copy', key, key, some(2, 'replace', command('db', '1'))),
-    command('restore', key, fc.constantFrom('0', '1'), PAYLOAD, 'absttl', some(1, 'replace')),
-    command('expire', key, ttl, some(1, 'nx', 'xx', 'gt', 'lt')),
+    command('copy', key, key, someOf(2, 'replace', command('db', '1'))),
+    command('restore', key, fc.constantFrom('0', '1'), PAYLOAD, 'absttl', someOf(1, 'replace')),
+    command('expire', key, ttl, someOf(1, 'nx', 'xx', 'gt', 'lt')),
     command('persist', key),
     command('select', fc.constantFrom('0', '1')),
     command('swapdb', '0', '1'),

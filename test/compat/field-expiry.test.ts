@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, key, some, text } from './generators.js';
+import { command, key, someOf, text, writesOfEveryType } from './generators.js';
 
 const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
 
@@ -54,13 +54,13 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
     command('FIELDS', '2', field, text, field, text),
     command('fields', fc.constantFrom('0', '-1', 'x', '2', '1'), field, text, field),
   );
-  const condition = some(2, 'nx', 'XX', 'gt', 'lt', 'zz');
+  const condition = someOf(2, 'nx', 'XX', 'gt', 'lt', 'zz');
   const time = fc.oneof(
     command(fc.constantFrom('ex', 'PX'), amount),
     command(fc.constantFrom('exat', 'PXAT'), timestamp),
   );
   const generators = [
-    ...anyWriter.slice(1, 2),
+    ...writesOfEveryType.slice(1, 2),
     command('hset', key, field, text, field, text),
     command('hset', key, field, text, field, text),
     command(fc.constantFrom('hexpire', 'hpexpire'), key, amount, condition, fields),
@@ -69,10 +69,10 @@ describe.skipIf(!CAN_RUN)('hash field expiry against redis-server', () => {
     command(fc.constantFrom('httl', 'hpttl', 'hexpiretime', 'hpexpiretime'), key, fields),
     command('hpersist', key, fields),
     command('hpersist', key, fields, field),
-    command('hsetex', key, some(2, time, 'fnx', 'FXX', 'keepttl', 'persist'), pairs),
+    command('hsetex', key, someOf(2, time, 'fnx', 'FXX', 'keepttl', 'persist'), pairs),
     command('hsetex', key, time, pairs),
     command('hsetex', key, pairs, time),
-    command('hgetex', key, some(2, time, 'persist', 'keepttl'), fields),
+    command('hgetex', key, someOf(2, time, 'persist', 'keepttl'), fields),
     command('hgetex', key, fields, time),
     command('hgetdel', key, fields),
     command('hincrby', key, field, '3'),

@@ -13,7 +13,7 @@ import { tries } from '../harness/scale.js';
 import type { Command } from './comparison.js';
 import { command } from './generators.js';
 import { Oracle } from './oracle.js';
-import { type Protocol, render, type Tree, treeOfReply } from './resp-tree.js';
+import { type Protocol, type ReplyTree, render, treeOfReply } from './resp-tree.js';
 
 const load = (code: string, name = 'lib'): Command => [
   'function',
@@ -129,7 +129,7 @@ const CALLS: readonly Command[] = [
  * Ignores hash table order, which in Redis decides how libraries, functions and flags are listed,
  * and which duplicate function an error names.
  */
-function comparable(tree: Tree): string {
+function comparable(tree: ReplyTree): string {
   return render(tree, 'deep').replace(/Function \w already exists/, 'Function exists');
 }
 

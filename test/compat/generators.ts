@@ -56,13 +56,13 @@ function flattened(part: Exclude<Part, string>): fc.Arbitrary<readonly string[]>
 }
 
 /** Up to `max` of the given parts, in any order, possibly repeated. */
-export function some(max: number, ...parts: readonly Part[]): fc.Arbitrary<readonly string[]> {
+export function someOf(max: number, ...parts: readonly Part[]): fc.Arbitrary<readonly string[]> {
   const choices = parts.map((part) => command(part));
   return fc.array(fc.oneof(...choices), { maxLength: max }).map((lists) => lists.flat());
 }
 
 /** Commands that write every type to the same keys, so that wrong types and overwrites occur. */
-export const anyWriter: readonly fc.Arbitrary<Command>[] = [
+export const writesOfEveryType: readonly fc.Arbitrary<Command>[] = [
   command('set', key, text),
   command('rpush', key, text, text),
   command('sadd', key, text, text),

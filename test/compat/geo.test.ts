@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, integerText, some } from './generators.js';
+import { command, integerText, someOf, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
   let comparison: Comparison;
@@ -39,7 +39,7 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
     fc.nat(200).map(String),
     fc.constantFrom('0', '1000', '5000', '10000', '40000', '0.5', '1e9', '-1', 'x'),
   );
-  const options = some(
+  const options = someOf(
     5,
     'withdist',
     'WITHCOORD',
@@ -60,14 +60,14 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
   );
   const centre = fc.oneof(command('fromlonlat', coordinates), command('frommember', member));
   const generators = [
-    ...anyWriter.slice(0, 1),
+    ...writesOfEveryType.slice(0, 1),
     command('geoadd', key, coordinates, member, coordinates, member, coordinates, member),
-    command('geoadd', key, some(2, 'nx', 'xx', 'CH'), coordinates, member),
+    command('geoadd', key, someOf(2, 'nx', 'xx', 'CH'), coordinates, member),
     command('geoadd', key, coordinates, member, '1'),
     command('zadd', key, fc.constantFrom('1.5', '4e15'), member),
-    command('geopos', key, some(3, member)),
-    command('geohash', key, some(3, member)),
-    command('geodist', key, member, member, some(2, unit, 'x')),
+    command('geopos', key, someOf(3, member)),
+    command('geohash', key, someOf(3, member)),
+    command('geodist', key, member, member, someOf(2, unit, 'x')),
     command('geosearch', key, centre, shape, sorted),
     command('geosearch', key, centre, shape, options),
     command('geosearch', key, shape, options, centre, 'withdist', 'withcoord', 'asc'),

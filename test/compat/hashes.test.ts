@@ -4,7 +4,15 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
+import {
+  command,
+  floatText,
+  integerText,
+  key,
+  someOf,
+  text,
+  writesOfEveryType,
+} from './generators.js';
 import { treeOfReply } from './resp-tree.js';
 
 const field = fc.constantFrom('f', 'g', 'h', 'i', '', '7', '\xff');
@@ -22,14 +30,14 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
   const hasOtherEncodings = (args: Command) => args[0] === 'object' && !comparison.oracle.isCurrent;
 
   const generators = [
-    ...anyWriter,
-    command('hset', key, field, text, some(3, command(field, text))),
-    command('hmset', key, field, text, some(2, field)),
+    ...writesOfEveryType,
+    command('hset', key, field, text, someOf(3, command(field, text))),
+    command('hmset', key, field, text, someOf(2, field)),
     command('hsetnx', key, field, text),
     command('hget', key, field),
-    command('hmget', key, field, some(4, field)),
+    command('hmget', key, field, someOf(4, field)),
     command('hgetall', key),
-    command('hdel', key, field, some(3, field)),
+    command('hdel', key, field, someOf(3, field)),
     command('hlen', key),
     command('hstrlen', key, field),
     command('hexists', key, field),
@@ -37,13 +45,13 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
     command('hvals', key),
     command('hincrby', key, field, integerText),
     command('hincrbyfloat', key, field, floatText),
-    command('hrandfield', key, integerText, some(1, fc.constantFrom('withvalues', 'x'))),
+    command('hrandfield', key, integerText, someOf(1, fc.constantFrom('withvalues', 'x'))),
     command('hscan', key, fc.constantFrom('0', '', 'x', '1x', ' 1', '99999999999999999999')),
     command(
       'hscan',
       key,
       '0',
-      some(3, fc.constantFrom('match', 'count', 'x', '*', '1000', '0', 'f')),
+      someOf(3, fc.constantFrom('match', 'count', 'x', '*', '1000', '0', 'f')),
     ),
     command('object', 'encoding', key),
   ];

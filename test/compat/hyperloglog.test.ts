@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import { anyWriter, command, key, some, text } from './generators.js';
+import { command, key, someOf, text, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
   let comparison: Comparison;
@@ -28,15 +28,15 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
     `HYLL\x01${'\x00'.repeat(10)}\x80\x88\x84\x7f\xfd`,
   );
   const generators = [
-    ...anyWriter.slice(0, 3),
-    command('pfadd', key, some(4, text)),
-    command('pfadd', key, some(4, text)),
+    ...writesOfEveryType.slice(0, 3),
+    command('pfadd', key, someOf(4, text)),
+    command('pfadd', key, someOf(4, text)),
     command('pfadd', key, elementsUpTo(30)),
     command('pfadd', key, elementsUpTo(800)),
     command('pfadd', key, elementsUpTo(3000)),
     command('set', key, damaged),
-    command('pfmerge', key, some(3, key)),
-    command('pfcount', key, key, some(2, key)),
+    command('pfmerge', key, someOf(3, key)),
+    command('pfcount', key, key, someOf(2, key)),
     command('pfdebug', fc.constantFrom('encoding', 'decode', 'todense', 'getreg', 'x'), key),
   ];
 

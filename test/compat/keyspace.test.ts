@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2, IS_REDIS_7 } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import { anyWriter, command, key, some, text } from './generators.js';
+import { command, key, someOf, text, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   let comparison: Comparison;
@@ -16,7 +16,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   const db = fc.constantFrom('0', '1', '15', '16', '-1', 'x', '9223372036854775807');
   const goodDb = fc.constantFrom('0', '1', '2');
   const keyCommands = [
-    ...anyWriter,
+    ...writesOfEveryType,
     command('del', key, key),
     command('unlink', key),
     command('exists', key, key, key),
@@ -26,7 +26,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     command('renamenx', key, key),
     command('move', key, db),
     command('copy', key, key),
-    command('copy', key, key, some(3, 'replace', command('DB', goodDb), command('db', db), 'x')),
+    command('copy', key, key, someOf(3, 'replace', command('DB', goodDb), command('db', db), 'x')),
     command('append', key, text),
     command('dbsize'),
     command('keys', fc.constantFrom('*', 'a', '[ab]', '?', '')),
@@ -45,9 +45,9 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     command(
       'scan',
       fc.constantFrom('x', '', '-', ' 0', '1 ', '18446744073709551616'),
-      some(1, 'x'),
+      someOf(1, 'x'),
     ),
-    command('scan', '0', some(2, 'x', command('count', '0'), command('count', 'x'), 'match')),
+    command('scan', '0', someOf(2, 'x', command('count', '0'), command('count', 'x'), 'match')),
     command('debug', 'digest'),
     command('debug', 'digest-value', key, key),
     command('flushall', fc.constantFrom('sync', 'ASYNC', 'x')),
@@ -90,7 +90,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     );
     await comparison.differential({
       generators: [
-        ...anyWriter,
+        ...writesOfEveryType,
         command('zadd', key, fc.oneof(score, number), text),
         command('zincrby', key, score, text),
         command('rpush', key, text, text, text),
@@ -121,9 +121,9 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     '4102444801',
     'x',
   );
-  const condition = some(2, 'nx', 'XX', 'gt', 'LT', 'oops');
+  const condition = someOf(2, 'nx', 'XX', 'gt', 'LT', 'oops');
   const expiryCommands = [
-    ...anyWriter,
+    ...writesOfEveryType,
     command('expire', key, ttl),
     command('expire', key, ttl, condition),
     command('pexpire', key, ttl, condition),
@@ -136,7 +136,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     command('pexpiretime', key),
     command('persist', key),
     command('set', key, text, 'ex', ttl),
-    command('set', key, text, 'px', ttl, some(2, 'get', 'nx', 'xx')),
+    command('set', key, text, 'px', ttl, someOf(2, 'get', 'nx', 'xx')),
     command('set', key, text, 'keepttl'),
     command('getex', key, 'px', ttl),
     command('getex', key, 'exat', timestamp),

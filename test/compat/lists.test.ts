@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, integerText, key, some, text } from './generators.js';
+import { command, integerText, key, someOf, text, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   let comparison: Comparison;
@@ -21,8 +21,8 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   const posOption = command(fc.constantFrom('rank', 'COUNT', 'maxlen', 'x'), count);
 
   const generators = [
-    ...anyWriter,
-    command(push, key, value, some(4, value, text)),
+    ...writesOfEveryType,
+    command(push, key, value, someOf(4, value, text)),
     command(pop, key),
     command(pop, key, count),
     command(pop, key, count, count),
@@ -34,12 +34,12 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
     command('lrem', key, count, value),
     command('linsert', key, fc.constantFrom('before', 'AFTER', 'x'), value, value),
     command('lpos', key, value),
-    command('lpos', key, value, posOption, some(1, posOption, 'rank')),
+    command('lpos', key, value, posOption, someOf(1, posOption, 'rank')),
     command('lmove', key, key, end, end),
     command('rpoplpush', key, key),
     command('lmpop', count, key, key, end),
     command('lmpop', '2', key, key, end, fc.constantFrom('count', 'x'), count),
-    command('lmpop', '1', key, end, some(3, 'count', '1')),
+    command('lmpop', '1', key, end, someOf(3, 'count', '1')),
     command('object', 'encoding', key),
   ];
   /** Redis 7.0 has only one encoding. */
@@ -73,7 +73,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
   it('return the same replies in the quicklist encoding', () =>
     comparison.differential({
       generators: [
-        command(push, list, anyValue, some(5, anyValue, text)),
+        command(push, list, anyValue, someOf(5, anyValue, text)),
         command(pop, list),
         command(pop, list, fc.nat(60).map(String)),
         command('lindex', list, index),

@@ -5,14 +5,14 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
-import { type Mixture, steps } from './mixture.js';
-import { Pair } from './pair.js';
+import { type CommandMixOptions, commandSequences } from './mixture.js';
+import { ServerPair } from './pair.js';
 
 describe.skipIf(!IS_REDIS_7)('a node and a real server', () => {
-  let pair: Pair;
-  let known: Mixture['known'];
+  let pair: ServerPair;
+  let known: CommandMixOptions['known'];
   beforeAll(async () => {
-    pair = await Pair.start();
+    pair = await ServerPair.start();
     known = await pair.prepare();
   });
   afterAll(() => pair.stop());
@@ -23,7 +23,7 @@ describe.skipIf(!IS_REDIS_7)('a node and a real server', () => {
     [2, true],
     [3, true],
   ] as const)('agree in RESP%i (mostly newer commands: %s)', async (protocol, newer) => {
-    const sequence = fc.array(steps({ newer, known }), { minLength: 20, maxLength: 40 });
+    const sequence = fc.array(commandSequences({ newer, known }), { minLength: 20, maxLength: 40 });
     const property = fc.asyncProperty(sequence, async (parts) => {
       expect(await pair.difference(parts.flat(), protocol)).toBeNull();
     });

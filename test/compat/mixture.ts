@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import type { Command } from './comparison.js';
-import { anyWriter, command, floatText, integerText, some, text } from './generators.js';
+import { command, floatText, integerText, someOf, text, writesOfEveryType } from './generators.js';
 
 const SHARED_KEYS = ['a', 'b', 'c', 'd', 'e', 'h', 's', 'z', '', 'k\xff\x00'];
 const key = fc.constantFrom(...SHARED_KEYS);
@@ -36,7 +36,7 @@ const time = fc.oneof(
   command(fc.constantFrom('ex', 'PX'), ttl),
   command(fc.constantFrom('exat', 'PXAT'), timestamp),
 );
-const condition = some(1, 'nx', 'XX', 'gt', 'lt', 'zz');
+const condition = someOf(1, 'nx', 'XX', 'gt', 'lt', 'zz');
 const fields = fc.oneof(
   { weight: 4, arbitrary: command('fields', '1', field) },
   { weight: 4, arbitrary: command('FIELDS', '2', field, field) },
@@ -52,20 +52,20 @@ const elements = fc
 
 const STRINGS = [
   command('set', key, text),
-  command('set', key, value, some(2, 'nx', 'XX', 'get', 'keepttl', time)),
+  command('set', key, value, someOf(2, 'nx', 'XX', 'get', 'keepttl', time)),
   command(fc.constantFrom('get', 'strlen', 'getdel', 'incr', 'decr'), key),
   command('append', key, value),
   command(fc.constantFrom('incrby', 'decrby'), key, integerText),
   command('incrbyfloat', key, floatText),
   command('setrange', key, fc.constantFrom('0', '3', '40', '-1', '536870912'), value),
   command('getrange', key, index, index),
-  command('getex', key, some(1, 'persist', time)),
+  command('getex', key, someOf(1, 'persist', time)),
   command(fc.constantFrom('mset', 'msetnx'), key, value, key, value),
   command('mget', key, key),
-  command('lcs', key, key, some(1, 'len', 'idx')),
+  command('lcs', key, key, someOf(1, 'len', 'idx')),
   command('setbit', key, fc.constantFrom('0', '7', '100', '-1', '4294967296'), '1'),
-  command('bitcount', key, some(1, command(index, index))),
-  command('bitop', fc.constantFrom('and', 'or', 'xor', 'not'), key, key, some(1, key)),
+  command('bitcount', key, someOf(1, command(index, index))),
+  command('bitop', fc.constantFrom('and', 'or', 'xor', 'not'), key, key, someOf(1, key)),
   command('bitfield', key, 'incrby', fc.constantFrom('u8', 'i5', 'i64', 'u64'), '3', integerText),
 ];
 
@@ -76,14 +76,14 @@ const ANY_TYPE = [
   command('copy', key, key, 'replace'),
   command(fc.constantFrom('expire', 'pexpire'), key, ttl, condition),
   command(fc.constantFrom('expireat', 'pexpireat'), key, timestamp, condition),
-  command('sort', key, 'alpha', some(1, 'desc')),
+  command('sort', key, 'alpha', someOf(1, 'desc')),
   command('sort', key, 'alpha', 'store', key),
   command('keys', fc.constantFrom('*', '[a-c]', '?')),
 ];
 
 const LISTS = [
-  command(fc.constantFrom('lpush', 'rpush', 'lpushx', 'rpushx'), key, value, some(3, value)),
-  command(fc.constantFrom('lpop', 'rpop'), key, some(1, count)),
+  command(fc.constantFrom('lpush', 'rpush', 'lpushx', 'rpushx'), key, value, someOf(3, value)),
+  command(fc.constantFrom('lpop', 'rpop'), key, someOf(1, count)),
   command('lrange', key, index, index),
   command('lindex', key, index),
   command('lset', key, index, value),
@@ -91,11 +91,11 @@ const LISTS = [
   command('lrem', key, index, value),
   command('ltrim', key, index, index),
   command('lmove', key, key, end, end),
-  command('lmpop', '2', key, key, end, some(1, command('count', count))),
+  command('lmpop', '2', key, key, end, someOf(1, command('count', count))),
 ];
 
 const SETS = [
-  command(fc.constantFrom('sadd', 'srem'), key, member, some(3, member)),
+  command(fc.constantFrom('sadd', 'srem'), key, member, someOf(3, member)),
   command(fc.constantFrom('smembers', 'scard'), key),
   command('sismember', key, member),
   command('smove', key, key, member),
@@ -104,7 +104,7 @@ const SETS = [
 ];
 
 const HASHES = [
-  command('hset', key, field, value, some(1, command(field, value))),
+  command('hset', key, field, value, someOf(1, command(field, value))),
   command('hset', 'h', 'f', value, 'g', value, 'h', value),
   command(fc.constantFrom('hgetall', 'hlen', 'hkeys', 'hvals'), key),
   command(fc.constantFrom('hget', 'hdel', 'hexists', 'hstrlen'), key, field),
@@ -113,26 +113,26 @@ const HASHES = [
 ];
 
 const SORTED_SETS = [
-  command('zadd', key, some(1, 'nx', 'XX', 'gt', 'ch', 'incr'), score, member),
+  command('zadd', key, someOf(1, 'nx', 'XX', 'gt', 'ch', 'incr'), score, member),
   command('zadd', 'z', '1', 'm', '2', 'n', '3', 'o'),
   command('zincrby', key, score, member),
   command(fc.constantFrom('zscore', 'zrank', 'zrevrank', 'zrem'), key, member),
-  command(fc.constantFrom('zpopmin', 'zpopmax'), key, some(1, count)),
-  command(fc.constantFrom('zrange', 'zrevrange'), key, index, index, some(1, 'withscores')),
-  command('zrangebyscore', key, score, score, some(1, 'withscores')),
+  command(fc.constantFrom('zpopmin', 'zpopmax'), key, someOf(1, count)),
+  command(fc.constantFrom('zrange', 'zrevrange'), key, index, index, someOf(1, 'withscores')),
+  command('zrangebyscore', key, score, score, someOf(1, 'withscores')),
   command(fc.constantFrom('zunionstore', 'zinterstore', 'zdiffstore'), key, '2', key, key),
   command('zremrangebyrank', key, index, index),
 ];
 
 const INFINITE_SCORES = [
-  command('zadd', infiniteScoreKey, some(1, 'nx', 'gt', 'LT', 'incr'), anyScore, member),
+  command('zadd', infiniteScoreKey, someOf(1, 'nx', 'gt', 'LT', 'incr'), anyScore, member),
   command('zadd', infiniteScoreKey, 'inf', 'm', '-inf', 'n', '0', 'o'),
   command('zincrby', infiniteScoreKey, anyScore, member),
   command(
     fc.constantFrom('zscore', 'zrank', 'zrevrank'),
     infiniteScoreKey,
     member,
-    some(1, 'withscore'),
+    someOf(1, 'withscore'),
   ),
   command(fc.constantFrom('zpopmin', 'zpopmax'), infiniteScoreKey),
   command(
@@ -141,27 +141,27 @@ const INFINITE_SCORES = [
     anyScore,
     'inf',
   ),
-  command('zrevrangebyscore', infiniteScoreKey, anyScore, anyScore, some(1, 'withscores')),
+  command('zrevrangebyscore', infiniteScoreKey, anyScore, anyScore, someOf(1, 'withscores')),
   command(
     fc.constantFrom('zunionstore', 'zinterstore'),
     infiniteScoreKey,
     '2',
     infiniteScoreKey,
     key,
-    some(1, command('weights', fc.constantFrom('0', '-1', 'inf'), '1')),
-    some(1, command('aggregate', fc.constantFrom('sum', 'min', 'max'))),
+    someOf(1, command('weights', fc.constantFrom('0', '-1', 'inf'), '1')),
+    someOf(1, command('aggregate', fc.constantFrom('sum', 'min', 'max'))),
   ),
-  command('sort', infiniteScoreKey, 'alpha', some(1, 'desc')),
+  command('sort', infiniteScoreKey, 'alpha', someOf(1, 'desc')),
 ];
 
 const STREAMS = [
-  command('xadd', key, some(1, command('maxlen', '3')), id, field, value),
+  command('xadd', key, someOf(1, command('maxlen', '3')), id, field, value),
   command('xadd', 's', fc.nat(9).map(String), field, value),
   command('xdel', key, id, id),
   command('xlen', key),
-  command('xrange', key, rangeBound, rangeBound, some(1, command('count', count))),
+  command('xrange', key, rangeBound, rangeBound, someOf(1, command('count', count))),
   command('xread', 'count', '2', 'streams', key, id),
-  command('xgroup', 'create', key, 'g', fc.constantFrom('0', '$', '1-1'), some(1, 'mkstream')),
+  command('xgroup', 'create', key, 'g', fc.constantFrom('0', '$', '1-1'), someOf(1, 'mkstream')),
   command('xreadgroup', 'group', 'g', 'c', 'streams', key, fc.constantFrom('>', '0')),
   command('xack', key, 'g', id, id),
   command('xpending', key, 'g'),
@@ -192,39 +192,39 @@ export const FIELD_EXPIRY_COMMANDS = /^h(?:p?expire|persist|p?ttl|setex|getex|ge
 /** HyperLogLog and geo commands, and commands added after Redis 7.2. */
 const NEWER_COMMANDS = [
   command('pfadd', key, elements),
-  command('pfadd', key, some(3, member)),
+  command('pfadd', key, someOf(3, member)),
   // Always several keys: for a single key, Redis caches the count in the value.
-  command('pfcount', key, key, some(1, key)),
+  command('pfcount', key, key, someOf(1, key)),
   // Always with a source: without one, real servers skip the destination's write permission check.
-  command('pfmerge', key, key, some(1, key)),
-  command('geoadd', key, some(1, 'nx', 'xx', 'ch'), coordinates, member),
+  command('pfmerge', key, key, someOf(1, key)),
+  command('geoadd', key, someOf(1, 'nx', 'xx', 'ch'), coordinates, member),
   command('geoadd', 'z', coordinates, 'm', coordinates, 'n', coordinates, 'o'),
   command(fc.constantFrom('geopos', 'geohash'), key, member, member),
-  command('geodist', key, member, member, some(1, 'km', 'FT', 'x')),
+  command('geodist', key, member, member, someOf(1, 'km', 'FT', 'x')),
   command('geosearch', key, 'frommember', member, 'byradius', '5000', 'km'),
   command('geosearch', key, 'fromlonlat', coordinates, 'bybox', '9000', '5000', 'km', 'withcoord'),
   command('geosearchstore', key, key, 'fromlonlat', coordinates, 'byradius', '8000', 'km'),
-  command('georadius', key, coordinates, '5000', 'km', some(1, 'withhash')),
+  command('georadius', key, coordinates, '5000', 'km', someOf(1, 'withhash')),
   command(fc.constantFrom('hexpire', 'hpexpire'), key, ttl, condition, fields),
   command(fc.constantFrom('hexpireat', 'hpexpireat'), key, timestamp, condition, fields),
   command(fc.constantFrom('httl', 'hpttl', 'hexpiretime', 'hpexpiretime'), key, fields),
   command('hpersist', key, fields),
-  command('hsetex', key, some(1, 'fnx', 'FXX'), some(1, time, 'keepttl'), fieldPairs),
-  command('hgetex', key, some(1, time, 'persist'), fields),
+  command('hsetex', key, someOf(1, 'fnx', 'FXX'), someOf(1, time, 'keepttl'), fieldPairs),
+  command('hgetex', key, someOf(1, time, 'persist'), fields),
   command('hgetdel', key, fields),
   command('set', key, value, 'ifeq', value),
   command('delifeq', key, value),
-  command('set', key, value, valueCondition, some(1, 'get', time)),
-  command('delex', key, some(1, valueCondition)),
+  command('set', key, value, valueCondition, someOf(1, 'get', time)),
+  command('delex', key, someOf(1, valueCondition)),
   command('digest', key),
-  command('xdelex', key, some(1, policy), 'ids', '2', id, id),
-  command('xackdel', key, 'g', some(1, policy), 'ids', '2', id, id),
+  command('xdelex', key, someOf(1, policy), 'ids', '2', id, id),
+  command('xackdel', key, 'g', someOf(1, policy), 'ids', '2', id, id),
   command('xadd', key, policy, 'maxlen', '2', id, field, value),
   command('xtrim', key, 'maxlen', count, policy),
   command('msetex', fc.constantFrom('1', '2', '0', 'x'), key, value, key, value, time),
 ];
 
-export interface Mixture {
+export interface CommandMixOptions {
   readonly newer: boolean;
   /** The commands that both servers know. */
   readonly known: ReadonlySet<string>;
@@ -248,7 +248,7 @@ export function commandNames(): string[] {
 }
 
 /** A user for whom some commands and keys are denied. Sent once to both servers. */
-export const LIMITED = [
+export const CREATE_LIMITED_USER = [
   'acl',
   'setuser',
   'limited',
@@ -275,7 +275,10 @@ redis.register_function{
 }`;
 
 /** One command or several that belong together. */
-export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[]> {
+export function commandSequences({
+  newer,
+  known,
+}: CommandMixOptions): fc.Arbitrary<readonly Command[]> {
   const older = [
     STRINGS,
     ANY_TYPE,
@@ -285,7 +288,7 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     SORTED_SETS,
     INFINITE_SCORES,
     STREAMS,
-    anyWriter,
+    writesOfEveryType,
   ].flat();
   const all = newer
     ? fc.oneof(...NEWER_COMMANDS, ...NEWER_COMMANDS, fc.oneof(...older))

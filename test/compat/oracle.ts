@@ -5,11 +5,11 @@ import { connect, type Socket } from 'node:net';
 import { HAS_REDIS_7_2, RedisServer } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { recordComparedCommands } from './compared.js';
-import { type Protocol, parseTree, type Tree } from './resp-tree.js';
+import { type Protocol, parseTree, type ReplyTree } from './resp-tree.js';
 
 interface Waiter {
   readonly count: number;
-  readonly resolve: (trees: Tree[]) => void;
+  readonly resolve: (trees: ReplyTree[]) => void;
 }
 
 export class Oracle {
@@ -17,7 +17,7 @@ export class Oracle {
   readonly #socket: Socket;
   readonly #waiters: Waiter[] = [];
   #received = '';
-  #trees: Tree[] = [];
+  #trees: ReplyTree[] = [];
 
   constructor(port: number, server: RedisServer | null = null) {
     this.server = server;
@@ -36,7 +36,7 @@ export class Oracle {
   }
 
   /** Sends the commands in one write and returns their replies in order. */
-  send(commands: readonly (readonly string[])[]): Promise<Tree[]> {
+  send(commands: readonly (readonly string[])[]): Promise<ReplyTree[]> {
     if (commands.length === 0) return Promise.resolve([]);
     let text = '';
     for (const args of commands) {

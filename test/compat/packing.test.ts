@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { command, some } from './generators.js';
+import { command, someOf } from './generators.js';
 
 const LIMITS: Readonly<Record<string, number>> = {
   'hash-max-listpack-entries': 6,
@@ -38,16 +38,16 @@ const name = fc.oneof(
 
 const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
   hashes: [
-    command('hset', key, name, name, some(2, command(name, name))),
-    command('hdel', key, name, some(2, name)),
+    command('hset', key, name, name, someOf(2, command(name, name))),
+    command('hdel', key, name, someOf(2, name)),
     command('hincrby', key, name, '250'),
     command('hmget', key, name, name),
     command('hgetall', key),
     command('hvals', key),
   ],
   sets: [
-    command('sadd', key, name, some(3, name)),
-    command('srem', key, name, some(2, name)),
+    command('sadd', key, name, someOf(3, name)),
+    command('srem', key, name, someOf(2, name)),
     command('smove', key, key, name),
     command('smembers', key),
     command('sinterstore', key, key, key),
@@ -55,7 +55,7 @@ const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
     command('sdiffstore', key, key, key),
   ],
   'sorted sets': [
-    command('zadd', key, score, name, some(2, command(score, name))),
+    command('zadd', key, score, name, someOf(2, command(score, name))),
     command('zincrby', key, '1.5', name),
     command('zrem', key, name),
     command('zrank', key, name),
@@ -67,7 +67,7 @@ const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
     command('zunionstore', key, '2', key, key),
   ],
   lists: [
-    command('rpush', key, name, some(3, name)),
+    command('rpush', key, name, someOf(3, name)),
     command('lpush', key, name),
     command('lpop', key),
     command('rpop', key),

@@ -8,9 +8,15 @@ import { startAlone } from '../harness/daemon.js';
 import { REDIS_VERSION } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import type { Command } from './comparison.js';
-import { commandNames, FIELD_EXPIRY_COMMANDS, KEYS, LIBRARY, LIMITED } from './mixture.js';
+import {
+  CREATE_LIMITED_USER,
+  commandNames,
+  FIELD_EXPIRY_COMMANDS,
+  KEYS,
+  LIBRARY,
+} from './mixture.js';
 import { Oracle } from './oracle.js';
-import { type Order, type Protocol, render, type Tree } from './resp-tree.js';
+import { type Order, type Protocol, type ReplyTree, render } from './resp-tree.js';
 
 /** Replies without a promised order. */
 const UNORDERED: Readonly<Record<string, Order>> = {
@@ -33,7 +39,7 @@ const HAS_SAME_REPLY_TEXTS = /^7\.[24]/.test(REDIS_VERSION ?? '');
 /** For these commands, the wrapped command follows the key count. */
 const SCRIPT_COMMANDS = /^(?:eval|fcall)$/;
 
-export class Pair {
+export class ServerPair {
   readonly #real: Oracle;
   readonly #ours: Oracle;
   readonly #daemon: Daemon;
@@ -44,10 +50,10 @@ export class Pair {
     this.#daemon = daemon;
   }
 
-  static async start(): Promise<Pair> {
+  static async start(): Promise<ServerPair> {
     const directory = temporaryDirectory();
     const daemon = await startAlone(join(directory, 'data'), ['-aof-fsync=none']);
-    return new Pair(await Oracle.start(), new Oracle(daemon.port), daemon);
+    return new ServerPair(await Oracle.start(), new Oracle(daemon.port), daemon);
   }
 
   async stop(): Promise<void> {
@@ -59,7 +65,7 @@ export class Pair {
 
   /** Adds the user and the functions of the mixture. Returns the commands that both know. */
   async prepare(): Promise<ReadonlySet<string>> {
-    const added = await this.both([LIMITED, ['function', 'load', LIBRARY]]);
+    const added = await this.both([CREATE_LIMITED_USER, ['function', 'load', LIBRARY]]);
     for (const [user, library] of added) {
       if (user!.kind === '-' || library!.kind === '-') throw new Error(user!.text + library!.text);
     }
@@ -69,7 +75,7 @@ export class Pair {
     return new Set(names.filter((_, at) => has(at)));
   }
 
-  async both(commands: readonly Command[]): Promise<readonly [Tree[], Tree[]]> {
+  async both(commands: readonly Command[]): Promise<readonly [ReplyTree[], ReplyTree[]]> {
     return Promise.all([this.#real.send(commands), this.#ours.send(commands)]);
   }
 
@@ -102,7 +108,7 @@ export class Pair {
   }
 }
 
-function repliesMatch(args: Command, theirs: Tree, own: Tree | undefined): boolean {
+function repliesMatch(args: Command, theirs: ReplyTree, own: ReplyTree | undefined): boolean {
   if (own === undefined) return false;
   const called = SCRIPT_COMMANDS.test(args[0]!) ? args.slice(3) : args;
   const name = called[0]?.toLowerCase() ?? '';
@@ -117,13 +123,13 @@ function repliesMatch(args: Command, theirs: Tree, own: Tree | undefined): boole
   return comparable(theirs, order) === comparable(own, order);
 }
 
-function comparable(tree: Tree, order: Order): string {
+function comparable(tree: ReplyTree, order: Order): string {
   const text = render(tree, order);
   if (HAS_SAME_REPLY_TEXTS) return text;
   return text.replace(/-?\d+\.\d{9,}/g, (digits) => Number(digits).toPrecision(13));
 }
 
-function isClose(theirs: Tree, own: Tree): boolean {
+function isClose(theirs: ReplyTree, own: ReplyTree): boolean {
   if (theirs.kind !== own.kind || theirs.items.length !== own.items.length) return false;
   if (theirs.kind !== ':') {
     return (
@@ -135,7 +141,11 @@ function isClose(theirs: Tree, own: Tree): boolean {
   return a < 0 || b < 0 ? a === b : Math.abs(a - b) <= TIME_DIFFERENCE_MAX;
 }
 
-function describeDifference(commands: readonly Command[], theirs: Tree, own: Tree): string {
+function describeDifference(
+  commands: readonly Command[],
+  theirs: ReplyTree,
+  own: ReplyTree,
+): string {
   const lines = commands.map((args) =>
     args
       .map((arg) => JSON.stringify(arg))

@@ -10,8 +10,8 @@ import { parseArgs } from 'node:util';
 import fc from 'fast-check';
 import { REDIS_VERSION } from '../harness/redis-server.js';
 import type { Command } from './comparison.js';
-import { steps } from './mixture.js';
-import { Pair } from './pair.js';
+import { commandSequences } from './mixture.js';
+import { ServerPair } from './pair.js';
 
 const { values } = parseArgs({
   options: {
@@ -27,7 +27,7 @@ const REPORT_EVERY = 50_000;
 
 /** Shrinks a differing sequence to the shortest one found that still differs. */
 async function shrink(
-  pair: Pair,
+  pair: ServerPair,
   parts: readonly (readonly Command[])[],
   protocol: 2 | 3,
 ): Promise<string> {
@@ -46,12 +46,12 @@ async function shrink(
 }
 
 async function main(): Promise<number> {
-  const pair = await Pair.start();
+  const pair = await ServerPair.start();
   let sent = 0;
   let differences = 0;
   let reported = 0;
   try {
-    const one = steps({ newer: values.newer, known: await pair.prepare() });
+    const one = commandSequences({ newer: values.newer, known: await pair.prepare() });
     for (let seed = Number(values.seed); sent < Number(values.commands); seed++) {
       const parts = fc.sample(one, { numRuns: STEPS, seed });
       const protocol = seed % 2 === 0 ? 2 : 3;

@@ -8,7 +8,7 @@ import { stringDigest } from '../../src/store/commands/strings/value-conditions.
 import { DEFAULT_LIMITS } from '../../src/store/keyspace/packing-limits.js';
 import { IS_VALKEY, REDIS_VERSION } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import { command, some } from './generators.js';
+import { command, someOf } from './generators.js';
 import { STREAM_DELETIONS, STREAM_SETUP, STREAM_STATE } from './stream-deletions.js';
 
 const isRecent = (REDIS_VERSION ?? '').localeCompare('8.4', 'en', { numeric: true }) >= 0;
@@ -45,10 +45,10 @@ describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
         'k',
         value,
         condition,
-        some(2, 'get', 'keepttl', command('exat', '4102444800')),
+        someOf(2, 'get', 'keepttl', command('exat', '4102444800')),
       ),
-      command('set', 'k', value, some(1, 'nx', 'xx'), 'ifdeq', some(1, 'short')),
-      command('delex', 'k', some(2, condition, 'ifeq', command('ifdne', 'short'))),
+      command('set', 'k', value, someOf(1, 'nx', 'xx'), 'ifdeq', someOf(1, 'short')),
+      command('delex', 'k', someOf(2, condition, 'ifeq', command('ifdne', 'short'))),
       command('rpush', 'k', 'element'),
       command('digest', 'k'),
     ];
@@ -62,7 +62,7 @@ describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
       generators: [
         ...STREAM_DELETIONS,
         fc.constantFrom(...STREAM_STATE),
-        command('xdelex', fc.constantFrom('s', 'missing'), word, word, word, some(2, word)),
+        command('xdelex', fc.constantFrom('s', 'missing'), word, word, word, someOf(2, word)),
       ],
       // Redis 8 reports more fields.
       ignore: ([name]) => name === 'xinfo',

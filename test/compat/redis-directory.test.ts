@@ -17,7 +17,7 @@ import { Cluster } from '../harness/cluster.js';
 import { type Daemon, memberFlags, startAlone } from '../harness/daemon.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { freePort } from '../harness/ports.js';
-import { atlasd, hasPrograms, run, traceIn } from '../harness/programs.js';
+import { atlasd, findStackTrace, hasPrograms, run } from '../harness/programs.js';
 import { checkerOf, HAS_FIELD_TIMES, IS_VALKEY, RedisServer } from '../harness/redis-server.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
@@ -269,7 +269,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     const { code, stderr } = await atlasd([...args, `-raft-data-dir=${directory}/raft`]);
     expect(stderr).toMatch(expectedError);
     expect(code).toBe(1);
-    expect(traceIn(stderr)).toBeNull();
+    expect(findStackTrace(stderr)).toBeNull();
     expect(readdirSync(dataDir)).toEqual(before);
   });
 
@@ -282,6 +282,6 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     ]);
     expect(code).toBe(1);
     expect(stderr).toMatch(/E_FOREIGN_DATA: .*-raft=false/);
-    expect(traceIn(stderr)).toBeNull();
+    expect(findStackTrace(stderr)).toBeNull();
   });
 });

@@ -7,10 +7,10 @@ import { systemDisk } from '../../src/platform/disk.js';
 import { Keyspace } from '../../src/store/keyspace/keyspace.js';
 import { AofReader } from '../../src/store/storage/aof-reader.js';
 import {
-  Adoption,
   findForeignData,
-  finishAdoption,
   importForeignData,
+  installStagedLog,
+  StagedLogDirectory,
 } from '../../src/store/storage/foreign-data.js';
 import { openLogStore } from '../../src/store/storage/log-recovery.js';
 import { loadRdb } from '../../src/store/storage/rdb/reader.js';
@@ -151,7 +151,7 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
     expect(dumpKeyspace(keyspace, 0)).toEqual(expected);
     expect(report.cutBytes).toBe(0);
     if (rewrite) expect(keyspace.database(2).peek('other', 0)).toBe('db');
-    const adoption = await Adoption.begin(logOptions);
+    const adoption = await StagedLogDirectory.begin(logOptions);
     const writer = new SnapshotWriter(keyspace, [
       ['helios-index', '1'],
       ['helios-term', '1'],
@@ -188,7 +188,7 @@ describe('files of Redis', () => {
     mkdirSync(`${directory}/appendonlydir.new`);
     writeFileSync(`${directory}/appendonlydir.new/x`, '');
     writeFileSync(`${directory}/appendonly.aof`, command('SET', 'a', '1'));
-    await finishAdoption(systemDisk, directory);
+    await installStagedLog(systemDisk, directory);
     expect((await findForeignData(systemDisk, directory, false))?.description).toBe(
       'appendonly.aof',
     );
@@ -196,7 +196,7 @@ describe('files of Redis', () => {
       `${directory}/appendonlydir.new/appendonly.aof.manifest`,
       'file x seq 1 type i\n',
     );
-    await finishAdoption(systemDisk, directory);
+    await installStagedLog(systemDisk, directory);
     expect(readdirSync(directory).sort()).toEqual(['appendonly.aof', 'appendonlydir']);
     expect(readFileSync(`${directory}/appendonlydir/x`, 'latin1')).toBe('');
   });

@@ -12,7 +12,7 @@ import { fieldsOf } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
 import type { Command } from './comparison.js';
-import { anyWriter, command, integerText, key, some, text } from './generators.js';
+import { command, integerText, key, someOf, text, writesOfEveryType } from './generators.js';
 
 const SCRIPT = `
   redis.call('SADD', KEYS[1], ARGV[1], ARGV[2])
@@ -47,17 +47,17 @@ const fieldCommands = HAS_FIELD_TIMES
   : [];
 
 const generators = [
-  ...anyWriter,
+  ...writesOfEveryType,
   command('sadd', set, 'a', 'b', 'c', 'd', text),
   command('hset', hash, 'f', '1', 'g', text, 'h', '2'),
   command('rpush', list, text, text, '7', '8'),
   command('zadd', sorted, score, 'm', score, 'n', '7', text),
-  command('set', string, text, 'px', duration, some(1, 'get')),
+  command('set', string, text, 'px', duration, someOf(1, 'get')),
   command('set', string, text, fc.constantFrom('nx', 'xx', 'keepttl')),
   command('psetex', string, duration, text),
-  command('getex', string, fc.constantFrom('px', 'persist'), some(1, duration)),
+  command('getex', string, fc.constantFrom('px', 'persist'), someOf(1, duration)),
   command('getdel', string),
-  command('pexpire', key, duration, some(1, 'nx', 'gt')),
+  command('pexpire', key, duration, someOf(1, 'nx', 'gt')),
   command('expire', key, seconds),
   command('persist', key),
   command('append', string, text),
@@ -66,7 +66,7 @@ const generators = [
   command('cl.throttle', key, '5', '10', '60'),
   command('setrange', string, '3', text),
   command('setbit', string, '9', '1'),
-  command('spop', set, some(1, '2')),
+  command('spop', set, someOf(1, '2')),
   command('sinterstore', set, set, key),
   command('zunionstore', sorted, '2', sorted, set),
   command('zincrby', sorted, score, 'm'),
@@ -89,7 +89,7 @@ const generators = [
   command('xtrim', stream, 'maxlen', '~', '2'),
   command('xdel', stream, plainId),
   command('xgroup', 'create', stream, 'g', plainId, 'mkstream'),
-  command('xreadgroup', 'group', 'g', consumer, some(1, 'noack'), 'streams', stream, '>'),
+  command('xreadgroup', 'group', 'g', consumer, someOf(1, 'noack'), 'streams', stream, '>'),
   command('xreadgroup', 'group', 'g', consumer, 'count', '1', 'streams', stream, '0'),
   command('xclaim', stream, 'g', consumer, '0', plainId, plainId),
   command('xautoclaim', stream, 'g', consumer, '0', '0', 'count', '2'),

@@ -23,10 +23,10 @@ import {
 export type Protocol = 2 | 3;
 
 /** `kind` is the RESP3 type byte (`$ : + - _ * % ~ , # = ( >`); `*-` is RESP2's null array. */
-export interface Tree {
+export interface ReplyTree {
   readonly kind: string;
   readonly text: string;
-  readonly items: readonly Tree[];
+  readonly items: readonly ReplyTree[];
 }
 
 /**
@@ -35,16 +35,16 @@ export interface Tree {
  */
 export type Order = 'exact' | 'items' | 'pairs' | 'deep';
 
-function leaf(kind: string, text: string): Tree {
+function leaf(kind: string, text: string): ReplyTree {
   return { kind, text, items: [] };
 }
 
-function branch(kind: string, items: readonly Tree[]): Tree {
+function branch(kind: string, items: readonly ReplyTree[]): ReplyTree {
   return { kind, text: '', items };
 }
 
 /** The tree of the reply as the encoder has to send it. */
-export function treeOfReply(reply: Reply, protocol: Protocol): Tree {
+export function treeOfReply(reply: Reply, protocol: Protocol): ReplyTree {
   if (typeof reply === 'string') return leaf('$', reply);
   if (typeof reply === 'number' || typeof reply === 'bigint') return leaf(':', String(reply));
   if (reply === null) return leaf('_', '');
@@ -75,23 +75,23 @@ export function treeOfReply(reply: Reply, protocol: Protocol): Tree {
   return treeOfItems('*', reply, protocol);
 }
 
-function treeOfItems(kind: string, items: readonly Reply[], protocol: Protocol): Tree {
+function treeOfItems(kind: string, items: readonly Reply[], protocol: Protocol): ReplyTree {
   return branch(
     protocol === 3 ? kind : '*',
     items.map((item) => treeOfReply(item, protocol)),
   );
 }
 
-function treeOfPairs(reply: PairsReply, protocol: Protocol): Tree {
+function treeOfPairs(reply: PairsReply, protocol: Protocol): ReplyTree {
   const flat = reply.items.map((item) => treeOfReply(item, protocol));
   if (protocol === 2) return branch('*', flat);
-  const pairs: Tree[] = [];
+  const pairs: ReplyTree[] = [];
   for (let i = 0; i < flat.length; i += 2) pairs.push(branch('*', flat.slice(i, i + 2)));
   return branch('*', pairs);
 }
 
 /** Parses the reply at `at`; null if the text ends before it is complete. */
-export function parseTree(text: string, at: number): { tree: Tree; end: number } | null {
+export function parseTree(text: string, at: number): { tree: ReplyTree; end: number } | null {
   const lineEnd = text.indexOf('\r\n', at);
   if (lineEnd < 0) return null;
   const kind = text[at]!;
@@ -108,7 +108,7 @@ export function parseTree(text: string, at: number): { tree: Tree; end: number }
 }
 
 function parseItems(text: string, at: number, kind: string, count: number) {
-  const items: Tree[] = [];
+  const items: ReplyTree[] = [];
   let end = at;
   for (let i = 0; i < count; i++) {
     const item = parseTree(text, end);
@@ -120,7 +120,7 @@ function parseItems(text: string, at: number, kind: string, count: number) {
 }
 
 /** A readable line that is equal for equal replies. */
-export function render(tree: Tree, order: Order): string {
+export function render(tree: ReplyTree, order: Order): string {
   if (tree.kind === ',') return `,${formatDouble(numberOf(tree.text))}`;
   if (tree.items.length === 0) return tree.kind + JSON.stringify(tree.text).slice(1, -1);
   const inner = order === 'deep' ? 'deep' : 'exact';

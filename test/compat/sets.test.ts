@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, integerText, key, some, text } from './generators.js';
+import { command, integerText, key, someOf, text, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   let comparison: Comparison;
@@ -20,21 +20,21 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   const combine = fc.constantFrom('sinter', 'sunion', 'sdiff');
   const storing = fc.constantFrom('sinterstore', 'sunionstore', 'sdiffstore');
   const generators = [
-    ...anyWriter,
-    command('sadd', key, member, some(4, member)),
-    command('srem', key, member, some(3, member)),
+    ...writesOfEveryType,
+    command('sadd', key, member, someOf(4, member)),
+    command('srem', key, member, someOf(3, member)),
     command('sismember', key, member),
-    command('smismember', key, member, some(3, member)),
+    command('smismember', key, member, someOf(3, member)),
     command('scard', key),
     command('smembers', key),
-    command('spop', key, integerText, some(1, integerText)),
-    command('srandmember', key, integerText, some(1, integerText)),
+    command('spop', key, integerText, someOf(1, integerText)),
+    command('srandmember', key, integerText, someOf(1, integerText)),
     command('smove', key, key, member),
-    command(combine, key, some(3, key)),
-    command(storing, key, key, some(3, key)),
-    command('sintercard', integerText, key, key, some(2, 'limit', integerText)),
+    command(combine, key, someOf(3, key)),
+    command(storing, key, key, someOf(3, key)),
+    command('sintercard', integerText, key, key, someOf(2, 'limit', integerText)),
     command('sintercard', '2', key, key, 'limit', fc.constantFrom('0', '1', '2', '-1')),
-    command('sscan', key, '0', some(2, fc.constantFrom('match', 'count', '*', '1000', '0'))),
+    command('sscan', key, '0', someOf(2, fc.constantFrom('match', 'count', '*', '1000', '0'))),
     command('object', 'encoding', key),
   ];
   /** Redis 7.0 has no listpack encoding for sets. */
@@ -70,13 +70,13 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
   it('return the same replies across the limits of the encodings', () =>
     comparison.differential({
       generators: [
-        command('sadd', set, anyMember, some(6, anyMember)),
-        command('srem', set, anyMember, some(6, anyMember)),
+        command('sadd', set, anyMember, someOf(6, anyMember)),
+        command('srem', set, anyMember, someOf(6, anyMember)),
         command('smismember', set, anyMember, anyMember),
         command('scard', set),
         command('smove', set, set, anyMember),
-        command(combine, set, some(3, set)),
-        command(storing, set, set, some(3, set)),
+        command(combine, set, someOf(3, set)),
+        command(storing, set, set, someOf(3, set)),
         command('sintercard', '2', set, set, 'limit', fc.nat(200).map(String)),
         command('object', 'encoding', set),
       ],

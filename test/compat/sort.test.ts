@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { command, integerText, key, some } from './generators.js';
+import { command, integerText, key, someOf } from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
   let comparison: Comparison;
@@ -75,8 +75,8 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
         command('lpush', 'w_3', 'x'),
         command('sort', key),
         command('sort', key, 'alpha', 'store', key),
-        command('sort', key, some(4, ...modifiers, command('store', key), 'by', 'x')),
-        command('sort_ro', key, some(4, ...modifiers, command('store', key))),
+        command('sort', key, someOf(4, ...modifiers, command('store', key), 'by', 'x')),
+        command('sort_ro', key, someOf(4, ...modifiers, command('store', key))),
         command('sort', key, 'by', fc.constantFrom('w_*', 'h_*->f', '*'), 'store', key),
         command('sort', key, 'by', 'nosort', 'get', pattern, 'store', key),
       ],
@@ -91,9 +91,9 @@ describe.skipIf(!HAS_REDIS)('SORT against redis-server', () => {
       generators: [
         ...lists,
         ...lists,
-        command('sort', key, some(5, ...modifiers, command('by', weight))),
-        command('sort', key, some(4, ...modifiers, command('by', weight)), 'store', 'result'),
-        command('sort_ro', key, 'by', weight, some(3, ...modifiers)),
+        command('sort', key, someOf(5, ...modifiers, command('by', weight))),
+        command('sort', key, someOf(4, ...modifiers, command('by', weight)), 'store', 'result'),
+        command('sort_ro', key, 'by', weight, someOf(3, ...modifiers)),
       ],
       runs: 1000,
       seed: 42,

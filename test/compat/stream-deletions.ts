@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import type { Command } from './comparison.js';
-import { command, some } from './generators.js';
+import { command, someOf } from './generators.js';
 
 const group = fc.constantFrom('g', 'h');
 const id = fc.integer({ min: 1, max: 14 }).map((seq) => `0-${seq}`);
@@ -10,8 +10,8 @@ const policy = fc.constantFrom(['keepref'], ['DELREF'], ['acked'], ['ACKED'], []
 const length = fc.nat(12).map(String);
 const threshold = fc.oneof(
   command('maxlen', length),
-  command('minid', some(1, '~'), id),
-  command('maxlen', '~', length, some(1, command('limit', length))),
+  command('minid', someOf(1, '~'), id),
+  command('maxlen', '~', length, someOf(1, command('limit', length))),
 );
 
 export const STREAM_SETUP: readonly Command[] = [
@@ -27,7 +27,7 @@ export const STREAM_DELETIONS = [
   command('xdelex', 's', policy, 'ids', '2', id, id),
   command('xackdel', 's', group, policy, 'IDS', '2', id, id),
   command('xtrim', 's', threshold, policy),
-  command('xadd', 's', policy, some(1, threshold), '0-*', 'f', 'v'),
+  command('xadd', 's', policy, someOf(1, threshold), '0-*', 'f', 'v'),
 ];
 
 export const STREAM_STATE: readonly Command[] = [

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { HAS_REDIS, IS_REDIS_7 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, integerText, some } from './generators.js';
+import { command, integerText, someOf, writesOfEveryType } from './generators.js';
 
 const key = fc.constantFrom('a', 'b');
 const group = fc.constantFrom('g', 'g', 'g', 'h');
@@ -64,8 +64,8 @@ const idle = fc.constantFrom('0', '0', '50000', '100000', '-5', 'x');
 const claimCount = fc.oneof(small, fc.constantFrom('-1', 'x', '9223372036854775807'));
 
 const trimming = fc.oneof(
-  command('maxlen', some(1, '~', '='), small),
-  command('minid', some(1, '~', '='), id),
+  command('maxlen', someOf(1, '~', '='), small),
+  command('minid', someOf(1, '~', '='), id),
   command('maxlen', '~', small, 'limit', small),
   command('minid', '~', id, 'limit', small),
   command(fc.constantFrom('maxlen', 'minid', 'limit'), count),
@@ -75,7 +75,7 @@ const items = fc
   .array(fc.tuple(field, field), { minLength: 1, maxLength: 3 })
   .map((pairs) => pairs.flat());
 
-const add = command('xadd', key, some(1, 'nomkstream'), some(1, trimming), newId, items);
+const add = command('xadd', key, someOf(1, 'nomkstream'), someOf(1, trimming), newId, items);
 
 const WRITES: readonly fc.Arbitrary<Command>[] = [
   add,
@@ -83,9 +83,9 @@ const WRITES: readonly fc.Arbitrary<Command>[] = [
   add,
   add,
   command('xadd', key, '*', 'f', field),
-  command('xadd', key, some(3, 'nomkstream', trimming, id), newId, field, field),
-  command('xdel', key, id, some(3, id)),
-  command('xtrim', key, trimming, some(1, trimming)),
+  command('xadd', key, someOf(3, 'nomkstream', trimming, id), newId, field, field),
+  command('xdel', key, id, someOf(3, id)),
+  command('xtrim', key, trimming, someOf(1, trimming)),
 ];
 
 /** Redis 7.0 accepts ids below deleted ones. */
@@ -93,25 +93,32 @@ const SETID = command(
   'xsetid',
   key,
   id,
-  some(2, command('entriesadded', counter), command('maxdeletedid', id)),
+  someOf(2, command('entriesadded', counter), command('maxdeletedid', id)),
 );
 
 const READS: readonly fc.Arbitrary<Command>[] = [
   command('xlen', key),
-  command('xrange', key, rangeBound, rangeBound, some(1, command('count', count))),
-  command('xrevrange', key, rangeBound, rangeBound, some(1, command('count', count))),
+  command('xrange', key, rangeBound, rangeBound, someOf(1, command('count', count))),
+  command('xrevrange', key, rangeBound, rangeBound, someOf(1, command('count', count))),
   command('xrange', key, '-', '+'),
-  command('xread', some(2, command('count', count), command('block', '1')), 'streams', key, id),
+  command('xread', someOf(2, command('count', count), command('block', '1')), 'streams', key, id),
   command('xread', 'streams', key, key, id, id),
-  command('xinfo', 'stream', key, some(1, command('full', some(1, command('count', count))))),
+  command('xinfo', 'stream', key, someOf(1, command('full', someOf(1, command('count', count))))),
 ];
 
-const readOptions = some(2, command('count', count), 'noack', command('block', '1'));
+const readOptions = someOf(2, command('count', count), 'noack', command('block', '1'));
 
 /** Redis 7.0 does not always create a consumer that gets nothing. */
 const GROUP_ADMIN_COMMANDS: readonly fc.Arbitrary<Command>[] = [
-  command('xgroup', 'create', key, group, id, some(2, 'mkstream', command('entriesread', counter))),
-  command('xgroup', 'setid', key, group, id, some(1, command('entriesread', counter))),
+  command(
+    'xgroup',
+    'create',
+    key,
+    group,
+    id,
+    someOf(2, 'mkstream', command('entriesread', counter)),
+  ),
+  command('xgroup', 'setid', key, group, id, someOf(1, command('entriesread', counter))),
   command('xgroup', 'destroy', key, group),
   command('xgroup', 'createconsumer', key, group, consumer),
   command('xgroup', 'delconsumer', key, group, consumer),
@@ -131,17 +138,17 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     fc.oneof(id, fc.constant('>')),
   ),
   command('xreadgroup', 'group', group, consumer, 'streams', key, key, '>', id),
-  command('xack', key, group, id, some(3, id)),
+  command('xack', key, group, id, someOf(3, id)),
   command('xpending', key, group),
   command(
     'xpending',
     key,
     group,
-    some(1, command('idle', idle)),
+    someOf(1, command('idle', idle)),
     rangeBound,
     rangeBound,
     count,
-    some(1, consumer),
+    someOf(1, consumer),
   ),
   command(
     'xclaim',
@@ -150,8 +157,8 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     consumer,
     idle,
     id,
-    some(2, id),
-    some(
+    someOf(2, id),
+    someOf(
       3,
       'force',
       'justid',
@@ -168,7 +175,7 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     consumer,
     '0',
     rangeBound,
-    some(2, command('count', claimCount), 'justid'),
+    someOf(2, command('count', claimCount), 'justid'),
   ),
   command('xinfo', 'groups', key),
   command('xinfo', 'consumers', key, group),
@@ -203,7 +210,7 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
         ...WRITES,
         ...READS,
         ...COMMON,
-        anyWriter[0]!,
+        writesOfEveryType[0]!,
         ...(comparison.oracle.isCurrent ? [SETID] : []),
       ],
       runs: 200,

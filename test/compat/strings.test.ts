@@ -5,7 +5,15 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';
-import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
+import {
+  command,
+  floatText,
+  integerText,
+  key,
+  someOf,
+  text,
+  writesOfEveryType,
+} from './generators.js';
 
 describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
   let comparison: Comparison;
@@ -16,7 +24,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
 
   const ttl = fc.constantFrom('100000', '0', '-5', '9223372036854775807', '92233720368547758', 'x');
   const timestamp = fc.constantFrom('1', '4102444800', '4102444800123', '9223372036854775', '0');
-  const setOptions = some(
+  const setOptions = someOf(
     3,
     'nx',
     'XX',
@@ -37,7 +45,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
     command('getset', key, text),
     command('getdel', key),
     command('getex', key),
-    command('getex', key, some(2, 'persist', 'keepttl', command('pxat', timestamp), 'nx')),
+    command('getex', key, someOf(2, 'persist', 'keepttl', command('pxat', timestamp), 'nx')),
     command('mget', key, key, key),
     command('mset', key, text, key, text),
     command('msetnx', key, text, key, text),
@@ -63,7 +71,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
 
   it('return the same replies to random command sequences', () =>
     comparison.differential({
-      generators: [...simple, ...anyWriter],
+      generators: [...simple, ...writesOfEveryType],
       runs: 1500,
       seed: 11,
       ignore,
@@ -79,7 +87,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
         command('incrbyfloat', 'a', floatText),
         command('set', key, floatText),
         command('incr', key),
-        ...anyWriter,
+        ...writesOfEveryType,
       ],
       runs: 1500,
       seed: 13,
@@ -97,7 +105,7 @@ describe.skipIf(!HAS_REDIS)('strings against redis-server', () => {
           'lcs',
           'a',
           'b',
-          some(3, 'len', 'idx', command('minmatchlen', integerText), 'WITHMATCHLEN', 'x'),
+          someOf(3, 'len', 'idx', command('minmatchlen', integerText), 'WITHMATCHLEN', 'x'),
         ),
         command('lcs', 'a', 'b', 'idx', 'withmatchlen'),
         command('lcs', 'c', 'd', 'idx', 'withmatchlen', 'minmatchlen', integerText),

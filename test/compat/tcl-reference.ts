@@ -4,14 +4,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
 /** Test names by unit, listed once per run of the test. */
-export type Passed = ReadonlyMap<string, readonly string[]>;
+export type PassedTests = ReadonlyMap<string, readonly string[]>;
 
-export function writePassed(file: string, passed: Passed): void {
+export function writePassed(file: string, passed: PassedTests): void {
   const rows = [...passed].flatMap(([unit, names]) => names.map((name) => `${unit} || ${name}\n`));
   writeFileSync(file, rows.join(''), 'latin1');
 }
 
-export function readPassed(file: string): Passed {
+export function readPassed(file: string): PassedTests {
   const passed = new Map<string, string[]>();
   for (const row of readFileSync(file, 'latin1').split('\n')) {
     const at = row.indexOf(' || ');
@@ -24,7 +24,7 @@ export function readPassed(file: string): Passed {
 }
 
 /** The multiset difference `expected` minus `passed`. */
-export function missingOf(expected: readonly string[], passed: readonly string[]): string[] {
+export function missingTests(expected: readonly string[], passed: readonly string[]): string[] {
   const left = new Map<string, number>();
   for (const name of passed) left.set(name, (left.get(name) ?? 0) + 1);
   return expected.filter((name) => {

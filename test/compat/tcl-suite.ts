@@ -26,7 +26,7 @@ import { ATLASD } from '../harness/daemon.js';
 import { RedisServer } from '../harness/redis-server.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { missingOf, readPassed, writePassed } from './tcl-reference.js';
+import { missingTests, readPassed, writePassed } from './tcl-reference.js';
 
 const { values } = parseArgs({
   options: {
@@ -234,7 +234,7 @@ function compare(file: string, results: readonly Result[]): void {
   console.log(`Passed by the server of ${file} and not here:`);
   for (const [unit, names] of readPassed(file)) {
     if (values.units && !passedHere.has(unit)) continue;
-    const absent = missingOf(names, passedHere.get(unit) ?? []);
+    const absent = missingTests(names, passedHere.get(unit) ?? []);
     all += names.length;
     missing += absent.length;
     for (const name of absent) console.log(`    ${unit}: ${name}`);

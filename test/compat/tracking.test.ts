@@ -11,7 +11,7 @@ import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { startServer, type TestServer } from '../integration/store/server/test-server.js';
 import { recordComparedCommands } from './compared.js';
-import { parseTree, render, type Tree } from './resp-tree.js';
+import { parseTree, type ReplyTree, render } from './resp-tree.js';
 
 const CLIENTS = 4;
 /**
@@ -26,7 +26,7 @@ class RecordingClient {
   id = '';
   readonly #socket: Socket;
   #bytes = '';
-  #trees: Tree[] = [];
+  #trees: ReplyTree[] = [];
   #replies = 0;
   #wake: () => void = () => {};
 
@@ -37,7 +37,7 @@ class RecordingClient {
   }
 
   /** Sends commands in one write; returns replies and pushes up to the last reply. */
-  async call(...commands: readonly string[][]): Promise<Tree[]> {
+  async call(...commands: readonly string[][]): Promise<ReplyTree[]> {
     this.#socket.write(commands.map((args) => resp(...args)).join(''), 'latin1');
     while (this.#replies < commands.length) {
       await new Promise<void>((resolve) => {
@@ -65,12 +65,12 @@ class RecordingClient {
   }
 }
 
-function isPush({ kind, items }: Tree): boolean {
+function isPush({ kind, items }: ReplyTree): boolean {
   return kind === '>' || items[0]?.text === 'message';
 }
 
 /** Renders the replies in order, sorting the pushes between them. */
-function renderInOrder(trees: readonly Tree[]): string[] {
+function renderInOrder(trees: readonly ReplyTree[]): string[] {
   const texts: string[] = [];
   const pushes: string[] = [];
   for (const tree of trees) {

@@ -1,7 +1,7 @@
 // Where Valkey 9 replies differently from Redis 7.2 to a data command. Helios follows Redis 7.2,
 // and the run against that server compares these replies exactly.
 
-import type { Tree } from './resp-tree.js';
+import type { ReplyTree } from './resp-tree.js';
 
 /** Invalid or borderline arguments that only one of the two rejects, or rejects with this error. */
 const ERRORS: readonly (readonly [command: RegExp, error: RegExp])[] = [
@@ -17,7 +17,7 @@ const ERRORS: readonly (readonly [command: RegExp, error: RegExp])[] = [
 ];
 
 /** The data of the two servers may differ after such a command. */
-export function isRejectedDifferently(name: string, theirs: Tree, ours: Tree): boolean {
+export function isRejectedDifferently(name: string, theirs: ReplyTree, ours: ReplyTree): boolean {
   const errors = [theirs, ours].filter(({ kind }) => kind === '-');
   return ERRORS.some(
     ([command, error]) => command.test(name) && errors.some(({ text }) => error.test(text)),
@@ -25,7 +25,11 @@ export function isRejectedDifferently(name: string, theirs: Tree, ours: Tree): b
 }
 
 /** Valkey embeds longer strings in their object, and shares no integers. */
-export function isStoredDifferently(args: readonly string[], theirs: Tree, ours: Tree): boolean {
+export function isStoredDifferently(
+  args: readonly string[],
+  theirs: ReplyTree,
+  ours: ReplyTree,
+): boolean {
   if (args[0] !== 'object') return false;
   return args[1] === 'refcount' || (theirs.text === 'embstr' && ours.text === 'raw');
 }

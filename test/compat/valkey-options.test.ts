@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
-import { anyWriter, command, integerText, key, some } from './generators.js';
+import { command, integerText, key, someOf, writesOfEveryType } from './generators.js';
 
 describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against valkey-server', () => {
   let comparison: Comparison;
@@ -21,15 +21,20 @@ describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against val
     command(fc.constantFrom('ex', 'PX'), fc.constantFrom('100000', '0', '-1', 'x')),
     command(fc.constantFrom('exat', 'PXAT'), fc.constantFrom('4102444800', '1', '0')),
   );
-  const options = some(3, 'nx', 'XX', 'keepttl', 'get', time);
-  const scanOptions = some(3, 'novalues', 'NOSCORES', command('match', fc.constantFrom('1', '*')));
+  const options = someOf(3, 'nx', 'XX', 'keepttl', 'get', time);
+  const scanOptions = someOf(
+    3,
+    'novalues',
+    'NOSCORES',
+    command('match', fc.constantFrom('1', '*')),
+  );
   const pairs = fc.oneof(
     command('1', key, value),
     command('2', key, value, key, value),
     command(fc.constantFrom('0', '-1', 'x', '2', '1', '2147483648'), key, value, key),
   );
   const generators = [
-    ...anyWriter.slice(0, 2),
+    ...writesOfEveryType.slice(0, 2),
     command('set', key, value),
     command('set', key, value, 'ifeq', value),
     command('set', key, value, options, 'IFEQ', value, options),
@@ -45,7 +50,7 @@ describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against val
     command('zadd', key, '1', value, '2', value),
     command(fc.constantFrom('hscan', 'zscan', 'sscan'), key, '0', scanOptions),
     command('xadd', key, fc.nat(9).map(String), 'f', value),
-    command('xread', some(1, 'count', '1'), 'streams', key, key, '+', fc.constantFrom('+', '0')),
+    command('xread', someOf(1, 'count', '1'), 'streams', key, key, '+', fc.constantFrom('+', '0')),
   ];
 
   for (const protocol of [2, 3] as const) {

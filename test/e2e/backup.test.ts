@@ -8,13 +8,13 @@ import { Cluster } from '../harness/cluster.js';
 import { Daemon } from '../harness/daemon.js';
 import { digestsOfOneIndex } from '../harness/digests.js';
 import { blockWith } from '../harness/manual.js';
-import { voters } from '../harness/membership.js';
+import { waitForVoters } from '../harness/membership.js';
 import { freePorts } from '../harness/ports.js';
 import { run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
-import { judge, Load, strictClient, type Tally } from '../integration/cluster/load.js';
+import { Load, strictClient, verifyWrites, type WriteTally } from '../integration/cluster/load.js';
 
 let original: Cluster;
 let restored: Daemon[] = [];
@@ -24,7 +24,7 @@ afterEach(async () => {
   await original?.stop();
 });
 
-function cloneTally({ counts, pushed, set, ...rest }: Tally): Tally {
+function cloneTally({ counts, pushed, set, ...rest }: WriteTally): WriteTally {
   return { ...rest, counts: [...counts], pushed: new Set(pushed), set: new Map(set) };
 }
 
@@ -102,14 +102,14 @@ it('restores a copy taken while a follower writes its log and snapshot', async (
   await runBlock(start!, directory);
   await Promise.all(restored.map((daemon) => daemon.prints('Ready to accept connections')));
   await runBlock(addPeers!, directory);
-  await voters(restored[0]!, 3);
+  await waitForVoters(restored[0]!, 3);
   const digests = await digestsOfOneIndex(
     restored.map(({ port }) => ({ host: '127.0.0.1', port })),
   );
   expect(new Set(digests).size).toBe(1);
   expect(await ask(restored[2]!.port, `EVALSHA ${sha} 1 before`)).toBe('the copy');
   expect(await ask(restored[2]!.port, 'ACL LIST')).toBe(String(users));
-  expect((await judge(restored[1]!.port, before)).lost).toEqual([]);
-  expect((await judge(restored[1]!.port, after)).doubled).toEqual([]);
+  expect((await verifyWrites(restored[1]!.port, before)).lost).toEqual([]);
+  expect((await verifyWrites(restored[1]!.port, after)).doubled).toEqual([]);
   expect(restored.flatMap((daemon) => daemon.errorLines)).toEqual([]);
 });

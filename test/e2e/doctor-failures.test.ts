@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
-import { FAULT_DAEMON, playFault } from '../harness/faults.js';
+import { FAULT_DAEMON, injectFault } from '../harness/faults.js';
 import { freePort } from '../harness/ports.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask, RespClient } from '../harness/resp-client.js';
-import { addressOf, GroupNodes } from '../harness/shards.js';
+import { addressOf, ShardNodes } from '../harness/shards.js';
 import { eventually } from '../harness/waiting.js';
 import { at, doctorReports } from '../integration/cli/run-cli.js';
 import { NodeGroup } from '../integration/store/replica/in-process-nodes.js';
@@ -21,7 +21,7 @@ const HEALTHY = /3 of 3 voters are up: 1 more can fail/;
 const AT_RISK = '2 of 3 voters are up: the next failure stops writes';
 
 let cluster: Cluster;
-const standaloneNodes = new GroupNodes();
+const standaloneNodes = new ShardNodes();
 beforeAll(async () => {
   cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
 });
@@ -56,17 +56,17 @@ const CLUSTER_SCENARIOS: Record<string, (leader: Daemon, follower: Daemon) => Pr
     leader.resume();
   },
   async "the leader's disk hangs"(leader, follower) {
-    await playFault(leader, 'stall');
+    await injectFault(leader, 'stall');
     tryWrite(follower);
     await expectProblem(
       follower,
       'the next failure stops writes',
       `${leader.id}: its disk is stalled`,
     );
-    await playFault(leader, 'flow');
+    await injectFault(leader, 'flow');
   },
   async 'the leader is stuck in a long command'(leader, follower) {
-    await playFault(leader, 'busy 600000');
+    await injectFault(leader, 'busy 600000');
     await expectProblem(follower, `PROBLEM ${leader.id}: is connected, but does not respond`);
     await leader.kill();
   },
@@ -75,7 +75,7 @@ const CLUSTER_SCENARIOS: Record<string, (leader: Daemon, follower: Daemon) => Pr
     await expectProblem(follower, 'no leader', 'PROBLEM 1 of 3 voters are up: no quorum');
   },
   async 'a member lags'(leader, follower) {
-    await playFault(follower, 'stall');
+    await injectFault(follower, 'stall');
     const client = await RespClient.connect('127.0.0.1', leader.port, 60_000);
     for (let i = 0; i < 1010; i++) await client.call(['INCR', 'writes']);
     client.close();
@@ -84,13 +84,13 @@ const CLUSTER_SCENARIOS: Record<string, (leader: Daemon, follower: Daemon) => Pr
       'the next failure stops writes',
       `${follower.id}: is \\S+ entries behind`,
     );
-    await playFault(follower, 'flow');
+    await injectFault(follower, 'flow');
   },
   async 'disks are full'(leader) {
-    for (const node of cluster.daemons) await playFault(node, 'full');
+    for (const node of cluster.daemons) await injectFault(node, 'full');
     tryWrite(leader);
     await expectProblem(leader, 'writes are stalled', 'its disk is full');
-    for (const node of cluster.daemons) await playFault(node, 'room');
+    for (const node of cluster.daemons) await injectFault(node, 'room');
   },
   async 'memory is full'(leader) {
     await ask(leader.port, 'SET key value');

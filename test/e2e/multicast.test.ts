@@ -11,7 +11,7 @@ import {
   type NetworkHost,
   PrivateNetwork,
 } from '../harness/private-network.js';
-import { type Ended, hasPrograms, run } from '../harness/programs.js';
+import { hasPrograms, type ProcessResult, run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually, sleep } from '../harness/waiting.js';
@@ -65,14 +65,14 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     });
   }
 
-  function runOnHostOf(daemon: Daemon, ...command: readonly string[]): Promise<Ended> {
+  function runOnHostOf(daemon: Daemon, ...command: readonly string[]): Promise<ProcessResult> {
     const [program, ...args] = [...hosts.get(daemon)!.enter, ...command];
     return run(program!, args, { env: { ...CLIENT_ENV, REDISCLI_AUTH: 'pw' }, msMax: 60_000 });
   }
 
   const ask = async (node: Daemon, line: string): Promise<string> =>
     (await runOnHostOf(node, 'redis-cli', ...line.split(' '))).output.trim();
-  const cli = (...args: readonly string[]): Promise<Ended> =>
+  const cli = (...args: readonly string[]): Promise<ProcessResult> =>
     runOnHostOf(outsider, join(REPOSITORY, 'bin/helios-cli'), ...args);
 
   async function waitForThreeVoters(address: string): Promise<void> {

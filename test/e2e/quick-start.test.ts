@@ -2,7 +2,7 @@
 // sends the commands that the Elemta mail server uses.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster, freePlaces, peerList } from '../harness/cluster.js';
+import { allocateNodes, Cluster, peerList } from '../harness/cluster.js';
 import { Daemon } from '../harness/daemon.js';
 import { cli, hasPrograms, shell } from '../harness/programs.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -12,7 +12,7 @@ const CAN_RUN = hasPrograms('redis-cli');
 /** The three command lines of the quick start, with free ports. */
 async function quickStart(): Promise<Cluster> {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 3);
+  const places = await allocateNodes(directory, 3);
   const daemons = places.map((place) => {
     const { id, port, raftPort, dataDir } = place;
     const flags = [

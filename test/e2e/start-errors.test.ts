@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Cluster } from '../harness/cluster.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
-import { raft, voters } from '../harness/membership.js';
+import { raft, waitForVoters } from '../harness/membership.js';
 import { freePort } from '../harness/ports.js';
-import { atlasd, type Ended, run, traceIn } from '../harness/programs.js';
+import { atlasd, findStackTrace, type ProcessResult, run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -37,9 +37,9 @@ async function start(...flags: string[]): Promise<Daemon> {
 /** Expects a start on `dataDir` to exit with `status` and no stack trace. Returns stderr. */
 async function expectStartFailure(status: number, ...flags: string[]): Promise<string> {
   const base = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
-  const { code, stderr, output }: Ended = await atlasd([...base, ...flags]);
+  const { code, stderr, output }: ProcessResult = await atlasd([...base, ...flags]);
   expect(code, output).toBe(status);
-  expect(traceIn(output)).toBeNull();
+  expect(findStackTrace(output)).toBeNull();
   return stderr;
 }
 
@@ -193,19 +193,19 @@ describe('a data directory', () => {
   it('of the last member keeps its membership if the peers list only removed members', async () => {
     const cluster = await Cluster.start(3);
     const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
-    await voters(first, 3);
+    await waitForVoters(first, 3);
     expect(await ask(first.port, 'SET kept 1')).toBe('OK');
     for (const { id } of others) {
       await eventually(`${id} is removed`, async () =>
         /^OK|is not a member/.test(await raft(first, `REMOVEPEER ${id}`)),
       );
     }
-    await voters(first, 1);
+    await waitForVoters(first, 1);
     await Promise.all(others.map((other) => other.kill()));
     await first.end('SIGTERM');
     await first.start();
     expect(first.output).toMatch(/the log takes precedence.*node-2,node-3/);
-    await voters(first, 1);
+    await waitForVoters(first, 1);
     expect(await ask(first.port, 'GET kept')).toBe('1');
     expect(await ask(first.port, 'SET after 1')).toBe('OK');
     await cluster.stop(/This node was removed from the cluster/);

@@ -2,10 +2,10 @@
 // covers the other topologies.
 
 import { afterEach, expect, it } from 'vitest';
-import { Cluster, freePlaces } from '../harness/cluster.js';
+import { allocateNodes, Cluster } from '../harness/cluster.js';
 import { Daemon, memberFlags } from '../harness/daemon.js';
-import { addPeer, voters } from '../harness/membership.js';
-import { traceIn } from '../harness/programs.js';
+import { addPeer, waitForVoters } from '../harness/membership.js';
+import { findStackTrace } from '../harness/programs.js';
 import { ask, raftInfo } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
@@ -24,13 +24,13 @@ async function expectOneCluster(): Promise<void> {
   for (const port of cluster.ports) expect(await ask(port, `SET from:${port} 1`)).toBe('OK');
   const keys = cluster.ports.map((port) => `from:${port}`).join(' ');
   for (const port of cluster.ports) expect(await ask(port, `EXISTS ${keys}`)).toBe('3');
-  for (const { output } of cluster.daemons) expect(traceIn(output)).toBeNull();
+  for (const { output } of cluster.daemons) expect(findStackTrace(output)).toBeNull();
 }
 
 /** As in the cluster guide's Compose file: nodes use host names, and node 1 lists no peers. */
 async function prepareComposeCluster(): Promise<Cluster> {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 3);
+  const places = await allocateNodes(directory, 3);
   const daemons = places.map((place, i) => {
     const others = places.filter((other) => other !== place);
     const peers = others.map(({ id, raftPort }) => `${id}:localhost:${raftPort}`).join(',');
@@ -68,7 +68,7 @@ it('a standalone node keeps its data and admits nodes that list it as a peer', a
   await Promise.all(others.map((daemon) => daemon.prints(`RAFT.ADDPEER ${daemon.id} `)));
   for (const daemon of others) {
     expect(await addPeer(first, daemon)).toContain(`${daemon.id} is a learner`);
-    await voters(first, cluster.daemons.indexOf(daemon) + 1);
+    await waitForVoters(first, cluster.daemons.indexOf(daemon) + 1);
   }
   await expectOneCluster();
   expect(await ask(second.port, 'GET alone')).toBe('1');

@@ -7,9 +7,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster, freePlaces } from '../harness/cluster.js';
+import { allocateNodes, Cluster } from '../harness/cluster.js';
 import { Daemon, memberFlags } from '../harness/daemon.js';
-import { addPeer, voters } from '../harness/membership.js';
+import { addPeer, waitForVoters } from '../harness/membership.js';
 import { freePorts } from '../harness/ports.js';
 import { cli, hasPrograms, run } from '../harness/programs.js';
 import { RespClient, raftInfo } from '../harness/resp-client.js';
@@ -281,7 +281,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   });
 
   it('four members need a quorum of three', async () => {
-    const [place] = await freePlaces(join(cluster.directory, 'fourth'), 1);
+    const [place] = await allocateNodes(join(cluster.directory, 'fourth'), 1);
     const env = { HELIOS_CLUSTER_SECRET: 'secret of the tests' };
     const named = { ...place!, id: 'node-4' };
     const fourth = new Daemon(named, [...memberFlags(named), '-raft-bootstrap-grace=500ms'], {
@@ -289,7 +289,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     });
     await fourth.start();
     await addPeer(await cluster.leader(), fourth);
-    await voters(await cluster.leader(), 4);
+    await waitForVoters(await cluster.leader(), 4);
     expect((await raftInfo(cluster.ports[0]!)).raft_quorum).toBe('3');
     await fourth.kill();
   });

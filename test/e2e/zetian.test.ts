@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SharedState } from '../../src/client/coordination/shared-state.js';
 import { RedisJobStore } from '../../src/client/jobs/store.js';
 import { systemClock } from '../../src/platform/clock.js';
-import { Cluster, freePlaces } from '../harness/cluster.js';
+import { allocateNodes, Cluster } from '../harness/cluster.js';
 import { Daemon, memberFlags } from '../harness/daemon.js';
 import { blockWith } from '../harness/manual.js';
 import { addPeer } from '../harness/membership.js';
@@ -109,7 +109,7 @@ it('one member is the master, and its successor accepts writes after a failover'
 });
 
 it('a node with another secret does not join', async () => {
-  const [free] = await freePlaces(join(cluster.directory, 'more'), 1);
+  const [free] = await allocateNodes(join(cluster.directory, 'more'), 1);
   const place = { ...free!, id: 'node-4' };
   const flags = [...memberFlags(place), '-raft-bootstrap-grace=1s', '-cluster-secret=another one'];
   const outsider = new Daemon(place, flags);

@@ -26,7 +26,7 @@ const ELECTION_TIMEOUT_ENV: NodeJS.ProcessEnv =
 const SECRET = 'secret of the tests';
 
 /** Ports and directories of node-1, node-2 and so on below `directory`. */
-export async function freePlaces(directory: string, count: number): Promise<Place[]> {
+export async function allocateNodes(directory: string, count: number): Promise<Place[]> {
   const ports = await freePorts(2 * count);
   return Array.from({ length: count }, (_, i) => {
     const id = `node-${i + 1}`;
@@ -60,7 +60,7 @@ export class Cluster {
   ): Promise<Cluster> {
     const directory = temporaryDirectory();
     const defaultFlags = [`-raft-bootstrap-grace=${BOOTSTRAP_GRACE_MS}ms`];
-    const places = await freePlaces(directory, peers.length);
+    const places = await allocateNodes(directory, peers.length);
     const daemons = places.map((place, i) => {
       const peerAddresses = peerList(peers[i]!.map((number) => places[number - 1]!));
       const common = { ...ELECTION_TIMEOUT_ENV, HELIOS_CLUSTER_SECRET: SECRET };

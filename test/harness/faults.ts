@@ -17,7 +17,7 @@ const ANSWER_MS_MAX = 1000;
  * Sends one command (see fault-daemon.mjs). Resolves when it is done, with false if there was no
  * reply.
  */
-export function playFault({ dataDir }: Daemon, line: string): Promise<boolean> {
+export function injectFault({ dataDir }: Daemon, line: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection(`${dataDir}.control`, () => socket.write(`${line}\n`));
     socket.setTimeout(ANSWER_MS_MAX, () => socket.destroy());

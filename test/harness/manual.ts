@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { REPOSITORY } from './repository.js';
 
 /** A fenced block. */
-export interface Block {
+export interface CodeBlock {
   /** The heading above it. */
   readonly section: string;
   /** `sh` for commands, `text` for program output. */
@@ -25,9 +25,9 @@ export function readPage(page: string): string {
   return readFileSync(join(REPOSITORY, page), 'utf8');
 }
 
-export function blocksOf(page: string): readonly Block[] {
+export function blocksOf(page: string): readonly CodeBlock[] {
   const found = readPage(page).matchAll(/^#+ (?<heading>[^\n]*)|^```(\w+)\n(.*?)^```$/gms);
-  const blocks: Block[] = [];
+  const blocks: CodeBlock[] = [];
   let section = '';
   for (const { groups, 2: language, 3: code } of found) {
     if (language === undefined) section = groups!.heading!;

@@ -17,7 +17,7 @@ export function addPeer(at: Daemon, { id, raftPort }: Daemon): Promise<string> {
 }
 
 /** Waits until this daemon sees `count` voters and no pending change. */
-export async function voters({ id, port }: Daemon, count: number): Promise<void> {
+export async function waitForVoters({ id, port }: Daemon, count: number): Promise<void> {
   await eventually(
     `${count} voters at ${id}`,
     async () => {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ATLASD } from './daemon.js';
 import { REPOSITORY } from './repository.js';
 
-export interface Ended {
+export interface ProcessResult {
   /** The exit code, or null if a signal killed the program. */
   readonly code: number | null;
   /** Standard output and standard error, in the order they arrived. */
@@ -32,7 +32,7 @@ export function run(
   program: string,
   args: readonly string[],
   options: RunOptions = {},
-): Promise<Ended> {
+): Promise<ProcessResult> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, ...options.env };
     const child = spawn(program, args, { env, stdio: 'pipe' });
@@ -71,7 +71,11 @@ export function run(
 }
 
 /** Runs a test program, such as `tools/chaos/main`, built by `npm run tool -- compile`. */
-export function runCompiled(name: string, args: readonly string[], msMax: number): Promise<Ended> {
+export function runCompiled(
+  name: string,
+  args: readonly string[],
+  msMax: number,
+): Promise<ProcessResult> {
   const file = join(REPOSITORY, `dist/programs/test/${name}.js`);
   if (!existsSync(file)) throw new Error(`${file} is missing: npm run tool -- compile makes it`);
   return run(process.execPath, [file, ...args], { msMax });
@@ -90,7 +94,10 @@ export async function shell(line: string): Promise<string> {
 }
 
 /** Runs helios-atlasd with arguments that are expected to make it exit. */
-export function atlasd(args: readonly string[], env: Record<string, string> = {}): Promise<Ended> {
+export function atlasd(
+  args: readonly string[],
+  env: Record<string, string> = {},
+): Promise<ProcessResult> {
   return run(ATLASD, args, { env });
 }
 
@@ -111,6 +118,6 @@ export function hasPrograms(...names: string[]): boolean {
 }
 
 /** Returns the first stack frame or word "bug" in `output`, or null. No input may cause either. */
-export function traceIn(output: string): string | null {
+export function findStackTrace(output: string): string | null {
   return /^\s+at .*:\d+:\d+\)?$|\bbug\b/im.exec(output)?.[0] ?? null;
 }

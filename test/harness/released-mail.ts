@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { REPOSITORY } from './repository.js';
 
-export const FORMER_IDS = {
+export const LEGACY_MAIL_IDS = {
   /** Not tried yet. */
   waits: '0my0v3z9l1x9fek3bonv8z',
   /** Not tried yet; has a three-part body and two recipients. */
@@ -22,7 +22,7 @@ export const FORMER_IDS = {
 const CAPTURED_AT = 1_798_074_465_000;
 
 /** Writes the queue as if it had been captured at `time`. All messages are due a minute later. */
-export async function writeFormerMail(
+export async function writeLegacyMail(
   redis: { call(name: string, ...args: string[]): Promise<unknown> },
   time: number,
 ): Promise<void> {

@@ -2,6 +2,6 @@
 
 import { expect } from 'vitest';
 
-export function same<T>(actual: T, expected: T): void {
+export function expectIdentical<T>(actual: T, expected: T): void {
   if (!Object.is(actual, expected)) expect(actual).toBe(expected);
 }

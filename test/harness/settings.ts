@@ -29,7 +29,7 @@ export interface ConfigureResult {
 }
 
 /** Runs the configuration step of helios-atlasd in this process. */
-export function configured(
+export function runConfigure(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): ConfigureResult {

@@ -7,7 +7,7 @@ import { type Daemon, type DaemonOptions, startAlone } from './daemon.js';
 import { ask, RespClient } from './resp-client.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
-export class GroupNodes {
+export class ShardNodes {
   readonly directory = temporaryDirectory();
   readonly #started: Daemon[] = [];
 

@@ -1,6 +1,6 @@
 // The collected state of all members, which the checks of `doctor` take as their input.
 
-export type Info = ReadonlyMap<string, string>;
+export type InfoFields = ReadonlyMap<string, string>;
 
 export interface MemberView {
   readonly id: string;
@@ -24,7 +24,7 @@ export interface MemberView {
   /** The role that the member gets once it has caught up. */
   readonly wantedRole: 'voter' | 'spare' | 'replica';
   /** The member's INFO fields. Null if the member is unreachable. */
-  readonly info: Info | null;
+  readonly info: InfoFields | null;
   /** Why the member is unreachable. */
   readonly problem: string;
   /** The member's clock offset from the local clock in ms, accurate to `clockError`. */
@@ -42,7 +42,7 @@ export interface StoreView {
   readonly at: number;
 }
 
-export function infoOf(reply: unknown): Info {
+export function infoOf(reply: unknown): InfoFields {
   const lines = String(reply).split('\r\n');
   return new Map(
     lines
@@ -55,12 +55,12 @@ export function infoOf(reply: unknown): Info {
 }
 
 /** Reads a numeric INFO field, defaulting to 0. */
-export function numberIn(info: Info | null, name: string): number {
+export function numberIn(info: InfoFields | null, name: string): number {
   return Number(info?.get(name) ?? 0) || 0;
 }
 
 /** Counts the keys in all databases. */
-export function keysIn(info: Info): number {
+export function keysIn(info: InfoFields): number {
   let sum = 0;
   for (const [name, value] of info) {
     if (/^db\d+$/.test(name)) sum += Number(/keys=(\d+)/.exec(value)?.[1] ?? 0);

@@ -5,7 +5,7 @@ import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import { infoOf, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { CliError } from './errors.js';
-import { detachmentOf, replicates } from './failures.js';
+import { detachmentOf, isReplicating } from './failures.js';
 import { peerFields } from './members.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
@@ -28,10 +28,10 @@ export class ClusterWatch {
     const at = Date.now();
     const members = await this.#pollMembers();
     members.sort((a, b) => (a.id < b.id ? -1 : 1));
-    const leader = members.filter(replicates).find(isLeader)?.id ?? '';
+    const leader = members.filter(isReplicating).find(isLeader)?.id ?? '';
     const term = Math.max(
       0,
-      ...members.filter(replicates).map(({ info }) => numberIn(info, 'raft_term')),
+      ...members.filter(isReplicating).map(({ info }) => numberIn(info, 'raft_term')),
     );
     return { members, leader, term, at };
   }
@@ -46,7 +46,7 @@ export class ClusterWatch {
     const leader = seen.find(
       (each) => isLeader(each) && detachmentOf(each, seen) === 'partitioned',
     );
-    if (leader === undefined || seen.filter(replicates).some(isLeader)) return seen;
+    if (leader === undefined || seen.filter(isReplicating).some(isLeader)) return seen;
     const peers = await this.#listPeersAt(leader.address);
     return peers === null ? seen : Promise.all(peers.map((peer) => this.#pollMember(peer)));
   }

@@ -3,7 +3,7 @@
 import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { CHECK_COUNT } from './findings.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
@@ -22,7 +22,7 @@ export const DOCTOR_SUBCOMMAND: Subcommand = {
 
 function runDoctor(session: CliSession, _args: readonly string[], given: Flags): Promise<Answer> {
   return atEachShard(session, (there, isFirst) =>
-    diagnoseShard(there, isFirst ? prefixOf(given) : null),
+    diagnoseShard(there, isFirst ? mailKeyPrefix(given) : null),
   );
 }
 

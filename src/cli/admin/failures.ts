@@ -1,6 +1,6 @@
 // Which members count toward the quorum, and how many more voters may fail.
 
-import type { Info, MemberView, StoreView } from './cluster-view.js';
+import type { InfoFields, MemberView, StoreView } from './cluster-view.js';
 
 /** A member that lags by more entries than this does not count toward the quorum. */
 export const LAG_MAX = 1_000;
@@ -38,7 +38,7 @@ export function detachmentOf(
   return (reference && identityConflict(info, reference)) ?? 'partitioned';
 }
 
-function identityConflict(a: Info, b: Info): Detachment | null {
+function identityConflict(a: InfoFields, b: InfoFields): Detachment | null {
   // A node that is empty or still loading has no cluster ID.
   if (!a.get('raft_cluster_id') || !b.get('raft_cluster_id')) return null;
   if (a.get('raft_cluster_id') !== b.get('raft_cluster_id')) return 'other cluster';
@@ -47,7 +47,7 @@ function identityConflict(a: Info, b: Info): Detachment | null {
     : 'other timeline';
 }
 
-export function replicates({ info, isConnected, isUnresponsive }: MemberView): boolean {
+export function isReplicating({ info, isConnected, isUnresponsive }: MemberView): boolean {
   return isConnected && !isUnresponsive && info?.get('raft_fenced') !== '1';
 }
 
@@ -63,7 +63,7 @@ const BLOCKING_FLAGS = [
 export function canAcknowledge(member: MemberView): boolean {
   const { info, lag } = member;
   return (
-    replicates(member) &&
+    isReplicating(member) &&
     (lag ?? 0) <= LAG_MAX &&
     BLOCKING_FLAGS.every((name) => info?.get(name) !== '1')
   );

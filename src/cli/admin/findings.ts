@@ -1,15 +1,15 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
-import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import {
   canAcknowledge,
   type Detachment,
   detachmentOf,
   failureTolerance,
   isForming,
+  isReplicating,
   isUp,
   LAG_MAX,
-  replicates,
 } from './failures.js';
 import { bytesText, countText, formatDuration, pluralize } from './table.js';
 
@@ -73,7 +73,7 @@ export function findingsIn(view: StoreView): Finding[] {
 type CheckResult = readonly [Finding['level'], string, string] | null;
 
 /** Applies a check to each reachable member. */
-function perMember(check: (info: Info, member: MemberView) => CheckResult): Check {
+function perMember(check: (info: InfoFields, member: MemberView) => CheckResult): Check {
   return ({ members }) =>
     members.flatMap((member) => {
       const found = member.info === null ? null : check(member.info, member);
@@ -197,7 +197,7 @@ function checkQuorum(view: StoreView): Finding[] {
     );
   }
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(replicates).length;
+  const up = voters.filter(isReplicating).length;
   const majority = Math.floor(voters.length / 2) + 1;
   if (up < majority && voters.filter(isUp).length >= majority) {
     return about(
@@ -235,14 +235,14 @@ function checkQuorum(view: StoreView): Finding[] {
   return [];
 }
 
-function checkLoading(info: Info): CheckResult {
+function checkLoading(info: InfoFields): CheckResult {
   const isExplained = info.get('raft_quarantined') === '1' || info.get('raft_behind') === '1';
   if (info.get('loading') !== '1' || isExplained) return null;
   const advice = 'If this persists, its log shows what it is waiting for.';
   return ['problem', 'is starting, and refuses clients', advice];
 }
 
-function checkQuarantine(info: Info): CheckResult {
+function checkQuarantine(info: InfoFields): CheckResult {
   if (info.get('raft_quarantined') !== '1') return null;
   return [
     'problem',
@@ -251,7 +251,7 @@ function checkQuarantine(info: Info): CheckResult {
   ];
 }
 
-function checkReplicationLag(info: Info, member: MemberView): CheckResult {
+function checkReplicationLag(info: InfoFields, member: MemberView): CheckResult {
   const isBehind = info.get('raft_behind') === '1';
   const entries = member.lag ?? 0;
   const seconds = member.lagSeconds ?? 0;
@@ -282,7 +282,7 @@ function checkClockSkew({ members }: StoreView): Finding[] {
 }
 
 /** Checks the drift of the key expiry clock, which only the leader reports. */
-function checkExpiryClock(info: Info): CheckResult {
+function checkExpiryClock(info: InfoFields): CheckResult {
   const ahead = numberIn(info, 'raft_clocks_ahead_ms');
   if (info.get('raft_state') !== 'Leader' || Math.abs(ahead) < EXPIRY_DRIFT_MS_MAX) return null;
   const [place, effect] = ahead > 0 ? ['behind', 'only half'] : ['ahead of', 'twice'];
@@ -293,7 +293,7 @@ function checkExpiryClock(info: Info): CheckResult {
   ];
 }
 
-function checkDiskSpace(info: Info): CheckResult {
+function checkDiskSpace(info: InfoFields): CheckResult {
   const free = numberIn(info, 'helios_disk_free_bytes');
   const needed = numberIn(info, 'aof_current_size');
   if (info.get('helios_disk_full') === '1') {
@@ -308,7 +308,7 @@ function checkDiskSpace(info: Info): CheckResult {
   ];
 }
 
-function checkDiskLatency(info: Info): CheckResult {
+function checkDiskLatency(info: InfoFields): CheckResult {
   // A full disk holds up syncs, too.
   const stalled = info.get('helios_disk_stalled') === '1' && info.get('helios_disk_full') !== '1';
   const ms = numberIn(info, 'raft_fsync_usec_p50') / 1_000;
@@ -363,7 +363,7 @@ function checkHardMemoryLimit({ members }: StoreView): Finding[] {
   ];
 }
 
-function checkMemoryUsage(info: Info): CheckResult {
+function checkMemoryUsage(info: InfoFields): CheckResult {
   const capacity = numberIn(info, 'memory_capacity');
   const isSmall = capacity > 0 && capacity < numberIn(info, 'memory_hard_limit');
   if (isSmall && numberIn(info, 'used_memory_dataset') > capacity) {
@@ -408,7 +408,7 @@ function checkScriptCache({ members }: StoreView): Finding[] {
   return warnings.map((what) => ({ level: 'warning', member: '', what, advice }));
 }
 
-function checkClientCount(info: Info): CheckResult {
+function checkClientCount(info: InfoFields): CheckResult {
   const clients = numberIn(info, 'connected_clients');
   const maxClients = numberIn(info, 'maxclients');
   if (maxClients === 0 || clients <= maxClients * NEARLY_FULL_RATIO) return null;
@@ -416,7 +416,7 @@ function checkClientCount(info: Info): CheckResult {
   return ['warning', what, 'Check CLIENT LIST for a connection leak, or raise maxclients.'];
 }
 
-function checkCertificateExpiry(info: Info): CheckResult {
+function checkCertificateExpiry(info: InfoFields): CheckResult {
   const days = Number(info.get('tls_certificate_days_left') ?? Number.NaN);
   if (!(days < CERTIFICATE_WARNING_DAYS)) return null;
   return [
@@ -428,7 +428,7 @@ function checkCertificateExpiry(info: Info): CheckResult {
   ];
 }
 
-function checkLastSnapshot(info: Info): CheckResult {
+function checkLastSnapshot(info: InfoFields): CheckResult {
   if (info.get('rdb_last_bgsave_status') !== 'err') return null;
   const what = 'its last snapshot failed, so its log grows';
   return [
@@ -438,7 +438,7 @@ function checkLastSnapshot(info: Info): CheckResult {
   ];
 }
 
-function checkLastBackup(info: Info): CheckResult {
+function checkLastBackup(info: InfoFields): CheckResult {
   if (info.get('backup_last_status') !== 'err') return null;
   return [
     'warning',

@@ -6,11 +6,11 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
-import { JOB_STATES, PREFIX, prefixIn, queueNamed } from './jobs.js';
+import { JOB_STATES, jobKeyPrefix, PREFIX, requireQueue } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { pluralize } from './table.js';
-import { wordsOf } from './values.js';
+import { wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 type JobAction = (ids: readonly string[]) => Promise<readonly boolean[]>;
@@ -18,7 +18,7 @@ type JobAction = (ids: readonly string[]) => Promise<readonly boolean[]>;
 const STATE_OPTION: SubcommandOption = {
   flags: '--state <state>',
   help: `all jobs in this state: ${JOB_STATES.join(', ')}`,
-  read: wordsOf(JOB_STATES),
+  read: wordListParser(JOB_STATES),
 };
 
 export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
@@ -33,8 +33,8 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'move jobs to another queue, where they start over',
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new CliError('the target queue must differ from the source');
-      const from = await queueNamed(session, name, given);
-      const other = new JobQueue(await session.store(), to, { prefix: prefixIn(given) });
+      const from = await requireQueue(session, name, given);
+      const other = new JobQueue(await session.store(), to, { prefix: jobKeyPrefix(given) });
       return changeJobs(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
     },
   },
@@ -73,7 +73,7 @@ function bulkSubcommand(
     help,
     options: [PREFIX, STATE_OPTION],
     run: async (session, [name = '', ...ids], given) => {
-      const queue = await queueNamed(session, name, given);
+      const queue = await requireQueue(session, name, given);
       return changeJobs(queue, ids, given, done, (some) => queue.admin[action](some));
     },
   };
@@ -105,7 +105,7 @@ async function dropQueue(
   [name = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  await (await queueNamed(session, name, given)).delete();
+  await (await requireQueue(session, name, given)).delete();
   return { lines: [`${name} was deleted.`], data: 'OK' };
 }
 
@@ -114,7 +114,7 @@ async function addJob(
   [name = '', payload = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const queue = new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
+  const queue = new JobQueue(await session.store(), name, { prefix: jobKeyPrefix(given) });
   const id = await queue.enqueue({ payload: new JsonText(payload) });
   return { lines: [`Job ${id} was added.`], data: { id } };
 }
@@ -127,7 +127,7 @@ async function runTestJob(
   _args: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const queue = new JobQueue(await session.store(), TEST_QUEUE, { prefix: prefixIn(given) });
+  const queue = new JobQueue(await session.store(), TEST_QUEUE, { prefix: jobKeyPrefix(given) });
   const started = systemClock.monotonic();
   await queue.enqueue({ payload: { sent: new Date().toISOString() } });
   const jobs = await queue.lease({ max: 1, leaseMs: 30_000 });

@@ -5,11 +5,11 @@ import { NoResultError } from '../../client/jobs/results.js';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { CliError } from './errors.js';
-import { PREFIX, prefixIn, queueNamed } from './jobs.js';
+import { jobKeyPrefix, PREFIX, requireQueue } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
-import { span, wholeNumber } from './values.js';
+import { parseDurationMs, wholeNumber } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -33,7 +33,11 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
         flags: '--time-zone <name>',
         help: 'time zone of --cron, such as Europe/Berlin (default: UTC)',
       },
-      { flags: '--every <time>', help: 'interval instead of --cron, such as 10m', read: span },
+      {
+        flags: '--every <time>',
+        help: 'interval instead of --cron, such as 10m',
+        read: parseDurationMs,
+      },
       {
         flags: '--attempts <n>',
         help: 'maximum attempts per job (default: 20)',
@@ -55,7 +59,11 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'print the stored result of a job, or its progress',
     options: [
       PREFIX,
-      { flags: '--wait <time>', help: 'how long to wait for the result, such as 30s', read: span },
+      {
+        flags: '--wait <time>',
+        help: 'how long to wait for the result, such as 30s',
+        read: parseDurationMs,
+      },
     ],
   },
 ];
@@ -65,7 +73,7 @@ async function listSchedules(
   [name = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const queue = await queueNamed(session, name, given);
+  const queue = await requireQueue(session, name, given);
   const all = await queue.slots.all();
   const now = await queue.admin.now();
   const found = all.map((each) => ({ ...each, next: nextRunAt(each, now) }));
@@ -89,7 +97,9 @@ async function addSchedule(
   const job = { payloadText, ...usual, attempts: Number(attempts) };
   const everyMs = every === undefined ? undefined : Number(every);
   const plan = serverSidePlan(name, { cron, timeZone, everyMs }, job);
-  const { slots, admin } = new JobQueue(await session.store(), queue, { prefix: prefixIn(given) });
+  const { slots, admin } = new JobQueue(await session.store(), queue, {
+    prefix: jobKeyPrefix(given),
+  });
   await slots.keep(name, plan);
   const next = nextRunAt({ name, plan, last: null }, await admin.now());
   const when = next === null ? 'never' : isoTime(next);
@@ -104,7 +114,7 @@ async function deleteSchedule(
   [queue = '', name = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { slots } = await queueNamed(session, queue, given);
+  const { slots } = await requireQueue(session, queue, given);
   if (await slots.forget(name)) return { lines: [`Schedule ${name} was deleted.`], data: 'OK' };
   throw new CliError(`${queue} has no schedule named ${name}`);
 }
@@ -114,7 +124,7 @@ async function showResult(
   [name = '', id = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const queue = await queueNamed(session, name, given);
+  const queue = await requireQueue(session, name, given);
   let progress: unknown;
   const onProgress = (value: unknown): void => void (progress = value);
   try {

@@ -2,13 +2,13 @@
 
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
-import { shownName, statsOrProblem } from '../../client/jobs/queue-names.js';
+import { displayName, statsOrProblem } from '../../client/jobs/queue-names.js';
 import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { countText, formatDuration, pluralize, table } from './table.js';
-import { wholeNumber, wordsOf } from './values.js';
+import { wholeNumber, wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -44,7 +44,7 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
       {
         flags: '--state <state>',
         help: `one of ${JOB_STATES.join(', ')}`,
-        read: wordsOf(JOB_STATES),
+        read: wordListParser(JOB_STATES),
       },
       {
         flags: '--limit <n>',
@@ -91,28 +91,28 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-export function prefixIn({ prefix = 'helios:jobs:' }: Flags): string {
+export function jobKeyPrefix({ prefix = 'helios:jobs:' }: Flags): string {
   return String(prefix);
 }
 
 async function queueNames(session: CliSession, given: Flags): Promise<string[]> {
   const store = await session.store();
-  const members = await store.command('smembers', `${prefixIn(given)}queues`);
+  const members = await store.command('smembers', `${jobKeyPrefix(given)}queues`);
   return [...(members as Iterable<string>)].sort();
 }
 
 /** Throws for an unknown queue, whose name is probably misspelled. */
-export async function queueNamed(
+export async function requireQueue(
   session: CliSession,
   name: string,
   given: Flags,
 ): Promise<JobQueue> {
   const known = await queueNames(session, given);
   if (known.includes(name))
-    return new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
+    return new JobQueue(await session.store(), name, { prefix: jobKeyPrefix(given) });
   const more =
     known.length > NAMES_SHOWN_MAX ? ` and ${countText(known.length - NAMES_SHOWN_MAX)} more` : '';
-  const named = known.slice(0, NAMES_SHOWN_MAX).map(shownName).join(', ') + more;
+  const named = known.slice(0, NAMES_SHOWN_MAX).map(displayName).join(', ') + more;
   const there = known.length === 0 ? 'there are none' : `there are ${named}`;
   throw new CliError(`there is no queue ${name}; ${there}`);
 }
@@ -126,8 +126,8 @@ async function listQueues(
   const found = await Promise.all(
     (await queueNames(session, given)).map(async (queue) => {
       const read = async (): Promise<QueueStats> =>
-        new JobQueue(store, queue, { prefix: prefixIn(given) }).admin.stats();
-      return { queue: shownName(queue), ...(await statsOrProblem(read)) };
+        new JobQueue(store, queue, { prefix: jobKeyPrefix(given) }).admin.stats();
+      return { queue: displayName(queue), ...(await statsOrProblem(read)) };
     }),
   );
   found.sort((a, b) => b.dead - a.dead || b.ready - a.ready);
@@ -146,7 +146,7 @@ async function showStats(
   [name = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { admin } = await queueNamed(session, name, given);
+  const { admin } = await requireQueue(session, name, given);
   const { totals, ...now } = await admin.stats();
   const [oldest, workers] = await Promise.all([admin.oldest(), admin.workers()]);
   const limits = { queue: await admin.limits('queue'), groups: await admin.limits('groups') };
@@ -176,7 +176,7 @@ async function showJobs(
   [name = '', id]: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { admin } = await queueNamed(session, name, given);
+  const { admin } = await requireQueue(session, name, given);
   if (id !== undefined) {
     const job = await admin.get(id);
     if (job === null) throw new CliError(`${name} has no job ${id}; it may be done`);
@@ -219,7 +219,7 @@ async function replayDeadJobs(
   [name = '', ...ids]: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { admin } = await queueNamed(session, name, given);
+  const { admin } = await requireQueue(session, name, given);
   const count =
     ids.length === 0 ? await admin.retryDead() : requireAllChanged(await admin.retry(ids), ids);
   return {
@@ -233,7 +233,7 @@ async function purgeDeadJobs(
   [name = '', ...ids]: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { admin } = await queueNamed(session, name, given);
+  const { admin } = await requireQueue(session, name, given);
   const count =
     ids.length === 0 ? await admin.purgeDead() : requireAllChanged(await admin.purge(ids), ids);
   return { lines: [`${pluralize(count, 'dead job')} deleted.`], data: { purged: count } };
@@ -250,7 +250,7 @@ function requireAllChanged(done: readonly boolean[], ids: readonly string[]): nu
 
 function pauseOrResumeHandler(what: 'pause' | 'resume'): Subcommand['run'] {
   return async (session, [name = ''], given) => {
-    const { admin } = await queueNamed(session, name, given);
+    const { admin } = await requireQueue(session, name, given);
     await admin[what]();
     return { lines: ['OK'], data: 'OK' };
   };

@@ -1,11 +1,11 @@
 // `smtp limits`: recent rate limit rejections by SMTP nodes and helios-policy servers.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
-import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js';
+import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import type { Finding } from './findings.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { countText, pluralize, table } from './table.js';
@@ -24,7 +24,7 @@ async function showRejections(
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   const store = await session.store();
-  const prefix = prefixOf(given);
+  const prefix = mailKeyPrefix(given);
   const [{ nodes }, { nodes: postfix }] = await Promise.all([
     lookAtCluster(store, prefix),
     lookAtCluster(store, policyPrefix(prefix)),
@@ -65,8 +65,8 @@ interface RejectionCount {
 
 function rejectionsAt(of: RejectionCount['of'], nodes: readonly ClusterNode[]): RejectionCount[] {
   return nodes.flatMap((node) => {
-    const refused = refusalsOf([node]);
-    const warned = refusalsOf([node], 'would_refuse');
+    const refused = sumRefusals([node]);
+    const warned = sumRefusals([node], 'would_refuse');
     return [...new Set([...refused.keys(), ...warned.keys()])].map((limit) => ({
       limit,
       at: node.id,

@@ -55,7 +55,7 @@ function stateSubcommand(word: string, state: WantedState, help: string): Subcom
     options: [NAMESPACE],
     run: async (session, [id = ''], given) => {
       const store = await session.store();
-      const prefix = prefixOf(given);
+      const prefix = mailKeyPrefix(given);
       if (findNode(await lookAtCluster(store, prefix), id) === undefined) {
         throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
       }
@@ -79,7 +79,7 @@ function stateSubcommand(word: string, state: WantedState, help: string): Subcom
 
 const STATE_LABELS = { active: 'in service', maintenance: 'out of service' } as const;
 
-export function prefixOf({ namespace }: Flags): string {
+export function mailKeyPrefix({ namespace }: Flags): string {
   return String(namespace ?? 'helios:mail:');
 }
 
@@ -92,7 +92,7 @@ async function removeNode(
   [id = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const outcome = await forgetNode(await session.store(), prefixOf(given), id);
+  const outcome = await forgetNode(await session.store(), mailKeyPrefix(given), id);
   if (outcome === 'unknown') throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
   if (outcome === 'removed') return { lines: [`${id} was removed.`], data: 'OK' };
   throw new CliError(
@@ -112,7 +112,7 @@ async function listNodes(
   _args: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const view = await lookAtCluster(await session.store(), prefixOf(given));
+  const view = await lookAtCluster(await session.store(), mailKeyPrefix(given));
   if (view.nodes.length === 0) return { lines: ['There are no SMTP nodes.'], data: view };
   const rows = view.nodes.map((node) => {
     const { id, isRunning, facts } = node;

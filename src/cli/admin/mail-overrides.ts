@@ -8,7 +8,7 @@ import type { Limit } from '../../mail/limits/limit.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
 import { CliError } from './errors.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
@@ -48,7 +48,7 @@ async function listOverrides(
   _args: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const overrides = await new OverrideStore(await session.store(), prefixOf(given)).list();
+  const overrides = await new OverrideStore(await session.store(), mailKeyPrefix(given)).list();
   const rows = overrides.map(({ limit, target, max, per = '-', burst = '-' }) => [
     limit,
     target,
@@ -66,7 +66,7 @@ async function setOverride(
   [name = '', who = '', max = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { row, outdated } = await findLimit(session, prefixOf(given), name);
+  const { row, outdated } = await findLimit(session, mailKeyPrefix(given), name);
   const target = parseTarget(row.by, who);
   if (target instanceof InvalidValue)
     throw new CliError(`${name} counts by ${row.by}: ${target.what}`);
@@ -74,7 +74,7 @@ async function setOverride(
   const override = { limit: name, target, max, per, burst };
   const limit = applyOverride(row, override);
   if (limit instanceof InvalidValue) throw new CliError(limit.what);
-  await new OverrideStore(await session.store(), prefixOf(given)).set(override);
+  await new OverrideStore(await session.store(), mailKeyPrefix(given)).set(override);
   const lines = [`The limit ${name} is now ${max}${per ? ` per ${per}` : ''} for ${target}.`];
   if (outdated.length > 0)
     lines.push(`These nodes ignore overrides until upgraded: ${outdated.join(', ')}`);
@@ -86,7 +86,7 @@ async function removeOverride(
   [name = '', who = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const store = new OverrideStore(await session.store(), prefixOf(given));
+  const store = new OverrideStore(await session.store(), mailKeyPrefix(given));
   const overrides = (await store.list()).filter(({ limit }) => limit === name);
   // The limit may no longer be configured, so its kind of target is unknown.
   const found = (['user', 'client', 'sender-domain'] as const)

@@ -4,7 +4,7 @@ import { Cluster } from 'ioredis';
 import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
 import { CliError } from './errors.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -26,7 +26,7 @@ async function forgetRecipients(
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   const isSelected = who === undefined ? () => true : addressMatcherFor(who);
-  const prefix = mailKeys(prefixOf(given)).recipient('');
+  const prefix = mailKeys(mailKeyPrefix(given)).recipient('');
   return atEachShard(session, (shard) => clearShardCache(shard, prefix, isSelected));
 }
 

@@ -16,7 +16,7 @@ import {
   UNKNOWN_TEST,
 } from '../../mail/receive/test-probe.js';
 import { CliError } from './errors.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import { type NodeVisit, visitProblems } from './mail-test-problems.js';
 import type { CliSession } from './session.js';
 import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
@@ -128,10 +128,10 @@ async function runSmtpTest(
   const isDirect = given.direct !== false;
   if (!isDirect && balancers.length === 0) throw new CliError('--no-direct needs an address');
   const store = await session.store();
-  const { nodes } = await lookAtCluster(store, prefixOf(given));
+  const { nodes } = await lookAtCluster(store, mailKeyPrefix(given));
   const active = nodes.filter(({ state, isRunning }) => isRunning && state === 'active');
   if (active.length === 0) throw new CliError('no SMTP node is in service; "smtp list" shows them');
-  const test = new SmtpTest(store, prefixOf(given));
+  const test = new SmtpTest(store, mailKeyPrefix(given));
   for (const node of isDirect ? active : []) await test.visitNode(node);
   for (const target of balancers) await test.visitBalancer(target, active.length);
   await test.close();

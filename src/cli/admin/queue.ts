@@ -15,11 +15,11 @@ import {
 } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { bytesText, countText, formatDuration, pluralize, table } from './table.js';
-import { span, wholeNumber, wordsOf } from './values.js';
+import { parseDurationMs, wholeNumber, wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -27,11 +27,11 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
     flags: '--state <states>',
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
-    read: wordsOf(MAIL_STATES),
+    read: wordListParser(MAIL_STATES),
   },
   { flags: '--from <address>', help: 'filter by sender address or domain' },
   { flags: '--to <address>', help: 'filter by recipient address or domain' },
-  { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: span },
+  { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
   NAMESPACE,
 ];
 const ALL_OPTION: SubcommandOption = { flags: '--all', help: 'all messages' };
@@ -108,7 +108,7 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
 }
 
 async function openQueue(session: CliSession, given: Flags): Promise<QueueControl> {
-  return new QueueControl(await session.store(), prefixOf(given), systemClock);
+  return new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
 }
 
 function filterOf({ state, from, to, older }: Flags): MailFilter {

@@ -1,6 +1,6 @@
 // What `doctor` reports about split brain and fenced nodes.
 
-import type { Info, StoreView } from './cluster-view.js';
+import type { InfoFields, StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 
 export function recoveryFindings({ members }: StoreView): Finding[] {
@@ -12,7 +12,7 @@ export function recoveryFindings({ members }: StoreView): Finding[] {
 
 type Diagnosis = Pick<Finding, 'what' | 'advice'> | null;
 
-function diagnoseFence(id: string, info: Info): Diagnosis {
+function diagnoseFence(id: string, info: InfoFields): Diagnosis {
   if (info.get('raft_fenced') !== '1') return null;
   const advice = `Copy its data directory if you need the lost writes. Then connect to it and run: helios-cli reset ${id}`;
   if (info.get('raft_fence_cause') !== 'duplicate') {
@@ -24,7 +24,7 @@ function diagnoseFence(id: string, info: Info): Diagnosis {
   };
 }
 
-function diagnoseSplitBrain(info: Info): Diagnosis {
+function diagnoseSplitBrain(info: InfoFields): Diagnosis {
   const advice = 'Stop one side, and restart its members with empty data directories.';
   const rivals = info.get('raft_split_from') ?? '';
   if (rivals !== '') {

@@ -3,7 +3,7 @@
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { CopiedSegment, CopyMetadata, DataCopy } from '../../store/backup/copy.js';
-import type { Position } from '../../store/backup/moment.js';
+import type { LogPosition } from '../../store/backup/moment.js';
 import type { MemberView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { CliError } from './errors.js';
@@ -87,7 +87,7 @@ function streamingCopy(client: NodeClient, { current: _, ...facts }: BeginReply)
       }
     },
     end: facts.through,
-    async log({ index: after, term: afterTerm }: Position): Promise<CopiedSegment> {
+    async log({ index: after, term: afterTerm }: LogPosition): Promise<CopiedSegment> {
       const reply: unknown = await client.askBytes(['BACKUP', 'LOG', after, afterTerm]);
       const [first, index, term, time, bytes] = reply as [number, number, number, number, Buffer];
       return { first, index, term, time, bytes };

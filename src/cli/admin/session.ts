@@ -8,7 +8,7 @@ import {
   describeStore,
   discoverySecretProblem,
   type StoreAddress,
-  secretsIn,
+  splitSecrets,
 } from '../../client/connection/store-url.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
@@ -51,7 +51,7 @@ export class CliSession {
     this.certificates = certificates;
     const { username, password } = at;
     const discoverySecrets =
-      at.discoveryNames === undefined ? [] : secretsIn(terminal.env.STORE_DISCOVERY_SECRET);
+      at.discoveryNames === undefined ? [] : splitSecrets(terminal.env.STORE_DISCOVERY_SECRET);
     this.access = { username, password, tls: at.tls ? certificates() : null, discoverySecrets };
     this.#hosts = at.hosts;
     this.#address = at;

@@ -3,8 +3,8 @@
 import { allFindings } from './all-findings.js';
 import { infoOf, keysIn, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
-import { failureTolerance, isUp, replicates } from './failures.js';
-import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { failureTolerance, isReplicating, isUp } from './failures.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -37,7 +37,7 @@ function runStatus(
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   return atEachShard(session, (there, isFirst) =>
-    showShard(there, isFirst ? prefixOf(given) : null),
+    showShard(there, isFirst ? mailKeyPrefix(given) : null),
   );
 }
 
@@ -74,7 +74,7 @@ async function readRaftStatus(session: CliSession): Promise<Record<string, strin
 /** Summarizes the leader, the quorum and the failure tolerance in one line. */
 export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(replicates).length;
+  const up = voters.filter(isReplicating).length;
   const spare = failureTolerance(members);
   const leads = leader === '' ? 'There is no leader' : `${leader} leads in term ${term}`;
   const can = spare > 0 ? `${spare} more can fail` : 'the next failure stops writes';
@@ -89,7 +89,7 @@ export function summary({ members, leader, term }: StoreView): string {
 
 export function stateOf(member: MemberView): string {
   const { info, role, isConnected, isStopped } = member;
-  if (isUp(member) && !replicates(member)) return 'detached';
+  if (isUp(member) && !isReplicating(member)) return 'detached';
   if (info === null) return isConnected ? 'hidden' : isStopped ? 'stopped' : 'down';
   if (info.get('raft_quarantined') === '1') return 'quarantined';
   if (info.get('raft_behind') === '1') return 'catching up';

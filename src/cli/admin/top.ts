@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import type { CliSession } from './session.js';
 import { stateOf, summary } from './status.js';
@@ -120,7 +120,7 @@ function renderScreen(before: StoreView, now: StoreView): { lines: string[]; dat
   return { lines, data: { at: now.at, members, commands } };
 }
 
-function loadOf(old: Info | null, member: MemberView, seconds: number): MemberLoad {
+function loadOf(old: InfoFields | null, member: MemberView, seconds: number): MemberLoad {
   const { id, info, lag } = member;
   const perSecond = (name: string): number =>
     info === null || old === null
@@ -142,7 +142,7 @@ function loadOf(old: Info | null, member: MemberView, seconds: number): MemberLo
 
 /** The commands that took most time. */
 function commandLoads(
-  pairs: readonly (readonly [Info | null, MemberView])[],
+  pairs: readonly (readonly [InfoFields | null, MemberView])[],
   seconds: number,
 ): CommandLoad[] {
   const sums = new Map<string, { calls: number; usec: number }>();

@@ -10,7 +10,7 @@ export function wholeNumber(text: string): number {
 }
 
 /** Parses a duration into ms. */
-export function span(text: string): number {
+export function parseDurationMs(text: string): number {
   const days = /^(\d+)d$/.exec(text);
   const ms = days === null ? parseDuration(text) : Number(days[1]) * 86_400_000;
   if (ms !== null) return ms;
@@ -18,7 +18,7 @@ export function span(text: string): number {
 }
 
 /** Creates a parser for a comma-separated list of known words. */
-export function wordsOf<const T extends string>(
+export function wordListParser<const T extends string>(
   known: readonly T[],
 ): (text: string) => readonly T[] {
   return (text) => {

@@ -7,7 +7,7 @@ import { Source } from './source.js';
 
 type SlotRange = readonly [first: number, last: number, [string | null, number, id: string]];
 
-export const RESHARDING =
+export const RESHARDING_MESSAGE =
   'slots of the source cluster are migrating or have changed owner: repeat the command once the ' +
   'cluster is stable';
 
@@ -61,7 +61,7 @@ export class Primaries {
     for (const source of this.sources) {
       const isMigrating = /\[\d+-[<>]-/.test(String(await source.ask(['CLUSTER', 'NODES'])));
       if (isMigrating || formatSlotOwners(await slotRanges(source)) !== this.#initialSlotOwners) {
-        throw new CliError(RESHARDING);
+        throw new CliError(RESHARDING_MESSAGE);
       }
     }
   }

@@ -4,7 +4,7 @@
 import { dataCommands } from '../../store/commands/registry.js';
 import { withoutTrimLimit } from '../../store/commands/streams/trimming.js';
 import { CliError } from '../admin/errors.js';
-import { RESHARDING } from './primaries.js';
+import { RESHARDING_MESSAGE } from './primaries.js';
 import type { KeyCommand } from './target.js';
 
 /** Whether a primary is the only source, or the first or a further primary of a cluster. */
@@ -34,7 +34,7 @@ export function translate(
         .filter((index) => name === 'flushall' || index === db)
         .map((index) => [index, ['FLUSHDB']]);
     case 'restore-asking':
-      throw new CliError(RESHARDING);
+      throw new CliError(RESHARDING_MESSAGE);
     case 'publish':
     case 'spublish':
       return [[anyDb, args]];

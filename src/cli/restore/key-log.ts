@@ -10,7 +10,7 @@ import { withAdvice } from './messages.js';
 
 const ARGUMENT_CHARS_MAX = 100;
 
-export interface ShownEvent extends Omit<KeyEvent, 'time'> {
+export interface FormattedKeyEvent extends Omit<KeyEvent, 'time'> {
   readonly time: string;
   readonly line: string;
 }
@@ -19,7 +19,7 @@ export async function keyLog(
   from: string,
   key: string,
   env: Variables,
-): Promise<readonly ShownEvent[]> {
+): Promise<readonly FormattedKeyEvent[]> {
   const options = { platform: systemPlatform, env, commands: allCommands };
   const bytes = Buffer.from(key).latin1Slice();
   try {
@@ -29,7 +29,7 @@ export async function keyLog(
   }
 }
 
-function formatEvent({ index, time: ms, db, user, command: bytes }: KeyEvent): ShownEvent {
+function formatEvent({ index, time: ms, db, user, command: bytes }: KeyEvent): FormattedKeyEvent {
   const time = isoTime(ms);
   const command = bytes.map((word) => Buffer.from(word, 'latin1').toString());
   const by = user === '' ? 'the nodes' : user;

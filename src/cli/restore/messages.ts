@@ -7,7 +7,7 @@ import { DamageError } from '../../store/storage/storage-errors.js';
 /** Prints a warning immediately. */
 export type Warn = (line: string) => void;
 
-export function loggerTo(warn: Warn): Pick<Logger, 'warn' | 'error'> {
+export function warningLogger(warn: Warn): Pick<Logger, 'warn' | 'error'> {
   const as =
     (label: string) =>
     (event: string, fields: LogFields = {}) =>

@@ -7,7 +7,7 @@ import type { RestorePoint } from '../../store/backup/moment.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
-import { loggerTo, type Warn, withAdvice } from './messages.js';
+import { type Warn, warningLogger, withAdvice } from './messages.js';
 
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
@@ -26,7 +26,7 @@ export interface RestoreRequest {
 /** Returns the lines of a report for the operator. Rejects with an OperationalError. */
 export async function restore(request: RestoreRequest, warn: Warn): Promise<readonly string[]> {
   const { dataDir, nodeId } = request;
-  const logger = loggerTo(warn);
+  const logger = warningLogger(warn);
   const options = { ...request, commands: allCommands, platform: systemPlatform, logger };
   try {
     const report = await restoreBackup(options);

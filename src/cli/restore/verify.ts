@@ -8,9 +8,9 @@ import { listBackups, noBackupsError, type StoredBackup } from '../../store/back
 import { openTarget } from '../../store/backup/open-target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
-import { loggerTo, type Warn, withAdvice } from './messages.js';
+import { type Warn, warningLogger, withAdvice } from './messages.js';
 
-export interface Verified {
+export interface VerifyResult {
   /** The backup's location, in the form that `restore` accepts. */
   readonly backup: string;
   /** Empty if the backup is intact. */
@@ -26,11 +26,11 @@ export async function verify(
   from: string,
   env: Variables,
   warn: Warn,
-): Promise<readonly Verified[]> {
+): Promise<readonly VerifyResult[]> {
   const place = await openTarget(from, systemPlatform.disk, env);
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
-  const results: Verified[] = broken.map(({ folder, problem }) => {
+  const results: VerifyResult[] = broken.map(({ folder, problem }) => {
     return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...EMPTY_STATS };
   });
   for (const backup of backups) results.push(await verifyOne(backup, backups, warn));
@@ -43,7 +43,7 @@ async function verifyOne(
   backup: StoredBackup,
   all: readonly StoredBackup[],
   warn: Warn,
-): Promise<Verified> {
+): Promise<VerifyResult> {
   // Replaying a backup's log must also reproduce the digests of the cluster's later backups.
   const known = all.filter(
     ({ about }) =>
@@ -52,7 +52,7 @@ async function verifyOne(
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   try {
     const { keys, last }: LoadedBackup = await loadBackup(
-      { ...options, logger: loggerTo(warn) },
+      { ...options, logger: warningLogger(warn) },
       backup,
       known.map(({ about }) => about),
     );

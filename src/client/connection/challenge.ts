@@ -12,7 +12,7 @@ import {
   tlsKeyOf,
   verifyAnswer,
 } from '../../platform/discovery-proof.js';
-import { remoteOf } from '../../platform/net.js';
+import { remoteAddressOf } from '../../platform/net.js';
 import type { StoreHost } from './store-url.js';
 
 const TIMEOUT_MS = 3_000;
@@ -43,7 +43,7 @@ export async function challengeNode(
     const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
     challenge = {
       nonce: randomBytes(24).toString('hex'),
-      address: remoteOf(socket),
+      address: remoteAddressOf(socket),
       tlsKey: certificate === undefined ? '' : tlsKeyOf(certificate),
     };
     socket.write(`HELLO 2 CHALLENGE ${challenge.nonce} ${clientProofs(secrets, challenge)}\r\n`);

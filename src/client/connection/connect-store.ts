@@ -6,7 +6,7 @@ import type { LogFields, Logger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import type { JobStore } from '../jobs/store.js';
 import { Store } from './store.js';
-import { describeStore, discoverySecretProblem, parseStoreUrl, secretsIn } from './store-url.js';
+import { describeStore, discoverySecretProblem, parseStoreUrl, splitSecrets } from './store-url.js';
 
 export interface ConnectOptions {
   /** Prefer store nodes with this `availability_zone`. */
@@ -51,7 +51,7 @@ export async function connectStore(
   const { zone = '', tls = {}, connectTimeoutMs = 10_000, commandTimeoutMs = 5_000 } = options;
   const address = parseStoreUrl(url);
   if (typeof address === 'string') throw new TypeError(address);
-  const discoverySecrets = secretsIn(options.discoverySecret);
+  const discoverySecrets = splitSecrets(options.discoverySecret);
   const problem = discoverySecretProblem(address, discoverySecrets);
   if (problem !== null) throw new TypeError(`discoverySecret ${problem}`);
   if (options.tls !== undefined && !address.tls) {

@@ -81,7 +81,7 @@ export function parseStoreUrl(text: string): StoreAddress | string {
 }
 
 /** Splits a list of discovery secrets as the configuration does. */
-export function secretsIn(text = ''): string[] {
+export function splitSecrets(text = ''): string[] {
   return text
     .split(/[\n,]/)
     .map((secret) => secret.trim())

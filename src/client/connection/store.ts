@@ -9,6 +9,7 @@ import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Script } from '../jobs/lua.js';
 import {
+  createWaiter,
   evaluate,
   isTemporary,
   type JobStore,
@@ -16,7 +17,6 @@ import {
   retryTemporary,
   type StoreValue,
   type Waiter,
-  waiterOn,
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
 import {
@@ -243,7 +243,7 @@ export class Store implements JobStore {
       main instanceof Cluster
         ? clients.cluster(this.#zonePreference?.routes ?? new Map(), BLOCKING_TIMEOUT_MS)
         : clients.single(this.#isUp ? clients.hostOf(main) : undefined, BLOCKING_TIMEOUT_MS);
-    return { main, client, waiter: waiterOn(client as RedisClient, this.#clock) };
+    return { main, client, waiter: createWaiter(client as RedisClient, this.#clock) };
   }
 
   /** True if the main client was replaced, or if the waiter may have failed over out of the zone. */

@@ -28,8 +28,8 @@ import {
   EMPTY_VIEW,
   type Facts,
   type Leader,
-  type Listing,
   type NodeState,
+  type RawClusterState,
   readView,
 } from './view.js';
 
@@ -109,7 +109,7 @@ export type ClusterEvents<Config = unknown, About = Facts> = {
 };
 
 type HeartbeatReply =
-  | readonly [config: string, wanted: WantedState, listing: Listing]
+  | readonly [config: string, wanted: WantedState, listing: RawClusterState]
   | readonly [];
 
 /** Reads the cluster view without joining. `now` defaults to the store's clock. */

@@ -12,7 +12,7 @@ export function policyPrefix(namespace: string): string {
  * Sums recent rejections per limit, skipping the stale counts of stopped nodes. `would_refuse`
  * counts the requests that passed only because of dry-run mode.
  */
-export function refusalsOf(
+export function sumRefusals(
   nodes: readonly ClusterNode[],
   fact: 'refused' | 'would_refuse' = 'refused',
 ): ReadonlyMap<string, number> {

@@ -58,12 +58,12 @@ export type ClusterEvent<Config = unknown, About = Facts> =
 export const EMPTY_VIEW: ClusterView = { state: 'forming', nodes: [], leader: null };
 
 /** Raw cluster state from the store. `records` alternates node ids and node records. */
-export type Listing = readonly [now: number, leader: string, records: readonly string[]];
+export type RawClusterState = readonly [now: number, leader: string, records: readonly string[]];
 
 const LEADER_RECORD = /^(\d+) (\d+) (\S+) (.*)$/;
 
 /** Skips malformed records, which their nodes overwrite on the next heartbeat. */
-export function readView([now, leading, records]: Listing, minNodes = 1): ClusterView {
+export function readView([now, leading, records]: RawClusterState, minNodes = 1): ClusterView {
   const nodes: ClusterNode[] = [];
   for (let at = 0; at < records.length; at += 2) {
     const node = readNode(records[at]!, records[at + 1]!, now);

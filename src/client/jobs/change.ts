@@ -9,7 +9,7 @@ import {
   payloadTextOf,
 } from './job.js';
 import * as lua from './lua/texts.js';
-import { NEW_WORK, queueScript } from './lua.js';
+import { queueScript, REFUSE_IF_FULL } from './lua.js';
 import type { StoreValue } from './store.js';
 
 /** Omitted fields keep their values. */
@@ -17,7 +17,7 @@ export type JobChanges<Payload = unknown> = Partial<
   Pick<NewJob<Payload>, 'payload' | 'priority' | 'delayMs' | 'group' | 'attempts'>
 >;
 
-export const change = queueScript('jobs_change', lua.change, { ...NEW_WORK, DATA_BYTES_MAX });
+export const change = queueScript('jobs_change', lua.change, { ...REFUSE_IF_FULL, DATA_BYTES_MAX });
 
 export function argsOf({ payload, priority, delayMs, group, attempts }: JobChanges): StoreValue[] {
   return [

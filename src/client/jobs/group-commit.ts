@@ -22,7 +22,7 @@ export interface QueueTiming {
 }
 
 /** Batches only the calls made in one event loop turn, which gives the lowest latency. */
-export function eachTurn(clock: Clock): QueueTiming {
+export function perTurnTiming(clock: Clock): QueueTiming {
   const timing: BatchTiming = { schedule: (send) => clock.endOfTurn(send), track() {} };
   return { writes: timing, leases: timing, blockDelayMs: 0 };
 }

@@ -142,7 +142,7 @@ interface ParentLink {
 }
 
 /** Prepares a job, followed by its descendants. `resultMs` is the TTL of kept results. */
-export function prepareAll(
+export function prepareJobTree(
   job: NewJob,
   now: number,
   resultMs: number,
@@ -165,7 +165,7 @@ export function prepareAll(
     if ((child as NewJob).idempotencyKey !== undefined) {
       throw invalidJobError('a child job cannot have an idempotencyKey');
     }
-    return prepareAll(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
+    return prepareJobTree(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
   });
   const flow = [own, ...others.flat()];
   if (flow.length <= BATCH_JOBS_MAX) return flow;
@@ -252,9 +252,9 @@ export function serializeJobData(
     size = Buffer.byteLength(data);
   }
   if (size <= DATA_BYTES_MAX) return data;
-  throw tooLarge(size);
+  throw jobTooLargeError(size);
 }
 
-export function tooLarge(size: number): OperationalError {
+export function jobTooLargeError(size: number): OperationalError {
   return invalidJobError(`payload and headers have ${size} bytes; the limit is ${DATA_BYTES_MAX}`);
 }

@@ -61,7 +61,7 @@ const QUEUE_SUBSTITUTIONS = {
 } as const;
 
 /** Substitutions for scripts that add data, so that an out-of-memory store refuses them. */
-export const NEW_WORK = { READ_STEP: 'GET' } as const;
+export const REFUSE_IF_FULL = { READ_STEP: 'GET' } as const;
 
 /** Builds a script over a queue's keys. By default it runs even if the store is out of memory. */
 export function queueScript(name: string, text: string, more: Substitutions = {}): Script {

@@ -4,7 +4,7 @@ import { checkIdentifier, integer, invalidJobError } from './job.js';
 import type { QueueKeys } from './keys.js';
 import { type JobState, QueueView } from './queue-view.js';
 import { loadStates } from './records.js';
-import { eachJob } from './repair.js';
+import { forEachJobBatch } from './repair.js';
 import { configure, hold, remove, retry } from './scripts.js';
 import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
@@ -67,7 +67,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Removes all current jobs. */
   removeAll(): Promise<void> {
-    return eachJob(this.store, this.keys, (ids) => this.remove(ids));
+    return forEachJobBatch(this.store, this.keys, (ids) => this.remove(ids));
   }
 
   /** Makes dead and delayed jobs ready, and resets the attempts of dead jobs. */

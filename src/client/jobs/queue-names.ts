@@ -14,13 +14,13 @@ export function isQueueName(name: string): boolean {
 export function queueName(name: string): string {
   if (isQueueName(name)) return name;
   const expected = '1 to 100 letters, digits or . : _ -';
-  throw invalidJobError(`name of a queue must be ${expected}, not ${shownName(name)}`);
+  throw invalidJobError(`name of a queue must be ${expected}, not ${displayName(name)}`);
 }
 
 const SHOWN_CHARS_MAX = 40;
 
 /** Formats a name for display. Invalid names are quoted, escaped and truncated. */
-export function shownName(name: string): string {
+export function displayName(name: string): string {
   if (isQueueName(name)) return name;
   const start = name.length > SHOWN_CHARS_MAX ? `${name.slice(0, SHOWN_CHARS_MAX)}...` : name;
   return JSON.stringify(start).replace(

@@ -5,7 +5,7 @@ import { checkIdentifier, integer, type Job, type StoredData } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
-import { type JobRecord, loadData, loadStates, PAYLOAD_AT } from './records.js';
+import { type JobRecord, loadData, loadStates, PAYLOAD_OFFSET } from './records.js';
 import { type JobStore, storeTime } from './store.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -258,13 +258,13 @@ export class QueueView<Payload = unknown> {
   ): Promise<Pick<JobBrief, 'enqueuedAt' | 'start'>> {
     const read = (from: number, to: number): Promise<unknown> =>
       this.store.command('getrange', this.keys.job(id), from, to);
-    const length = PAYLOAD_AT + PREVIEW_LENGTH;
+    const length = PAYLOAD_OFFSET + PREVIEW_LENGTH;
     const [first, last] = (
       data === null
         ? await Promise.all([read(0, length - 1), read(-SUFFIX_LENGTH, -1)])
         : [data, data.slice(-SUFFIX_LENGTH)]
     ) as [string, string];
-    const [payload = ''] = first.slice(PAYLOAD_AT).split(',"headers":{');
+    const [payload = ''] = first.slice(PAYLOAD_OFFSET).split(',"headers":{');
     const [, time = 0] = /"at":(\d+)}$/.exec(last) ?? [];
     return { enqueuedAt: Number(time), start: payload.slice(0, PREVIEW_LENGTH) };
   }
@@ -279,7 +279,7 @@ export class QueueView<Payload = unknown> {
 
   /** Returns the first `bytes` of each payload's JSON. */
   async beginnings(ids: readonly string[], bytes: number): Promise<string[]> {
-    const start = PAYLOAD_AT;
+    const start = PAYLOAD_OFFSET;
     const states = await loadStates(this.store, this.keys, ids);
     const read = (id: string, at: number): unknown =>
       states[at]?.data?.slice(start, start + bytes) ??

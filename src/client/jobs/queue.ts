@@ -18,7 +18,7 @@ import { argsOf, change, type JobChanges } from './change.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
 import { writeEvenIfFull } from './full-store.js';
-import { eachTurn, type QueueTiming } from './group-commit.js';
+import { perTurnTiming, type QueueTiming } from './group-commit.js';
 import {
   checkIdentifier,
   DELAY_MS_MAX,
@@ -26,15 +26,15 @@ import {
   invalidJobError,
   type Job,
   type JobData,
+  jobTooLargeError,
   type Lease,
   type NewJob,
   type PreparedJob,
   prepare,
-  prepareAll,
+  prepareJobTree,
   type StoredData,
   serializeJobData,
   splitIntoSteps,
-  tooLarge,
   truncateReason,
 } from './job.js';
 import { JobFeed } from './job-feed.js';
@@ -225,7 +225,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const own = store.clock === undefined ? {} : { clock: store.clock };
     this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, OPTION_KINDS) };
     const { prefix, clock, timeoutMs } = this.#options;
-    const { writes, leases, blockDelayMs } = timing ?? eachTurn(clock);
+    const { writes, leases, blockDelayMs } = timing ?? perTurnTiming(clock);
     this.#store = withCommandTimeouts(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
@@ -267,7 +267,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   async enqueue(job: NewJob<Payload>, { signal, evenIfFull }: AddOptions = {}): Promise<string> {
     signal?.throwIfAborted();
     const { clock, resultMs } = this.#options;
-    const jobs = prepareAll(job, clock.now(), resultMs);
+    const jobs = prepareJobTree(job, clock.now(), resultMs);
     const [own] = jobs as [PreparedJob];
     const adding =
       jobs.length === 1 && !evenIfFull
@@ -285,7 +285,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     { signal, evenIfFull }: AddOptions = {},
   ): Promise<string[]> {
     const { clock, resultMs } = this.#options;
-    const families = jobs.map((job) => prepareAll(job, clock.now(), resultMs));
+    const families = jobs.map((job) => prepareJobTree(job, clock.now(), resultMs));
     const ids: string[] = [];
     for (const step of splitIntoSteps(families)) {
       signal?.throwIfAborted();
@@ -318,7 +318,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   async change(id: string, changes: JobChanges<Payload>): Promise<boolean> {
     const key = this.#keys.job(checkIdentifier('id', id));
     const reply = Number(await this.#steps.run(change, argsOf(changes), [key]));
-    if (reply > 1) throw tooLarge(reply);
+    if (reply > 1) throw jobTooLargeError(reply);
     return reply === 1;
   }
 

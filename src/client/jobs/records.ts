@@ -45,7 +45,7 @@ export function readState(text: string): JobRecord | null {
 
 /** The text that precedes the payload in serialized job data. */
 const PAYLOAD_PREFIX = '{"payload":';
-export const PAYLOAD_AT = PAYLOAD_PREFIX.length;
+export const PAYLOAD_OFFSET = PAYLOAD_PREFIX.length;
 /** Follows the payload. It cannot occur within the headers, whose values are strings. */
 const HEADERS_PREFIX = ',"headers":{';
 

@@ -25,7 +25,7 @@ export async function renameWrongTypeKeys(
 }
 
 /** Calls `run` with the ids of all jobs, in batches. */
-export async function eachJob(
+export async function forEachJobBatch(
   store: Pick<JobStore, 'command'>,
   keys: QueueKeys,
   run: (ids: readonly string[]) => Promise<unknown>,

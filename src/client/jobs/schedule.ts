@@ -19,11 +19,11 @@ import {
   invalidJobError,
   type NewJob,
   type PreparedJob,
-  prepareAll,
+  prepareJobTree,
 } from './job.js';
 import { JsonText } from './json-text.js';
 import type { JobQueue } from './queue.js';
-import type { KeptJob, ListedSlot, SchedulePlan, ScheduleSlot } from './slots.js';
+import type { JobTemplate, ListedSlot, SchedulePlan, ScheduleSlot } from './slots.js';
 
 export interface ScheduleOptions {
   /** `minute hour day month weekday`, with seconds before them if there are six fields. */
@@ -161,7 +161,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
 
   #prepareJob(at: number): PreparedJob {
     const job: NewJob = { ...this.#buildJob(at), id: jobIdForRun(this.name, at) };
-    return prepareAll(job, at, this.#queue.resultMs)[0]!;
+    return prepareJobTree(job, at, this.#queue.resultMs)[0]!;
   }
 }
 
@@ -180,10 +180,10 @@ export type PlanTimes = {
 };
 
 /** Builds the plan of a server-side schedule. Throws E_JOB if it is invalid. */
-export function serverSidePlan(name: string, times: PlanTimes, job: KeptJob): SchedulePlan {
+export function serverSidePlan(name: string, times: PlanTimes, job: JobTemplate): SchedulePlan {
   const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, OPTION_KINDS);
   runTimesOf(plan);
-  prepareAll({ ...repeatedJob(job), id: jobIdForRun(checkIdentifier('name', name), 0) }, 0, 1);
+  prepareJobTree({ ...repeatedJob(job), id: jobIdForRun(checkIdentifier('name', name), 0) }, 0, 1);
   return { ...plan, job };
 }
 
@@ -191,7 +191,7 @@ function jobIdForRun(name: string, at: number): string {
   return `${name}@${isoTime(at)}`;
 }
 
-export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
+export function repeatedJob({ payloadText, ...job }: JobTemplate): RepeatedJob {
   return { ...job, payload: new JsonText(payloadText) };
 }
 

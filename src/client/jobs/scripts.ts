@@ -4,14 +4,14 @@
 // clock, and only commands that Redis 6.2 supports.
 
 import * as lua from './lua/texts.js';
-import { NEW_WORK, queueScript } from './lua.js';
+import { queueScript, REFUSE_IF_FULL } from './lua.js';
 
-export const enqueue = queueScript('jobs_enqueue', lua.enqueue, NEW_WORK);
+export const enqueue = queueScript('jobs_enqueue', lua.enqueue, REFUSE_IF_FULL);
 export const enqueueEvenIfFull = queueScript('jobs_enqueue', lua.enqueue);
 export const lease = queueScript('jobs_lease', lua.lease);
 export const ack = queueScript('jobs_ack', lua.ack);
 export const next = queueScript('jobs_next', lua.next);
-export const handOver = queueScript('jobs_hand_over', lua.handOver, NEW_WORK);
+export const handOver = queueScript('jobs_hand_over', lua.handOver, REFUSE_IF_FULL);
 export const progress = queueScript('jobs_progress', lua.progress);
 export const extend = queueScript('jobs_extend', lua.extend);
 export const nack = queueScript('jobs_nack', lua.nack);

@@ -4,11 +4,11 @@
 import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
 import * as lua from './lua/texts.js';
-import { NEW_WORK, queueScript } from './lua.js';
+import { queueScript, REFUSE_IF_FULL } from './lua.js';
 import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
-const claimRunScript = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
+const claimRunScript = queueScript('jobs_slot', lua.takeSlot, REFUSE_IF_FULL);
 
 export interface ScheduleSlot {
   /** The store's current time in ms. */
@@ -20,7 +20,7 @@ export interface ScheduleSlot {
 }
 
 /** The job template of a server-side schedule, which the Helios nodes run. */
-export interface KeptJob {
+export interface JobTemplate {
   readonly payloadText: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly priority: number;
@@ -35,7 +35,7 @@ export interface SchedulePlan {
   readonly everyMs?: number;
   readonly missed?: 'latest' | 'all' | 'skip';
   /** Present only in server-side schedules. */
-  readonly job?: KeptJob;
+  readonly job?: JobTemplate;
 }
 
 export interface ListedSlot {
@@ -65,20 +65,20 @@ export function planTextsIn(settings: unknown): Map<string, string> {
 }
 
 /** The schedules in the reply to HGETALL, without damaged ones. */
-export function plansIn(settings: unknown): ListedSlot[] {
+export function parseSchedules(settings: unknown): ListedSlot[] {
   const fields = parseHashReply(settings);
   return [...fields]
     .filter(([field]) => field.startsWith(PLAN_PREFIX))
     .flatMap(([field, text]) => {
       const name = field.slice(PLAN_PREFIX.length);
       const last = fields.get(`slot:${name}`);
-      const plan = planOf(text);
+      const plan = parsePlan(text);
       return plan === null ? [] : [{ name, plan, last: last === undefined ? null : Number(last) }];
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-export function planOf(text: string): SchedulePlan | null {
+export function parsePlan(text: string): SchedulePlan | null {
   try {
     const plan: unknown = JSON.parse(text);
     return typeof plan === 'object' ? (plan as SchedulePlan | null) : null;
@@ -120,7 +120,7 @@ export class JobSlots {
     ]);
     const text = JSON.stringify(plan);
     const isOver = plan.job !== undefined && known !== text;
-    if (known !== text && !isOver && planOf(known ?? '')?.job === undefined)
+    if (known !== text && !isOver && parsePlan(known ?? '')?.job === undefined)
       await this.#store.command('hset', this.#settingsKey, PLAN_PREFIX + name, text);
     const now = Number(time[0]) * 1_000 + Math.floor(Number(time[1]) / 1_000);
     return { now, last: last == null ? null : Number(last), isOver };
@@ -134,7 +134,7 @@ export class JobSlots {
   }
 
   async all(): Promise<ListedSlot[]> {
-    return plansIn(await this.#store.command('hgetall', this.#settingsKey));
+    return parseSchedules(await this.#store.command('hgetall', this.#settingsKey));
   }
 
   /** Creates or replaces a server-side schedule. */

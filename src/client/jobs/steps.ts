@@ -7,7 +7,7 @@ import { isOutOfMemory } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
-import { eachJob, isWrongTypeError, renameWrongTypeKeys } from './repair.js';
+import { forEachJobBatch, isWrongTypeError, renameWrongTypeKeys } from './repair.js';
 import { ack, enqueue, handOver, lease, next, repair } from './scripts.js';
 import type { JobStore, StoreValue } from './store.js';
 
@@ -160,7 +160,7 @@ export class QueueSteps {
     const foreign = await renameWrongTypeKeys(this.#store, this.#keys.typesOf(keys));
     if (foreign.length === 0) throw error;
     for (const key of foreign) this.#onDamage(key, 'another program has replaced this key');
-    await eachJob(this.#store, this.#keys, (ids) => this.run(repair, ids));
+    await forEachJobBatch(this.#store, this.#keys, (ids) => this.run(repair, ids));
   }
 
   /** Runs a script that replies with a 0 or 1 for each job, and returns them as booleans. */

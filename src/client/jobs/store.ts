@@ -177,12 +177,12 @@ export class RedisJobStore implements JobStore {
   }
 
   openWaiter(): Waiter {
-    return waiterOn(this.#client.duplicate(), this.clock);
+    return createWaiter(this.#client.duplicate(), this.clock);
   }
 }
 
 /** Dedicates a connection to blocking commands. */
-export function waiterOn(client: RedisClient, clock: Clock): Waiter {
+export function createWaiter(client: RedisClient, clock: Clock): Waiter {
   // Connection errors also surface as rejected commands.
   client.on('error', () => {});
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {

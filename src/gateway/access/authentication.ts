@@ -21,7 +21,7 @@ export interface ApiCaller extends Login {
   readonly prove?: (answer: string) => string;
 }
 
-export const COOKIE = 'helios_token';
+export const TOKEN_COOKIE = 'helios_token';
 /** Stands in for the password hash, which a token does not contain. */
 const TOKEN_PLACEHOLDER_HASH = 'token';
 
@@ -177,8 +177,8 @@ function toByteString(text: string): string {
 
 function cookieOf(request: HttpRequest): string | null {
   const all = request.header('cookie')?.split(/; */) ?? [];
-  const found = all.find((each) => each.startsWith(`${COOKIE}=`));
-  return found === undefined ? null : found.slice(COOKIE.length + 1);
+  const found = all.find((each) => each.startsWith(`${TOKEN_COOKIE}=`));
+  return found === undefined ? null : found.slice(TOKEN_COOKIE.length + 1);
 }
 
 function unauthorized(message: string): HttpError {

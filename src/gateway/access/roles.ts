@@ -10,7 +10,7 @@ export type UserRole = (typeof ROLES)[number];
 /** Every role may read the cluster status, over HTTP or with helios-cli. */
 const STATUS_COMMANDS = ['+info', '+ping', '+time', '+raft.status', '+raft.listpeers'];
 
-export const RULES: Readonly<Record<UserRole, readonly string[]>> = {
+export const ROLE_ACL_RULES: Readonly<Record<UserRole, readonly string[]>> = {
   admin: ['~*', '&*', '+@all'],
   user: ['~*', '&*', '+@all', '-@admin', '-@dangerous', ...STATUS_COMMANDS],
   readonly: ['%R~*', '+@read', '-@dangerous', ...STATUS_COMMANDS],

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import type { HttpRequest } from '../../platform/http.js';
 import { json } from '../../service/response.js';
-import { COOKIE } from '../access/authentication.js';
+import { TOKEN_COOKIE } from '../access/authentication.js';
 import { CODE_TTL_MS } from '../access/login-codes.js';
 import { nameOf, roleOf } from '../access/roles.js';
 import { TOKEN_TTL_MS } from '../access/tokens.js';
@@ -99,5 +99,5 @@ export const authRoutes: readonly Route[] = [
 /** The session cookie, hidden from scripts and from cross-site requests. */
 function sessionCookie({ connection }: HttpRequest, token: string, seconds: number): string {
   const secure = connection.encrypted ? '; Secure' : '';
-  return `${COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;
+  return `${TOKEN_COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;
 }

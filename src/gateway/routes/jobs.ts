@@ -23,7 +23,7 @@ const WAIT_MS_MAX = 60_000;
 /** Limits the attachments that one batch of acks deletes, because each is a separate key. */
 const ACK_PARTS_MAX = 10_000;
 
-export const newJob = z.object({
+export const newJobSchema = z.object({
   payload: z.any().refine((value) => value !== undefined, 'is missing'),
   headers: z.record(z.string(), z.string()).nullish(),
   priority: z.int().min(0).max(9).default(5),
@@ -41,7 +41,7 @@ export const newJob = z.object({
 });
 
 /** `text` is the JSON source of `input`. */
-function toNewJob(input: z.output<typeof newJob>, text: string): NewJob {
+function toNewJob(input: z.output<typeof newJobSchema>, text: string): NewJob {
   const { headers, priority, idempotency_key: key, group } = input;
   const job = {
     payload: new JsonText(fieldOf(text, 'payload')!),
@@ -103,7 +103,7 @@ export const jobRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/enqueue',
       summary: 'Adds a job',
       bodyMax: JOB_BYTES_MAX,
-      input: newJob.extend({ queue: queueSchema }),
+      input: newJobSchema.extend({ queue: queueSchema }),
     },
     async ({ caller, input, services, text }) => ({
       job_id: await services.queues
@@ -117,7 +117,7 @@ export const jobRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/enqueue_batch',
       summary: 'Adds jobs, and returns an ID or an error for each',
       bodyMax: BATCH_BYTES_MAX,
-      input: z.object({ queue: queueSchema, jobs: z.array(newJob).min(1).max(BATCH_MAX) }),
+      input: z.object({ queue: queueSchema, jobs: z.array(newJobSchema).min(1).max(BATCH_MAX) }),
     },
     async ({ caller, input, services, text }) => {
       const to = services.queues.of(caller!, input.queue, 'write');

@@ -7,7 +7,7 @@ import {
   type WantedState,
   wantState,
 } from '../../client/coordination/cluster.js';
-import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js';
+import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { evaluate } from '../../client/jobs/store.js';
@@ -37,7 +37,7 @@ function mailNodes(call: MailCall): Promise<readonly ClusterNode[]> {
 
 /** Sums the recent refusals of the nodes that are registered under `prefix`. */
 async function refusalsBy(of: Refusals['of'], call: MailCall, prefix: string): Promise<Refusals[]> {
-  const sums = refusalsOf(await nodesOf(call, prefix));
+  const sums = sumRefusals(await nodesOf(call, prefix));
   return [...sums].map(([name, refused]) => ({ of, name, refused }));
 }
 

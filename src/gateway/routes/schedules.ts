@@ -8,14 +8,14 @@ import { jsonText } from '../../service/response.js';
 import type { Schedule } from '../api-types.js';
 import { fieldOf } from '../json-source.js';
 import { type Route, route } from '../route.js';
-import { newJob } from './jobs.js';
+import { newJobSchema } from './jobs.js';
 
 const queueSchema = z.string();
 const writeSpec = { permission: 'evalsha' } as const;
 const SCHEDULE_PATH = '/v1/queues/{queue}/schedules/{name}';
 const JOB_BYTES_MAX = 512 * 1024;
 
-const scheduleSchema = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
+const scheduleSchema = newJobSchema.omit({ delay_ms: true, idempotency_key: true }).extend({
   queue: queueSchema,
   name: z.string(),
   cron: z.string().optional().describe('minute hour day month weekday'),

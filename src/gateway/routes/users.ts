@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';
 import { json } from '../../service/response.js';
-import { nameOf, ROLES, RULES, roleOf } from '../access/roles.js';
+import { nameOf, ROLE_ACL_RULES, ROLES, roleOf } from '../access/roles.js';
 import { type Route, route } from '../route.js';
 
 const usernameSchema = z.string().regex(/^[^\s\0]+$/, 'expected a name without spaces');
@@ -43,7 +43,7 @@ export const userRoutes: readonly Route[] = [
       if (server.access.users.find(Buffer.from(name).latin1Slice()) !== undefined) {
         throw new HttpError(409, `the user ${name} already exists`);
       }
-      await data.call('acl', 'setuser', name, 'on', `>${password}`, ...RULES[role]);
+      await data.call('acl', 'setuser', name, 'on', `>${password}`, ...ROLE_ACL_RULES[role]);
       return json(201, { username: name, role });
     },
   ),

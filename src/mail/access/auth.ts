@@ -4,7 +4,7 @@
 import { createHmac } from 'node:crypto';
 import { Semaphore } from '../../base/semaphore.js';
 import { RecentNames } from '../limits/recent-names.js';
-import { matches, type PasswordHash } from './password-hash.js';
+import { type PasswordHash, verifyPassword } from './password-hash.js';
 
 export interface AuthUser {
   readonly name: string;
@@ -66,7 +66,7 @@ export class UserList {
     const hash = this.#hashByUser.get(name) ?? this.#decoyHash;
     if (hash === undefined || this.#rejectedFingerprints.has(fingerprint)) return false;
     if (this.#hashSemaphore.waiting >= CHECKS_WAITING_MAX) return null;
-    const isMatch = await this.#hashSemaphore.take(() => matches(password, hash));
+    const isMatch = await this.#hashSemaphore.take(() => verifyPassword(password, hash));
     const isCorrect = isMatch && this.#hashByUser.get(name) === hash;
     if (isCorrect) this.#lastValidFingerprints.set(name, fingerprint);
     else this.#rejectedFingerprints.add(fingerprint);

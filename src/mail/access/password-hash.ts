@@ -93,7 +93,7 @@ export async function hashPassword(password: string): Promise<string> {
   return `$scrypt$ln=${SCRYPT_COST.ln},r=${SCRYPT_COST.r},p=${SCRYPT_COST.p}$${text(salt)}$${text(hash)}`;
 }
 
-export async function matches(password: string, expected: PasswordHash): Promise<boolean> {
+export async function verifyPassword(password: string, expected: PasswordHash): Promise<boolean> {
   if (expected.scheme === 'scrypt') {
     const { salt, hash } = expected;
     return timingSafeEqual(await scryptKey(password, expected, salt, hash.length), hash);

@@ -3,7 +3,7 @@
 
 import parseAddresses from 'nodemailer/lib/addressparser';
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { readPath } from '../address/path.js';
 import { tagPrefixes } from '../address/tags.js';
@@ -26,7 +26,7 @@ export const senderKind: Kind<SenderRule> = kind(
     const isAddress = path?.address.includes('@') === true && path.rest === '';
     return isDomain || isAddress
       ? { user, sender: normalizeAddress(sender) }
-      : new InvalidValue(`${shown(text)} is not valid`);
+      : new InvalidValue(`${quoted(text)} is not valid`);
   },
   { itemKeys: ['user', 'sender'] },
 );

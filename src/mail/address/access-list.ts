@@ -1,7 +1,7 @@
 // Clients by address or network, and sender domains, as smtp.allow and smtp.deny list them.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { parseDomainEntry } from './domains.js';
 import { isInNetworks, type Network, parseNetwork } from './networks.js';
 
@@ -13,7 +13,7 @@ const DOMAIN = /^(?=.*[a-z])[a-z0-9-]+(?:\.[a-z0-9-]+)*$/i;
 /** RFC 1035 section 2.3.4. */
 const DOMAIN_LENGTH_MAX = 255;
 
-export const listed: Kind<AccessListEntry> = kind(
+export const accessEntryKind: Kind<AccessListEntry> = kind(
   'network|domain',
   'addresses, networks such as 10.0.0.0/8, or domains such as example.org',
   (text) => {
@@ -21,12 +21,12 @@ export const listed: Kind<AccessListEntry> = kind(
     if (!(network instanceof InvalidValue)) return network;
     const domain = text.startsWith('.') ? null : parseDomainEntry(text);
     if (domain !== null && DOMAIN.test(domain)) return domain;
-    return text.includes('/') ? network : new InvalidValue(`${shown(text)} is not valid`);
+    return text.includes('/') ? network : new InvalidValue(`${quoted(text)} is not valid`);
   },
 );
 
 /** A warning if smtp.allow contains domains, which any client can put into MAIL FROM. */
-export function allowWarnings(allow: readonly AccessListEntry[]): string[] {
+export function allowlistWarnings(allow: readonly AccessListEntry[]): string[] {
   const domains = allow.filter((entry) => typeof entry === 'string');
   if (domains.length === 0) return [];
   const which =

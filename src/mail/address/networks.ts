@@ -2,7 +2,7 @@
 // [2001:db8::]/32. An address without a prefix length matches only itself.
 
 import { isIP } from 'node:net';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { canonicalIp } from './ip-address.js';
 
 export interface Network {
@@ -26,19 +26,19 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | InvalidVa
   const [, ipv6, plain, length] = /^(?:\[([^\]]+)\]|([^/]+))(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const address = canonicalIp(ipv6 ?? plain ?? '');
   const family = isIP(address);
-  if (family === 0) return new InvalidValue(`${shown(text)} is not a network`);
+  if (family === 0) return new InvalidValue(`${quoted(text)} is not a network`);
   const bits = family === 4 ? 32 : 128;
   // An IPv4-mapped network: ::ffff:127.0.0.0/104 is 127.0.0.0/8.
   const mappedBits = family === 4 && (ipv6 ?? plain ?? '').includes(':') ? 96 : 0;
   const prefixLength = length === undefined ? bits : Number(length) - mappedBits;
-  if (prefixLength < 0) return new InvalidValue(`${shown(text)} has a prefix of under 96 bits`);
+  if (prefixLength < 0) return new InvalidValue(`${quoted(text)} has a prefix of under 96 bits`);
   if (prefixLength > bits) {
-    return new InvalidValue(`${shown(text)} has a prefix of over ${bits + mappedBits} bits`);
+    return new InvalidValue(`${quoted(text)} has a prefix of over ${bits + mappedBits} bits`);
   }
   const hostBits = BigInt(bits - prefixLength);
   const prefix = ipToBigInt(address) >> hostBits;
   if (!allowsHostBits && prefix << hostBits !== ipToBigInt(address)) {
-    return new InvalidValue(`${shown(text)} has host bits set`);
+    return new InvalidValue(`${quoted(text)} has host bits set`);
   }
   return { text, family, hostBits, prefix };
 }

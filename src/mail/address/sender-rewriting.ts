@@ -2,7 +2,7 @@
 // `sender_canonical` tables of Postfix.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { listLines } from '../list-file.js';
 import { domainOf, parseDomainEntry } from './domains.js';
 import { tagPrefixes } from './tags.js';
@@ -19,7 +19,7 @@ export const rewriteRuleKind: Kind<RewriteRule> = kind(
   (text) => {
     const [pattern, replacement, ...rest] = text.split(/[\s:]+/).map(parseRuleAddress);
     if (pattern && replacement && rest.length === 0) return [pattern.toLowerCase(), replacement];
-    return new InvalidValue(`${shown(text)} is not a rewrite rule`);
+    return new InvalidValue(`${quoted(text)} is not a rewrite rule`);
   },
   { itemKeys: ['sender', 'replacement'] },
 );

@@ -10,7 +10,7 @@ import { enhancedCode } from '../smtp-reply.js';
 import { isSocketPath } from './routing/next-hop-name.js';
 import type { RecipientRefusal } from './smtp/sending.js';
 
-export interface Notice extends RecipientRefusal {
+export interface RecipientNotice extends RecipientRefusal {
   /** `relayed`: accepted by a server that does not support DSN. */
   readonly action: 'failed' | 'delayed' | 'relayed';
 }
@@ -27,7 +27,7 @@ export interface BounceInput {
   /** The deadline for retrying delayed recipients. */
   readonly retryUntil: number;
   /** The recipients to report on; at least one. */
-  readonly notices: readonly Notice[];
+  readonly notices: readonly RecipientNotice[];
 }
 
 const NOTICE_TEXTS = {
@@ -129,15 +129,15 @@ function statusReport({ hostname, original, notices, retryUntil }: BounceInput):
   return groups.join('\n');
 }
 
-function isServerReply({ reason }: Notice): boolean {
+function isServerReply({ reason }: RecipientNotice): boolean {
   return /^[245]\d{2}[ -]/.test(reason);
 }
 
-function replyAttribution(notice: Notice): string {
+function replyAttribution(notice: RecipientNotice): string {
   return notice.server && isServerReply(notice) ? `    ${notice.server} replied:\n` : '';
 }
 
-function remoteMtaField({ server = '' }: Notice): string[] {
+function remoteMtaField({ server = '' }: RecipientNotice): string[] {
   if (server === '' || isSocketPath(server)) return [];
   const name = server.replace(/:\d+$/, '').replace(/(?<=.)\[.*/, '');
   return [`Remote-MTA: dns; ${name}`];

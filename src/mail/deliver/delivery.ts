@@ -25,16 +25,16 @@ import {
 } from '../queue/queue.js';
 import { crashesBefore, parkedMs, type RetrySettings } from '../queue/retry.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
-import { composeBounce, type Notice } from './bounce.js';
+import { composeBounce, type RecipientNotice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
-import { type Outcome, outcomeOf } from './outcome.js';
+import { type DeliveryOutcome, outcomeOf } from './outcome.js';
 import { connectionKey, type Destination, type Routing } from './routing/routing.js';
-import type { DeliveryRequest, Scheduler, Wait } from './scheduling/scheduler.js';
-import { STOPPING } from './send-error.js';
-import { joined, type SentTo } from './smtp/answers.js';
+import type { Deferral, DeliveryRequest, Scheduler } from './scheduling/scheduler.js';
+import { STOPPING_REASON } from './send-error.js';
+import { mergeResults, type SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { ANSWER_MS } from './smtp/phase-limits.js';
-import { allRefused, type Outgoing, type RecipientRefusal } from './smtp/sending.js';
+import { allRefused, type OutgoingMessage, type RecipientRefusal } from './smtp/sending.js';
 
 /** `waiting`: no attempt was made, because the destination is paused or at its limit. */
 export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
@@ -129,7 +129,7 @@ export class Delivery {
     job: Job,
     message: QueuedMessage,
     head: Buffer,
-    wait: Wait,
+    wait: Deferral,
   ): Promise<DeliveryResult> {
     if (wait.pauseMs === 0) {
       await this.#scheduler.requeue(job, wait, 0);
@@ -188,7 +188,7 @@ export class Delivery {
     job: Job,
     { facts, attempt }: QueuedMessage,
     head: Buffer,
-  ): Promise<SentTo | Wait | null> {
+  ): Promise<SentTo | Deferral | null> {
     const { routing, clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
     if (crashesBefore(attempt, facts.progress) > CRASHES_MAX) {
@@ -208,7 +208,7 @@ export class Delivery {
     };
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
-    const pauses: Wait[] = [];
+    const pauses: Deferral[] = [];
     const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
     for (const [destination, recipients] of groupByDestination(routing, from, to)) {
       const request = { to: destination, recipients, isLastAttempt };
@@ -233,20 +233,20 @@ export class Delivery {
         (error: unknown) => deferred(reasonOf(error)),
       );
       results.push(
-        result === null || 'is' in result ? deferred(result?.reason ?? STOPPING) : result,
+        result === null || 'is' in result ? deferred(result?.reason ?? STOPPING_REASON) : result,
       );
     }
     const [shortestPause] = pauses.toSorted((a, b) => a.pauseMs - b.pauseMs);
     if (results.length === 0 && shortestPause !== undefined) return shortestPause;
-    return joined([...results, ...skipped]);
+    return mergeResults([...results, ...skipped]);
   }
 
   async #sendTo(
     job: Job,
     head: Buffer,
-    content: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
+    content: Omit<OutgoingMessage, 'to' | 'body' | 'onEnd'>,
     request: DeliveryRequest,
-  ): Promise<SentTo | Wait | null> {
+  ): Promise<SentTo | Deferral | null> {
     const { queue } = this.#options;
     let storeError: unknown = null;
     async function* body(): AsyncGenerator<Buffer> {
@@ -291,7 +291,7 @@ export class Delivery {
     job: Job,
     message: QueuedMessage,
     head: Buffer,
-    outcome: Outcome,
+    outcome: DeliveryOutcome,
     about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
   ): Promise<DeliveryResult> {
     const { queue, log } = this.#options;
@@ -312,7 +312,7 @@ export class Delivery {
   #recordOutcome(
     job: Job,
     { facts }: QueuedMessage,
-    { deferred, delayMs, isLate, progress }: Outcome,
+    { deferred, delayMs, isLate, progress }: DeliveryOutcome,
     failures: Failures,
   ): Promise<boolean> {
     const { queue } = this.#options;
@@ -330,7 +330,7 @@ export class Delivery {
     job: Job,
     original: QueuedMessage,
     firstPart: Buffer,
-    outcome: Outcome,
+    outcome: DeliveryOutcome,
   ): Promise<NewMessage | null> {
     const notices = this.#requestedNotices(original.facts, outcome);
     if (notices.length === 0) return null;
@@ -347,15 +347,15 @@ export class Delivery {
     return signature === null ? bounce : { ...bounce, facts: { ...bounce.facts, signature } };
   }
 
-  #requestedNotices(facts: MessageFacts, outcome: Outcome): Notice[] {
+  #requestedNotices(facts: MessageFacts, outcome: DeliveryOutcome): RecipientNotice[] {
     const { from, dsn = {} } = facts.envelope;
     if (from === '') return [];
     const { failed, deferred, isLate, delivered, reply, notifies } = outcome;
     const wanted = (
       occasion: NotifyCondition,
-      action: Notice['action'],
+      action: RecipientNotice['action'],
       about: readonly RecipientRefusal[],
-    ): Notice[] =>
+    ): RecipientNotice[] =>
       about
         .filter(({ to }) => wantsNotice(dsn, to, occasion))
         .map((failure) => ({ ...failure, action }));

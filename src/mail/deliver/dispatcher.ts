@@ -1,11 +1,11 @@
 // Sends a message along one route: gets a permit from the scheduler, delivers, and passes the
 // recipients that are still deferred to the route's fallback smarthost.
 
-import type { DeliveryRequest, Permit, Scheduler, Wait } from './scheduling/scheduler.js';
+import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
 import { SendError } from './send-error.js';
-import { joined, refusedBy, type SentTo } from './smtp/answers.js';
+import { mergeResults, refusedBy, type SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
-import type { Outgoing } from './smtp/sending.js';
+import type { OutgoingMessage } from './smtp/sending.js';
 
 export interface AttemptResult {
   readonly is: 'tried';
@@ -14,7 +14,7 @@ export interface AttemptResult {
   readonly isInDoubt: boolean;
 }
 
-type MessageContent = Omit<Outgoing, 'to'>;
+type MessageContent = Omit<OutgoingMessage, 'to'>;
 
 export class Dispatcher {
   readonly #scheduler: Scheduler;
@@ -25,7 +25,7 @@ export class Dispatcher {
     this.#nextHops = nextHops;
   }
 
-  async send(request: DeliveryRequest, content: MessageContent): Promise<AttemptResult | Wait> {
+  async send(request: DeliveryRequest, content: MessageContent): Promise<AttemptResult | Deferral> {
     const first = await this.#sendWithPermit(request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
@@ -44,13 +44,13 @@ export class Dispatcher {
     if (second?.is !== 'tried') return first;
     const settled = { ...first.result, refused: refused.filter(({ code }) => code >= 500) };
     if (settled.accepted.length + settled.refused.length === 0) return second;
-    return { ...second, result: joined([settled, second.result]) };
+    return { ...second, result: mergeResults([settled, second.result]) };
   }
 
   async #sendWithPermit(
     request: DeliveryRequest,
     content: MessageContent,
-  ): Promise<AttemptResult | Wait> {
+  ): Promise<AttemptResult | Deferral> {
     const { to, recipients } = request;
     let permit: Permit | null = null;
     let result: SentTo;

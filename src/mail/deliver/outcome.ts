@@ -1,10 +1,10 @@
 // Classifies each recipient of an attempt as delivered, deferred or permanently failed.
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
-import { afterFailure, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
+import { planRetry, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
 import type { RecipientRefusal, SendResult } from './smtp/sending.js';
 
-export interface Outcome {
+export interface DeliveryOutcome {
   readonly delivered: readonly string[];
   /** The server's reply to the data; empty if no recipient was delivered. */
   readonly reply: string;
@@ -34,7 +34,7 @@ export function outcomeOf(
   attempt: AttemptTimes,
   { accepted, refused, reply, replies, notifies }: SendResult,
   random: () => number,
-): Outcome {
+): DeliveryOutcome {
   const { delayWarningMs } = settings;
   const ageMs = attempt.now - facts.receivedAt;
   const { dueAt = 0, early = 0 } = facts.progress ?? {};
@@ -45,7 +45,7 @@ export function outcomeOf(
   const next = ((): number | string => {
     if (attempt.number >= ATTEMPTS_MAX) return 'no attempts left';
     if (isEarly) return Math.max(1, dueAt - attempt.now);
-    return afterFailure(settings, { attempt: round, ageMs }, random);
+    return planRetry(settings, { attempt: round, ageMs }, random);
   })();
   const isLast = typeof next === 'string';
   const last = (temporary.length > 0 ? temporary : refused).at(-1)?.reason ?? '';

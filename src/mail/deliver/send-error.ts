@@ -19,4 +19,4 @@ export class SendError extends Error {
   }
 }
 
-export const STOPPING = 'this node is stopping';
+export const STOPPING_REASON = 'this node is stopping';

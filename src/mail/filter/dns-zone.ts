@@ -2,7 +2,7 @@
 // `zone=127.0.0.[2..11;20]*weight` to match only certain return codes.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { reversedName } from '../address/networks.js';
@@ -31,7 +31,7 @@ export const dnsZone: Kind<DnsZone> = kind(
       codes === undefined ? [] : RETURN_CODE_FILTER.exec(codes)?.slice(1).map(parseRanges);
     const isValid = zone !== null && !zone.startsWith('.') && parts !== undefined;
     if (!isValid || parts.some((ranges) => ranges.length === 0)) {
-      return new InvalidValue(`${shown(text)} is not valid`);
+      return new InvalidValue(`${quoted(text)} is not valid`);
     }
     return { zone, weight: Number(weight), answers: parts };
   },
@@ -51,7 +51,7 @@ function parseRanges(part: string): readonly OctetRange[] {
 }
 
 /** The DNS name to query for this client. */
-export function nameIn({ zone }: DnsZone, client: string): string {
+export function dnsblQueryName({ zone }: DnsZone, client: string): string {
   return `${reversedName(canonicalIp(client))}.${zone}`;
 }
 

@@ -10,7 +10,7 @@ import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
 import { SmtpReply } from '../smtp-reply.js';
-import { counts, type DnsZone, isErrorAnswer, nameIn, withoutKey } from './dns-zone.js';
+import { counts, type DnsZone, dnsblQueryName, isErrorAnswer, withoutKey } from './dns-zone.js';
 
 interface DnsblSettings {
   readonly dnsLists: readonly DnsZone[];
@@ -74,7 +74,7 @@ export class Dnsbls {
 
   async #query(zone: DnsZone, client: string): Promise<boolean> {
     try {
-      const answers = await this.#resolver.resolve4(nameIn(zone, client));
+      const answers = await this.#resolver.resolve4(dnsblQueryName(zone, client));
       if (answers.some((one) => counts(zone, one))) return true;
       const answer = answers.find((one) => isErrorAnswer(one) || !one.startsWith('127.'));
       if (answer !== undefined) {
@@ -98,7 +98,7 @@ export class Dnsbls {
   /** The listing's TXT record; empty if there is none. */
   async #listingReason(zone: DnsZone, client: string): Promise<string> {
     try {
-      const [text = []] = await this.#resolver.resolveTxt(nameIn(zone, client));
+      const [text = []] = await this.#resolver.resolveTxt(dnsblQueryName(zone, client));
       return withoutKey(zone, text.join(''))
         .replace(/[^ -~]+/g, ' ')
         .slice(0, REASON_LENGTH_MAX)

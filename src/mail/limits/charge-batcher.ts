@@ -5,16 +5,16 @@ import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import type { Unit } from './leases.js';
+import type { LimitUnit } from './leases.js';
 import { takeUnits } from './scripts.js';
 import type { ApplicableLimit } from './uses.js';
 
 /** An event's charge to one limit. */
-export type UsedUnit = ApplicableLimit & Unit;
+export type LimitCharge = ApplicableLimit & LimitUnit;
 
 export interface LimitDecision {
   /** The first unit whose limit is exceeded; undefined if all were taken. */
-  readonly exceeded: UsedUnit | undefined;
+  readonly exceeded: LimitCharge | undefined;
   /** Time until the exceeded limit allows the request. */
   readonly retryMs: number;
   /** The delay that a leaky bucket imposes on the client. */
@@ -28,7 +28,7 @@ export interface LimitDecision {
 }
 
 interface PendingCharge {
-  readonly units: readonly UsedUnit[];
+  readonly units: readonly LimitCharge[];
   readonly amount: number;
   /** The deadline, in monotonic ms. */
   readonly until: number;
@@ -37,7 +37,7 @@ interface PendingCharge {
   readonly resolve: (answer: LimitDecision | string) => void;
 }
 
-export const LATE = 'the deadline has passed';
+export const DEADLINE_PASSED = 'the deadline has passed';
 /** Maximum concurrent script calls. Fewer would add latency while the store has capacity. */
 const CALLS_IN_FLIGHT_MAX = 4;
 /** Maximum events per call, which keeps each call within a few ms. */
@@ -60,7 +60,7 @@ export class ChargeBatcher {
 
   /** Resolves with the decision, or with an error message. */
   take(
-    units: readonly UsedUnit[],
+    units: readonly LimitCharge[],
     amount: number,
     withinMs: number,
     isStrict: boolean,
@@ -78,7 +78,7 @@ export class ChargeBatcher {
       const now = this.#clock.monotonic();
       const next = this.#queuedCharges.splice(0, EVENTS_PER_CALL_MAX);
       const events = next.filter(({ until }) => until >= now);
-      for (const { until, resolve } of next) if (until < now) resolve(LATE);
+      for (const { until, resolve } of next) if (until < now) resolve(DEADLINE_PASSED);
       if (events.length === 0) continue;
       const withinMs = Math.max(...events.map(({ until }) => until - now));
       await settledWithin(this.#clock, this.#sendBatch(events, withinMs), withinMs);
@@ -126,11 +126,11 @@ export class ChargeBatcher {
 
 function parseDecision(
   answer: readonly unknown[],
-  units: readonly UsedUnit[],
+  units: readonly LimitCharge[],
   time: number,
 ): LimitDecision | string {
   const [exceeded = 0, retryMs = 0, pauseMs = 0] = answer.slice(0, 3).map(Number);
-  if (exceeded === -1) return LATE;
+  if (exceeded === -1) return DEADLINE_PASSED;
   return {
     exceeded: units[exceeded - 1],
     retryMs,

@@ -7,7 +7,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { renewUnits } from './scripts.js';
 
-export interface Unit {
+export interface LimitUnit {
   readonly key: string;
   readonly member: string;
 }
@@ -37,12 +37,12 @@ export class Leases {
     return this.#membersByKey.get(key)?.size ?? 0;
   }
 
-  hold({ key, member }: Unit): void {
+  hold({ key, member }: LimitUnit): void {
     const members = this.#membersByKey.get(key) ?? new Set();
     this.#membersByKey.set(key, members.add(member));
   }
 
-  release({ key, member }: Unit): void {
+  release({ key, member }: LimitUnit): void {
     const members = this.#membersByKey.get(key);
     members?.delete(member);
     if (members?.size === 0) this.#membersByKey.delete(key);
@@ -74,7 +74,7 @@ export class Leases {
     }
   }
 
-  #isHeld({ key, member }: Unit): boolean {
+  #isHeld({ key, member }: LimitUnit): boolean {
     return this.#membersByKey.get(key)?.has(member) === true;
   }
 }

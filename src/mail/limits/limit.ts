@@ -11,7 +11,7 @@ import {
   size,
   text as textKind,
 } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 
 const VALID_SUBJECTS = {
   connections: ['client', 'cluster'],
@@ -83,10 +83,10 @@ export const LEASE_MS = 60_000;
 const COUNT_MAX = 1_000_000;
 
 const countKind = integer(1, COUNT_MAX);
-export const COUNTED = Object.keys(VALID_SUBJECTS) as readonly Counted[];
+export const LIMITED_EVENTS = Object.keys(VALID_SUBJECTS) as readonly Counted[];
 const fieldKinds = {
   name: textKind('name', 'up to 32 letters, digits and dashes', /^[a-z\d][a-z\d-]{0,31}$/i),
-  of: choice(COUNTED),
+  of: choice(LIMITED_EVENTS),
   by: choice(['client', 'user', 'sender-domain', 'recipient-domain', 'cluster']),
   max: countKind,
   per: duration('100ms', '720h'),
@@ -140,7 +140,7 @@ function parseFields(row: string): LimitFields | InvalidValue {
     const [, key = word, value] = /^([^=]*)=(.*)$/.exec(word) ?? [];
     if (!FIELD_NAMES.some((known) => known === key)) {
       const expected = `${didYouMean(key, FIELD_NAMES)}; expected ${FIELD_NAMES.join(', ')}`;
-      return new InvalidValue(`unknown key ${shown(key)}${expected}`);
+      return new InvalidValue(`unknown key ${quoted(key)}${expected}`);
     }
     if (value === undefined) return new InvalidValue(`${key} has no value; expected ${key}=...`);
     texts.set(key, value);

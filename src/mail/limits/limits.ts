@@ -8,15 +8,20 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { SmtpReply } from '../smtp-reply.js';
-import { ChargeBatcher, LATE, type LimitDecision, type UsedUnit } from './charge-batcher.js';
+import {
+  ChargeBatcher,
+  DEADLINE_PASSED,
+  type LimitCharge,
+  type LimitDecision,
+} from './charge-batcher.js';
 import { CounterMigration } from './counter-migration.js';
 import { Leases } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
 import { LocalLimiter } from './local-limiter.js';
 import type { OverrideCache } from './override-cache.js';
-import { exceedsCapacity, limitUnavailable, reached } from './refusal.js';
+import { exceedsCapacity, limitReachedReply, limitUnavailable } from './refusal.js';
 import { refundUnits, returnUnits } from './scripts.js';
-import { type ApplicableLimit, type Caller, usesOf } from './uses.js';
+import { type ApplicableLimit, applicableLimits, type Caller } from './uses.js';
 
 /** The result of charging an event to the rate limits. */
 export interface Taken {
@@ -29,7 +34,7 @@ export interface Taken {
 }
 
 /** A charge to one limit, recorded at `takenAt` by the store's clock. */
-export type Charge = UsedUnit & { readonly takenAt: number };
+export type Charge = LimitCharge & { readonly takenAt: number };
 
 export interface Receipt extends Taken {
   /** Empty if the event was refused, or decided without the store. */
@@ -58,7 +63,7 @@ export interface LimitsOptions {
   /** Called for each decision made locally during a store outage. */
   readonly onLocalFallback: () => void;
   /** Overrides the rejection that clients receive. */
-  readonly reached?: typeof reached;
+  readonly reached?: typeof limitReachedReply;
   /** Default: refusals are logged, once a minute for each client, user or domain. */
   readonly logsRefusals?: boolean;
 }
@@ -145,7 +150,7 @@ export class RateLimits {
     const isStrict = withinMs !== undefined;
     const asked = this.#batcher.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
     const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
-    const answer = isLate ? LATE : await asked;
+    const answer = isLate ? DEADLINE_PASSED : await asked;
     if (typeof answer !== 'string')
       return this.#attachLeases(this.#toReceipt(answer, units), units);
     // The store became sharded and rejected the script, so retry with the new keys.
@@ -218,7 +223,7 @@ export class RateLimits {
     return answer.exceeded === undefined;
   }
 
-  async #migrateCounters(units: readonly UsedUnit[]): Promise<void> {
+  async #migrateCounters(units: readonly LimitCharge[]): Promise<void> {
     const { prefix, ratePrefix } = this.#options;
     this.#leases.rename(this.#currentKey);
     await this.#counterMigration.carry(
@@ -240,11 +245,11 @@ export class RateLimits {
     return this.#attachLeases(EMPTY_RECEIPT, this.#unitsOf(of, caller));
   }
 
-  #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): UsedUnit[] {
+  #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): LimitCharge[] {
     const { limits, prefix, owner, overrides } = this.#options;
     this.#sequence += 1;
     const own = `${owner}:${this.#sequence}`;
-    const units = usesOf(limits, prefix(), of, caller, overrides).map((use) => ({
+    const units = applicableLimits(limits, prefix(), of, caller, overrides).map((use) => ({
       ...use,
       member: nameOf?.(use.limit.of) ?? own,
     }));
@@ -253,14 +258,14 @@ export class RateLimits {
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
 
-  #attachLeases(taken: Receipt, units: readonly UsedUnit[]): Receipt {
+  #attachLeases(taken: Receipt, units: readonly LimitCharge[]): Receipt {
     if (taken.refusal !== null) return taken;
     const open = units.filter(({ limit }) => limit.of === 'open-connections');
     for (const unit of open) this.#leases.hold(unit);
     return { ...taken, giveBack: () => this.#releaseUnits(units) };
   }
 
-  #toReceipt(answer: LimitDecision, units: readonly UsedUnit[]): Receipt {
+  #toReceipt(answer: LimitDecision, units: readonly LimitCharge[]): Receipt {
     const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
@@ -273,7 +278,7 @@ export class RateLimits {
     return this.#refuse(exceeded, this.#limitReply(exceeded.limit, exceeded.subject, retryMs));
   }
 
-  #decideLocally(uses: readonly UsedUnit[], amount: number, reason: string): Receipt {
+  #decideLocally(uses: readonly LimitCharge[], amount: number, reason: string): Receipt {
     const { clock, nodeCount, onLocalFallback, log } = this.#options;
     const nodes = Math.max(1, nodeCount());
     onLocalFallback();
@@ -297,8 +302,8 @@ export class RateLimits {
     return EMPTY_RECEIPT;
   }
 
-  get #limitReply(): typeof reached {
-    return this.#options.reached ?? reached;
+  get #limitReply(): typeof limitReachedReply {
+    return this.#options.reached ?? limitReachedReply;
   }
 
   #refuse({ limit, key, subject }: ApplicableLimit, refusal: SmtpReply): Receipt {
@@ -313,7 +318,7 @@ export class RateLimits {
     return { ...EMPTY_RECEIPT, refusal };
   }
 
-  #releaseUnits(units: readonly UsedUnit[]): void {
+  #releaseUnits(units: readonly LimitCharge[]): void {
     const { store, log } = this.#options;
     for (const { limit, key: taken, member } of units) {
       if (limit.of !== 'open-connections' && limit.of !== 'failed-logins') continue;
@@ -334,7 +339,7 @@ export class RateLimits {
    * Refunds a locally rejected event, which the store may have counted without replying in time.
    * Waits for the request's deadline first, since the request may still be in flight.
    */
-  async #refundRejected(units: readonly UsedUnit[], deadline: number): Promise<void> {
+  async #refundRejected(units: readonly LimitCharge[], deadline: number): Promise<void> {
     const { clock } = this.#options;
     for (const { member } of units) this.#pendingRefunds.add(member);
     await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCK_SKEW_MS);

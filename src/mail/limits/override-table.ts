@@ -2,7 +2,7 @@
 // override wins. Each client, user or domain still has its own counter.
 
 import { isIP } from 'node:net';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
 import { networkName, parseNetwork } from '../address/networks.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
@@ -32,7 +32,7 @@ export function parseTarget(by: Subject, text: string): string | InvalidValue {
   }
   const domain = parseDomainEntry(text.replace(/^@/, ''));
   if (domain === null || (by === 'user' && domain.startsWith('.'))) {
-    return new InvalidValue(`${shown(text)} is not a domain`);
+    return new InvalidValue(`${quoted(text)} is not a domain`);
   }
   return by === 'user' ? `@${domain}` : domain;
 }

@@ -1,7 +1,7 @@
 // Parses the entries of postgrey's whitelist_clients and whitelist_recipients.
 
 import { type Kind, kind, list } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import type { AccessListEntry } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { parseLooseNetwork, parseNetwork } from '../address/networks.js';
@@ -39,7 +39,7 @@ export const exemptRecipient: Kind<string | RegExp> = kind(
 
 function parseDomain(text: string): string | InvalidValue {
   const domain = /^\.|\s/.test(text) ? null : parseDomainEntry(text);
-  return domain ?? new InvalidValue(`${shown(text)} is not a domain`);
+  return domain ?? new InvalidValue(`${quoted(text)} is not a domain`);
 }
 
 /** Syntax that JavaScript would silently read as something else. */
@@ -74,7 +74,7 @@ function isTooComplex(source: string): boolean {
 }
 
 function parsePerlRegex(text: string): RegExp | InvalidValue {
-  const wrong = new InvalidValue(`${shown(text)} is not a supported regular expression`);
+  const wrong = new InvalidValue(`${quoted(text)} is not a supported regular expression`);
   const [, perl] = /^\/(\S+)\/i?$/.exec(text) ?? [];
   if (perl === undefined || isTooComplex(perl)) return wrong;
   const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in PERL_TO_JS);

@@ -14,7 +14,7 @@ const REPLY_CODES: Readonly<Record<Counted, readonly [code: number, enhanced: st
 };
 
 /** `retryMs` is the time until the limit allows the request. */
-export function reached(limit: Limit, subject: string, retryMs: number): SmtpReply {
+export function limitReachedReply(limit: Limit, subject: string, retryMs: number): SmtpReply {
   const [code, enhanced] = REPLY_CODES[limit.of];
   // A concurrency limit has no predictable retry time.
   const isUnknown = limit.of === 'open-connections';

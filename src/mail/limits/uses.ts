@@ -31,7 +31,7 @@ const SUFFIXES: Readonly<Record<Algorithm, string>> = {
   'leaky-bucket': ':queue',
 };
 
-export function usesOf(
+export function applicableLimits(
   limits: readonly Limit[],
   prefix: string,
   of: readonly Counted[],

@@ -34,7 +34,7 @@ export interface HeaderRules {
 }
 
 /** A chunk split into header bytes, including the empty line, and body text. */
-export interface Pieces {
+export interface SplitChunk {
   readonly header: Buffer;
   readonly text: Buffer;
 }
@@ -62,7 +62,7 @@ export class HeaderEditor {
     return this.#isHeaderDone;
   }
 
-  add(chunk: Buffer): Pieces {
+  add(chunk: Buffer): SplitChunk {
     if (this.#isHeaderDone) return { header: EMPTY, text: chunk };
     const bytes =
       this.#partialLine.length === 0 ? chunk : Buffer.concat([this.#partialLine, chunk]);
@@ -92,7 +92,7 @@ export class HeaderEditor {
   }
 
   /** Flushes buffered data at the end of the message. */
-  end(): Pieces {
+  end(): SplitChunk {
     const last =
       this.#partialLine.length > 0 ? this.add(EMPTY_LINE) : { header: EMPTY, text: EMPTY };
     if (this.#isHeaderDone) return last;
@@ -137,7 +137,7 @@ export class HeaderEditor {
     this.#fromFields.push(text.length < FROM_BYTES_MAX ? text + line.toString('latin1') : text);
   }
 
-  #endHeader(kept: readonly Buffer[], rest: Buffer): Pieces {
+  #endHeader(kept: readonly Buffer[], rest: Buffer): SplitChunk {
     this.#isHeaderDone = true;
     const from = this.#fromFields.map((text) =>
       Buffer.from(text.slice(text.indexOf(':') + 1), 'latin1').toString(),

@@ -7,7 +7,7 @@ const LF = 10;
 const CR = 13;
 const EMPTY: Buffer = Buffer.alloc(0);
 
-export class LineEnds {
+export class LineEndNormalizer {
   readonly #isStrict: boolean;
   /** A CR whose LF may be in the next chunk. */
   #trailingCr = EMPTY;

@@ -23,7 +23,7 @@ import { OAuthTokens } from '../deliver/routing/oauth.js';
 import { RefreshTokenStore } from '../deliver/routing/refresh-tokens.js';
 import { Routing } from '../deliver/routing/routing.js';
 import { NextHops } from '../deliver/smtp/next-hop.js';
-import { type PhaseLimits, phaseLimits } from '../deliver/smtp/phase-limits.js';
+import { type PhaseTimeouts, phaseTimeouts } from '../deliver/smtp/phase-limits.js';
 import { DeliveryWorker } from '../deliver/worker.js';
 import { Dnsbls } from '../filter/dnsbl.js';
 import { Rspamd } from '../filter/rspamd.js';
@@ -209,7 +209,7 @@ export class MailService {
     return new DeliveryWorker({
       ...config,
       queue: this.queue,
-      nextHops: this.#createNextHops(phaseLimits(config.nextHopTimeoutMs)),
+      nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),
       store: this.store,
       dkim: new DkimKeys(this.#deps.dkimKeys),
       routing: this.#routing,
@@ -304,7 +304,7 @@ export class MailService {
     });
   }
 
-  #createNextHops(limits: PhaseLimits): NextHops {
+  #createNextHops(limits: PhaseTimeouts): NextHops {
     const { config, nextHopCa, clientCertificate, log } = this.#deps;
     const servers = this.#createMxLookup(limits.connectMs);
     const settings = {
@@ -328,7 +328,7 @@ export class MailService {
     const { store, relay } = this;
     const log = this.#deps.log.child('recipients');
     const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
-    const limits = phaseLimits(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
+    const limits = phaseTimeouts(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
     return new KnownRecipients({
       config,
       relay,

@@ -5,7 +5,7 @@ import { systemClock } from '../../platform/clock.js';
 import { systemProcess } from '../../platform/process.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
 import { applyReload } from '../../service/reload.js';
-import { allowWarnings } from '../address/access-list.js';
+import { allowlistWarnings } from '../address/access-list.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
 import { readStoreFiles } from '../settings/key-files.js';
 import { loadPolicyConfig } from './config.js';
@@ -20,7 +20,7 @@ export function main(input: MainInput): Promise<number | null> {
     load,
     readFiles: readStoreFiles,
     warnings: (config) => [
-      ...allowWarnings(config.allow),
+      ...allowlistWarnings(config.allow),
       ...new GreylistExemptions(config).warnings,
     ],
     openLog: ({ logLevel: level, logFormat: format }) => createLogger({ level, format, file: '' }),

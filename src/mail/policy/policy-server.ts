@@ -16,7 +16,7 @@ import {
   readOnlyHandler,
 } from '../../service/endpoints.js';
 import { logReload, planReload } from '../../service/reload.js';
-import { allowWarnings } from '../address/access-list.js';
+import { allowlistWarnings } from '../address/access-list.js';
 import { limitPrefix } from '../keys.js';
 import { Greylist } from '../limits/greylist.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
@@ -28,7 +28,7 @@ import { Decisions } from './decisions.js';
 import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
 import type { PolicyRequest } from './protocol.js';
-import { tooMany } from './replies.js';
+import { rateLimitReply } from './replies.js';
 import { Reservations } from './reservations.js';
 import { type PolicyConfig, type PolicySettings, policySettings } from './settings.js';
 
@@ -210,7 +210,7 @@ export class PolicyServer {
         (this.#deps.config.dryRun ? this.#dryRunRefusals : this.#refusals).add(limit);
       },
       onLocalFallback: () => this.#metrics.localFallback.inc(),
-      reached: tooMany,
+      reached: rateLimitReply,
       logsRefusals: false,
     });
   }
@@ -256,7 +256,7 @@ export class PolicyServer {
 /** Reads the whitelist files, and logs the warnings about them and about smtp.allow. */
 function readExemptions(config: PolicyConfig, log: Logger): GreylistExemptions {
   const exemptions = new GreylistExemptions(config);
-  for (const what of [...allowWarnings(config.allow), ...exemptions.warnings]) {
+  for (const what of [...allowlistWarnings(config.allow), ...exemptions.warnings]) {
     log.warn('Needs attention', { what });
   }
   return exemptions;

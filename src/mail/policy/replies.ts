@@ -5,7 +5,7 @@
 import type { Limit } from '../limits/limit.js';
 import { SmtpReply } from '../smtp-reply.js';
 
-export function tooMany({ of, by }: Limit, subject: string, retryMs: number): SmtpReply {
+export function rateLimitReply({ of, by }: Limit, subject: string, retryMs: number): SmtpReply {
   const whose = { cluster: '', 'recipient-domain': ` to ${subject}` }[by as string];
   const text = `4.7.1 Too many ${of}${whose ?? ` from ${subject}`}, try again in ${formatDelay(retryMs)}`;
   return new SmtpReply(of === 'bytes' ? 452 : 450, text);

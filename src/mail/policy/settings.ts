@@ -2,8 +2,8 @@
 
 import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
 import { boolean, type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
-import { programOf, setting, type Values } from '../../config/setting.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
+import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { mailSettings } from '../settings/settings.js';
 
 /** A port, or the path of a Unix socket. */
@@ -18,7 +18,7 @@ const listenAddressKind: Kind<PolicyAddress> = kind(
     if (word === 'inet' || !(word !== '' || place.startsWith('/'))) {
       return parseEndpoint(place, true);
     }
-    if (!place.startsWith('/')) return new InvalidValue(`${shown(place)} is not an absolute path`);
+    if (!place.startsWith('/')) return new InvalidValue(`${quoted(place)} is not an absolute path`);
     // The kernel would truncate a longer socket path (unix(7)).
     return Buffer.byteLength(place) > 107 ? new InvalidValue('has more than 107 bytes') : place;
   },
@@ -87,7 +87,7 @@ export const policySettings = {
 export type PolicySettings = typeof policySettings;
 export type PolicyConfig = Values<PolicySettings>;
 
-export const POLICY = programOf({
+export const POLICY = defineProgram({
   name: 'helios-policy',
   summary: 'Postfix policy server with rate limits and greylisting shared across servers.',
   rows: policySettings,

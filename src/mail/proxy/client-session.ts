@@ -16,7 +16,7 @@ import {
   NodeRefusedError,
   NoNodeError,
 } from './conversation.js';
-import { DataEnd } from './data-end.js';
+import { DataEndScanner } from './data-end.js';
 import type { Origin } from './proxy-header.js';
 import { type NodeReply, replyOf } from './reply.js';
 
@@ -159,7 +159,7 @@ export class ClientSession {
   /** Passes on a message. Resolves with the reply, or with null if the client has gone. */
   async #relayMessage(): Promise<NodeReply | null> {
     const { client, conversation, maxMessageBytes, isCrowded, clock } = this.#options;
-    const end = new DataEnd();
+    const end = new DataEndScanner();
     const begin = clock.monotonic();
     for (let size = 0; ; ) {
       const bytes = await client.bytes();

@@ -3,7 +3,7 @@
 
 const TERMINATOR = Buffer.from('\r\n.\r\n');
 
-export class DataEnd {
+export class DataEndScanner {
   /** The tail of the previous chunk. Initially CR LF, since a message starts on a new line. */
   #previousTail = TERMINATOR.subarray(0, 2);
 

@@ -1,7 +1,7 @@
 // The settings of helios-proxy. Settings in common with mail nodes reuse their definitions.
 
 import { choice, duration, integer, optional, text } from '../../config/kinds.js';
-import { programOf, setting, type Values } from '../../config/setting.js';
+import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { mailSettings } from '../settings/settings.js';
 
 const { storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
@@ -127,7 +127,7 @@ export const proxySettings = {
 export type ProxySettings = typeof proxySettings;
 export type ProxyConfig = Values<ProxySettings>;
 
-export const PROXY = programOf({
+export const PROXY = defineProgram({
   name: 'helios-proxy',
   summary: 'SMTP load balancer. Sessions fail over to another node if their node fails.',
   rows: proxySettings,

@@ -37,7 +37,7 @@ export function messageIdOf(job: string): string {
   return job.replace(/\.\d+$/, '');
 }
 
-export class Bodies {
+export class BodyStore {
   readonly #queue: JobQueue;
   readonly #store: JobStore;
   readonly #keys: QueueKeys;

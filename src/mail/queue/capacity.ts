@@ -42,7 +42,7 @@ export interface CapacityOptions {
   readonly log: Logger;
 }
 
-export interface QueueUse {
+export interface QueueUsage {
   readonly bytes: number;
   /** 0 if there is no limit. */
   readonly maxBytes: number;
@@ -95,7 +95,7 @@ export class QueueCapacity {
     void this.measure();
   }
 
-  get use(): QueueUse {
+  get use(): QueueUsage {
     return {
       bytes: this.#queueBytes,
       maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,

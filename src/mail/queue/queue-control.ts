@@ -7,7 +7,7 @@ import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { headerOf } from '../message/message-head.js';
-import { Bodies, messageIdOf, PartMissingError } from './bodies.js';
+import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
@@ -18,7 +18,7 @@ import type {
   MailList,
   MailState,
 } from './mail-entry.js';
-import type { Content } from './queue.js';
+import type { MailPayload } from './queue.js';
 import { Removals } from './removals.js';
 
 const TO_MAIL_STATE = {
@@ -65,13 +65,13 @@ type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
 
 interface FoundMessage {
   readonly job: JobSummary;
-  readonly content: Content | null;
+  readonly content: MailPayload | null;
   readonly body: AsyncGenerator<Buffer>;
 }
 
 export class QueueControl {
   readonly #jobs: JobQueue;
-  readonly #bodies: Bodies;
+  readonly #bodies: BodyStore;
   readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
@@ -82,7 +82,7 @@ export class QueueControl {
   constructor(store: JobStore, prefix: string, clock: Clock) {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
     this.#jobs = new JobQueue(store, 'q', options);
-    this.#bodies = new Bodies(store, 'q', options);
+    this.#bodies = new BodyStore(store, 'q', options);
     this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
@@ -254,12 +254,12 @@ export class QueueControl {
       return { job: legacy, content: legacy.content, body: this.#legacy.body(legacy) };
     }
     const job = await this.#jobs.admin.get(id);
-    const content = job?.payload as Content | null;
+    const content = job?.payload as MailPayload | null;
     return job === null ? null : { job, content, body: this.#readBody(content) };
   }
 
   /** Yields the body, stopping at the first missing part. */
-  async *#readBody(content: Content | null): AsyncGenerator<Buffer> {
+  async *#readBody(content: MailPayload | null): AsyncGenerator<Buffer> {
     const { body, large } = content ?? {};
     if (body !== undefined) yield Buffer.from(body, 'base64');
     try {
@@ -269,7 +269,7 @@ export class QueueControl {
     }
   }
 
-  async #readPayloads(jobs: readonly JobOutline[]): Promise<(Content | null)[]> {
+  async #readPayloads(jobs: readonly JobOutline[]): Promise<(MailPayload | null)[]> {
     const { admin } = this.#jobs;
     const ids = jobs.map(({ id }) => id);
     const texts = await admin.beginnings(ids, ENVELOPE_BYTES);
@@ -290,14 +290,14 @@ function oldestOf(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<s
 }
 
 /** Parses a payload up to its body. Undefined if the text is cut short or is not a mail job. */
-function parsePayloadPrefix(text: string): Content | undefined {
+function parsePayloadPrefix(text: string): MailPayload | undefined {
   // This cannot match inside a JSON string, where the quotes would be escaped.
   const end = /,"(body|headers)":/.exec(text);
   if (end === null) return undefined;
   try {
     const content = JSON.parse(
       text.slice(0, end.index) + (end[1] === 'body' ? '}' : ''),
-    ) as Content;
+    ) as MailPayload;
     return typeof content.facts?.envelope === 'object' ? content : undefined;
   } catch {
     return undefined;
@@ -309,7 +309,7 @@ function stateOf({ place, at }: JobSummary, now: number): MailState {
   return TO_MAIL_STATE[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
 }
 
-function entryOf(job: JobSummary, content: Content | null, now: number): MailEntry {
+function entryOf(job: JobSummary, content: MailPayload | null, now: number): MailEntry {
   const { id, tries, at, reason } = job;
   const { envelope, sizeBytes = 0, receivedAt = 0 } = content?.facts ?? {};
   const { from = '', to = [] } = envelope ?? {};

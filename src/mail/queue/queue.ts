@@ -14,7 +14,7 @@ import { systemEntropy } from '../../platform/entropy.js';
 import { dsnFor } from '../message/dsn.js';
 import type { ReceivedMessage } from '../message/envelope.js';
 import { AvoidedGroups } from './avoided-groups.js';
-import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
+import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
 import { senderLane } from './sender-lane.js';
@@ -99,14 +99,14 @@ interface BodyLocation {
 }
 
 /** The payload of a job. A permanently failed job has no body. */
-export interface Content extends BodyLocation {
+export interface MailPayload extends BodyLocation {
   readonly facts: MessageFacts;
   readonly failures: readonly RecipientFailure[];
 }
 
 export type MailJob = NewJob & {
   readonly id: string;
-  readonly payload: Content;
+  readonly payload: MailPayload;
   readonly [LANE]: string;
 };
 
@@ -128,7 +128,7 @@ export function newQueueId(now: number): string {
 export class MailQueue {
   readonly #settings: QueueSettings;
   readonly #intakeQueue: JobQueue;
-  readonly #bodies: Bodies;
+  readonly #bodies: BodyStore;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
   readonly groupHints: GroupHints;
@@ -143,7 +143,7 @@ export class MailQueue {
     this.groupHints = new GroupHints(clock);
     this.avoided = new AvoidedGroups(clock);
     this.#intakeQueue = new JobQueue(store, 'q', intake, timing);
-    this.#bodies = new Bodies(store, 'q', intake);
+    this.#bodies = new BodyStore(store, 'q', intake);
     this.jobs = new JobQueue(
       store,
       'q',
@@ -262,13 +262,13 @@ export class MailQueue {
   }
 
   message(job: Job): QueuedMessage {
-    const { facts, failures } = job.payload as Content;
+    const { facts, failures } = job.payload as MailPayload;
     return { id: job.id, facts, failures, attempt: job.tries + 1 };
   }
 
   /** The signature and the first part of the body. Rejects with PartMissingError. */
   async head(job: Job): Promise<Buffer> {
-    const { facts, body = '', large } = job.payload as Content;
+    const { facts, body = '', large } = job.payload as MailPayload;
     const { signature } = facts;
     const first =
       large === undefined ? Buffer.from(body, 'base64') : await this.#bodies.part(large.id, 0);
@@ -277,14 +277,14 @@ export class MailQueue {
 
   /** Reads the whole message, reusing `head` if it is given. Rejects with PartMissingError. */
   async *body(job: Job, head?: Buffer): AsyncGenerator<Buffer> {
-    const { large } = job.payload as Content;
+    const { large } = job.payload as MailPayload;
     yield head ?? (await this.head(job));
     if (large !== undefined) yield* this.#bodies.read(large, 1);
   }
 
   /** True if the body consists of a single part. */
   isSmall(job: Job): boolean {
-    return ((job.payload as Content).large?.parts ?? 1) === 1;
+    return ((job.payload as MailPayload).large?.parts ?? 1) === 1;
   }
 
   /** Completes the job, and enqueues the success `notice` if given. False if the lease was lost. */
@@ -298,7 +298,7 @@ export class MailQueue {
   /** Schedules another attempt after `delayMs`, for the recipients listed in `facts`. */
   async retry(job: Job, facts: MessageFacts, delayMs: number, failed: Failures): Promise<boolean> {
     const { reason, recipients: failures } = failed;
-    const payload: Content = { ...(await this.#detachBody(job)), facts, failures };
+    const payload: MailPayload = { ...(await this.#detachBody(job)), facts, failures };
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     return (await this.jobs.nack(job, { reason, delayMs, ...change })) !== 'lost';
   }
@@ -310,8 +310,8 @@ export class MailQueue {
    * The job keeps its inline copy until the nack, so a crash loses nothing. The new copy is never
    * deleted on failure, since the job's next owner may rely on it. purge() collects it if unused.
    */
-  async #detachBody(job: Job): Promise<Content> {
-    const content = job.payload as Content;
+  async #detachBody(job: Job): Promise<MailPayload> {
+    const content = job.payload as MailPayload;
     const { body, ...rest } = content;
     if (body === undefined || body.length <= KEEP_INLINE_BYTES_MAX) return content;
     const bytes = Buffer.from(body, 'base64');
@@ -327,7 +327,7 @@ export class MailQueue {
   /** Deletes the body. The rest of the message is kept for `failedRetentionMs`. */
   async fail(job: Job, failed: Failures): Promise<boolean> {
     const { reason, recipients: failures } = failed;
-    const payload: Content = { facts: (job.payload as Content).facts, failures };
+    const payload: MailPayload = { facts: (job.payload as MailPayload).facts, failures };
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     if ((await this.jobs.nack(job, { reason, dead: true, ...change })) === 'lost') return false;
     await this.#releaseBody(job);
@@ -336,7 +336,7 @@ export class MailQueue {
 
   /** Best effort: purge() deletes any body that is left behind. */
   async #releaseBody(job: Job): Promise<void> {
-    const { large } = job.payload as Content;
+    const { large } = job.payload as MailPayload;
     if (large !== undefined) await this.#bodies.release(large).catch(() => {});
   }
 
@@ -357,7 +357,7 @@ export class MailQueue {
   async failures(limit: number): Promise<Record<string, unknown>[]> {
     const dead = await this.#intakeQueue.admin.list('dead', { limit, newestFirst: true });
     return dead.map(({ id, at, reason, payload }) => {
-      const recipients = (payload as Content | null)?.failures ?? [];
+      const recipients = (payload as MailPayload | null)?.failures ?? [];
       return { id, failed_at: at ?? 0, reason, recipients };
     });
   }
@@ -384,7 +384,7 @@ export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFac
 }
 
 function buildJob(id: string, group: string, facts: MessageFacts, body: BodyLocation): MailJob {
-  const payload: Content = { facts, failures: [], ...body };
+  const payload: MailPayload = { facts, failures: [], ...body };
   return {
     id,
     payload,

@@ -2,7 +2,7 @@
 // accept only a few at a time.
 
 /** As the last item of a schedule, repeats the preceding delay indefinitely. */
-export const REPEATED = Number.POSITIVE_INFINITY;
+export const REPEAT_LAST_DELAY = Number.POSITIVE_INFINITY;
 const HOUR_MS = 3_600_000;
 
 export interface RetrySettings {
@@ -41,7 +41,9 @@ export function parkedMs({ maxAgeMs, delayWarningMs }: RetrySettings, ageMs: num
 
 /** Maps a 1-based attempt number to its position in the schedule. */
 export function roundOf(scheduleMs: readonly number[], attempt: number): number {
-  return scheduleMs.at(-1) === REPEATED ? Math.min(attempt, scheduleMs.length - 1) : attempt;
+  return scheduleMs.at(-1) === REPEAT_LAST_DELAY
+    ? Math.min(attempt, scheduleMs.length - 1)
+    : attempt;
 }
 
 /** The delay after a 1-based attempt, with 10% jitter. Null after the last attempt. */
@@ -59,7 +61,7 @@ export function retryDelayMs(
  * Returns the retry delay after a temporary failure, or the reason for giving up. The delay is
  * capped, so that the last attempt happens at the maximum age.
  */
-export function afterFailure(
+export function planRetry(
   { retryScheduleMs, maxAgeMs }: Omit<RetrySettings, 'delayWarningMs'>,
   { attempt, ageMs }: { readonly attempt: number; readonly ageMs: number },
   random: () => number,

@@ -16,8 +16,8 @@ import type { SenderRewriter } from '../address/sender-rewriting.js';
 import { changeHeader } from '../filter/header-changes.js';
 import type { Rspamd } from '../filter/rspamd.js';
 import type { DkimKeys, Signature } from '../message/dkim.js';
-import { HeaderEditor, type HeaderFacts, type Pieces } from '../message/header-editor.js';
-import { LineEnds } from '../message/line-ends.js';
+import { HeaderEditor, type HeaderFacts, type SplitChunk } from '../message/header-editor.js';
+import { LineEndNormalizer } from '../message/line-ends.js';
 import { LineFolder } from '../message/line-folder.js';
 import {
   buildHead,
@@ -75,7 +75,7 @@ export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolea
   return ms > (isCrowded ? CROWDED_TIMEOUT_MS : DATA_TIMEOUT_MS) + bytes * EXTRA_MS_PER_BYTE;
 }
 
-export interface Accepted {
+export interface AcceptedMessage {
   readonly id: string;
   readonly facts: MessageFacts;
   /** The content filter discarded the message. */
@@ -96,7 +96,7 @@ class MessageWriter {
   #isHeld = false;
   #partCount = 0;
   readonly #pendingWrites: Promise<void>[] = [];
-  readonly #lineEnds: LineEnds;
+  readonly #lineEnds: LineEndNormalizer;
   readonly #editor: HeaderEditor;
   readonly #lineFolder = new LineFolder();
   /** The header, collected for DKIM signing. */
@@ -113,7 +113,7 @@ class MessageWriter {
     const head = buildHead(this.id, this.#metadata(), { hostname, protocol, clientName });
     this.#bufferedChunks = [head];
     this.#bufferedBytes = head.length;
-    this.#lineEnds = new LineEnds(!origin.isOwn);
+    this.#lineEnds = new LineEndNormalizer(!origin.isOwn);
     const senderDomain = domainOf(origin.envelope.from);
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
     this.#editor = new HeaderEditor({
@@ -139,7 +139,7 @@ class MessageWriter {
     return this.#sizeBytes;
   }
 
-  async finish(): Promise<Accepted> {
+  async finish(): Promise<AcceptedMessage> {
     await this.#foldAndBuffer(this.#editor.add(this.#lineEnds.end()));
     await this.#foldAndBuffer(this.#editor.end());
     await Promise.all(this.#pendingWrites);
@@ -222,7 +222,7 @@ class MessageWriter {
   }
 
   /** Folds lines before signing, since folding by a later server would break the signature. */
-  async #foldAndBuffer(pieces: Pieces): Promise<void> {
+  async #foldAndBuffer(pieces: SplitChunk): Promise<void> {
     const header = this.#lineFolder.add(pieces.header);
     const text = this.#lineFolder.add(pieces.text);
     if (this.#origin.isOwn && header.length > 0) this.#beginSignature(header);
@@ -298,7 +298,7 @@ export async function receiveMessage(
   stream: Readable,
   origin: MessageOrigin,
   admit: (sizeBytes: number) => Promise<SmtpReply | null>,
-): Promise<Accepted> {
+): Promise<AcceptedMessage> {
   const writer = new MessageWriter(options, origin);
   const begin = options.clock.monotonic();
   let failure: unknown = null;

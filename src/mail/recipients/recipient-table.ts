@@ -1,7 +1,7 @@
 // The recipients that exist, from `recipients.list` or from a file.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { isSrs, tagPrefixes, withoutBatv } from '../address/tags.js';
 import { type LineWarning, listLines } from '../list-file.js';
@@ -12,7 +12,7 @@ export const listedRecipient: Kind<RecipientLine> = kind(
   'addresses such as ann@example.org, or @example.org for a whole domain',
   (text) => {
     const line = parseLine(text);
-    return line.recipients.length > 0 ? line : new InvalidValue(`${shown(text)} is not valid`);
+    return line.recipients.length > 0 ? line : new InvalidValue(`${quoted(text)} is not valid`);
   },
 );
 

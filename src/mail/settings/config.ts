@@ -12,9 +12,9 @@ import {
   readCommand,
   Sources,
 } from '../../config/sources.js';
-import { outsideAddress } from '../../platform/process.js';
+import { externalAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
-import { REPEATED } from '../queue/retry.js';
+import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { applyLegacySettings } from './legacy-translation.js';
 import { isSubmission } from './ports.js';
 import { MAIL, type MailSettings, mailSettings } from './settings.js';
@@ -75,7 +75,7 @@ function computedDefaults(machineName: string): DerivedDefaults<MailSettings> {
     nodeId: () => machineName,
     hostname: () => machineName,
     proxyAddress: ({ values: { smtpHost } }) =>
-      smtpHost === '0.0.0.0' || smtpHost === '::' ? outsideAddress() : smtpHost,
+      smtpHost === '0.0.0.0' || smtpHost === '::' ? externalAddress() : smtpHost,
   };
 }
 
@@ -178,7 +178,7 @@ function uniqueLimits({ values, origins, problems }: Loaded<Pick<MailSettings, '
 
 function checkRetrySchedule({ values, origins, problems }: LoadedConfig): void {
   const { retryScheduleMs: schedule } = values;
-  const at = schedule.indexOf(REPEATED);
+  const at = schedule.indexOf(REPEAT_LAST_DELAY);
   if (at === -1 || (at > 0 && at === schedule.length - 1)) return;
   problems.add(
     origins.retryScheduleMs.label,

@@ -1,7 +1,7 @@
 // Parses `smtp.ports`. A well-known port number implies its purpose, and the reverse.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
 
 /**
  * `relay` takes mail from other servers and from mynetworks. The others are for users, who log in
@@ -29,7 +29,7 @@ export const portKind: Kind<MailPort> = kind(
     const isKnown = word === '' || named !== undefined;
     return isKnown && port >= 0 && port <= 65_535
       ? { port, purpose }
-      : new InvalidValue(`${shown(text)} is not valid`);
+      : new InvalidValue(`${quoted(text)} is not valid`);
   },
   { itemKeys: ['purpose', 'port'] },
 );

@@ -20,11 +20,11 @@ import {
   text,
   words,
 } from '../../config/kinds.js';
-import { InvalidValue, shown } from '../../config/problem.js';
-import { programOf, setting, type Values } from '../../config/setting.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
+import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { senderKind } from '../access/sender-rules.js';
 import { userList } from '../access/user-setting.js';
-import { listed } from '../address/access-list.js';
+import { accessEntryKind } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { type Network, parseNetwork } from '../address/networks.js';
 import { rewriteRuleKind } from '../address/sender-rewriting.js';
@@ -35,7 +35,7 @@ import { dnsZone } from '../filter/dns-zone.js';
 import { EXEMPTION_FILES } from '../limits/greylist-exemptions.js';
 import { limitKind } from '../limits/limit.js';
 import { exemptClients } from '../limits/postgrey-entries.js';
-import { REPEATED } from '../queue/retry.js';
+import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { listedRecipient } from '../recipients/recipient-table.js';
 import { deliverySettings } from './delivery-settings.js';
 import { legacySettings } from './legacy-settings.js';
@@ -55,12 +55,12 @@ const tableFile = kind('path', 'the path of a text file', (value) => {
   const [type] = /^[a-z]+:/.exec(path) ?? [];
   return type === undefined
     ? path
-    : new InvalidValue(`${shown(value)} is a table of the type ${type}`);
+    : new InvalidValue(`${quoted(value)} is a table of the type ${type}`);
 });
 const singleLine = text('text', 'one line');
 const prefix = text('prefix', 'text without spaces and braces, as helios:mail:', /^[^\s{}]+$/);
 const address = kind('address', 'an IP address', (value) =>
-  isIP(value) === 0 ? new InvalidValue(`${shown(value)} is not an IP address`) : value,
+  isIP(value) === 0 ? new InvalidValue(`${quoted(value)} is not an IP address`) : value,
 );
 const network: Kind<Network> = kind(
   'network',
@@ -71,25 +71,25 @@ const delayKind = duration('1ms', '8760h');
 const retryDelayKind = kind(
   delayKind.name,
   `${delayKind.expected}, and ... at the end to repeat the last`,
-  (value) => (value === '...' ? REPEATED : delayKind.parse(value)),
+  (value) => (value === '...' ? REPEAT_LAST_DELAY : delayKind.parse(value)),
 );
 const dnsServer = kind('address', 'an IP address, or address:port', (value) => {
   if (isIP(value) !== 0) return value;
   const endpoint = parseEndpoint(value, false);
   if (endpoint instanceof InvalidValue || isIP(endpoint.host.replace(/[[\]]/g, '')) === 0) {
-    return new InvalidValue(`${shown(value)} is not the address of a server`);
+    return new InvalidValue(`${quoted(value)} is not the address of a server`);
   }
   return value;
 });
 const filterAddress = kind('url', 'the HTTP address of a normal worker of rspamd', (value) => {
   if (/^(?:inet6?|unix|local):/.test(value))
-    return new InvalidValue(`${shown(value)} is a milter address`);
+    return new InvalidValue(`${quoted(value)} is a milter address`);
   const url = /^[a-z]+:\/\//i.test(value) ? value : `http://${value}`;
   const isValid = URL.canParse(url) && /^http:\/\/[^/?#@]+\/?$/i.test(url);
-  return isValid ? url : new InvalidValue(`${shown(value)} is not valid`);
+  return isValid ? url : new InvalidValue(`${quoted(value)} is not valid`);
 });
 const domain = kind('domain', 'a domain such as example.org', (value) => {
-  return parseDomainEntry(value) ?? new InvalidValue(`${shown(value)} is not valid`);
+  return parseDomainEntry(value) ?? new InvalidValue(`${quoted(value)} is not valid`);
 });
 
 export interface DkimKeyFile {
@@ -106,7 +106,7 @@ const dkimKey: Kind<DkimKeyFile> = kind(
       /^([^.:][^:]*):([\w.-]+):(.+)$/.exec(value) ?? [];
     const domain = parseDomainEntry(name);
     return domain === null || path === ''
-      ? new InvalidValue(`${shown(value)} is not valid`)
+      ? new InvalidValue(`${quoted(value)} is not valid`)
       : { domain, selector, file: path };
   },
   { itemKeys: ['domain', 'selector', 'file'] },
@@ -234,11 +234,11 @@ export const mailSettings = {
   ),
   allow: setting(
     'smtp.allow',
-    words(listed),
+    words(accessEntryKind),
     '',
     'clients and sender domains exempt from rate limits, greylisting and smtp.deny',
   ),
-  deny: setting('smtp.deny', words(listed), '', 'clients and sender domains to reject'),
+  deny: setting('smtp.deny', words(accessEntryKind), '', 'clients and sender domains to reject'),
   greylistMs: setting(
     'smtp.greylist',
     duration('1s', '24h', 'off'),
@@ -583,7 +583,7 @@ export const mailSettings = {
 export type MailSettings = typeof mailSettings;
 export type MailConfig = Values<MailSettings>;
 
-export const MAIL = programOf({
+export const MAIL = defineProgram({
   name: 'helios-smtp',
   summary: `SMTP node whose limits, sessions and queue are in Helios, Valkey or Redis.
 With -hash-password it asks for a password, prints its hash for smtp.auth.users, and exits.`,

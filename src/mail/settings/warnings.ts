@@ -1,13 +1,13 @@
 // Warnings about a valid configuration, shown by -check-config and logged at start and reload.
 
 import { disabledUserWarnings } from '../access/user-setting.js';
-import { allowWarnings } from '../address/access-list.js';
+import { allowlistWarnings } from '../address/access-list.js';
 import { Routing } from '../deliver/routing/routing.js';
 import type { MailConfig } from './settings.js';
 
 export function configWarnings(config: MailConfig): string[] {
   const warnings = [
-    ...allowWarnings(config.allow),
+    ...allowlistWarnings(config.allow),
     ...disabledUserWarnings(config.authUsers),
     ...new Routing(config).tlsWarnings(),
   ];

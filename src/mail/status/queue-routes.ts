@@ -64,7 +64,7 @@ const ROUTER = new Router<QueueRoute>([
 ]);
 
 /** `password` is null if none is configured: then nobody may read or change mail. */
-export async function answerQueue(
+export async function handleQueueRequest(
   queue: QueueControl,
   request: HttpRequest,
   password: string | null,

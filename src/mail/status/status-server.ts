@@ -31,7 +31,7 @@ import { json } from '../../service/response.js';
 import { Router } from '../../service/router.js';
 import type { QueueControl } from '../queue/queue-control.js';
 import { hasPassword } from './http-password.js';
-import { answerQueue, QUEUE_PATH } from './queue-routes.js';
+import { handleQueueRequest, QUEUE_PATH } from './queue-routes.js';
 
 export interface StatusSources {
   /** Why the node is not ready; empty if it is. */
@@ -67,7 +67,8 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
     return !hasPassword(request, token);
   };
   return async (request) => {
-    if (request.path.startsWith(QUEUE_PATH)) return answerQueue(sources.messages, request, token);
+    if (request.path.startsWith(QUEUE_PATH))
+      return handleQueueRequest(sources.messages, request, token);
     const route = router.match(request.method, request.path)?.route;
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {

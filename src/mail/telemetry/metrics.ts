@@ -2,7 +2,7 @@
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Store } from '../../client/connection/store.js';
-import type { QueueUse } from '../queue/capacity.js';
+import type { QueueUsage } from '../queue/capacity.js';
 import { restrictedDestinations } from '../queue/destination-status.js';
 import type { QueueDepth } from '../queue/queue.js';
 
@@ -141,7 +141,7 @@ export class SmtpMetrics {
   }
 }
 
-export function addCapacityMetrics(registry: Registry, use: () => QueueUse): void {
+export function addCapacityMetrics(registry: Registry, use: () => QueueUsage): void {
   const gauge = (name: string, help: string, read: () => number): void => {
     new Gauge({
       name,

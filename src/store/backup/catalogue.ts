@@ -2,7 +2,7 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { type Description, parseDescription } from './description.js';
+import { type BackupDescription, parseDescription } from './description.js';
 import { isWithin, type RestorePoint, type TimedIndex } from './moment.js';
 import { DESCRIPTION, parseSegmentFiles, SNAPSHOT, type StoredSegment, startOf } from './names.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
@@ -14,7 +14,7 @@ export interface StoredBackup {
   readonly folder: string;
   /** The backup's path or URL, as accepted by --from. */
   readonly title: string;
-  readonly about: Description;
+  readonly about: BackupDescription;
   readonly pieces: readonly StoredSegment[];
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
@@ -118,7 +118,7 @@ async function readBackup(
 
 /** Selects contiguous log segments after the snapshot. Segments from two members may overlap. */
 function contiguousSegments(
-  { index, term, time }: Description,
+  { index, term, time }: BackupDescription,
   found: readonly StoredSegment[],
 ): Pick<StoredBackup, 'pieces' | 'last'> {
   const pieces: StoredSegment[] = [];

@@ -1,11 +1,11 @@
 // Interfaces for streaming a member's snapshot and log into a backup. They have a local
 // implementation (replica/snapshots/data-copies.ts) and a remote one (cli/admin/remote-copy.ts).
 
-import type { Position } from './moment.js';
-import type { Piece } from './names.js';
+import type { LogPosition } from './moment.js';
+import type { SegmentRange } from './names.js';
 
 /** Describes the copied snapshot and the member that it came from. */
-export interface CopyMetadata extends Position {
+export interface CopyMetadata extends LogPosition {
   /** Id of the cluster. */
   readonly cluster: string;
   /** Id of the timeline, if the cluster has had a disaster recovery. */
@@ -27,7 +27,7 @@ export interface CopyMetadata extends Position {
   readonly through: number;
 }
 
-export interface CopiedSegment extends Piece {
+export interface CopiedSegment extends SegmentRange {
   /** A segment of the log (storage/segment.ts). */
   readonly bytes: Uint8Array;
 }
@@ -40,7 +40,7 @@ export interface LogCopy {
    * Reads at least one entry following `after`, which must be before `end`. Rejects with E_LOG_GAP
    * if the entries were compacted, or the log does not match at `after`.
    */
-  log(after: Position): Promise<CopiedSegment>;
+  log(after: LogPosition): Promise<CopiedSegment>;
   close(): void;
 }
 

@@ -7,12 +7,12 @@ import type { CopyMetadata } from './copy.js';
 /** Increase this when an older version would misread a backup. */
 const FORMAT_VERSION = 1;
 
-export interface Description extends CopyMetadata {
+export interface BackupDescription extends CopyMetadata {
   /** Completion time on the writer's clock, as Unix time in ms. */
   readonly made: number;
 }
 
-export function formatDescription(description: Description): Buffer {
+export function formatDescription(description: BackupDescription): Buffer {
   const { time, made } = description;
   const [at, madeAt] = [time, made].map(isoTime);
   const text = JSON.stringify({ format: FORMAT_VERSION, ...description, at, madeAt }, null, 2);
@@ -23,7 +23,7 @@ const INTEGER_FIELDS = ['index', 'term', 'time', 'bytes', 'through', 'made'] as 
 const STRING_FIELDS = ['cluster', 'node', 'program', 'digest'] as const;
 
 /** Throws E_BACKUP. `what` names the file in error messages. */
-export function parseDescription(bytes: Buffer, what: string): Description {
+export function parseDescription(bytes: Buffer, what: string): BackupDescription {
   const fields = parseJsonObject(bytes);
   if (typeof fields?.format === 'number' && fields.format > FORMAT_VERSION) {
     throw new OperationalError(
@@ -38,7 +38,7 @@ export function parseDescription(bytes: Buffer, what: string): Description {
     Number.isSafeInteger(fields.forkIndex ?? 0) &&
     STRING_FIELDS.every((name) => typeof fields[name] === 'string');
   if (!isValid) throw new OperationalError('E_BACKUP', `${what} is damaged`);
-  return fields as unknown as Description;
+  return fields as unknown as BackupDescription;
 }
 
 function parseJsonObject(bytes: Buffer): Record<string, unknown> | null {

@@ -5,7 +5,7 @@ import { parseIsoTime } from '../../platform/iso-time.js';
 /** A log index, or Unix time in ms. Both are inclusive. */
 export type RestorePoint = { readonly index: number } | { readonly time: number };
 
-export interface Position {
+export interface LogPosition {
   readonly index: number;
   readonly term: number;
 }

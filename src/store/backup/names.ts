@@ -8,7 +8,7 @@
 // Log archiving may add more segments later.
 
 import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
-import type { Position } from './moment.js';
+import type { LogPosition } from './moment.js';
 import type { StoredFile } from './target.js';
 
 export const SNAPSHOT = 'snapshot.rdb';
@@ -18,12 +18,12 @@ const BACKUP_NAME_PATTERN = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
 const SEGMENT_FILE_PATTERN = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
 
 /** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
-export interface Piece extends Position {
+export interface SegmentRange extends LogPosition {
   readonly first: number;
   readonly time: number;
 }
 
-export interface StoredSegment extends Piece, StoredFile {}
+export interface StoredSegment extends SegmentRange, StoredFile {}
 
 /** `now` is Unix time in ms. `random` must have three bytes. */
 export function backupName(now: number, random: Buffer): string {
@@ -45,7 +45,7 @@ export function isBackupFile(name: string): boolean {
   return name === SNAPSHOT || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name);
 }
 
-export function segmentFileName({ first, index, term, time }: Piece): string {
+export function segmentFileName({ first, index, term, time }: SegmentRange): string {
   return `log-${first}-${index}-${term}-${Math.floor(time)}.aof`;
 }
 

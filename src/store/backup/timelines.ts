@@ -1,12 +1,12 @@
 // Relates backups across disaster recoveries. Log indexes compare only within a timeline: the
 // abandoned timeline is often ahead of its successor, and may even keep growing.
 
-import type { Description } from './description.js';
+import type { BackupDescription } from './description.js';
 
-type TimelineTag = Pick<Description, 'timeline' | 'ancestors'>;
+type TimelineTag = Pick<BackupDescription, 'timeline' | 'ancestors'>;
 
 interface DescribedBackup {
-  readonly about: Description;
+  readonly about: BackupDescription;
 }
 
 /** The number of recoveries before a timeline. Version 0.4.0 recorded only that there was one. */

@@ -9,12 +9,12 @@ import { parsePop } from './collection-arguments.js';
 import { asCommand, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
 import { WRONG_TYPE } from './errors.js';
 import { countedKeys, key, keysFrom } from './key-specifications.js';
-import type { KeyWait, Waits } from './key-wait.js';
+import type { KeyWait, KeyWaitFactory } from './key-wait.js';
 import {
-  endsOf,
   LIST_ENDS,
   type ListEnd,
   lmove,
+  parseMoveEnds,
   popFirstList,
   popMany,
   rpoplpush,
@@ -46,7 +46,7 @@ const SORTED_SET_SOURCE: WaitSource = {
 };
 
 /** `key [key ...] timeout` */
-function waitsForAnyKey(supplier: WaitSource): Waits {
+function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {
   return (args) => {
     const name = args[0]!;
     const timeout = args.at(-1)!;
@@ -60,7 +60,7 @@ function waitsForAnyKey(supplier: WaitSource): Waits {
 }
 
 /** `timeout numkeys key [key ...] end [COUNT count]` */
-function waitsForMultiPop(supplier: WaitSource, ends: readonly string[]): Waits {
+function waitsForMultiPop(supplier: WaitSource, ends: readonly string[]): KeyWaitFactory {
   return (args) => {
     const { keys } = parsePop(args, 2, ends);
     const rest = args.slice(3 + keys.length);
@@ -74,8 +74,8 @@ function waitsForMultiPop(supplier: WaitSource, ends: readonly string[]): Waits 
 }
 
 /** `source destination [end end] timeout` */
-const waitsForSource: Waits = (args) => {
-  if (args.length > 4) endsOf(args);
+const waitsForSource: KeyWaitFactory = (args) => {
+  if (args.length > 4) parseMoveEnds(args);
   return { ...LIST_SOURCE, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
 };
 
@@ -117,7 +117,7 @@ function bzmpop(context: CommandContext, args: Args): Reply {
 }
 
 function blmove(context: CommandContext, args: Args): Reply {
-  endsOf(args);
+  parseMoveEnds(args);
   seconds(args[5]!);
   return lmove(context, args);
 }

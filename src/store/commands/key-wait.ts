@@ -26,4 +26,4 @@ export interface KeyWait {
  * Returns the wait condition at the first attempt. If this returns null (not blocking) or throws
  * (invalid arguments), the command runs only once.
  */
-export type Waits = (args: readonly string[], db: Database, now: number) => KeyWait | null;
+export type KeyWaitFactory = (args: readonly string[], db: Database, now: number) => KeyWait | null;

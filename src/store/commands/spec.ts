@@ -10,7 +10,7 @@ import type { RegisteredFunction } from '../lua/library-engine.js';
 import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
-import type { Waits } from './key-wait.js';
+import type { KeyWaitFactory } from './key-wait.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { ScriptCache } from './scripting/script-cache.js';
 import type { CachedScript, ScriptRights } from './scripting/shebang.js';
@@ -113,7 +113,7 @@ interface OptionalMetadata {
   /** An administrative command, which the audit log records through `Server.onAction`. */
   readonly audited: boolean;
   /** The wait condition of a blocking command; otherwise null. */
-  readonly waits: Waits | null;
+  readonly waits: KeyWaitFactory | null;
   /** Whether SLOWLOG and MONITOR redact argument `at`. `isSecret` tests a CONFIG parameter. */
   readonly hides: (
     at: number,

@@ -22,7 +22,7 @@ const CONSUMER_BYTES = 320;
 const GROUP_BYTES = 560;
 
 /** The estimated size of a stream, which its groups change. */
-export interface Tally {
+export interface SizeEstimate {
   bytes: number;
 }
 
@@ -57,7 +57,7 @@ export class ConsumerGroup {
   lastId: StreamId;
   /** Entries of the stream that were read, deleted ones included; null if that is not known. */
   entriesRead: number | null;
-  readonly #streamSize: Tally;
+  readonly #streamSize: SizeEstimate;
   readonly #pending: IdTable;
   readonly #consumers = new NameMap<Consumer>();
   readonly #consumersByNumber: (Consumer | null)[] = [];
@@ -67,7 +67,7 @@ export class ConsumerGroup {
     name: string,
     lastId: StreamId,
     entriesRead: number | null,
-    tally: Tally,
+    tally: SizeEstimate,
     pending = new IdTable(COLUMN_COUNT),
   ) {
     this.name = name;
@@ -192,16 +192,16 @@ export class ConsumerGroup {
     this.#streamSize.bytes -= GROUP_BYTES + this.name.length + this.#pending.size * PENDING_BYTES;
   }
 
-  copy(tally: Tally): ConsumerGroup {
+  copy(tally: SizeEstimate): ConsumerGroup {
     return this.#copy(tally, (table) => table.copy());
   }
 
   /** Returns a read-only view that later changes do not affect. */
-  freeze(tally: Tally): ConsumerGroup {
+  freeze(tally: SizeEstimate): ConsumerGroup {
     return this.#copy(tally, (table) => table.freeze());
   }
 
-  #copy(tally: Tally, copyOf: (table: IdTable) => IdTable): ConsumerGroup {
+  #copy(tally: SizeEstimate, copyOf: (table: IdTable) => IdTable): ConsumerGroup {
     const { name, lastId, entriesRead } = this;
     const copy = new ConsumerGroup(name, lastId, entriesRead, tally, copyOf(this.#pending));
     for (const { name, number, seenAt, activeAt, pending } of this.consumers) {

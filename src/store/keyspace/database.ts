@@ -5,7 +5,7 @@
 // listeners are notified.
 
 import { assert } from '../../base/assert.js';
-import type { Span } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/latin1.js';
 import type { Rng } from '../../base/rng.js';
 import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName } from './events.js';
@@ -296,7 +296,7 @@ export class Database {
   }
 
   /** Calls `visit` with the bytes of each key that has not expired, in slot order. */
-  visitKeys(now: number, visit: (key: Span) => void): void {
+  visitKeys(now: number, visit: (key: ByteSpan) => void): void {
     const table = this.#table;
     const none = { bytes: Buffer.alloc(0), start: 0, end: 0 };
     const stored: StoredKey = { kind: KIND.text, key: none, value: { ...none } };
@@ -347,7 +347,7 @@ export class Database {
   }
 
   /** Adds a key from a snapshot without recording a change. Returns false for a duplicate. */
-  load(key: Span, value: Value, expireAt: number): boolean {
+  load(key: ByteSpan, value: Value, expireAt: number): boolean {
     const slot = this.#table.insertBytes(key, value);
     if (slot >= 0 && hasExpiringFields(value))
       this.#trackFieldExpiry(this.#table.keyAt(slot)!, value);
@@ -355,7 +355,7 @@ export class Database {
   }
 
   /** Like `load`, but takes a string or packed collection as raw bytes. */
-  loadRecord(key: Span, kind: ByteKind, value: Span, expireAt: number): boolean {
+  loadRecord(key: ByteSpan, kind: ByteKind, value: ByteSpan, expireAt: number): boolean {
     return this.#finishLoad(this.#table.insertRecord(key, kind, value), expireAt);
   }
 

@@ -6,8 +6,8 @@
 // generators, which yield so that the event loop is not blocked.
 
 import { assertNever } from '../../base/assert.js';
-import { putInteger, type Span } from '../../base/latin1.js';
-import { finish as finishSteps, type Steps } from '../../base/steps.js';
+import { type ByteSpan, putInteger } from '../../base/latin1.js';
+import { runToEnd as finishSteps, type Steps } from '../../base/steps.js';
 import { PENDING_WORDS } from './consumer-group.js';
 import type { HashValue } from './hash.js';
 import { ID_WORDS, type IdTable } from './id-table.js';
@@ -67,7 +67,7 @@ export class Digest {
   }
 
   /** Adds a key. `expireAt`: ms since 1970, 0 for none. */
-  add(db: number, key: string | Span, value: Value, expireAt: number): void {
+  add(db: number, key: string | ByteSpan, value: Value, expireAt: number): void {
     if (isLarge(value)) {
       finishSteps(this.addLarge(db, key, value, expireAt));
       return;
@@ -81,7 +81,7 @@ export class Digest {
   }
 
   /** Like `add`, but yields periodically. The value must not change until the generator ends. */
-  *addLarge(db: number, key: string | Span, value: LargeValue, expireAt: number): Steps {
+  *addLarge(db: number, key: string | ByteSpan, value: LargeValue, expireAt: number): Steps {
     beginKey(value.type, db, key, expireAt);
     switch (value.type) {
       case 'list':
@@ -103,7 +103,7 @@ export class Digest {
   }
 
   /** Like `add`, for a string key and value that are still bytes; creates no strings. */
-  addString(db: number, key: Span, value: Span, expireAt: number): void {
+  addString(db: number, key: ByteSpan, value: ByteSpan, expireAt: number): void {
     beginKey('string', db, key, expireAt);
     absorbSpan(value.bytes, value.start, value.end);
     this.#addKey();
@@ -112,7 +112,7 @@ export class Digest {
   /** Starts a streamed value. Add each element, then call `end`. Only lists need `length`. */
   addElements(
     db: number,
-    key: Span,
+    key: ByteSpan,
     type: 'list' | 'set' | 'zset' | 'hash',
     expireAt: number,
     length = 0,
@@ -154,7 +154,7 @@ export class Digest {
   }
 
   /** Adds the position of a key in its table. */
-  addSlot(db: number, slot: number, key: Span): void {
+  addSlot(db: number, slot: number, key: ByteSpan): void {
     beginHash(SLOT_TAG, db);
     absorbWord(slot);
     absorbSpan(key.bytes, key.start, key.end);
@@ -205,7 +205,7 @@ export class ElementsDigest {
   }
 
   /** Adds an element of a list. */
-  push({ bytes, start, end }: Span): void {
+  push({ bytes, start, end }: ByteSpan): void {
     a = this.#savedHashA;
     b = this.#savedHashB;
     absorbSpan(bytes, start, end);
@@ -214,7 +214,7 @@ export class ElementsDigest {
   }
 
   /** Adds a member, or a field with its value and expiry. */
-  add(name: Span, content?: Span | number, expireAt = 0): void {
+  add(name: ByteSpan, content?: ByteSpan | number, expireAt = 0): void {
     beginHash(0, 0);
     absorbSpan(name.bytes, name.start, name.end);
     if (typeof content === 'number') absorbDouble(content);
@@ -247,7 +247,7 @@ function hex32(half: number): string {
   return (half >>> 0).toString(16).padStart(8, '0');
 }
 
-function beginKey(type: TypeName, db: number, key: string | Span, expireAt: number): void {
+function beginKey(type: TypeName, db: number, key: string | ByteSpan, expireAt: number): void {
   beginHash(TYPE_TAGS[type], db);
   if (typeof key === 'string') absorb(key);
   else absorbSpan(key.bytes, key.start, key.end);
@@ -396,7 +396,7 @@ function addIntegers(intset: Intset): void {
   }
 }
 
-const entrySpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const entrySpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 /** Adds the text of an entry and returns the offset of the next one. */
 function absorbEntry(pack: Listpack, at: number): number {

@@ -3,7 +3,7 @@
 // JavaScript compares numbers and bigints by value.
 
 import { assert } from '../../base/assert.js';
-import type { Span } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/latin1.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 
 export type Int64 = number | bigint;
@@ -108,7 +108,7 @@ function writeInteger(bytes: Buffer, at: number, value: Int64, width: number): v
 }
 
 /** Validates an intset. Returns a description of the defect, or null. */
-export function checkIntset({ bytes, start, end }: Span): string | null {
+export function checkIntset({ bytes, start, end }: ByteSpan): string | null {
   if (end - start < HEADER_BYTES) return 'an intset is truncated';
   const width = int32At(bytes, start);
   if (width !== 2 && width !== 4 && width !== 8) return 'an intset has an invalid integer size';

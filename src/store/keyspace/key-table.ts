@@ -7,7 +7,7 @@
 // after a change. A packed value is valid only until its key changes.
 
 import { assert } from '../../base/assert.js';
-import { copyBytes, copyPiece, latin1, putLatin1, type Span } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, copyPiece, latin1, putLatin1 } from '../../base/latin1.js';
 import { canonicalOrder } from './canonical-order.js';
 import { Column } from './column.js';
 import { KEY_BYTES } from './memory.js';
@@ -18,9 +18,9 @@ import {
   type RecordKind,
   type RecordOwner,
   RecordPages,
-  roomAt,
-  unitsOf,
-  wordOf,
+  recordUnits,
+  valueCapacityAt,
+  wordOffset,
 } from './record-pages.js';
 import { SlotIndex } from './slot-index.js';
 import { LookupKey } from './sought-key.js';
@@ -34,8 +34,8 @@ const INLINE_PACKED_BYTES_MAX = 2048;
 /** What a record holds: the bytes of the key and of the value, if the value has any. */
 export interface StoredKey {
   kind: RecordKind;
-  readonly key: Span;
-  readonly value: Span;
+  readonly key: ByteSpan;
+  readonly value: ByteSpan;
 }
 
 /** A running total of the sizes of key tables. */
@@ -130,7 +130,7 @@ export class KeyTable implements RecordOwner {
   holds(slot: number): boolean {
     const position = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(position);
-    if (words[wordOf(position) + 1]! >>> 3 !== lookupKey.length) return false;
+    if (words[wordOffset(position) + 1]! >>> 3 !== lookupKey.length) return false;
     return lookupKey.matches(words, keyWordOf(position));
   }
 
@@ -162,7 +162,7 @@ export class KeyTable implements RecordOwner {
       const slot = newSlots[old]!;
       if (slot < 0) continue;
       const position = this.#slots.get(2 * old);
-      this.#records.pageOf(position).words[wordOf(position)] = slot;
+      this.#records.pageOf(position).words[wordOffset(position)] = slot;
       slots.set(2 * slot, position);
       slots.set(2 * slot + 1, this.accessAt(old));
       if (this.expireAt(old) !== 0) expires.set(slot, this.expireAt(old));
@@ -186,14 +186,14 @@ export class KeyTable implements RecordOwner {
     if (position === 0) return undefined;
     const { bytes, words } = this.#records.pageOf(position);
     const start = 4 * keyWordOf(position);
-    return latin1(bytes, start, start + (words[wordOf(position) + 1]! >>> 3));
+    return latin1(bytes, start, start + (words[wordOffset(position) + 1]! >>> 3));
   }
 
   valueAt(slot: number): Value | undefined {
     const position = this.#slots.get(2 * slot);
     if (position === 0) return undefined;
     const { bytes, words } = this.#records.pageOf(position);
-    const word = wordOf(position);
+    const word = wordOffset(position);
     const head = words[word + 1]!;
     const size = words[word + 2]!;
     const start = 4 * keyWordOf(position) + (head >>> 3);
@@ -208,7 +208,7 @@ export class KeyTable implements RecordOwner {
   read(slot: number, stored: StoredKey): void {
     const position = this.#slots.get(2 * slot);
     const { bytes, words } = this.#records.pageOf(position);
-    const head = words[wordOf(position) + 1]!;
+    const head = words[wordOffset(position) + 1]!;
     const { key, value } = stored;
     stored.kind = (head & 7) as RecordKind;
     key.bytes = bytes;
@@ -216,14 +216,14 @@ export class KeyTable implements RecordOwner {
     key.end = key.start + (head >>> 3);
     value.bytes = bytes;
     value.start = key.end;
-    value.end = key.end + roomAt(words, wordOf(position));
+    value.end = key.end + valueCapacityAt(words, wordOffset(position));
   }
 
   /** Estimated size of a key and its value. */
   bytesAt(slot: number): number {
     const position = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(position);
-    return KEY_BYTES + (words[wordOf(position) + 1]! >>> 3) + this.#valueBytesAt(position);
+    return KEY_BYTES + (words[wordOffset(position) + 1]! >>> 3) + this.#valueBytesAt(position);
   }
 
   /** Whether the key of a used slot comes before that of another, in the order of their bytes. */
@@ -234,8 +234,8 @@ export class KeyTable implements RecordOwner {
     const pageB = this.#records.pageOf(b);
     const startA = 4 * keyWordOf(a);
     const startB = 4 * keyWordOf(b);
-    const lengthA = pageA.words[wordOf(a) + 1]! >>> 3;
-    const lengthB = pageB.words[wordOf(b) + 1]! >>> 3;
+    const lengthA = pageA.words[wordOffset(a) + 1]! >>> 3;
+    const lengthB = pageB.words[wordOffset(b) + 1]! >>> 3;
     for (let i = 0; i < lengthA && i < lengthB; i++) {
       const difference = pageA.bytes[startA + i]! - pageB.bytes[startB + i]!;
       if (difference !== 0) return difference < 0;
@@ -250,12 +250,12 @@ export class KeyTable implements RecordOwner {
   }
 
   /** Like `insert`, but takes the key as bytes. Returns -1 if the key exists. */
-  insertBytes(key: Span, value: Value): number {
+  insertBytes(key: ByteSpan, value: Value): number {
     return this.#hasKeyBytes(key) ? -1 : this.#insertLookupKey(value);
   }
 
   /** Like `insertBytes`, but also takes the string or packed collection as bytes. */
-  insertRecord(key: Span, kind: ByteKind, value: Span): number {
+  insertRecord(key: ByteSpan, kind: ByteKind, value: ByteSpan): number {
     if (this.#hasKeyBytes(key)) return -1;
     const { bytes, start, end } = value;
     const length = end - start;
@@ -269,7 +269,7 @@ export class KeyTable implements RecordOwner {
     const slot = this.#allocateSlot();
     const position = this.#createRecord(slot, kind, length);
     const { bytes: target, words } = this.#records.pageOf(position);
-    if (kind !== KIND.text) words[wordOf(position) + 2] = length | (length << 16);
+    if (kind !== KIND.text) words[wordOffset(position) + 2] = length | (length << 16);
     this.#addBytes(KEY_BYTES + lookupKey.length + length);
     copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + lookupKey.length);
     this.#compactIfDue();
@@ -279,19 +279,19 @@ export class KeyTable implements RecordOwner {
   setValue(slot: number, value: Value): void {
     const old = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(old);
-    const word = wordOf(old);
+    const word = wordOffset(old);
     const keyLength = words[word + 1]! >>> 3;
-    const oldRoom = roomAt(words, word);
+    const oldRoom = valueCapacityAt(words, word);
     this.#addBytes(-this.#valueBytesAt(old));
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     const kind = storedKind(value);
     const room = capacityFor(kind, value, oldRoom);
-    const units = unitsOf(keyLength, room);
+    const units = recordUnits(keyLength, room);
     let position = old;
-    if (units !== unitsOf(keyLength, oldRoom)) {
+    if (units !== recordUnits(keyLength, oldRoom)) {
       position = this.#records.reserve(units);
       this.#moveKey(old, position, keyLength);
-      this.#records.free(old, unitsOf(keyLength, oldRoom));
+      this.#records.free(old, recordUnits(keyLength, oldRoom));
       this.#slots.set(2 * slot, position);
     }
     this.#writeValue(position, kind, keyLength, value, room);
@@ -301,7 +301,7 @@ export class KeyTable implements RecordOwner {
   remove(slot: number): void {
     const position = this.#slots.get(2 * slot);
     const { bytes, words } = this.#records.pageOf(position);
-    const word = wordOf(position);
+    const word = wordOffset(position);
     const keyLength = words[word + 1]! >>> 3;
     const isLast = this.#lastKey !== NO_KEY && slot === this.#lastSlot;
     if (!isLast) {
@@ -311,7 +311,7 @@ export class KeyTable implements RecordOwner {
     this.#index.remove(isLast ? this.#lastHash : lookupKey.hash, slot);
     this.#addBytes(-this.bytesAt(slot));
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
-    this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
+    this.#records.free(position, recordUnits(keyLength, valueCapacityAt(words, word)));
     this.#slots.set(2 * slot, 0);
     if (this.#expiryTimes.get(slot) !== 0) this.#expiryTimes.set(slot, 0);
     if (isLast) this.#lastKey = NO_KEY;
@@ -376,7 +376,7 @@ export class KeyTable implements RecordOwner {
     if (this.#records.isDue) this.#records.compact(this);
   }
 
-  #hasKeyBytes({ bytes, start, end }: Span): boolean {
+  #hasKeyBytes({ bytes, start, end }: ByteSpan): boolean {
     lookupKey.setBytes(bytes, start, end);
     return this.#index.find(lookupKey.hash, this) >= 0;
   }
@@ -408,9 +408,9 @@ export class KeyTable implements RecordOwner {
   /** Creates a record for the current lookup key, and indexes it. */
   #createRecord(slot: number, kind: RecordKind, size: number): number {
     const { length } = lookupKey;
-    const position = this.#records.reserve(unitsOf(length, size));
+    const position = this.#records.reserve(recordUnits(length, size));
     const { words } = this.#records.pageOf(position);
-    const word = wordOf(position);
+    const word = wordOffset(position);
     words[word] = slot;
     words[word + 1] = (length << 3) | kind;
     words[word + 2] = size;
@@ -424,7 +424,7 @@ export class KeyTable implements RecordOwner {
   #moveKey(from: number, to: number, keyLength: number): void {
     const source = this.#records.pageOf(from);
     const target = this.#records.pageOf(to);
-    target.words[wordOf(to)] = source.words[wordOf(from)]!;
+    target.words[wordOffset(to)] = source.words[wordOffset(from)]!;
     const start = 4 * keyWordOf(from);
     copyBytes(source.bytes, start, start + keyLength, target.bytes, 4 * keyWordOf(to));
   }
@@ -437,7 +437,7 @@ export class KeyTable implements RecordOwner {
     room: number,
   ): void {
     const { bytes, words } = this.#records.pageOf(position);
-    const word = wordOf(position);
+    const word = wordOffset(position);
     const length = valueBytes(value);
     const at = 4 * keyWordOf(position) + keyLength;
     words[word + 1] = (keyLength << 3) | kind;
@@ -455,7 +455,7 @@ export class KeyTable implements RecordOwner {
 
   #valueBytesAt(position: number): number {
     const { words } = this.#records.pageOf(position);
-    const word = wordOf(position);
+    const word = wordOffset(position);
     const size = words[word + 2]!;
     const kind = words[word + 1]! & 7;
     if (kind !== KIND.reference) return kind < KIND.reference ? size : size & 0xffff;

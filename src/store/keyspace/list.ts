@@ -6,7 +6,7 @@
 // agree with the others.
 
 import { assert } from '../../base/assert.js';
-import type { Span } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/latin1.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
 import { MutableValue, stringBytes } from './memory.js';
@@ -256,7 +256,7 @@ export class ListValue extends MutableValue {
   }
 }
 
-const elementSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const elementSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 function searchPack(
   pack: Listpack,
@@ -276,7 +276,7 @@ function searchPack(
   return count;
 }
 
-function spanEquals({ bytes, start, end }: Span, text: string): boolean {
+function spanEquals({ bytes, start, end }: ByteSpan, text: string): boolean {
   if (end - start !== text.length) return false;
   for (let i = 0; i < text.length; i++) if (bytes[start + i] !== text.charCodeAt(i)) return false;
   return true;

@@ -7,7 +7,7 @@
 // equal bytes.
 
 import { assert } from '../../base/assert.js';
-import { copyBytes, latin1, putInteger, putLatin1, type Span } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, latin1, putInteger, putLatin1 } from '../../base/latin1.js';
 import { formatDouble, parseDouble, parseInt64 } from '../../base/numbers.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 import { countReads } from './work.js';
@@ -97,7 +97,7 @@ export class Listpack extends PackedBytes {
   }
 
   /** Points `span` at an entry's text. Integers use a scratch buffer that the next call reuses. */
-  span(at: number, span: Span): void {
+  span(at: number, span: ByteSpan): void {
     const { bytes } = this;
     const from = this.start + at;
     const head = headerBytesAt(bytes, from);
@@ -218,7 +218,7 @@ export class ListpackBuilder {
     this.#count = 0;
   }
 
-  push(text: Span): void {
+  push(text: ByteSpan): void {
     const { bytes: from, start, end } = text;
     const mayBe = end > start && mayBeInteger(from[start]!, from[end - 1]!, end - start);
     if (mayBe) encode(latin1(from, start, end));
@@ -236,7 +236,7 @@ export class ListpackBuilder {
   }
 
   /** Sets the span to the listpack, which is valid until the next call of `begin`. */
-  finish(span: Span): void {
+  finish(span: ByteSpan): void {
     assert(this.#count <= ENTRIES_MAX, 'a listpack has at most 65534 entries');
     this.#bytes[this.#end++] = TERMINATOR;
     this.#bytes.writeUInt32LE(this.#end, 0);
@@ -315,7 +315,7 @@ function encode(text: string): void {
 }
 
 /** Like `encode`, for bytes that are known not to be an integer. */
-function encodeSpan({ bytes, start, end }: Span): void {
+function encodeSpan({ bytes, start, end }: ByteSpan): void {
   resizeScratch(end - start);
   const at = encodeLength(end - start);
   copyBytes(bytes, start, end, scratch.bytes, at);
@@ -427,7 +427,7 @@ export function listpackEntryBytes(text: string): number {
  * Validates a listpack. Returns a description of the defect, or null. A valid listpack from another
  * program must still be re-encoded.
  */
-export function checkListpack({ bytes, start, end }: Span): string | null {
+export function checkListpack({ bytes, start, end }: ByteSpan): string | null {
   const length = end - start;
   const last = end - 1;
   if (length < EMPTY.length || int32At(bytes, start) !== length || bytes[last] !== TERMINATOR) {

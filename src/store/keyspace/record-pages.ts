@@ -67,12 +67,12 @@ function newPage(units: number): Page {
 }
 
 /** The length of a record in 8-byte units. */
-export function unitsOf(keyLength: number, valueLength: number): number {
+export function recordUnits(keyLength: number, valueLength: number): number {
   return (HEADER_BYTES + keyLength + valueLength + 7) >>> 3;
 }
 
 /** Returns the value capacity of the record at word offset `at`. */
-export function roomAt(words: Int32Array, at: number): number {
+export function valueCapacityAt(words: Int32Array, at: number): number {
   const kind = words[at + 1]! & 7;
   if (kind < KIND.reference) return words[at + 2]!;
   return kind === KIND.reference ? 0 : words[at + 2]! >>> 16;
@@ -126,7 +126,7 @@ export class RecordPages {
   free(position: number, units: number): void {
     const number = position >>> PAGE_BITS;
     const page = this.#pages[number]!;
-    page.words[wordOf(position)] = FREED;
+    page.words[wordOffset(position)] = FREED;
     page.freed += units;
     this.#freedUnits += units;
     this.#recordCount--;
@@ -182,12 +182,12 @@ export class RecordPages {
 
   #moveRecords({ words, end }: Page, owner: RecordOwner): void {
     for (let unit = 1, units = 0; unit < end; unit += units) {
-      units = unitsOf(words[2 * unit + 1]! >>> 3, roomAt(words, 2 * unit));
+      units = recordUnits(words[2 * unit + 1]! >>> 3, valueCapacityAt(words, 2 * unit));
       const slot = words[2 * unit]!;
       if (slot === FREED) continue;
       const position = this.reserve(units);
       const target = this.pageOf(position).words;
-      const to = wordOf(position);
+      const to = wordOffset(position);
       if (units >= LONG_RECORD_UNITS) target.set(words.subarray(2 * unit, 2 * (unit + units)), to);
       else for (let i = 0; i < 2 * units; i++) target[to + i] = words[2 * unit + i]!;
       this.#recordCount--;
@@ -227,11 +227,11 @@ function growPage(page: Page, units: number): Page {
 }
 
 /** The first word of a record in its page. */
-export function wordOf(position: number): number {
+export function wordOffset(position: number): number {
   return 2 * (position & (PAGE_UNITS - 1));
 }
 
 /** The first word of the key of a record in its page. */
 export function keyWordOf(position: number): number {
-  return wordOf(position) + HEADER_WORDS;
+  return wordOffset(position) + HEADER_WORDS;
 }

@@ -1,10 +1,10 @@
 // The members of a small sorted set in a listpack, in which members and scores alternate, ordered
 // by score, then by member. A score of -0 is stored as 0, as in Redis.
 
-import type { Span } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/latin1.js';
 import { Listpack } from './listpack.js';
 
-const memberSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const memberSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class ScorePack {
   readonly listpack: Listpack;
@@ -116,7 +116,7 @@ export class ScorePack {
 }
 
 /** Positive if the bytes come after the text, 0 if they are equal. */
-function compareBytes({ bytes, start, end }: Span, text: string): number {
+function compareBytes({ bytes, start, end }: ByteSpan, text: string): number {
   const common = Math.min(end - start, text.length);
   for (let i = 0; i < common; i++) {
     const difference = bytes[start + i]! - text.charCodeAt(i);

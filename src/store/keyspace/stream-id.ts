@@ -1,7 +1,7 @@
 // Ids of stream entries: milliseconds and a sequence number, both unsigned 64-bit integers. A part
 // is a number if it is a safe integer, otherwise a bigint. So `===` and `<` compare parts exactly.
 
-import { narrow } from '../../base/numbers.js';
+import { toNumberIfSafe } from '../../base/numbers.js';
 
 export type Uint64 = number | bigint;
 
@@ -44,13 +44,13 @@ export function addUint64(value: Uint64, difference: number | bigint): Uint64 {
     const sum = value + difference;
     if (sum >= 0 && sum <= Number.MAX_SAFE_INTEGER) return sum;
   }
-  return narrow(BigInt.asUintN(64, BigInt(value) + BigInt(difference)));
+  return toNumberIfSafe(BigInt.asUintN(64, BigInt(value) + BigInt(difference)));
 }
 
 /** Returns `to - from` as a signed 64-bit integer. */
 export function differenceTo(to: Uint64, from: Uint64): number | bigint {
   if (typeof to === 'number' && typeof from === 'number') return to - from;
-  return narrow(BigInt.asIntN(64, BigInt(to) - BigInt(from)));
+  return toNumberIfSafe(BigInt.asIntN(64, BigInt(to) - BigInt(from)));
 }
 
 /** Combines two 32-bit halves into a 64-bit integer. */

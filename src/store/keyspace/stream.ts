@@ -2,7 +2,7 @@
 // groups. What approximate trimming removes depends on which entries are in which node. So nodes
 // are part of the state: they are saved, loaded and copied as they are.
 
-import { ConsumerGroup, type Tally } from './consumer-group.js';
+import { ConsumerGroup, type SizeEstimate } from './consumer-group.js';
 import { copyOnWrite } from './copy-on-write.js';
 import { MutableValue } from './memory.js';
 import { NameMap } from './name-map.js';
@@ -62,7 +62,7 @@ export class StreamValue extends MutableValue {
   /** Entries that were ever added. */
   added = 0;
   readonly #limits: Readonly<PackingLimits>;
-  readonly #memory: Tally = { bytes: BASE_BYTES };
+  readonly #memory: SizeEstimate = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
   #nodes: StreamNode[] = [];
   #sharedNodes: WeakSet<StreamNode> | null = null;

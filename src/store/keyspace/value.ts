@@ -44,7 +44,7 @@ export function isLarge(value: Value): value is LargeValue {
  * A copy-on-write view for sequential reading, unaffected by later changes. It shares the value's
  * chunks, so it is cheap to create.
  */
-export function frozen(value: LargeValue): LargeValue {
+export function frozenView(value: LargeValue): LargeValue {
   return value.freeze() as LargeValue;
 }
 

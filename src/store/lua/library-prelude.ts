@@ -1,13 +1,13 @@
 // The prelude for function libraries: the script prelude plus redis.register_function.
 
-import { ENVIRONMENT, PROTECTION } from './prelude.js';
+import { ENVIRONMENT_SETUP, METATABLE_GUARD } from './prelude.js';
 
 /**
  * Returns the real globals, the error handler, the table of registered functions, and a loader. The
  * loader runs library code with access only to redis.register_function, redis.log and constants. It
  * returns true and the registrations, or false and an error message.
  */
-export const LIBRARY_PRELUDE = `${ENVIRONMENT}${PROTECTION}
+export const LIBRARY_PRELUDE = `${ENVIRONMENT_SETUP}${METATABLE_GUARD}
 local lower, find, ipairs, pairs, tostring = string.lower, string.find, ipairs, pairs, tostring
 local FLAGS = {
   ['no-writes'] = 1, ['allow-oom'] = 2, ['allow-stale'] = 3, ['no-cluster'] = 4,

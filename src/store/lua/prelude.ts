@@ -5,7 +5,7 @@
 // interpreter; the effect is the same.
 
 /** The common start of the script and library preludes. */
-export const ENVIRONMENT = `
+export const ENVIRONMENT_SETUP = `
 local refuseRead, refuseWrite = ...
 local READONLY = 'Attempt to modify a readonly table'
 local LIBRARIES = {
@@ -93,7 +93,7 @@ setfenv0(0, env)
 `;
 
 /** Keeps scripts from changing the metatables of read-only tables. */
-export const PROTECTION = `
+export const METATABLE_GUARD = `
 local access = getmetatable(env)
 local guard = setmetatable0({}, { __newindex = refuseWrite })
 for view in pairs(locked) do getmetatable(view).__metatable = guard end
@@ -106,7 +106,7 @@ for view in pairs(locked) do getmetatable(view).__metatable = guard end
  */
 export const scriptPrelude = (
   protects: boolean,
-): string => `${ENVIRONMENT}${protects ? PROTECTION : ''}local function describe(failure)
+): string => `${ENVIRONMENT_SETUP}${protects ? METATABLE_GUARD : ''}local function describe(failure)
   local place = getinfo(2, 'Sl')
   if place and place.what == 'C' then place = getinfo(3, 'Sl') end
   if place and place.source == '=prelude' then place = getinfo(4, 'Sl') end

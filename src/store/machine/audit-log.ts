@@ -9,7 +9,7 @@ import { AUDIT_KEY } from '../commands/reserved-keys.js';
 import { DATABASE_COUNT, type Keyspace } from '../keyspace/keyspace.js';
 import { StreamValue } from '../keyspace/stream.js';
 import { formatId, ID_MAX, ID_MIN, isBefore, type StreamId } from '../keyspace/stream-id.js';
-import type { Part } from './parts.js';
+import type { StatePart } from './parts.js';
 
 export interface AuditEntry {
   readonly id: StreamId;
@@ -31,7 +31,7 @@ export function auditCommand(items: readonly string[]): readonly string[] {
   return ['XADD', AUDIT_KEY, 'MAXLEN', '~', String(ENTRIES_MAX), '*', ...items];
 }
 
-export class AuditLog implements Part {
+export class AuditLog implements StatePart {
   readonly name = 'audit';
   readonly since = AUDIT_LOG_LEVEL;
   readonly #keyspace: Keyspace;

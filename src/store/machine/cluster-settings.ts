@@ -5,9 +5,9 @@ import type { ScriptLimits } from '../commands/scripting/script-budget.js';
 import { type PackingLimits, packingLimits } from '../keyspace/packing-limits.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import {
+  type ConfigPair,
   clusterSettings,
   initialText,
-  type NamedText,
   readClusterSetting,
 } from '../settings/cluster-settings.js';
 
@@ -49,11 +49,11 @@ export class ClusterSettings implements ScriptLimits {
     return OK;
   }
 
-  dump(): readonly NamedText[] {
+  dump(): readonly ConfigPair[] {
     return [...this.#explicitValues];
   }
 
-  load(texts: readonly NamedText[]): void {
+  load(texts: readonly ConfigPair[]): void {
     this.#explicitValues = new Map(texts);
     this.luaTimeLimit = this.#numericValue(LUA_TIME_LIMIT);
     Object.assign(

@@ -7,7 +7,7 @@ import type { ImportedCommand, ImportHost, ImportStatus } from '../commands/spec
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
-import type { Part } from './parts.js';
+import type { StatePart } from './parts.js';
 
 type RunImportedCommand = (args: readonly string[], db: number) => Reply;
 
@@ -18,7 +18,7 @@ const NO_SUCH_IMPORT = new ErrorReply(
   'IMPORTGONE there is no such import: it has ended, or another began',
 );
 
-export class Import implements ImportHost, Part {
+export class Import implements ImportHost, StatePart {
   readonly name = 'import';
   readonly since = IMPORT_LEVEL;
   status: ImportStatus | null = null;

@@ -42,7 +42,7 @@ import { ExecutionContext, execute } from './executor.js';
 import { Import } from './import.js';
 import { type MachineEvents, noListeners } from './listeners.js';
 import { Origins } from './origins.js';
-import { fieldOf, type Part } from './parts.js';
+import { fieldOf, type StatePart } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
 import { CommonState } from './sharding/common-state.js';
 import { FORWARDED_COMMAND, ForwardedChanges } from './sharding/forwarded-change.js';
@@ -80,7 +80,7 @@ const ENTRY_SKIPPED = new ErrorReply(
 );
 const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
 /** The scripts and functions of a machine without an interpreter. */
-const EMPTY_SCRIPT_PARTS: readonly Part[] = [
+const EMPTY_SCRIPT_PARTS: readonly StatePart[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
   { name: 'script-groups', since: BOUNDED_STATE_LEVEL, dump: () => [0, 0], load: () => {} },
   { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
@@ -148,7 +148,7 @@ export class Machine {
   readonly #levelMax: number;
   readonly #origins = new Origins();
   readonly #forwardedChanges: ForwardedChanges;
-  readonly #parts: readonly Part[];
+  readonly #parts: readonly StatePart[];
   readonly #reader = new PayloadReader();
   readonly #writeContext: ExecutionContext;
   readonly #readContext: ExecutionContext;
@@ -203,7 +203,7 @@ export class Machine {
       catalogue: commands,
       run: (args) => this.#applyCommand(args),
     });
-    const level: Part = {
+    const level: StatePart = {
       name: 'level',
       dump: () => this.level,
       load: (value) => this.#setLevel(Number(value)),
@@ -339,7 +339,7 @@ export class Machine {
     return this.#partsAt(level).map(fieldOf);
   }
 
-  #partsAt(level: number): readonly Part[] {
+  #partsAt(level: number): readonly StatePart[] {
     return this.#parts.filter(({ since = BASE_LEVEL }) => since <= level);
   }
 

@@ -6,7 +6,7 @@
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 /** A part of the state. Its dump is equal on members that have applied the same entries. */
-export interface Part {
+export interface StatePart {
   readonly name: string;
   /** The feature level that introduced the part; 1 by default. */
   readonly since?: number;
@@ -22,7 +22,7 @@ const BASE_PREFIX = 'helios-part-';
 const LEVEL_PREFIX = 'helios-level-';
 
 /** The name of the snapshot field that stores the part. */
-export function fieldOf({ name, since = BASE_LEVEL }: Part): string {
+export function fieldOf({ name, since = BASE_LEVEL }: StatePart): string {
   return since === BASE_LEVEL ? BASE_PREFIX + name : `${LEVEL_PREFIX}${since}-${name}`;
 }
 

@@ -4,7 +4,7 @@ import type { GroupStatus, Latencies } from '../replica/group.js';
 import type { Server } from '../server/server.js';
 
 /** Data of one scrape. Status and INFO are read once for all metrics. */
-export interface Sample {
+export interface ScrapeData {
   readonly server: Server;
   readonly status: GroupStatus;
   readonly latencies: Latencies;
@@ -21,10 +21,10 @@ export interface MetricRow {
   readonly name: string;
   readonly help: string;
   readonly kind: 'gauge' | 'counter' | 'summary' | 'histogram';
-  readonly read: (sample: Sample, emit: Emit) => void;
+  readonly read: (sample: ScrapeData, emit: Emit) => void;
 }
 
-type ValueReader = (sample: Sample) => number;
+type ValueReader = (sample: ScrapeData) => number;
 
 export function gauge(name: string, help: string, value: ValueReader): MetricRow {
   return { name, help, kind: 'gauge', read: (sample, emit) => emit(value(sample)) };
@@ -35,7 +35,7 @@ export function counter(name: string, help: string, value: ValueReader): MetricR
 }
 
 /** Renders the metric in the Prometheus text format. */
-export function textOf({ name, help, kind, read }: MetricRow, sample: Sample): string {
+export function renderMetric({ name, help, kind, read }: MetricRow, sample: ScrapeData): string {
   const lines = [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`];
   read(sample, (value, labels = {}, part = '') => {
     const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`);

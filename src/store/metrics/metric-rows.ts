@@ -2,7 +2,7 @@
 
 import { SLOTS } from '../../base/key-slot.js';
 import type { Latencies } from '../replica/group.js';
-import { daysLeft } from '../server/info/process.js';
+import { certificateDaysLeft } from '../server/info/process.js';
 import type { Server } from '../server/server.js';
 import { counter, gauge, type MetricRow } from './metric-row.js';
 import { REDIS_ROWS } from './redis-rows.js';
@@ -125,7 +125,7 @@ const SERVER_METRICS: readonly MetricRow[] = [
     help: 'Days until the TLS certificate expires',
     kind: 'gauge',
     read({ server }, emit) {
-      if (server.instruments.certificateExpiresAt !== 0) emit(daysLeft(server));
+      if (server.instruments.certificateExpiresAt !== 0) emit(certificateDaysLeft(server));
     },
   },
   {

@@ -12,7 +12,7 @@ import { Router } from '../../service/router.js';
 import { infoFields } from '../server/info/sections.js';
 import type { Server } from '../server/server.js';
 import { QUEUE_ROWS } from './metric-queues.js';
-import { type MetricRow, type Sample, textOf } from './metric-row.js';
+import { type MetricRow, renderMetric, type ScrapeData } from './metric-row.js';
 import { metricRows } from './metric-rows.js';
 
 export class Metrics {
@@ -41,9 +41,10 @@ export class Metrics {
     const { server } = this;
     const status = server.group.status();
     const latencies = server.group.latencies();
-    const sample: Sample = { server, status, latencies, info: infoFields(server) };
+    const sample: ScrapeData = { server, status, latencies, info: infoFields(server) };
     return (
-      this.#metrics.map((row) => textOf(row, sample)).join('') + (await metricsText(this.#registry))
+      this.#metrics.map((row) => renderMetric(row, sample)).join('') +
+      (await metricsText(this.#registry))
     );
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Server } from '../server/server.js';
 import { CLUSTER_ROWS } from './cluster-rows.js';
-import { type Emit, gauge, type Labels, type MetricRow, type Sample } from './metric-row.js';
+import { type Emit, gauge, type Labels, type MetricRow, type ScrapeData } from './metric-row.js';
 
 type MetricNamesByField = Readonly<Record<string, string>>;
 
@@ -117,8 +117,8 @@ const STATUS_VALUES: Readonly<Record<string, number>> = { ok: 1, err: 0, up: 1, 
 /** Emits nothing if INFO lacks the field, as it does for replica fields on a leader. */
 function readField(
   field: string,
-  labelsOf?: (sample: Sample) => Labels,
-): (sample: Sample, emit: Emit) => void {
+  labelsOf?: (sample: ScrapeData) => Labels,
+): (sample: ScrapeData, emit: Emit) => void {
   return (sample, emit) => {
     const value = sample.info.get(field);
     if (value !== undefined) emit(STATUS_VALUES[value] ?? Number(value), labelsOf?.(sample));
@@ -132,7 +132,7 @@ function infoFieldMetrics(names: MetricNamesByField, kind: MetricRow['kind']): M
 }
 
 /** Turns the named INFO fields into labels. */
-function labelsFrom({ info }: Sample, names: readonly string[]): Labels {
+function labelsFrom({ info }: ScrapeData, names: readonly string[]): Labels {
   return Object.fromEntries(names.map((name) => [name, String(info.get(name) ?? '')]));
 }
 

@@ -7,7 +7,7 @@
 // A frame may span blocks. The frames inside keep their checksums, so blocks need none.
 
 import { inflateExactly } from '../../platform/deflate.js';
-import { BODY_AT, FrameKind, frameHead } from './frame.js';
+import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 import type { MemberProfile } from './handshake.js';
 
 /** The compression that a member offers in its handshake, unless compression is off. */
@@ -34,7 +34,7 @@ export function encodeStored(block: Uint8Array): Uint8Array[] {
 
 export function encodeDeflated(deflated: Uint8Array, inflatedLength: number): Uint8Array[] {
   const head = frameHead(FrameKind.deflatedBlock, LENGTH_BYTES + deflated.length, LENGTH_BYTES);
-  head.writeUInt32LE(inflatedLength, BODY_AT);
+  head.writeUInt32LE(inflatedLength, BODY_OFFSET);
   // Copy the data: zlib's buffer is oversized, and a slow link would keep it alive for long.
   return [Buffer.concat([head, deflated])];
 }

@@ -4,7 +4,7 @@
 import { assert } from '../../base/assert.js';
 import { crc32 } from '../../platform/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_AT, type FrameKindCode, frameHead } from './frame.js';
+import { BODY_OFFSET, type FrameKindCode, frameHead } from './frame.js';
 
 const CRC_BYTES = 4;
 
@@ -15,10 +15,10 @@ export function crcFrame(
   write: (writer: FieldWriter) => void,
 ): Buffer {
   const frame = frameHead(kind, bytes + CRC_BYTES, bytes + CRC_BYTES);
-  const writer = new FieldWriter(frame, BODY_AT);
+  const writer = new FieldWriter(frame, BODY_OFFSET);
   write(writer);
-  assert(writer.at === BODY_AT + bytes, 'frame fields must fill the declared size');
-  writer.u32(crc32(frame.subarray(BODY_AT, writer.at)));
+  assert(writer.at === BODY_OFFSET + bytes, 'frame fields must fill the declared size');
+  writer.u32(crc32(frame.subarray(BODY_OFFSET, writer.at)));
   return frame;
 }
 

@@ -10,7 +10,7 @@
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 
-export interface DigestNote {
+export interface DigestMessage {
   /** The log index that the digest covers; at least 1. */
   readonly index: number;
   /** Sixteen hexadecimal digits. */
@@ -21,7 +21,7 @@ export interface DigestNote {
 const DIGEST_BYTES = 17;
 const SNAPSHOT_REQUEST_BYTES = 8;
 
-export function encodeDigest({ index, digest, wanted }: DigestNote): Buffer {
+export function encodeDigest({ index, digest, wanted }: DigestMessage): Buffer {
   return crcFrame(FrameKind.digest, DIGEST_BYTES, (writer) => {
     writer.number(index);
     writer.u32(Number.parseInt(digest.slice(0, 8), 16));
@@ -31,7 +31,7 @@ export function encodeDigest({ index, digest, wanted }: DigestNote): Buffer {
 }
 
 /** Decodes a frame body, or returns an error message. */
-export function decodeDigest(body: Buffer): DigestNote | string {
+export function decodeDigest(body: Buffer): DigestMessage | string {
   const reader = openCrcFrame('digest', body, DIGEST_BYTES);
   if (typeof reader === 'string') return reader;
   const index = reader.number();

@@ -51,7 +51,7 @@ export function frameHead(kind: FrameKindCode, bodyBytes: number, extra: number)
 }
 
 /** Offset of the body in a buffer from frameHead(). */
-export const BODY_AT = PREFIX_BYTES;
+export const BODY_OFFSET = PREFIX_BYTES;
 
 /** Splits the data received on a connection into frames. */
 export class FrameDecoder {

@@ -5,7 +5,7 @@
 import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
 import { FrameKind, type FrameKindCode, frameHead } from './frame.js';
-import type { Evidence, VerifiedCredentials } from './peer-net.js';
+import type { AuthFields, VerifiedCredentials } from './peer-net.js';
 import type { RefusalCause } from './refusals.js';
 
 /** Increased when older members could not read new frames or messages. */
@@ -71,7 +71,7 @@ export interface MemberIdentity extends Partial<MemberProfile> {
 export interface AuthenticatedPeer extends MemberIdentity, VerifiedCredentials {}
 
 /** The fields that another node sent. */
-export type Greeting = MemberIdentity & Evidence;
+export type Greeting = MemberIdentity & AuthFields;
 
 export interface HelloFields extends Greeting {
   readonly version: number;

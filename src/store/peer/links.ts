@@ -14,7 +14,7 @@ import {
 import { type ClockAnswer, decodeClockAnswer, decodeClockProbe } from './clock-codec.js';
 import { Dialer, type DialTarget, type PeerAddress } from './dialer.js';
 import {
-  type DigestNote,
+  type DigestMessage,
   decodeDigest,
   decodeSnapshotWanted,
   encodeDigest,
@@ -44,7 +44,7 @@ import {
 } from './proposal-codec.js';
 import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
 import { hostOf, PeerRefusals } from './refusals.js';
-import { decodeSubscribers, type SubscriberNote } from './subscribers-codec.js';
+import { decodeSubscribers, type SubscriberUpdate } from './subscribers-codec.js';
 
 export interface MemberAddress extends PeerAddress {
   readonly id: string;
@@ -56,11 +56,11 @@ export interface LinkEvents {
   onMessage(message: PeerMessage): void;
   onProposal(from: string, proposal: ForwardedBatch): void;
   onNack(from: string, nack: ProposeNack): void;
-  onDigest(from: string, note: DigestNote): void;
+  onDigest(from: string, note: DigestMessage): void;
   /** A quarantined member needs a snapshot at `index` or later. */
   onSnapshotWanted(from: string, index: number): void;
   onDiskState(from: string, state: DiskState): void;
-  onSubscribers(from: string, note: SubscriberNote): void;
+  onSubscribers(from: string, note: SubscriberUpdate): void;
   onClockProbe(from: string, askedAt: number): void;
   onClockAnswer(from: string, answer: ClockAnswer): void;
   /** The member is alive and in this term, but too busy to send messages. */
@@ -255,7 +255,7 @@ export class PeerLinks {
     this.#enqueue(to, [encodeNack(nack)]);
   }
 
-  sendDigest(to: string, note: DigestNote): void {
+  sendDigest(to: string, note: DigestMessage): void {
     this.#enqueue(to, [encodeDigest(note)]);
   }
 

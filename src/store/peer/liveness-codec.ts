@@ -7,7 +7,7 @@ import { FrameKind } from './frame.js';
 
 const LIVENESS_BYTES = 8;
 
-export interface LivenessNote {
+export interface LivenessMessage {
   readonly term: number;
   readonly inScript: boolean;
 }
@@ -20,7 +20,7 @@ export function encodeLiveness(term: number, inScript = false): Buffer {
 }
 
 /** Decodes a frame body, or returns an error message. */
-export function decodeLiveness(body: Buffer): LivenessNote | string {
+export function decodeLiveness(body: Buffer): LivenessMessage | string {
   const plain = openCrcFrame('liveness', body, LIVENESS_BYTES);
   const inScript = typeof plain === 'string';
   const reader = inScript ? openCrcFrame('liveness', body, LIVENESS_BYTES + 1) : plain;

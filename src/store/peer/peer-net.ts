@@ -8,10 +8,10 @@ import type { LinkIdentity, MemberKeys } from '../../platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../platform/member-net.js';
 import type { Voucher } from '../raft/types.js';
 
-export type Side = 'dialer' | 'acceptor';
+export type LinkSide = 'dialer' | 'acceptor';
 
 /** The handshake fields that authenticate the sender. */
-export interface Evidence {
+export interface AuthFields {
   /** HMACs under the sender's secrets, joined by commas. */
   readonly proofs: string;
   /** The voucher chain for the sender's key, as comma-separated `id proof` pairs. */
@@ -140,7 +140,7 @@ export class PeerNet {
   }
 
   /** Builds the credentials that this node sends as `side`. */
-  evidence({ binding }: LinkProof, side: Side): Evidence {
+  evidence({ binding }: LinkProof, side: LinkSide): AuthFields {
     const { secrets } = this.#trust;
     const proofs = secrets.map((secret) => proofOf(secret, binding, side)).join(',');
     let vouchers = '';
@@ -155,8 +155,8 @@ export class PeerNet {
   /** Verifies the credentials that a peer sent as `side`. */
   examine(
     link: LinkProof,
-    greeting: Evidence & { nodeId: string },
-    side: Side,
+    greeting: AuthFields & { nodeId: string },
+    side: LinkSide,
   ): VerifiedCredentials {
     const given = greeting.proofs.split(',', PROOFS_MAX);
     const proves = (secret: string): boolean => {
@@ -197,6 +197,6 @@ export function voucherText(id: string, key: string): string {
   return `${id} ${key}`;
 }
 
-function proofOf(secret: string, binding: string, side: Side): string {
+function proofOf(secret: string, binding: string, side: LinkSide): string {
   return hmac(secret, `${side} ${binding}`).slice(0, PROOF_LENGTH);
 }

@@ -10,7 +10,7 @@ import type { WriteRun } from '../../base/log-entry.js';
 import { crc32 } from '../../platform/checksum.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_AT, FrameKind, frameHead } from './frame.js';
+import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
 export interface ForwardedBatch {
   readonly incarnation: number;
@@ -42,7 +42,7 @@ export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
   const fixed = 8 + RUN_BYTES * proposal.runs.length + 4;
   const bodyBytes = proposal.chunks.reduce((bytes, chunk) => bytes + chunk.length, fixed);
   const head = frameHead(FrameKind.propose, bodyBytes, fixed);
-  const writer = new FieldWriter(head, BODY_AT);
+  const writer = new FieldWriter(head, BODY_OFFSET);
   writer.u32(proposal.incarnation);
   writer.u32(proposal.runs.length);
   for (const run of proposal.runs) {
@@ -51,7 +51,7 @@ export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
     writer.number(run.watchIndex);
     writer.number(run.user);
   }
-  const own = crc32(head.subarray(BODY_AT, writer.at));
+  const own = crc32(head.subarray(BODY_OFFSET, writer.at));
   writer.u32(proposal.chunks.reduce((sum, chunk) => crc32(chunk, sum), own));
   return [head, ...proposal.chunks];
 }

@@ -20,7 +20,7 @@ import type {
 } from '../raft/messages.js';
 import type { Entry } from '../raft/types.js';
 import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_AT, FrameKind, frameHead } from './frame.js';
+import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
 export type PeerMessage = Message<LoggedRecord>;
 type PeerEntry = Entry<LoggedRecord>;
@@ -142,7 +142,7 @@ export function encodeRaft(message: PeerMessage): Buffer[] {
   let recordBytes = 0;
   for (const entry of entries) recordBytes += entry.body.bytes.length;
   const head = frameHead(FrameKind.raft, fixed + recordBytes, fixed);
-  const writer = new FieldWriter(head, BODY_AT);
+  const writer = new FieldWriter(head, BODY_OFFSET);
   writer.u8(layout.code);
   writer.number(message.term);
   for (const field of fields) {
@@ -154,7 +154,7 @@ export function encodeRaft(message: PeerMessage): Buffer[] {
     writer.u32(entries.length);
     for (const entry of entries) writer.u32(entry.body.bytes.length);
   }
-  writer.u32(crc32Within(head, BODY_AT, writer.at));
+  writer.u32(crc32Within(head, BODY_OFFSET, writer.at));
   const buffers: Buffer[] = [head];
   for (const entry of entries) buffers.push(entry.body.bytes);
   return buffers;

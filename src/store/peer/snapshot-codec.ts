@@ -13,7 +13,7 @@ import { membershipFrom } from '../raft/membership-json.js';
 import type { SnapshotMeta } from '../raft/types.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_AT, FrameKind, frameHead } from './frame.js';
+import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 import { encodeJson } from './handshake.js';
 
 export interface SnapshotBegin {
@@ -62,7 +62,7 @@ export function decodeBegin(body: Buffer): SnapshotBegin | string {
 
 export function encodeChunk(offset: number, bytes: Buffer): Buffer[] {
   const head = frameHead(FrameKind.snapshotChunk, 12 + bytes.length, 12);
-  const writer = new FieldWriter(head, BODY_AT);
+  const writer = new FieldWriter(head, BODY_OFFSET);
   writer.u32(crc32(bytes));
   writer.number(offset);
   return [head, bytes];

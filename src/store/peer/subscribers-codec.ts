@@ -4,7 +4,7 @@
 
 import { crc32 } from '../../platform/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_AT, FrameKind, frameHead } from './frame.js';
+import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
 export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
@@ -17,7 +17,7 @@ export interface SubscriberCount {
   readonly count: number;
 }
 
-export interface SubscriberNote {
+export interface SubscriberUpdate {
   readonly fresh: boolean;
   readonly counts: readonly SubscriberCount[];
 }
@@ -26,10 +26,10 @@ const HEAD_BYTES = 5;
 const ROW_HEADER_BYTES = 9;
 const CRC_BYTES = 4;
 
-export function encodeSubscribers({ fresh, counts }: SubscriberNote): Buffer {
+export function encodeSubscribers({ fresh, counts }: SubscriberUpdate): Buffer {
   const bytes = counts.reduce((sum, { name }) => sum + ROW_HEADER_BYTES + name.length, HEAD_BYTES);
   const frame = frameHead(FrameKind.subscribers, bytes + CRC_BYTES, bytes + CRC_BYTES);
-  const writer = new FieldWriter(frame, BODY_AT);
+  const writer = new FieldWriter(frame, BODY_OFFSET);
   writer.u8(fresh ? 1 : 0);
   writer.u32(counts.length);
   for (const { kind, name, count } of counts) {
@@ -38,12 +38,12 @@ export function encodeSubscribers({ fresh, counts }: SubscriberNote): Buffer {
     writer.u32(name.length);
     writer.latin1(name);
   }
-  writer.u32(crc32(frame.subarray(BODY_AT, writer.at)));
+  writer.u32(crc32(frame.subarray(BODY_OFFSET, writer.at)));
   return frame;
 }
 
 /** Decodes a frame body, or returns an error message. */
-export function decodeSubscribers(body: Buffer): SubscriberNote | string {
+export function decodeSubscribers(body: Buffer): SubscriberUpdate | string {
   const reader = new FieldReader(body);
   const fresh = reader.u8();
   const names = reader.u32();

@@ -4,10 +4,10 @@
 
 import { assert } from '../../base/assert.js';
 import type { Rng } from '../../base/rng.js';
-import { campaign, candidateDurable, startElection } from './election.js';
+import { campaign, onCandidateDurable, startElection } from './election.js';
 import { accept } from './follower.js';
 import { checkHandlers, dispatch } from './handlers.js';
-import { appendMembership, leaderDurable, leaderTick, propose } from './leader.js';
+import { appendMembership, leaderTick, onLeaderDurable, propose } from './leader.js';
 import { confirmedRound, leaseMsLeft, openRound } from './leader-reads.js';
 import { resign, transferLeadership } from './leadership-transfer.js';
 import { allMembers, isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
@@ -295,8 +295,8 @@ export class RaftCore<B> {
     const state = this.#state;
     state.durability.complete(token);
     if (state.fault !== '') return;
-    if (state.role === 'leader') leaderDurable(state);
-    else if (state.role === 'candidate') candidateDurable(state);
+    if (state.role === 'leader') onLeaderDurable(state);
+    else if (state.role === 'candidate') onCandidateDurable(state);
   }
 
   /** The state machine has applied all entries up to `index`. */

@@ -34,7 +34,7 @@ export function startElection<B>(state: RaftState<B>, transfer: boolean): void {
 }
 
 /** The candidate's own vote counts once it is durable. */
-export function candidateDurable<B>(state: RaftState<B>): void {
+export function onCandidateDurable<B>(state: RaftState<B>): void {
   if (state.votes.has(state.id) || !state.durability.isDurable(state.term, state.id)) return;
   countVote(state, state.id, true);
 }

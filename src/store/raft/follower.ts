@@ -10,12 +10,12 @@ import type {
   ReadIndexResponse,
   TimeoutNow,
 } from './messages.js';
-import { hearLeader } from './roles.js';
+import { onLeaderContact } from './roles.js';
 import type { RaftState } from './state.js';
 import type { Entry } from './types.js';
 
 export function onAppend<B>(state: RaftState<B>, message: Append<B>): void {
-  hearLeader(state, message.from);
+  onLeaderContact(state, message.from);
   if (state.pendingSnapshot !== null || !wellFormed(message)) return;
   if (message.prevIndex < state.commitIndex) {
     // An old or repeated append. Committed entries always match the leader's.
@@ -39,7 +39,7 @@ export function onAppend<B>(state: RaftState<B>, message: Append<B>): void {
 }
 
 export function onHeartbeat<B>(state: RaftState<B>, message: Heartbeat): void {
-  hearLeader(state, message.from);
+  onLeaderContact(state, message.from);
   if (message.commitIndex > state.log.lastIndex) {
     state.fail(`entries up to ${message.commitIndex} were acknowledged but are missing`);
     return;
@@ -61,7 +61,7 @@ export function onHeartbeat<B>(state: RaftState<B>, message: Heartbeat): void {
 }
 
 export function onSnapshot<B>(state: RaftState<B>, message: MessageOf<B, 'snapshot'>): void {
-  hearLeader(state, message.from);
+  onLeaderContact(state, message.from);
   const { meta } = message;
   // While a snapshot is being installed, nothing can be acknowledged.
   if (state.pendingSnapshot !== null || meta.index <= 0 || meta.term > message.term) return;

@@ -22,7 +22,7 @@ import { onAppendResponse } from './leader.js';
 import { onHeartbeatResponse, onReadIndex } from './leader-reads.js';
 import { allMembers } from './membership.js';
 import { MESSAGE_TYPES, type Message, type MessageOf, type MessageType } from './messages.js';
-import { becomeFollower, hearLeader } from './roles.js';
+import { becomeFollower, onLeaderContact } from './roles.js';
 import type { RaftState } from './state.js';
 import type { Role } from './types.js';
 
@@ -104,7 +104,7 @@ export function dispatch<B>(state: RaftState<B>, message: Message<B>): void {
     return;
   }
   if (state.quarantined) {
-    hearLeader(state, message.from);
+    onLeaderContact(state, message.from);
     return;
   }
   const campaigning = state.role === 'precandidate' || state.role === 'candidate';

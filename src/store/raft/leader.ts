@@ -102,7 +102,7 @@ export function leaderTick<B>(state: RaftState<B>): void {
 }
 
 /** Call when the leader's durable index advances. */
-export function leaderDurable<B>(state: RaftState<B>): void {
+export function onLeaderDurable<B>(state: RaftState<B>): void {
   const self = state.progress.get(state.id);
   if (self?.acknowledge(state.durability.index)) afterProgress(state);
 }

@@ -1,7 +1,7 @@
 // Operations on memberships and the steps of a membership change (Raft thesis 4).
 
 import { assert } from '../../base/assert.js';
-import { keepOnly, NO_ROSTER, sameRoster } from './roster.js';
+import { NO_ROSTER, retainMembers, sameRoster } from './roster.js';
 import type { Membership, Roster } from './types.js';
 
 export function isVoter(membership: Membership, id: string): boolean {
@@ -57,7 +57,7 @@ export function leaveJoint(membership: Membership): Membership {
 
 /** Removes members from the roster that are in none of the lists. */
 function withPrunedRoster(membership: Membership): Membership {
-  return { ...membership, roster: keepOnly(membership.roster, allMembers(membership)) };
+  return { ...membership, roster: retainMembers(membership.roster, allMembers(membership)) };
 }
 
 export function sameMembership(a: Membership, b: Membership): boolean {

@@ -61,7 +61,7 @@ export function voteFor<B>(state: RaftState<B>, candidate: string): void {
 }
 
 /** The leader of the current term has sent a message to this follower. */
-export function hearLeader<B>(state: RaftState<B>, leader: string): void {
+export function onLeaderContact<B>(state: RaftState<B>, leader: string): void {
   state.electionElapsed = 0;
   state.lease.promise();
   if (state.leader === leader) return;

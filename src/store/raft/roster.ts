@@ -58,7 +58,7 @@ export function withMember(roster: Roster, member: RosterMember): Roster {
  * Keeps only `ids`, and permanently bans the other members' UUIDs and keys. A member that never
  * connected has no UUID, so its ID records the removal instead.
  */
-export function keepOnly(roster: Roster, ids: readonly string[]): Roster {
+export function retainMembers(roster: Roster, ids: readonly string[]): Roster {
   const members = roster.members.filter(({ id }) => ids.includes(id));
   if (members.length === roster.members.length) return roster;
   const gone = roster.members.filter(({ id }) => !ids.includes(id));

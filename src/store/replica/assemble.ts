@@ -4,7 +4,7 @@
 import { SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
-import { stopThread } from '../../platform/stop-thread.js';
+import { blockThread } from '../../platform/stop-thread.js';
 import { originName } from '../machine/origins.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
@@ -18,7 +18,7 @@ import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './
 import { Capacities, reportedCapacity } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
 import { DiskMonitor } from './disk-monitor.js';
-import { BEHIND, QUARANTINED } from './errors.js';
+import { NODE_LAGGING, QUARANTINED } from './errors.js';
 import type { GroupContext } from './group-context.js';
 import { LagMonitor } from './lag-monitor.js';
 import { Administration } from './membership/administration.js';
@@ -199,8 +199,8 @@ function makeDataPath(
     schedule();
   };
   const onBehind = (): void => {
-    writes.proposals.refuseQueued(BEHIND);
-    reads.failAll(BEHIND);
+    writes.proposals.refuseQueued(NODE_LAGGING);
+    reads.failAll(NODE_LAGGING);
   };
   return {
     time,
@@ -265,7 +265,7 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
   machine.on('bug', (command, error) => {
     logger.error('Bug in a command', { command, error: String(error) });
   });
-  machine.on('sleep', stopThread);
+  machine.on('sleep', blockThread);
   machine.on('scriptStart', () => {
     if (machine.level >= SCRIPT_LIVENESS_LEVEL) links.enterScript();
   });

@@ -1,7 +1,7 @@
 // A node's capacity is the amount of data that fits into its memory. Members report it when they
 // connect, and the smallest capacity among the voters is the hard limit of the group.
 
-import type { ProcessFacts } from '../../platform/process.js';
+import type { ProcessInfo } from '../../platform/process.js';
 import type { Config } from '../settings/load.js';
 import type { GroupContext } from './group-context.js';
 import type { PeerCheck } from './membership/peer-check.js';
@@ -17,7 +17,7 @@ const SAME_SIZE_RATIO = 15 / 16;
 const LEARNER_MARGIN = 9 / 8;
 
 type MemorySettings = Pick<Config, 'memoryLimit' | 'memoryCapacity'>;
-type MemoryFacts = Pick<ProcessFacts, 'totalMemory' | 'heapLimit'>;
+type MemoryFacts = Pick<ProcessInfo, 'totalMemory' | 'heapLimit'>;
 
 /**
  * Data gets half of the available memory. The other half is for garbage, copy-on-write during a

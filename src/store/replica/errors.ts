@@ -25,11 +25,11 @@ export const SHUTTING_DOWN = new ErrorReply(
 export const BUSY = new ErrorReply(
   'BUSY Too many writes are waiting on this node; the command was not executed',
 );
-export const BEHIND = new ErrorReply(
+export const NODE_LAGGING = new ErrorReply(
   'CLUSTERDOWN This node is behind the others and is catching up; the command was not executed. ' +
     'Connect to another node, or use READONLY for old data',
 );
-export const OUTGROWN = new ErrorReply(
+export const REPLICA_TOO_SMALL = new ErrorReply(
   'CLUSTERDOWN This replica has too little memory for the data and has stopped replicating; ' +
     'the command was not executed. Connect to another node',
 );
@@ -59,7 +59,7 @@ export const UNKNOWN_RESULT = new ErrorReply(
 );
 
 /** The rebuilt state lacks writes that this node acknowledged, so its sequence has a gap. */
-export function lostWrites(nodeId: string): OperationalError {
+export function lostWritesError(nodeId: string): OperationalError {
   return new OperationalError(
     'E_ORIGIN_LOST',
     `${nodeId} answered writes that the majority does not have: its memory was damaged. Start it ` +
@@ -68,7 +68,7 @@ export function lostWrites(nodeId: string): OperationalError {
 }
 
 /** The Raft core detected that this node has lost entries or votes that it had acknowledged. */
-export function lostLog(fault: string, nodeId: string): OperationalError {
+export function lostLogError(fault: string, nodeId: string): OperationalError {
   return new OperationalError(
     'E_LOG_LOST',
     `${nodeId} cannot vote any more: ${fault}. Its data directory was emptied or replaced`,

@@ -32,7 +32,7 @@ import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
 
 /** A request to discard this node's data and restart in-process. */
-export interface RestartOrder {
+export interface RestartRequest {
   readonly reason: string;
   /**
    * `forget`: leave the cluster and wait to be added to one. `rejoin`: return to the same cluster
@@ -60,7 +60,7 @@ export interface GroupMemberOptions {
   /** Called when local clients may have missed entries, and so messages or invalidations. */
   readonly onGap: () => void;
   /** Calls abandon(), then starts another member on the same directories. */
-  readonly restart: (order: RestartOrder) => void;
+  readonly restart: (order: RestartRequest) => void;
   /** Exits the process. */
   readonly fatal: (error: unknown) => void;
 }
@@ -257,7 +257,7 @@ export class GroupMember {
   }
 
   /** Prepares the directories for the restart. Call after abandon(). */
-  async setAside({ kind }: RestartOrder): Promise<void> {
+  async setAside({ kind }: RestartRequest): Promise<void> {
     const { config, platform } = this.#options;
     const { stable } = this.#openedMember!;
     const uuid = platform.entropy.uuid();

@@ -6,7 +6,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
 import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
 import type { ClockAnswer } from '../peer/clock-codec.js';
-import type { DigestNote } from '../peer/digest-codec.js';
+import type { DigestMessage } from '../peer/digest-codec.js';
 import type { DiskState } from '../peer/disk-codec.js';
 import {
   type AuthenticatedPeer,
@@ -17,7 +17,7 @@ import {
 import type { LinkEvents } from '../peer/links.js';
 import type { ForwardedBatch, ProposeNack } from '../peer/proposal-codec.js';
 import type { PeerMessage } from '../peer/raft-codec.js';
-import type { SubscriberNote } from '../peer/subscribers-codec.js';
+import type { SubscriberUpdate } from '../peer/subscribers-codec.js';
 import { allMembers } from '../raft/membership.js';
 import type { GroupParts } from './assemble.js';
 import type { Contact } from './boot/contact.js';
@@ -27,7 +27,7 @@ import {
   answerLatePeer,
   isClaim,
   type JoinAnswer,
-  type OwnStanding,
+  type LocalJoinState,
 } from './membership/join-answer.js';
 import { needsUpgrade } from './membership/membership-requests.js';
 import { hasData } from './membership/own-cluster.js';
@@ -91,7 +91,7 @@ export class PeerPort implements LinkEvents {
     this.running?.replica.schedule();
   }
 
-  onDigest(from: string, note: DigestNote): void {
+  onDigest(from: string, note: DigestMessage): void {
     this.running?.integrity.onDigest(from, note);
     this.running?.replica.schedule();
   }
@@ -104,7 +104,7 @@ export class PeerPort implements LinkEvents {
     this.running?.diskMonitor.onPeer(from, state);
   }
 
-  onSubscribers(from: string, note: SubscriberNote): void {
+  onSubscribers(from: string, note: SubscriberUpdate): void {
     this.running?.subscribers.onPeer(from, note);
   }
 
@@ -232,7 +232,7 @@ export class PeerPort implements LinkEvents {
     return refusal;
   }
 
-  #ownStanding({ core, machine, ownCluster }: GroupParts): OwnStanding {
+  #ownStanding({ core, machine, ownCluster }: GroupParts): LocalJoinState {
     const { nodeId, peerCheck } = this.#parts;
     const members = allMembers(core.membership);
     return {

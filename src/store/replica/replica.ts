@@ -16,7 +16,7 @@ import type { StableStore } from '../storage/stable-store.js';
 import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { DiskMonitor } from './disk-monitor.js';
-import { lostLog } from './errors.js';
+import { lostLogError } from './errors.js';
 import type { GroupContext } from './group-context.js';
 import type { LagMonitor } from './lag-monitor.js';
 import type { Administration } from './membership/administration.js';
@@ -228,7 +228,7 @@ export class Replica {
   #processReady(): void {
     this.updateLeaseClock();
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
-      if (ready.fault !== '') throw lostLog(ready.fault, this.#parts.nodeId);
+      if (ready.fault !== '') throw lostLogError(ready.fault, this.#parts.nodeId);
       if (ready.change !== null) this.#onRoleChange(ready.change);
       for (const message of ready.messages) this.#links.send(message);
       this.#makeDurable(ready);

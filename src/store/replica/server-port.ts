@@ -7,14 +7,14 @@ import type { RaftStatus } from '../raft/types.js';
 import type { ErrorReply } from '../resp/reply.js';
 import type { GroupParts } from './assemble.js';
 import {
-  BEHIND,
   BUSY,
   CLUSTER_DOWN,
   DISK_BLOCKED,
   DISK_FULL,
-  OUTGROWN,
+  NODE_LAGGING,
   QUARANTINED,
   REMOVED,
+  REPLICA_TOO_SMALL,
   SHUTTING_DOWN,
   TOO_STALE,
 } from './errors.js';
@@ -134,7 +134,7 @@ export class ServerPort implements Group {
 
   get quarantine(): ErrorReply | null {
     const { integrity, ownCluster, capacities } = this.#parts;
-    if (capacities.outgrown) return OUTGROWN;
+    if (capacities.outgrown) return REPLICA_TOO_SMALL;
     return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
   }
 
@@ -148,7 +148,7 @@ export class ServerPort implements Group {
   }
 
   read(read: PendingRead): void {
-    const refusal = this.#members.gone ? REMOVED : this.#parts.lag.behind ? BEHIND : null;
+    const refusal = this.#members.gone ? REMOVED : this.#parts.lag.behind ? NODE_LAGGING : null;
     if (refusal !== null) {
       this.#parts.clock.endOfTurn(() => {
         read.onFailed(refusal);
@@ -165,7 +165,7 @@ export class ServerPort implements Group {
     if (this.quarantine !== null) return this.quarantine;
     if (this.#parts.space.blocked) return DISK_BLOCKED;
     if (this.#members.gone) return REMOVED;
-    if (this.#parts.lag.behind) return BEHIND;
+    if (this.#parts.lag.behind) return NODE_LAGGING;
     if (this.waitingBytes > WAITING_BYTES_MAX) return BUSY;
     return this.#replica.leaderless ? CLUSTER_DOWN : null;
   }

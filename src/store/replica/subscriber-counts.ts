@@ -10,7 +10,7 @@ import {
   encodeSubscribers,
   SUBSCRIPTION_KINDS,
   type SubscriberCount,
-  type SubscriberNote,
+  type SubscriberUpdate,
 } from '../peer/subscribers-codec.js';
 import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
@@ -77,7 +77,7 @@ export class SubscriberCounts implements RemoteSubscribers {
     }
   }
 
-  onPeer(from: string, { fresh, counts }: SubscriberNote): void {
+  onPeer(from: string, { fresh, counts }: SubscriberUpdate): void {
     let member = this.#countsByMember.get(from);
     if (member === undefined || fresh)
       this.#countsByMember.set(from, (member = new MemberCounts()));

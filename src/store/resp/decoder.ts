@@ -14,8 +14,8 @@ import { WaitingInput } from './waiting-input.js';
 /** Results of next(). */
 export const NEED_MORE = 0;
 export const COMMAND = 1;
-export const FAULT = 2;
-export type Decoded = typeof NEED_MORE | typeof COMMAND | typeof FAULT;
+export const PROTOCOL_ERROR = 2;
+export type DecodeStatus = typeof NEED_MORE | typeof COMMAND | typeof PROTOCOL_ERROR;
 
 const EMPTY = Buffer.alloc(0);
 const STAR = 42;
@@ -47,7 +47,7 @@ export class RequestDecoder {
   end = 0;
   /** Number of arguments including the name, at least 1. */
   count = 0;
-  /** After FAULT: the error for the client, to be sent before closing. */
+  /** After PROTOCOL_ERROR: the error for the client, to be sent before closing. */
   fault = '';
   /** While false, the limits for connections that have not authenticated apply. */
   authenticated = true;
@@ -124,7 +124,7 @@ export class RequestDecoder {
   }
 
   /** Decodes the next command. Its fields and arguments are valid until the next call. */
-  next(): Decoded {
+  next(): DecodeStatus {
     for (;;) {
       const found = this.#decodeInput();
       if (found !== NEED_MORE || this.#queuedInput === null) return found;
@@ -134,8 +134,8 @@ export class RequestDecoder {
     }
   }
 
-  #decodeInput(): Decoded {
-    if (this.fault !== '') return FAULT;
+  #decodeInput(): DecodeStatus {
+    if (this.fault !== '') return PROTOCOL_ERROR;
     if (this.#partial !== null) {
       const found = this.#resumePartial();
       if (found !== COMMAND || this.count > 0) return found;
@@ -246,7 +246,7 @@ export class RequestDecoder {
   }
 
   /** Continues the incomplete command; copies no more bytes than it may need. */
-  #resumePartial(): Decoded {
+  #resumePartial(): DecodeStatus {
     for (;;) {
       const available = this.#input.length - this.#inputOffset;
       if (available === 0) {
@@ -260,7 +260,7 @@ export class RequestDecoder {
       this.#inputOffset += take;
       this.#partialBytes += take;
       const found = this.#parse(assembly, 0, this.#partialBytes);
-      if (found === FAULT) return FAULT;
+      if (found === PROTOCOL_ERROR) return PROTOCOL_ERROR;
       if (found === COMMAND) {
         this.#inputOffset -= this.#partialBytes - this.#parsedBytes;
         this.#partial = null;
@@ -294,7 +294,7 @@ export class RequestDecoder {
     old.copy(this.#partial, 0, 0, this.#partialBytes);
   }
 
-  #parse(bytes: Buffer, begin: number, limit: number): Decoded {
+  #parse(bytes: Buffer, begin: number, limit: number): DecodeStatus {
     if (bytes[begin] !== STAR) return this.#parseInline(bytes, begin, limit);
     if (this.#expectedArgs === 0) {
       const found = this.#parseCount(bytes, begin, limit);
@@ -304,10 +304,10 @@ export class RequestDecoder {
   }
 
   /** `*n`. COMMAND with #expectedArgs 0 when there is nothing to execute (`*0`, `*-1`). */
-  #parseCount(bytes: Buffer, begin: number, limit: number): Decoded {
+  #parseCount(bytes: Buffer, begin: number, limit: number): DecodeStatus {
     const count = this.#parseLength(bytes, begin, begin, limit, 'multibulk length', 'mbulk');
     if (count === UNFINISHED) return NEED_MORE;
-    if (count === REFUSED) return FAULT;
+    if (count === REFUSED) return PROTOCOL_ERROR;
     if (count > this.#limits.argumentsMax) return this.#fail('invalid multibulk length');
     if (!this.authenticated && count > this.#limits.unauthenticatedArgumentsMax) {
       return this.#fail('unauthenticated multibulk length');
@@ -317,7 +317,7 @@ export class RequestDecoder {
     return COMMAND;
   }
 
-  #parseArguments(bytes: Buffer, begin: number, limit: number): Decoded {
+  #parseArguments(bytes: Buffer, begin: number, limit: number): DecodeStatus {
     const expected = this.#expectedArgs;
     let at = begin + this.#parsedBytes;
     let done = this.#parsedArgs;
@@ -328,7 +328,7 @@ export class RequestDecoder {
         if (length < 0) {
           this.#parsedBytes = at - begin;
           this.#parsedArgs = done;
-          return length === UNFINISHED ? NEED_MORE : FAULT;
+          return length === UNFINISHED ? NEED_MORE : PROTOCOL_ERROR;
         }
         at = this.#lineEnd;
       }
@@ -447,7 +447,7 @@ export class RequestDecoder {
     return REFUSED;
   }
 
-  #parseInline(bytes: Buffer, begin: number, limit: number): Decoded {
+  #parseInline(bytes: Buffer, begin: number, limit: number): DecodeStatus {
     let p = begin + this.#lineScanOffset;
     while (p < limit && bytes[p] !== LF) p++;
     this.#lineScanOffset = p - begin;
@@ -485,19 +485,19 @@ export class RequestDecoder {
     this.#argOffsets = grown;
   }
 
-  #failAsTooLong(): typeof FAULT {
+  #failAsTooLong(): typeof PROTOCOL_ERROR {
     const settings = 'client-query-buffer-limit and maxmemory-clients';
     return this.#fail(`too big request: ${settings} allow ${this.#limits.commandMax} bytes`);
   }
 
-  #fail(reason: string): typeof FAULT {
+  #fail(reason: string): typeof PROTOCOL_ERROR {
     this.fault = `ERR Protocol error: ${reason}`;
     this.#partial = null;
     this.#partialBytes = 0;
     this.#input = EMPTY;
     this.#inputOffset = 0;
     this.#queuedInput = null;
-    return FAULT;
+    return PROTOCOL_ERROR;
   }
 }
 

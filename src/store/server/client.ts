@@ -104,7 +104,7 @@ export interface Client {
   /** Total memory in bytes: input, output, queued and pending commands, and `featureBytes`. */
   readonly memory: number;
   /**
-   * Supplies the reply of the command that returned LATER. `micros` is the run time to report in
+   * Supplies the reply of the command that returned DEFERRED. `micros` is the run time to report in
    * SLOWLOG and LATENCY.
    */
   resolve(reply: Reply, micros?: number): void;

@@ -10,17 +10,17 @@ import type { Server } from './server.js';
  * and the connection's later commands wait. Meanwhile the command may propose writes
  * (internal-write.ts).
  */
-export const LATER = Symbol('replies later');
+export const DEFERRED = Symbol('replies later');
 
 /** Returned by a command that has no reply (CLIENT REPLY OFF, QUIT after its own write). */
-export const NOTHING = Symbol('no reply');
+export const NO_REPLY = Symbol('no reply');
 
-export type ServerResult = Reply | typeof LATER | typeof NOTHING;
+export type ServerResult = Reply | typeof DEFERRED | typeof NO_REPLY;
 
 export type Serve = (client: Client, args: readonly string[], server: Server) => ServerResult;
 
 /** Dispatch options of a server command. Most commands use the defaults. */
-export interface ServerFacts {
+export interface DispatchOptions {
   /** The part of dispatch that runs the command. `leave` acts at once inside MULTI too. */
   readonly route: 'server' | 'select' | 'multi' | 'exec' | 'discard' | 'watch' | 'leave';
   /**
@@ -38,7 +38,7 @@ export interface ServerFacts {
   readonly whileSubscribed: boolean;
 }
 
-export interface ServerCommand extends Command, ServerFacts {
+export interface ServerCommand extends Command, DispatchOptions {
   /** The handler for clients. Scripts call `run` instead. */
   readonly serve: Serve;
 }

@@ -5,7 +5,7 @@
 import { answerChallenge } from '../../platform/discovery-proof.js';
 import { ErrorReply, type Reply, SimpleString } from '../resp/reply.js';
 import type { Client } from './client.js';
-import { cameThrough } from './instruments/client-port.js';
+import { connectedToPort } from './instruments/client-port.js';
 import type { Server } from './server.js';
 
 const NO_SECRET = new ErrorReply('ERR this node has no discovery secret');
@@ -24,7 +24,7 @@ export function replyToChallenge(
 ): Reply {
   const { discoverySecret: secrets, tlsPort } = settings.values;
   if (secrets.length === 0 || instruments.discoveryIdentity === null) return NO_SECRET;
-  const tlsKey = cameThrough(client, tlsPort) ? instruments.tlsKey : '';
+  const tlsKey = connectedToPort(client, tlsPort) ? instruments.tlsKey : '';
   const challenge = { nonce, address: client.local, tlsKey };
   const answer = answerChallenge(secrets, challenge, proofs, instruments.discoveryIdentity());
   return answer === null ? WRONG_PROOF : new SimpleString(answer);

@@ -4,7 +4,7 @@
 import type { Clock } from '../../platform/clock.js';
 import type { Reply } from '../resp/reply.js';
 import type { Client } from './client.js';
-import { LATER, type ServerResult } from './command.js';
+import { DEFERRED, type ServerResult } from './command.js';
 import type { Server } from './server.js';
 
 /** About one millisecond of work. */
@@ -48,9 +48,9 @@ export class LongWork {
     if (!work.runSteps()) this.#enqueue(work);
   }
 
-  /** Runs a command written as an iterator. Returns its reply, or LATER if it needs more turns. */
+  /** Runs a command written as an iterator. Returns its reply, or DEFERRED if it is unfinished. */
   answer(client: Client, steps: Iterator<unknown, Reply>): ServerResult {
-    let result: ServerResult = LATER;
+    let result: ServerResult = DEFERRED;
     let isLate = false;
     this.do(steps, (reply) => {
       if (isLate) client.resolve(reply);

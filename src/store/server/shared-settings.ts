@@ -9,9 +9,9 @@
 import type { Logger } from '../../observe/logger.js';
 import { NODE, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
 import {
+  type ConfigPair,
   clusterSettings,
   givenClusterSettings,
-  type NamedText,
   readClusterSetting,
 } from '../settings/cluster-settings.js';
 import type { Config } from '../settings/load.js';
@@ -136,7 +136,7 @@ export class SharedSettings {
     this.#comparisonState = 'done';
   }
 
-  #differingSettings(): NamedText[] {
+  #differingSettings(): ConfigPair[] {
     const { settings } = this.#server.group.machine;
     return givenClusterSettings(this.#config).filter(
       ([name, text]) => settings.text(name) !== text,

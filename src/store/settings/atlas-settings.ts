@@ -1,7 +1,6 @@
 // The settings of helios-atlasd, one row each. See config/setting.ts for what a row generates.
 
 import {
-  ANY,
   boolean,
   choice,
   duration,
@@ -15,8 +14,9 @@ import {
   reachableAddress,
   size,
   text,
+  UNBOUNDED,
 } from '../../config/kinds.js';
-import { programOf, setting, type Values } from '../../config/setting.js';
+import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { backupSettings } from './backup-settings.js';
 import { clientSettings } from './client-settings.js';
 import { discoverySettings } from './discovery-settings.js';
@@ -292,7 +292,7 @@ export const atlasSettings = {
       redis: 'busy-reply-threshold',
       alias: 'lua-time-limit',
       // In Redis, 0 means unlimited.
-      cap: { accepted: integer(0, ANY), max: '25000' },
+      cap: { accepted: integer(0, UNBOUNDED), max: '25000' },
     },
   ),
   ...packingSettings,
@@ -334,14 +334,14 @@ export const atlasSettings = {
   ),
   trackingTableMaxKeys: setting(
     'atlas.tracking_table_max_keys',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '1000000',
     'maximum number of keys that a node tracks for CLIENT TRACKING; 0: no limit',
     { set: 'live' },
   ),
   slowlogLogSlowerThan: setting(
     'atlas.slowlog_log_slower_than',
-    integer(-1, ANY),
+    integer(-1, UNBOUNDED),
     '10000',
     'microseconds above which SLOWLOG keeps a command; -1: none, 0: all',
     { set: 'live' },
@@ -351,18 +351,18 @@ export const atlasSettings = {
     integer(0, 1_000_000),
     '128',
     'commands kept by SLOWLOG',
-    { set: 'live', cap: { accepted: integer(0, ANY), max: '1000000' } },
+    { set: 'live', cap: { accepted: integer(0, UNBOUNDED), max: '1000000' } },
   ),
   acllogMaxLen: setting(
     'atlas.acllog_max_len',
     integer(0, 100_000),
     '128',
     'refusals kept by ACL LOG',
-    { set: 'live', cap: { accepted: integer(0, ANY), max: '100000' } },
+    { set: 'live', cap: { accepted: integer(0, UNBOUNDED), max: '100000' } },
   ),
   latencyMonitorThreshold: setting(
     'atlas.latency_monitor_threshold',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '0',
     'ms above which LATENCY keeps an event; 0: none',
     { set: 'live' },
@@ -563,7 +563,7 @@ const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
   noEffect: 'there are always 16 databases',
 });
 
-export const ATLASD = programOf({
+export const ATLASD = defineProgram({
   name: 'helios-atlasd',
   summary: 'Redis-protocol server whose every write goes through a Raft log.',
   rows: atlasSettings,

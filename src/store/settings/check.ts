@@ -32,7 +32,7 @@ const DISCOVERY_RULE: Rule<AtlasSettings> = {
   },
 };
 
-export const RULES: readonly Rule<AtlasSettings>[] = [
+export const VALIDATION_RULES: readonly Rule<AtlasSettings>[] = [
   { about: ['maxmemory'], check: memorySizesHaveUnits },
   { about: ['raftEnabled', 'raftNodeId'], check: requireNodeId },
   { about: ['raftEnabled', 'raftPeers'], check: peersNeedRaft },

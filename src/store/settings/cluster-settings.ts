@@ -7,7 +7,7 @@ import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';
 import type { Config } from './load.js';
 
 /** A parameter's name in CONFIG, and its value as CONFIG GET shows it. */
-export type NamedText = readonly [name: string, text: string];
+export type ConfigPair = readonly [name: string, text: string];
 
 /** Keyed by each setting's primary CONFIG name, without aliases. */
 export const clusterSettings: ReadonlyMap<string, Setting> = new Map(
@@ -36,9 +36,9 @@ export function readClusterSetting(name: string, text: string): unknown {
 }
 
 /** The cluster settings that this node's configuration sets explicitly. */
-export function givenClusterSettings(config: Config): NamedText[] {
+export function givenClusterSettings(config: Config): ConfigPair[] {
   const keys = Object.keys(atlasSettings) as (keyof AtlasSettings)[];
-  return keys.flatMap((key): NamedText[] => {
+  return keys.flatMap((key): ConfigPair[] => {
     const row: Setting = atlasSettings[key];
     if (!isClusterSetting(row) || config.origins[key].source === 'default') return [];
     return [[namesOf(row)[0]!, row.kind.formatRedis(config[key])]];

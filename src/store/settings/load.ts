@@ -13,9 +13,9 @@ import {
   readCommand,
   type Sources,
 } from '../../config/sources.js';
-import { outsideAddress } from '../../platform/process.js';
+import { externalAddress } from '../../platform/process.js';
 import { ATLASD, type AtlasSettings, type AtlasValues } from './atlas-settings.js';
-import { RULES } from './check.js';
+import { VALIDATION_RULES } from './check.js';
 import {
   arePeersLocal,
   defaultListenAddress,
@@ -72,7 +72,7 @@ function buildConfig(
   yamlFile: string,
 ): Omit<Config, 'readAgain'> {
   const { announced, ...redis } = takeRedisOptions(commandLine, options, sources);
-  const { values, origins } = sources.finish([...RULES, UNIX_SOCKET_RULE], {
+  const { values, origins } = sources.finish([...VALIDATION_RULES, UNIX_SOCKET_RULE], {
     ...DERIVED_DEFAULTS,
     advertiseAddr: (loaded) => formatEndpoint({ ...ownAddress(loaded.values), ...announced }),
   });
@@ -134,7 +134,7 @@ const DERIVED_DEFAULTS: DerivedDefaults<AtlasSettings> = {
   metricsEnabled: ({ origins }) => String(origins.metricsPort.source !== 'default'),
   raftAdvertiseAddr: ({ values }) => {
     const own = values.raftPeers.find((peer) => peer.id === values.raftNodeId);
-    const host = arePeersLocal(values) ? LOOPBACK : outsideAddress(LOOPBACK);
+    const host = arePeersLocal(values) ? LOOPBACK : externalAddress(LOOPBACK);
     return formatEndpoint(own?.address ?? replaceWildcard(values.raftAddr, host));
   },
 };

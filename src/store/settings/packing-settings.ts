@@ -1,12 +1,12 @@
 // Cluster-wide thresholds for the compact value encodings; see keyspace/packing-limits.ts.
 
-import { ANY, integer, size } from '../../config/kinds.js';
+import { integer, size, UNBOUNDED } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
 
 export const packingSettings = {
   hashMaxListpackEntries: setting(
     'atlas.hash_max_listpack_entries',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '512',
     'maximum number of fields in a packed hash',
     { set: 'live', scope: 'cluster', alias: 'hash-max-ziplist-entries' },
@@ -27,21 +27,21 @@ export const packingSettings = {
   ),
   setMaxIntsetEntries: setting(
     'atlas.set_max_intset_entries',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '512',
     'maximum number of members in a packed integer set',
     { set: 'live', scope: 'cluster' },
   ),
   setMaxListpackEntries: setting(
     'atlas.set_max_listpack_entries',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '128',
     'maximum number of members in any other packed set',
     { set: 'live', scope: 'cluster' },
   ),
   setMaxListpackValue: setting(
     'atlas.set_max_listpack_value',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '64',
     'longest member of a packed set',
     { set: 'live', scope: 'cluster' },
@@ -55,14 +55,14 @@ export const packingSettings = {
   ),
   streamNodeMaxEntries: setting(
     'atlas.stream_node_max_entries',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '100',
     'entries per stream node; 0 for no limit',
     { set: 'live', scope: 'cluster' },
   ),
   zsetMaxListpackEntries: setting(
     'atlas.zset_max_listpack_entries',
-    integer(0, ANY),
+    integer(0, UNBOUNDED),
     '128',
     'maximum number of members in a packed sorted set',
     { set: 'live', scope: 'cluster', alias: 'zset-max-ziplist-entries' },

@@ -1,7 +1,7 @@
 // The directives of Redis that set the addresses of a node: `bind` and the `announce` family.
 
 import { type Endpoint, isLoopback, isWildcard, parseHost } from '../../config/endpoint.js';
-import { InvalidValue, type Problems, shown } from '../../config/problem.js';
+import { InvalidValue, type Problems, quoted } from '../../config/problem.js';
 import { type Directive, textOfBytes } from '../../platform/redis-conf-file.js';
 
 export interface BindAddress {
@@ -56,7 +56,7 @@ export const ANNOUNCE_DIRECTIVES: readonly string[] = [
 ];
 
 /** The parts of the advertised address that the directives set. */
-export function announcedIn(
+export function announcedAddress(
   directives: readonly Directive[],
   problems: Problems,
 ): Partial<Endpoint> {
@@ -78,7 +78,7 @@ export function announcedIn(
   }
   if (port !== undefined) {
     if (/^\d+$/.test(port.text) && Number(port.text) <= 65_535) announced.port = Number(port.text);
-    else problems.add(port.label, `${shown(port.text)} is not a port`);
+    else problems.add(port.label, `${quoted(port.text)} is not a port`);
   }
   return announced;
 }

@@ -95,7 +95,7 @@ export const HARMLESS_AT_START: ReadonlySet<string> = new Set([
 ]);
 
 /** Valkey's names for parameters that Helios knows by their Redis names. */
-export const RENAMED: ReadonlyMap<string, string> = new Map([
+export const VALKEY_ALIASES: ReadonlyMap<string, string> = new Map([
   ['commandlog-execution-slower-than', 'slowlog-log-slower-than'],
   ['commandlog-slow-execution-max-len', 'slowlog-max-len'],
 ]);

@@ -16,10 +16,10 @@ import {
   textOfBytes,
 } from '../../platform/redis-conf-file.js';
 import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';
-import { announcedIn, type BindAddress, parseBind } from './redis-addresses.js';
+import { announcedAddress, type BindAddress, parseBind } from './redis-addresses.js';
 import { type RedisCommandLine, STRUCTURAL } from './redis-command-line.js';
-import { HARMLESS_AT_START, OTHER_DIRECTIVES, RENAMED } from './redis-directives.js';
-import { type ConfiguredUser, usersIn } from './redis-users.js';
+import { HARMLESS_AT_START, OTHER_DIRECTIVES, VALKEY_ALIASES } from './redis-directives.js';
+import { type ConfiguredUser, parseUserDirectives } from './redis-users.js';
 
 /** The configured Redis file names, used to import Redis data at the first start. */
 export interface RedisFiles {
@@ -76,9 +76,9 @@ export function takeRedisOptions(
   const aclFile = sources.givenTo(atlasSettings.aclFile);
   const fromAclFile = aclFile?.text ? reader.readAclFile(aclFile.text, aclFile.label) : [];
   const password = bytesOfText(sources.textOf(atlasSettings.requirepass));
-  const users = usersIn([...directives, ...fromAclFile], password, report);
+  const users = parseUserDirectives([...directives, ...fromAclFile], password, report);
   const definesUsers = file !== '' || Boolean(aclFile?.text) || users.length > 0;
-  const announced = announcedIn(directives, problems);
+  const announced = announcedAddress(directives, problems);
   return { redisFiles, bind, announced, users: definesUsers ? users : null };
 }
 
@@ -86,7 +86,7 @@ export function takeRedisOptions(
 function settingsIn(directives: readonly Directive[], sources: AtlasSources): OptionMap {
   const named: OptionMap = new Map();
   for (const { name: typed, args, label } of directives) {
-    const name = RENAMED.get(typed) ?? typed.replaceAll('_', '-');
+    const name = VALKEY_ALIASES.get(typed) ?? typed.replaceAll('_', '-');
     let text = textOfBytes(args.join(' '));
     if (name === 'acl-pubsub-default' && text.toLowerCase() !== 'resetchannels') {
       sources.notes.push(`${label}: applies to the users of the configuration, not to ACL SETUSER`);

@@ -2,7 +2,7 @@
 // implement. If a value makes no observable difference, it is accepted and ignored. If it would
 // promise behaviour that Helios lacks, only the default is accepted.
 
-import { ANY, boolean, choice, integer, type Kind, kind, size } from '../../config/kinds.js';
+import { boolean, choice, integer, type Kind, kind, size, UNBOUNDED } from '../../config/kinds.js';
 import { type Setting, type SettingOptions, setting } from '../../config/setting.js';
 import { savePoints } from './redis-kinds.js';
 
@@ -27,7 +27,7 @@ const anyText = kind('text', 'text', (value) => value, { isList: true });
 const NO: KindAndDefault = [boolean(), 'no'];
 const YES: KindAndDefault = [boolean(), 'yes'];
 const EMPTY_TEXT: KindAndDefault = [anyText, ''];
-const count = integer(0, ANY);
+const count = integer(0, UNBOUNDED);
 const noYesLocal = choice(['no', 'yes', 'local']);
 
 const IGNORED_RUNTIME = parameters(
@@ -47,7 +47,7 @@ const IGNORED_RUNTIME = parameters(
     'active-defrag-threshold-lower': [integer(0, 1000), '10'],
     'active-defrag-threshold-upper': [integer(0, 1000), '100'],
     'active-defrag-ignore-bytes': [size('1'), '100mb'],
-    'active-defrag-max-scan-fields': [integer(1, ANY), '1000'],
+    'active-defrag-max-scan-fields': [integer(1, UNBOUNDED), '1000'],
     'jemalloc-bg-thread': YES,
     'crash-log-enabled': YES,
     'crash-memcheck-enabled': YES,

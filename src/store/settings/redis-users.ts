@@ -11,7 +11,7 @@ export interface ConfiguredUser {
 }
 
 /** `requirepass` is a byte string. It replaces `nopass` in a definition of the default user. */
-export function usersIn(
+export function parseUserDirectives(
   directives: readonly Directive[],
   requirepass: string,
   report: ReportProblem,

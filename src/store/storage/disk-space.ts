@@ -10,7 +10,7 @@ import { appendTo, type Disk } from '../../platform/disk.js';
 import { isDiskFull } from '../../platform/disk-fault.js';
 
 /** Retries writes that failed because the disk was full. */
-export interface Space {
+export interface DiskFullRetrier {
   /** Retries `step` while the disk is full. A failed `step` must leave nothing behind. */
   retry<T>(step: () => Promise<T>): Promise<T>;
   /** Subtracts bytes that are about to be written from the free space known so far. */
@@ -18,7 +18,7 @@ export interface Space {
 }
 
 /** Does not retry: a full disk is an error like any other. */
-export const FAIL_AT_ONCE: Space = { retry: (step) => step(), spend: () => {} };
+export const FAIL_AT_ONCE: DiskFullRetrier = { retry: (step) => step(), spend: () => {} };
 
 export interface DiskSpaceOptions {
   readonly disk: Disk;
@@ -43,7 +43,7 @@ const FULL_HOLD_MS = 2000;
 /** Hysteresis: writes resume once the free space exceeds the limit by this factor. */
 const HYSTERESIS_FACTOR = 1.1;
 
-export class DiskSpace implements Space {
+export class DiskSpace implements DiskFullRetrier {
   readonly #options: DiskSpaceOptions;
   readonly #reservePath: string;
   #timer: Timer | null = null;

@@ -97,7 +97,7 @@ export async function importForeignData(
 }
 
 /** A new log directory under construction next to the old one. */
-export class Adoption {
+export class StagedLogDirectory {
   readonly #options: LogStoreOptions;
   readonly #stagingPath: string;
   readonly sink: SnapshotSink;
@@ -108,8 +108,8 @@ export class Adoption {
     this.sink = new SnapshotSink(options.disk, `${this.#stagingPath}/${baseName(1)}`);
   }
 
-  static async begin(options: LogStoreOptions): Promise<Adoption> {
-    const adoption = new Adoption(options);
+  static async begin(options: LogStoreOptions): Promise<StagedLogDirectory> {
+    const adoption = new StagedLogDirectory(options);
     await options.disk.makeDirectory(adoption.#stagingPath);
     return adoption;
   }
@@ -127,7 +127,7 @@ export class Adoption {
     const segments = await this.#writeSegments(records);
     await writeManifest(disk, this.#stagingPath, position === null ? 0 : 1, segments);
     await disk.syncDirectory(directory);
-    await finishAdoption(disk, directory);
+    await installStagedLog(disk, directory);
   }
 
   async #checkSnapshot({ index }: SnapshotPosition): Promise<void> {
@@ -159,7 +159,7 @@ export class Adoption {
 }
 
 /** Moves a complete staging directory into place. Also runs at startup, in case of a crash. */
-export async function finishAdoption(disk: Disk, directory: string): Promise<void> {
+export async function installStagedLog(disk: Disk, directory: string): Promise<void> {
   const staging = `${directory}/${STAGING_DIRECTORY}`;
   if (!(await disk.exists(`${staging}/${MANIFEST_NAME}`))) return;
   const current = `${directory}/${AOF_DIRECTORY}`;

@@ -22,10 +22,10 @@ const LEVELDB_FILE = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|
 const FIRST_MANIFEST = 'MANIFEST-000001';
 
 /** Directory for the files of a damaged LevelDB. One copy is kept. */
-export const DAMAGED_LEVEL = 'damaged-leveldb';
+export const DAMAGED_LEVELDB_DIR = 'damaged-leveldb';
 
 /** Describes any damage to the LevelDB files in `directory`; empty if there is none. */
-export async function findLevelDamage(disk: Disk, directory: string): Promise<string> {
+export async function findLevelDbDamage(disk: Disk, directory: string): Promise<string> {
   const names = (await disk.list(directory)).filter((name) => LEVELDB_FILE.test(name)).sort();
   if (!names.includes('CURRENT')) {
     const data = names.find((name) => /^MANIFEST|\.(?:log|ldb|sst)$/.test(name));
@@ -46,17 +46,17 @@ export async function findLevelDamage(disk: Disk, directory: string): Promise<st
 }
 
 /** Removes a half-created LevelDB. It holds no data as long as its first manifest exists. */
-export async function removeUnfinishedLevel(disk: Disk, directory: string): Promise<void> {
+export async function removeUnfinishedLevelDb(disk: Disk, directory: string): Promise<void> {
   const names = (await disk.list(directory)).filter((name) => LEVELDB_FILE.test(name));
-  if (!names.includes(FIRST_MANIFEST) || (await findLevelDamage(disk, directory)) === '') return;
+  if (!names.includes(FIRST_MANIFEST) || (await findLevelDbDamage(disk, directory)) === '') return;
   for (const name of names) if (name !== FIRST_MANIFEST) await disk.remove(`${directory}/${name}`);
   await disk.syncDirectory(directory);
   await disk.remove(`${directory}/${FIRST_MANIFEST}`);
 }
 
 /** Moves LevelDB's files to a subdirectory and deletes what was there before. */
-export async function setLevelAside(disk: Disk, directory: string): Promise<string> {
-  const aside = `${directory}/${DAMAGED_LEVEL}`;
+export async function setLevelDbAside(disk: Disk, directory: string): Promise<string> {
+  const aside = `${directory}/${DAMAGED_LEVELDB_DIR}`;
   await disk.makeDirectory(aside);
   for (const name of await disk.list(aside)) await disk.remove(`${aside}/${name}`);
   for (const name of await disk.list(directory)) {

@@ -5,7 +5,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
-import { findForeignData, finishAdoption } from './foreign-data.js';
+import { findForeignData, installStagedLog } from './foreign-data.js';
 import {
   createSegmentFile,
   type LogState,
@@ -25,7 +25,7 @@ import {
   parseManifest,
   seqOfIncr,
 } from './manifest.js';
-import { type CutReport, isWithoutRecords, readLog } from './read-log.js';
+import { isWithoutRecords, readLog, type TornWrite } from './read-log.js';
 import { type RecoveredRecord, segmentHeader } from './segment.js';
 import { missingFile, unlistedSegment } from './storage-errors.js';
 
@@ -35,7 +35,7 @@ export interface RecoveredLog {
   /** All records after the snapshot, without gaps; all durable. */
   readonly records: readonly RecoveredRecord[];
   /** The torn write that was truncated; it was never acknowledged. */
-  readonly cut: CutReport | null;
+  readonly cut: TornWrite | null;
 }
 
 /**
@@ -49,7 +49,7 @@ export async function openLogStore(options: LogStoreOptions): Promise<RecoveredL
   await disk.makeDirectory(directory);
   const lock = await disk.lock(`${directory}/helios.lock`);
   try {
-    await finishAdoption(disk, directory);
+    await installStagedLog(disk, directory);
     const foreign = await findForeignData(disk, directory, options.used ?? false);
     if (foreign !== null) {
       throw new OperationalError(
@@ -162,7 +162,7 @@ async function openLastSegment(
   segments: SegmentState[],
   history: readonly SegmentState[],
   manifest: Manifest,
-  cut: CutReport | null,
+  cut: TornWrite | null,
 ): Promise<DiskFile> {
   const { disk } = options;
   const last = manifest.incr.at(-1);
@@ -180,7 +180,7 @@ async function openLastSegment(
   return openSynced(disk, `${aof}/${last.name}`, cut);
 }
 
-async function openSynced(disk: Disk, path: string, cut: CutReport | null): Promise<DiskFile> {
+async function openSynced(disk: Disk, path: string, cut: TornWrite | null): Promise<DiskFile> {
   const file = await disk.open(path, { create: false });
   if (cut?.file === path) await file.truncate(cut.offset);
   await syncFile(file);

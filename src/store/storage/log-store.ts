@@ -12,10 +12,10 @@ import { assert } from '../../base/assert.js';
 import type { Clock } from '../../platform/clock.js';
 import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
 import { isDiskFull } from '../../platform/disk-fault.js';
-import { FAIL_AT_ONCE, type Space } from './disk-space.js';
+import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import type { LatencySummary } from './latency-window.js';
 import type { HistoryFile } from './log-history.js';
-import { type Done, type FsyncPolicy, LogWriter } from './log-writer.js';
+import { type DoneCallback, type FsyncPolicy, LogWriter } from './log-writer.js';
 import { baseName, formatManifest, incrName, MANIFEST_NAME, type Manifest } from './manifest.js';
 import { segmentHeader } from './segment.js';
 import { SnapshotSink } from './snapshot-sink.js';
@@ -37,7 +37,7 @@ export interface LogStoreOptions {
   /** Bytes written and synced at a time. Default PIECE_BYTES. */
   readonly pieceBytes?: number | undefined;
   /** Retries writes when the disk is full. Without it, a full disk is fatal. */
-  readonly space?: Space;
+  readonly space?: DiskFullRetrier;
   /** Size limit of the history; default 0, no history. */
   readonly historyBytesMax?: number;
   /** Called once if a write or sync fails. No callback runs afterwards; the process must exit. */
@@ -94,7 +94,7 @@ export class LogStore {
   readonly #options: LogStoreOptions;
   readonly #directory: string;
   readonly #lock: { release(): Promise<void> };
-  readonly #diskSpace: Space;
+  readonly #diskSpace: DiskFullRetrier;
   readonly #writer: LogWriter;
   readonly #segmentBytesMax: number;
   /** Oldest first; the last one is the newest. */
@@ -190,7 +190,7 @@ export class LogStore {
    * truncates the log from there. With no items, `done` only waits for earlier appends. The bytes
    * must not change after the call.
    */
-  append(items: readonly AppendItem[], done: Done): void {
+  append(items: readonly AppendItem[], done: DoneCallback): void {
     const segment = this.#segments[this.#segments.length - 1]!;
     const buffers: Uint8Array[] = new Array(items.length);
     const before = segment.bytes;
@@ -410,7 +410,7 @@ export class LogStore {
   }
 
   /** Manifest writes are serialized, and each reads the state when it starts. */
-  #writeManifest(space: Space): Promise<void> {
+  #writeManifest(space: DiskFullRetrier): Promise<void> {
     const write = async (): Promise<void> => {
       const seq = this.#lastCreatedSeq;
       const listed = this.#segments.filter((segment) => segment.seq <= this.#currentSeq);

@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { appendTo, type DiskFile, syncFile } from '../../platform/disk.js';
 import { isDiskFull } from '../../platform/disk-fault.js';
-import { FAIL_AT_ONCE, type Space } from './disk-space.js';
+import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import { type LatencySummary, LatencyWindow } from './latency-window.js';
 
 /**
@@ -18,7 +18,7 @@ import { type LatencySummary, LatencyWindow } from './latency-window.js';
  */
 export type FsyncPolicy = 'every' | 'interval' | 'none';
 
-export type Done = () => void;
+export type DoneCallback = () => void;
 
 const SYNC_INTERVAL_MS = 1000;
 /** Size of a large round's first piece. A disk that takes an election timeout for it is stalled. */
@@ -29,7 +29,7 @@ const FAST_WRITE_MS = 50;
 /** One group commit, and an optional step to run once it is durable. */
 interface CommitRound {
   buffers: Uint8Array[];
-  done: Done[];
+  done: DoneCallback[];
   bytes: number;
   step: (() => Promise<void>) | null;
 }
@@ -50,7 +50,7 @@ export class LogWriter {
   #recycledRound: CommitRound | null = null;
   /** Length of the file before the current write. A failed write is truncated to it. */
   #sizeBeforeWrite = 0;
-  readonly #diskSpace: Space;
+  readonly #diskSpace: DiskFullRetrier;
   readonly #pieceBytes: number;
   /** Counts the partial writes of large batches, to show that a slow disk is making progress. */
   pieces = 0;
@@ -60,7 +60,7 @@ export class LogWriter {
     policy: FsyncPolicy,
     clock: Clock,
     onFatal: (error: Error) => void,
-    space: Space = FAIL_AT_ONCE,
+    space: DiskFullRetrier = FAIL_AT_ONCE,
     pieceBytes: number = PIECE_BYTES,
   ) {
     this.#file = file;
@@ -93,7 +93,7 @@ export class LogWriter {
   }
 
   /** Queues immutable buffers. `done` runs asynchronously, once the fsync policy is satisfied. */
-  append(buffers: readonly Uint8Array[], done: Done): void {
+  append(buffers: readonly Uint8Array[], done: DoneCallback): void {
     if (this.#failed) return;
     const round = this.#rounds[this.#rounds.length - 1]!;
     for (const buffer of buffers) {

@@ -16,7 +16,7 @@ import { LogCorruptError } from './storage-errors.js';
 const LINE_FEED = 10;
 
 /** A torn write at the end. A crash or the copying of the file interrupted it. */
-export interface CutReport {
+export interface TornWrite {
   readonly file: string;
   readonly offset: number;
   readonly bytes: number;
@@ -29,7 +29,7 @@ export interface LogContents {
   readonly records: readonly RecoveredRecord[];
   /** Index of the last record, or of the snapshot. */
   readonly lastIndex: number;
-  readonly cut: CutReport | null;
+  readonly cut: TornWrite | null;
   /** UUID of the node that wrote it; empty without a segment. */
   readonly owner: string;
 }
@@ -49,7 +49,7 @@ export async function readLog(
   const assembler = new LogAssembler(snapshot?.index ?? 0, owner);
   const segments: SegmentState[] = [];
   const lastSeq = await lastNonEmptySeq(disk, aof, incr);
-  let cut: CutReport | null = null;
+  let cut: TornWrite | null = null;
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
     const bytes = await disk.readFile(path);

@@ -11,12 +11,12 @@ import type { Disk } from '../../platform/disk.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import type { KeyValue, OpenKeyValue } from '../../platform/key-value.js';
 import { unknownFormat } from './data-format.js';
-import { FAIL_AT_ONCE, type Space } from './disk-space.js';
+import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import {
-  DAMAGED_LEVEL,
-  findLevelDamage,
-  removeUnfinishedLevel,
-  setLevelAside,
+  DAMAGED_LEVELDB_DIR,
+  findLevelDbDamage,
+  removeUnfinishedLevelDb,
+  setLevelDbAside,
 } from './level-files.js';
 import { type CopyFlaw, SealFile, type SealScan } from './stable-seal.js';
 import {
@@ -61,7 +61,7 @@ export interface StableOptions {
   readonly clock: Clock;
   readonly openKeyValue: OpenKeyValue;
   /** Retries saves when the disk is full. */
-  readonly space?: Space;
+  readonly space?: DiskFullRetrier;
   /** Logs that a damaged copy was repaired. */
   readonly notice: (event: string, fields: Readonly<Record<string, unknown>>) => void;
 }
@@ -118,7 +118,7 @@ export async function setStableAside({ disk, directory }: StableOptions): Promis
     const seal = new SealFile(disk, directory);
     // The seal is moved last and marks the operation as complete, so it must exist.
     if (!(await disk.exists(seal.path))) await disk.replaceFile(seal.path, PLACEHOLDER_SEAL);
-    const aside = await setLevelAside(disk, directory);
+    const aside = await setLevelDbAside(disk, directory);
     await disk.rename(seal.path, `${aside}/stable.seal`);
     await disk.syncDirectory(directory);
     return aside;
@@ -129,15 +129,15 @@ export async function setStableAside({ disk, directory }: StableOptions): Promis
 
 /** Whether setStableAside was called for this directory, now or before an earlier start. */
 export function stableWasSetAside({ disk, directory }: StableOptions): Promise<boolean> {
-  return disk.exists(`${directory}/${DAMAGED_LEVEL}/stable.seal`);
+  return disk.exists(`${directory}/${DAMAGED_LEVELDB_DIR}/stable.seal`);
 }
 
 /** Opens LevelDB. When it is damaged and the seal is valid, it is created again. */
 async function openOrRebuildLevel(options: StableOptions, scan: SealScan): Promise<KeyValue> {
   const { disk, directory } = options;
   const sealed = scan.newest !== null && !scan.tailDamaged;
-  if (scan.flaw === 'absent') await removeUnfinishedLevel(disk, directory);
-  let wrong = await findLevelDamage(disk, directory);
+  if (scan.flaw === 'absent') await removeUnfinishedLevelDb(disk, directory);
+  let wrong = await findLevelDbDamage(disk, directory);
   if (wrong === '') {
     try {
       return await openWithRetry(options);
@@ -148,7 +148,7 @@ async function openOrRebuildLevel(options: StableOptions, scan: SealScan): Promi
   if (!sealed) {
     throw damageError(directory, `LevelDB: ${wrong}; and stable.seal ${describeSeal(scan)}`);
   }
-  const aside = await setLevelAside(disk, directory);
+  const aside = await setLevelDbAside(disk, directory);
   options.notice('LevelDB is damaged: moved aside, creating it again', { wrong, aside });
   return openWithRetry(options);
 }
@@ -222,7 +222,7 @@ function logRepair(
 class SealedStore implements StableStore {
   readonly #options: StableOptions;
   readonly #sealFile: SealFile;
-  readonly #diskSpace: Space;
+  readonly #diskSpace: DiskFullRetrier;
   #levelDb: KeyValue;
   readonly #lock: { release(): Promise<void> };
   #savedState: SealedState;

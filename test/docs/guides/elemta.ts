@@ -1,7 +1,7 @@
 // Elemta's Multinode Deployment Guide: mail nodes that share a Valkey server, replaced here by
 // Helios. The guide's containers are local processes, so `docker exec` runs a local command.
 
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 
 const INSTALLATION_PAGE = 'docs/start/installation.md';
 const VALKEY_CLI = 'docker exec elemta-valkey valkey-cli';
@@ -48,7 +48,7 @@ export const ELEMTA_FILES = { 'haproxy.cfg': HAPROXY_CONFIG, 'nginx.conf': NGINX
 const SEND_MAIL =
   "printf 'Subject: x\\r\\n\\r\\nhello\\r\\n' | curl -sv smtp://localhost --mail-from a@example.org --mail-rcpt b@example.org -T - 2>&1";
 
-export const ELEMTA_CHECKS: readonly Line[] = [
+export const ELEMTA_CHECKS: readonly GuideCheck[] = [
   {
     fact: 'make docker-setup: nodes at 2525 to 2527, with metrics at 8080 to 8082',
     command: 'bin/helios-cluster',

@@ -1,14 +1,14 @@
 // Helios Multi-Node Cluster Configuration: three nodes, each with its own configuration file.
 
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 
-const startNode = (number: number, prints: RegExp): Line => ({
+const startNode = (number: number, prints: RegExp): GuideCheck => ({
   command: `./bin/helios-atlasd -config=cluster-node${number}.yaml`,
   log: `node${number}.log`,
   prints,
 });
 
-export const CLUSTER_CHECKS: readonly Line[] = [
+export const CLUSTER_CHECKS: readonly GuideCheck[] = [
   startNode(1, /Starting/),
   startNode(2, /Starting/),
   startNode(3, /Ready to accept connections/),
@@ -108,7 +108,7 @@ export const CLUSTER_CHECKS: readonly Line[] = [
 ];
 
 /** Starts the same cluster with flags and HELIOS_RAFT_PEERS instead of configuration files. */
-export const FLAG_CHECKS: readonly Line[] = [
+export const FLAG_CHECKS: readonly GuideCheck[] = [
   {
     fact: 'peers can be added to nodes that started without any',
     tests: ['integration/cluster/formation.test.ts'],
@@ -118,7 +118,7 @@ export const FLAG_CHECKS: readonly Line[] = [
     command: 'export HELIOS_RAFT_PEERS="node-2:127.0.0.1:7001,node-3:127.0.0.1:7002"',
   },
   ...[1, 2, 3].map(
-    (number): Line => ({
+    (number): GuideCheck => ({
       command: `./bin/helios-atlasd \\
   -data-dir=./data/node${number} \\
   -listen=:${6378 + number} \\

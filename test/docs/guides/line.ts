@@ -27,7 +27,7 @@ interface TestedClaim {
   readonly change?: string;
 }
 
-export type Line =
+export type GuideCheck =
   | CommandCheck
   | TestedClaim
   | { readonly fact: string; readonly leftOut: ExclusionReason }
@@ -38,7 +38,7 @@ export type Line =
   | { readonly fact: string; readonly declined: string }
   | { readonly fact: string; readonly notChecked: string };
 
-export function titleOf(line: Line): string {
+export function titleOf(line: GuideCheck): string {
   if ('leftOut' in line) return `does not apply (${line.leftOut}): ${line.fact}`;
   if ('notMet' in line) return `not met (${line.notMet}): ${line.fact}`;
   if ('measured' in line) return `met in a benchmark (${line.measured}): ${line.fact}`;
@@ -50,12 +50,12 @@ export function titleOf(line: Line): string {
 }
 
 /** The test files that check the line. Empty for a line that claims nothing. */
-export function citationsOf(line: Line): readonly string[] {
+export function citationsOf(line: GuideCheck): readonly string[] {
   if ('command' in line) return ['docs/guides/documents.test.ts'];
   return 'tests' in line ? line.tests : [];
 }
 
-export function isProven(line: Line, results: readonly Result[]): boolean {
+export function isProven(line: GuideCheck, results: readonly Result[]): boolean {
   const relevant =
     'command' in line ? results.filter(({ name }) => name.includes(titleOf(line))) : results;
   return citationsOf(line).every((file) => {

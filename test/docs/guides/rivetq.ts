@@ -1,6 +1,6 @@
 // RivetQ Clustering Guide: bootstrapping a cluster, joining it over HTTP, and using queues.
 
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 
 const MIGRATION_PAGE = 'docs/migrate/other-systems.md';
 const ZONES_TEST = 'integration/cluster/zones.test.ts';
@@ -37,12 +37,12 @@ cluster:
 `;
 }
 
-const get = (path: string, prints: RegExp): Line => ({
+const get = (path: string, prints: RegExp): GuideCheck => ({
   command: `curl http://localhost:8080${path}`,
   prints,
 });
 
-export const RIVETQ_CHECKS: readonly Line[] = [
+export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   {
     command: './rivetqd --config=config.yaml',
     log: 'node1.log',
@@ -218,7 +218,7 @@ export const RIVETQ_CHECKS: readonly Line[] = [
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];
 
-const leave = (id: string): Line => ({
+const leave = (id: string): GuideCheck => ({
   fact: `${id} leaves`,
   command: `curl -s -X POST http://localhost:8080/v1/cluster/leave -d '{"node_id": "${id}"}'`,
   prints: /"left"/,
@@ -226,11 +226,11 @@ const leave = (id: string): Line => ({
 });
 
 /** Shrinks the cluster to a single node, then forms a cluster again. */
-export const RIVETQ_MIGRATION_CHECKS: readonly Line[] = [
+export const RIVETQ_MIGRATION_CHECKS: readonly GuideCheck[] = [
   leave('node3'),
   leave('node2'),
   ...[false, true].map(
-    (isCluster): Line => ({
+    (isCluster): GuideCheck => ({
       fact: `cluster.enabled = ${isCluster}, and the jobs are kept`,
       command: `kill $(jobs -p); wait; sed -i 's/enabled: .*/enabled: ${isCluster}/' config.yaml
 ./rivetqd --config=config.yaml >node1.log 2>&1 &

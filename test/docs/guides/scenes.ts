@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ELEMTA_CHECKS, ELEMTA_FILES } from './elemta.js';
 import { CLUSTER_CHECKS, FLAG_CHECKS } from './helios.js';
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 import { RIVETQ_CHECKS, RIVETQ_FILES, RIVETQ_MIGRATION_CHECKS } from './rivetq.js';
 import { WEB_CHECKS } from './web-guide.js';
 import { ZETIAN_CHECKS } from './zetian.js';
@@ -22,7 +22,7 @@ const CLUSTER_FILES = Object.fromEntries(
 /** Guides that share a sandbox, and the configuration files that they need. */
 interface GuideGroup {
   readonly files: Readonly<Record<string, string>>;
-  readonly documents: Readonly<Record<string, readonly Line[]>>;
+  readonly documents: Readonly<Record<string, readonly GuideCheck[]>>;
 }
 
 export const GUIDE_GROUPS: readonly GuideGroup[] = [

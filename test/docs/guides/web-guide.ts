@@ -1,11 +1,11 @@
 // Multi-Node Setup Guide: three web servers behind nginx that share cache, sessions and jobs.
 
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 
 const EXAMPLE_PAGE = 'examples/web-nodes/README.md';
 const HEALTH_URL = 'http://localhost:4000/api/health';
 
-export const WEB_CHECKS: readonly Line[] = [
+export const WEB_CHECKS: readonly GuideCheck[] = [
   {
     fact: 'docker compose -f docker-compose.multi-node.yml up -d, ps, stop web1 and start web1',
     notChecked: 'needs a container engine; test/tools/containers/web-example.sh runs the commands',

@@ -1,7 +1,7 @@
 // The clustering guide of Zetian, a .NET library. Maps each of its features to a Helios library,
 // helios-proxy option or HTTP route.
 
-import type { Line } from './line.js';
+import type { GuideCheck } from './line.js';
 
 const COORDINATION_PAGE = 'docs/jobs/coordination.md';
 const CLUSTER_TEST = 'integration/client/coordination/cluster.test.ts';
@@ -12,7 +12,7 @@ const BACKGROUND_WRITES_TEST = 'integration/client/coordination/background-write
 const AUDIT_TEST = 'integration/cluster/audit.test.ts';
 const ZETIAN_TEST = 'e2e/zetian.test.ts';
 
-export const ZETIAN_CHECKS: readonly Line[] = [
+export const ZETIAN_CHECKS: readonly GuideCheck[] = [
   { fact: 'dotnet add package, SmtpServerBuilder', leftOut: '.NET' },
   {
     fact: 'DiscoveryMethod.Multicast',

@@ -10,12 +10,12 @@ import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { SmtpClient } from './client.js';
 import { type Received, type Sink, startSink } from './next-hop.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
-import { startProxy, untilNodes } from './proxy.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
 describe('a node with MX and submission ports', () => {
@@ -38,7 +38,7 @@ describe('a node with MX and submission ports', () => {
     const smtp = `{ host: 127.0.0.1, hostname: mx.test, relay_domains: [ours.test],
       proxy_from: [127.0.0.2], ports: [relay:0, submission:0, submissions:0],
       tls: { cert: ${cert}, key: ${key} },
-      auth: { users: ["${userWith('ann', 'secret')}"], senders: ["ann:ann@ours.test"] } }`;
+      auth: { users: ["${authUser('ann', 'secret')}"], senders: ["ann:ann@ours.test"] } }`;
     const plan = { id: 'node-1', storeUrl: urlOf(store), nextHopPort: sink.port };
     const tls = { cert: ca, key: readFileSync(key, 'utf8') };
     const log = recordingLogger(lines);
@@ -47,7 +47,7 @@ describe('a node with MX and submission ports', () => {
     startProxyAt = (ports, ...flags) =>
       startProxy(store, [`--smtp-ports=${ports}`, ...files, ...flags], createSecureContext(tls));
     proxy = await startProxyAt('relay:0,submission:0,submissions:0');
-    await untilNodes(proxy, 1);
+    await waitForNodes(proxy, 1);
   });
   afterAll(async () => {
     await proxy.stop();
@@ -210,7 +210,7 @@ describe('a node with MX and submission ports', () => {
 
   it('an implicit TLS port works behind a load balancer', async () => {
     const balancedProxy = await startProxyAt('submissions:0', '--smtp-proxy-from=127.0.0.1');
-    await untilNodes(balancedProxy, 1);
+    await waitForNodes(balancedProxy, 1);
     const socket = connectSocket(balancedProxy.smtpPort, '127.0.0.1');
     socket.write('PROXY TCP4 192.0.2.7 10.0.0.1 4711 465\r\n');
     const secure = connectTls({ socket, ca, servername: 'localhost' });

@@ -10,17 +10,17 @@ import { SmtpReply } from '../../../src/mail/smtp-reply.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { mailConfigOf } from '../../harness/settings.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { SmtpClient } from './client.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
-import { startProxy, untilNodes } from './proxy.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 const IS_HELIOS = process.env.HELIOS_TEST_STORE === undefined;
 const AUTH = `auth: { allow_without_tls: true, senders: ["ann:ann@ours.test"],
-  users: ["${userWith('ann', 'right')}", "${userWith('bob', 'right')}"] }`;
+  users: ["${authUser('ann', 'right')}", "${authUser('bob', 'right')}"] }`;
 const nodes: SmtpNode[] = [];
 const clients: SmtpClient[] = [];
 const log: LogLine[] = [];
@@ -105,7 +105,7 @@ it('ignores the case of a login name, even after helios-proxy has moved the sess
   await start(AUTH);
   const proxy = await startProxy(store);
   onTestFinished(() => proxy.stop());
-  await untilNodes(proxy, 1);
+  await waitForNodes(proxy, 1);
   const client = await greet(proxy.smtpPort);
   expect(await logIn(client, 'ANN', 'right')).toBe(235);
   expect(await client.message({ from: 'ann+shop@ours.test' })).toMatch(/^250 /);

@@ -12,7 +12,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { endProcess, perClientLimit, startNode, testYaml } from './node.js';
-import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, RATE_PREFIX, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const LIMIT_KEY = `${RATE_PREFIX}ip:127.0.0.1`;
 /** 50 health checks per second per node. */
@@ -83,7 +83,7 @@ describe('a balancer in front of three SMTP nodes', () => {
     await waitForBalancer();
     await sleep(MANY_CHECKS_MS);
     for (let sent = 0; sent < 9; sent += 1) expect(await send()).toMatch(/^250 /);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.zcard(LIMIT_KEY)).toBe(10);
     expect(await redis.keys('elemta:ratelimit:*')).toEqual([LIMIT_KEY]);
     redis.disconnect();
@@ -106,7 +106,7 @@ describe('a balancer in front of three SMTP nodes', () => {
     for (let sent = 0; sent < 9; sent += 1) expect(await send()).toMatch(/^250 /);
     await sink.until(() => sink.received.length === 10);
     expect(nodesUsed()).toEqual(new Set(['node0', 'node1', 'node2']));
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.keys('elemta:ratelimit:*')).toEqual([LIMIT_KEY]);
     redis.disconnect();
   });

@@ -21,7 +21,7 @@ import {
   startNode,
   testYaml,
 } from './node.js';
-import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const SENDER = 'sender@example.org';
 
@@ -180,7 +180,7 @@ describe('a message that cannot be delivered', () => {
     const accepting = await start('{ concurrency: 0 }');
     const body = largeMessage(100_000);
     const id = queueIdOf(await sendOne(accepting.smtpPort, { body }));
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.del(`helios:mail:{bodies}:job:${id}:0`)).toBe(1);
     redis.disconnect();
     await start('{}');

@@ -25,7 +25,7 @@ import { eventually } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { endProcess, spawnNode, startNode, testYaml } from './node.js';
-import { IS_CLUSTER, inspect, removeStore, startStore, urlOf } from './store.js';
+import { IS_CLUSTER, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const NAMESPACE = 'helios:mail:';
 const BODY = `${largeMessage(20_000)}8-bit \xe4\xff\r\n`;
@@ -47,7 +47,7 @@ function nodeOptions(id: string, queue: string) {
 
 beforeAll(async () => {
   store = await startStore();
-  redis = inspect(store);
+  redis = storeClient(store);
 });
 
 afterAll(async () => {

@@ -7,11 +7,11 @@ import { connect as connectTls, createSecureContext } from 'node:tls';
 import { beforeAll, expect, it } from 'vitest';
 import { certificate } from '../../harness/certificates.js';
 import { freePort } from '../../harness/ports.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
-import { startProxy, untilNodes } from './proxy.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
 const lines: LogLine[] = [];
@@ -26,14 +26,14 @@ beforeAll(async () => {
   ports.implicit = await freePort();
   const yaml = testYaml({
     smtp: `{ host: 127.0.0.1, drain_timeout: 0, ports: ["relay:0", "submissions:${ports.implicit}"],
-      tls: ${JSON.stringify(files)}, auth: { users: ["${userWith('ann', 'pw')}"] } }`,
+      tls: ${JSON.stringify(files)}, auth: { users: ["${authUser('ann', 'pw')}"] } }`,
   });
   const node = await startNode(
     { id: 'n', storeUrl: urlOf(store), nextHopPort: await freePort(), yaml, log },
     tls,
   );
   const proxy = await startProxy(store, [], createSecureContext(tls), log);
-  await untilNodes(proxy, 1);
+  await waitForNodes(proxy, 1);
   ports.node = node.smtpPort;
   ports.proxy = proxy.smtpPort;
   return async () => {

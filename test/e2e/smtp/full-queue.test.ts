@@ -15,7 +15,7 @@ import { eventually } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { httpJson, startNode, testYaml } from './node.js';
-import { inspect, removeStore, startRedis, startStore, urlOf } from './store.js';
+import { removeStore, startRedis, startStore, storeClient, urlOf } from './store.js';
 
 const NAMESPACE = 'helios:mail:';
 const NO_STORAGE = /^452 4\.3\.1 /;
@@ -80,7 +80,7 @@ for (const [name, start, isInstalled] of [
   describe.skipIf(!isInstalled)(`mail on ${name}`, () => {
     beforeAll(async () => {
       store = await start();
-      redis = inspect(store);
+      redis = storeClient(store);
     });
 
     afterAll(async () => {

@@ -7,10 +7,10 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
-import { traceIn } from '../../harness/programs.js';
+import { findStackTrace } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sleep } from '../../harness/waiting.js';
-import { RandomSource, repeat } from '../../integration/fuzz/fuzzing.js';
+import { RandomSource, repeatUntilDeadline } from '../../integration/fuzz/fuzzing.js';
 import { residentBytes } from '../../integration/fuzz/harm.js';
 import { sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
@@ -91,7 +91,7 @@ describe('the ports of a mail node', () => {
     for (const socket of openSockets) socket.destroy();
     openSockets.clear();
     expect(node.exitCode).toBeNull();
-    expect(traceIn(output)).toBeNull();
+    expect(findStackTrace(output)).toBeNull();
   });
 
   const dial = async (port: number): Promise<Socket> => {
@@ -109,14 +109,14 @@ describe('the ports of a mail node', () => {
   };
 
   it.each(['smtp_port', 'http_port'] as const)('survive random bytes at %s', async (port) => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const socket = await dial(ports[port]);
       socket.end(random.bytes(1 + random.below(2_000)));
     });
   });
 
   it('survive random commands, before the greeting and after it', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const sockets = await Promise.all(Array.from({ length: 20 }, () => dial(ports.smtp_port)));
       await sleep(random.below(2) * 150);
       for (const socket of sockets) {

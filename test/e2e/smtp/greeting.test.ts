@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';
 import { perClientLimit, startNode, testYaml } from './node.js';
@@ -23,7 +23,7 @@ beforeAll(async () => {
   const smtp = JSON.stringify({
     mynetworks: ['127.0.1.0/24'],
     ports: [`relay:${relay}`, `submission:${submission}`],
-    auth: { users: [userWith('ann', 'secret')], allow_without_tls: true },
+    auth: { users: [authUser('ann', 'secret')], allow_without_tls: true },
   }).replace('"ports":', 'ports: ');
   const yaml = testYaml({ smtp, limits: perClientLimit(1, 'of: connections, per: 1h') });
   node = await startNode({ id: 'smtp-1', storeUrl: urlOf(store), nextHopPort: 9, yaml });

@@ -3,11 +3,11 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/admin/findings.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { FORMER_IDS, writeFormerMail } from '../../harness/released-mail.js';
+import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../harness/released-mail.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { startSink } from './next-hop.js';
 import { type LogLine, recordingLogger, startNode } from './node.js';
-import { inspect, removeStore, startStore, urlOf } from './store.js';
+import { removeStore, startStore, storeClient, urlOf } from './store.js';
 
 let store: Daemon;
 beforeAll(async () => {
@@ -24,8 +24,8 @@ async function report(): Promise<{ list: string; mail: Finding[] }> {
 }
 
 it('0.1.0 mail is visible before migration, and delivered once when nodes start concurrently', async () => {
-  const redis = inspect(store);
-  await writeFormerMail(redis, Date.now() - 60_000);
+  const redis = storeClient(store);
+  await writeLegacyMail(redis, Date.now() - 60_000);
   const { list, mail } = await report();
   expect(list).toMatch(/^5 messages: 5 incoming\.$/m);
   if (process.env.HELIOS_TEST_STORE === undefined) {
@@ -44,7 +44,7 @@ it('0.1.0 mail is visible before migration, and delivered once when nodes start 
   await Promise.all(nodes.map((node) => node.stop()));
   await sink.close();
 
-  const { failed, ...delivered } = FORMER_IDS;
+  const { failed, ...delivered } = LEGACY_MAIL_IDS;
   expect(sink.counts()).toEqual(new Map(Object.values(delivered).map((id) => [id, 1])));
   const part = sink.received.find(({ queueId }) => queueId === delivered.part);
   expect(part).toMatchObject({ from: 'ann@example.org', to: ['later1@example.net'] });

@@ -12,7 +12,7 @@ import { HAS_REDIS } from '../../harness/redis-server.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { type LogLine, recordingLogger } from './node.js';
-import { emptyStore, inspect, removeStore, startRedis, startStore, urlOf } from './store.js';
+import { emptyStore, removeStore, startRedis, startStore, storeClient, urlOf } from './store.js';
 
 const client = '192.0.2.1';
 
@@ -171,7 +171,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     );
     expect(isAllowed(await connect(limits))).toBe(true);
     await eventually('it is refused', async () => !isAllowed(await connect(limits)));
-    const redis = inspect(daemon);
+    const redis = storeClient(daemon);
     const lockout = 'elemta:ratelimit:ip:192.0.2.1:lockout';
     await redis.pexpire(lockout, 1_800_000);
     expect(isAllowed(await connect(limits))).toBe(false);
@@ -189,7 +189,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(taken.map(isAllowed)).toEqual([true, true, false]);
     taken[0]?.giveBack();
     await eventually('a place is free', async () => isAllowed(await connect(second)));
-    const redis = inspect(daemon);
+    const redis = storeClient(daemon);
     const key = 'elemta:ratelimit:open:192.0.2.1';
     // The lease of a dead node: a minute old, and nobody renews it.
     const [oldest = ''] = await redis.zrange(key, '0', '0');
@@ -206,7 +206,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
        { name: t, of: connections, by: client, max: 1, per: 1h, algorithm: token-bucket }`,
       { log: recordingLogger(lines) },
     );
-    const redis = inspect(daemon);
+    const redis = storeClient(daemon);
     await redis.set('elemta:ratelimit:ip:192.0.2.1', 'x');
     await redis.lpush('elemta:ratelimit:t:192.0.2.1:tokens', 'x');
     redis.disconnect();
@@ -265,7 +265,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     const take = (name: string, withinMs: number): Promise<Taken> =>
       limits.take(['messages'], { client }, 1, { nameOf: () => name, withinMs });
     const members = (): Promise<string[]> => redis.zrange('elemta:ratelimit:all:all', 0, '-1');
-    const redis = inspect(daemon);
+    const redis = storeClient(daemon);
     const tries = await Promise.all([take('refused', 500), take('repeated', 500)]);
     expect(tries.map(isAllowed)).toEqual([false, false]);
     await eventually('both are counted', async () => (await members()).length === 2);

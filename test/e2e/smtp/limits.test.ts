@@ -3,12 +3,12 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { perClientLimit, startNode, testYaml } from './node.js';
-import { emptyStore, inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, RATE_PREFIX, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const CLIENTS = 200;
 const LIMIT = 100;
@@ -65,7 +65,7 @@ describe('limits of SMTP nodes', () => {
         /^421 4\.7\.0 Limit for 127\.0\.0\.1 reached \(100 connections per 3600 s\), try again in \d+ s\r\n$/,
       );
     }
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.keys('elemta:ratelimit:*')).toEqual([`${RATE_PREFIX}ip:127.0.0.1`]);
     expect(await redis.zcard(`${RATE_PREFIX}ip:127.0.0.1`)).toBe(LIMIT);
     redis.disconnect();
@@ -87,7 +87,7 @@ describe('limits of SMTP nodes', () => {
     expect(await sendOne(portOf(0), { host: '::1' })).toMatch(/^421 4\.7\.0 Limit for ::1 /);
     expect(await sendOne(portOf(0), { host: '127.0.0.1' })).toMatch(/^250 /);
     expect(await sendOne(portOf(0), { host: '127.0.0.1' })).toMatch(/^421 .* 127\.0\.0\.1 /);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect((await redis.keys('elemta:ratelimit:*')).sort()).toEqual([
       `${RATE_PREFIX}ip:127.0.0.1`,
       `${RATE_PREFIX}ip:::1`,
@@ -136,7 +136,7 @@ describe('limits of SMTP nodes', () => {
 
   it('block password guessing without counting successful logins', async () => {
     await start({
-      smtp: `{ ${NO_TRUSTED_CLIENTS}, auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes } }`,
+      smtp: `{ ${NO_TRUSTED_CLIENTS}, auth: { users: ["${authUser('ann', 'pw')}"], allow_without_tls: yes } }`,
       limits: perClientLimit(2, 'of: failed-logins, per: 1h, lockout: 2h'),
     });
     const login = async (password: string): Promise<string> => {

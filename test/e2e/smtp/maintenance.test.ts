@@ -13,7 +13,7 @@ import { at } from '../../integration/cli/run-cli.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
-import { nodesOf, startProxy, untilNodes } from './proxy.js';
+import { nodesOf, startProxy, waitForNodes } from './proxy.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 function post(port: number, path: string, headers = {}): Promise<Response> {
@@ -152,7 +152,7 @@ it('a rolling restart is invisible to clients, and loses or duplicates no messag
   const launch = (id: string): void => void children.set(id, spawnNode({ ...plan, id }, file));
   for (const id of ids) launch(id);
   const proxy = await startProxy(store);
-  await untilNodes(proxy, ids.length);
+  await waitForNodes(proxy, ids.length);
 
   let isOver = false;
   const accepted: string[] = [];
@@ -188,7 +188,7 @@ it('a rolling restart is invisible to clients, and loses or duplicates no messag
         return now.http_port === port ? null : now;
       });
       await post(restarted.http_port, '/maintenance/exit');
-      await untilNodes(proxy, ids.length);
+      await waitForNodes(proxy, ids.length);
     }
     isOver = true;
   };

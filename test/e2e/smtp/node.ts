@@ -10,7 +10,7 @@ import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
-import { IS_CLUSTER, inspect } from './store.js';
+import { IS_CLUSTER, storeClient } from './store.js';
 
 /** Options of a test node. `yaml` holds any further configuration. */
 export interface TestNodeOptions {
@@ -130,7 +130,7 @@ export async function registeredPorts(
   id: string,
   store: Daemon,
 ): Promise<{ smtp_port: number; http_port: number }> {
-  const redis = inspect(store);
+  const redis = storeClient(store);
   const key = 'helios:mail:{cluster}:nodes';
   const record = await eventually(`${id} has registered`, () => redis.hget(key, id));
   redis.disconnect();

@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, jsonAt } from '../../integration/cli/run-cli.js';
 import { type LogLine, recordingLogger } from './node.js';
-import { emptyStore, IS_CLUSTER, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, IS_CLUSTER, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const LIMIT = 100;
 const TOO_MANY = /^450 4\.7\.1 Too many messages from ann, try again in (?:\d+ minutes|1 hour)$/;
@@ -144,7 +144,7 @@ describe('helios-policy', () => {
       await start();
       await servers.pop()!.stop();
       expect((await at(store, 'doctor')).out).not.toMatch(/helios-policy/);
-      const redis = inspect(store);
+      const redis = storeClient(store);
       await redis.hset(
         'helios:mail:policy:{cluster}:nodes',
         'mx9',

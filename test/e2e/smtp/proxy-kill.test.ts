@@ -8,8 +8,8 @@ import { expect, it } from 'vitest';
 import { SCALE } from '../../harness/scale.js';
 import { largeMessage, queueIdOf, SmtpClient } from './client.js';
 import { endProcess, spawnNode, testYaml } from './node.js';
-import { nodesOf, startProxy, untilNodes } from './proxy.js';
-import { inspect, removeStore, startStore, urlOf } from './store.js';
+import { nodesOf, startProxy, waitForNodes } from './proxy.js';
+import { removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const SESSIONS = 50 * SCALE;
 const BODY = largeMessage(21_600);
@@ -62,7 +62,7 @@ it.skipIf(SCALE === 1)(TITLE, async () => {
   const plan = { storeUrl: urlOf(store), nextHopPort: 1 };
   const nodes = ['a', 'b', 'c'].map((id) => spawnNode({ ...plan, id }, file));
   const proxy = await startProxy(store, ['--nodes-balance=round-robin']);
-  await untilNodes(proxy, 3);
+  await waitForNodes(proxy, 3);
 
   let signalKilled = (): void => {};
   const killed = new Promise<void>((resolve) => {
@@ -83,7 +83,7 @@ it.skipIf(SCALE === 1)(TITLE, async () => {
   await endProcess(nodes[1]!, 'SIGKILL');
   signalKilled();
   const ids = await Promise.all(sessions);
-  const redis = inspect(store);
+  const redis = storeClient(store);
   expect((await redis.hkeys('helios:mail:{q}:state')).sort()).toEqual(ids.sort());
   redis.disconnect();
 

@@ -22,8 +22,8 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { endProcess, spawnNode, startNode, testYaml } from './node.js';
-import { type ListedNode, nodesOf, startProxy, untilNodes } from './proxy.js';
-import { emptyStore, inspect, portsOf, removeStore, startStore, urlOf } from './store.js';
+import { type ListedNode, nodesOf, startProxy, waitForNodes } from './proxy.js';
+import { emptyStore, portsOf, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 describe('helios-proxy', () => {
   let store: Daemon;
@@ -137,7 +137,7 @@ describe('helios-proxy', () => {
     await client.say('MAIL FROM:<a@b.test>');
     for (const to of ['one', 'two']) await client.say(`RCPT TO:<${to}@c.test>`);
     await start('b', yaml);
-    await untilNodes(proxy, 2);
+    await waitForNodes(proxy, 2);
     await first.stop();
     expect(await client.say('RCPT TO:<three@c.test>')).toMatch(/^250 /);
     expect(await client.say('RSET')).toMatch(/^250 /);
@@ -181,7 +181,7 @@ describe('helios-proxy', () => {
   });
 
   it('keeps working after another program overwrites the shared key', async () => {
-    const redis = inspect(store);
+    const redis = storeClient(store);
     await redis.lpush('helios:mail:proxy-key', 'x');
     await start('a');
     proxy = await startProxy(store);
@@ -216,7 +216,7 @@ describe('helios-proxy', () => {
     ]);
     proxy = await startProxy(store, ['--nodes-balance=round-robin', '--nodes-affinity=30m']);
     const busy = async () => (await nodesOf(proxy)).filter(({ sessions }) => sessions > 0);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     const key = 'helios:mail:affinity:127.0.0.1';
     const clients: SmtpClient[] = [];
     for (let count = 1; count <= 3; count += 1) {
@@ -242,7 +242,7 @@ describe('helios-proxy', () => {
   it('replays a session on another node, including a message spooled to disk', async () => {
     for (const id of ['a', 'b', 'c', 'd']) launch(id);
     proxy = await startProxy(store);
-    await untilNodes(proxy, 4);
+    await waitForNodes(proxy, 4);
     const client = SmtpClient.open(proxy.smtpPort);
     const killNode = async (): Promise<void> => {
       const busy = (await nodesOf(proxy)).find(({ sessions }) => sessions > 0);
@@ -282,7 +282,7 @@ describe('helios-proxy', () => {
     const acceptOnly = testYaml({ queue: '{ concurrency: 0, commit_timeout: 30s }' });
     for (const id of ['a', 'b']) launch(id, acceptOnly);
     proxy = await startProxy(store);
-    await untilNodes(proxy, 2);
+    await waitForNodes(proxy, 2);
     const client = SmtpClient.open(proxy.smtpPort);
     await client.reply();
     await client.say('EHLO client.test');
@@ -302,7 +302,7 @@ describe('helios-proxy', () => {
     store.resume();
     expect(await reply).toMatch(/^250 /);
     client.end();
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.hlen('helios:mail:{q}:state')).toBe(2);
     expect(await redis.hexists('helios:mail:{q}:state', queueIdOf(await reply))).toBe(1);
     redis.disconnect();

@@ -43,7 +43,7 @@ export async function nodesOf(proxy: SmtpProxy): Promise<ListedNode[]> {
 }
 
 /** Resolves when the proxy routes sessions to the given number of nodes. */
-export async function untilNodes(proxy: SmtpProxy, count: number): Promise<void> {
+export async function waitForNodes(proxy: SmtpProxy, count: number): Promise<void> {
   await eventually(`${count} nodes are up`, async () => {
     return (await nodesOf(proxy)).filter(({ state }) => state === 'up').length === count;
   });

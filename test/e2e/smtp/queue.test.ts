@@ -12,7 +12,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
-import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 describe('mail queue', () => {
   let store: Daemon;
@@ -41,7 +41,7 @@ describe('mail queue', () => {
     return node;
   };
   const remainingJobKeys = async (): Promise<string[]> => {
-    const redis = inspect(store);
+    const redis = storeClient(store);
     const keys = await redis.keys('helios:mail:*');
     redis.disconnect();
     return keys.filter((key) => /:(job:.*|state)$/.test(key)).sort();

@@ -10,7 +10,7 @@ import { at } from '../../integration/cli/run-cli.js';
 import { type PolicyProcess, startPolicy } from '../../tools/postfix/policy-process.js';
 import { Postfix, postfixUnavailableReason } from '../../tools/postfix/postfix.js';
 import { SmtpClient } from './client.js';
-import { inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
+import { RATE_PREFIX, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const PAGE = 'docs/mail/policy-server.md';
 
@@ -83,7 +83,7 @@ describe.skipIf(postfixUnavailableReason() !== null)('Postfix with helios-policy
     const sendAsBob = (count: number) =>
       session('ADDR=192.0.2.1 LOGIN=bob', 'bob@b.test', recipients(count));
     expect(await sendAsBob(11)).toBe('450');
-    const redis = inspect(store);
+    const redis = storeClient(store);
     await eventually(
       'the quota is refunded',
       async () => !(await redis.exists(`${RATE_PREFIX}day:bob`)),
@@ -96,7 +96,7 @@ describe.skipIf(postfixUnavailableReason() !== null)('Postfix with helios-policy
     expect(
       await session('ADDR=192.0.2.2 NAME=mx.partner.test', 'ceo@ours.test', recipients(1)),
     ).toBe('554');
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.exists(`${RATE_PREFIX}domain:ours.test`)).toBe(0);
     redis.disconnect();
   });

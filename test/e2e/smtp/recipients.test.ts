@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
-import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 const directory = temporaryDirectory();
 let store: Daemon;
@@ -89,7 +89,7 @@ it('does not report a full mailbox as an unknown recipient', async () => {
 });
 
 it('ignores a refused probe cached by 0.3.0', async () => {
-  const redis = inspect(store);
+  const redis = storeClient(store);
   const cached = `${Date.now()} 554 5.7.1 <>: Sender address rejected`;
   await redis.set('helios:mail:recipient:ann@ours.test', cached);
   redis.disconnect();

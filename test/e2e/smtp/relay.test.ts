@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
@@ -129,7 +129,7 @@ describe('relaying', () => {
 
   it('is allowed for authenticated users, whose passwords are never logged', async () => {
     const lines: LogLine[] = [];
-    const users = `auth: { users: ["${userWith('alice', 's3cret')}"], allow_without_tls: yes }`;
+    const users = `auth: { users: ["${authUser('alice', 's3cret')}"], allow_without_tls: yes }`;
     const own = 'host: 127.0.0.1, drain_timeout: 1s, mynetworks: [192.0.2.0/24]';
     const client = SmtpClient.open(await start(`{ ${own}, ${users} }`, lines));
     await client.reply();

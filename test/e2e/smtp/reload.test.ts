@@ -8,7 +8,7 @@ import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient, sendOne } from './client.js';
@@ -97,7 +97,7 @@ it('open sessions continue under the new rules', async () => {
   useCertificate('second.test');
   writeFileSync(recipientsFile!, 'bob@ours.test\n');
   const route = (to: Sink): string => `next_hop: { host: 127.0.0.1, port: ${to.port}, tls: none }`;
-  const users = `auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes }`;
+  const users = `auth: { users: ["${authUser('ann', 'pw')}"], allow_without_tls: yes }`;
   writeConfig(`relay_domains: [ours.test, new.test], port: 1, ${users}`, route(sink), '2s');
   const log = await reload('Reload skipped a changed setting');
   expect(log).toMatch(/Configuration reloaded \[changed .*smtp\.relay_domains smtp\.auth\.users/);

@@ -17,7 +17,7 @@ import { freePort } from '../../harness/ports.js';
 import { Dovecot, HAS_DOVECOT } from './dovecot.js';
 import { OutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
-import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
@@ -297,7 +297,7 @@ describe('OAuth', () => {
       await rig.nodes.pop()?.stop();
       await startNode();
     }
-    const redis = inspect(store);
+    const redis = storeClient(store);
     onTestFinished(() => redis.disconnect());
     const [key = ''] = await redis.keys('helios:mail:{cluster}:oauth:*');
     const sealed = Buffer.from((await redis.get(key))!, 'base64');

@@ -21,7 +21,7 @@ import { eventually, sleep } from '../../harness/waiting.js';
 import { endProcess, spawnNode, testYaml } from './node.js';
 import { OutboundRig } from './outbound-rig.js';
 import { NEVER_REPLY, type Provider } from './provider.js';
-import { emptyStore, IS_CLUSTER, inspect, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, IS_CLUSTER, removeStore, startStore, storeClient, urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
@@ -179,7 +179,7 @@ describe('limits', () => {
     const hop = await rig.provider((_verb, _, line) => (/<bad/.test(line) ? '550 no' : undefined));
     const nextHop = `host: "${hop.address}", limits: [{ mx: 127.0.0.1, concurrency: 2, rate: 6000 }]`;
     await queueBacklog(nextHop, 5, ['ann@x.test', 'bad@x.test']);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     onTestFinished(async () => {
       await redis.config('SET', 'maxmemory', '0');
       redis.disconnect();
@@ -288,7 +288,7 @@ describe('a destination that keeps failing', () => {
     await rig.start(`host: "${hop.address}"`);
     await rig.send(5);
     await rig.logged('deferred', 5);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     onTestFinished(() => redis.disconnect());
     const q = 'helios:mail:{q}:';
     for (const key of ['destination-expiry', 'pause-expiry']) {

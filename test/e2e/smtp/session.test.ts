@@ -12,7 +12,7 @@ import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
@@ -30,10 +30,10 @@ import {
 import {
   emptyStore,
   IS_CLUSTER,
-  inspect,
   removeStore,
   startRedis,
   startStore,
+  storeClient,
   urlOf,
 } from './store.js';
 
@@ -128,7 +128,7 @@ describe('SMTP node', () => {
     await client.say('RSET');
     expect(await client.message()).toMatch(/^250 /);
     client.end();
-    const redis = inspect(store);
+    const redis = storeClient(store);
     await eventually('the parts of the rejected message are deleted', async () => {
       return (await redis.keys('helios:mail:*:job:*')).length === 0;
     });
@@ -165,7 +165,7 @@ describe('SMTP node', () => {
     await client.say('RCPT TO:<c@d>');
     await client.say('DATA');
     client.write(largeMessage(200_000));
-    const redis = inspect(store);
+    const redis = storeClient(store);
     await eventually('a part is stored', async () => {
       return (await redis.keys('helios:mail:*:job:*')).length > 0;
     });
@@ -183,7 +183,7 @@ describe('SMTP node', () => {
       const smtp = `{ host: 127.0.0.1, hostname: mx.test, relay_domains: [ours.test],
           mynetworks: [192.0.2.0/24],
           tls: { cert: ${cert}, key: ${key} },
-          auth: { users: ["${userWith('alice', 'se:cret')}"]${more} } }`;
+          auth: { users: ["${authUser('alice', 'se:cret')}"]${more} } }`;
       return start({ smtp }, { id, tls });
     };
     const strict = await greet((await startWith(', required: true', 'strict')).smtpPort);
@@ -297,7 +297,7 @@ describe('SMTP node', () => {
     expect(await busy.say('.')).toMatch(/^250 /);
     expect(await busy.reply()).toBe('421 4.3.2 This server is stopping\r\n');
     expect(await ended).toBe(0);
-    const redis = inspect(store);
+    const redis = storeClient(store);
     expect(await redis.keys('helios:mail:nodes:*')).toEqual([]);
     expect(await redis.zcard('helios:mail:{q}:leased')).toBe(0);
     redis.disconnect();

@@ -10,7 +10,7 @@ import { at } from '../../integration/cli/run-cli.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { httpJson, startNode, testYaml } from './node.js';
-import { startProxy, untilNodes } from './proxy.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import { emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
 
 interface EmbeddedServer {
@@ -68,7 +68,7 @@ async function startEmbedded(id: string, more = {}): Promise<EmbeddedServer> {
 it('embedded servers get clients from helios-proxy, and hand them over for maintenance', async () => {
   const first = await startEmbedded('own-1', { proxy: { region: 'eu', weight: 3 } });
   const port = portOf(first);
-  await untilNodes(proxy, 1);
+  await waitForNodes(proxy, 1);
   const client = SmtpClient.open(proxy.smtpPort);
   expect(await client.reply()).toMatch(/^220 own\.test /);
   await client.say('EHLO client.test');
@@ -77,7 +77,7 @@ it('embedded servers get clients from helios-proxy, and hand them over for maint
   expect(await client.say('RCPT TO:<one@example.net>')).toMatch(/^250 /);
 
   const second = await startEmbedded('own-2');
-  await untilNodes(proxy, 2);
+  await waitForNodes(proxy, 2);
   expect(await at(store, 'smtp', 'leave', 'own-1')).toMatchObject({ code: 0 });
   expect([first.mail.state, portOf(first)]).toEqual(['maintenance', 0]);
   await eventually('the second server becomes leader', () => second.mail.cluster.isLeader);

@@ -9,11 +9,11 @@ import { listenOn } from '../../../src/platform/net.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { sendOne } from './client.js';
 import { type NodeTls, perClientLimit, startNode, testYaml } from './node.js';
-import { startProxy, untilNodes } from './proxy.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 const host = '127.0.0.1';
@@ -98,7 +98,7 @@ it('reports a balancer that hides its clients, and accepts helios-proxy', async 
   expect(hidden.code).toBe(1);
   const proxy = await startProxy(store);
   onTestFinished(() => proxy.stop());
-  await untilNodes(proxy, 2);
+  await waitForNodes(proxy, 2);
   expect((await smtpTest('--no-direct', `${host}:${proxy.smtpPort}`)).out).toContain('Passed');
 });
 
@@ -112,7 +112,7 @@ it('passes with the PROXY protocol, even from the address of the balancer', asyn
 
 it('tests a node that requires TLS and a login, and skips one in maintenance', async () => {
   const { cert, key } = certificate(dirname(store.dataDir), 'mx');
-  const smtp = `{ ports: ["submissions:0"], tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${userWith('ann', 'secret')}"] } }`;
+  const smtp = `{ ports: ["submissions:0"], tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${authUser('ann', 'secret')}"] } }`;
   await startTestNode(
     'a',
     { smtp },

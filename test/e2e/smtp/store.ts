@@ -47,12 +47,12 @@ export function urlOf({ port }: Daemon): string {
   return `valkey://127.0.0.1:${port}`;
 }
 
-export function inspect(store: Daemon): Redis {
+export function storeClient(store: Daemon): Redis {
   return store instanceof RedisCluster ? store.inspect() : new Redis(store.port, '127.0.0.1');
 }
 
 export async function emptyStore(store: Daemon): Promise<void> {
-  const redis = inspect(store);
+  const redis = storeClient(store);
   await redis.flushall();
   redis.disconnect();
 }

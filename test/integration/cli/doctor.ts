@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/admin/findings.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { playFault } from '../../harness/faults.js';
+import { injectFault } from '../../harness/faults.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, leaderOf } from './run-cli.js';
@@ -25,19 +25,19 @@ const FAULTS: readonly Fault[] = [
     name: 'a clock that is ahead',
     finds: /^its clock is 60 s ahead$/,
     isProblem: false,
-    cause: (node) => playFault(node, 'clock 60000'),
-    mend: (node) => playFault(node, 'clock 0'),
+    cause: (node) => injectFault(node, 'clock 60000'),
+    mend: (node) => injectFault(node, 'clock 0'),
   },
   {
     name: 'a slow disk',
     finds: /^its disk is slow: median fsync latency is \d+ ms$/,
     isProblem: false,
     cause: async (node) => {
-      await playFault(node, 'slow 25');
+      await injectFault(node, 'slow 25');
       await writeUntil(node, (medianMs, count) => medianMs > 20 && count >= 100);
     },
     mend: async (node) => {
-      await playFault(node, 'slow 0');
+      await injectFault(node, 'slow 0');
       await writeUntil(node, (medianMs) => medianMs < 20);
     },
   },
@@ -46,20 +46,20 @@ const FAULTS: readonly Fault[] = [
     finds: /^its disk is stalled$/,
     isProblem: true,
     cause: async (node) => {
-      await playFault(node, 'stall');
+      await injectFault(node, 'stall');
       tryWrite(node);
     },
-    mend: (node) => playFault(node, 'flow'),
+    mend: (node) => injectFault(node, 'flow'),
   },
   {
     name: 'a full disk',
     finds: /^its disk is full: 0 B are free$/,
     isProblem: true,
     cause: async (node) => {
-      await playFault(node, 'full');
+      await injectFault(node, 'full');
       tryWrite(node);
     },
-    mend: (node) => playFault(node, 'room'),
+    mend: (node) => injectFault(node, 'room'),
   },
   {
     name: 'too many clients',

@@ -6,7 +6,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
-export interface Ended {
+export interface CliOutput {
   readonly code: number;
   readonly out: string;
   readonly error: string;
@@ -17,7 +17,7 @@ export async function cli(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
   isTTY = false,
-): Promise<Ended> {
+): Promise<CliOutput> {
   const out = outputTo(isTTY);
   const error = outputTo(isTTY);
   const code = await runCli(args, terminalOn(out, error, env));
@@ -34,7 +34,7 @@ function outputTo(isTTY: boolean): OutputStream & { text(): string } {
 }
 
 /** Runs helios-cli against this node. */
-export function at({ port }: Daemon, ...args: string[]): Promise<Ended> {
+export function at({ port }: Daemon, ...args: string[]): Promise<CliOutput> {
   return cli(['--port', String(port), ...args]);
 }
 

@@ -4,8 +4,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
-import { voters } from '../../harness/membership.js';
+import { FAULT_DAEMON, injectFault } from '../../harness/faults.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 
 /** Longer than the election timeout. */
@@ -22,10 +22,10 @@ it.each([
   ['both followers are', (leader: Daemon) => cluster.others(leader)],
 ])('no failover occurs while %s busy', async (_, busyOf) => {
   const leader = await cluster.leader();
-  await voters(leader, 3);
+  await waitForVoters(leader, 3);
   const { raft_term: term } = await raftInfo(leader.port);
   const busy = busyOf(leader);
-  for (const daemon of busy) expect(await playFault(daemon, BUSY)).toBe(true);
+  for (const daemon of busy) expect(await injectFault(daemon, BUSY)).toBe(true);
   // The daemon replies once its main thread is free.
   for (const daemon of busy) expect(await ask(daemon.port, 'PING')).toBe('PONG');
   for (const port of cluster.ports) {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FAULT_DAEMON } from '../../harness/faults.js';
-import { voters } from '../../harness/membership.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
@@ -34,7 +34,7 @@ beforeAll(async () => {
   cluster = await Cluster.prepare([peers, peers, peers, [], []], [], { command: FAULT_DAEMON });
   daemons = cluster.daemons;
   await Promise.all(daemons.slice(0, 4).map((daemon) => daemon.start()));
-  await voters(daemons[0]!, 3);
+  await waitForVoters(daemons[0]!, 3);
 });
 
 afterAll(() => cluster?.stop(/This node was removed from the cluster/));
@@ -102,7 +102,7 @@ describe('a command that succeeds', () => {
     const added = await at(await follower(), 'addpeer', 'node-4', addressOf(four));
     expect(added).toMatchObject({ code: 0, error: '' });
     expect(added.out).toMatch(/^node-4 is a learner now and becomes a voter/);
-    await voters(daemons[0]!, 4);
+    await waitForVoters(daemons[0]!, 4);
     expect(await at(await follower(), 'demote', 'node-4')).toMatchObject({ code: 0, out: 'OK' });
     const list = await at(daemons[0]!, 'listpeers');
     expect(list.out).toMatch(/^id=node-4 role=learner stays=learner /m);
@@ -110,10 +110,10 @@ describe('a command that succeeds', () => {
       'node-4 is promoted',
       async () => (await at(await follower(), 'promote', 'node-4')).code === 0,
     );
-    await voters(daemons[0]!, 4);
+    await waitForVoters(daemons[0]!, 4);
     const removed = await at(await follower(), 'removepeer', 'node-4');
     expect(removed).toMatchObject({ code: 0, out: 'OK' });
-    await voters(daemons[0]!, 3);
+    await waitForVoters(daemons[0]!, 3);
   });
 });
 

@@ -14,7 +14,7 @@ import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
 import { freePort } from '../../harness/ports.js';
 import { atlasd, hasPrograms, run } from '../../harness/programs.js';
 import { ask } from '../../harness/resp-client.js';
-import { configured } from '../../harness/settings.js';
+import { runConfigure } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -202,7 +202,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
 describe('the configuration of TLS', () => {
   it('is checked before anything starts', async () => {
     const flags = ['-tls-port=6380', '-data-dir=/nowhere'];
-    const { err, code } = configured(flags);
+    const { err, code } = runConfigure(flags);
     expect(err).toMatch(/-tls-port: TLS needs a certificate; expected atlas.tls_cert_file/);
     expect(err).toMatch(/clients need a certificate; expected the CA/);
     expect(code).toBe(2);

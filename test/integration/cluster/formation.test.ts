@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
-import { addPeer, raft, voters } from '../../harness/membership.js';
+import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
@@ -32,7 +32,7 @@ it("three members recover from the survivor's data after two lose their disks", 
   for (const { port } of cluster.daemons) expect((await raftInfo(port)).raft_leader).toBe('');
   expect(await raft(survivor, `RECOVER ${survivor.id}`)).toContain('goes on alone');
   // The shared secret lets the wiped members rejoin.
-  await voters(survivor, 3);
+  await waitForVoters(survivor, 3);
   expect(new Set(await cluster.digests()).size).toBe(1);
   expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
 });
@@ -60,7 +60,7 @@ it('after a recovery, members with the old data accept no writes', async () => {
       return (await raft(survivor, `READMIT ${daemon.id}`)).includes('is a member again');
     });
   }
-  await voters(survivor, 3);
+  await waitForVoters(survivor, 3);
   for (const { port } of lost) expect(await ask(port, 'GET key')).toBe('new');
 });
 
@@ -93,7 +93,7 @@ describe('one node with data', () => {
     for (const [i, daemon] of others.entries()) {
       await daemon.start();
       expect(await addPeer(first, daemon)).toMatch(/is a learner .* key is [0-9a-f]{64}$/);
-      await voters(first, i + 2);
+      await waitForVoters(first, i + 2);
     }
     for (const { port } of others) expect(await ask(port, 'GET starts')).toBe('2');
   });
@@ -141,14 +141,14 @@ describe('three standalone nodes restarted as peers', () => {
   it('form one cluster if none has data', async () => {
     const daemons = await restartAsPeers([]);
     await cluster.leader();
-    for (const daemon of daemons) await voters(daemon, 3);
+    for (const daemon of daemons) await waitForVoters(daemon, 3);
     expect(await ask(cluster.ports[0]!, 'SET new 1')).toBe('OK');
     expect(await ask(cluster.ports[1]!, 'GET new')).toBe('1');
   });
 
   it('form one cluster that keeps the data if only one has data', async () => {
     const daemons = await restartAsPeers([2]);
-    for (const daemon of daemons) await voters(daemon, 3);
+    for (const daemon of daemons) await waitForVoters(daemon, 3);
     for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
     await cluster.killAll();
     await cluster.startAll();
@@ -173,7 +173,7 @@ describe('three standalone nodes restarted as peers', () => {
     for (const reply of await Promise.all(replies)) expect(reply).toMatch(/^LOADING/);
     await three.prints('No first election yet');
     expect(await raft(two, 'RESET node-2')).toContain('deletes its data');
-    for (const daemon of [one, two, three]) await voters(daemon, 3);
+    for (const daemon of [one, two, three]) await waitForVoters(daemon, 3);
     for (const { port } of [one, two, three]) expect(await ask(port, 'GET kept')).toBe('1');
   });
 });
@@ -184,7 +184,7 @@ describe("a node missing from the other nodes' peer lists", () => {
     cluster = await Cluster.prepare([same, same, same], [], { env: { HELIOS_CLUSTER_SECRET: '' } });
     const [node, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
     await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
-    for (const daemon of cluster.daemons) await voters(daemon, 3);
+    for (const daemon of cluster.daemons) await waitForVoters(daemon, 3);
     expect(await raft(others[0]!, `REMOVEPEER ${node.id}`)).toBe('OK');
     await node.kill();
     rmSync(node.dataDir, { recursive: true });
@@ -198,6 +198,6 @@ describe("a node missing from the other nodes' peer lists", () => {
       });
     }
     expect(await addPeer(others[0]!, node)).toContain('is a learner now');
-    await voters(node, 3);
+    await waitForVoters(node, 3);
   });
 });

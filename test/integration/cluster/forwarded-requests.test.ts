@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { raft, voters } from '../../harness/membership.js';
+import { raft, waitForVoters } from '../../harness/membership.js';
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -15,7 +15,7 @@ afterAll(() => cluster?.stop(/This node was removed from the cluster/));
 /** Considers only the remaining members. */
 async function leaderAndFollowers(): Promise<[Daemon, Daemon[]]> {
   const leader = await cluster.leader();
-  await voters(leader, cluster.daemons.length);
+  await waitForVoters(leader, cluster.daemons.length);
   return [leader, cluster.others(leader)];
 }
 
@@ -32,7 +32,7 @@ describe('REMOVEPEER at a follower', () => {
     leader.pause();
     expect(await raft(follower, `REMOVEPEER ${gone.id}`)).toBe('OK');
     leader.resume();
-    await voters(follower, 4);
+    await waitForVoters(follower, 4);
     expect(await raft(follower, `REMOVEPEER ${gone.id}`)).toMatch(/^ERR .* is not a member/);
     await stopRemoved(gone);
   });
@@ -40,7 +40,7 @@ describe('REMOVEPEER at a follower', () => {
   it('succeeds when it removes the leader, which can no longer reply', async () => {
     const [leader, [follower]] = (await leaderAndFollowers()) as [Daemon, [Daemon]];
     expect(await raft(follower, `REMOVEPEER ${leader.id}`)).toBe('OK');
-    await voters(follower, 3);
+    await waitForVoters(follower, 3);
     await stopRemoved(leader);
   });
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, followEvents, http } from '../../harness/http-api.js';
-import { voters } from '../../harness/membership.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -145,11 +145,11 @@ it('nodes that join over HTTP become voters, and leave again', async () => {
       status: 200,
       body: { status: 'joined', node_id: second.id },
     });
-    await voters(first, 2);
+    await waitForVoters(first, 2);
     const peer = { id: third.id, address: `127.0.0.1:${third.raftPort}` };
     const added = await http(second, 'POST', '/admin/cluster/peers', peer);
     expect(added).toMatchObject({ status: 201, body: { peer } });
-    await voters(first, 3);
+    await waitForVoters(first, 3);
     await trio.leader();
     const { body } = await eventually('the node, which has started again, answers', () =>
       http(third, 'GET', '/admin/cluster/status'),
@@ -161,7 +161,7 @@ it('nodes that join over HTTP become voters, and leave again', async () => {
       http(second, 'POST', '/v1/cluster/leave', leave),
     );
     expect(left).toEqual({ status: 200, body: { status: 'left', node_id: second.id } });
-    await voters(first, 2);
+    await waitForVoters(first, 2);
   } finally {
     await trio.stop(/This node was removed from the cluster/);
   }

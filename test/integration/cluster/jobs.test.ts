@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { Cluster } from '../../harness/cluster.js';
-import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
+import { FAULT_DAEMON, injectFault } from '../../harness/faults.js';
 import { blocksOf } from '../../harness/manual.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -71,7 +71,7 @@ it('runs each job at least once, and twice only after a lease expires', async ()
   };
   const results = enqueue();
   await eventually('jobs are done', () => done.length > JOBS / 10);
-  await playFault(leader, `clock ${HOUR_MS}`);
+  await injectFault(leader, `clock ${HOUR_MS}`);
   await eventually('more are done', () => done.length > JOBS / 5);
   await leader.kill();
   await eventually('jobs are done without it', () => done.length > JOBS / 3);

@@ -5,7 +5,7 @@ import { Redis } from 'ioredis';
 import { isDefinite } from '../../harness/definite-errors.js';
 import { sleep } from '../../harness/waiting.js';
 
-export interface Tally {
+export interface WriteTally {
   /** Values returned by acknowledged INCRs. */
   readonly counts: number[];
   readonly pushed: Set<string>;
@@ -29,7 +29,7 @@ export function strictClient(port: number): Redis {
 }
 
 /** The reply as text, or the message of the error. */
-export async function outcome(reply: Promise<unknown>): Promise<string> {
+export async function replyOrError(reply: Promise<unknown>): Promise<string> {
   try {
     return String(await reply);
   } catch (error) {
@@ -44,7 +44,7 @@ const STOP_MS_MAX = 15_000;
 const PAUSE_MS = 2;
 
 export class Load {
-  readonly tally: Tally = {
+  readonly tally: WriteTally = {
     counts: [],
     pushed: new Set(),
     maybePushed: new Set(),
@@ -72,7 +72,7 @@ export class Load {
   }
 
   /** Ends the loops. Pending commands end as acknowledged or unknown. */
-  async stop(): Promise<Tally> {
+  async stop(): Promise<WriteTally> {
     this.#running = false;
     await Promise.race([Promise.all(this.#loops), sleep(STOP_MS_MAX)]);
     for (const client of this.#clients) client.disconnect();
@@ -127,7 +127,7 @@ export interface Verdict {
 }
 
 /** Compares the data of one node with the replies that clients received. */
-export async function judge(port: number, tally: Tally): Promise<Verdict> {
+export async function verifyWrites(port: number, tally: WriteTally): Promise<Verdict> {
   const client = strictClient(port);
   const lost: string[] = [];
   const doubled: string[] = [];

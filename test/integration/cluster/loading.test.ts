@@ -3,7 +3,7 @@
 import { Redis } from 'ioredis';
 import { afterEach, expect, it } from 'vitest';
 import { certificate } from '../../harness/certificates.js';
-import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { allocateNodes, Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { hasPrograms } from '../../harness/programs.js';
@@ -70,7 +70,7 @@ it.skipIf(!hasPrograms('openssl'))(
   'the TLS port answers as early as the plaintext port',
   async () => {
     const directory = temporaryDirectory();
-    const places = await freePlaces(directory, 2);
+    const places = await allocateNodes(directory, 2);
     const { cert, key } = certificate(directory, 'server');
     const [port = 0] = await freePorts(1);
     const files = [`-tls-cert-file=${cert}`, `-tls-key-file=${key}`, '-tls-auth-clients=no'];

@@ -4,14 +4,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Certificate, certificate } from '../../harness/certificates.js';
-import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { allocateNodes, Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
-import { addPeer, voters } from '../../harness/membership.js';
+import { addPeer, waitForVoters } from '../../harness/membership.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { judge, Load } from './load.js';
+import { Load, verifyWrites } from './load.js';
 
 const UNTRUSTED = 'do not have the same secret';
 
@@ -29,7 +29,7 @@ async function start(
   flagsOf: (id: string, directory: string) => readonly string[],
 ): Promise<void> {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, count);
+  const places = await allocateNodes(directory, count);
   const env = { HELIOS_RAFT_PEERS: peerList(places) };
   const daemons = places.map((place) => {
     return new Daemon(place, [...memberFlags(place), ...flagsOf(place.id, directory)], { env });
@@ -51,7 +51,7 @@ async function reloadAll(change: (daemon: Daemon) => void): Promise<void> {
 async function addFourthNode(flags: readonly string[]): Promise<string> {
   await cluster.daemons[3]?.kill();
   const leader = await cluster.leader();
-  const [place] = await freePlaces(join(cluster.directory, 'more'), 1);
+  const [place] = await allocateNodes(join(cluster.directory, 'more'), 1);
   const late = { ...place!, id: 'node-4' };
   const node = new Daemon(late, [...memberFlags(late), '-raft-bootstrap-grace=1s', ...flags]);
   cluster.daemons[3] = node;
@@ -63,7 +63,7 @@ async function expectNoFailedWrites(): Promise<void> {
   const tally = await load!.stop();
   expect(tally.maybePushed.size + tally.unknownIncrements).toBe(0);
   expect(load!.acknowledged).toBeGreaterThan(20);
-  expect(await judge(cluster.ports[0]!, tally)).toEqual({ lost: [], doubled: [] });
+  expect(await verifyWrites(cluster.ports[0]!, tally)).toEqual({ lost: [], doubled: [] });
 }
 
 it('the secret rotates under load without a failed command', async () => {
@@ -109,7 +109,7 @@ describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', 
 
   it('authenticate members, even after renewal under load', async () => {
     const leader = await cluster.leader();
-    await voters(leader, 3);
+    await waitForVoters(leader, 3);
     const keys = async () =>
       [...(await ask(leader.port, 'RAFT.LISTPEERS')).matchAll(/key=([0-9a-f]+)/g)].map(
         ([, key]) => key,

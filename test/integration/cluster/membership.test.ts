@@ -4,10 +4,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { addPeer, raft, voters } from '../../harness/membership.js';
+import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
 import { ask, RespClient, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { judge, Load } from './load.js';
+import { Load, verifyWrites } from './load.js';
 
 const ALL_PEERS = [1, 2, 3];
 const EXPECTED_ERRORS = /This node was removed from the cluster|E_LISTEN/;
@@ -22,11 +22,11 @@ describe('nodes without peers', () => {
     await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
     expect(await ask(first.port, 'SET kept 1')).toBe('OK');
     expect(await addPeer(first, second)).toMatch(/^node-2 is a learner now/);
-    await voters(first, 2);
+    await waitForVoters(first, 2);
     const thirdWithKey = `ADDPEER node-3 127.0.0.1:${third.raftPort} ${'0'.repeat(64)}`;
     expect(await raft(second, thirdWithKey)).toMatch(/^ERR the node at .* has another key/);
     expect(await addPeer(second, third)).toMatch(/^node-3 is a learner now/);
-    await voters(first, 3);
+    await waitForVoters(first, 3);
     await cluster.leader();
     for (const port of cluster.ports) expect(await ask(port, 'GET kept')).toBe('1');
     const infos = await Promise.all(cluster.ports.map(raftInfo));
@@ -49,7 +49,7 @@ describe('nodes without peers', () => {
     await eventually('node-2 is removed', async () =>
       /^OK|not a member/.test(await raft(first, 'REMOVEPEER node-2')),
     );
-    await voters(first, 1);
+    await waitForVoters(first, 1);
     expect(await ask(first.port, 'SET alone 1')).toBe('OK');
     expect(await raft(first, 'REMOVEPEER node-1')).toMatch(/^ERR node-1 is the last voter/);
 
@@ -61,7 +61,7 @@ describe('nodes without peers', () => {
     await eventually('node-2 is added again', async () =>
       (await addPeer(first, second)).startsWith('node-2 is a learner'),
     );
-    await voters(first, 2);
+    await waitForVoters(first, 2);
     expect(await ask(second.port, 'GET alone')).toBe('1');
   });
 
@@ -160,7 +160,7 @@ it('a new node replaces the leader under load, and no acknowledged write is lost
   cluster = await Cluster.prepare([ALL_PEERS, ALL_PEERS, ALL_PEERS, []]);
   const fourth = cluster.daemons[3]!;
   await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
-  await voters(cluster.daemons[0]!, 3);
+  await waitForVoters(cluster.daemons[0]!, 3);
   const members = cluster.daemons.slice(0, 3);
   const old = await eventually('a leader', async () => {
     const infos = await Promise.all(members.map(({ port }) => raftInfo(port)));
@@ -170,15 +170,15 @@ it('a new node replaces the leader under load, and no acknowledged write is lost
   const load = new Load([at.port, other.port], 2);
   await eventually('50 writes', () => load.acknowledged > 50);
   expect(await addPeer(at, fourth)).toMatch(/^node-4 is a learner now/);
-  await voters(at, 4);
+  await waitForVoters(at, 4);
   await eventually('the leader is removed', async () =>
     /^OK|not a member/.test(await raft(at, `REMOVEPEER ${old.id}`)),
   );
-  await voters(at, 3);
+  await waitForVoters(at, 3);
   await old.end('SIGTERM');
   const before = load.acknowledged;
   await eventually('50 more writes', () => load.acknowledged > before + 50);
   const tally = await load.stop();
-  expect(await judge(fourth.port, tally)).toEqual({ lost: [], doubled: [] });
+  expect(await verifyWrites(fourth.port, tally)).toEqual({ lost: [], doubled: [] });
   expect(new Set(await cluster.digests()).size).toBe(1);
 });

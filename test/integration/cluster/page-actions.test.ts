@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ACTIONS, type ActionName, requestOf } from '../../../src/dashboard/actions.js';
-import { RULES } from '../../../src/gateway/access/roles.js';
+import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
@@ -41,7 +41,7 @@ const tokens = new Map<string, string>();
 beforeAll(async () => {
   daemon = await startAlone(temporaryDirectory(), [FREE_HTTP_PORT]);
   const client = await RespClient.connect('127.0.0.1', daemon.port, 10_000);
-  for (const [name, rules] of Object.entries(RULES)) {
+  for (const [name, rules] of Object.entries(ROLE_ACL_RULES)) {
     await client.call(['ACL', 'SETUSER', name, 'on', `>${PASSWORD}`, ...rules]);
     const login = { username: name, password: PASSWORD };
     const { body } = await http(daemon, 'POST', '/api/v1/auth/login', login);

@@ -9,7 +9,7 @@ import { probeStore } from '../../../src/cli/probe.js';
 import { Cluster } from '../../harness/cluster.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
-import { configured } from '../../harness/settings.js';
+import { runConfigure } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -179,12 +179,12 @@ describe('a secret', () => {
       [[`-requirepass-file=${directory}/empty/file`], /is empty; expected a file/],
       [['-requirepass-file=/a', '-requirepass=hush'], /expected only one|cannot read/],
     ] as const) {
-      const { code, out, err } = configured(flags);
+      const { code, out, err } = runConfigure(flags);
       expect(err).toMatch(expectedError);
       expect(out + err).not.toContain('hush');
       expect(code).toBe(2);
     }
-    const shown = configured(['-check-config'], { HELIOS_REQUIREPASS: 'hush' });
+    const shown = runConfigure(['-check-config'], { HELIOS_REQUIREPASS: 'hush' });
     expect(shown.out).toContain('requirepass: "(redacted)" # HELIOS_REQUIREPASS');
   });
 });

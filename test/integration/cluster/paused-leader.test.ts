@@ -5,7 +5,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { voters } from '../../harness/membership.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { ask, RespClient, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -27,7 +27,7 @@ it.each([
 ])('a paused and replaced leader answers no stale read, with %s', async (how, flags) => {
   cluster = await Cluster.start(3, flags);
   const leader = await cluster.leader();
-  await voters(leader, 3);
+  await waitForVoters(leader, 3);
   await eventually('the old value', async () => (await ask(leader.port, 'SET k old')) === 'OK');
   if (how === 'leases') {
     await eventually('a lease', async () => (await raftInfo(leader.port)).raft_lease === 'held');

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { outcome, strictClient } from './load.js';
+import { replyOrError, strictClient } from './load.js';
 
 /** How long a node without a leader lets clients wait. */
 const setWriteTimeout = (port: number, ms: number): Promise<string> =>
@@ -45,14 +45,14 @@ describe('a node without a quorum', () => {
 
       // The first write may have been forwarded before the loss was noticed, so its outcome is
       // unknown.
-      const first = await outcome(client.set('a', '2'));
+      const first = await replyOrError(client.set('a', '2'));
       expect(first).toMatch(/^(CLUSTERDOWN|UNKNOWN)/);
       await eventually('writes are refused at once', async () =>
-        (await outcome(client.set('maybe', '1'))).startsWith('CLUSTERDOWN'),
+        (await replyOrError(client.set('maybe', '1'))).startsWith('CLUSTERDOWN'),
       );
-      expect(await outcome(client.set('never', '1'))).toMatch(/^CLUSTERDOWN/);
-      expect(await outcome(client.get('a'))).toMatch(/^CLUSTERDOWN/);
-      expect(await outcome(client.multi().set('never', '1').exec())).toMatch(/CLUSTERDOWN/);
+      expect(await replyOrError(client.set('never', '1'))).toMatch(/^CLUSTERDOWN/);
+      expect(await replyOrError(client.get('a'))).toMatch(/^CLUSTERDOWN/);
+      expect(await replyOrError(client.multi().set('never', '1').exec())).toMatch(/CLUSTERDOWN/);
       expect(await reader.get('a')).toMatch(/^[12]$/);
       await eventually('it does not lead', async () => {
         return (await raftInfo(alone.port)).raft_state !== 'Leader';
@@ -61,7 +61,7 @@ describe('a node without a quorum', () => {
       await setWriteTimeout(alone.port, 30_000);
       await dead[0]!.start();
       await cluster.leader();
-      await eventually('a write', async () => (await outcome(client.set('b', '3'))) === 'OK');
+      await eventually('a write', async () => (await replyOrError(client.set('b', '3'))) === 'OK');
       expect(await client.get('b')).toBe('3');
       expect(await client.get('never')).toBeNull();
       if (first.startsWith('CLUSTERDOWN')) expect(await client.get('a')).toBe('1');

@@ -3,7 +3,7 @@
 
 import { afterEach, it } from 'vitest';
 import { probeStore } from '../../../src/cli/probe.js';
-import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { allocateNodes, Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { ask } from '../../harness/resp-client.js';
@@ -32,7 +32,7 @@ function waitForProbes(what: RegExp, daemon: Daemon, metricsPort: number): Promi
 
 it('a node is ready if and only if there is a quorum', async () => {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 3);
+  const places = await allocateNodes(directory, 3);
   const [metricsPort = 0] = await freePorts(1);
   const env = { HELIOS_RAFT_PEERS: peerList(places) };
   const daemons = places.map((place, at) => {

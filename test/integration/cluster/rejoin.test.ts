@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
-import { voters } from '../../harness/membership.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
@@ -62,7 +62,7 @@ describe('three members', () => {
     ['a damaged term and vote', damageVotes, 'raft/damaged-leveldb'],
     ['a term and vote that were set aside as damaged', setVotesAside, 'raft/damaged-leveldb'],
   ] as const)('readmit a member that has %s', async (_, damage, kept) => {
-    await voters(cluster.daemons[0]!, 3);
+    await waitForVoters(cluster.daemons[0]!, 3);
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader) as [Daemon, Daemon];
     const { raft_node_uuid: uuid } = await raftInfo(victim.port);
@@ -75,7 +75,7 @@ describe('three members', () => {
       const info = await raftInfo(victim.port);
       return info.raft_standing === 'admitted' && info.raft_node_uuid !== uuid;
     });
-    await voters(leader, 3);
+    await waitForVoters(leader, 3);
     expect(new Set(await cluster.digests()).size).toBe(1);
     // Its vote and its disk count again: it forms a majority with one other member.
     await other.kill();

@@ -6,7 +6,7 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { judge, Load } from './load.js';
+import { Load, verifyWrites } from './load.js';
 
 const NO_ANOMALIES = { lost: [], doubled: [] };
 
@@ -30,7 +30,7 @@ it('the leader can be killed or stopped again and again while clients write', as
   }
   const tally = await load.stop();
   expect(new Set(await cluster.digests()).size).toBe(1);
-  for (const port of cluster.ports) expect(await judge(port, tally)).toEqual(NO_ANOMALIES);
+  for (const port of cluster.ports) expect(await verifyWrites(port, tally)).toEqual(NO_ANOMALIES);
 });
 
 it('all nodes can be killed at once, with and without a snapshot', async () => {
@@ -54,7 +54,7 @@ it('all nodes can be killed at once, with and without a snapshot', async () => {
     const tally = await stopped;
     for (const { output, port } of cluster.daemons) {
       if (snapshot) expect(output).toMatch(/Snapshot loaded \[index [1-9]/);
-      expect(await judge(port, tally)).toEqual(NO_ANOMALIES);
+      expect(await verifyWrites(port, tally)).toEqual(NO_ANOMALIES);
     }
     expect(new Set(await cluster.digests()).size).toBe(1);
   }

@@ -7,7 +7,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { isDefinite } from '../../harness/definite-errors.js';
 import { ask, RespClient, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { outcome, strictClient } from './load.js';
+import { replyOrError, strictClient } from './load.js';
 
 const BIG = 'x'.repeat(1_000_000);
 const KEYS = 20;
@@ -29,7 +29,7 @@ function writeTo({ port }: Daemon): { stop(): Promise<void> } {
   let running = true;
   const loop = async (): Promise<void> => {
     for (let n = 0; running; n++) {
-      await outcome(client.set(`big:${n % KEYS}`, BIG));
+      await replyOrError(client.set(`big:${n % KEYS}`, BIG));
       await sleep(5);
     }
   };
@@ -59,7 +59,7 @@ it('a member that was stopped refuses its clients until it has caught up, with o
     return Number(info.raft_first_log_index) > from + 2 * KEYS;
   });
   const waiting = ['INCR n', 'GET n', 'INCR n'].map((line) =>
-    outcome(client.call(line.split(' '))),
+    replyOrError(client.call(line.split(' '))),
   );
   lagging.resume();
   const replies = await Promise.all(waiting);

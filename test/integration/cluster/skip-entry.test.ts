@@ -6,10 +6,10 @@ import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FAULT_DAEMON } from '../../harness/faults.js';
-import { addPeer, voters } from '../../harness/membership.js';
+import { addPeer, waitForVoters } from '../../harness/membership.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { outcome, strictClient } from './load.js';
+import { replyOrError, strictClient } from './load.js';
 
 const EXPECTED_ERRORS = /E_ENTRY|Bug: an entry cannot be applied/;
 const ENTRY_ERROR =
@@ -55,7 +55,7 @@ it('a failing entry is skipped by members with -skip-entry, and crashes the othe
   const lost = client.pipeline().append('assertion', 'x').set('neighbour', '1').exec();
   const entryId = await crashAll(cluster.daemons);
   client.disconnect();
-  expect(await outcome(lost)).not.toContain('OK');
+  expect(await replyOrError(lost)).not.toContain('OK');
 
   // The flag has no effect if the CRC does not match.
   const wrong = `${entryId.slice(0, -8)}${'0'.repeat(8)}`;
@@ -83,7 +83,7 @@ it('a skipped entry is compacted away by a snapshot, so no node needs the flag a
   cluster = await Cluster.prepare([[1, 2], [1, 2], []], [], { command: FAULT_DAEMON });
   const founders = cluster.daemons.slice(0, 2);
   await Promise.all(founders.map((daemon) => daemon.start()));
-  await voters(founders[0]!, 2);
+  await waitForVoters(founders[0]!, 2);
   originalDaemons = [...cluster.daemons];
   const client = strictClient(cluster.ports[0]!);
   await client.append('assertion', 'x').catch(() => {});
@@ -106,6 +106,6 @@ it('a skipped entry is compacted away by a snapshot, so no node needs the flag a
   await eventually('node-3 is added', async () =>
     /^node-3 is a learner/.test(await addPeer(skipping[0]!, third)),
   );
-  await voters(cluster.daemons[0]!, 3);
+  await waitForVoters(cluster.daemons[0]!, 3);
   expect(new Set(await cluster.digests()).size).toBe(1);
 });

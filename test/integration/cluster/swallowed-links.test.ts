@@ -3,7 +3,7 @@
 // leader soon after a network cut has ended.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Cluster, freePlaces } from '../../harness/cluster.js';
+import { allocateNodes, Cluster } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -16,7 +16,7 @@ let proxies: SwallowingProxy[];
 /** Three members that reach each other only through proxies. */
 beforeAll(async () => {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 3);
+  const places = await allocateNodes(directory, 3);
   proxies = await Promise.all(places.map(({ raftPort }) => SwallowingProxy.start(raftPort)));
   const peers = proxies.map(({ port }, i) => `node-${i + 1}:127.0.0.1:${port}`).join(',');
   const daemons = places.map((place, i) => {

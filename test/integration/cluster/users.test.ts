@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { voters } from '../../harness/membership.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
@@ -89,7 +89,7 @@ it('a wiped member gets the users from a snapshot, and keeps them when run stand
   });
   await three.start();
   await three.prints('Snapshot installed');
-  await voters(one, 3);
+  await waitForVoters(one, 3);
   expect(await ask(three.port, 'ACL LIST')).toEqual(users);
   await Promise.all([one.kill(), two.kill()]);
   await eventually('it has lost its leader', async () =>

@@ -11,14 +11,14 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { ask } from '../../harness/resp-client.js';
-import { addressOf, GroupNodes } from '../../harness/shards.js';
+import { addressOf, ShardNodes } from '../../harness/shards.js';
 import { eventually, until } from '../../harness/waiting.js';
 
 const clock: Clock = {
   ...systemClock,
   every: (ms, run) => systemClock.every(ms === ZONE_CHECK_MS ? 500 : ms, run),
 };
-const shards = new GroupNodes();
+const shards = new ShardNodes();
 let cluster: Cluster;
 /** A follower, and the last host of the URL. */
 let local: Daemon;

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
-import { traceIn } from '../../harness/programs.js';
+import { findStackTrace } from '../../harness/programs.js';
 import { tries } from '../../harness/scale.js';
-import { configured } from '../../harness/settings.js';
+import { runConfigure } from '../../harness/settings.js';
 import { RandomSource } from './fuzzing.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-fuzz-config-'));
@@ -121,10 +121,10 @@ describe('the configuration', () => {
         writeFileSync(file, yaml());
         argv.push(`-config=${file}`);
       }
-      const { code, err } = configured(argv, variables());
+      const { code, err } = runConfigure(argv, variables());
       if (code === null) accepted++;
       else if (code === 2) expect(err).toMatch(/^helios-atlasd: /);
-      expect(traceIn(err)).toBeNull();
+      expect(findStackTrace(err)).toBeNull();
     }
     expect(accepted).toBeGreaterThan(0);
   });
@@ -143,10 +143,10 @@ describe('the configuration', () => {
   ])('with %s in the file is refused', (_, text) => {
     const file = join(directory, 'bomb.yaml');
     writeFileSync(file, text);
-    const { code, err } = configured([`-config=${file}`]);
+    const { code, err } = runConfigure([`-config=${file}`]);
     expect(code).toBe(2);
     expect(err).toMatch(/^helios-atlasd: /);
     expect(err.length).toBeLessThan(20_000);
-    expect(traceIn(err)).toBeNull();
+    expect(findStackTrace(err)).toBeNull();
   });
 });

@@ -25,11 +25,11 @@ import { openMember } from '../../../src/store/replica/boot/open-member.js';
 import { Cluster } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { freePort, freePorts } from '../../harness/ports.js';
-import { atlasd, traceIn } from '../../harness/programs.js';
+import { atlasd, findStackTrace } from '../../harness/programs.js';
 import { ask } from '../../harness/resp-client.js';
 import { memberConfig } from '../../harness/settings.js';
 import { strictClient } from '../cluster/load.js';
-import { RandomSource, repeat } from './fuzzing.js';
+import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
 
 const STARTS_AT_ONCE = 3;
 /** One of our errors, or a failed assertion in LevelDB, which ends the process. */
@@ -203,7 +203,7 @@ describe('files of a stopped node', () => {
     const random = new RandomSource('fuzz-disk');
     const directory = join(root, 'try');
     const failures: string[] = [];
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const damage = damageFile(random, directory, false);
       const label = `${damage.image} ${damage.file} ${damage.what}`;
       try {
@@ -236,12 +236,12 @@ describe('files of a stopped node', () => {
       } catch {
         if (!CLEAR_ERROR.test(daemon.output)) failures.push(`${file} ${what}: ${daemon.output}`);
       }
-      if (traceIn(daemon.output) !== null) {
+      if (findStackTrace(daemon.output) !== null) {
         failures.push(`${image} ${file} ${what}: ${daemon.output}`);
       }
       await daemon.kill();
     };
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       await Promise.all(Array.from({ length: STARTS_AT_ONCE }, start));
     });
     expect(failures).toEqual([]);

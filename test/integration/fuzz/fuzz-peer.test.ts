@@ -23,8 +23,8 @@ import { greetingOf, keyOf, memberClient } from '../../harness/member-client.js'
 import { RawClient } from '../../harness/raw-client.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { RandomSource, repeat } from './fuzzing.js';
-import { harm, residentBytes } from './harm.js';
+import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
+import { findDaemonProblem, residentBytes } from './harm.js';
 
 const GROWTH_MAX = 150 * 2 ** 20;
 
@@ -47,7 +47,8 @@ afterAll(() => cluster?.stop(/Received snapshot is not usable/));
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  for (const daemon of cluster.daemons) expect(await harm(daemon, residentMax)).toBeNull();
+  for (const daemon of cluster.daemons)
+    expect(await findDaemonProblem(daemon, residentMax)).toBeNull();
   const port = target.port;
   await eventually(
     'a write works',
@@ -119,7 +120,7 @@ function lengthOnly(bytes: number): Buffer {
 
 describe('a connection without a key', () => {
   it('is closed whatever it sends, even in the middle of the handshake', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = new RawClient(target.raftPort);
       open.push(client);
       // 0x16: a handshake record of TLS, with a length that may or may not be right.
@@ -137,7 +138,7 @@ describe('a connection without a key', () => {
 
 describe('a connection before its greeting', () => {
   it('is closed after random bytes or a huge length', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connect();
       await client.deliver(random.bytes(1 + random.below(300)));
       client.destroy();
@@ -183,7 +184,7 @@ describe('a connection before its greeting', () => {
 
   it('cannot harm the node with a corrupt greeting', async () => {
     const hello = encodeHello(identity(otherMemberId()), 'raft', target.id);
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connect();
       await client.deliver(random.damage(hello).bytes);
       client.destroy();
@@ -193,7 +194,7 @@ describe('a connection before its greeting', () => {
 
 describe('a connection of a member', () => {
   it('survives random frames', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = await connectAsMember(random.pick(['raft', 'bulk']));
       for (let i = 0; i < 20; i++) {
         await client.deliver(
@@ -210,7 +211,7 @@ describe('a connection of a member', () => {
     for (const client of clients) {
       await client.deliver(Buffer.concat([lengthOnly(2 ** 30), Buffer.alloc(100_000)]));
     }
-    expect(await harm(target, residentMax)).toBeNull();
+    expect(await findDaemonProblem(target, residentMax)).toBeNull();
     const more = await connectAsMember();
     await more.deliver(lengthOnly(2 ** 30 + 1));
     expect(await more.closes()).toBe(true);
@@ -240,7 +241,7 @@ describe('a connection of a member', () => {
     const last = Number(raft_last_log_index);
     const encoded = Buffer.concat(encodeRaft(append(term, last)));
     const from = encoded.indexOf('#');
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = await connectAsMember();
       const copy = Buffer.from(encoded);
       const at = from + random.below(copy.length - from);
@@ -278,7 +279,7 @@ describe('a connection of a member', () => {
         Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
       );
     }
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const valid = Buffer.from('*3\r\n$3\r\nSET\r\n$7\r\ndamaged\r\n$1\r\n1\r\n');
       const payload = random.damage(valid).bytes;
       const runs = [
@@ -288,7 +289,7 @@ describe('a connection of a member', () => {
         Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
       );
     });
-    expect(await harm(leader, residentMax)).toBeNull();
+    expect(await findDaemonProblem(leader, residentMax)).toBeNull();
     expect(await ask(leader.port, 'EXISTS damaged')).toBe('0');
   });
 
@@ -317,7 +318,7 @@ describe('a connection of a member', () => {
       await client.receives(/"reason"/, 100);
       client.destroy();
     }
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       // The second stream replaces the first, and both end while large chunks are being written.
       const clients = await Promise.all([connectAsMember('bulk'), connectAsMember('bulk')]);
       for (const client of clients)

@@ -7,8 +7,8 @@ import type { Daemon } from '../../harness/daemon.js';
 import { RawClient } from '../../harness/raw-client.js';
 import { ask } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
-import { RandomSource, repeat } from './fuzzing.js';
-import { harm, residentBytes } from './harm.js';
+import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
+import { findDaemonProblem, residentBytes } from './harm.js';
 
 const GROWTH_MAX = 250 * 2 ** 20;
 
@@ -30,7 +30,8 @@ afterAll(() => cluster?.stop());
 
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  for (const daemon of cluster.daemons) expect(await harm(daemon, residentMax)).toBeNull();
+  for (const daemon of cluster.daemons)
+    expect(await findDaemonProblem(daemon, residentMax)).toBeNull();
   expect(await ask(target.port, 'SET witness 1')).toBe('OK');
 });
 
@@ -140,7 +141,7 @@ function randomCommand(): Buffer {
 
 describe('the RESP port', () => {
   it('survives random bytes', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connect();
       await client.deliver(random.bytes(1 + random.below(2000)));
       client.destroy();
@@ -177,11 +178,11 @@ describe('the RESP port', () => {
       await client.deliver(Buffer.alloc(200_000));
     }
     await sleep(100);
-    expect(await harm(target, residentMax)).toBeNull();
+    expect(await findDaemonProblem(target, residentMax)).toBeNull();
   });
 
   it('survives damaged commands in pipelines', async () => {
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connect();
       const pipeline = Buffer.concat(Array.from({ length: 20 }, randomCommand));
       await client.deliver(random.damage(pipeline).bytes);
@@ -191,7 +192,7 @@ describe('the RESP port', () => {
 
   it('gives each valid command one reply, whatever its arguments, in and out of MULTI', async () => {
     let round = 0;
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connect();
       const sent = Array.from({ length: 40 }, randomCommand);
       if (random.below(2) === 0) sent.unshift(command('MULTI'));
@@ -243,7 +244,7 @@ describe('the RESP port', () => {
     client.socket.pause();
     const batch = Buffer.concat(Array.from({ length: 100 }, () => command('GET', 'large')));
     for (let i = 0; i < 20; i++) await Promise.race([client.deliver(batch), sleep(200)]);
-    expect(await harm(target, residentMax)).toBeNull();
+    expect(await findDaemonProblem(target, residentMax)).toBeNull();
   });
 
   it('serves 500 connections at once', async () => {

@@ -14,8 +14,8 @@ import { hasPrograms } from '../../harness/programs.js';
 import { RawClient, resp } from '../../harness/raw-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { RandomSource, repeat } from './fuzzing.js';
-import { harm, residentBytes } from './harm.js';
+import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
+import { findDaemonProblem, residentBytes } from './harm.js';
 
 const GROWTH_MAX = 200 * 2 ** 20;
 
@@ -51,7 +51,7 @@ beforeAll(async () => {
 });
 afterEach(async () => {
   for (const client of open.splice(0)) client.destroy();
-  expect(await harm(daemon, residentMax)).toBeNull();
+  expect(await findDaemonProblem(daemon, residentMax)).toBeNull();
   expect(await authenticated.get('a')).toBe('1');
 });
 afterAll(async () => {
@@ -97,7 +97,7 @@ function connectionsAt(port: number): number {
 describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', () => {
   it('sends random bytes and damaged commands', async () => {
     const commands = ['AUTH x', 'HELLO 3 AUTH default x', 'GET a', 'RAFT.READY', 'RESET', 'PING'];
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connectAnonymous();
       const lines = Array.from({ length: 20 }, () => resp(...random.pick(commands).split(' ')));
       await client.deliver(random.damage(Buffer.from(lines.join(''))).bytes);
@@ -111,7 +111,7 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
     const head = `*10\r\n${`$16384\r\n${'x'.repeat(16_384)}\r\n`.repeat(9)}$16384\r\n`;
     const clients = Array.from({ length: 200 }, () => connectAnonymous());
     for (const client of clients) await client.deliver(head);
-    expect(await harm(daemon, residentMax)).toBeNull();
+    expect(await findDaemonProblem(daemon, residentMax)).toBeNull();
     const [first] = clients;
     await first!.deliver(`${'x'.repeat(16_384)}\r\n*11\r\n`);
     expect(await first!.answer(/unauthenticated multibulk length/)).toMatch(/ERR Protocol error/);
@@ -122,12 +122,12 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
     client.socket.pause();
     const batch = Buffer.from(resp('GET', 'a').repeat(10_000));
     for (let i = 0; i < 50; i++) await Promise.race([client.deliver(batch), sleep(50)]);
-    expect(await harm(daemon, residentMax)).toBeNull();
+    expect(await findDaemonProblem(daemon, residentMax)).toBeNull();
   });
 
   it('sends random bytes and damaged greetings to the TLS port', async () => {
     const hello = await clientHello();
-    await repeat(async () => {
+    await repeatUntilDeadline(async () => {
       const client = connectAnonymous(tlsPort);
       const isHello = random.below(4) > 0;
       await client.deliver(isHello ? random.damage(hello).bytes : random.bytes(300));

@@ -7,7 +7,7 @@ import { SCALE } from '../../harness/scale.js';
 const REPEAT_MS = SCALE === 1 ? 200 : 1000 * SCALE;
 
 /** Repeats `step` until the time is up, at least once. Returns the number of iterations. */
-export async function repeat(step: () => void | Promise<void>): Promise<number> {
+export async function repeatUntilDeadline(step: () => void | Promise<void>): Promise<number> {
   const end = performance.now() + REPEAT_MS;
   let rounds = 0;
   do {

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { Daemon } from '../../harness/daemon.js';
-import { traceIn } from '../../harness/programs.js';
+import { findStackTrace } from '../../harness/programs.js';
 import { ask } from '../../harness/resp-client.js';
 
 /** Resident memory of a process, bytes. */
@@ -13,11 +13,14 @@ export function residentBytes(pid: number): number {
 }
 
 /** Describes what is wrong with the daemon; null if nothing is. */
-export async function harm(daemon: Daemon, residentMax: number): Promise<string | null> {
+export async function findDaemonProblem(
+  daemon: Daemon,
+  residentMax: number,
+): Promise<string | null> {
   if (!daemon.running) return `it ended: ${daemon.output.slice(-2000)}`;
   const pong = await ask(daemon.port, 'PING');
   if (!/^(?:PONG|NOAUTH .*)$/.test(pong)) return `it answers ${pong}`;
-  const trace = traceIn(daemon.output);
+  const trace = findStackTrace(daemon.output);
   if (trace !== null) return `it printed ${trace}: ${daemon.output.slice(-2000)}`;
   const resident = residentBytes(daemon.pid);
   return resident > residentMax

@@ -12,7 +12,7 @@ import {
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { keyOf, newPeerNet } from '../../harness/member-client.js';
-import { raft, voters } from '../../harness/membership.js';
+import { raft, waitForVoters } from '../../harness/membership.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
@@ -104,7 +104,7 @@ it('a removed member that kept its data cannot rejoin under another identity', a
   const leader = await cluster.leader();
   const [removed, other] = cluster.others(leader) as [Daemon, Daemon];
   expect(await raft(leader, `REMOVEPEER ${removed.id}`)).toBe('OK');
-  await voters(leader, 2);
+  await waitForVoters(leader, 2);
   await removed.end('SIGTERM');
   const answer = await greetAs(other, leader, 'raft', removed);
   expect(answer).toContain('does not have the key');

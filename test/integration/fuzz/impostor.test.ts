@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { keyOf } from '../../harness/member-client.js';
-import { raft, voters } from '../../harness/membership.js';
+import { raft, waitForVoters } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
@@ -51,7 +51,7 @@ async function impostorTest(impostorEnv: NodeJS.ProcessEnv): Promise<void> {
   }
   await Promise.all([victim.start(), other.start()]);
   await cluster.leader();
-  await voters(leader, 3);
+  await waitForVoters(leader, 3);
   const after = await raftInfo(victim.port);
   expect(after.raft_node_uuid).toBe(before.raft_node_uuid);
   expect(after.raft_standing).toBe('admitted');
@@ -172,7 +172,7 @@ describe('three members without a secret', () => {
     await victim.prints('Another member has data');
     const reply = await raft(leader, `READMIT ${victim.id}`);
     expect(reply).toMatch(/is a member again; its key is [0-9a-f]{64}$/);
-    await voters(leader, 3);
+    await waitForVoters(leader, 3);
     expect(await ask(victim.port, 'GET kept')).toBe('1');
     expect(readFileSync(join(victim.dataDir, 'raft/member.key'), 'utf8')).toContain('PRIVATE KEY');
   });
@@ -190,7 +190,7 @@ describe('three members without a secret', () => {
     await again.start();
     const reply = await raft(leader, `READMIT ${again.id} 127.0.0.1:${again.raftPort}`);
     expect(reply).toContain('is a member again');
-    await voters(leader, 3);
+    await waitForVoters(leader, 3);
     expect(await ask(leader.port, 'RAFT.LISTPEERS')).toContain(`:${again.raftPort} `);
   });
 

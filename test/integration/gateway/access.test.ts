@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/platform/clock.js';
 import { systemEntropy } from '../../../src/platform/entropy.js';
 import { Users } from '../../../src/store/machine/acl/users.js';
 import {
-  type Answer,
+  type GatewayResponse,
   type Headers,
   PASSWORD,
   startGateway,
@@ -86,7 +86,7 @@ describe('with a password', () => {
 
   it('accepts a login code only once', async () => {
     const { body } = await gateway.call('POST', '/api/v1/auth/code', {}, gateway.user('ann'));
-    const login = (): Promise<Answer> =>
+    const login = (): Promise<GatewayResponse> =>
       gateway.call('POST', '/api/v1/auth/login', { code: body.code });
     const first = await login();
     expect(first.body).toMatchObject({ username: 'ann' });
@@ -166,7 +166,9 @@ describe('with a password', () => {
   });
 
   it('throttles password guesses, while existing tokens keep working', async () => {
-    const login = (password: string): Promise<{ status: number; headers: Answer['headers'] }> =>
+    const login = (
+      password: string,
+    ): Promise<{ status: number; headers: GatewayResponse['headers'] }> =>
       gateway.call('POST', '/api/v1/auth/login', { username: 'ann', password });
     const token = await logIn('ann');
     const statuses = new Set<number>();

@@ -3,9 +3,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { RULES } from '../../../src/gateway/access/roles.js';
+import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
 import { InternalClient } from '../../../src/gateway/internal-client.js';
-import { BEHIND } from '../../../src/store/replica/errors.js';
+import { NODE_LAGGING } from '../../../src/store/replica/errors.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 let gateway: TestGateway;
@@ -112,7 +112,7 @@ describe('the job queue API', () => {
     const [dead] = await fill('far', 1);
     expect((await gateway.call('GET', `/v1/queues/far/jobs/${dead}/result`)).status).toBe(409);
     expect((await gateway.call('GET', '/v1/queues/far/jobs/x/result')).status).toBe(404);
-    const reader = gateway.user('reader', ...RULES.readonly);
+    const reader = gateway.user('reader', ...ROLE_ACL_RULES.readonly);
     expect((await gateway.call('GET', path, undefined, reader)).status).toBe(200);
   });
 
@@ -127,7 +127,7 @@ describe('the job queue API', () => {
     const wrong = await put('wrong', { payload: 1, cron: '0 3 * *' });
     expect(wrong).toMatchObject({ status: 400, body: { error: expect.stringMatching(/^cron/) } });
     expect((await put('two', { payload: 1, cron: '0 3 * * *', every_ms: 100 })).status).toBe(400);
-    const reader = gateway.user('reader', ...RULES.readonly);
+    const reader = gateway.user('reader', ...ROLE_ACL_RULES.readonly);
     expect((await gateway.call('PUT', `${path}/often`, job, reader)).status).toBe(403);
     const text = async () => (await fetch(`${gateway.url}/v1/queues/nightly/jobs?limit=1`)).text();
     await expect.poll(text, { timeout: 20_000 }).toMatch(/often@.*"payload":12345678901234567890/);
@@ -210,8 +210,8 @@ describe('the mail queue API', () => {
   });
 
   it('requires ACL access to the keys of the queue', async () => {
-    const reader = gateway.user('reader', ...RULES.readonly);
-    const stranger = gateway.user('stranger', ...RULES.user, 'resetkeys', '~other:*');
+    const reader = gateway.user('reader', ...ROLE_ACL_RULES.readonly);
+    const stranger = gateway.user('stranger', ...ROLE_ACL_RULES.user, 'resetkeys', '~other:*');
     const status = async (headers: { authorization: string }, method: string, to: string) =>
       (await gateway.call(method, to, method === 'GET' ? undefined : { all: true }, headers))
         .status;
@@ -223,7 +223,7 @@ describe('the mail queue API', () => {
 });
 
 it('removes advice about Redis commands from HTTP errors', async () => {
-  gateway.group.refused = BEHIND;
+  gateway.group.refused = NODE_LAGGING;
   const { status, body } = await post('/v1/queues/x/enqueue', { payload: 1 });
   gateway.group.refused = null;
   expect(status).toBe(503);

@@ -13,7 +13,7 @@ import { makeServer, type TestServer } from '../store/server/test-server.js';
 
 export type Headers = Readonly<Record<string, string>>;
 
-export interface Answer {
+export interface GatewayResponse {
   readonly status: number;
   readonly body: Readonly<Record<string, unknown>>;
   readonly headers: globalThis.Headers;
@@ -23,7 +23,7 @@ export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
   readonly url: string;
   readonly grpcPort: number | null;
   /** `body`: sent as JSON, unless it is a string. */
-  call(method: string, path: string, body?: unknown, headers?: Headers): Promise<Answer>;
+  call(method: string, path: string, body?: unknown, headers?: Headers): Promise<GatewayResponse>;
   /** Creates a user with these ACL rules, and returns its Authorization header. */
   user(name: string, ...rules: string[]): { readonly authorization: string };
   close(): Promise<void>;
@@ -61,7 +61,7 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
     async call(method, path, body, headers = {}) {
       const text = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
       const response = await fetch(url + path, { method, headers, body: text ?? null });
-      const answer = (await response.json()) as Answer['body'];
+      const answer = (await response.json()) as GatewayResponse['body'];
       return { status: response.status, body: answer, headers: response.headers };
     },
     user(name, ...rules) {

@@ -6,11 +6,11 @@ import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
-import { voters } from '../../harness/membership.js';
+import { FAULT_DAEMON, injectFault } from '../../harness/faults.js';
+import { waitForVoters } from '../../harness/membership.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { judge, Load, outcome, strictClient } from '../cluster/load.js';
+import { Load, replyOrError, strictClient, verifyWrites } from '../cluster/load.js';
 
 const clients: Redis[] = [];
 afterEach(() => {
@@ -39,8 +39,8 @@ it.each([
   const [daemon] = cluster.daemons as [Daemon];
   const client = connect(daemon);
   expect(await client.set('a', '1')).toBe('OK');
-  await playFault(daemon, command);
-  expect(await outcome(client.set('b', '2'))).not.toBe('OK');
+  await injectFault(daemon, command);
+  expect(await replyOrError(client.set('b', '2'))).not.toBe('OK');
   await waitForExit(daemon);
   const text = `\\[FATAL\\] E_DISK: ${operation} of \\S+ failed: EIO\\. The device reports an error`;
   expect(daemon.errorLines).toEqual([expect.stringMatching(new RegExp(`Z ${text}`))]);
@@ -58,20 +58,20 @@ it('a key that a single node has reported as expired does not reappear', async (
   const inTwoSeconds = async (): Promise<number> => Number((await other.time())[0]) + 2;
   const end = await inTwoSeconds();
   for (const key of ['lock', 'plain']) await holder.set(key, 'mine', 'EXAT', end);
-  await playFault(daemon, 'stall');
+  await injectFault(daemon, 'stall');
   const renewed = holder.persist('lock');
   await eventually('the expiry time has passed', () => isPast(end));
   const seen = await other.exists('lock');
-  await playFault(daemon, 'flow');
+  await injectFault(daemon, 'flow');
   expect(seen).toBe(await renewed);
   expect(await other.exists('plain')).toBe(0);
 
   // With no write in flight, expiry does not wait for the disk.
   const next = await inTwoSeconds();
   await holder.set('plain', 'mine', 'EXAT', next);
-  await playFault(daemon, 'stall');
+  await injectFault(daemon, 'stall');
   await eventually('it is gone', async () => (await other.exists('plain')) === 0);
-  await playFault(daemon, 'flow');
+  await injectFault(daemon, 'flow');
   await cluster.stop();
 });
 
@@ -89,7 +89,7 @@ describe('three members', () => {
   /** Waits for a leader and three voters, and records their current roles. */
   async function refreshRoles(): Promise<void> {
     leader = await cluster.leader();
-    await voters(leader, 3);
+    await waitForVoters(leader, 3);
     [one, two] = cluster.others(leader) as [Daemon, Daemon];
   }
 
@@ -97,7 +97,7 @@ describe('three members', () => {
     await refreshRoles();
     const load = new Load(cluster.ports, 1);
     await eventually('100 writes', () => load.acknowledged > 100);
-    await playFault(leader, 'fail-sync');
+    await injectFault(leader, 'fail-sync');
     await waitForExit(leader);
     await cluster.leader();
     const before = load.acknowledged;
@@ -105,13 +105,13 @@ describe('three members', () => {
     await leader.start();
     const tally = await load.stop();
     expect(new Set(await cluster.digests()).size).toBe(1);
-    expect(await judge(leader.port, tally)).toEqual({ lost: [], doubled: [] });
+    expect(await verifyWrites(leader.port, tally)).toEqual({ lost: [], doubled: [] });
   });
 
   it("fail over while the leader's disk is stalled", async () => {
     await refreshRoles();
     const client = connect(one);
-    await playFault(leader, 'stall');
+    await injectFault(leader, 'stall');
     // The other members commit the write, whichever of them becomes leader.
     expect(await client.set('during', '2')).toBe('OK');
     await eventually('another leader', async () => {
@@ -121,7 +121,7 @@ describe('three members', () => {
     expect(leader.output).toMatch(/Disk is stalled/);
     expect(await connect(leader).info('persistence')).toMatch(/helios_disk_stalled:1\r\n/);
     expect(await client.set('more', '3')).toBe('OK');
-    await playFault(leader, 'flow');
+    await injectFault(leader, 'flow');
     expect(new Set(await cluster.digests()).size).toBe(1);
     expect(await connect(leader).info('persistence')).toMatch(/helios_disk_stalled:0\r\n/);
   });
@@ -129,12 +129,12 @@ describe('three members', () => {
   it('keep their leader while the disk of a follower is stalled', async () => {
     await refreshRoles();
     const { raft_term: term } = await raftInfo(leader.port);
-    await playFault(one, 'stall');
+    await injectFault(one, 'stall');
     const client = connect(leader);
     for (let i = 0; i < 50; i++) expect(await client.set(`k${i}`, 'v')).toBe('OK');
     await eventually('the follower logs it', () => one.output.includes('stalled'));
     expect(await client.set('z', 'v')).toBe('OK');
-    await playFault(one, 'flow');
+    await injectFault(one, 'flow');
     expect(new Set(await cluster.digests()).size).toBe(1);
     expect((await raftInfo(leader.port)).raft_term).toBe(term);
   });
@@ -142,7 +142,7 @@ describe('three members', () => {
   it('survive a disk error during a snapshot, and the next snapshot succeeds', async () => {
     await refreshRoles();
     const client = connect(leader);
-    await playFault(leader, 'fail-snapshot');
+    await injectFault(leader, 'fail-snapshot');
     await client.bgsave();
     const status = async (): Promise<string> =>
       /rdb_last_bgsave_status:(\w+)/.exec(await client.info('persistence'))![1]!;
@@ -157,19 +157,19 @@ describe('three members', () => {
   it("fail over while the leader's disk is full", async () => {
     await refreshRoles();
     const client = connect(one);
-    await playFault(leader, 'full');
+    await injectFault(leader, 'full');
     await eventually('another leader accepts writes', async () => {
-      const reply = await outcome(client.set('during full', '2'));
+      const reply = await replyOrError(client.set('during full', '2'));
       return reply === 'OK' && (await raftInfo(one.port)).raft_leader !== leader.id;
     });
     expect(leader.running).toBe(true);
-    expect(await outcome(connect(leader).set('x', '1'))).toMatch(/^MISCONF.*not executed/);
-    await playFault(leader, 'room');
+    expect(await replyOrError(connect(leader).set('x', '1'))).toMatch(/^MISCONF.*not executed/);
+    await injectFault(leader, 'room');
     expect(new Set(await cluster.digests()).size).toBe(1);
     const oldLeaderClient = connect(leader);
     await eventually(
       'the old leader accepts writes',
-      async () => (await outcome(oldLeaderClient.set('after', '3'))) === 'OK',
+      async () => (await replyOrError(oldLeaderClient.set('after', '3'))) === 'OK',
     );
     expect(await oldLeaderClient.get('during full')).toBe('2');
   });
@@ -177,16 +177,19 @@ describe('three members', () => {
   it('refuse writes that need space while the disks of a majority are full', async () => {
     await refreshRoles();
     const client = connect(leader);
-    await Promise.all([playFault(one, 'full'), playFault(two, 'full')]);
+    await Promise.all([injectFault(one, 'full'), injectFault(two, 'full')]);
     // The write that meets the full disks may or may not be executed; those after it are refused.
-    const first = outcome(connect(leader).set('first', '1'));
+    const first = replyOrError(connect(leader).set('first', '1'));
     await eventually('the leader refuses', async () =>
-      (await outcome(client.set('x', '1', 'NX'))).startsWith('MISCONF'),
+      (await replyOrError(client.set('x', '1', 'NX'))).startsWith('MISCONF'),
     );
-    await Promise.all([playFault(one, 'room'), playFault(two, 'room')]);
+    await Promise.all([injectFault(one, 'room'), injectFault(two, 'room')]);
     const reply = await first;
     expect(reply).toMatch(/^(OK|UNKNOWN|CLUSTERDOWN|MISCONF)/);
-    await eventually('a write', async () => (await outcome(client.set('after', '1'))) === 'OK');
+    await eventually(
+      'a write',
+      async () => (await replyOrError(client.set('after', '1'))) === 'OK',
+    );
     if (!reply.startsWith('UNKNOWN')) {
       expect(await client.get('first')).toBe(reply === 'OK' ? '1' : null);
     }

@@ -8,7 +8,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { outcome, strictClient } from '../cluster/load.js';
+import { replyOrError, strictClient } from '../cluster/load.js';
 import { SmallDisk } from './small-disk.js';
 
 const BIG = 'v'.repeat(100_000);
@@ -48,7 +48,7 @@ async function start(disk: SmallDisk, flags: readonly string[]): Promise<Daemon>
 /** Writes large values until one is refused. Returns the error and the number accepted. */
 async function writeUntilRefused(client: Redis): Promise<{ accepted: number; refusal: string }> {
   for (let accepted = 0; accepted < 1000; accepted++) {
-    const reply = await outcome(client.set(`big:${accepted}`, BIG));
+    const reply = await replyOrError(client.set(`big:${accepted}`, BIG));
     if (reply !== 'OK') return { accepted, refusal: reply };
   }
   throw new Error('no write was refused');
@@ -76,8 +76,10 @@ describe('a single node with a full disk', () => {
     expect(refusal).toMatch(/^MISCONF The disk is full.*not executed/);
     expect(accepted).toBeGreaterThan(50);
     expect(await client.get('big:0')).toBe(BIG);
-    expect(await outcome(client.multi().set('a', '1').exec())).toMatch(/EXECABORT/);
-    expect(await outcome(client.eval("return redis.call('set','a','1')", 0))).toMatch(/^MISCONF/);
+    expect(await replyOrError(client.multi().set('a', '1').exec())).toMatch(/EXECABORT/);
+    expect(await replyOrError(client.eval("return redis.call('set','a','1')", 0))).toMatch(
+      /^MISCONF/,
+    );
     expect(await client.multi().del('big:0').get('big:1').exec()).toEqual([
       [null, 1],
       [null, BIG],
@@ -101,16 +103,16 @@ describe('a single node with a full disk', () => {
     disk.fill(0);
     // Once the reserve is used, every write is refused, also deletes. Reads still work.
     const last = await eventually('a delete finds no space', async () => {
-      const reply = await outcome(client.set('x', '1'));
+      const reply = await replyOrError(client.set('x', '1'));
       const deleted = await Promise.race([
-        outcome(client.del('big:20')),
+        replyOrError(client.del('big:20')),
         eventually('blocked', () => (daemon.output.includes('stalled') ? 'blocked' : null)),
       ]);
       return deleted === '1' || deleted === '0' ? null : reply;
     });
     expect(last).toMatch(/^MISCONF/);
     const other = connect(daemon.port);
-    expect(await outcome(other.del('big:21'))).toMatch(/^MISCONF.*no room left at all/);
+    expect(await replyOrError(other.del('big:21'))).toMatch(/^MISCONF.*no room left at all/);
     expect(await other.get('big:30')).toBe(BIG);
 
     // A start fails too, and says why. Once there is space, everything works again.
@@ -119,7 +121,7 @@ describe('a single node with a full disk', () => {
     expect(daemon.output).toMatch(/Z \[FATAL\] E_DISK: .*ENOSPC.*The disk is full: free space/m);
     disk.empty();
     await daemon.start();
-    await eventually('a write', async () => (await outcome(other.set('after', 'x'))) === 'OK');
+    await eventually('a write', async () => (await replyOrError(other.set('after', 'x'))) === 'OK');
     await eventually('the reserve is back', async () =>
       (await other.info('persistence')).includes('helios_disk_full:0'),
     );
@@ -149,7 +151,10 @@ describe('a single node with a full disk', () => {
     const { accepted } = await writeUntilRefused(client);
     expect(daemon.output).not.toContain('compacting the log');
     for (let i = 10; i < accepted; i++) await client.del(`big:${i}`);
-    await eventually('a write', async () => (await outcome(client.set('after', 'x'))) === 'OK');
+    await eventually(
+      'a write',
+      async () => (await replyOrError(client.set('after', 'x'))) === 'OK',
+    );
   });
 
   it('deletes a snapshot that finds no space, and writes it later', async ({ skip }) => {

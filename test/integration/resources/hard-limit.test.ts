@@ -3,7 +3,7 @@
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { addPeer, raft, voters } from '../../harness/membership.js';
+import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
@@ -60,7 +60,7 @@ test('the smallest voter sets the limit, and members agree, even after a replay'
   cluster = await Cluster.prepare([ALL, ALL, ALL], capacities(100, 100, 8));
   const [leader, follower, small] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();
-  await voters(leader, 3);
+  await waitForVoters(leader, 3);
   await makeLeader(leader);
   await cluster.ready();
   await waitForMemoryField(leader, 'effective_maxmemory', 8 * MB);
@@ -93,14 +93,14 @@ test('a full cluster refuses a smaller node and admits one of its own size', asy
   expect(await allocate(first, 5)).toBe(1);
   expect(await addPeer(first, small)).toMatch(/node-2 has memory for 2 MB of data/);
   expect(await addPeer(first, equal)).toMatch(/is a learner now/);
-  await voters(first, 2);
+  await waitForVoters(first, 2);
 });
 
 test('a replica that the data outgrows stops following and is not promoted', async () => {
   cluster = await Cluster.prepare([ALL, ALL, ALL], capacities(100, 100, 2));
   const [leader, , replica] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();
-  await voters(leader, 3);
+  await waitForVoters(leader, 3);
   await makeLeader(leader);
   expect(await raft(leader, 'DEMOTE node-3')).toBe('OK');
   await waitForMemoryField(leader, 'memory_hard_limit', 100 * MB);
@@ -120,7 +120,7 @@ test('a replica that the data outgrows stops following and is not promoted', asy
 test.skipIf(!hasRelease('0.3.0'))('members of 0.3.0 agree at the limit', async () => {
   cluster = await Cluster.start(3, ['-maxmemory=6mb'], versionOptions('0.3.0'));
   const [old, , last] = cluster.daemons as [Daemon, Daemon, Daemon];
-  await voters(old, 3);
+  await waitForVoters(old, 3);
   await last.kill();
   const upgraded = last.with('-memory-capacity=4mb');
   cluster.daemons[2] = upgraded;

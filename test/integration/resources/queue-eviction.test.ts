@@ -9,7 +9,7 @@ import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../cli/run-cli.js';
-import { outcome } from '../cluster/load.js';
+import { replyOrError } from '../cluster/load.js';
 
 const PAYLOAD = 'x'.repeat(50_000);
 const OPTIONS = { prefix: 'shop-' };
@@ -60,7 +60,7 @@ test.each(['allkeys-lru', 'allkeys-random', 'volatile-ttl'])(
     const id = await queue.enqueue(first);
     await fillCache(redis);
     let added = 1;
-    while (!(await outcome(queue.enqueue({ payload: PAYLOAD }))).startsWith('OOM')) {
+    while (!(await replyOrError(queue.enqueue({ payload: PAYLOAD }))).startsWith('OOM')) {
       expect(++added).toBeLessThan(100);
     }
     expect(await redis.keys('cache:*')).toEqual([]);

@@ -8,12 +8,12 @@ import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
 import { ask } from '../../harness/resp-client.js';
-import { addressOf, call, GroupNodes, keyIn } from '../../harness/shards.js';
+import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, jsonAt } from '../cli/run-cli.js';
 
 const PATH = '/v1/cluster/rebalance';
-const nodes = new GroupNodes();
+const nodes = new ShardNodes();
 let a: Daemon;
 let b: Daemon;
 let c: Daemon;

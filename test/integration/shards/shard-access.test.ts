@@ -10,7 +10,7 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
-import { addressOf, call, GroupNodes, keyIn } from '../../harness/shards.js';
+import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
@@ -20,10 +20,10 @@ const SMALL_REQUESTS = {
 };
 const KNOWN_SECRET = '5ec2e7'.padEnd(64, '7');
 
-let nodes: GroupNodes;
+let nodes: ShardNodes;
 
 beforeEach(() => {
-  nodes = new GroupNodes();
+  nodes = new ShardNodes();
 });
 afterEach(() => nodes.stop());
 
@@ -32,7 +32,7 @@ async function addShard(first: Daemon, second: Daemon): Promise<void> {
 }
 
 async function twoShards(
-  ...options: Parameters<GroupNodes['start']>[1][]
+  ...options: Parameters<ShardNodes['start']>[1][]
 ): Promise<[Daemon, Daemon]> {
   const shards = await Promise.all([nodes.start('a', options[0]), nodes.start('b', options[1])]);
   await addShard(...shards);

@@ -6,7 +6,7 @@ import { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
-import { addressOf, call, GroupNodes, keyIn } from '../../harness/shards.js';
+import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../cli/run-cli.js';
 
@@ -15,7 +15,7 @@ const LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 
 const HAS_ALIASES = process.platform === 'linux';
 const THIRD_SHARD_HOST = HAS_ALIASES ? '127.0.0.3' : '127.0.0.1';
 
-const nodes = new GroupNodes();
+const nodes = new ShardNodes();
 let a: Daemon;
 let b: Daemon;
 let c: Daemon;

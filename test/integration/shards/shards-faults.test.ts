@@ -3,14 +3,14 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
+import { FAULT_DAEMON, injectFault } from '../../harness/faults.js';
 import { freePort } from '../../harness/ports.js';
 import { ask } from '../../harness/resp-client.js';
-import { addressOf, call, GroupNodes, keyIn, valuesAt } from '../../harness/shards.js';
+import { addressOf, call, keyIn, ShardNodes, valuesAt } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, jsonAt } from '../cli/run-cli.js';
 
-const nodes = new GroupNodes();
+const nodes = new ShardNodes();
 let first: Daemon;
 let second: Daemon;
 let third: Daemon;
@@ -67,13 +67,13 @@ it('migrates a 30 MB key', async () => {
 
 it('slots stay while the disk of the target is full, and move when it has room', async () => {
   const key = keyIn(200, 299);
-  await playFault(second, 'full');
+  await injectFault(second, 'full');
   const moved = move('200-299', second);
   await eventually('the migration reports the full disk', async () => {
     return /problem=.*(?:disk|space)/i.test(await ask(first.port, 'GROUPS MOVES'));
   });
   expect(await ask(first.port, `SET ${key} meanwhile`)).toBe('OK');
-  await playFault(second, 'room');
+  await injectFault(second, 'room');
   expect((await moved).out).toBe('100 slots moved.');
   expect(await valuePerShard(key)).toEqual(['MOVED', 'meanwhile', 'MOVED']);
 });

@@ -5,7 +5,7 @@ import { afterEach, expect, it } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { eventually } from '../../harness/waiting.js';
-import { cli, type Ended } from '../cli/run-cli.js';
+import { type CliOutput, cli } from '../cli/run-cli.js';
 import { PartitionedNodes } from '../store/replica/partitioned-nodes.js';
 
 const SLOT = String(keySlot('old'));
@@ -28,7 +28,7 @@ function addressOf(nodes: PartitionedNodes, number = 1): string {
   return nodes.node(number).parts.respAddress;
 }
 
-function run(nodes: PartitionedNodes, number: number, line: string): Promise<Ended> {
+function run(nodes: PartitionedNodes, number: number, line: string): Promise<CliOutput> {
   return cli(['--port', addressOf(nodes, number).split(':')[1]!, ...line.split(' ')]);
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
-import { addressOf, GroupNodes, keyIn, valuesAt } from '../../harness/shards.js';
+import { addressOf, keyIn, ShardNodes, valuesAt } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
@@ -18,14 +18,14 @@ const LOW = keyIn(0, 99);
 const MIDDLE = keyIn(100, 199);
 const HIGH = keyIn(16000, 16383);
 
-let nodes: GroupNodes;
+let nodes: ShardNodes;
 let first: Daemon;
 let second: Daemon;
 let ids: readonly string[];
 let backups: readonly string[];
 
 beforeEach(async () => {
-  nodes = new GroupNodes();
+  nodes = new ShardNodes();
   [first, second] = await Promise.all([nodes.start('first'), nodes.start('second')]);
   await ask(first.port, `MSET ${LOW} low ${MIDDLE} middle ${HIGH} high`);
   await at(first, 'groups', 'add', addressOf(second));

@@ -9,7 +9,7 @@ import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { cli, type Ended } from '../cli/run-cli.js';
+import { type CliOutput, cli } from '../cli/run-cli.js';
 
 const CAN_RUN = hasPrograms('openssl');
 
@@ -47,7 +47,7 @@ afterAll(async () => {
 });
 
 /** Runs helios-cli against the first member of the first shard. */
-function withTls(...args: readonly string[]): Promise<Ended> {
+function withTls(...args: readonly string[]): Promise<CliOutput> {
   const own = ['--tls', '--cacert', authority.cert, '--cert', node.cert, '--key', node.key];
   return cli(['-p', String(ports[0]), ...own, ...args]);
 }

@@ -10,7 +10,7 @@ import { Redis } from 'ioredis';
 import { sendOne } from '../../e2e/smtp/client.js';
 import { type Sink, startSink } from '../../e2e/smtp/next-hop.js';
 import { endProcess } from '../../e2e/smtp/node.js';
-import { freePlaces } from '../../harness/cluster.js';
+import { allocateNodes } from '../../harness/cluster.js';
 import { type Daemon, type Place, unexpectedErrors } from '../../harness/daemon.js';
 import { digestsOfOneIndex } from '../../harness/digests.js';
 import { freePorts } from '../../harness/ports.js';
@@ -47,7 +47,7 @@ class UpgradeDeployment {
 
   static async start(release: Release): Promise<UpgradeDeployment> {
     const directory = temporaryDirectory();
-    const places = await freePlaces(directory, 3);
+    const places = await allocateNodes(directory, 3);
     const deployment = new UpgradeDeployment(places, await startSink(), await freePorts(2));
     await Promise.all([0, 1, 2].map((at) => deployment.run(at, builtRelease(release))));
     for (const at of [0, 1]) deployment.runMail(at, builtRelease(release));

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { SmtpClient } from '../../e2e/smtp/client.js';
 import { endProcess } from '../../e2e/smtp/node.js';
-import { freePlaces } from '../../harness/cluster.js';
+import { allocateNodes } from '../../harness/cluster.js';
 import { Daemon } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { builtRelease, type Release, supportsShards } from '../../harness/releases.js';
@@ -89,7 +89,7 @@ async function sendMail(port: number, count: number): Promise<void> {
 
 async function makeClusterData(release: Release, directory: string): Promise<string[]> {
   const checkout = builtRelease(release);
-  const places = await freePlaces(join(directory, 'three'), 3);
+  const places = await allocateNodes(join(directory, 'three'), 3);
   const members = places.map((place) => createMember(checkout, place, places));
   await Promise.all(members.map((member) => member.start()));
   const lines = await populate(places[1]!.port, release);

@@ -8,7 +8,7 @@ import { Redis } from 'ioredis';
 import { afterAll, describe, expect, it } from 'vitest';
 import { startSink } from '../../e2e/smtp/next-hop.js';
 import { startNode } from '../../e2e/smtp/node.js';
-import { Cluster, freePlaces } from '../../harness/cluster.js';
+import { allocateNodes, Cluster } from '../../harness/cluster.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { run } from '../../harness/programs.js';
 import { RELEASES } from '../../harness/releases.js';
@@ -66,7 +66,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
 
   it('loads on a three-node cluster that was killed', async () => {
     const data = unpack(release, 'three');
-    const places = await freePlaces(data, 3);
+    const places = await allocateNodes(data, 3);
     // In 0.1.0, operators set the memory limit on each node.
     const limit = '-maxmemory=500mb';
     const members = places.map((place) => createMember(REPOSITORY, place, places, limit));
@@ -96,7 +96,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
 
 it('loads the latest users from 0.2.0 data, even without a leader', async () => {
   const data = unpack('0.2.0', 'three');
-  const places = await freePlaces(data, 3);
+  const places = await allocateNodes(data, 3);
   const member = createMember(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
   member.launch();
   await member.prints('Listening');
@@ -113,7 +113,7 @@ describe('an interrupted upgrade from 0.1.0', () => {
     const dataDir = unpack('0.1.0', 'one');
     const log = 'appendonlydir/appendonly.aof.1.incr.aof';
     const before = readFileSync(join(dataDir, log));
-    const places = await freePlaces(directory, 2);
+    const places = await allocateNodes(directory, 2);
     const node = createMember(REPOSITORY, { ...places[1]!, dataDir }, places);
     node.launch();
     await node.prints('Node renamed');
@@ -124,7 +124,7 @@ describe('an interrupted upgrade from 0.1.0', () => {
 
   it('keeps the old files until the member has received the cluster state', async () => {
     const data = unpack('0.1.0', 'three');
-    const places = await freePlaces(data, 3);
+    const places = await allocateNodes(data, 3);
     const [first] = places.map((place) => createMember(REPOSITORY, place, places)) as [Daemon];
     const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));
     first.launch();

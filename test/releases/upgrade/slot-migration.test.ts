@@ -8,7 +8,7 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
-import { addressOf, call, GroupNodes } from '../../harness/shards.js';
+import { addressOf, call, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { Writer } from '../../tools/chaos/groups/writer.js';
@@ -90,7 +90,7 @@ async function proxyWithoutDecisions(target: () => Daemon): Promise<number> {
 itWithRelease(
   'doctor finds a slot that 0.3.0 left without an owner, and its advice works',
   async () => {
-    const nodes = new GroupNodes();
+    const nodes = new ShardNodes();
     onTestFinished(() => nodes.stop());
     const behindProxy = async (name: string): Promise<Daemon> => {
       const port = await proxyWithoutDecisions(() => node);

@@ -29,7 +29,11 @@ export async function failureOf(play: () => Promise<void>): Promise<string> {
   }
 }
 
-export function cut(net: SimNet, some: readonly SimHost[], others: readonly SimHost[]): void {
+export function partitionHosts(
+  net: SimNet,
+  some: readonly SimHost[],
+  others: readonly SimHost[],
+): void {
   for (const { address: a } of some) {
     for (const { address: b } of others) {
       net.cut(a, b);

@@ -71,7 +71,7 @@ function withoutLeader(
  * Cuts the other hosts off from the whole core, often in one direction only. If they were cut off
  * from a part of it, one of them could lead, and the others could never send it what they have.
  */
-export function cutRest(
+export function isolateFromCore(
   simulation: Simulation,
   core: readonly SimHost[],
   rest: readonly SimHost[],

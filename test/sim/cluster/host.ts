@@ -9,7 +9,7 @@ import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import type { MemberKeys } from '../../../src/platform/member-keys.js';
 import type { Platform } from '../../../src/platform/platform.js';
-import type { ProcessFacts } from '../../../src/platform/process.js';
+import type { ProcessInfo } from '../../../src/platform/process.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
@@ -331,7 +331,7 @@ export class SimHost {
 
 const MEMORY = { rss: 1e8, used: 5e7, heapUsed: 4e7, heapTotal: 6e7, external: 1e7 };
 
-const PROCESS_FACTS: ProcessFacts = {
+const PROCESS_FACTS: ProcessInfo = {
   pid: 1,
   executable: 'helios-atlasd',
   hostname: 'simulated',

@@ -16,7 +16,7 @@ const STEPS = ['move', 'begin', 'piece', 'freeze', 'complete', 'give', 'take', '
 /** The steps of both migrations are numbered from 0. */
 export const STEP_COUNT = 2 * STEPS.length;
 /** The hash tag of the migrating slot. */
-export const MIGRATING = 'a';
+export const MIGRATING_TAG = 'a';
 export const LOGIN = `AUTH ${PASSWORDS[0]}`;
 
 export class SimShard {
@@ -129,11 +129,11 @@ export abstract class InterruptedMigration extends BaseRun {
     const [first, second] = this.shards;
     while (this.#started * STEPS.length <= step) {
       const [from, to] = this.#started === 0 ? [first, second] : [second, first];
-      await this.until('a slot does not arrive', () => from.slots.owns(slotOf(MIGRATING)));
+      await this.until('a slot does not arrive', () => from.slots.owns(slotOf(MIGRATING_TAG)));
       await this.settle();
       this.#step = this.#started++ * STEPS.length - 1;
       await new ScriptedClient(this.context, from.contact).send(
-        `GROUPS MOVE ${slotOf(MIGRATING)} ${to.address}`,
+        `GROUPS MOVE ${slotOf(MIGRATING_TAG)} ${to.address}`,
       );
     }
     await this.until(`step ${step} is not reached`, () => this.#step! >= step);
@@ -152,11 +152,11 @@ export abstract class InterruptedMigration extends BaseRun {
         thinkMs: 30,
         replyTimeoutMs: 5000,
         targets: [hosts[0]!.address],
-        nextPlan: () => write([['SET', `{${this.pick(MIGRATING, ...TAGS)}}${serial++}`, 'x']]),
+        nextPlan: () => write([['SET', `{${this.pick(MIGRATING_TAG, ...TAGS)}}${serial++}`, 'x']]),
       }),
     );
     for (const writer of this.#writers) writer.start();
-    await this.until('no key is written', () => this.keysOf(MIGRATING).length > 2);
+    await this.until('no key is written', () => this.keysOf(MIGRATING_TAG).length > 2);
   }
 
   protected stopWriters(): void {

@@ -3,7 +3,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { KeyValue } from '../../../src/platform/key-value.js';
-import { DAMAGED_LEVEL } from '../../../src/store/storage/level-files.js';
+import { DAMAGED_LEVELDB_DIR } from '../../../src/store/storage/level-files.js';
 import type { SimDisk } from './disk.js';
 import type { Actor } from './events.js';
 
@@ -59,7 +59,7 @@ export class SimKeyValue {
    */
   madeDirectory(path: string): void {
     const [, directory, name] = /^(.*)\/([^/]+)$/.exec(path) ?? [];
-    if (name === DAMAGED_LEVEL && directory !== undefined) this.#stores.delete(directory);
+    if (name === DAMAGED_LEVELDB_DIR && directory !== undefined) this.#stores.delete(directory);
   }
 
   /** Damages the stored values. */

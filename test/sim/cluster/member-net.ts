@@ -4,7 +4,7 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { sha256 } from '../../../src/platform/checksum.js';
 import type { Clock } from '../../../src/platform/clock.js';
-import { Liveness, type LivenessTarget, MainTicks } from '../../../src/platform/liveness.js';
+import { Liveness, type LivenessTarget, MainThreadTicks } from '../../../src/platform/liveness.js';
 import type { LinkIdentity, MemberKeys } from '../../../src/platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../../src/platform/member-net.js';
 import type { SimConnection } from './connection.js';
@@ -77,7 +77,7 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
       key = fingerprintOf(next.key);
     },
     startLiveness(tickMs) {
-      const ticks = new MainTicks();
+      const ticks = new MainThreadTicks();
       const liveness = new Liveness(ticks, tickMs, parts.clock, (to, opened) =>
         dial(livenessThread, to, opened),
       );

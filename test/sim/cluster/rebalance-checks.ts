@@ -1,12 +1,12 @@
 // The invariants of the rebalancer, checked whenever a member applies a SLOTS entry.
 
 import type { RebalancePolicy } from '../../../src/store/machine/sharding/rebalance-state.js';
-import type { Leaving } from '../../../src/store/machine/sharding/slot-state.js';
+import type { OutgoingMigration } from '../../../src/store/machine/sharding/slot-state.js';
 import type { Slots } from '../../../src/store/machine/sharding/slots.js';
 
 export interface StateBefore {
   readonly policy: RebalancePolicy;
-  readonly leaving: Leaving | null;
+  readonly leaving: OutgoingMigration | null;
   readonly ownsSlotZero: boolean;
 }
 
@@ -51,7 +51,11 @@ export class RebalanceChecks {
     this.#policies.set(policy.version, first);
   }
 
-  #checkDecision(source: string, { group, slots }: Leaving, policy: RebalancePolicy): void {
+  #checkDecision(
+    source: string,
+    { group, slots }: OutgoingMigration,
+    policy: RebalancePolicy,
+  ): void {
     if (policy.paused) this.#fail('slots migrated during a pause');
     if (policy.draining.includes(group)) this.#fail('slots migrated to a draining shard');
     if (policy.placements.some(({ slot, shard }) => slots.has(slot) && shard === group)) return;

@@ -4,13 +4,13 @@
 // stay fenced.
 
 import { parseSlots } from '../../../src/base/key-slot.js';
-import { cut, expect, OK } from './episode.js';
+import { expect, OK, partitionHosts } from './episode.js';
 import type { SimHost } from './host.js';
 import {
   InterruptedMigration,
   keyOf,
   LOGIN,
-  MIGRATING,
+  MIGRATING_TAG,
   SimShard,
   STEP_COUNT,
 } from './interrupted-migration.js';
@@ -35,7 +35,7 @@ export class RecoveryRun extends InterruptedMigration {
     const victims = this.pick(both.slice(0, 1), both.slice(1), both.slice(1), both);
     await this.startWriters();
     await this.until('a replica lacks the first keys', () =>
-      victims.every((victim) => this.keysOf(MIGRATING, this.#lagStart(victim)).length > 0),
+      victims.every((victim) => this.keysOf(MIGRATING_TAG, this.#lagStart(victim)).length > 0),
     );
     const hasLag = await this.#loseVoters(victims);
     for (const { shard, replica } of victims)
@@ -47,12 +47,12 @@ export class RecoveryRun extends InterruptedMigration {
     expect(hasLag || loser === undefined, 'a slot is lost although no replica was behind');
     this.count(loser === undefined ? 'recovery without loss' : 'recovery with a lost slot');
     for (const tag of TAGS) {
-      if (tag !== MIGRATING || loser === undefined) await this.expectIntact(tag, lagStart);
+      if (tag !== MIGRATING_TAG || loser === undefined) await this.expectIntact(tag, lagStart);
     }
     if (loser !== undefined) await this.#acceptLoss(loser);
     for (const { formerId } of victims) await this.removeEverywhere(formerId, this.shards);
     await this.settle();
-    await this.migrate(MIGRATING, third);
+    await this.migrate(MIGRATING_TAG, third);
     await this.#checkFence(this.pick(...victims));
   }
 
@@ -62,7 +62,7 @@ export class RecoveryRun extends InterruptedMigration {
     const isPartitioned = this.rng.below(3) > 0;
     await this.advanceTo(lagFrom, isPartitioned ? 'replica partitioned' : 'voters lost');
     if (isPartitioned) {
-      for (const { voters, replica } of victims) cut(this.net, voters, [replica]);
+      for (const { voters, replica } of victims) partitionHosts(this.net, voters, [replica]);
       await this.advanceTo(lagFrom + this.rng.below(STEP_COUNT - lagFrom), 'voters lost');
     }
     const committed = victims.map(({ voters }) =>
@@ -108,19 +108,19 @@ export class RecoveryRun extends InterruptedMigration {
     for (const shard of this.shards) {
       const [, lost = ''] =
         /lost=(\S+)/.exec(await this.retryUntilDone(shard, 'GROUPS STATUS')) ?? [];
-      if (parseSlots(lost)?.includes(slotOf(MIGRATING))) return shard;
+      if (parseSlots(lost)?.includes(slotOf(MIGRATING_TAG))) return shard;
     }
     await this.until(
       'a slot is neither served nor reported as lost',
-      () => this.ownersOf(MIGRATING).length > 0,
+      () => this.ownersOf(MIGRATING_TAG).length > 0,
     );
     return undefined;
   }
 
   async #acceptLoss(shard: SimShard): Promise<void> {
-    const claim = `GROUPS CLAIM ${slotOf(MIGRATING)}`;
+    const claim = `GROUPS CLAIM ${slotOf(MIGRATING_TAG)}`;
     await this.ask(shard.contact, claim);
-    expect(this.ownersOf(MIGRATING).length === 0, 'a lost slot is served without FORCE');
+    expect(this.ownersOf(MIGRATING_TAG).length === 0, 'a lost slot is served without FORCE');
     await this.retryUntilDone(shard, `${claim} FORCE`);
   }
 
@@ -129,12 +129,12 @@ export class RecoveryRun extends InterruptedMigration {
     const others = this.shards.flatMap(({ hosts }) => hosts).filter((host) => host !== replica);
     this.expectedErrors.add(NODE_REMOVED_EVENT);
     this.net.heal();
-    cut(this.net, voters, others);
+    partitionHosts(this.net, voters, others);
     for (const voter of voters) voter.start();
     await this.until('an old voter is not fenced', () =>
       voters.every(({ active }) => active?.parts?.members.status().fence !== undefined),
     );
-    cut(this.net, voters, [replica]);
+    partitionHosts(this.net, voters, [replica]);
     for (const voter of voters) {
       voter.crash(this.rng.below(2) === 0);
       this.startWithin(voter, 10);

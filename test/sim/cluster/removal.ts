@@ -5,7 +5,7 @@ import { expect } from './episode.js';
 import {
   InterruptedMigration,
   LOGIN,
-  MIGRATING,
+  MIGRATING_TAG,
   type SimShard,
   STEP_COUNT,
 } from './interrupted-migration.js';
@@ -31,14 +31,14 @@ export class RemovalRun extends InterruptedMigration {
     for (const tag of TAGS) await this.expectIntact(tag);
 
     // The removal may have been refused, so the operator drains the shard and tries again.
-    await this.migrate(MIGRATING, first);
+    await this.migrate(MIGRATING_TAG, first);
     this.#maybeCrash(removed);
     await this.removeEverywhere(id, [first, third]);
     await this.start(removed);
     await this.runFor(GOSSIP_MS, () => false);
     this.#maybeCrash(removed);
     await this.start(removed);
-    const reply = await this.ask(removed.contact, `SET {${MIGRATING}}late x`);
+    const reply = await this.ask(removed.contact, `SET {${MIGRATING_TAG}}late x`);
     expect(/^-(MOVED|CLUSTERDOWN)/.test(reply), `a removed shard answers a write with ${reply}`);
     const isKnownTo = ({ slots }: SimShard): boolean => slots.map!.shards.has(id);
     expect(![first, third].some(isKnownTo), 'a removed shard has reappeared');
@@ -48,8 +48,8 @@ export class RemovalRun extends InterruptedMigration {
     await this.until('a shard that was added again does not rejoin', () =>
       [first, third].every(isKnownTo),
     );
-    await this.migrate(MIGRATING, removed);
-    await this.expectIntact(MIGRATING);
+    await this.migrate(MIGRATING_TAG, removed);
+    await this.expectIntact(MIGRATING_TAG);
   }
 
   #maybeCrash({ hosts }: SimShard): void {

@@ -14,7 +14,7 @@ import { DurableLog } from './durable-log.js';
 import { type Actor, Events } from './events.js';
 import { injectFault, isolateTemporarily, isolateWithNewMember, readmitLater } from './faults.js';
 import { type FeatureClients, makeFeatureClients } from './features.js';
-import { chooseCore, cutRest } from './healing.js';
+import { chooseCore, isolateFromCore } from './healing.js';
 import { type HostEvents, resetProcessNumbers, SimHost, SimProcess } from './host.js';
 import { InvariantError, Invariants } from './invariants.js';
 import { skewClocks } from './key-times.js';
@@ -252,7 +252,7 @@ export class Simulation {
     this.net.heal((path) => path.split('>').some((address) => outside.has(address)));
     for (const host of this.#core) this.#heal(host);
     for (const host of rest) if (!host.running) host.stayDown = true;
-    cutRest(this, this.#core, rest, this.#atlas());
+    isolateFromCore(this, this.#core, rest, this.#atlas());
   }
 
   #heal(host: SimHost): void {

@@ -5,11 +5,11 @@ import type { Rng } from '../../../src/base/rng.js';
 import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import {
-  cut,
   type EpisodeContext,
   expect,
   failureOf,
   OK,
+  partitionHosts,
   ScriptedClient,
   until,
 } from './episode.js';
@@ -93,7 +93,7 @@ async function cutWhileFrozen(context: MigrationContext, host: SimHost): Promise
   await until(context, 'no freeze', () =>
     source.mostCurrent!.machine.slots.isFrozen(MIGRATING_SLOT),
   );
-  cut(net, source.hosts, target.hosts);
+  partitionHosts(net, source.hosts, target.hosts);
   const { slots } = host.active!.parts!.machine;
   await until(context, 'a member misses the freeze', () => slots.isFrozen(MIGRATING_SLOT));
   await held.send('SET {e}held x');
@@ -116,10 +116,10 @@ async function cutAfterDecision(
 ): Promise<void> {
   const { net } = context;
   await until(context, 'no decision', () => !from.mostCurrent!.machine.slots.owns(MIGRATING_SLOT));
-  cut(net, from.hosts, to.hosts);
+  partitionHosts(net, from.hosts, to.hosts);
   await context.runFor(NO_ANSWER_MS, () => false);
   net.heal();
-  if (from.hosts.length > 1) cut(net, [from.leader ?? from.hosts[0]!], to.hosts);
+  if (from.hosts.length > 1) partitionHosts(net, [from.leader ?? from.hosts[0]!], to.hosts);
   await until(context, 'a decision does not arrive', () =>
     to.mostCurrent!.machine.slots.owns(MIGRATING_SLOT),
   );

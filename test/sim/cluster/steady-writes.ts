@@ -17,7 +17,7 @@ export interface SteadyLoad {
 }
 
 /** Latencies are those at the leader: they exclude the client's own round trip. */
-export interface WriteFigures {
+export interface WriteStats {
   readonly medianMs: number;
   readonly slowestMs: number;
   readonly writesPerEntry: number;
@@ -27,7 +27,7 @@ const WRITES = 1000;
 const SETTLE_MS = 2000;
 const TIMEOUT_MS = 30_000;
 
-export async function measureWrites(load: SteadyLoad): Promise<WriteFigures> {
+export async function measureWrites(load: SteadyLoad): Promise<WriteStats> {
   const run = new SteadyWrites(load);
   const { failure } = await run.run();
   if (failure !== '') throw new Error(failure);

@@ -5,12 +5,21 @@ import { cpus } from 'node:os';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, type Command, encodeCommand } from '../../harness/resp-client.js';
 import type { AbuseContext } from './context.js';
-import { type Fill, hash, keys, list, pendingStream, set, sortedSet, values } from './data.js';
+import {
+  type DataLoader,
+  hash,
+  keys,
+  list,
+  pendingStream,
+  set,
+  sortedSet,
+  values,
+} from './data.js';
 import { LoadClients, send } from './load-clients.js';
 
 export interface Abuse {
   readonly name: string;
-  readonly data?: (scaled: (count: number) => number) => readonly Fill[];
+  readonly data?: (scaled: (count: number) => number) => readonly DataLoader[];
   /** Setup that runs before the well-behaved clients connect. */
   readonly before?: (context: AbuseContext) => Promise<void>;
   readonly run: (context: AbuseContext) => Promise<void>;

@@ -7,10 +7,10 @@ const COMMANDS_AT_ONCE = 20;
 const REPLY_MS_MAX = 120_000;
 
 /** Writes data to the server at a port. */
-export type Fill = (port: number) => Promise<void>;
+export type DataLoader = (port: number) => Promise<void>;
 
 /** `wordsOf` returns the arguments for element number `n`. */
-function batchedFill(count: number, start: Command, wordsOf: (n: number) => Command): Fill {
+function batchedFill(count: number, start: Command, wordsOf: (n: number) => Command): DataLoader {
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     let sent: Promise<unknown>[] = [];
@@ -29,23 +29,23 @@ function batchedFill(count: number, start: Command, wordsOf: (n: number) => Comm
   };
 }
 
-export const keys = (count: number): Fill =>
+export const keys = (count: number): DataLoader =>
   batchedFill(count, ['MSET'], (n) => [`key:${n}`, `${n}`]);
 
-export const list = (name: string, count: number): Fill =>
+export const list = (name: string, count: number): DataLoader =>
   batchedFill(count, ['RPUSH', name], (n) => [`element-${n}`]);
 
-export const set = (name: string, count: number): Fill =>
+export const set = (name: string, count: number): DataLoader =>
   batchedFill(count, ['SADD', name], (n) => [`member-${n}`]);
 
-export const hash = (name: string, count: number): Fill =>
+export const hash = (name: string, count: number): DataLoader =>
   batchedFill(count, ['HSET', name], (n) => [`field-${n}`, `value-${n}`]);
 
-export const sortedSet = (name: string, count: number): Fill =>
+export const sortedSet = (name: string, count: number): DataLoader =>
   batchedFill(count, ['ZADD', name], (n) => [`${n}`, `member-${n}`]);
 
 /** A stream whose entries are all pending in the consumer group `group`. */
-export function pendingStream(name: string, count: number): Fill {
+export function pendingStream(name: string, count: number): DataLoader {
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     const add = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'job', 'job:' .. i) end";
@@ -59,7 +59,7 @@ export function pendingStream(name: string, count: number): Fill {
 }
 
 /** Large values: `count` keys of `bytes` each. */
-export function values(count: number, bytes: number): Fill {
+export function values(count: number, bytes: number): DataLoader {
   return async (port) => {
     const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
     const value = 'v'.repeat(bytes);

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { type ClientHttp2Session, connect } from 'node:http2';
-import { freePlaces } from '../../harness/cluster.js';
+import { allocateNodes } from '../../harness/cluster.js';
 import { Daemon } from '../../harness/daemon.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -19,7 +19,7 @@ const url = (port: number): string => `http://127.0.0.1:${port}`;
 
 export async function startEtcd(): Promise<EtcdCluster> {
   const directory = temporaryDirectory();
-  const places = await freePlaces(directory, 3);
+  const places = await allocateNodes(directory, 3);
   const peers = places.map(({ id, raftPort }) => `${id}=${url(raftPort)}`).join();
   const daemons = places.map((place) => {
     const flags = [

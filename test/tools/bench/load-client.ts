@@ -22,7 +22,7 @@ export interface LoadOptions {
   readonly mayFail?: boolean;
 }
 
-export interface Outcome {
+export interface LoadResult {
   readonly requests: number;
   readonly seconds: number;
   readonly errors: number;
@@ -34,7 +34,7 @@ export interface Outcome {
 }
 
 /** Sends a command to a port of this machine; see load.c. */
-export type Load = (port: number, command: readonly string[], options: LoadOptions) => Outcome;
+export type Load = (port: number, command: readonly string[], options: LoadOptions) => LoadResult;
 
 /** Compiles the load generator into `directory`. */
 export function compileLoad(directory: string): Load {
@@ -51,7 +51,7 @@ function run(
   port: number,
   command: readonly string[],
   { keys, connections = 50, pipeline = 1, ...options }: LoadOptions,
-): Outcome {
+): LoadResult {
   const flags = [`-k${keys}`, `-c${connections}`, `-p${pipeline}`];
   if (options.seconds !== undefined) flags.push(`-s${options.seconds}`);
   if (options.requests !== undefined) flags.push(`-n${options.requests}`);
@@ -62,7 +62,7 @@ function run(
   const { stdout, stderr, status } = spawnSync(program, args, { encoding: 'latin1' });
   const text = `${command[0]} at port ${port}`;
   if (status !== 0) throw new Error(`${text}: ${stderr.trim()}`);
-  const outcome = JSON.parse(stdout) as Outcome;
+  const outcome = JSON.parse(stdout) as LoadResult;
   if (!options.mayFail && outcome.errors + outcome.missing > 0) {
     throw new Error(`${text}: ${outcome.errors} errors, ${outcome.missing} nil: ${stderr.trim()}`);
   }

@@ -3,13 +3,13 @@
 
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type Ended, runCompiled } from '../../harness/programs.js';
+import { type ProcessResult, runCompiled } from '../../harness/programs.js';
 import { eventually } from '../../harness/waiting.js';
 import { parseOptions } from './options.js';
 
 const RUN_MS_MAX = 300_000;
 
-function chaos(...args: string[]): Promise<Ended> {
+function chaos(...args: string[]): Promise<ProcessResult> {
   return runCompiled('tools/chaos/main', args, RUN_MS_MAX);
 }
 
@@ -40,7 +40,7 @@ describe('npm run tool -- chaos', () => {
 
   it('finds stale reads when nodes do not ask the leader', { timeout: RUN_MS_MAX }, async () => {
     // Retry: on a busy machine, one run may send too few requests to hit a stale read.
-    const findErrors = async (): Promise<Ended | null> => {
+    const findErrors = async (): Promise<ProcessResult | null> => {
       const options = ['--minutes', '0.1', '--epoch', '6', '--faults', 'none'];
       const ended = await chaos(...options, '--sabotage', 'local-reads');
       return ended.code === 0 ? null : ended;

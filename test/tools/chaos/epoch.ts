@@ -42,7 +42,7 @@ async function resetData(cluster: ChaosCluster): Promise<void> {
 }
 
 /** The result of an epoch: its history, and why the cluster did not recover, if it did not. */
-export interface EpochEnd {
+export interface EpochResult {
   readonly history: History;
   readonly failure: string | null;
 }
@@ -70,7 +70,7 @@ async function finishEpoch(
   return readEverything(cluster.nodes, groups, recorder);
 }
 
-export async function runEpoch(options: EpochOptions): Promise<EpochEnd> {
+export async function runEpoch(options: EpochOptions): Promise<EpochResult> {
   const { cluster, recorder, number, seconds, seed, workersPerNode } = options;
   await resetData(cluster);
   const groups = new KeyGroups(number);

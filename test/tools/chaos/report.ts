@@ -22,7 +22,7 @@ export function emptyTotals(): Totals {
 
 export const UNDECIDED_SHARE_MAX = 0.01;
 
-export function addTo(totals: Totals, result: CheckResult, transactions: number): void {
+export function addToTotals(totals: Totals, result: CheckResult, transactions: number): void {
   totals.parts += result.parts;
   totals.undecided += result.undecided;
   totals.transactions += transactions;

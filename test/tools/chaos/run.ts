@@ -7,11 +7,11 @@ import { FAULT_DAEMON } from '../../harness/faults.js';
 import { checkInThread } from './check-thread.js';
 import { ChaosCluster } from './cluster/chaos-cluster.js';
 import { runEpoch } from './epoch.js';
-import { explainedBy, type Fault } from './faults/fault.js';
+import { expectedErrorPattern, type Fault } from './faults/fault.js';
 import { CLOCK_STEP_MS_MAX } from './faults/process-faults.js';
 import type { IsolatedRun, RunEnvironment } from './isolated-program.js';
 import type { ChaosOptions } from './options.js';
-import { addTo, emptyTotals, exitCodeOf, failuresOf, reportResults } from './report.js';
+import { addToTotals, emptyTotals, exitCodeOf, failuresOf, reportResults } from './report.js';
 import { programDirectory, SABOTAGE } from './sabotage.js';
 import { Recorder } from './workload/recorder.js';
 
@@ -107,7 +107,7 @@ export class Run implements IsolatedRun {
       });
       if (failure !== null) this.#totals.failures.push(failure);
       const result = await checkInThread(history);
-      addTo(this.#totals, result, history.transactions.length);
+      addToTotals(this.#totals, result, history.transactions.length);
       const { acknowledged, unknown } = this.#recorder.counts;
       const judged = `${result.parts} parts (${result.undecided} undecided)`;
       const found = `${result.violations.length} violations`;
@@ -119,7 +119,7 @@ export class Run implements IsolatedRun {
   }
 
   #nodeFailures(): string[] {
-    return failuresOf(this.#cluster?.nodes ?? [], explainedBy(this.#faults, this.#counts));
+    return failuresOf(this.#cluster?.nodes ?? [], expectedErrorPattern(this.#faults, this.#counts));
   }
 
   #note(text: string): void {

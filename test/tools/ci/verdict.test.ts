@@ -1,7 +1,7 @@
 // CI fails whenever a test failed or did not run, in any of its runs.
 
 import { expect, it } from 'vitest';
-import { isProven, type Line } from '../../docs/guides/line.js';
+import { type GuideCheck, isProven } from '../../docs/guides/line.js';
 import { mergeRuns, type Result, readResults } from './results.js';
 import { verdictOf } from './verdict.js';
 
@@ -44,7 +44,7 @@ it.each<[string, Result[], string[]]>([
 });
 
 it('a claim of a document is proven only by a cited test that passed', () => {
-  const line: Line = { fact: 'lists', tests: ['compat/lists.test.ts'] };
+  const line: GuideCheck = { fact: 'lists', tests: ['compat/lists.test.ts'] };
   expect(isProven(line, [result('passed')])).toBe(true);
   expect(isProven(line, [result('skipped')])).toBe(false);
   expect(isProven(line, [result('passed'), result('failed')])).toBe(false);

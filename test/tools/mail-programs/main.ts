@@ -16,11 +16,11 @@ import { endProcess, registeredPorts, spawnNode, testYaml } from '../../e2e/smtp
 import { startAlone } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { hasPrograms } from '../../harness/programs.js';
-import { userWith } from '../../harness/smtp-user.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { differenceOf, TEST_MESSAGES, type TestMessage, textOf } from './messages.js';
-import { missingIn, startInRoot } from './private-root.js';
+import { missingPackages, startInRoot } from './private-root.js';
 import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
 import { REAL_SERVERS } from './servers.js';
 import { compare } from './speed.js';
@@ -51,7 +51,7 @@ const debs = options.packages ?? '';
 function reasonToSkip(): string | null {
   const get = `apt-get download ${PACKAGES.join(' ')}`;
   if (debs === '') return `--packages DIR is required; create the directory and run in it: ${get}`;
-  const missing = missingIn(debs, PACKAGES);
+  const missing = missingPackages(debs, PACKAGES);
   if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; run in it: ${get}`;
   if (process.getuid?.() !== 0) return 'the mail servers require root';
   return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl')
@@ -105,7 +105,7 @@ writeFileSync(dkimFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
 const yaml = join(directory, 'helios.yaml');
 const settings = {
   smtp: `{ hostname: helios.test, mynetworks: [192.0.2.0/24], relay_domains: [${domains}],
-             tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${userWith('ann', 'pw')}"] } }`,
+             tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${authUser('ann', 'pw')}"] } }`,
   next_hop: `{ routes: [${routes}], tls_rules: [${tlsRules}], tls_verify: false }`,
   dkim: `{ keys: ["back.test:trial:${dkimFile}"] }`,
   queue: '{ retry_schedule: [2s, "..."] }',

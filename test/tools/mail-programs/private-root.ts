@@ -18,7 +18,7 @@ export interface RootPlan {
 }
 
 /** The packages that are not in the directory. */
-export function missingIn(directory: string, packages: readonly string[]): string[] {
+export function missingPackages(directory: string, packages: readonly string[]): string[] {
   const found = readdirSync(directory);
   return packages.filter((name) => !found.some((file) => isPackageFile(file, name)));
 }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import type { Command } from '../../compat/comparison.js';
-import { commandNames, KEYS, LIBRARY, steps } from '../../compat/mixture.js';
+import { commandNames, commandSequences, KEYS, LIBRARY } from '../../compat/mixture.js';
 import { HAS_FIELD_TIMES } from '../../harness/redis-server.js';
 import { sleep } from '../../harness/waiting.js';
 
@@ -57,7 +57,9 @@ export class Load {
   private constructor(tag: string, seed: number, known: ReadonlySet<string>) {
     this.#tag = tag;
     this.#seed = seed;
-    this.#steps = steps({ newer: false, known }).filter(([first]) => first![0] !== 'auth');
+    this.#steps = commandSequences({ newer: false, known }).filter(
+      ([first]) => first![0] !== 'auth',
+    );
   }
 
   /** Uses the commands that this server has. `tag`: a hash tag of one of its slots. */

@@ -1,7 +1,7 @@
 // Store nodes in three sites. Links between members in different sites go through delaying proxies.
 
 import { join } from 'node:path';
-import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { allocateNodes, Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, END_WITH_PARENT, memberFlags } from '../../harness/daemon.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -28,7 +28,7 @@ export class Deployment {
   }
 
   async start(): Promise<void> {
-    const places = await freePlaces(this.cluster.directory, this.#members.length);
+    const places = await allocateNodes(this.cluster.directory, this.#members.length);
     for (const [at, { site, flags }] of this.#members.entries()) {
       const redirects: Record<number, number> = {};
       for (const [to, { raftPort }] of places.entries()) {

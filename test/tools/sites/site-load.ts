@@ -18,7 +18,7 @@ export type WorkKind = (typeof WORK_KINDS)[number];
 export const WRITTEN_KEY = 'written';
 const PAUSE_MS = { write: 10, job: 40, mail: 100 } as const;
 
-export interface Acknowledged {
+export interface AcknowledgedWork {
   readonly kind: WorkKind;
   readonly name: string;
   /** Unix time in ms. */
@@ -27,7 +27,7 @@ export interface Acknowledged {
 }
 
 export class SiteLoad {
-  readonly acknowledged: Acknowledged[] = [];
+  readonly acknowledged: AcknowledgedWork[] = [];
   /** The names of the jobs that this site's worker has run. */
   readonly processed: string[] = [];
   readonly redis: Redis;

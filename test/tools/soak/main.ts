@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { endProcess, spawnNode, testYaml } from '../../e2e/smtp/node.js';
-import { nodesOf, startProxy, untilNodes } from '../../e2e/smtp/proxy.js';
+import { nodesOf, startProxy, waitForNodes } from '../../e2e/smtp/proxy.js';
 import { Cluster } from '../../harness/cluster.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { eventually, sleep } from '../../harness/waiting.js';
@@ -52,7 +52,7 @@ function startNode(at: number): ChildProcess {
 const nodes = [0, 1, 2].map(startNode);
 const stores = cluster.ports.map((port) => `127.0.0.1:${port}`).join(',');
 const proxy = await startProxy(cluster.daemons[0]!, [`--valkey-url=valkey://${stores}`]);
-await untilNodes(proxy, 3);
+await waitForNodes(proxy, 3);
 
 let sending = true;
 const kills = { nodes: 0, stores: 0 };

@@ -8,7 +8,7 @@ import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { parseDuration } from '../../../src/config/duration.js';
-import { flagOf, type Setting, variableOf } from '../../../src/config/setting.js';
+import { envNameOf, flagOf, type Setting } from '../../../src/config/setting.js';
 import { infoText } from '../../../src/config/show.js';
 import {
   ATLASD,
@@ -101,7 +101,7 @@ describe('round trip', () => {
           const value = row.kind.parse(text);
           expect(load([...argv, `-${flagOf(row)}=${text}`])[key]).toEqual(value);
           if (text !== '') {
-            expect(load(argv, { [variableOf(ATLASD.prefix, row)]: text })[key]).toEqual(value);
+            expect(load(argv, { [envNameOf(ATLASD.prefix, row)]: text })[key]).toEqual(value);
           }
           writeFileSync(file, stringify(nested(row.path, text)));
           const loaded = load([...argv, `-config=${file}`]);

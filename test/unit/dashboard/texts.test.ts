@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { describeEvent } from '../../../src/dashboard/event-text.js';
 import { bytes, count, duration, latency, list, rate } from '../../../src/dashboard/format.js';
 import { isHigh, isRare, nodeFacts } from '../../../src/dashboard/node-facts.js';
-import { payloadIn } from '../../../src/dashboard/payload.js';
+import { extractPayload } from '../../../src/dashboard/payload.js';
 import { shardsText, summaryOf } from '../../../src/dashboard/summary.js';
 import type { Member, Overview } from '../../../src/gateway/api-types.js';
 
@@ -127,8 +127,10 @@ it('shows an unreachable node as down, with dashes for its metrics', () => {
 it('pretty-prints a payload only if that is lossless', () => {
   const job = (payload: string): string =>
     `{"id":"a","headers":{"payload":"x"},"enqueued_at":1,"payload":${payload}}\n`;
-  expect(payloadIn(job('{"a":"<b>,\\"payload\\":"}'))).toBe('{\n  "a": "<b>,\\"payload\\":"\n}');
-  expect(payloadIn(job('[12345678901234567890]'))).toBe('[12345678901234567890]');
+  expect(extractPayload(job('{"a":"<b>,\\"payload\\":"}'))).toBe(
+    '{\n  "a": "<b>,\\"payload\\":"\n}',
+  );
+  expect(extractPayload(job('[12345678901234567890]'))).toBe('[12345678901234567890]');
 });
 
 it('describes known events in sentences and skips unknown ones', () => {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
-import { Liveness, MainTicks } from '../../../src/platform/liveness.js';
+import { Liveness, MainThreadTicks } from '../../../src/platform/liveness.js';
 import type { Connection } from '../../../src/platform/net.js';
 
 const TICKS_PER_POLL = 10;
@@ -11,7 +11,7 @@ const TICK_MS = 100;
 const NOW = 1_800_000_000_000;
 
 function setup() {
-  const main = new MainTicks();
+  const main = new MainThreadTicks();
   const sent: string[] = [];
   const dialed: { opened: () => void; close: () => void }[] = [];
   let poll = (): void => {};

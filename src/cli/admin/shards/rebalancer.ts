@@ -10,7 +10,7 @@ import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { bytesText, countText, pluralize, table } from '../table.js';
-import { nameOf, ShardClients } from './shard-view.js';
+import { ShardClients, shortId } from './shard-view.js';
 
 const POLL_MS = 200;
 /** A waiting command tolerates a blocked rebalance for this long, which covers a failover. */
@@ -134,7 +134,7 @@ export async function startInBackground(
   }
   await controlRebalancer(session, drained === null ? ['START'] : drain);
   const status = await readStatus(session);
-  const marked = drained === null ? [] : [`Shard ${nameOf(drained)} is marked for removal.`];
+  const marked = drained === null ? [] : [`Shard ${shortId(drained)} is marked for removal.`];
   const started = 'The cluster is rebalancing in the background: see "shards status".';
   return { lines: [...marked, status.state === 'paused' ? PAUSED_MESSAGE : started], data: status };
 }
@@ -173,7 +173,7 @@ async function moveQueue(
   const status = await pollStatusUntil(session, hasArrived);
   const data = { queue, slot, shard, moved: hasArrived(status) };
   if (data.moved) {
-    return { lines: [`Queue ${queue} (slot ${slot}) is pinned to shard ${nameOf(shard)}.`], data };
+    return { lines: [`Queue ${queue} (slot ${slot}) is pinned to shard ${shortId(shard)}.`], data };
   }
   if (status.state === 'idle') throw new CliError('the migration was cancelled');
   const pending = `The queue has not moved yet. "shards unpin-queue ${queue}" cancels the request.`;
@@ -188,7 +188,7 @@ async function showStatus(
   const status = await pollStatusUntil(session, () => wait !== true);
   const { state, auto, shards, migrations, pinned_slots: pinned } = status;
   const rows = shards.map(({ id, state, count, usage }) => [
-    nameOf(id),
+    shortId(id),
     usage === null ? `${state}, unavailable` : state,
     countText(count),
     usage === null ? '?' : bytesText(usage.memory),
@@ -221,5 +221,5 @@ function statusHeadline({ state, problem, remaining_slots }: RebalanceStatus): s
 }
 
 export function transferText({ from, to, count, slots }: SlotTransfer): string {
-  return `${nameOf(from)} -> ${nameOf(to)}: ${pluralize(count, 'slot')} (${slots})`;
+  return `${shortId(from)} -> ${shortId(to)}: ${pluralize(count, 'slot')} (${slots})`;
 }

@@ -3,7 +3,7 @@
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import { type Info, infoOf, keysIn, numberIn } from '../cluster-view.js';
+import { type InfoFields, infoOf, keysIn, numberIn } from '../cluster-view.js';
 import { CliError, UnreachableError } from '../errors.js';
 import { peerFields } from '../members.js';
 import { type CommandWords, type NodeAddress, NodeClient } from '../node-client.js';
@@ -65,7 +65,7 @@ async function isUnsharded(session: CliSession): Promise<boolean> {
 }
 
 /** The short form of a shard ID. */
-export function nameOf(id: string): string {
+export function shortId(id: string): string {
   return id.slice(0, 8);
 }
 
@@ -169,8 +169,8 @@ export class ShardClients {
         return client === null ? null : infoOf(await client.ask(['INFO']));
       }),
     );
-    const known = infos.filter((info): info is Info => info !== null);
-    const most = (read: (info: Info) => number): number => Math.max(0, ...known.map(read));
+    const known = infos.filter((info): info is InfoFields => info !== null);
+    const most = (read: (info: InfoFields) => number): number => Math.max(0, ...known.map(read));
     return {
       keys: most(keysIn),
       memory: most((info) => numberIn(info, 'used_memory')),

@@ -16,7 +16,7 @@ import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { bytesText, countText, pluralize, table } from '../table.js';
-import { wordsOf } from '../values.js';
+import { wordListParser } from '../values.js';
 import {
   controlRebalancer,
   isRebalancing,
@@ -36,10 +36,10 @@ import {
 } from './shard-sync.js';
 import {
   type MigrationStatus,
-  nameOf,
   ShardClients,
   type ShardUsage,
   type ShardView,
+  shortId,
 } from './shard-view.js';
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -81,7 +81,7 @@ const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
     {
       flags: '--by <measure>',
       help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
-      read: wordsOf(BALANCE_METRICS),
+      read: wordListParser(BALANCE_METRICS),
     },
     { flags: '--background', help: 'let the cluster migrate the slots, and return at once' },
     PREVIEW,
@@ -174,7 +174,7 @@ async function listShards({ session, clients, all }: ShardContext): Promise<Answ
             bytesText(shard.memory),
             shard.moves.map(migrationText).join(', '),
           ];
-    return [nameOf(id), countText(slots.length), keys, memory, members.join(' '), moves];
+    return [shortId(id), countText(slots.length), keys, memory, members.join(' '), moves];
   });
   const heading = ['SHARD', ' SLOTS', ' KEYS', ' MEMORY', 'MEMBERS', 'MIGRATIONS'];
   const data = shown.map((shard) => ({ ...shard, slots: formatSlots(shard.slots) }));
@@ -220,7 +220,7 @@ function withProblems(answer: Answer, problems: readonly string[]): Answer {
 
 /** Formats a migration, such as `512 copying to 1f2e3d4c`. */
 function migrationText({ state, to, from, count }: MigrationStatus): string {
-  const other = to === undefined ? from && ` from ${nameOf(from)}` : ` to ${nameOf(to)}`;
+  const other = to === undefined ? from && ` from ${shortId(from)}` : ` to ${shortId(to)}`;
   return `${count} ${state}${other ?? ''}`;
 }
 
@@ -231,14 +231,14 @@ async function runAdd(
 ): Promise<Answer> {
   const id = await addShard(session, address, given.force === true);
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
-    return { lines: [`Shard ${nameOf(id)} is now at ${address}.`], data: { id } };
+    return { lines: [`Shard ${shortId(id)} is now at ${address}.`], data: { id } };
   }
   const status = await statusIfSupported(session);
   const next =
     status?.auto === true || isRebalancing(status)
       ? 'It receives slots in the background: see "shards status".'
       : 'It has no slots yet: run "shards rebalance".';
-  const lines = [`Shard ${nameOf(id)} was added. ${next}`];
+  const lines = [`Shard ${shortId(id)} was added. ${next}`];
   if (given.force === true)
     lines.push('If it is a recovered shard, run "shards claim" there first.');
   return { lines, data: { id } };
@@ -260,9 +260,9 @@ async function removeShard(
 ): Promise<Answer> {
   const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
-    const has = `${nameOf(id)} has ${pluralize(slots.length, 'slot')}`;
+    const has = `${shortId(id)} has ${pluralize(slots.length, 'slot')}`;
     throw new CliError(
-      `${has}: run "shards drain ${nameOf(id)}" first. If the shard is permanently lost, ` +
+      `${has}: run "shards drain ${shortId(id)}" first. If the shard is permanently lost, ` +
         `restore its backup, or abandon its keys: "shards claim ${formatSlots(slots)} --force"`,
     );
   }
@@ -272,7 +272,7 @@ async function removeShard(
     const asked = await catchUnreachable(clients.forget(other, id, LONG_TIMEOUT_MS));
     if (asked instanceof UnreachableError && other.slots.length > 0) problems.push(asked.message);
   }
-  return withProblems({ lines: [`Shard ${nameOf(id)} was removed.`], data: 'OK' }, problems);
+  return withProblems({ lines: [`Shard ${shortId(id)} was removed.`], data: 'OK' }, problems);
 }
 
 async function claim(
@@ -368,7 +368,7 @@ async function moveSlots(
   const { id: to } = clients.find(all, name);
   if ((await manualConstraints(known, given)).draining.includes(to)) {
     throw new CliError(
-      `${nameOf(to)} is marked for removal: run "shards undrain ${nameOf(to)}" first`,
+      `${shortId(to)} is marked for removal: run "shards undrain ${shortId(to)}" first`,
     );
   }
   const moves = all
@@ -465,7 +465,7 @@ async function warnOfLaggingReplicas(
   const replicas = status.flatMap(({ lagging }) => lagging ?? []);
   if (replicas.length === 0) return;
   session.terminal.error(
-    `Warning: read replicas of ${nameOf(target.id)} are unreachable or behind (${replicas.join(', ')}). ` +
+    `Warning: read replicas of ${shortId(target.id)} are unreachable or behind (${replicas.join(', ')}). ` +
       'If one is promoted before it catches up, all keys of the migrated slots are lost.',
   );
 }
@@ -495,7 +495,7 @@ async function migrateBatch(
     if (warning === '') since = Date.now();
     if (!hasWarned && Date.now() - since > STUCK_WARNING_MS) {
       hasWarned = true;
-      session.terminal.error(`The migration to ${nameOf(to)} is stuck: ${warning}`);
+      session.terminal.error(`The migration to ${shortId(to)} is stuck: ${warning}`);
     }
     await pause(systemClock, POLL_MS);
   }

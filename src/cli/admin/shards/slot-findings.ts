@@ -33,9 +33,9 @@ export async function slotFindings(session: CliSession): Promise<Finding[]> {
       Promise.all(shards.map((each) => queryShard(clients, each)));
     const before = await survey();
     const isIdle = before.every(({ moves }) => moves.length === 0);
-    if (isIdle && lastingFindings(before, before).length === 0) return [];
+    if (isIdle && persistentFindings(before, before).length === 0) return [];
     await pause(systemClock, RECHECK_DELAY_MS);
-    return lastingFindings(before, await survey());
+    return persistentFindings(before, await survey());
   } finally {
     clients.close();
   }
@@ -53,7 +53,7 @@ async function queryShard(clients: ShardClients, shard: ShardView): Promise<Shar
 }
 
 /** Reports problems that persist across two polls, which must list the shards in the same order. */
-export function lastingFindings(before: Survey, now: Survey): Finding[] {
+export function persistentFindings(before: Survey, now: Survey): Finding[] {
   const both = [before, now];
   const unowned = ALL_SLOTS.filter((slot) => both.every((shards) => isUnowned(shards, slot)));
   const doubled = ALL_SLOTS.filter((slot) =>

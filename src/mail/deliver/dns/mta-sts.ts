@@ -153,7 +153,7 @@ export function parsePolicy(text: string): StsPolicy | null {
   return { mode, mx, maxAgeMs: Math.min(Number(age), POLICY_AGE_MAX_S) * 1_000 };
 }
 
-export function allows({ mx }: StsPolicy, server: string): boolean {
+export function policyAllowsHost({ mx }: StsPolicy, server: string): boolean {
   const name = server.replace(/\.$/, '').toLowerCase();
   return mx.includes(name) || mx.includes(name.replace(/^[^.]+/, '*'));
 }

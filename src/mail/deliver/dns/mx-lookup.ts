@@ -51,7 +51,7 @@ const NAMES_CACHE_MS = 60_000;
 const NAMES_CACHE_MAX = 10_000;
 
 /** `host:port`, `name[address]:port`, or the path of a socket. */
-export function nameOf({ name, address, port }: MxHost): string {
+export function formatMxHost({ name, address, port }: MxHost): string {
   if (isSocketPath(address)) return address;
   return name === address ? formatEndpoint({ host: name, port }) : `${name}[${address}]:${port}`;
 }

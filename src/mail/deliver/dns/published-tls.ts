@@ -6,10 +6,10 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { SendError } from '../send-error.js';
 import { type Dane, matchesTlsa } from './dane.js';
-import { allows, type MtaSts } from './mta-sts.js';
+import { type MtaSts, policyAllowsHost } from './mta-sts.js';
 import type { MxHost } from './mx-lookup.js';
 
-export interface TlsDemand {
+export interface TlsRequirement {
   /** Plaintext delivery is forbidden. */
   readonly isRequired: boolean;
   /** The certificate must match the server's name and chain to a trusted CA. */
@@ -24,7 +24,7 @@ export interface TlsDemand {
   readonly serverName?: string | undefined;
 }
 
-export const NO_DEMAND: TlsDemand = {
+export const NO_TLS_REQUIREMENT: TlsRequirement = {
   isRequired: false,
   isValid: false,
   hasTlsa: false,
@@ -47,13 +47,14 @@ export class PublishedTls {
   }
 
   /** Rejects with SendError if the server may not be used. */
-  async demandOf(domain: string, server: MxHost): Promise<TlsDemand> {
+  async demandOf(domain: string, server: MxHost): Promise<TlsRequirement> {
     const { dane, mtaSts, clock } = this.#options;
     const [tlsa, policy] = await Promise.all([
       dane.recordsOf(domain, server),
       mtaSts.policyOf(domain),
     ]);
-    const isKnown = policy === null || policy.mode === 'none' || allows(policy, server.name);
+    const isKnown =
+      policy === null || policy.mode === 'none' || policyAllowsHost(policy, server.name);
     const unlisted = `the MTA-STS policy of ${domain} does not list this server`;
     const isEnforced = policy?.mode === 'enforce';
     if (isEnforced && !isKnown) {

@@ -90,7 +90,7 @@ export class LimitTable {
     const { name } = this.limitsOf(to, to.host.host);
     const hasRule = findDomain(this.#domainRules, to.domain) ?? this.#ruleOfHost(to.host.host);
     // A rule may cover several hosts, which must not share a job.
-    return hasRule === undefined ? GROUP_PREFIX + name : shortened(`${to.name}/${name}`);
+    return hasRule === undefined ? GROUP_PREFIX + name : sanitizeName(`${to.name}/${name}`);
   }
 
   /** `host` is the smarthost or the preferred MX host. */
@@ -99,7 +99,7 @@ export class LimitTable {
     const known = findDomain(PROVIDER_LIMITS, host.toLowerCase());
     const rates = [rate, known?.rate ?? 0].filter((each) => each > 0);
     const defaults: DestinationLimits = {
-      name: shortened(to.host === null ? (known?.name ?? host) : to.name),
+      name: sanitizeName(to.host === null ? (known?.name ?? host) : to.name),
       concurrency: Math.min(concurrency, known?.concurrency ?? concurrency),
       rate: rates.length === 0 ? 0 : Math.min(...rates),
       messagesPerConnection: known?.messagesPerConnection ?? 0,
@@ -110,7 +110,7 @@ export class LimitTable {
     const user = to.login?.user.toLowerCase();
     // The default login gets no suffix, so it shares the counter that 0.4.0 nodes use.
     const isHostUser = user === this.#hostUserOf(to.host)?.toLowerCase();
-    const name = isHostUser ? limits.name : shortened(`${limits.name}/login:${user}`);
+    const name = isHostUser ? limits.name : sanitizeName(`${limits.name}/login:${user}`);
     return { ...limits, name, shared: { name: `${limits.name}/all`, concurrency, rate } };
   }
 
@@ -122,7 +122,7 @@ export class LimitTable {
 function withRule(limits: DestinationLimits, rule: DestinationRule | undefined): DestinationLimits {
   if (rule === undefined) return limits;
   return {
-    name: shortened(`${rule.by}:${rule.pattern}`),
+    name: sanitizeName(`${rule.by}:${rule.pattern}`),
     concurrency: rule.concurrency ?? limits.concurrency,
     rate: rule.rate ?? limits.rate,
     messagesPerConnection: rule.messagesPerConnection ?? limits.messagesPerConnection,
@@ -130,7 +130,7 @@ function withRule(limits: DestinationLimits, rule: DestinationRule | undefined):
 }
 
 /** A name of bounded length, in printable ASCII without spaces. */
-export function shortened(name: string): string {
+export function sanitizeName(name: string): string {
   const word = name.toLowerCase().replace(/[^!-~]/g, '?');
   if (word.length <= NAME_LENGTH_MAX) return word;
   const digest = createHash('sha256').update(word).digest('hex').slice(0, 12);

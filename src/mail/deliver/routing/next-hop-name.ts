@@ -4,7 +4,7 @@
 import { domainToASCII } from 'node:url';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { type Kind, kind } from '../../../config/kinds.js';
-import { InvalidValue, shown } from '../../../config/problem.js';
+import { InvalidValue, quoted } from '../../../config/problem.js';
 
 /** A null port stands for the default port of the setting. */
 export interface NextHopName {
@@ -43,7 +43,7 @@ export function parseNextHop(text: string): NextHopName | InvalidValue {
   if (lmtp === undefined) return parseHostAndPort(text);
   if (lmtp.startsWith('unix:')) {
     const path = lmtp.slice('unix:'.length);
-    if (!isSocketPath(path)) return new InvalidValue(`${shown(path)} is not an absolute path`);
+    if (!isSocketPath(path)) return new InvalidValue(`${quoted(path)} is not an absolute path`);
     return { host: path, port: 0, isLmtp: true };
   }
   const found = parseHostAndPort(lmtp);

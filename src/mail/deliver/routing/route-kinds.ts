@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import { host, type Kind, kind } from '../../../config/kinds.js';
-import { InvalidValue, shown } from '../../../config/problem.js';
+import { InvalidValue, quoted } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../address/domains.js';
 import { parseFields } from './item-fields.js';
 import {
@@ -30,7 +30,7 @@ export interface MailRoute {
 }
 
 export const sourceAddress = kind('address', 'an IP address', (text) =>
-  isIP(text) === 0 ? new InvalidValue(`${shown(text)} is not an IP address`) : text,
+  isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
 );
 
 const ROUTE_OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
@@ -66,14 +66,14 @@ function parseRule<T>(
 ): TableRule<T> | InvalidValue {
   const [, before = '', after = ''] = /^([^:]*):(.*)$/.exec(text) ?? [];
   const key = by === 'domain' ? parseDomainEntry(before) : parseSenderKey(before);
-  if (key === null) return new InvalidValue(`${shown(text)} does not begin with a ${by}`);
+  if (key === null) return new InvalidValue(`${quoted(text)} does not begin with a ${by}`);
   const value = parseValue(after.trim());
   return value instanceof InvalidValue ? value : [key, value];
 }
 
 function parseTls(text: string): TlsRule | InvalidValue {
   const rule = TLS_RULES.find((one) => one === text.toLowerCase());
-  return rule ?? new InvalidValue(`${shown(text)} is not known`);
+  return rule ?? new InvalidValue(`${quoted(text)} is not known`);
 }
 
 function parseRoute(text: string): MailRoute | InvalidValue {

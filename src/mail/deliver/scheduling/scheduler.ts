@@ -18,7 +18,7 @@ import { pause } from '../../../platform/deadline.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
 import { GROUP_PREFIX } from '../../queue/destination-status.js';
 import type { GroupHints } from '../../queue/group-hints.js';
-import type { Content } from '../../queue/queue.js';
+import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { NO_FEEDBACK } from '../feedback.js';
@@ -76,7 +76,7 @@ export interface Permit extends DeliveryPlan {
 }
 
 /** Why a delivery cannot start now. */
-export interface Wait {
+export interface Deferral {
   readonly is: 'wait';
   /** The job group in which the message waits. */
   readonly group: string;
@@ -129,7 +129,7 @@ export class Scheduler {
   }
 
   /** Every permit must be passed to finish(). Rejects with SendError if the MX lookup fails. */
-  async admit(request: DeliveryRequest, sender: string): Promise<Permit | Wait> {
+  async admit(request: DeliveryRequest, sender: string): Promise<Permit | Deferral> {
     const { clock } = this.#options;
     const plan = await this.#planOf(request, sender);
     const { name } = plan.limits;
@@ -159,10 +159,10 @@ export class Scheduler {
   }
 
   /**
-   * Reports the feedback in the slot's channel. Resolves with a Wait if the failure need not count
+   * Reports the feedback in the slot's channel. Returns a Deferral if the failure need not count
    * as an attempt: it was one connection too many, or another node may succeed. Never rejects.
    */
-  async finish(permit: Permit): Promise<Wait | null> {
+  async finish(permit: Permit): Promise<Deferral | null> {
     const { slot, limits } = permit;
     const { channel } = slot;
     if (channel.feedback.signal !== 'answered') return this.#finishFailed(permit);
@@ -177,7 +177,7 @@ export class Scheduler {
   }
 
   /** After a temporary DNS failure, another node's resolver gets one try. Null if there is none. */
-  async handOver({ job }: DeliveryRequest, { message }: SendError): Promise<Wait | null> {
+  async handOver({ job }: DeliveryRequest, { message }: SendError): Promise<Deferral | null> {
     if (job === null || isHandedOver(job)) return null;
     if ((await this.#readPeers()).length === 0) return null;
     const reason = oneLine(message);
@@ -185,7 +185,7 @@ export class Scheduler {
   }
 
   /** The time until a pause is checked again. */
-  postponementMs({ pauseMs }: Wait): number {
+  postponementMs({ pauseMs }: Deferral): number {
     return Math.min(Math.max(pauseMs, POSTPONE_MS_MIN), PAUSE_MS_MAX, this.#longestRetryMs);
   }
 
@@ -193,7 +193,7 @@ export class Scheduler {
    * Returns the job to the queue without using up an attempt. A paused job is parked for at most
    * `delayMs`. False if its lease is lost.
    */
-  async requeue(job: Job, wait: Wait, delayMs: number): Promise<boolean> {
+  async requeue(job: Job, wait: Deferral, delayMs: number): Promise<boolean> {
     const { store, avoided, log, nodeId } = this.#options;
     const { id, token, payload } = job;
     const { group, handover, parking } = wait;
@@ -209,7 +209,7 @@ export class Scheduler {
     const isRequeued = await store.requeue({
       lease: { id, token },
       group,
-      lane: senderLane((payload as Content).facts),
+      lane: senderLane((payload as MailPayload).facts),
       delayMs,
       reason: handover === undefined ? pauseReason : handoverReason(job, nodeId, wait.reason),
       parking: parking === undefined ? undefined : { name: parking, ms },
@@ -253,7 +253,7 @@ export class Scheduler {
   async #waitForPause(
     { job, limits, mayHandOver }: DeliveryPlan,
     reply: PausedReply,
-  ): Promise<Wait> {
+  ): Promise<Deferral> {
     const { ms, parking, pausedNodes } = reply;
     const wait = { ...waitAtLimit(limits.name), reason: PAUSED_REASON + reply.reason };
     const peers = mayHandOver && pausedNodes !== undefined ? await this.#readPeers() : [];
@@ -264,7 +264,7 @@ export class Scheduler {
     return { ...wait, pauseMs: Math.max(1, Math.min(ms, ...peerPauses)), parking };
   }
 
-  async #finishFailed(permit: Permit): Promise<Wait | null> {
+  async #finishFailed(permit: Permit): Promise<Deferral | null> {
     const { job, slot, limits, mayHandOver } = permit;
     const hadSession = slot.channel.connection !== null;
     const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
@@ -377,7 +377,7 @@ export class Scheduler {
   }
 }
 
-function waitAtLimit(destination: string): Wait {
+function waitAtLimit(destination: string): Deferral {
   return {
     is: 'wait',
     group: GROUP_PREFIX + destination,

@@ -12,7 +12,7 @@ import type { Clock } from '../../../platform/clock.js';
 import { domainOf } from '../../address/domains.js';
 import { stableSender } from '../../address/tags.js';
 import type { Feedback } from '../feedback.js';
-import { shortened } from '../routing/destination-limits.js';
+import { sanitizeName } from '../routing/destination-limits.js';
 import type { SmarthostLogin } from '../routing/logins.js';
 import type { Destination } from '../routing/routing.js';
 
@@ -50,7 +50,7 @@ interface SuspectScope {
   readonly across: readonly ('sender' | 'domain')[];
 }
 
-export interface Blame {
+export interface FailureScopes {
   /** The scopes that worked, although the delivery failed. */
   readonly healthy: readonly ScopeKind[];
   /** The scopes that may have caused the failure, narrowest first. */
@@ -90,12 +90,12 @@ export class PauseScopes {
     return {
       node: this.#nodeId,
       path: `${this.#nodeId} ${to.sourceAddress ?? ''}`,
-      servers: shortened(to.host === null ? hosts.join(',') : to.name),
+      servers: sanitizeName(to.host === null ? hosts.join(',') : to.name),
       tls: to.host === null ? undefined : to.tls,
       login: to.login?.user,
       credentials: to.login === null ? undefined : await this.#fingerprintOf(to.login),
-      sender: shortened(domainOf(from) || '<>'),
-      address: shortened(stableSender(from.toLowerCase()) || '<>'),
+      sender: sanitizeName(domainOf(from) || '<>'),
+      address: sanitizeName(stableSender(from.toLowerCase()) || '<>'),
       domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
     };
   }
@@ -107,7 +107,7 @@ export class PauseScopes {
   }
 
   /** `hadSession`: the greeting, TLS and login succeeded. */
-  blame(route: ScopedRoute, { signal, reason }: Feedback, hadSession: boolean): Blame {
+  blame(route: ScopedRoute, { signal, reason }: Feedback, hadSession: boolean): FailureScopes {
     switch (signal) {
       case 'throttled':
         return this.#blameThrottling(route, reason);
@@ -127,7 +127,7 @@ export class PauseScopes {
     }
   }
 
-  #blameThrottling(route: ScopedRoute, reason: string): Blame {
+  #blameThrottling(route: ScopedRoute, reason: string): FailureScopes {
     const kind = scopeNamedIn(route, reason);
     if (kind === null) return { healthy: SESSION_SCOPES, failed: this.#suspectScopes(route) };
     return { healthy: SESSION_SCOPES, failed: [suspect(kind)], namesSender: kind !== 'domain' };

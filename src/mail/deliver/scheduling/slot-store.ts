@@ -28,7 +28,7 @@ import {
 import type { Signal } from '../feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
-import type { Blame, ScopedRoute } from './scopes.js';
+import type { FailureScopes, ScopedRoute } from './scopes.js';
 
 export const PAUSE_MS_MAX = 300_000;
 /** The reason of a parked message begins with this text. */
@@ -102,7 +102,7 @@ export type SlotReply =
   /** The message has to wait its turn in the queue. */
   | { readonly is: 'backlog' };
 
-export interface DeliveryFeedback extends Blame {
+export interface DeliveryFeedback extends FailureScopes {
   readonly limits: DestinationLimits;
   readonly slot: string;
   readonly releases: boolean;

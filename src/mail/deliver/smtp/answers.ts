@@ -9,7 +9,7 @@ export interface SentTo extends SendResult {
   readonly server: string;
 }
 
-export class Answers {
+export class RecipientResults {
   /** Results for accepted and permanently rejected recipients. */
   readonly #finalResults: SentTo[] = [];
   #openRecipients: readonly string[];
@@ -60,10 +60,10 @@ export class Answers {
   /** Throws SendError if a single error applies to all recipients. */
   result(): SentTo {
     const last = this.#lastDeferral;
-    if (last === null || this.#openRecipients.length === 0) return joined(this.#finalResults);
-    if (!(last instanceof SendError)) return joined([...this.#finalResults, last]);
+    if (last === null || this.#openRecipients.length === 0) return mergeResults(this.#finalResults);
+    if (!(last instanceof SendError)) return mergeResults([...this.#finalResults, last]);
     if (this.#finalResults.length === 0) throw last;
-    return joined([...this.#finalResults, refusedBy(this.#openRecipients, last)]);
+    return mergeResults([...this.#finalResults, refusedBy(this.#openRecipients, last)]);
   }
 }
 
@@ -72,7 +72,7 @@ export function refusedBy(to: readonly string[], { code, message, server }: Send
   return { ...result, refused: result.refused.map((refusal) => ({ ...refusal, server })), server };
 }
 
-export function joined(results: readonly SentTo[]): SentTo {
+export function mergeResults(results: readonly SentTo[]): SentTo {
   const replies = results.flatMap((result) =>
     result.accepted.map((to) => [to, result.replies?.get(to) ?? result.reply] as const),
   );

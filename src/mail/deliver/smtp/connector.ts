@@ -12,18 +12,22 @@ import {
 } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
-import { type MxHost, type MxLookup, nameOf } from '../dns/mx-lookup.js';
-import { NO_DEMAND, type PublishedTls, type TlsDemand } from '../dns/published-tls.js';
+import { formatMxHost, type MxHost, type MxLookup } from '../dns/mx-lookup.js';
+import {
+  NO_TLS_REQUIREMENT,
+  type PublishedTls,
+  type TlsRequirement,
+} from '../dns/published-tls.js';
 import type { Signal } from '../feedback.js';
 import { type SmarthostLogin, withoutSecret } from '../routing/logins.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { OAuthTokens } from '../routing/oauth.js';
 import type { Destination } from '../routing/routing.js';
-import { SendError, STOPPING } from '../send-error.js';
-import type { PhaseLimits } from './phase-limits.js';
+import { SendError, STOPPING_REASON } from '../send-error.js';
+import type { PhaseTimeouts } from './phase-limits.js';
 import { isPositive, requirePositive, UnexpectedReplyError } from './replies.js';
 import { loginWithPassword, loginWithToken } from './sasl.js';
-import { codeOf, oneLine, textOf } from './sending.js';
+import { codeOf, errorTextOf, oneLine } from './sending.js';
 import { HangUpError, SmtpClient } from './smtp-client.js';
 
 export interface NextHopSettings {
@@ -35,7 +39,7 @@ export interface NextHopSettings {
   readonly clientCertificate: { readonly cert: string; readonly key: string } | null;
   /** Whether a retry may go without TLS after opportunistic TLS has failed. */
   readonly tlsFallback: boolean;
-  readonly limits: PhaseLimits;
+  readonly limits: PhaseTimeouts;
   /** The name used in EHLO, unless the route sets one. */
   readonly name: string;
 }
@@ -83,13 +87,13 @@ export class DeliveryConnector {
   ): Promise<{ smtp: SmtpClient; isDowngraded: boolean }> {
     const demand = to.usesDomainPolicy
       ? await this.#deps.published.demandOf(to.domain, at)
-      : NO_DEMAND;
+      : NO_TLS_REQUIREMENT;
     const { tlsFallback, clientCertificate } = this.#settings;
     try {
       return { smtp: await this.#openSession(to, at, demand), isDowngraded: false };
     } catch (error) {
       if (!(error instanceof TlsFailedError)) throw error;
-      const server = nameOf(at);
+      const server = formatMxHost(at);
       const deferral = (hint: string, signal: Signal): SendError =>
         new SendError(0, `${server}: ${error.message}${hint}`, server, signal);
       if (!isTlsOptional(to, demand) || clientCertificate !== null) {
@@ -122,10 +126,10 @@ export class DeliveryConnector {
   }
 
   /** Rejects with SendError or TlsFailedError. */
-  async #openSession(to: Destination, at: MxHost, demand: TlsDemand): Promise<SmtpClient> {
-    const server = nameOf(at);
+  async #openSession(to: Destination, at: MxHost, demand: TlsRequirement): Promise<SmtpClient> {
+    const server = formatMxHost(at);
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
-    if (this.#isClosed) throw new SendError(0, STOPPING);
+    if (this.#isClosed) throw new SendError(0, STOPPING_REASON);
     const smtp = new SmtpClient(targetOf(to, at), to.host?.isLmtp === true, this.#settings.limits);
     this.#connectingClients.add(smtp);
     try {
@@ -139,7 +143,7 @@ export class DeliveryConnector {
       smtp.close();
       await smtp.disconnect();
       if (error instanceof SendError || error instanceof TlsFailedError) throw error;
-      const reason = `${server}: ${textOf(error)}`;
+      const reason = `${server}: ${errorTextOf(error)}`;
       if ((error as NodeJS.ErrnoException).syscall === 'bind') {
         const hint = `this machine cannot use the source address ${to.sourceAddress}`;
         throw new SendError(0, `${reason} (${hint})`, '', 'unreachable');
@@ -155,7 +159,7 @@ export class DeliveryConnector {
     smtp: SmtpClient,
     to: Destination,
     at: MxHost,
-    demand: TlsDemand,
+    demand: TlsRequirement,
   ): Promise<void> {
     const name = to.helo ?? this.#settings.name;
     await smtp.connected();
@@ -171,7 +175,7 @@ export class DeliveryConnector {
       await sendHello(smtp, name);
     } catch (error) {
       const hasWorkingTls = smtp.tlsSocket !== null && error instanceof UnexpectedReplyError;
-      throw hasWorkingTls ? error : new TlsFailedError(textOf(error));
+      throw hasWorkingTls ? error : new TlsFailedError(errorTextOf(error));
     }
   }
 
@@ -214,7 +218,7 @@ export class DeliveryConnector {
     throw new SendError(554, `5.4.6 mail for ${domain} loops back to this server`, server);
   }
 
-  #tlsOptionsOf(to: Destination, at: MxHost, demand: TlsDemand): ConnectionOptions {
+  #tlsOptionsOf(to: Destination, at: MxHost, demand: TlsRequirement): ConnectionOptions {
     const isChecked = this.#settings.verify && to.tls !== 'opportunistic' && !demand.hasTlsa;
     return {
       host: at.address,
@@ -250,7 +254,7 @@ function targetOf({ sourceAddress }: Destination, { address, port }: MxHost): Ne
   };
 }
 
-function isTlsOptional({ tls, login }: Destination, demand: TlsDemand): boolean {
+function isTlsOptional({ tls, login }: Destination, demand: TlsRequirement): boolean {
   return tls === 'opportunistic' && !demand.isRequired && login === null;
 }
 

@@ -6,21 +6,21 @@
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
-import { type MxHost, nameOf } from '../dns/mx-lookup.js';
+import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
 import { type Feedback, isThrottling, NO_FEEDBACK, type Signal } from '../feedback.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
-import { SendError, STOPPING } from '../send-error.js';
-import { Answers, type SentTo } from './answers.js';
+import { SendError, STOPPING_REASON } from '../send-error.js';
+import { RecipientResults, type SentTo } from './answers.js';
 import type { Channel, OpenConnection } from './channel.js';
 import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
 import { requirePositive } from './replies.js';
 import {
   codeOf,
-  type Outgoing,
+  errorTextOf,
+  MailTransaction,
+  type OutgoingMessage,
   oneLine,
-  Sending,
   type SendResult,
-  textOf,
   UnreadableBodyError,
 } from './sending.js';
 import type { SmtpClient } from './smtp-client.js';
@@ -31,9 +31,9 @@ const SERVERS_TRIED_MAX = 2;
 const SIGNAL_PRIORITY: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
 
 interface Attempt {
-  readonly message: Outgoing;
+  readonly message: OutgoingMessage;
   readonly channel: Channel;
-  readonly answers: Answers;
+  readonly answers: RecipientResults;
 }
 
 export class NextHops {
@@ -55,13 +55,13 @@ export class NextHops {
    * Reuses the channel's connection if it fits, and leaves the last connection and the feedback in
    * the channel. Rejects with SendError if one failure applies to all recipients.
    */
-  async send(to: Destination, message: Outgoing, channel: Channel): Promise<SentTo> {
-    const answers = new Answers(message.to);
+  async send(to: Destination, message: OutgoingMessage, channel: Channel): Promise<SentTo> {
+    const answers = new RecipientResults(message.to);
     const attempt = { message, channel, answers };
     const asked: MxHost[] = [];
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
-    if (this.#closed) throw new SendError(0, STOPPING);
+    if (this.#closed) throw new SendError(0, STOPPING_REASON);
     const mayReuse = message.isRetry || !channel.connection?.isDowngraded;
     const kept = mayReuse && channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
     if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
@@ -78,7 +78,7 @@ export class NextHops {
       }
     } catch (error) {
       if (!(error instanceof SendError) && answers.isEmpty) throw error;
-      const failure = error instanceof SendError ? error : new SendError(0, textOf(error));
+      const failure = error instanceof SendError ? error : new SendError(0, errorTextOf(error));
       if (asked.length === 0) {
         answers.fail(failure, false);
         if (!this.#closed) channel.feedback = { signal: failure.signal, reason: failure.message };
@@ -94,7 +94,7 @@ export class NextHops {
    */
   async ask(to: Destination, recipient: string, sender = ''): Promise<string> {
     const { smtp, at } = await this.#connectToAny(to, [...(await this.#deps.servers.find(to))], []);
-    const server = nameOf(at);
+    const server = formatMxHost(at);
     const address = asciiDomain(recipient);
     this.#busyClients.add(smtp);
     try {
@@ -108,7 +108,7 @@ export class NextHops {
     } catch (error) {
       smtp.close();
       if (error instanceof SendError) throw error;
-      throw new SendError(0, `${server}: ${textOf(error)}`, server);
+      throw new SendError(0, `${server}: ${errorTextOf(error)}`, server);
     } finally {
       this.#busyClients.delete(smtp);
     }
@@ -142,9 +142,9 @@ export class NextHops {
   /** Runs one transaction. False if some recipients must be retried on a fresh connection. */
   async #transact(open: OpenConnection, { message, channel, answers }: Attempt): Promise<boolean> {
     const { smtp } = open;
-    const server = nameOf(open.at);
+    const server = formatMxHost(open.at);
     const isReused = open.transactions > 0;
-    const sending = new Sending(smtp, { ...message, to: answers.open });
+    const sending = new MailTransaction(smtp, { ...message, to: answers.open });
     open.transactions += 1;
     this.#busyClients.add(smtp);
     try {
@@ -159,7 +159,7 @@ export class NextHops {
     } catch (error) {
       const code = codeOf(error);
       if (isReused && !sending.dataStarted && !this.#closed) return false;
-      const reason = code === 0 ? `${server}: ${textOf(error)}` : textOf(error);
+      const reason = code === 0 ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
       channel.isInDoubt = code === 0 && sending.dataStarted;
       const signal =
         code === 0 ? 'failed' : isThrottling({ code, reason }) ? 'throttled' : 'answered';
@@ -185,7 +185,7 @@ export class NextHops {
   ): Promise<OpenConnection> {
     const failures: SendError[] = [];
     for (let at = takeNextHost(left, asked); at !== null; at = takeNextHost(left, asked)) {
-      if (this.#closed) throw new SendError(0, STOPPING);
+      if (this.#closed) throw new SendError(0, STOPPING_REASON);
       try {
         const session = await this.#connector.connect(to, at, isRetry);
         return { ...session, at, key: connectionKey(to), transactions: 0, needsReset: false };

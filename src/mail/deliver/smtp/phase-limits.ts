@@ -1,7 +1,7 @@
 // Timeouts for each phase of a delivery (RFC 5321, 4.5.3.2). The last is the longest,
 // because timing out after the end of the data can cause a duplicate.
 
-export interface PhaseLimits {
+export interface PhaseTimeouts {
   readonly connectMs: number;
   /** Also covers the TLS handshake. */
   readonly greetingMs: number;
@@ -19,7 +19,7 @@ const MINUTE_MS = 60_000;
 /** How long a server may take to acknowledge a complete message. */
 export const ANSWER_MS = 10 * MINUTE_MS;
 
-const DEFAULT_TIMEOUTS: PhaseLimits = {
+const DEFAULT_TIMEOUTS: PhaseTimeouts = {
   connectMs: MINUTE_MS / 2,
   greetingMs: 5 * MINUTE_MS,
   mailMs: 5 * MINUTE_MS,
@@ -30,7 +30,7 @@ const DEFAULT_TIMEOUTS: PhaseLimits = {
 };
 
 /** `timeoutMs` overrides every timeout except the last; 0 selects the RFC's values. */
-export function phaseLimits(timeoutMs: number): PhaseLimits {
+export function phaseTimeouts(timeoutMs: number): PhaseTimeouts {
   if (timeoutMs === 0) return DEFAULT_TIMEOUTS;
   const { connectMs, endMs } = DEFAULT_TIMEOUTS;
   return {

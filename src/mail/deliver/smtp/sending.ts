@@ -11,7 +11,7 @@ import {
 } from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
-import type { PhaseLimits } from './phase-limits.js';
+import type { PhaseTimeouts } from './phase-limits.js';
 import {
   isPositive,
   isRefusal,
@@ -21,7 +21,7 @@ import {
 } from './replies.js';
 import { AbortedSessionError, type SmtpClient } from './smtp-client.js';
 
-export interface Outgoing {
+export interface OutgoingMessage {
   readonly from: string;
   readonly to: readonly string[];
   readonly eightBit: boolean;
@@ -72,9 +72,9 @@ const ILLEGAL_ADDRESS_CHARS = /[\r\n<>]/;
 const NO_UTF8_HEADER = '5.6.9 the server does not accept non-ASCII headers (SMTPUTF8)';
 const NO_SMTPUTF8 = '5.6.7 the server does not accept non-ASCII addresses (SMTPUTF8)';
 
-export class Sending {
+export class MailTransaction {
   readonly #smtp: SmtpClient;
-  readonly #message: Outgoing;
+  readonly #message: OutgoingMessage;
   readonly #deliveryReplies = new Map<string, string>();
   readonly #refusals = new Map<string, RecipientFailure>();
   readonly #acceptedAtRcpt: string[] = [];
@@ -84,7 +84,7 @@ export class Sending {
   /** Recipients that the server refused, or left unanswered, before it received any data. */
   refusedBeforeData: readonly string[] = [];
 
-  constructor(smtp: SmtpClient, message: Outgoing) {
+  constructor(smtp: SmtpClient, message: OutgoingMessage) {
     this.#smtp = smtp;
     this.#message = message;
   }
@@ -181,7 +181,7 @@ export class Sending {
   }
 
   /** Sends the command first, unless it was pipelined. */
-  #replyTo(command: string, phase: keyof PhaseLimits): Promise<ServerReply> {
+  #replyTo(command: string, phase: keyof PhaseTimeouts): Promise<ServerReply> {
     if (this.#unreadReplies === 0) return this.#smtp.ask(command, phase);
     this.#unreadReplies -= 1;
     return this.#smtp.read(phase);
@@ -213,7 +213,7 @@ export class Sending {
     const isTooNested = error instanceof MimeNestingError;
     if (isForAll && !isTooNested) throw error;
     const code = isTooNested ? 554 : codeOf(error);
-    const reason = isTooNested ? `5.6.5 ${error.message}` : textOf(error);
+    const reason = isTooNested ? `5.6.5 ${error.message}` : errorTextOf(error);
     for (const to of unanswered) this.#refusals.set(to, { to, code, reason });
   }
 
@@ -265,7 +265,7 @@ export function codeOf(error: unknown): number {
 }
 
 /** The server's reply if there was one, otherwise what happened to the connection. */
-export function textOf(error: unknown): string {
+export function errorTextOf(error: unknown): string {
   return oneLine(reasonOf(error));
 }
 

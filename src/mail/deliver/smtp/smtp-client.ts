@@ -4,7 +4,7 @@
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from 'node:tls';
 import { DataWriter } from './data-writer.js';
-import type { PhaseLimits } from './phase-limits.js';
+import type { PhaseTimeouts } from './phase-limits.js';
 import { isPositive, ReplyBuffer, type ServerReply } from './replies.js';
 
 export class HangUpError extends Error {
@@ -26,7 +26,7 @@ export class SmtpClient {
   serverName = '';
   /** True if all data has been sent and a final reply is outstanding. */
   isUnanswered = false;
-  readonly #timeouts: PhaseLimits;
+  readonly #timeouts: PhaseTimeouts;
   readonly #extensions = new Map<string, readonly string[]>();
   #socket: Socket;
   #replies = new ReplyBuffer();
@@ -34,7 +34,7 @@ export class SmtpClient {
   /** Called on socket events, so that a pending read or write rechecks whether it is done. */
   #wakeWaiter = (): void => {};
 
-  constructor(target: NetConnectOpts, isLmtp: boolean, limits: PhaseLimits) {
+  constructor(target: NetConnectOpts, isLmtp: boolean, limits: PhaseTimeouts) {
     this.isLmtp = isLmtp;
     this.#timeouts = limits;
     this.#socket = connect(target).setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
@@ -95,13 +95,13 @@ export class SmtpClient {
   }
 
   /** The timeout covers the whole reply, so a server cannot extend it by trickling lines. */
-  async read(phase: keyof PhaseLimits): Promise<ServerReply> {
+  async read(phase: keyof PhaseTimeouts): Promise<ServerReply> {
     const timeout = phase === 'greetingMs' ? 'Greeting never received' : 'Timeout';
     if (!this.#replies.hasReply) await this.#waitFor(() => this.#replies.hasReply, phase, timeout);
     return this.#replies.take()!;
   }
 
-  ask(command: string, phase: keyof PhaseLimits = 'mailMs'): Promise<ServerReply> {
+  ask(command: string, phase: keyof PhaseTimeouts = 'mailMs'): Promise<ServerReply> {
     this.write([command]);
     return this.read(phase);
   }
@@ -177,7 +177,7 @@ export class SmtpClient {
     this.#wakeWaiter();
   }
 
-  #waitForEvent(name: string, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+  #waitForEvent(name: string, phase: keyof PhaseTimeouts, timeout: string): Promise<void> {
     let hasFired = false;
     this.#socket.once(name, () => {
       hasFired = true;
@@ -186,7 +186,7 @@ export class SmtpClient {
     return this.#waitFor(() => hasFired, phase, timeout);
   }
 
-  #waitFor(isDone: () => boolean, phase: keyof PhaseLimits, timeout: string): Promise<void> {
+  #waitFor(isDone: () => boolean, phase: keyof PhaseTimeouts, timeout: string): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => this.#fail(new Error(timeout)), this.#timeouts[phase]);
       this.#wakeWaiter = () => {

@@ -18,7 +18,7 @@
 import { HELD_UNTIL } from '../../../client/jobs/lua.js';
 import type { JobOutline, JobState } from '../../../client/jobs/queue-view.js';
 import { type JobStore, storeTime } from '../../../client/jobs/store.js';
-import type { Content, MessageFacts, RecipientFailure } from '../queue.js';
+import type { MailPayload, MessageFacts, RecipientFailure } from '../queue.js';
 import { dropMessage } from './scripts.js';
 
 export interface LegacyMessage
@@ -26,7 +26,7 @@ export interface LegacyMessage
   /** The raw score in `pending` or `failed`; empty if the message is in neither. */
   readonly score: string;
   /** Null if there is no record, as when a 0.1.0 node mistook a job's lease for a message. */
-  readonly content: Content | null;
+  readonly content: MailPayload | null;
   readonly parts: number;
 }
 
@@ -209,7 +209,7 @@ function stateFromScores(
   return { place: 'ready', at: null, score: due };
 }
 
-function parseContent(facts: string, failures: string): Content | null {
+function parseContent(facts: string, failures: string): MailPayload | null {
   try {
     const read = JSON.parse(facts) as MessageFacts;
     return { facts: read, failures: JSON.parse(failures) as RecipientFailure[] };

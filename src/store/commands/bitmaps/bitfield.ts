@@ -1,7 +1,7 @@
 // BITFIELD: integers of 1 to 64 bits at any bit position of a string. Values are bigints, since a
 // double cannot hold 64 bits. All arguments are checked before anything is changed.
 
-import { narrow } from '../../../base/numbers.js';
+import { toNumberIfSafe } from '../../../base/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
@@ -117,7 +117,7 @@ function underflowsFar(step: FieldOperation, value: bigint, max: bigint): boolea
 
 function runRead(value: StringValue | undefined, steps: readonly FieldOperation[]): Reply {
   const bytes = bytesOf(value ?? '');
-  return steps.map((step) => narrow(readField(bytes, step)));
+  return steps.map((step) => toNumberIfSafe(readField(bytes, step)));
 }
 
 function runWrite(context: CommandContext, key: string, steps: readonly FieldOperation[]): Reply {
@@ -135,7 +135,7 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
   for (const step of steps) {
     const old = readField(bytes, step);
     if (step.action === 'get') {
-      replies.push(narrow(old));
+      replies.push(toNumberIfSafe(old));
       continue;
     }
     const next = applyOverflow(step, step.action === 'set' ? step.amount : old + step.amount);
@@ -143,7 +143,7 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
       writeField(bytes, step, next);
       changed = true;
     }
-    replies.push(next === null ? null : narrow(step.action === 'set' ? old : next));
+    replies.push(next === null ? null : toNumberIfSafe(step.action === 'set' ? old : next));
   }
   if (changed) context.db.update(key, raw, 'setbit');
   return replies;

@@ -20,7 +20,7 @@ const METRES_PER_UNIT = new Map([
 ]);
 
 /** Returns the length of a distance unit in metres. */
-export function unitOf(text: string): number {
+export function metresPerUnit(text: string): number {
   const metres = METRES_PER_UNIT.get(text.toLowerCase());
   if (metres === undefined) throw UNSUPPORTED_UNIT;
   return metres;
@@ -53,7 +53,7 @@ export interface Size {
 export function parseRadius(args: Args, at: number): Size {
   const width = double(args[at]!, RADIUS_NOT_NUMERIC);
   if (width < 0) throw NEGATIVE_RADIUS;
-  return { width, height: null, unit: unitOf(args[at + 1]!) };
+  return { width, height: null, unit: metresPerUnit(args[at + 1]!) };
 }
 
 /** Parses `width height unit`. */
@@ -61,7 +61,7 @@ export function parseBox(args: Args, at: number): Size {
   const width = double(args[at]!, WIDTH_NOT_NUMERIC);
   const height = double(args[at + 1]!, HEIGHT_NOT_NUMERIC);
   if (width < 0 || height < 0) throw NEGATIVE_SIDE;
-  return { width, height, unit: unitOf(args[at + 2]!) };
+  return { width, height, unit: metresPerUnit(args[at + 2]!) };
 }
 
 /** Formats coordinates with up to 17 decimals, as Redis 7.2 and Valkey do. */

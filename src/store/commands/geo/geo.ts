@@ -8,7 +8,7 @@ import { key } from '../key-specifications.js';
 import { zaddWith } from '../sorted-sets/sorted-sets.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
-import { coordinates, parsePoint, unitOf } from './arguments.js';
+import { coordinates, metresPerUnit, parsePoint } from './arguments.js';
 import { decodeScore, distance, type GeoPoint, geohashText, scoreOf } from './geohash.js';
 import { geoSearchCommands } from './search.js';
 
@@ -54,7 +54,7 @@ function geopos(context: CommandContext, args: Args): Reply {
 
 function geodist(context: CommandContext, args: Args): Reply {
   if (args.length > 5) throw SYNTAX;
-  const unit = args.length > 4 ? unitOf(args[4]!) : 1;
+  const unit = args.length > 4 ? metresPerUnit(args[4]!) : 1;
   const set = readSortedSet(context, args[1]!);
   const [from, to] = memberPoints(set, args.slice(0, 4), 2);
   return from && to ? (distance(from, to) / unit).toFixed(4) : null;

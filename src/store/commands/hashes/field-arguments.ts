@@ -18,7 +18,7 @@ const FIELDS_REPEATED = new ErrorReply('ERR FIELDS keyword specified multiple ti
 const TOO_FEW_ARGUMENTS = new ErrorReply('ERR wrong number of arguments');
 
 /** Parses a FIELDS clause that starts at args[2] and ends the command. */
-export function onlyFields(args: Args): readonly string[] {
+export function parseFieldsClause(args: Args): readonly string[] {
   if (args[2]!.toUpperCase() !== 'FIELDS') throw NO_FIELDS;
   const count = integer(args[3]!, NOT_POSITIVE_COUNT);
   if (count < 1) throw NOT_POSITIVE_COUNT;

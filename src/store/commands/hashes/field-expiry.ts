@@ -10,10 +10,10 @@ import { updateOrDelete } from '../collection-arguments.js';
 import { deadline, type TimeUnit } from '../deadlines.js';
 import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { allowed, type Condition, isCondition } from '../keys/expiry.js';
+import { type Condition, conditionsHold, isCondition } from '../keys/expiry.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editHash, readHash } from '../typed-lookup.js';
-import { fieldsAmongOptions, onlyFields, timesAmongOptions } from './field-arguments.js';
+import { fieldsAmongOptions, parseFieldsClause, timesAmongOptions } from './field-arguments.js';
 import { asFields } from './field-effects.js';
 
 const NEGATIVE_TIME = new ErrorReply('ERR invalid expire time, must be >= 0');
@@ -51,7 +51,7 @@ function expireCommand(name: string, unit: TimeUnit, relative: boolean) {
     const replies = fields.map((field) => {
       const current = hash.expireAt(field);
       if (current < 0) return -2;
-      if (!allowed(conditions, at, current)) return 0;
+      if (!conditionsHold(conditions, at, current)) return 0;
       setExpiry(hash, field, at, now);
       return at <= now ? 2 : 1;
     });
@@ -71,7 +71,7 @@ function setExpiry(hash: HashValue, field: string, at: number, now: number): voi
 function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandContext) => number) {
   return (context: CommandContext, args: Args): Reply => {
     const hash = readHash(context, args[1]!);
-    return onlyFields(args).map((field) => {
+    return parseFieldsClause(args).map((field) => {
       const at = hash?.expireAt(field) ?? -1;
       if (at <= 0) return at - 1;
       return Math.ceil(Math.max(0, reportedTime(at, context)) / unit);
@@ -84,7 +84,7 @@ const expiryTimestamp = (at: number, context: CommandContext): number => at + co
 
 function hpersist(context: CommandContext, args: Args): Reply {
   const hash = editHash(context, args[1]!);
-  const replies = onlyFields(args).map((field) => {
+  const replies = parseFieldsClause(args).map((field) => {
     const at = hash?.expireAt(field) ?? -1;
     if (at > 0) hash!.setExpireAt(field, 0);
     return at > 0 ? 1 : at - 1;
@@ -208,7 +208,7 @@ function hgetex(context: CommandContext, args: Args): Reply {
 
 function hgetdel(context: CommandContext, args: Args): Reply {
   const hash = editHash(context, args[1]!);
-  const fields = onlyFields(args);
+  const fields = parseFieldsClause(args);
   if (hash === undefined) return fields.map(() => null);
   const values = fields.map((field) => {
     const value = hash.get(field) ?? null;

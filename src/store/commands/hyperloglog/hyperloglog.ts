@@ -2,7 +2,7 @@
 // DIVERGES: a corrupt value is never modified, and PFCOUNT, as a read, does not cache its count.
 
 import { HYPERLOGLOG_LEVEL } from '../../../base/feature-levels.js';
-import { narrow } from '../../../base/numbers.js';
+import { toNumberIfSafe } from '../../../base/numbers.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { countBytes, countEdits } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';
@@ -10,7 +10,7 @@ import { printable } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { bytesOf, editString, readStringValue } from '../typed-lookup.js';
-import { estimate, REGISTERS, Registers } from './registers.js';
+import { estimateCardinality, REGISTER_COUNT, Registers } from './registers.js';
 
 const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
 const NO_KEY = new ErrorReply('ERR The specified key does not exist');
@@ -52,27 +52,27 @@ function mergeSketches(
   context: CommandContext,
   keys: Args,
 ): { merged: Uint8Array; isDense: boolean } {
-  const merged = new Uint8Array(REGISTERS);
+  const merged = new Uint8Array(REGISTER_COUNT);
   let isDense = false;
   for (const key of keys) {
     const registers = readSketch(context, key);
     if (registers === null) continue;
-    countBytes(4 * REGISTERS);
+    countBytes(4 * REGISTER_COUNT);
     if (!registers.isSparse) isDense = true;
     const values = registers.values();
-    for (let i = 0; i < REGISTERS; i++) if (values[i]! > merged[i]!) merged[i] = values[i]!;
+    for (let i = 0; i < REGISTER_COUNT; i++) if (values[i]! > merged[i]!) merged[i] = values[i]!;
   }
   return { merged, isDense };
 }
 
 function pfcount(context: CommandContext, args: Args): Reply {
-  if (args.length > 2) return estimate(mergeSketches(context, args.slice(1)).merged);
+  if (args.length > 2) return estimateCardinality(mergeSketches(context, args.slice(1)).merged);
   const registers = readSketch(context, args[1]!);
   if (registers === null) return 0;
   const cached = registers.cachedCount;
-  if (cached !== null) return narrow(BigInt.asIntN(64, cached));
-  countBytes(4 * REGISTERS);
-  return estimate(registers.values());
+  if (cached !== null) return toNumberIfSafe(BigInt.asIntN(64, cached));
+  countBytes(4 * REGISTER_COUNT);
+  return estimateCardinality(registers.values());
 }
 
 function pfmerge(context: CommandContext, args: Args): Reply {
@@ -80,7 +80,7 @@ function pfmerge(context: CommandContext, args: Args): Reply {
   const registers = editSketch(context, args[1]!) ?? new Registers();
   if (isDense) registers.makeDense();
   const { sparseSketchBytes } = context.keyspace.limits;
-  for (let i = 0; i < REGISTERS; i++) {
+  for (let i = 0; i < REGISTER_COUNT; i++) {
     if (merged[i] !== 0) registers.raise(i, merged[i]!, sparseSketchBytes);
   }
   registers.dropCachedCount();
@@ -99,7 +99,7 @@ function pfdebug(context: CommandContext, args: Args): Reply {
     return new ErrorReply(`ERR Unknown PFDEBUG subcommand '${printable(args[1]!)}'`);
   }
   const changes = registers.isSparse;
-  countBytes(4 * REGISTERS);
+  countBytes(4 * REGISTER_COUNT);
   if (changes) {
     registers.makeDense();
     context.db.amend(args[2]!, registers.bytes.latin1Slice());
@@ -124,8 +124,8 @@ function pfselftest(): Reply {
   for (let i = 0; i < 1000; i++) {
     for (const registers of [sparse, dense]) registers.add(`element:${i}`, 3000);
   }
-  const found = estimate(sparse.values());
-  const isRight = found === estimate(dense.values()) && Math.abs(found - 1000) < 50;
+  const found = estimateCardinality(sparse.values());
+  const isRight = found === estimateCardinality(dense.values()) && Math.abs(found - 1000) < 50;
   return isRight ? OK : TEST_FAILED;
 }
 

@@ -10,7 +10,7 @@
 import { ErrorReply } from '../../resp/reply.js';
 import { elementHash, hashHigh, hashLow } from './hash.js';
 
-export const REGISTERS = 16_384;
+export const REGISTER_COUNT = 16_384;
 const INDEX_BITS = 14;
 /** The longest possible run of zero bits in a hash, after the register index is removed. */
 const ZERO_BITS_MAX = 64 - INDEX_BITS;
@@ -21,7 +21,7 @@ const CACHE_FLAG_OFFSET = 15;
 const CACHE_STALE_BIT = 0x80;
 const DENSE = 0;
 const SPARSE = 1;
-const DENSE_BYTES = HEADER_BYTES + (REGISTERS * 6) / 8;
+const DENSE_BYTES = HEADER_BYTES + (REGISTER_COUNT * 6) / 8;
 const SPARSE_VALUE_MAX = 32;
 const SPARSE_RUN_MAX = 4;
 const SHORT_ZEROS_MAX = 64;
@@ -68,7 +68,7 @@ export class Registers {
     let zeros = ZERO_BITS_MAX;
     if (rest !== 0) zeros = trailingZeros(rest);
     else if (hashHigh !== 0) zeros = 32 - INDEX_BITS + trailingZeros(hashHigh);
-    return this.raise(hashLow & (REGISTERS - 1), zeros + 1, sparseMax);
+    return this.raise(hashLow & (REGISTER_COUNT - 1), zeros + 1, sparseMax);
   }
 
   /** Raises a register to at least `value`. Returns true if it changed. */
@@ -93,23 +93,24 @@ export class Registers {
     dense[ENCODING_OFFSET] = DENSE;
     const registers = this.values();
     this.#bytes = dense;
-    for (let i = 0; i < REGISTERS; i++) if (registers[i] !== 0) this.raise(i, registers[i]!, 0);
+    for (let i = 0; i < REGISTER_COUNT; i++)
+      if (registers[i] !== 0) this.raise(i, registers[i]!, 0);
   }
 
   /** The value of each register. */
   values(): Uint8Array {
-    const values = new Uint8Array(REGISTERS);
+    const values = new Uint8Array(REGISTER_COUNT);
     if (!this.isSparse) {
-      for (let i = 0; i < REGISTERS; i++) values[i] = registerAt(this.#bytes, i);
+      for (let i = 0; i < REGISTER_COUNT; i++) values[i] = registerAt(this.#bytes, i);
       return values;
     }
     let index = 0;
     for (const { value, length } of this.runs()) {
-      if (index + length > REGISTERS) throw CORRUPT;
+      if (index + length > REGISTER_COUNT) throw CORRUPT;
       values.fill(value, index, index + length);
       index += length;
     }
-    if (index !== REGISTERS) throw CORRUPT;
+    if (index !== REGISTER_COUNT) throw CORRUPT;
     return values;
   }
 
@@ -220,7 +221,7 @@ export class Registers {
 }
 
 function emptySketch(): Buffer {
-  const zeros = encodeRun(0, REGISTERS);
+  const zeros = encodeRun(0, REGISTER_COUNT);
   const header = Buffer.alloc(HEADER_BYTES);
   header.latin1Write('HYLL');
   header[ENCODING_OFFSET] = SPARSE;
@@ -248,13 +249,13 @@ function trailingZeros(word: number): number {
  * Estimates the number of different elements from the registers: algorithm 6 of Otmar Ertl, "New
  * cardinality estimation algorithms for HyperLogLog sketches", which Redis uses.
  */
-export function estimate(registers: Uint8Array): number {
+export function estimateCardinality(registers: Uint8Array): number {
   const counts = new Float64Array(64);
   for (const value of registers) counts[value]!++;
-  let sum = REGISTERS * tau((REGISTERS - counts[ZERO_BITS_MAX + 1]!) / REGISTERS);
+  let sum = REGISTER_COUNT * tau((REGISTER_COUNT - counts[ZERO_BITS_MAX + 1]!) / REGISTER_COUNT);
   for (let value = ZERO_BITS_MAX; value >= 1; value--) sum = 0.5 * (sum + counts[value]!);
-  sum += REGISTERS * sigma(counts[0]! / REGISTERS);
-  return Math.round((0.5 / Math.LN2) * REGISTERS * (REGISTERS / sum));
+  sum += REGISTER_COUNT * sigma(counts[0]! / REGISTER_COUNT);
+  return Math.round((0.5 / Math.LN2) * REGISTER_COUNT * (REGISTER_COUNT / sum));
 }
 
 function sigma(start: number): number {

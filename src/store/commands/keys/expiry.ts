@@ -35,7 +35,11 @@ function parseConditions(args: Args): ReadonlySet<Condition> {
 }
 
 /** `current` is 0 for a key or field that never expires. */
-export function allowed(conditions: ReadonlySet<Condition>, at: number, current: number): boolean {
+export function conditionsHold(
+  conditions: ReadonlySet<Condition>,
+  at: number,
+  current: number,
+): boolean {
   if (conditions.has('nx') && current !== 0) return false;
   if (conditions.has('xx') && current === 0) return false;
   if (conditions.has('gt') && (current === 0 || at <= current)) return false;
@@ -54,7 +58,7 @@ function expireAt(
   const conditions = args.length > 3 ? parseConditions(args) : null;
   const at = deadline(name, args[2]!, unit, relative ? now : 0);
   if (!db.hasForWrite(key, now)) return 0;
-  if (conditions !== null && !allowed(conditions, at, db.expireAt(key))) return 0;
+  if (conditions !== null && !conditionsHold(conditions, at, db.expireAt(key))) return 0;
   if (at <= now) db.delete(key);
   else db.setExpireAt(key, at);
   return 1;

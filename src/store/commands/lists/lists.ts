@@ -15,7 +15,7 @@ import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.j
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editList, readList } from '../typed-lookup.js';
-import { type ListEnd, listMoveCommands, POPPED, PUSHED, popMany } from './moves.js';
+import { type ListEnd, listMoveCommands, POP_EVENTS, PUSH_EVENTS, popMany } from './moves.js';
 
 const ZERO_RANK = new ErrorReply(
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
@@ -30,7 +30,7 @@ function push(end: ListEnd, onlyExisting: boolean): Run {
     if (found === undefined && onlyExisting) return 0;
     const list = found ?? new ListValue(context.keyspace.limits);
     list.pushAll(args, 2, end === 'left' ? 'head' : 'tail');
-    context.db.update(args[1]!, list, PUSHED[end]);
+    context.db.update(args[1]!, list, PUSH_EVENTS[end]);
     return list.length;
   };
 }
@@ -44,7 +44,7 @@ function pop(end: ListEnd): Run {
     if (list === undefined) return hasCount ? NULL_ARRAY : null;
     if (hasCount) return count === 0 ? [] : popMany(context, args[1]!, list, { end, count });
     const value = end === 'left' ? list.popHead() : list.popTail();
-    updateOrDelete(context, args[1]!, list, POPPED[end]);
+    updateOrDelete(context, args[1]!, list, POP_EVENTS[end]);
     return value!;
   };
 }

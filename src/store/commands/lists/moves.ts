@@ -17,8 +17,8 @@ function parseListEnd(text: string): ListEnd {
   return word;
 }
 
-export const PUSHED = { left: 'lpush', right: 'rpush' } as const;
-export const POPPED = { left: 'lpop', right: 'rpop' } as const;
+export const PUSH_EVENTS = { left: 'lpush', right: 'rpush' } as const;
+export const POP_EVENTS = { left: 'lpop', right: 'rpop' } as const;
 
 /** Takes up to `count` elements from one end, the outermost first. */
 export function popMany(
@@ -31,7 +31,7 @@ export function popMany(
   for (let left = Math.min(options.count, list.length); left > 0; left--) {
     values.push((options.end === 'left' ? list.popHead() : list.popTail())!);
   }
-  updateOrDelete(context, key, list, POPPED[options.end]);
+  updateOrDelete(context, key, list, POP_EVENTS[options.end]);
   return values;
 }
 
@@ -48,20 +48,20 @@ function move(
   const destination = found ?? new ListValue(context.keyspace.limits);
   if (ends.to === 'left') destination.pushHead(value);
   else destination.pushTail(value);
-  context.db.update(keys.destination, destination, PUSHED[ends.to]);
-  if (isSame) context.db.notify(keys.source, POPPED[ends.from]);
-  else updateOrDelete(context, keys.source, source, POPPED[ends.from]);
+  context.db.update(keys.destination, destination, PUSH_EVENTS[ends.to]);
+  if (isSame) context.db.notify(keys.source, POP_EVENTS[ends.from]);
+  else updateOrDelete(context, keys.source, source, POP_EVENTS[ends.from]);
   // A move counts as one change (rdb_changes_since_last_save), as in Redis.
   if (!isSame) context.keyspace.dirty--;
   return value;
 }
 
-export function endsOf(args: Args): { readonly from: ListEnd; readonly to: ListEnd } {
+export function parseMoveEnds(args: Args): { readonly from: ListEnd; readonly to: ListEnd } {
   return { from: parseListEnd(args[3]!), to: parseListEnd(args[4]!) };
 }
 
 export function lmove(context: CommandContext, args: Args): Reply {
-  return move(context, { source: args[1]!, destination: args[2]! }, endsOf(args));
+  return move(context, { source: args[1]!, destination: args[2]! }, parseMoveEnds(args));
 }
 
 export function rpoplpush(context: CommandContext, args: Args): Reply {

@@ -191,7 +191,7 @@ function replyOfValue(vm: LuaVm, state: number, walk: Conversion): Reply {
     case LUA_TSTRING:
       return vm.toText(state, -1) ?? '';
     case LUA_TNUMBER:
-      return truncated(vm.memory.numberAt(state, -1));
+      return castToInt64(vm.memory.numberAt(state, -1));
     case LUA_TBOOLEAN:
       return replyOfBoolean(vm.lua.lua_toboolean(state, -1) !== 0, walk.resp);
     case LUA_TTABLE:
@@ -207,7 +207,7 @@ function replyOfBoolean(value: boolean, resp: RespVersion): Reply {
 }
 
 /** A C cast of a double to a 64-bit integer, as x86-64 does it. */
-export function truncated(value: number): number | bigint {
+export function castToInt64(value: number): number | bigint {
   const whole = Math.trunc(value) + 0;
   if (Number.isSafeInteger(whole)) return whole;
   if (!(Math.abs(whole) < 2 ** 63)) return LONG_MIN;

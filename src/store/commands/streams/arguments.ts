@@ -1,6 +1,6 @@
 // Ids and intervals of ids in the arguments of stream commands. Error texts are those of Redis 7.2.
 
-import { narrow, parseInt64 } from '../../../base/numbers.js';
+import { parseInt64, toNumberIfSafe } from '../../../base/numbers.js';
 import {
   ID_MAX,
   ID_MIN,
@@ -30,7 +30,7 @@ export function parseUint64(text: string): Uint64 | null {
   if (parts === null) return null;
   const value = BigInt(parts[2]!);
   if (value > UINT64_MAX) return null;
-  return narrow(BigInt.asUintN(64, parts[1] === '-' ? -value : value));
+  return toNumberIfSafe(BigInt.asUintN(64, parts[1] === '-' ? -value : value));
 }
 
 /** Parses `ms-seq`, or `ms` with the default sequence number `seq`. Null if it is invalid. */

@@ -13,7 +13,7 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
 import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
-import { consumerFor } from './consumer-groups.js';
+import { ensureConsumer } from './consumer-groups.js';
 import { xautoclaimEffects, xclaimEffects } from './effects.js';
 import { entryRow } from './streams.js';
 
@@ -181,7 +181,7 @@ function xclaim(context: CommandContext, args: Args): Reply {
   const idle = Math.max(0, integer(args[4]!, badIdleTime('XCLAIM')));
   const options = xclaimOptions(args, now);
   if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
-  const consumer = consumerFor(context, args[1]!, group, args[3]!);
+  const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed: Reply[] = [];
   for (const id of options.ids) {
     const items = stream.get(id);
@@ -214,7 +214,7 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const stream = editStream(context, args[1]!);
   const group = stream?.group(args[2]!);
   if (stream === undefined || group === undefined) return noGroupError(args);
-  const consumer = consumerFor(context, args[1]!, group, args[3]!);
+  const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
   const deleted: string[] = [];
   const itemsOf = stream.getInOrder();

@@ -27,7 +27,7 @@ export function wrongSubcommand(args: Args): ErrorReply {
 }
 
 /** The consumer with this name, which is created if there is none. */
-export function consumerFor(
+export function ensureConsumer(
   { db, clock }: CommandContext,
   key: string,
   group: ConsumerGroup,

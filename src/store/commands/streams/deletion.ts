@@ -11,7 +11,7 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editStream } from '../typed-lookup.js';
 import { streamIds } from './arguments.js';
-import { propagateForIds, streamAt } from './effects.js';
+import { peekStream, propagateForIds } from './effects.js';
 import {
   dropReferences,
   isReferenced,
@@ -98,7 +98,7 @@ function asAckAndDelete(hasGroup: boolean): Effects {
     const statuses = reply as readonly number[];
     const released = hasGroup ? ids.filter((_, at) => statuses[at] !== NOT_FOUND) : ids;
     if (policy === 'delref') {
-      for (const { name } of streamAt(context, key)?.groups ?? []) {
+      for (const { name } of peekStream(context, key)?.groups ?? []) {
         propagateForIds(['XACK', key, name], released, propagate);
       }
     } else if (hasGroup) {

@@ -20,7 +20,7 @@ const IDS_PER_COMMAND = 1000;
 export const trimmedIds = new WeakMap<readonly string[], readonly StreamId[]>();
 
 /** Looks up a stream without updating access statistics. */
-export function streamAt({ db, now }: CommandContext, key: string): StreamValue | undefined {
+export function peekStream({ db, now }: CommandContext, key: string): StreamValue | undefined {
   const value = db.peek(key, now);
   return value instanceof StreamValue ? value : undefined;
 }
@@ -28,7 +28,7 @@ export function streamAt({ db, now }: CommandContext, key: string): StreamValue 
 export const xaddEffects: Effects = (change, propagate) => {
   const { context, args, reply } = change;
   const { strategy, policy, end } = trimOptions(args, true, context.level);
-  const length = String(streamAt(context, args[1]!)?.size ?? 0);
+  const length = String(peekStream(context, args[1]!)?.size ?? 0);
   const trimming = strategy === null || policy !== null ? [] : ['MAXLEN', '=', length];
   propagate(['XADD', args[1]!, ...trimming, String(reply), ...args.slice(end + 1)]);
   if (strategy !== null && policy !== null) propagateTrimming(change, policy, propagate);
@@ -45,7 +45,7 @@ function propagateTrimming(
   propagate: Propagate,
 ): void {
   const key = args[1]!;
-  const stream = streamAt(context, key);
+  const stream = peekStream(context, key);
   if (stream === undefined) return;
   const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args)! : [];
   if (policy === 'delref') {
@@ -77,7 +77,7 @@ export const xreadgroupEffects: Effects = (change, propagate) => {
     reply instanceof ItemsReply ? (reply.items as [Reply, Reply][]) : [],
   );
   for (const key of keys) {
-    const group = streamAt(context, key)?.group(name!);
+    const group = peekStream(context, key)?.group(name!);
     if (group === undefined) continue;
     const entries = (found.get(key) ?? []) as readonly (readonly [string, Reply])[];
     const ids = noAck ? [] : entries.map(([id]) => parseId(id)!);
@@ -87,7 +87,7 @@ export const xreadgroupEffects: Effects = (change, propagate) => {
 };
 
 export const xclaimEffects: Effects = ({ context, args }, propagate) => {
-  const group = streamAt(context, args[1]!)?.group(args[2]!);
+  const group = peekStream(context, args[1]!)?.group(args[2]!);
   if (group === undefined) return;
   const ids: StreamId[] = [];
   for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
@@ -97,7 +97,7 @@ export const xclaimEffects: Effects = ({ context, args }, propagate) => {
 };
 
 export const xautoclaimEffects: Effects = ({ context, args, reply }, propagate) => {
-  const group = streamAt(context, args[1]!)?.group(args[2]!);
+  const group = peekStream(context, args[1]!)?.group(args[2]!);
   if (group === undefined) return;
   const [next, , deleted] = reply as readonly [string, Reply, readonly string[]];
   const last = parseId(next)!;

@@ -22,7 +22,7 @@ import { streamKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
 import { streamId } from './arguments.js';
-import { consumerFor } from './consumer-groups.js';
+import { ensureConsumer } from './consumer-groups.js';
 import { xreadgroupEffects } from './effects.js';
 import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
 import { entryRow } from './streams.js';
@@ -83,7 +83,7 @@ function xreadgroup(context: CommandContext, args: Args): Reply {
   });
   const found: Reply[] = [];
   for (const read of reads) {
-    const consumer = consumerFor(context, read.key, read.group, request.consumer);
+    const consumer = ensureConsumer(context, read.key, read.group, request.consumer);
     const entries = isSameId(read.after, ID_MAX)
       ? deliverNew(read, consumer, request, context.now)
       : redeliverPending(read, consumer, request.count, context.now);

@@ -5,11 +5,11 @@ import { StreamValue } from '../../keyspace/stream.js';
 import { formatId, isBefore } from '../../keyspace/stream-id.js';
 import { lagOf } from '../../keyspace/stream-progress.js';
 import { WRONG_TYPE } from '../errors.js';
-import type { Waits } from '../key-wait.js';
+import type { KeyWaitFactory } from '../key-wait.js';
 import { parseRead } from './read-options.js';
 
 /** A new entry wakes every XREAD client. Those that wait for a later id block again. */
-export const waitsForEntries: Waits = (args, db, now) => {
+export const waitsForEntries: KeyWaitFactory = (args, db, now) => {
   const { block, keys } = parseRead(args, false, false);
   if (block === null) return null;
   const idsAt = args.length - keys.length;
@@ -40,7 +40,7 @@ function lastIdOf(key: string, db: Database, now: number): string {
  * The consumers of a group compete for new entries. If the group is deleted, they all wake with an
  * error. Reading pending entries never blocks.
  */
-export const waitsForNew: Waits = (args) => {
+export const waitsForNew: KeyWaitFactory = (args) => {
   const { block, keys, ids, group, count } = parseRead(args, true, false);
   if (block === null || ids.some((id) => id !== '>')) return null;
   return {

@@ -7,7 +7,7 @@
 // which the emission interval is an integer and nothing is rounded.
 
 import { THROTTLE_SECONDS_LEVEL } from '../../../base/feature-levels.js';
-import { narrow } from '../../../base/numbers.js';
+import { toNumberIfSafe } from '../../../base/numbers.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { asValues } from '../effects.js';
@@ -82,7 +82,7 @@ function throttle(context: CommandContext, args: readonly string[]): Reply {
   const canRetry = limited && quantity <= limit;
   const retryAfter = canRetry ? divideUp(wanted - most, count * NS_PER_SECOND) : -1n;
   const resetAfter = divideUp(ahead, count * NS_PER_SECOND);
-  return [limited ? 1 : 0, ...[limit, remaining, retryAfter, resetAfter].map(narrow)];
+  return [limited ? 1 : 0, ...[limit, remaining, retryAfter, resetAfter].map(toNumberIfSafe)];
 }
 
 export const throttleCommand: Command = rowsOf('string')(

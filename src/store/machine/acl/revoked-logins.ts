@@ -1,14 +1,14 @@
 // A user's HTTP logins that were revoked before their tokens expire. They are stored outside the
 // keyspace, so that FLUSHALL cannot make a revoked token valid again.
 
-export interface EndedLoginsDump {
+export interface RevokedLoginsDump {
   readonly generation: number;
   readonly expiries: readonly (readonly [id: string, expires: number])[];
 }
 
 const REVOKED_PER_USER_MAX = 1000;
 
-export class EndedLogins {
+export class RevokedLogins {
   /** Incremented when the list overflows, which revokes all earlier logins. */
   generation = 0;
   /** Token expiry in Unix ms, by login id. */
@@ -31,12 +31,12 @@ export class EndedLogins {
   }
 
   /** Null if no login has ended, as for most users. */
-  dump(): EndedLoginsDump | null {
+  dump(): RevokedLoginsDump | null {
     if (this.generation === 0 && this.#expiries.size === 0) return null;
     return { generation: this.generation, expiries: [...this.#expiries] };
   }
 
-  load({ generation, expiries }: EndedLoginsDump = { generation: 0, expiries: [] }): void {
+  load({ generation, expiries }: RevokedLoginsDump = { generation: 0, expiries: [] }): void {
     this.generation = generation;
     this.#expiries.clear();
     for (const [id, expires] of expiries) this.#expiries.set(id, expires);

@@ -10,7 +10,7 @@ import type { WriteRun } from '../../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
-import { EndedLogins, type EndedLoginsDump } from './revoked-logins.js';
+import { RevokedLogins, type RevokedLoginsDump } from './revoked-logins.js';
 import { HAS_SPACE } from './selector.js';
 import { type RulesDump, UserRules } from './user-rules.js';
 
@@ -52,7 +52,7 @@ export interface UserDump {
   readonly name: string;
   readonly passwordSince: number;
   readonly rules: RulesDump;
-  readonly endedLogins?: EndedLoginsDump;
+  readonly endedLogins?: RevokedLoginsDump;
 }
 
 export interface UsersDump {
@@ -72,7 +72,7 @@ export class User {
   /** The permissions that `apply` uses below RESERVED_KEYS_LEVEL. */
   #legacyPermissions: Permissions | null = null;
   deleted = false;
-  readonly endedLogins = new EndedLogins();
+  readonly endedLogins = new RevokedLogins();
   /** The length of the name and of the rules as text. */
   bytes = 0;
 

@@ -5,15 +5,15 @@
 import { isCount } from '../../../base/numbers.js';
 import { InvalidValue } from '../../../config/problem.js';
 import {
+  type ConfigPair,
   clusterSettings,
-  type NamedText,
   readClusterSetting,
 } from '../../settings/cluster-settings.js';
 import type { UsersDump } from '../acl/users.js';
 import { type Check, isText, listOf, objectOf } from './slot-arguments.js';
 
 export type CommonDump = readonly [
-  settings: readonly NamedText[] | null,
+  settings: readonly ConfigPair[] | null,
   users: UsersDump | null,
   libraries: readonly string[] | null,
 ];
@@ -60,7 +60,7 @@ const isCommonDump = tupleOf(
 );
 
 /** A shard of a later version may have settings that are unknown here. */
-function isValidSetting([name, text]: NamedText): boolean {
+function isValidSetting([name, text]: ConfigPair): boolean {
   return !(clusterSettings.has(name) && readClusterSetting(name, text) instanceof InvalidValue);
 }
 

@@ -6,8 +6,8 @@ import { SHARD_RECOVERY_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-l
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
-import { MORE } from './slot-arguments.js';
-import { type Arriving, GONE, refusal, type SlotState } from './slot-state.js';
+import { VALUE_CONTINUES } from './slot-arguments.js';
+import { GONE, type IncomingMigration, refusal, type SlotState } from './slot-state.js';
 
 const OUTCOME_UNKNOWN =
   'only the other group knows whether the slots belong here by now: start it, or claim them if ' +
@@ -61,14 +61,14 @@ export function awaitsDecision(state: SlotState, offered: readonly number[]): bo
   return offered.filter((slot) => arriving.slots.has(slot)).length < arriving.slots.size;
 }
 
-function findArrival(state: SlotState, number: number, shard: string): Arriving | null {
+function findArrival(state: SlotState, number: number, shard: string): IncomingMigration | null {
   const { arriving } = state;
   return arriving?.number === number && arriving.group === shard ? arriving : null;
 }
 
 /**
  * `keys` repeats database, name, expiry and value. An empty value deletes the key. A value with
- * the expiry MORE continues in the next piece.
+ * the expiry VALUE_CONTINUES continues in the next piece.
  */
 export function storePiece(
   state: SlotState,
@@ -87,7 +87,7 @@ export function storePiece(
     const [db, key, expireAt, value] = keys.slice(i, i + 4) as [string, string, string, string];
     if (!arriving.slots.has(keySlot(key))) return refusal('a key is of another slot');
     const database = state.keyspace.database(Number(db));
-    if (expireAt === MORE) {
+    if (expireAt === VALUE_CONTINUES) {
       begun ??= new ArrivingValue(state.keyspace.limits);
       begun.add(value);
     } else if (value === '' && begun === null) {

@@ -5,7 +5,7 @@
 // follows from the policy and the slot map, so any leader can continue a rebalance.
 
 import { REBALANCER_LEVEL } from '../../../base/feature-levels.js';
-import type { Part } from '../parts.js';
+import type { StatePart } from '../parts.js';
 
 export interface RebalancePolicy {
   /** Grows with each change; 0 if the rebalancer has never been used. */
@@ -51,7 +51,7 @@ export const DEFAULT_POLICY: RebalancePolicy = {
 
 type RebalanceDump = Pick<RebalanceState, 'policy' | 'fullTargets'>;
 
-export class RebalanceState implements Part {
+export class RebalanceState implements StatePart {
   readonly name = 'rebalance';
   readonly since = REBALANCER_LEVEL;
   policy = DEFAULT_POLICY;

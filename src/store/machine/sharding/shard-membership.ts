@@ -10,7 +10,7 @@ import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import { dropArrival } from './migration-target.js';
 import { markRemoved } from './rebalance-changes.js';
-import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
+import { type OwnedRange, type ShardLocation, SlotMap } from './slot-map.js';
 import {
   GONE,
   type Handover,
@@ -20,14 +20,15 @@ import {
   type SlotsDump,
 } from './slot-state.js';
 
-export const JOINED = 'it is one of several groups already, which can remove it (GROUPS REMOVE)';
+export const ALREADY_JOINED =
+  'it is one of several groups already, which can remove it (GROUPS REMOVE)';
 
 const MIGRATING = refusal('slots are being moved');
 
 /** The epoch of a slot that has never changed owner. */
 const FIRST_EPOCH = 1;
 
-export function foundCluster(state: SlotState, self: string, secret: string): Reply {
+export function createShardedCluster(state: SlotState, self: string, secret: string): Reply {
   if (state.map !== null) return OK;
   state.map = new SlotMap([[0, SLOTS - 1, self, FIRST_EPOCH]]);
   Object.assign(state, { self, secret });
@@ -45,7 +46,7 @@ export function joinCluster(
   level: number,
 ): Reply {
   const [by] = invitation.groups;
-  if (state.isJoined && !state.canJoinAgain(by!.id)) return refusal(JOINED);
+  if (state.isJoined && !state.canJoinAgain(by!.id)) return refusal(ALREADY_JOINED);
   if (state.keyspace.size > 0) {
     return refusal(`it has ${state.keyspace.size} keys: only an empty group can be added`);
   }
@@ -77,7 +78,7 @@ export function joinCluster(
 export function rejoinCluster(state: SlotState, invitation: SlotsDump, former: string): Reply {
   if (state.map !== null) {
     const isRetry = state.former === former && state.secret === invitation.secret;
-    return isRetry ? OK : refusal(JOINED);
+    return isRetry ? OK : refusal(ALREADY_JOINED);
   }
   const map = new SlotMap(invitation.owned, invitation.groups);
   const foreign = new Set<number>();
@@ -175,7 +176,7 @@ function cancelUndecided(state: SlotState, shard: string): void {
  * Records the slots that other shards report as theirs. This shard loses a slot that way only if
  * another shard has claimed it, for example one that was restored from this shard's backup.
  */
-export function learnOwners(state: SlotState, owned: readonly Owned[]): Reply {
+export function learnOwners(state: SlotState, owned: readonly OwnedRange[]): Reply {
   const map = state.map!;
   const lost: number[] = [];
   const unserved = new Set(state.lost);
@@ -244,7 +245,7 @@ export function recordClaim(
 }
 
 /** Records the slots that a recovered shard must not claim. It also sets the shard's id. */
-export function recordLost(state: SlotState, self: string, text: string): Reply {
+export function recordLostSlots(state: SlotState, self: string, text: string): Reply {
   if (state.self !== '' && state.self !== self) return refusal('the group has another id');
   state.self = self;
   state.lost = new Set(parseSlots(text)?.filter((slot) => !state.owns(slot)));

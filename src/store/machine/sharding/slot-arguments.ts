@@ -8,7 +8,7 @@ import type { Args } from '../../commands/spec.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 
 /** Replaces the expiry of a key whose value continues in the next piece. */
-export const MORE = '+';
+export const VALUE_CONTINUES = '+';
 
 export type Check<T> = (value: T) => boolean;
 
@@ -18,7 +18,8 @@ const isPort = (value: unknown): boolean => isCount(value) && Number(value) <= 6
 export const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
 const isSlotList = (text: string): boolean => parseSlots(text) !== null;
 const isDatabase = (text: string): boolean => isNumeral(text) && Number(text) < DATABASE_COUNT;
-const isExpiry = (text: string): boolean => text === MORE || /^\d{1,19}(?:\.\d+)?$/.test(text);
+const isExpiry = (text: string): boolean =>
+  text === VALUE_CONTINUES || /^\d{1,19}(?:\.\d+)?$/.test(text);
 
 export function listOf(check: Check<unknown>): Check<unknown> {
   return (value) => Array.isArray(value) && value.every(check);

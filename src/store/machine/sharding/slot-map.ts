@@ -1,7 +1,7 @@
 // This shard's view of slot ownership, and the addresses of the other shards. Every change of owner
 // raises the slot's epoch, so stale gossip has no effect.
 
-import { formatSlots, rangesOf, SLOTS } from '../../../base/key-slot.js';
+import { formatSlots, SLOTS, toSlotRanges } from '../../../base/key-slot.js';
 
 /** The address at which clients and other shards reach a member. */
 export interface MemberLocation {
@@ -34,16 +34,16 @@ export interface ShardLocation {
 }
 
 /** An inclusive slot range, its owner (empty for none) and its epoch. */
-export type Owned = readonly [from: number, to: number, shard: string, epoch: number];
+export type OwnedRange = readonly [from: number, to: number, shard: string, epoch: number];
 
 export class SlotMap {
   readonly shards = new Map<string, ShardLocation>();
   readonly #owners: string[] = new Array<string>(SLOTS).fill('');
   readonly #epochs: number[] = new Array<number>(SLOTS).fill(0);
   /** Cached because shards gossip the map every second. Null after a change. */
-  #cachedRanges: readonly Owned[] | null = null;
+  #cachedRanges: readonly OwnedRange[] | null = null;
 
-  constructor(owned: Iterable<Owned> = [], shards: Iterable<ShardLocation> = []) {
+  constructor(owned: Iterable<OwnedRange> = [], shards: Iterable<ShardLocation> = []) {
     for (const shard of shards) this.shards.set(shard.id, shard);
     for (const [from, to, shard, epoch] of owned) {
       for (let slot = from; slot <= to; slot++) this.set(slot, shard, epoch);
@@ -83,10 +83,10 @@ export class SlotMap {
   shares(): ReadonlyMap<string, readonly (readonly [number, number])[]> {
     const names = new Set(this.#owners);
     names.delete('');
-    return new Map([...names].map((shard) => [shard, rangesOf(this.slotsOf(shard))]));
+    return new Map([...names].map((shard) => [shard, toSlotRanges(this.slotsOf(shard))]));
   }
 
-  dump(): readonly Owned[] {
+  dump(): readonly OwnedRange[] {
     if (this.#cachedRanges !== null) return this.#cachedRanges;
     const owned: [number, number, string, number][] = [];
     for (let slot = 0; slot < SLOTS; slot++) {

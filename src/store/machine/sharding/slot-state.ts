@@ -8,12 +8,12 @@ import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
-import type { Part } from '../parts.js';
+import type { StatePart } from '../parts.js';
 import type { CommonProgress, CommonState } from './common-state.js';
 import { RebalanceState } from './rebalance-state.js';
 import type { ShardSecretsDump } from './shard-secrets.js';
 import { ShardSecrets } from './shard-secrets.js';
-import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
+import { type OwnedRange, type ShardLocation, SlotMap } from './slot-map.js';
 
 /** The shard that owns this slot also owns the users, functions and cluster settings. */
 export const COMMON_SLOT = 0;
@@ -33,13 +33,13 @@ interface Migration {
   readonly slots: ReadonlySet<number>;
 }
 
-export interface Leaving extends Migration {
+export interface OutgoingMigration extends Migration {
   readonly frozen: boolean;
   /** Set if the rebalancer started the migration. */
   readonly planned?: true;
 }
 
-export interface Arriving extends Migration {
+export interface IncomingMigration extends Migration {
   /** Number of the next piece. */
   readonly next: number;
   /** A partly received value that spans several pieces. */
@@ -73,10 +73,10 @@ export interface SlotsDump {
   readonly former?: string;
   readonly secret: string;
   readonly groups: readonly ShardLocation[];
-  readonly owned: readonly Owned[];
+  readonly owned: readonly OwnedRange[];
   readonly moves: number;
-  readonly leaving: Stored<Leaving> | null;
-  readonly arriving: (Omit<Stored<Arriving>, 'begun'> & { readonly begun: string }) | null;
+  readonly leaving: Stored<OutgoingMigration> | null;
+  readonly arriving: (Omit<Stored<IncomingMigration>, 'begun'> & { readonly begun: string }) | null;
   readonly given: readonly Stored<Handover>[];
   readonly seen: readonly (readonly [shard: string, migration: number])[];
   readonly old: string;
@@ -104,7 +104,7 @@ function fromStored<T extends Migration>(migration: Stored<T>): T {
   return { ...migration, slots: new Set(parseSlots(migration.slots)) } as unknown as T;
 }
 
-export class SlotState implements Part {
+export class SlotState implements StatePart {
   readonly name = 'slots';
   readonly since = SHARDING_LEVEL;
   /** Null while the cluster is unsharded. */
@@ -129,8 +129,8 @@ export class SlotState implements Part {
   readonly secrets = new ShardSecrets();
   /** A separate part of the snapshot, because it also exists in an unsharded cluster. */
   readonly rebalance = new RebalanceState();
-  leaving: Leaving | null = null;
-  arriving: Arriving | null = null;
+  leaving: OutgoingMigration | null = null;
+  arriving: IncomingMigration | null = null;
   given: readonly Handover[] = [];
   /** Slots of other shards whose leftover keys still have to be deleted here. */
   old: ReadonlySet<number> = new Set();

@@ -39,19 +39,19 @@ import {
 } from './migration-target.js';
 import { changeRebalance } from './rebalance-changes.js';
 import {
+  createShardedCluster,
   forgetShard,
-  foundCluster,
   joinCluster,
   learnOwners,
   leaveCluster,
   recordClaim,
-  recordLost,
+  recordLostSlots,
   recordShard,
   rejoinCluster,
 } from './shard-membership.js';
 import { isWellFormed, type SlotChange } from './slot-arguments.js';
 import { changesAll, SlotGuard } from './slot-guard.js';
-import type { Owned, ShardLocation } from './slot-map.js';
+import type { OwnedRange, ShardLocation } from './slot-map.js';
 import { COMMON_SLOT, GONE, REMOVED, refusal, SlotState, type SlotsDump } from './slot-state.js';
 
 /** An internal command, absent from the command table: only nodes write it to the log. */
@@ -87,7 +87,7 @@ export class Slots extends SlotState {
   /** Counts the commands that may have had an effect, those in scripts included. Not replicated. */
   writes = 0;
   readonly #handlers: Readonly<Record<SlotChange, ChangeHandler>> = {
-    found: ([self, secret]) => foundCluster(this, self!, secret!),
+    found: ([self, secret]) => createShardedCluster(this, self!, secret!),
     join: ([invitation, ...secretIds], { level }) =>
       joinCluster(this, JSON.parse(invitation!) as SlotsDump, secretIds, level),
     rejoin: ([invitation, former]) =>
@@ -99,12 +99,12 @@ export class Slots extends SlotState {
     forget: ([shard], { level }) => forgetShard(this, shard!, level),
     claim: ([self, epoch, slots], { level }) =>
       recordClaim(this, self!, Number(epoch), slots!, level),
-    lost: ([self, slots]) => recordLost(this, self!, slots!),
+    lost: ([self, slots]) => recordLostSlots(this, self!, slots!),
     condition: ([stall = '', ...laggingReplicas]) => {
       this.condition = { stall, laggingReplicas };
       return OK;
     },
-    learn: ([owned]) => learnOwners(this, JSON.parse(owned!) as readonly Owned[]),
+    learn: ([owned]) => learnOwners(this, JSON.parse(owned!) as readonly OwnedRange[]),
     move: ([shard, slots]) => startMigration(this, shard!, slots!),
     renew: ([number]) => restartMigration(this, Number(number)),
     freeze: ([number]) => freezeSlots(this, Number(number)),

@@ -4,7 +4,7 @@ import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Machine } from '../../machine/machine.js';
 import { membershipOf } from '../../raft/membership.js';
 import { NO_ROSTER } from '../../raft/roster.js';
-import { Adoption } from '../../storage/foreign-data.js';
+import { StagedLogDirectory } from '../../storage/foreign-data.js';
 import type { LogStoreOptions } from '../../storage/log-store.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
@@ -43,7 +43,7 @@ export async function writeFirstSnapshot(
   const roster = { ...NO_ROSTER, clusterId, members, level: machine.level };
   const meta = { ...position, membership: membershipOf([id], [], roster) };
   const aux = auxOf(meta, { ...position, parts: { ...parts, [ORIGINS_AUX_KEY]: [] } });
-  const adoption = await Adoption.begin(store);
+  const adoption = await StagedLogDirectory.begin(store);
   await writeSnapshot(machine.keyspace, aux, adoption.sink);
   const { hardState } = await stable.load();
   const { term, vote } = hardState;

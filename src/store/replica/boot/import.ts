@@ -7,7 +7,7 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { Machine } from '../../machine/machine.js';
-import { findForeignData, finishAdoption } from '../../storage/foreign-data.js';
+import { findForeignData, installStagedLog } from '../../storage/foreign-data.js';
 import type { Directives } from '../../storage/foreign-files.js';
 import type { LogStoreOptions } from '../../storage/log-store.js';
 import type { StableStore } from '../../storage/stable-store.js';
@@ -37,7 +37,7 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
   await disk.makeDirectory(directory);
   const lock = await disk.lock(`${directory}/helios.lock`);
   try {
-    await finishAdoption(disk, directory);
+    await installStagedLog(disk, directory);
     const data = await findForeignData(disk, directory, options.store.used ?? false, options.given);
     if (data === null) return;
     if (!options.alone) throw multiNodeImportError(directory, data.description);

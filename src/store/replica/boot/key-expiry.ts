@@ -7,7 +7,7 @@ import { NODE } from '../../machine/acl/users.js';
 import type { Machine } from '../../machine/machine.js';
 import { buildPayload } from '../../machine/payload.js';
 import { encodeCommand } from '../../resp/request.js';
-import { NO_RESULTS } from './own-data.js';
+import { NULL_RESULT_SINK } from './own-data.js';
 
 export interface KeyEvent {
   /** The entry's index, and its Unix time in ms. */
@@ -131,6 +131,6 @@ export class KeyReplay implements KeyspaceListener {
   ): void {
     const { appliedIndex, appliedTerm: term } = this.#machine;
     const rest = { runs: [], payload: Buffer.alloc(0), ...record };
-    this.#machine.apply({ index: appliedIndex + 1, term, ...rest }, NO_RESULTS);
+    this.#machine.apply({ index: appliedIndex + 1, term, ...rest }, NULL_RESULT_SINK);
   }
 }

@@ -20,7 +20,7 @@ export interface OwnDataOptions {
   readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
 
-export const NO_RESULTS = { beforeApply: () => {}, applied: () => {} };
+export const NULL_RESULT_SINK = { beforeApply: () => {}, applied: () => {} };
 
 /** Where a log replay ended. */
 export interface ReplayEnd {
@@ -52,7 +52,7 @@ export async function loadOwnData(
   if (!isWithin(begun, moment)) throw pointTooEarlyError(directory, begun);
   const applier = new EntryApplier(machine, skipEntry, logger);
   const wanted = records.filter(({ record }) => isWithin(record, moment));
-  for (const entry of wanted) applier.apply(entry, NO_RESULTS);
+  for (const entry of wanted) applier.apply(entry, NULL_RESULT_SINK);
   const last = { index: machine.appliedIndex, time: machine.time };
   const isAll = wanted.length === records.length;
   return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };

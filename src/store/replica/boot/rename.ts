@@ -8,7 +8,7 @@ import { Machine } from '../../machine/machine.js';
 import { atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
 import { findBackup } from '../../storage/backup.js';
-import { finishAdoption } from '../../storage/foreign-data.js';
+import { installStagedLog } from '../../storage/foreign-data.js';
 import { hasLegacyLog, keepTermAndVote } from '../../storage/legacy-data.js';
 import type { StableState } from '../../storage/stable-state.js';
 import type { StableStore } from '../../storage/stable-store.js';
@@ -46,7 +46,7 @@ export async function renameIfNeeded(options: RenameOptions): Promise<void> {
   const { uuid: owner, nodeId: oldId } = state.identity!;
   const lock = await disk.lock(`${dataDir}/helios.lock`);
   try {
-    await finishAdoption(disk, dataDir);
+    await installStagedLog(disk, dataDir);
     const data = await findBackup(disk, dataDir);
     if (!('directory' in data)) return;
     const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);

@@ -11,7 +11,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import {
   type ConfiguredUser,
   describeRefusal,
-  usersIn,
+  parseUserDirectives,
   withHash,
 } from '../../settings/redis-users.js';
 import { CONF_NAMES } from '../../storage/redis-conf.js';
@@ -72,7 +72,7 @@ function readConfiguredUsers(conf: string, lines: string[]): readonly Configured
   const aclFile = textOfBytes(last('aclfile'));
   const fromAclFile = aclFile === '' ? [] : reader.readAclFile(aclFile, 'aclfile');
   const password = last('requirepass');
-  const users = usersIn([...directives, ...fromAclFile], password, report);
+  const users = parseUserDirectives([...directives, ...fromAclFile], password, report);
   if (password === '' || users.some(({ name }) => name === 'default')) return users;
   const rules = ['reset', 'on', withHash(`>${password}`), '~*', '&*', '+@all'];
   return [{ name: 'default', rules, label: 'requirepass' }, ...users];

@@ -13,7 +13,7 @@ import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import { LogAssembler } from '../../storage/segment.js';
 import { auxOf, parseAux, withState } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
-import { endsEarly, NO_RESULTS, type OwnDataOptions, type ReplayEnd } from './own-data.js';
+import { endsEarly, NULL_RESULT_SINK, type OwnDataOptions, type ReplayEnd } from './own-data.js';
 
 /** The digest of the state at an entry. */
 export interface KnownDigest {
@@ -61,7 +61,7 @@ export async function loadStoredData(
     for (const entry of log.records) {
       if (!isWithin(entry.record, moment)) return { last, endsEarly: false };
       if (entry.record.index > abandonedAfter) return { last, endsEarly: true };
-      applier.apply(entry, NO_RESULTS);
+      applier.apply(entry, NULL_RESULT_SINK);
       last = entry.record;
       check();
     }

@@ -9,7 +9,7 @@ import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
 import type { Config } from '../../settings/load.js';
 import { DATA_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
-import { Adoption, finishAdoption } from '../../storage/foreign-data.js';
+import { installStagedLog, StagedLogDirectory } from '../../storage/foreign-data.js';
 import { keepTermAndVote, legacyDirectory } from '../../storage/legacy-data.js';
 import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../storage/manifest.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
@@ -36,13 +36,13 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
   if (!(await isOlder())) return;
   const lock = await disk.lock(`${dataDir}/helios.lock`);
   try {
-    await finishAdoption(disk, dataDir);
+    await installStagedLog(disk, dataDir);
     if (!(await isOlder())) return;
     const begun = clock.monotonic();
     const path = `${aof}/${MANIFEST_NAME}`;
     const manifest = parseManifest(await disk.readFile(path), path);
     const { snapshot, records, owner } = await readLog(disk, aof, manifest, null);
-    const adoption = await Adoption.begin({
+    const adoption = await StagedLogDirectory.begin({
       disk,
       clock,
       owner,

@@ -26,9 +26,8 @@ import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberLookup } from './member-facts.js';
-import { MemberReports, REPORT } from './member-reports.js';
+import { MemberReports, REPORT_REQUEST } from './member-reports.js';
 import {
-  faultOf,
   joiningRole,
   type Newcomer,
   needsUpgrade,
@@ -42,9 +41,15 @@ import {
   planRemove,
   planReplace,
   planReplication,
+  reasonNotToAdd,
 } from './membership-requests.js';
 import { OwnOperations, type OwnOperationsParts } from './own-operations.js';
-import { HEALTH, OwnPlacement, type OwnPlacementParts, PLACE } from './own-placement.js';
+import {
+  HEALTH_REQUEST,
+  OwnPlacement,
+  type OwnPlacementParts,
+  PLACEMENT_REQUEST,
+} from './own-placement.js';
 import { untrusted } from './peer-check.js';
 import { Recovery, type RecoveryParts, SURVIVOR_REPORT } from './recovery.js';
 
@@ -117,7 +122,7 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
     },
   ],
   [
-    PLACE,
+    PLACEMENT_REQUEST,
     {
       args: [3, 3],
       run: (self, [id, zone = '', priority = '']) =>
@@ -236,11 +241,11 @@ export class Administration {
       members.stopping.add(from);
       return;
     }
-    if (words[0] === HEALTH) {
+    if (words[0] === HEALTH_REQUEST) {
       this.#parts.changes.health.onReport(from, words[1] === 'yes');
       return;
     }
-    const isReport = words[0] === REPORT;
+    const isReport = words[0] === REPORT_REQUEST;
     const outcome = isReport
       ? done(this.#report(words[1] ?? ''))
       : await this.#execute(words, again ?? false);
@@ -370,7 +375,7 @@ export class Administration {
     const { core } = this.#parts;
     const to = parseAddress(id, address);
     if (to === null) return `${id} ${address}: expected an id and host:port`;
-    const fault = faultOf(core.membership, { id, uuid: '', address });
+    const fault = reasonNotToAdd(core.membership, { id, uuid: '', address });
     if (fault !== null) return fault;
     const answer = await this.#askToJoin(to);
     if (typeof answer === 'string') return answer;

@@ -6,7 +6,7 @@ import { refusalOf } from '../../peer/handshake.js';
 import type { Admission } from '../../raft/types.js';
 import { parseMembers } from './member-addresses.js';
 
-export interface OwnStanding {
+export interface LocalJoinState {
   readonly nodeId: string;
   /** Empty while this node belongs to no cluster. */
   readonly clusterId: string;
@@ -28,7 +28,7 @@ export interface JoinAnswer {
 const ACCEPTED: JoinAnswer = { refusal: null, leave: false };
 
 /** Answers a `join` handshake. */
-export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
+export function answerJoin(hello: Hello, self: LocalJoinState): JoinAnswer {
   const { nodeId, clusterId, admission } = self;
   if (hello.to !== nodeId) return refuse(`this node is ${nodeId}, not ${hello.to}`);
   if (clusterId !== '' && clusterId === hello.clusterId) return ACCEPTED;
@@ -46,7 +46,7 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
  * Answers a refused peer that lists this node as a member. This happens if the peers started late
  * and this node formed a single-node cluster meanwhile. Returns null in other cases.
  */
-export function answerLatePeer(hello: Hello, self: OwnStanding): JoinAnswer | null {
+export function answerLatePeer(hello: Hello, self: LocalJoinState): JoinAnswer | null {
   const { nodeId, clusterId } = self;
   if (hello.to !== nodeId || hello.clusterId === clusterId) return null;
   if (!listsMember(hello, nodeId) || !self.alone) return null;
@@ -71,7 +71,7 @@ export function answerLatePeer(hello: Hello, self: OwnStanding): JoinAnswer | nu
 }
 
 /** True if the greeting comes from a member of another cluster whose roster has this node's ID. */
-export function isClaim(hello: Hello, { nodeId, clusterId }: OwnStanding): boolean {
+export function isClaim(hello: Hello, { nodeId, clusterId }: LocalJoinState): boolean {
   const isForeign = clusterId !== '' && hello.clusterId !== '' && hello.clusterId !== clusterId;
   return (
     isForeign && hello.standing === 'admitted' && hello.to === nodeId && listsMember(hello, nodeId)

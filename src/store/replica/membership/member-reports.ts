@@ -14,7 +14,7 @@ export interface MemberReportsParts {
 }
 
 /** The admin request `report TOPIC`. Every member answers it, not only the leader. */
-export const REPORT = 'report';
+export const REPORT_REQUEST = 'report';
 const DEFAULT_TIMEOUT_MS = 300;
 
 export class MemberReports implements Reports {
@@ -52,7 +52,7 @@ export class MemberReports implements Reports {
         this.#callbacksById.delete(id);
         resolve(response);
       });
-      send(to, { id, words: [REPORT, what] });
+      send(to, { id, words: [REPORT_REQUEST, what] });
     });
   }
 }

@@ -62,7 +62,9 @@ export function planAdd(membership: Membership, newcomer: Newcomer, asked?: Want
   const { voters, learners, roster } = membership;
   const role = joiningRole(newcomer, asked);
   const fault =
-    faultOf(membership, newcomer) ?? validateKey(roster, newcomer) ?? validateRole(roster, role);
+    reasonNotToAdd(membership, newcomer) ??
+    validateKey(roster, newcomer) ??
+    validateRole(roster, role);
   if (fault !== null) return fault;
   return {
     voters,
@@ -96,7 +98,7 @@ export function planAddAll(
 }
 
 /** Returns why the node cannot be added, or null. `uuid` is empty until the node is contacted. */
-export function faultOf(
+export function reasonNotToAdd(
   membership: Membership,
   { id, uuid, address }: Omit<Newcomer, 'key'>,
 ): string | null {
@@ -274,7 +276,9 @@ export function planReplace(
   if (!allMembers(membership).includes(old)) return notAMember(membership, old);
   const role = joiningRole(newcomer);
   const fault =
-    faultOf(membership, newcomer) ?? validateKey(roster, newcomer) ?? validateRole(roster, role);
+    reasonNotToAdd(membership, newcomer) ??
+    validateKey(roster, newcomer) ??
+    validateRole(roster, role);
   if (fault !== null) return fault;
   const { id } = newcomer;
   const wasVoter = voters.includes(old);

@@ -12,8 +12,8 @@ import type { GroupContext } from '../group-context.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 
 /** `health yes|no` has no response. `place ID ZONE PRIORITY` is a membership change. */
-export const HEALTH = 'health';
-export const PLACE = 'place';
+export const HEALTH_REQUEST = 'health';
+export const PLACEMENT_REQUEST = 'place';
 
 const HEALTH_REPORT_INTERVAL_MS = 250;
 const ROSTER_CHECK_INTERVAL_MS = 500;
@@ -65,7 +65,7 @@ export class OwnPlacement {
     if (isHealthy === this.#wasHealthy && now < this.#nextReportAt) return;
     this.#wasHealthy = isHealthy;
     this.#nextReportAt = now + HEALTH_REPORT_INTERVAL_MS;
-    notify(core.leader, [HEALTH, isHealthy ? 'yes' : 'no']);
+    notify(core.leader, [HEALTH_REQUEST, isHealthy ? 'yes' : 'no']);
   }
 
   async #requestPlacement({ zone, priority }: DeclaredPlacement): Promise<void> {
@@ -74,7 +74,7 @@ export class OwnPlacement {
     const isRecorded = zoneOf(roster, nodeId) === zone && priorityOf(roster, nodeId) === priority;
     if (isRecorded || this.#isRequestPending) return;
     this.#isRequestPending = true;
-    await askLeader([PLACE, nodeId, zone, String(priority)]);
+    await askLeader([PLACEMENT_REQUEST, nodeId, zone, String(priority)]);
     this.#isRequestPending = false;
   }
 

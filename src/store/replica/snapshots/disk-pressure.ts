@@ -2,7 +2,7 @@
 // the new snapshot needs space before the old files are deleted, and writes continue meanwhile.
 
 /** All in bytes. */
-export interface DiskUse {
+export interface DiskUsage {
   readonly free: number;
   /** Free space above `disk_free_min`; negative below it. */
   readonly spare: number;
@@ -20,12 +20,12 @@ const GAIN_SHARE_MIN = 0.25;
 const SIZE_MARGIN = 1.1;
 
 /** The log and its history take more than half of the space that they could grow into. */
-export function isDiskLow({ spare, log, history, nextSnapshot }: DiskUse): boolean {
+export function isDiskLow({ spare, log, history, nextSnapshot }: DiskUsage): boolean {
   return spare - nextSnapshot < log + history;
 }
 
 /** A new snapshot fits on the disk and frees enough space to be worth writing. */
-export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUse): boolean {
+export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUsage): boolean {
   const gain = log + snapshot - nextSnapshot;
   return (
     gain >= Math.max(GAIN_BYTES_MIN, GAIN_SHARE_MIN * nextSnapshot) &&

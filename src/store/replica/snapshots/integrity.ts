@@ -4,7 +4,7 @@
 // error, and replaces its data with the snapshot of a member that agreed with the majority. Its log
 // is still good. If no majority agrees, it is unknown which data is right, and an error is logged.
 
-import type { DigestNote } from '../../peer/digest-codec.js';
+import type { DigestMessage } from '../../peer/digest-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import type { DigestVerdict, IntegrityStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
@@ -86,7 +86,7 @@ export class Integrity {
     for (const index of [...this.#verdictWaiters.keys()]) this.#resolveWaiter(index, 'open');
   }
 
-  onDigest(from: string, { index, digest, wanted }: DigestNote): void {
+  onDigest(from: string, { index, digest, wanted }: DigestMessage): void {
     const members = allMembers(this.#parts.core.membership);
     if (!members.includes(from)) return;
     this.#comparison.forget((id) => id === this.#parts.nodeId || members.includes(id));

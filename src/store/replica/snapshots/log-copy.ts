@@ -8,7 +8,7 @@ import { pause } from '../../../platform/deadline.js';
 import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
 import type { CopiedSegment, LogCopy } from '../../backup/copy.js';
-import type { Position } from '../../backup/moment.js';
+import type { LogPosition } from '../../backup/moment.js';
 import type { Machine } from '../../machine/machine.js';
 import { HistoryReader } from '../../storage/log-history.js';
 import type { LogStore } from '../../storage/log-store.js';
@@ -66,7 +66,7 @@ export class MemberLog implements LogCopy {
     this.#progressAt = this.#parts.clock.monotonic();
   }
 
-  async log(after: Position): Promise<CopiedSegment> {
+  async log(after: LogPosition): Promise<CopiedSegment> {
     if (after.index > this.#archivedIndex) {
       this.#archivedIndex = after.index;
       this.moved();

@@ -11,7 +11,7 @@ import { linkDump } from '../../storage/dump-file.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
-import { compactionHelps, type DiskUse, isDiskLow } from './disk-pressure.js';
+import { compactionHelps, type DiskUsage, isDiskLow } from './disk-pressure.js';
 import { EntryMemory } from './entry-memory.js';
 import { writeKeyFile } from './key-file.js';
 import type { SnapshotParts } from './snapshot-base.js';
@@ -235,7 +235,7 @@ export class OwnSnapshots {
     await this.#attempt.catch(() => {});
   }
 
-  #diskUse(): DiskUse {
+  #diskUse(): DiskUsage {
     const { space, store, machine } = this.#parts;
     return {
       free: space.freeBytes,
@@ -247,7 +247,7 @@ export class OwnSnapshots {
     };
   }
 
-  #compact({ free, log }: DiskUse): void {
+  #compact({ free, log }: DiskUsage): void {
     const { space, logger } = this.#parts;
     logger.info('Disk space is low; compacting the log', { freeBytes: free, logBytes: log });
     this.#compacting = true;

@@ -1,7 +1,7 @@
 // Counts the writes forwarded to each leader. Writes get sequence numbers when they are sent, so
 // sampling the sequence at each leader change is enough.
 
-export class Forwarded {
+export class ForwardedWrites {
   readonly #nodeId: string;
   readonly #countByLeader = new Map<string, number>();
   #leader = '';

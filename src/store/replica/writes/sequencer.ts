@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.js';
 import type { LogRecord, OriginRun, WriteRun } from '../../../base/log-entry.js';
 import type { GatheredPayload } from '../../machine/payload.js';
 
-export interface Contribution extends GatheredPayload {
+export interface OriginBatch extends GatheredPayload {
   readonly node: string;
   readonly incarnation: number;
 }
@@ -30,7 +30,7 @@ const ENTRY_RUNS_MAX = 512;
 const TAKEN: OfferResult = { taken: true };
 
 export class Sequencer {
-  #waiting: Contribution[] = [];
+  #waiting: OriginBatch[] = [];
   /** Number of waiting batches that the last peek() included. */
   #peekedCount = 0;
   /** Bytes of payload waiting. */
@@ -62,7 +62,7 @@ export class Sequencer {
   }
 
   /** Accepts writes unless there is a sequence gap. Duplicates are accepted and dropped. */
-  offer(contribution: Contribution): OfferResult {
+  offer(contribution: OriginBatch): OfferResult {
     const { node, incarnation, runs } = contribution;
     const key = originKey(node, incarnation);
     const last = this.#lastSeq.get(key) ?? this.#appliedSeq(node, incarnation);

@@ -10,7 +10,7 @@ import { checkPayload } from '../../machine/payload.js';
 import { type ForwardedBatch, NackReason, type ProposeNack } from '../../peer/proposal-codec.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { ClusterTime } from '../cluster-time.js';
-import { lostWrites } from '../errors.js';
+import { lostWritesError } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import type { VoterClocks } from '../voter-clocks.js';
@@ -18,7 +18,7 @@ import { CommitTimer } from './commit-timer.js';
 import type { EntryMaker } from './entry-maker.js';
 import { EntryPace } from './entry-pace.js';
 import { ExpiryTicker } from './expiry-ticker.js';
-import { Forwarded } from './forwarded.js';
+import { ForwardedWrites } from './forwarded.js';
 import { LongLinkPace } from './long-link-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
@@ -49,7 +49,7 @@ export class WritePath {
   readonly #machine: Machine;
   readonly #sequencer = new Sequencer();
   readonly #expiryTicker: ExpiryTicker;
-  readonly #forwarded: Forwarded;
+  readonly #forwarded: ForwardedWrites;
   readonly #pace = new EntryPace();
   readonly #longLinkPace: LongLinkPace;
   #activeExpiry = true;
@@ -66,7 +66,7 @@ export class WritePath {
     this.#core = parts.core;
     this.#machine = parts.machine;
     this.timer = new CommitTimer(parts.clock);
-    this.#forwarded = new Forwarded(parts.nodeId);
+    this.#forwarded = new ForwardedWrites(parts.nodeId);
     this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
@@ -243,7 +243,7 @@ export class WritePath {
   /** The quarantine is over. Throws if the data lacks writes that this node answered. */
   quarantineEnded(): void {
     if (this.#lastApplied() + 1 < this.proposals.firstUnapplied) {
-      throw lostWrites(this.#parts.nodeId);
+      throw lostWritesError(this.#parts.nodeId);
     }
     this.stateReplaced();
     this.resend(0);

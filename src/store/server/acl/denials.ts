@@ -6,7 +6,7 @@ import { clientLine } from '../info/client-line.js';
 import type { AclViolation } from '../instruments/acl-log.js';
 import type { Server } from '../server.js';
 
-export function noteDenial(
+export function recordDenial(
   server: Server,
   client: Client,
   { userName }: Permissions,
@@ -17,10 +17,10 @@ export function noteDenial(
 ): void {
   server.stats.denials[reason]++;
   const object = reason === 'command' ? command.name : (args[at] ?? command.name);
-  noteRefused(server, client, { reason, context, object, userName });
+  recordViolation(server, client, { reason, context, object, userName });
 }
 
-export function noteRefused(
+export function recordViolation(
   { clock, instruments }: Server,
   client: Client,
   what: AclViolation,

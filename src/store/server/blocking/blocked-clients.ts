@@ -13,7 +13,7 @@ import type { KeyWait } from '../../commands/key-wait.js';
 import type { Command } from '../../commands/spec.js';
 import { Undecided } from '../../machine/sharding/slot-guard.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
-import { noteDenial } from '../acl/denials.js';
+import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
 import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
@@ -287,7 +287,7 @@ export class BlockedClients {
     const { permissions } = client.user;
     const denial = permissions?.denial(command, args, client.db) ?? null;
     if (denial === null) return;
-    noteDenial(this.#server, client, permissions!, command, args, denial, 'toplevel');
+    recordDenial(this.#server, client, permissions!, command, args, denial, 'toplevel');
   }
 
   #remove(waiter: BlockedClient): void {

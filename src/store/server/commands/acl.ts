@@ -11,13 +11,13 @@ import type { Selector } from '../../machine/acl/selector.js';
 import { DoubleReply, ErrorReply, OK, type Reply, SetReply } from '../../resp/reply.js';
 import { deleteUsersCommand, setUserCommand, withHash } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import type { AclLogEntry } from '../instruments/acl-log.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
-import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
+import { ADMIN, mapReply, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
@@ -38,11 +38,11 @@ function getUser(_client: Client, args: readonly string[], { access }: Server): 
   const user = access.users.find(args[2]!);
   if (user === undefined) return null;
   const { flags, passwords, selectors } = user.rules;
-  return mapOf({
+  return mapReply({
     flags: new SetReply(flags),
     passwords,
     ...selectorFields(selectors[0]!),
-    selectors: selectors.slice(1).map((each) => mapOf(selectorFields(each))),
+    selectors: selectors.slice(1).map((each) => mapReply(selectorFields(each))),
   });
 }
 
@@ -99,7 +99,7 @@ function aclLog(_client: Client, args: readonly string[], { clock, instruments }
 }
 
 function logReply(entry: AclLogEntry, now: number): Reply {
-  return mapOf({
+  return mapReply({
     count: entry.count,
     reason: entry.reason,
     context: entry.context,
@@ -128,7 +128,7 @@ function proposeChange(
     client.resolve(reply instanceof ErrorReply ? present(reply) : reply);
   if (forwardsChanges(server)) forwardChange(server, client, [command], onEnd);
   else group.write(new InternalWrite(command, 0, client.user.number, onEnd));
-  return LATER;
+  return DEFERRED;
 }
 
 function setUser(client: Client, args: readonly string[], server: Server): ServerResult {

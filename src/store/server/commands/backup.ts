@@ -6,10 +6,10 @@ import type { DataCopy } from '../../backup/copy.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
-import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
+import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
@@ -62,13 +62,13 @@ function backupBegin(client: Client, _args: readonly string[], server: Server): 
   };
   const timer = server.clock.after(BEGIN_WAIT_MS, () => answer(null));
   begun.then(
-    ({ copy, isCurrent }) => answer(mapOf({ ...copy.facts, current: isCurrent ? 1 : 0 })),
+    ({ copy, isCurrent }) => answer(mapReply({ ...copy.facts, current: isCurrent ? 1 : 0 })),
     (error: unknown) => {
       open.delete(client);
       answer(refusal(reasonOf(error).replace(/[\r\n]+/g, ' ')));
     },
   );
-  return LATER;
+  return DEFERRED;
 }
 
 async function openCopy({ group }: Server): Promise<OpenCopy> {
@@ -91,7 +91,7 @@ function withOpenBackup(next: (open: OpenCopy, args: readonly string[]) => Promi
         (reply) => client.resolve(reply),
         (error: unknown) => client.resolve(refusal(reasonOf(error).replace(/[\r\n]+/g, ' '))),
       );
-    return LATER;
+    return DEFERRED;
   };
 }
 

@@ -3,7 +3,7 @@
 
 import { ErrorReply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerResult } from '../command.js';
 import { clientLine } from '../info/client-line.js';
 import type { Server } from '../server.js';
 import { filtered, readFilter } from './client-filter.js';
@@ -35,7 +35,7 @@ export function clientList(client: Client, args: readonly string[], server: Serv
     }
     client.resolve(new VerbatimReply('txt', text));
   });
-  return LATER;
+  return DEFERRED;
 }
 
 /** Answers another member's request. Invalid filters, such as an unknown user, match no client. */

@@ -5,7 +5,7 @@ import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, NOTHING, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, NO_REPLY, type ServerCommand, type ServerResult } from '../command.js';
 import { clientLine } from '../info/client-line.js';
 import { pauseClients } from '../pause.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
@@ -68,7 +68,7 @@ function clientReply(client: Client, args: readonly string[]): ServerResult {
   if (mode === 'off') client.replyMode = 'off';
   else if (mode !== 'skip') return SYNTAX;
   else if (client.replyMode === 'on') client.replyMode = 'skip';
-  return NOTHING;
+  return NO_REPLY;
 }
 
 /** Helios never sends REDIRECT, so the capability is only recorded. */
@@ -113,7 +113,7 @@ function pause(client: Client, args: readonly string[], server: Server): ServerR
   const isDone = (): boolean => server.group.waitingBytes === 0;
   if (client.inMulti || isDone()) return OK;
   void waitUntil(server.clock, timeout, isDone).then(() => client.resolve(OK));
-  return LATER;
+  return DEFERRED;
 }
 
 function unpause(_client: Client, _args: readonly string[], server: Server): Reply {

@@ -16,7 +16,7 @@ import {
   type ViewedMember,
   type ViewedShard,
 } from '../sharding/cluster-view.js';
-import { ALWAYS, mapOf, refusal, rowsOf } from './row.js';
+import { ALWAYS, mapReply, refusal, rowsOf } from './row.js';
 import { meetShard } from './shards.js';
 
 const row = rowsOf('cluster');
@@ -67,7 +67,7 @@ function clusterShards(server: Server, client: Client): Reply {
         'availability-zone': member.zone || undefined,
       }),
     );
-    return mapOf({ slots: ranges.flat(), nodes });
+    return mapReply({ slots: ranges.flat(), nodes });
   });
 }
 
@@ -144,7 +144,7 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
 function clusterLinks(server: Server, client: Client): Reply {
   return ownMembers(server, client)
     .filter(({ isSelf, connected }) => connected && !isSelf)
-    .map(({ name }) => mapOf({ direction: 'to', node: name }));
+    .map(({ name }) => mapReply({ direction: 'to', node: name }));
 }
 
 /** Returns 0 or 1, because members do not exchange failure reports. */

@@ -10,7 +10,7 @@ import { COMMAND_FLAGS, type Command, type CommandLookup } from '../../commands/
 import { type SyntaxNode, syntaxTree } from '../../commands/syntax-tree.js';
 import { syntaxOf } from '../../commands/syntaxes.js';
 import { MapReply, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
-import { mapOf } from './row.js';
+import { mapReply } from './row.js';
 
 export function words(list: readonly string[]): SetReply {
   return new SetReply(list.map((word) => new SimpleString(word)));
@@ -35,23 +35,23 @@ export function infoReply(command: Command, commands: CommandLookup): Reply {
 }
 
 function specificationReply({ use, place }: KeySpecification): Reply {
-  return mapOf({
+  return mapReply({
     flags: words(use.split(' ')),
     begin_search: beginSearchReply(place),
-    find_keys: mapOf({
+    find_keys: mapReply({
       type: place.type === 'keyword' ? 'range' : place.type,
-      spec: mapOf(findKeysSpec(place)),
+      spec: mapReply(findKeysSpec(place)),
     }),
   });
 }
 
 function beginSearchReply(place: KeySearch): Reply {
-  if (place.type === 'unknown') return mapOf({ type: 'unknown', spec: mapOf({}) });
+  if (place.type === 'unknown') return mapReply({ type: 'unknown', spec: mapReply({}) });
   if (place.type !== 'keyword') {
-    return mapOf({ type: 'index', spec: mapOf({ index: place.begin }) });
+    return mapReply({ type: 'index', spec: mapReply({ index: place.begin }) });
   }
-  const spec = mapOf({ keyword: place.word, startfrom: place.begin });
-  return mapOf({ type: 'keyword', spec });
+  const spec = mapReply({ keyword: place.word, startfrom: place.begin });
+  return mapReply({ type: 'keyword', spec });
 }
 
 function findKeysSpec(place: KeySearch): Record<string, number> {
@@ -89,7 +89,7 @@ export function docsItems(
     .childrenOf(command)
     .flatMap((child) => docsItems(child, commands, textsOf));
   const nodes = syntaxTree(syntax);
-  const fields = mapOf({
+  const fields = mapReply({
     summary,
     since,
     group,

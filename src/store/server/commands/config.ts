@@ -9,7 +9,7 @@ import { atlasSettings } from '../../settings/atlas-settings.js';
 import { isClusterSetting } from '../../settings/cluster-settings.js';
 import { passwordRules, setUserCommand } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { hashOf, operatorRefusal } from '../settings/access.js';
@@ -72,7 +72,7 @@ function configSet(client: Client, args: readonly string[], server: Server): Ser
     client.resolve(reply instanceof ErrorReply ? reply : setOwn());
   if (forwardsChanges(server)) forwardChange(server, client, shared, onEnd);
   else group.write(internalTransaction(shared, client.user.number, onEnd));
-  return LATER;
+  return DEFERRED;
 }
 
 function configResetStat(_client: Client, _args: readonly string[], server: Server): Reply {

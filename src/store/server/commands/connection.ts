@@ -5,9 +5,15 @@ import { database, databaseIndex } from '../../commands/arguments.js';
 import { SYNTAX, wrongArity } from '../../commands/errors.js';
 import type { CommandContext, CommandFlag } from '../../commands/spec.js';
 import { ErrorReply, OK, PONG, type Reply, SimpleString } from '../../resp/reply.js';
-import { noteRefused } from '../acl/denials.js';
+import { recordViolation } from '../acl/denials.js';
 import type { Client } from '../client.js';
-import { LATER, NOTHING, type Serve, type ServerCommand, type ServerResult } from '../command.js';
+import {
+  DEFERRED,
+  NO_REPLY,
+  type Serve,
+  type ServerCommand,
+  type ServerResult,
+} from '../command.js';
 import { isChallenge, replyToChallenge } from '../discovery-challenge.js';
 import { modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
@@ -18,7 +24,7 @@ import type { Server } from '../server.js';
 import { hashOf } from '../settings/access.js';
 import { Tracking } from '../tracking/tracking.js';
 import { stopMonitoring } from './monitor.js';
-import { ALWAYS, mapOf, rowsOf } from './row.js';
+import { ALWAYS, mapReply, rowsOf } from './row.js';
 
 const RESET = new SimpleString('RESET');
 const WRONG_PASSWORD = new ErrorReply(
@@ -63,7 +69,7 @@ function logIn(
     authenticate(client, server, name, password) ? welcome() : null;
   const refuse = (): Reply => {
     const context = client.inExec ? 'multi' : 'toplevel';
-    noteRefused(server, client, { reason: 'auth', context, object: command, userName: name });
+    recordViolation(server, client, { reason: 'auth', context, object: command, userName: name });
     return WRONG_PASSWORD;
   };
   const reply = attempt();
@@ -73,7 +79,7 @@ function logIn(
     onReadable: () => client.resolve(attempt() ?? refuse()),
     onFailed: (error) => client.resolve(error),
   });
-  return LATER;
+  return DEFERRED;
 }
 
 function auth(client: Client, args: readonly string[], server: Server): ServerResult {
@@ -133,7 +139,7 @@ function helloReply(client: Client, server: Server): Reply {
     role: server.topology.isMasterFor(client) ? 'master' : 'replica',
     modules: [],
   };
-  return mapOf(zone === '' ? fields : { ...fields, availability_zone: zone });
+  return mapReply(zone === '' ? fields : { ...fields, availability_zone: zone });
 }
 
 function ping(client: Client, args: readonly string[]): Reply {
@@ -182,7 +188,7 @@ function* resetIncrementally(client: Client, server: Server): Generator<void, Re
 function quit(client: Client): ServerResult {
   client.push(OK);
   client.close('quit');
-  return NOTHING;
+  return NO_REPLY;
 }
 
 function readOnlyMode(on: boolean): Serve {

@@ -3,7 +3,7 @@
 // nothing may interrupt, it stops the node.
 
 import { parseDouble } from '../../../base/numbers.js';
-import { stopThread } from '../../../platform/stop-thread.js';
+import { blockThread } from '../../../platform/stop-thread.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { CommandContext } from '../../commands/spec.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
@@ -21,7 +21,7 @@ import {
   VerbatimReply,
 } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { messageOf } from './persistence.js';
 import { populateCommand } from './populate.js';
@@ -52,13 +52,13 @@ function sleep(client: Client, args: readonly string[], server: Server): ServerR
   );
   if (typeof ms !== 'number') return ms;
   if (client.inMulti) {
-    stopThread(ms);
+    blockThread(ms);
     return OK;
   }
   server.clock.after(ms, () => {
     if (server.clients.has(client.id)) client.resolve(OK, ms * 1000);
   });
-  return LATER;
+  return DEFERRED;
 }
 
 /** Sleeping is charged as work, so it counts against the script's time limit. */
@@ -97,7 +97,7 @@ function reload(client: Client, args: readonly string[], { clock, group }: Serve
       () => client.resolve(clashes ? EXISTS_ALREADY : OK),
       (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),
     );
-  return LATER;
+  return DEFERRED;
 }
 
 /** One reply of each type, to test decoders (DEBUG PROTOCOL). */

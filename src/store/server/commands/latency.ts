@@ -5,7 +5,7 @@ import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import type { LatencyHistogram, LatencySample } from '../instruments/latency.js';
 import type { Server } from '../server.js';
-import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
+import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
@@ -40,7 +40,7 @@ function withSubcommands(asked: readonly string[], known: Iterable<string>): str
 
 function histogramReply(durations: LatencyHistogram): Reply {
   const buckets = new MapReply(durations.cumulative().flat());
-  return mapOf({ calls: durations.count, histogram_usec: buckets });
+  return mapReply({ calls: durations.count, histogram_usec: buckets });
 }
 
 function reset(_client: Client, args: readonly string[], server: Server): Reply {

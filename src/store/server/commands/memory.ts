@@ -6,7 +6,7 @@ import type { ServerCommand } from '../command.js';
 import { humanBytes } from '../info/format.js';
 import { memoryReport } from '../info/process.js';
 import type { Server } from '../server.js';
-import { mapOf, rowsOf } from './row.js';
+import { mapReply, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
@@ -22,14 +22,14 @@ function stats(_client: Client, _args: readonly string[], server: Server): Reply
   for (const { index, size, volatileSize } of keyspace.databases) {
     if (size === 0) continue;
     // One table holds keys and expiries; its share of the count is in dataset.bytes.
-    databases[`db.${index}`] = mapOf({
+    databases[`db.${index}`] = mapReply({
       'keys.count': size,
       'expires.count': volatileSize,
       'overhead.hashtable.main': 0,
       'overhead.hashtable.expires': 0,
     });
   }
-  return mapOf({
+  return mapReply({
     'peak.allocated': peak,
     'total.allocated': used,
     'startup.allocated': atStart,

@@ -10,7 +10,7 @@ import { encodeTransaction } from '../../machine/payload.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { RefusedError, type ShardLink, sanitizeErrorMessage } from '../sharding/link.js';
@@ -165,7 +165,7 @@ function migrate(client: Client, args: readonly string[], server: Server): Serve
       });
   };
   server.group.read({ onReadable, onFailed: (error) => client.resolve(error) });
-  return LATER;
+  return DEFERRED;
 }
 
 function connect(

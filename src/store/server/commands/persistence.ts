@@ -5,7 +5,7 @@ import type { Timer } from '../../../platform/clock.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, NOTHING, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, NO_REPLY, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { inScripts, refusal, rowsOf } from './row.js';
 
@@ -31,7 +31,7 @@ function save(client: Client, _args: readonly string[], server: Server): ServerR
     () => client.resolve(OK),
     (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),
   );
-  return LATER;
+  return DEFERRED;
 }
 
 /** Text of an error on one line, as a reply must be. */
@@ -108,7 +108,7 @@ function shutdown(_client: Client, args: readonly string[], server: Server): Ser
   }
   if (words.has('save') && words.has('nosave')) return SYNTAX;
   server.shutdown({ save: words.has('save') });
-  return NOTHING;
+  return NO_REPLY;
 }
 
 const SHUTDOWN_FLAGS = ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'] as const;

@@ -8,7 +8,7 @@ import { encodeTransaction } from '../../machine/payload.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
@@ -51,7 +51,7 @@ function populate(client: Client, args: readonly string[], server: Server): Serv
     server.group.write(new InternalWrite(batch, client.db, client.user.number, onEnd));
   };
   server.clock.soon(() => writeFrom(0));
-  return LATER;
+  return DEFERRED;
 }
 
 export const populateCommand: ServerCommand = rowsOf('server')(

@@ -6,7 +6,7 @@ import { shardChannels } from '../../commands/key-specifications.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type Serve, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type Serve, type ServerCommand, type ServerResult } from '../command.js';
 import { LongWork } from '../long-work.js';
 import { PubSub, type SubscriptionKind } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
@@ -26,9 +26,9 @@ function subscribe(kind: SubscriptionKind): Serve {
     if (client.subscribed || client.inExec || server.group.canReadNow) return run();
     afterReadBarrier(client, server, () => {
       const result = run();
-      if (result !== LATER) client.resolve(result);
+      if (result !== DEFERRED) client.resolve(result);
     });
-    return LATER;
+    return DEFERRED;
   };
 }
 

@@ -7,9 +7,9 @@ import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { raftFields } from '../info/group.js';
-import { reachedBy } from '../instruments/client-port.js';
+import { asSeenByClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { claimAfterRecovery } from '../sharding/recovered-claim.js';
@@ -40,7 +40,7 @@ export function ask(client: Client, request: readonly string[], server: Server):
   const refused = operatorRefusal(client);
   if (refused !== null) return refused;
   void execute(request, server).then((outcome) => client.resolve(outcomeReply(outcome)));
-  return LATER;
+  return DEFERRED;
 }
 
 async function execute(request: readonly string[], server: Server): Promise<Outcome> {
@@ -54,7 +54,7 @@ function listPeers(client: Client, _args: readonly string[], server: Server): Se
   void server.members
     .listPromptly()
     .then((all) => client.resolve(all.map((each) => formatMember(each, client, server))));
-  return LATER;
+  return DEFERRED;
 }
 
 function formatMember(member: Member, client: Client, server: Server): Reply {
@@ -87,7 +87,7 @@ function addressFor(
 ): string {
   const at = parseEndpoint(respAddress, false);
   if (at instanceof InvalidValue) return '';
-  return formatEndpoint(reachedBy(client, settings, { ...at, tlsPort: Number(tlsPort) }));
+  return formatEndpoint(asSeenByClient(client, settings, { ...at, tlsPort: Number(tlsPort) }));
 }
 
 function status(_client: Client, _args: readonly string[], server: Server): Reply {
@@ -98,7 +98,7 @@ function status(_client: Client, _args: readonly string[], server: Server): Repl
 
 function raftReady(client: Client, _args: readonly string[], { readiness }: Server): ServerResult {
   void readiness.check().then((problem) => client.resolve(problem ?? OK));
-  return LATER;
+  return DEFERRED;
 }
 
 /** A follower's reply is not an error, so that health checks do not inflate the error counters. */
@@ -106,7 +106,7 @@ function raftPrimary(client: Client, _args: readonly string[], server: Server): 
   void server.readiness.check().then((problem) => {
     client.resolve(problem ?? (server.topology.isMasterFor(client) ? OK : 'REPLICA'));
   });
-  return LATER;
+  return DEFERRED;
 }
 
 function help(_client: Client, _args: readonly string[], { commands }: Server): Reply {

@@ -5,7 +5,7 @@ import { printable, SYNTAX } from '../../commands/errors.js';
 import type { Args, CommandFlag } from '../../commands/spec.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { NOTHING, type ServerCommand, type ServerResult } from '../command.js';
+import { NO_REPLY, type ServerCommand, type ServerResult } from '../command.js';
 import { replicasOf } from '../info/group.js';
 import { hostFor } from '../instruments/client-port.js';
 import { RedisReplicas } from '../replication/redis-replicas.js';
@@ -69,7 +69,7 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
     const value = args[at + 1]!;
     if (name === 'ack') {
       replicas.acknowledged(client, Number(value));
-      return NOTHING;
+      return NO_REPLY;
     }
     if (name === 'rdb-filter-only') {
       const filters = value.split(' ').filter((word) => word !== '');
@@ -111,12 +111,12 @@ function attachReplica(
 ): ServerResult {
   const { quarantine } = server.group;
   if (quarantine !== null) return quarantine;
-  if (client.isReplica) return NOTHING;
+  if (client.isReplica) return NO_REPLY;
   const replicas = RedisReplicas.of(server);
   const { contents, wantsFileOnly } = replicas.optionsOf(client);
   if (contents !== 'all' && !wantsFileOnly) return FILTER_NEEDS_RDB_ONLY;
   replicas.add(client, from, usesPsync);
-  return NOTHING;
+  return NO_REPLY;
 }
 
 const SYNC_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'no_async_loading', 'no_multi'];

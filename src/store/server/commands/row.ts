@@ -10,7 +10,7 @@ import {
   type Run,
 } from '../../commands/spec.js';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.js';
-import type { Serve, ServerCommand, ServerFacts } from '../command.js';
+import type { DispatchOptions, Serve, ServerCommand } from '../command.js';
 
 /** Flags of most administrative subcommands. */
 export const ADMIN: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
@@ -18,7 +18,7 @@ export const ADMIN: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 's
 export const NO_SCRIPT: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 export const ALWAYS: readonly CommandFlag[] = ['loading', 'stale'];
 
-const DEFAULTS: ServerFacts = {
+const DEFAULTS: DispatchOptions = {
   route: 'server',
   immediate: false,
   auditHides: null,
@@ -33,7 +33,7 @@ type MakeRow = (
   flags: readonly CommandFlag[],
   serve: Serve,
   /** `run` is given for a command that scripts may call. */
-  facts: CommandFacts & Partial<ServerFacts> & { readonly run?: Run },
+  facts: CommandFacts & Partial<DispatchOptions> & { readonly run?: Run },
 ) => ServerCommand;
 
 /** Returns a row factory for one command group. */
@@ -59,6 +59,6 @@ export function refusal(text: string): ErrorReply {
 }
 
 /** The fields of an object as a map reply. */
-export function mapOf(fields: Readonly<Record<string, Reply>>): MapReply {
+export function mapReply(fields: Readonly<Record<string, Reply>>): MapReply {
   return new MapReply(Object.entries(fields).flat());
 }

@@ -14,11 +14,11 @@ import {
 } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
-import { cameThrough } from '../instruments/client-port.js';
+import { connectedToPort } from '../instruments/client-port.js';
 import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { ask } from './raft.js';
-import { ADMIN, ALWAYS, mapOf, refusal, rowsOf } from './row.js';
+import { ADMIN, ALWAYS, mapReply, refusal, rowsOf } from './row.js';
 
 /** The fields that all instances have; values are texts, as in Redis. */
 function instanceFields(
@@ -50,7 +50,7 @@ function masterMap(client: Client, server: Server, name: string): MapReply {
   const { term, voters } = server.group.status();
   const { leader, members } = server.topology.seenBy(client);
   const others = String(members.length - 1);
-  return mapOf({
+  return mapReply({
     ...instanceFields(server, leader, name, 'master'),
     ...reportedRole('master'),
     'config-epoch': String(term),
@@ -72,7 +72,7 @@ function replicas(client: Client, _args: readonly string[], server: Server): Rep
   return members
     .filter(({ id }) => id !== leader.id)
     .map((member) =>
-      mapOf({
+      mapReply({
         ...instanceFields(server, member, formatEndpoint(member), 'slave'),
         ...reportedRole('slave'),
         'master-link-down-time': '0',
@@ -94,8 +94,8 @@ function sentinels(client: Client, _args: readonly string[], server: Server): Re
   return members
     .filter(({ isSelf }) => !isSelf)
     .map((member) => {
-      const port = cameThrough(client, sentinelPort) ? sentinelPort : member.port;
-      return mapOf({
+      const port = connectedToPort(client, sentinelPort) ? sentinelPort : member.port;
+      return mapReply({
         ...instanceFields(server, { ...member, port }, sha1Hex(member.id), 'sentinel'),
         'last-hello-message': '0',
         'voted-leader': sha1Hex(leader.id),
@@ -130,7 +130,7 @@ function sentinelConfig(client: Client, args: readonly string[], server: Server)
   };
   if (args[2]!.toLowerCase() !== 'get' || args.length !== 4) return CANNOT_SET;
   const wanted = Object.entries(values).filter(([name]) => globMatches(args[3]!, name, true));
-  return mapOf(Object.fromEntries(wanted));
+  return mapReply(Object.fromEntries(wanted));
 }
 
 /** Reports a member as down if this node is not connected to it. */
@@ -157,7 +157,7 @@ const WRONG_PORT = refusal(
 function restrictToSentinelPort(serve: Serve): Serve {
   return (client, args, server) => {
     const { sentinelPort, sentinelPortOnly } = server.settings.values;
-    if (sentinelPortOnly && !cameThrough(client, sentinelPort)) return WRONG_PORT;
+    if (sentinelPortOnly && !connectedToPort(client, sentinelPort)) return WRONG_PORT;
     return serve(client, args, server);
   };
 }

@@ -14,22 +14,22 @@ import { InvalidValue } from '../../../config/problem.js';
 import { constantTimeEqual } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { Args, CommandFlag } from '../../commands/spec.js';
-import { JOINED } from '../../machine/sharding/shard-membership.js';
+import { ALREADY_JOINED } from '../../machine/sharding/shard-membership.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { REMOVED } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
-import { hostOf, reachedBy } from '../instruments/client-port.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import { asSeenByClient, hostOf } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
-import { locatedAt } from '../sharding/addresses.js';
+import { resolveLoopback } from '../sharding/addresses.js';
 import { areServed } from '../sharding/arrival-outcome.js';
 import { type Claim, claimSlots } from '../sharding/claim.js';
-import { awaitReadReplicas, stallOf } from '../sharding/condition.js';
+import { awaitReadReplicas, stallReason } from '../sharding/condition.js';
 import { acceptChange } from '../sharding/forwarding.js';
-import { type Gossip, gatherNews } from '../sharding/host.js';
+import { collectGossip, type Gossip } from '../sharding/host.js';
 import {
   acceptInvitation,
   isShardSecret,
@@ -62,7 +62,7 @@ type ShardHandler = (shards: Shards, args: Args, client: Client) => Promise<Repl
 /** Answers when `work` is done; what it throws becomes an error reply. */
 function defer(client: Client, work: Promise<Reply>): ServerResult {
   work.catch(toErrorReply).then((reply) => client.resolve(reply));
-  return LATER;
+  return DEFERRED;
 }
 
 function toErrorReply(error: unknown): ErrorReply {
@@ -114,7 +114,7 @@ function listShards(client: Client, _args: Args, server: Server): Reply {
   return [place, ...map.shards.values()].map(({ id, members }) => {
     const isSelf = id === place.id;
     const owned = map.slotsOf(isSelf ? slots.self : id);
-    const seen = members.map((member) => reachedBy(client, server.settings, member));
+    const seen = members.map((member) => asSeenByClient(client, server.settings, member));
     const shown = isSelf && slots.self === '' ? [] : owned;
     return `id=${id} self=${isSelf ? 'yes' : 'no'} count=${shown.length} slots=${formatSlots(shown)} members=${seen.map(formatEndpoint).join(',')}`;
   });
@@ -123,7 +123,7 @@ function listShards(client: Client, _args: Args, server: Server): Reply {
 function listMigrations(_client: Client, _args: Args, server: Server): Reply {
   const { leaving, arriving, given, old } = server.group.machine.slots;
   const shards = Shards.of(server);
-  const problem = shards === null ? '' : stallOf(shards);
+  const problem = shards === null ? '' : stallReason(shards);
   const about = problem === '' ? '' : ` problem=${problem}`;
   const line = (
     state: string,
@@ -270,7 +270,7 @@ async function inviteShard(
       owned: slots.map!.dump(),
     };
     const added = JSON.parse(await ask(JSON.stringify(invitation))) as ShardLocation;
-    await shards.recordAdded(locatedAt(added, at.host));
+    await shards.recordAdded(resolveLoopback(added, at.host));
     // A rotation may have completed before the new shard was recorded here.
     const { newest } = shards.keyring;
     if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
@@ -309,7 +309,7 @@ async function acceptJoin(shards: Shards, [invitation = '']: Args, client: Clien
     const hint = mayRejoin(shards) ? `. ${REJOIN_HINT}` : '';
     return refusal(`it has ${size} keys: only an empty group can be added${hint}`);
   }
-  if (slots.isJoined) return slots.canJoinAgain(invitation) ? OK : refusal(JOINED);
+  if (slots.isJoined) return slots.canJoinAgain(invitation) ? OK : refusal(ALREADY_JOINED);
   await awaitReadReplicas(server);
   return OK;
 }
@@ -381,7 +381,7 @@ async function cancelIncoming(
   { group: shard, number, slots }: NonNullable<Slots['arriving']>,
 ): Promise<Reply> {
   // If other shards serve the slots, the keys here are safe to discard.
-  const change = areServed(shards, slots, await gatherNews(shards, shard)) ? 'drop' : 'abandon';
+  const change = areServed(shards, slots, await collectGossip(shards, shard)) ? 'drop' : 'abandon';
   return shards.write(change, String(number), shard);
 }
 

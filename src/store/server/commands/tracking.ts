@@ -8,7 +8,7 @@ import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import type { Server } from '../server.js';
 import { Tracking, type TrackingOptions } from '../tracking/tracking.js';
-import { mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
+import { mapReply, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 interface Options {
   redirect: number;
@@ -130,7 +130,8 @@ function clientCaching(client: Client, args: Args): Reply {
 }
 
 function trackingInfo({ tracking }: Client): Reply {
-  if (tracking === null) return mapOf({ flags: new SetReply(['off']), redirect: -1, prefixes: [] });
+  if (tracking === null)
+    return mapReply({ flags: new SetReply(['off']), redirect: -1, prefixes: [] });
   const { mode, noLoop, redirect, redirectBroken } = tracking;
   const flags = ['on'];
   if (mode !== 'all') flags.push(mode);
@@ -138,7 +139,7 @@ function trackingInfo({ tracking }: Client): Reply {
   if (noLoop) flags.push('noloop');
   if (redirectBroken) flags.push('broken_redirect');
   const prefixes = [...tracking.prefixes].sort();
-  return mapOf({ flags: new SetReply(flags), redirect, prefixes });
+  return mapReply({ flags: new SetReply(flags), redirect, prefixes });
 }
 
 const row = rowsOf('connection');

@@ -5,7 +5,7 @@ import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, NOT_POSITIVE } from '../../commands/errors.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { inScripts, refusal, rowsOf } from './row.js';
 
@@ -42,7 +42,7 @@ function awaitReplicas(client: Client, server: Server, condition: WaitCondition)
     if (isGone) timer?.cancel();
     return isOver || isGone;
   });
-  return LATER;
+  return DEFERRED;
 }
 
 function wait(client: Client, args: readonly string[], server: Server): ServerResult {

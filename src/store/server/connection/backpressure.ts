@@ -15,7 +15,7 @@ import {
 } from './time-slices.js';
 
 /** Receiving a command of more bytes than this counts against the time slice. */
-export const LONG_INPUT = 256 * 1024;
+export const LONG_INPUT_BYTES = 256 * 1024;
 /** The size of one socket read. */
 const READ_BYTES = 64 * 1024;
 
@@ -125,7 +125,7 @@ export class Backpressure implements SlicedConnection {
     this.#holdBits &= ~HOLD.SLICE;
     this.#owner.wakeUp();
     // One socket read happens before the connection can be paused again.
-    if (this.#owner.decoder.reserved > LONG_INPUT) this.#slices.chargeBytes(READ_BYTES);
+    if (this.#owner.decoder.reserved > LONG_INPUT_BYTES) this.#slices.chargeBytes(READ_BYTES);
   }
 
   refuseReads(): void {

@@ -4,15 +4,15 @@
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { ClientTimes } from '../../commands/client-times.js';
 import type { KeySpecification } from '../../commands/key-specifications.js';
-import type { Waits } from '../../commands/key-wait.js';
+import type { KeyWaitFactory } from '../../commands/key-wait.js';
 import type { Command, CommandFlag } from '../../commands/spec.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { NameTable } from '../../resp/name-table.js';
-import { isServerCommand, type ServerCommand, type ServerFacts } from '../command.js';
+import { type DispatchOptions, isServerCommand, type ServerCommand } from '../command.js';
 import type { CommandStats } from '../instruments/stats.js';
 
 /** How dispatch treats a command: data commands go to the machine, at once or through the log. */
-export type CommandRoute = 'read' | 'write' | ServerFacts['route'];
+export type CommandRoute = 'read' | 'write' | DispatchOptions['route'];
 
 export class CommandEntry {
   readonly name: string;
@@ -23,7 +23,7 @@ export class CommandEntry {
   readonly data: Command | null;
   readonly server: ServerCommand | null;
   readonly immediate: boolean;
-  readonly waits: Waits | null;
+  readonly waits: KeyWaitFactory | null;
   readonly noAuth: boolean;
   readonly noMulti: boolean;
   readonly denyOom: boolean;

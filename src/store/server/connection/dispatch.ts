@@ -14,8 +14,8 @@ import { movedTo } from '../../machine/sharding/slot-guard.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
-import { noteDenial } from '../acl/denials.js';
-import { LATER, NOTHING } from '../command.js';
+import { recordDenial } from '../acl/denials.js';
+import { DEFERRED, NO_REPLY } from '../command.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
@@ -24,8 +24,8 @@ import { waitsForData } from './loading.js';
 import { checkStaleness } from './local-reads.js';
 import { Proposal } from './proposal.js';
 import type { Session, SessionServer } from './session.js';
-import { noteCrossing, placeOf } from './slot-routing.js';
-import { HALF_CLOSED, LONG_MICROS } from './time-slices.js';
+import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
+import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
 import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
@@ -83,12 +83,12 @@ export function dispatch(server: SessionServer, session: Session): void {
     return;
   }
   if (server.group.machine.slots.map !== null) {
-    const place = placeOf(session, entry!);
+    const place = checkSlotRouting(session, entry!);
     if (place === 'waits') session.backpressure.postpone(HOLD.GATE);
     else if (place !== null) rejectWrongShard(server, session, entry!, place);
     if (place !== null) return;
   } else if (entry!.mayCrossSlots) {
-    noteCrossing(session, entry!);
+    recordCrossSlotUse(session, entry!);
   }
   if (server.gate !== null && isHeldByGate(server, session, entry!, request)) {
     session.backpressure.postpone(HOLD.GATE);
@@ -117,7 +117,7 @@ function routeCommand(
     session.backpressure.postpone(HOLD.ORDER);
     return;
   }
-  const isLong = session.meanMicros > LONG_MICROS;
+  const isLong = session.meanMicros > SLOW_CLIENT_MICROS;
   if ((isLong || server.slices.over) && !admitToSlice(server, session, entry)) return;
   session.lastCommand = entry.name;
   session.commandsProcessed++;
@@ -242,7 +242,7 @@ function denialOf(
   const denial = permissions.denial(row, args, session.db);
   if (denial === null) return importRefusal(permissions, row, args, server.commands);
   const context = session.multi.transaction === null ? 'toplevel' : 'multi';
-  noteDenial(server, session, permissions, row, args, denial, context);
+  recordDenial(server, session, permissions, row, args, denial, context);
   return noPermission(permissions, row, denial);
 }
 
@@ -521,8 +521,8 @@ function dispatchServer(
   session.runningBytes = request.end - request.start;
   const result = server.executor.runServerCommand(session, entry, args);
   session.runningBytes = 0;
-  if (result === LATER) session.answerLater(entry, args, request.end - request.start);
-  else if (result !== NOTHING) session.replies.add(result);
+  if (result === DEFERRED) session.answerLater(entry, args, request.end - request.start);
+  else if (result !== NO_REPLY) session.replies.add(result);
 }
 
 /** Guards against cross-protocol attacks: a web page can make a browser send HTTP to this port. */

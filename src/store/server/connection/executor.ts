@@ -8,9 +8,9 @@ import type { Command } from '../../commands/spec.js';
 import type { ReadObserver } from '../../machine/machine.js';
 import type { Group } from '../../replica/group.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
-import { noteDenial } from '../acl/denials.js';
+import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
-import { LATER, NOTHING, type ServerResult } from '../command.js';
+import { DEFERRED, NO_REPLY, type ServerResult } from '../command.js';
 import { redact } from '../instruments/slowlog.js';
 import { CommandStats, type ServerStats } from '../instruments/stats.js';
 import type { Server } from '../server.js';
@@ -18,7 +18,7 @@ import type { Settings } from '../settings/settings.js';
 import type { WriteAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { QueuedRead } from './reply-queue.js';
-import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
+import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 
 export class Executor {
   readonly stats: ServerStats;
@@ -96,7 +96,7 @@ export class Executor {
    * later change could otherwise overtake the reply.
    */
   mayReadEarly({ meanMicros, tracking, subscribed }: Client): boolean {
-    if (this.#slices.over || meanMicros >= SMALL_MICROS) return false;
+    if (this.#slices.over || meanMicros >= CHEAP_COMMAND_MICROS) return false;
     return tracking === null && !subscribed && this.#group.machine.keyspace.onMiss === null;
   }
 
@@ -155,7 +155,7 @@ export class Executor {
     const { permissions } = client.user;
     const denial = permissions?.denial(row, args, client.db) ?? null;
     if (denial === null) return null;
-    noteDenial(this.#server, client, permissions!, row, args, denial, 'multi');
+    recordDenial(this.#server, client, permissions!, row, args, denial, 'multi');
     return noPermissionInExec(denial);
   }
 
@@ -171,7 +171,7 @@ export class Executor {
     }
     const micros = (this.#clock.monotonic() - started) * 1000;
     // A deferred command enters the slow log when it replies.
-    const noted = result === LATER ? null : args;
+    const noted = result === DEFERRED ? null : args;
     this.record(client, entry, micros, result instanceof ErrorReply, noted);
     this.noteAction(client, entry, args, result);
     return result;
@@ -185,9 +185,9 @@ export class Executor {
     result: ServerResult,
   ): void {
     const { onAction } = this.#server;
-    if (command?.audited !== true || onAction === null || result === LATER) return;
+    if (command?.audited !== true || onAction === null || result === DEFERRED) return;
     const hides = command.auditHides ?? command.hides;
-    onAction(client, redact({ hides }, args), result === NOTHING ? OK : result);
+    onAction(client, redact({ hides }, args), result === NO_REPLY ? OK : result);
   }
 
   /** Counts a command that ran for `micros`; `args` null keeps it out of the slowlog. */

@@ -17,7 +17,7 @@
 import { RingBuffer } from '../../../base/ring-buffer.js';
 import type { GroupRequests, PendingRead } from '../../replica/group.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
-import { NOTHING } from '../command.js';
+import { NO_REPLY } from '../command.js';
 import type { Backpressure } from './backpressure.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
@@ -88,7 +88,7 @@ export class QueuedRead {
 
 /** Placeholder in a reserved slot. */
 const PENDING = Symbol('unknown');
-type Slot = Reply | QueuedRead | typeof PENDING | typeof NOTHING;
+type Slot = Reply | QueuedRead | typeof PENDING | typeof NO_REPLY;
 
 /** Speculative replies for consecutive slots, starting at `first`. */
 interface EarlyReplies {
@@ -219,13 +219,13 @@ export class ReplyQueue {
     const slot = this.#firstSlot + this.#slots.length - 1;
     let isHeld = true;
     return () => {
-      if (isHeld && !this.#backpressure.closed) this.fill(slot, NOTHING, 0);
+      if (isHeld && !this.#backpressure.closed) this.fill(slot, NO_REPLY, 0);
       isHeld = false;
     };
   }
 
   /** `held` must be the value that was passed to reserve(). */
-  fill(slot: number, reply: Reply | typeof NOTHING, held: number): void {
+  fill(slot: number, reply: Reply | typeof NO_REPLY, held: number): void {
     const size = sizeOf(reply);
     this.#heldBytes += size - held;
     if (slot === this.#firstSlot) this.#sendFirst(reply, size);
@@ -265,11 +265,11 @@ export class ReplyQueue {
     if (this.#slots.length >= this.#slotsMax) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
-  #sendFirst(reply: Reply | typeof NOTHING, held: number): void {
+  #sendFirst(reply: Reply | typeof NO_REPLY, held: number): void {
     this.#slots.shift();
     this.#firstSlot++;
     this.#heldBytes -= held;
-    if (reply !== NOTHING) this.#owner.send(reply);
+    if (reply !== NO_REPLY) this.#owner.send(reply);
   }
 
   /** Sends replies from the first slot on, running reads, as far as possible. */
@@ -372,6 +372,6 @@ export class ReplyQueue {
 }
 
 /** Bytes of memory that a reply holds while it waits. */
-function sizeOf(reply: Reply | typeof NOTHING): number {
+function sizeOf(reply: Reply | typeof NO_REPLY): number {
   return typeof reply === 'string' ? reply.length : 0;
 }

@@ -8,7 +8,7 @@ import type { Group } from '../../replica/group.js';
 import { encodeReply } from '../../resp/encoder.js';
 import { DEFAULT_LIMITS, LONGEST_BULK, type RequestLimits } from '../../resp/limits.js';
 import { ErrorReply } from '../../resp/reply.js';
-import { noteDenial } from '../acl/denials.js';
+import { recordDenial } from '../acl/denials.js';
 import type { Client, Login, SubscriptionCounts } from '../client.js';
 import { CLIENTS_REPORT, clientsReport } from '../commands/client-list.js';
 import { LastHour } from '../info/last-hour.js';
@@ -140,7 +140,7 @@ export class RespServer implements SessionServer {
     this.undecided = new UndecidedSlots(this);
     options.group.machine.on('denied', (...denied) => {
       const client = this.writer ?? this.executor.reader;
-      if (client !== null) noteDenial(this, client, ...denied);
+      if (client !== null) recordDenial(this, client, ...denied);
     });
     this.#lastHour = new LastHour(this.clock, options.group, this.stats);
     // Each run of a member counts from its own random 48-bit offset, so an ID from another member

@@ -10,14 +10,14 @@ import type { Timer } from '../../../platform/clock.js';
 import type { Connection } from '../../../platform/net.js';
 import type { User } from '../../machine/acl/users.js';
 import type { ReadObserver } from '../../machine/machine.js';
-import { FAULT, NEED_MORE, RequestDecoder } from '../../resp/decoder.js';
+import { NEED_MORE, PROTOCOL_ERROR, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { SharedPush } from '../../resp/shared-push.js';
 import type { Client, TrackingState } from '../client.js';
 import type { Server } from '../server.js';
 import type { Arrivals } from './arrivals.js';
-import { Backpressure, type BackpressureOwner, LONG_INPUT } from './backpressure.js';
+import { Backpressure, type BackpressureOwner, LONG_INPUT_BYTES } from './backpressure.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
 import type { Executor } from './executor.js';
 import { HOLD } from './hold.js';
@@ -25,7 +25,7 @@ import { Intake, type IntakeOwner } from './intake.js';
 import { MultiState } from './multi-state.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
-import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
+import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
 import type { WatchTable } from './watches.js';
 
@@ -100,7 +100,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   loadWaitStartedAt: number | null = null;
   inExec = false;
   onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
-  meanMicros = SMALL_MICROS;
+  meanMicros = CHEAP_COMMAND_MICROS;
   /** True if the client connected during shutdown, and is redirected to the leader. */
   readonly redirected: boolean;
 
@@ -112,7 +112,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   readonly connection: Connection;
   readonly #output: Output;
   readonly #intake: Intake;
-  /** The command that returned LATER. */
+  /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
   #isHalfClosed = false;
   #lingerTimer: Timer | null = null;
@@ -239,7 +239,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     stats.bytesIn += bytes;
     this.receivedBytes += bytes;
     arrivals.add(this, this.decoder.buffered);
-    if (this.decoder.reserved <= LONG_INPUT) return;
+    if (this.decoder.reserved <= LONG_INPUT_BYTES) return;
     // Receiving a large command takes time, so it yields to other connections.
     slices.chargeBytes(bytes);
     if (!slices.over) return;
@@ -268,7 +268,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
       } else {
         const found = decoder.next();
         if (found === NEED_MORE) break;
-        if (found === FAULT) {
+        if (found === PROTOCOL_ERROR) {
           this.#reportProtocolError();
           break;
         }

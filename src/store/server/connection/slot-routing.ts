@@ -1,6 +1,6 @@
 // Redirects requests whose keys belong to another shard. Ownership can change before a request
-// runs, so the state machine checks each command again. In an unsharded cluster only `noteCrossing`
-// runs.
+// runs, so the state machine checks each command again. In an unsharded cluster only
+// `recordCrossSlotUse` runs.
 
 import { keySlot, SlotsInBytes } from '../../../base/key-slot.js';
 import { keyPositions } from '../../commands/key-specifications.js';
@@ -91,7 +91,7 @@ const SAMPLE_EVERY = 13;
 const SCRIPT_PREVIEW_LENGTH = 60;
 
 /** Called for commands with `mayCrossSlots` while the cluster is unsharded. */
-export function noteCrossing(session: Session, entry: CommandEntry): void {
+export function recordCrossSlotUse(session: Session, entry: CommandEntry): void {
   const isFrequent = ++entry.severalKeys > UNSAMPLED_CALLS;
   if (isFrequent && entry.severalKeys % SAMPLE_EVERY !== 0) return;
   const { crossing } = slotUsageOf(session, entry);
@@ -107,7 +107,10 @@ export function noteCrossing(session: Session, entry: CommandEntry): void {
  * Null if the request may proceed. `waits`: dispatch it again once the migration of its slot is
  * decided. It has no sequence number yet, so it delays no other write.
  */
-export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
+export function checkSlotRouting(
+  session: Session,
+  entry: CommandEntry,
+): ErrorReply | 'waits' | null {
   const { server } = session;
   const { transaction } = session.multi;
   const { slots } = server.group.machine;

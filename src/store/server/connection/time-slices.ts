@@ -14,9 +14,9 @@ export const HALF_CLOSED = new ErrorReply(
 
 const SLICE_MICROS = 8000;
 /** Upper bound for a cheap command. It is also a new connection's initial average. */
-export const SMALL_MICROS = 1000;
+export const CHEAP_COMMAND_MICROS = 1000;
 /** A client with a higher average counts as slow. One latency spike does not reach it. */
-export const LONG_MICROS = 3000;
+export const SLOW_CLIENT_MICROS = 3000;
 /**
  * After a slow command, the next slice is delayed by this share of its run time, up to REST_MS_MAX.
  * A cheap write needs several event-loop turns to complete, here and on the leader.
@@ -99,12 +99,12 @@ export class TimeSlices {
   /** Whether a command of `client` may run now. */
   admits(client: Pick<Client, 'meanMicros'>, isFast: boolean): boolean {
     if (!this.over) return true;
-    return isFast && !this.#cheapBudgetSpent && client.meanMicros <= SMALL_MICROS;
+    return isFast && !this.#cheapBudgetSpent && client.meanMicros <= CHEAP_COMMAND_MICROS;
   }
 
   /** Whether a write of `client` may go into the log now. */
   admitsWrite({ meanMicros }: Pick<Client, 'meanMicros'>): boolean {
-    if (meanMicros <= LONG_MICROS) return true;
+    if (meanMicros <= SLOW_CLIENT_MICROS) return true;
     // Waiting writes go first, or new writes could starve them.
     return this.#canAdmitSlowWrite && (this.#resuming || this.#waiting.length === 0);
   }
@@ -115,7 +115,7 @@ export class TimeSlices {
 
   /** Reserves time for a slow client's write. Pass the result to `endWrite`. */
   beginWrite({ meanMicros }: Pick<Client, 'meanMicros'>): number {
-    if (meanMicros <= LONG_MICROS) return 0;
+    if (meanMicros <= SLOW_CLIENT_MICROS) return 0;
     const expected = Math.round(meanMicros);
     this.#slowWriteMicros += expected;
     return expected;
@@ -193,7 +193,7 @@ export class TimeSlices {
 
 /** Scheduling cost of a pipeline. It is capped, so many cheap commands precede a very slow one. */
 export function pipelineCost(each: number, commands: number): number {
-  return each + Math.min(LONG_MICROS, each * (commands - 1));
+  return each + Math.min(SLOW_CLIENT_MICROS, each * (commands - 1));
 }
 
 function shortestFirst(a: WaitingConnection, b: WaitingConnection): number {

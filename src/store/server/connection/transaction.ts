@@ -7,7 +7,7 @@ import { encodeTransaction, type WriteBytes } from '../../machine/payload.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
-import { LATER, NOTHING } from '../command.js';
+import { DEFERRED, NO_REPLY } from '../command.js';
 import { commandAction, type WriteAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { Executor } from './executor.js';
@@ -226,6 +226,6 @@ function runServerCommand(command: QueuedCommand, client: Client, executor: Exec
   client.inExec = true;
   const result = executor.runServerCommand(client, command.entry, args);
   client.inExec = false;
-  if (result === LATER) return WOULD_WAIT;
-  return result === NOTHING ? null : result;
+  if (result === DEFERRED) return WOULD_WAIT;
+  return result === NO_REPLY ? null : result;
 }

@@ -4,7 +4,7 @@
 import type { Timer } from '../../../platform/clock.js';
 import { movedTo, type Undecided } from '../../machine/sharding/slot-guard.js';
 import type { ErrorReply } from '../../resp/reply.js';
-import { type ConnectedClient, reachedBy } from '../instruments/client-port.js';
+import { asSeenByClient, type ConnectedClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 
 /** After this time, clients get TRYAGAIN. */
@@ -53,7 +53,7 @@ export class UndecidedSlots {
     const slot = Number(error.text.split(' ')[1]);
     const member = map.shards.get(map.ownerOf(slot))?.members[0];
     if (member === undefined) return error;
-    return movedTo(slot, reachedBy(client, settings, member));
+    return movedTo(slot, asSeenByClient(client, settings, member));
   }
 
   stop(): void {

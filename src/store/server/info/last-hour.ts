@@ -5,11 +5,11 @@ import type { GroupView } from '../../replica/group.js';
 import type { ServerStats } from '../instruments/stats.js';
 
 export const STEP_SECONDS = 10;
-export const STEPS = 360;
+export const SAMPLES_PER_HOUR = 360;
 
 /** Requests per second, then median latencies in µs, which only the leader records. */
-export const LINES = ['writes', 'reads', 'queue', 'fsync', 'commit', 'apply'] as const;
-export type ChartSeries = (typeof LINES)[number];
+export const CHART_SERIES = ['writes', 'reads', 'queue', 'fsync', 'commit', 'apply'] as const;
+export type ChartSeries = (typeof CHART_SERIES)[number];
 
 /** The series in wire format, ending at interval `until`. Null marks a missing value. */
 export type HourReport = Readonly<Record<ChartSeries, readonly (number | null)[]>> & {
@@ -22,7 +22,9 @@ export class LastHour {
   readonly #group: GroupView;
   readonly #stats: ServerStats;
   /** One ring buffer per chart line, with a value for each 10-second interval. */
-  readonly #series = new Map(LINES.map((name) => [name, new Float32Array(STEPS)]));
+  readonly #series = new Map(
+    CHART_SERIES.map((name) => [name, new Float32Array(SAMPLES_PER_HOUR)]),
+  );
   #currentInterval: number;
   #readsAtStart = 0;
   #writesAtStart = 0;
@@ -45,20 +47,23 @@ export class LastHour {
     this.#closeInterval();
     // Clear the intervals skipped by a process pause or a clock change.
     const skipped =
-      step > this.#currentInterval ? Math.min(step - this.#currentInterval, STEPS) : STEPS;
+      step > this.#currentInterval
+        ? Math.min(step - this.#currentInterval, SAMPLES_PER_HOUR)
+        : SAMPLES_PER_HOUR;
     for (let at = 0; at < skipped; at++) {
-      for (const values of this.#series.values()) values[(step - at) % STEPS] = Number.NaN;
+      for (const values of this.#series.values())
+        values[(step - at) % SAMPLES_PER_HOUR] = Number.NaN;
     }
     this.#currentInterval = step;
   }
 
   report(): HourReport {
     const until = this.#currentInterval - 1;
-    const lines = LINES.map((name) => {
+    const lines = CHART_SERIES.map((name) => {
       const values = this.#series.get(name)!;
       const ordered = Array.from(
-        { length: STEPS - 1 },
-        (_, at) => values[(until + 2 + at) % STEPS]!,
+        { length: SAMPLES_PER_HOUR - 1 },
+        (_, at) => values[(until + 2 + at) % SAMPLES_PER_HOUR]!,
       );
       return [name, ordered.map((value) => (Number.isNaN(value) ? null : Math.round(value)))];
     });
@@ -84,6 +89,6 @@ export class LastHour {
   }
 
   #recordValue(line: ChartSeries, value: number): void {
-    this.#series.get(line)![this.#currentInterval % STEPS] = value;
+    this.#series.get(line)![this.#currentInterval % SAMPLES_PER_HOUR] = value;
   }
 }

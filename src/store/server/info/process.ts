@@ -12,7 +12,7 @@ import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
 const DAY_SECONDS = 86_400;
 
 /** Days until the client port's certificate expires; NaN without TLS. */
-export function daysLeft({ clock, instruments }: Server): number {
+export function certificateDaysLeft({ clock, instruments }: Server): number {
   const { certificateExpiresAt: end } = instruments;
   return end === 0 ? Number.NaN : Math.floor((end - clock.now()) / (1000 * DAY_SECONDS));
 }
@@ -54,7 +54,7 @@ export function serverFields(server: Server, client: ConnectedClient): InfoField
     ['io_threads_active', 0],
     ['availability_zone', settings.values.availabilityZone],
     ...[...plain, ...tls].map((text, at): InfoField => [`listener${at}`, text]),
-    ...(tlsPort === 0 ? [] : [['tls_certificate_days_left', daysLeft(server)] as const]),
+    ...(tlsPort === 0 ? [] : [['tls_certificate_days_left', certificateDaysLeft(server)] as const]),
   ];
 }
 

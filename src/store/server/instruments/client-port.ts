@@ -10,7 +10,7 @@ export interface ConnectedClient {
 }
 
 /** True if the client connected to `port`. Always false for port 0. */
-export function cameThrough({ local }: ConnectedClient, port: number): boolean {
+export function connectedToPort({ local }: ConnectedClient, port: number): boolean {
   return port !== 0 && local.endsWith(`:${port}`);
 }
 
@@ -35,17 +35,17 @@ export function hostFor({ local }: ConnectedClient, { host, usesReachedHost }: R
 }
 
 /** A member with the address that this client can reach. A TLS client gets the TLS port. */
-export function reachedBy<M extends Reachable>(
+export function asSeenByClient<M extends Reachable>(
   client: ConnectedClient,
   { values }: Settings,
   member: M,
 ): M {
-  const port = (cameThrough(client, values.tlsPort) && member.tlsPort) || member.port;
+  const port = (connectedToPort(client, values.tlsPort) && member.tlsPort) || member.port;
   return { ...member, host: hostFor(client, member), port };
 }
 
 /** The mode in HELLO and INFO. StackExchange.Redis requires a Sentinel to report `sentinel`. */
 export function modeFor(client: ConnectedClient, { values }: Settings, isSharded: boolean): string {
-  if (cameThrough(client, values.sentinelPort)) return 'sentinel';
+  if (connectedToPort(client, values.sentinelPort)) return 'sentinel';
   return values.clusterEnabled || isSharded ? 'cluster' : 'standalone';
 }

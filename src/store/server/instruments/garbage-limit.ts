@@ -2,7 +2,7 @@
 // data, and frees dead buffers late.
 
 import type { Clock } from '../../../platform/clock.js';
-import type { ProcessFacts } from '../../../platform/process.js';
+import type { ProcessInfo } from '../../../platform/process.js';
 
 const MB = 2 ** 20;
 /** Reading the memory use costs a system call, so it is rare while memory is plentiful. */
@@ -21,7 +21,7 @@ const HEAP_MAX = 512 * MB;
 /** The time between two forced collections is at least this multiple of their duration. */
 const GC_INTERVAL_FACTOR = 2;
 
-type Runtime = Pick<ProcessFacts, 'memory' | 'collectOnce' | 'limitHeapGrowth'>;
+type Runtime = Pick<ProcessInfo, 'memory' | 'collectOnce' | 'limitHeapGrowth'>;
 
 export class GarbageLimit {
   readonly #process: Runtime;

@@ -2,7 +2,7 @@
 // slow log and latencies.
 
 import type { ProvenIdentity } from '../../../platform/discovery-proof.js';
-import type { ProcessFacts } from '../../../platform/process.js';
+import type { ProcessInfo } from '../../../platform/process.js';
 import type { Settings } from '../settings/settings.js';
 import { AclLog } from './acl-log.js';
 import { LatencyMonitor } from './latency.js';
@@ -50,7 +50,7 @@ class Rate {
 
 export class Instruments {
   readonly identity: Identity;
-  readonly process: ProcessFacts;
+  readonly process: ProcessInfo;
   readonly slowlog: Slowlog;
   readonly aclLog: AclLog;
   readonly latency: LatencyMonitor;
@@ -73,7 +73,7 @@ export class Instruments {
   discoveryIdentity: (() => ProvenIdentity) | null = null;
   #sampledAt = 0;
 
-  constructor(settings: Settings, process: ProcessFacts, identity: Identity) {
+  constructor(settings: Settings, process: ProcessInfo, identity: Identity) {
     this.identity = identity;
     this.process = process;
     this.slowlog = new Slowlog(settings);

@@ -2,7 +2,7 @@
 // only on allocation, so an idle process would keep its garbage. It also shrinks the young
 // generation only when the process is idle.
 
-import { type ProcessFacts, SMALL_HEAP } from '../../../platform/process.js';
+import { type ProcessInfo, SMALL_HEAP_BYTES } from '../../../platform/process.js';
 
 const GARBAGE_BYTES_MIN = 32 * 2 ** 20;
 /** Maximum interval between repeated collections, in checks. */
@@ -28,7 +28,7 @@ const LIVE_HEAP_MAX = 128 * 2 ** 20;
  */
 const BUSY_GARBAGE_MAX = 256 * 2 ** 20;
 
-type Runtime = Pick<ProcessFacts, 'collectGarbage' | 'keepCode' | 'cpu' | 'memory'>;
+type Runtime = Pick<ProcessInfo, 'collectGarbage' | 'keepCode' | 'cpu' | 'memory'>;
 
 export class ReleasedMemory {
   readonly #process: Runtime;
@@ -80,7 +80,7 @@ export class ReleasedMemory {
     const isTime =
       this.#idleChecks === this.#idleChecksNeeded ||
       this.#idleChecks === this.#idleChecksNeeded + IDLE_CHECKS_MIN;
-    if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();
+    if (isTime && this.#process.memory().heapUsed < SMALL_HEAP_BYTES) this.#collect();
   }
 
   /**
@@ -88,7 +88,8 @@ export class ReleasedMemory {
    * only for a large heap with a lot of data; with little data, a large heap is mostly garbage.
    */
   #configureMemoryReducer(bytes: number): void {
-    const keeps = bytes < SMALL_HEAP / 2 || this.#process.memory().heapUsed < SMALL_HEAP;
+    const keeps =
+      bytes < SMALL_HEAP_BYTES / 2 || this.#process.memory().heapUsed < SMALL_HEAP_BYTES;
     if (keeps !== this.#keepsCode) this.#process.keepCode?.(keeps);
     this.#keepsCode = keeps;
   }

@@ -6,7 +6,7 @@ import { InvalidValue } from '../../../config/problem.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
-import { type ConnectedClient, isLocalhost, reachedBy } from './client-port.js';
+import { asSeenByClient, type ConnectedClient, isLocalhost } from './client-port.js';
 
 /** A member with its client address. */
 export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connected' | 'match'> {
@@ -100,7 +100,7 @@ export class Topology {
   /** The primary and the members, with the addresses that this client can reach. */
   seenBy(client: ConnectedClient): TopologyView {
     const seen = (member: TopologyMember): TopologyMember =>
-      reachedBy(client, this.#settings, member);
+      asSeenByClient(client, this.#settings, member);
     return { leader: seen(this.primary), members: this.members.map(seen) };
   }
 

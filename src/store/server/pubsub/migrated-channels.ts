@@ -2,7 +2,7 @@
 // message tells clients to subscribe again at the new owner.
 
 import { keySlot, SLOTS } from '../../../base/key-slot.js';
-import type { Owned } from '../../machine/sharding/slot-map.js';
+import type { OwnedRange } from '../../machine/sharding/slot-map.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
@@ -52,7 +52,7 @@ export function followMigrations(server: Server, subscriptions: ShardSubscriptio
 
 interface Ownership extends Pick<Slots, 'self' | 'lost'> {
   /** Undefined if the cluster is unsharded, so that this shard serves every slot. */
-  readonly owners: readonly Owned[] | undefined;
+  readonly owners: readonly OwnedRange[] | undefined;
 }
 
 function ownershipOf({ self, lost, map }: Slots): Ownership {

@@ -30,7 +30,7 @@ function locationOf(member: TopologyMember): MemberLocation {
 }
 
 /** Resolves the loopback defaults in a location that was received from the machine `host`. */
-export function locatedAt(location: ShardLocation, host: string): ShardLocation {
+export function resolveLoopback(location: ShardLocation, host: string): ShardLocation {
   if (isLocalhost(host)) return location;
   const members = location.members.map((member) =>
     member.usesReachedHost && isLocalhost(member.host) ? { ...member, host } : member,
@@ -38,7 +38,7 @@ export function locatedAt(location: ShardLocation, host: string): ShardLocation 
   return { ...location, members };
 }
 
-/** The host that `locatedAt` has given a shard; undefined if the shard announces its own. */
+/** The host that `resolveLoopback` has given a shard; undefined if the shard announces its own. */
 export function recordedHost(location: ShardLocation | undefined): string | undefined {
   return location?.members.find(({ usesReachedHost }) => usesReachedHost)?.host;
 }

@@ -2,14 +2,17 @@
 // lost, or the source or this shard was recovered and has a new id.
 
 import { formatSlots } from '../../../base/key-slot.js';
-import type { Arriving } from '../../machine/sharding/slot-state.js';
-import { type Gossip, gatherNews, ownedBy, type ShardsHost } from './host.js';
+import type { IncomingMigration } from '../../machine/sharding/slot-state.js';
+import { collectGossip, type Gossip, ownedRanges, type ShardsHost } from './host.js';
 
 /**
  * Takes or discards the keys if the outcome is certain, and keeps them otherwise. Resolves with
  * true if the source is still working on the migration.
  */
-export async function settleArrival(host: ShardsHost, arriving: Arriving): Promise<boolean> {
+export async function settleArrival(
+  host: ShardsHost,
+  arriving: IncomingMigration,
+): Promise<boolean> {
   const { number, group: source, slots, inherited, complete } = arriving;
   const record = (step: string, ...args: readonly string[]): Promise<unknown> =>
     host.write(step, String(number), source, ...args);
@@ -22,7 +25,7 @@ export async function settleArrival(host: ShardsHost, arriving: Arriving): Promi
     await record('drop');
   } else {
     // A source also answers `void` for a handover that this shard confirmed under its former id.
-    const answers = await gatherNews(host, host.slots.former, fate === 'void' ? '' : source);
+    const answers = await collectGossip(host, host.slots.former, fate === 'void' ? '' : source);
     const decision = answers
       .map((news) => news.decision)
       .find((each) => each?.[0] === source && each[1] === number);
@@ -39,7 +42,7 @@ export function areServed(
   slots: ReadonlySet<number>,
   answers: readonly Gossip[],
 ): boolean {
-  const owned = answers.flatMap(ownedBy);
+  const owned = answers.flatMap(ownedRanges);
   const map = host.slots.map!;
   return [...slots].every((slot) =>
     owned.some(([from, to, , epoch]) => from <= slot && slot <= to && epoch >= map.epochOf(slot)),

@@ -59,13 +59,13 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
         'backup, repeat the claim without WITH',
     );
   }
-  const latest = latestOf(slots.map!, answers.values());
+  const latest = latestSlotOwners(slots.map!, answers.values());
   const { held, lacking } = formerSlots(host, latest);
   const wanted = claim.slots ?? held;
   const recordsLoss = host.server.group.machine.level >= SHARD_RECOVERY_LEVEL;
   if (wanted.length === 0 && !(recordsLoss && slots.self === '')) {
     const reason =
-      lacking.size > 0 ? lossText(lacking) : 'all slots have an owner: see GROUPS LIST';
+      lacking.size > 0 ? lostSlotsMessage(lacking) : 'all slots have an owner: see GROUPS LIST';
     throw new RefusedError(`ERR ${reason}`);
   }
   const served = (claim.slots ?? [...held, ...lacking]).find((slot) =>
@@ -78,7 +78,8 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
     );
   }
   const abandoned = wanted.filter((slot) => lacking.has(slot));
-  if (abandoned.length > 0 && !claim.force) throw new RefusedError(`ERR ${lossText(abandoned)}`);
+  if (abandoned.length > 0 && !claim.force)
+    throw new RefusedError(`ERR ${lostSlotsMessage(abandoned)}`);
   if (recordsLoss) await host.write('lost', place.id, formatSlots(lacking));
   if (wanted.length > 0) {
     await host.write('claim', place.id, String(latest.lastEpoch + EPOCH_JUMP), formatSlots(wanted));
@@ -95,7 +96,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   return { claimed: wanted, lost };
 }
 
-export function lossText(slots: Iterable<number>): string {
+export function lostSlotsMessage(slots: Iterable<number>): string {
   const text = formatSlots(slots);
   return (
     `slots ${text} migrated to this shard after its last entry, so their keys are lost and they ` +
@@ -179,7 +180,7 @@ function findUnrestored(
  * The latest known owner of each slot. A restored shard counts as the owner of the slots in its
  * backup even before it claims them, so the newer copy of a slot wins in any order of claims.
  */
-export function latestOf(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
+export function latestSlotOwners(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
   const latest = new SlotMap(own.dump());
   for (const news of answers) {
     if (news === null) continue;

@@ -4,7 +4,7 @@
 import { SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { MemberLocation, SlotMap } from '../../machine/sharding/slot-map.js';
-import { type ConnectedClient, reachedBy } from '../instruments/client-port.js';
+import { asSeenByClient, type ConnectedClient } from '../instruments/client-port.js';
 import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { leaderFirst } from './addresses.js';
@@ -38,7 +38,7 @@ export function shardsSeenBy(server: Server, client: ConnectedClient): readonly 
     id,
     ranges: rangesOwnedBy(map, id),
     members: members.map((member) => ({
-      ...reachedBy(client, settings, member),
+      ...asSeenByClient(client, settings, member),
       // Members of different shards may have the same id.
       name: sha1Hex(id === '' ? member.id : `${id} ${member.id}`),
       plainPort: member.port === member.tlsPort ? undefined : member.port,

@@ -16,7 +16,7 @@ const RELAY_AFTER_MS = 1000;
 /** A shard that lags behind the owner for this long reports a problem. */
 const CHECK_AFTER_MS = 3000;
 
-export function versionIn({ sections, common }: Gossip, section: Section): number {
+export function sectionVersion({ sections, common }: Gossip, section: Section): number {
   return sections?.versions[section] ?? common[0];
 }
 
@@ -68,7 +68,7 @@ export class CommonSync {
   /** True if this shard has everything that the sender of `news` had. */
   hasReached(news: Gossip): boolean {
     const { versions } = this.#host.slots.common;
-    return SECTIONS.every((section) => versions[section] >= versionIn(news, section));
+    return SECTIONS.every((section) => versions[section] >= sectionVersion(news, section));
   }
 
   #syncIfBehind(shard: string, now: number): void {
@@ -80,7 +80,8 @@ export class CommonSync {
     // A shard of 0.3.0 gets everything in one message, and fetches it itself if the owner is lost.
     const legacy: readonly Section[] = isOwner ? ['users'] : [];
     const outdated = (news?.sections === undefined ? legacy : SECTIONS).filter(
-      (section) => news === undefined || versionIn(news, section) < slots.common.versions[section],
+      (section) =>
+        news === undefined || sectionVersion(news, section) < slots.common.versions[section],
     );
     if (outdated.length === 0) {
       this.#behindSince.delete(shard);
@@ -98,7 +99,7 @@ export class CommonSync {
     const host = this.#host;
     const { common } = host.slots;
     const news = await host.exchangeGossip(shard);
-    if (versionIn(news, section) >= common.versions[section]) return;
+    if (sectionVersion(news, section) >= common.versions[section]) return;
     const version = String(common.versions[section]);
     if (news.sections === undefined) {
       await host.tell(shard, 'adopt', String(common.version), common.dump());
@@ -127,7 +128,7 @@ export class CommonSync {
       ([from, , id]) => from === COMMON_SLOT && id === host.slots.self,
     );
     if (!isRecognised || host.server.group.machine.level < COMMON_SECTIONS_LEVEL) return;
-    const version = Math.max(...SECTIONS.map((section) => versionIn(news, section)));
+    const version = Math.max(...SECTIONS.map((section) => sectionVersion(news, section)));
     this.#tasks.attempt('users', news.place.id, async () => {
       await host.write('common', 'overtake', String(version));
       host.logger.warn('Replacing newer users and functions of another shard after a restore', {

@@ -79,6 +79,6 @@ export class ConditionRecorder {
 }
 
 /** Why an outgoing migration is stalled, on any member; empty if it is not. */
-export function stallOf({ leads, problem, slots }: ShardsHost): string {
+export function stallReason({ leads, problem, slots }: ShardsHost): string {
   return (leads && slots.leaving !== null && problem) || slots.condition.stall;
 }

@@ -3,7 +3,7 @@
 import type { Endpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { SectionVersions } from '../../machine/sharding/common-state.js';
-import type { Owned, ShardLocation } from '../../machine/sharding/slot-map.js';
+import type { OwnedRange, ShardLocation } from '../../machine/sharding/slot-map.js';
 import type { PastDecision } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import type { Reply } from '../../resp/reply.js';
@@ -19,7 +19,7 @@ export interface Gossip {
   /** Bytes that the sender can accept in a migration. 0.3.0 does not send this. */
   readonly room?: number;
   /** The sender's slot map. It is authoritative only for the sender's own slots. */
-  readonly map: readonly Owned[];
+  readonly map: readonly OwnedRange[];
   /** The other shards that the sender knows. */
   readonly others: readonly ShardLocation[];
   /** The version of users, functions and settings, with a dump if the receiver is behind. */
@@ -79,12 +79,12 @@ export interface ShardsHost {
 }
 
 /** The slots that the sender owns. */
-export function ownedBy({ map, place }: Gossip): readonly Owned[] {
+export function ownedRanges({ map, place }: Gossip): readonly OwnedRange[] {
   return map.filter(([, , shard]) => shard === place.id);
 }
 
 /** The gossip of the other shards that answer. Shards in `skipped` are not asked. */
-export async function gatherNews(
+export async function collectGossip(
   host: ShardsHost,
   ...skipped: readonly string[]
 ): Promise<readonly Gossip[]> {

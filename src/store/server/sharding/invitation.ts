@@ -5,7 +5,7 @@ import { sha256 } from '../../../platform/checksum.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { isShard } from '../../machine/sharding/slot-arguments.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
-import { locatedAt } from './addresses.js';
+import { resolveLoopback } from './addresses.js';
 import type { ShardSecret } from './keyring.js';
 import { RefusedError } from './link.js';
 import type { Shards } from './shards.js';
@@ -57,7 +57,7 @@ export async function acceptInvitation(
     throw new RefusedError('ERR this shard cannot use the secrets of the invitation');
   }
   if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {
-    facts.groups = facts.groups.map((shard: ShardLocation) => locatedAt(shard, host));
+    facts.groups = facts.groups.map((shard: ShardLocation) => resolveLoopback(shard, host));
   }
   const secretIds = secrets?.valid.map(({ text }) => sha256(text)) ?? [];
   const entry = JSON.stringify({

@@ -3,7 +3,7 @@
 
 import { within } from '../../../platform/deadline.js';
 import type { Server } from '../server.js';
-import { type ClaimResult, claimSlots, lossText } from './claim.js';
+import { type ClaimResult, claimSlots, lostSlotsMessage } from './claim.js';
 import { sanitizeErrorMessage } from './link.js';
 import { awaitCommonState, reconnectShards } from './reconnect.js';
 import { Shards } from './shards.js';
@@ -19,7 +19,7 @@ export async function claimAfterRecovery(server: Server): Promise<string> {
     const late = (): Error => new Error('another shard has not answered');
     const { lost } = await within(server.clock, reconnectAndClaim(shards), CLAIM_WAIT_MS, late);
     if (lost.length > 0)
-      return `This shard has claimed the slots whose keys it has, but ${lossText(lost)}`;
+      return `This shard has claimed the slots whose keys it has, but ${lostSlotsMessage(lost)}`;
     return `This shard has claimed its slots. Next: helios-cli shards remove ${shards.slots.former}`;
   } catch (error) {
     const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');

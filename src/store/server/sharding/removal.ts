@@ -3,8 +3,8 @@
 
 import { SHARD_REMOVAL_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
-import { latestOf } from './claim.js';
-import { type Gossip, gatherNews, type ShardsHost } from './host.js';
+import { latestSlotOwners } from './claim.js';
+import { collectGossip, type Gossip, type ShardsHost } from './host.js';
 import { RefusedError } from './link.js';
 
 export const TOO_OLD_TO_LEAVE =
@@ -14,8 +14,8 @@ export const TOO_OLD_TO_LEAVE =
 export async function removeShard(host: ShardsHost, shard: string): Promise<void> {
   const { slots } = host;
   // Only the source of a migration may know that an unreachable shard has received slots.
-  const answers = await gatherNews(host);
-  const owned = latestOf(slots.map!, answers).slotsOf(shard);
+  const answers = await collectGossip(host);
+  const owned = latestSlotOwners(slots.map!, answers).slotsOf(shard);
   const running = answers.find(({ place }) => place.id === shard);
   if (owned.length > 0) {
     const remedy = running

@@ -12,17 +12,17 @@ import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { type Arriving, COMMON_SLOT, REMOVED } from '../../machine/sharding/slot-state.js';
+import { COMMON_SLOT, type IncomingMigration, REMOVED } from '../../machine/sharding/slot-state.js';
 import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import { locatedAt, newAddresses, ownLocation, recordedHost } from './addresses.js';
+import { newAddresses, ownLocation, recordedHost, resolveLoopback } from './addresses.js';
 import { settleArrival } from './arrival-outcome.js';
 import { CommonSync } from './common-sync.js';
 import { ConditionRecorder } from './condition.js';
 import { ShardFailureDetector } from './failure-detector.js';
-import { type Gossip, ownedBy, type ShardsHost } from './host.js';
+import { type Gossip, ownedRanges, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
 import { type Connector, RefusedError, ShardLink, sanitizeErrorMessage } from './link.js';
@@ -268,7 +268,7 @@ export class Shards implements ShardsHost {
   }
 
   /** Polls the source in case its decision was lost. Any of its members can answer. */
-  #askForDecision({ number, group: shard }: Arriving): void {
+  #askForDecision({ number, group: shard }: IncomingMigration): void {
     this.#startOnce(`fate of ${shard} ${number}`, async () => {
       await pause(this.server.clock, GOSSIP_MS);
       const { arriving } = this.slots;
@@ -408,7 +408,7 @@ export class Shards implements ShardsHost {
     if (place.id === this.place.id) throw new Error('that node belongs to this shard');
     const { sections } = news;
     if (sections !== undefined && !sections?.versions) throw new Error('malformed gossip message');
-    const owned = ownedBy(news);
+    const owned = ownedRanges(news);
     const map = this.slots.map!;
     const isNew = owned.some(([from, to, , epoch]) => {
       for (let slot = from; slot <= to; slot++) {
@@ -420,7 +420,7 @@ export class Shards implements ShardsHost {
     if (this.slots.hasTombstone(place) && !isNew) return;
     const known = isIntroduction ? undefined : map.shards.get(place.id);
     const location = JSON.stringify({
-      ...locatedAt(place, recordedHost(known) ?? host),
+      ...resolveLoopback(place, recordedHost(known) ?? host),
       isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
     });
     const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
@@ -439,7 +439,7 @@ export class Shards implements ShardsHost {
   #tryReportedAddresses(reported: ShardLocation, from: string): void {
     const known = this.slots.map?.shards.get(reported.id);
     if (!known?.isUnreachable || reported.isUnreachable) return;
-    const candidates = newAddresses(known, locatedAt(reported, from));
+    const candidates = newAddresses(known, resolveLoopback(reported, from));
     if (candidates.length === 0) return;
     this.#startOnce(`address of ${known.id}`, async () => {
       // A shard that has returned at its recorded address keeps it.

@@ -9,7 +9,7 @@ import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { pause, within } from '../../../platform/deadline.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
-import { MORE } from '../../machine/sharding/slot-arguments.js';
+import { VALUE_CONTINUES } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { migrationParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
@@ -350,7 +350,7 @@ export class SlotMigration {
     this.#piece.push(...head, deadline, part);
     this.#pieceBytes += head[1]!.length + part.length;
     const hasRoom = this.#pieceBytes < PIECE_BYTES && this.#piece.length < 4 * PIECE_KEYS;
-    return hasRoom && deadline !== MORE ? null : this.#sendPiece();
+    return hasRoom && deadline !== VALUE_CONTINUES ? null : this.#sendPiece();
   }
 
   async #sendLong(
@@ -367,7 +367,7 @@ export class SlotMigration {
         await this.#addToPiece(head, deadline, step.value);
         return;
       }
-      if (step.value !== null) await this.#addToPiece(head, MORE, step.value);
+      if (step.value !== null) await this.#addToPiece(head, VALUE_CONTINUES, step.value);
       if (this.#isSliceOver) await this.#yieldToClients();
     }
   }

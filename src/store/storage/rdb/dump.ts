@@ -1,7 +1,7 @@
 // DUMP and FUNCTION DUMP payloads: RDB data, the RDB version (u16), and a CRC-64 of both.
 
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { finish } from '../../../base/steps.js';
+import { runToEnd } from '../../../base/steps.js';
 import { DEFAULT_LIMITS, type PackingLimits } from '../../keyspace/packing-limits.js';
 import type { Value } from '../../keyspace/value.js';
 import { Crc64 } from './crc64.js';
@@ -80,7 +80,7 @@ export function restoreValue(
   try {
     const input = new RdbInput(body, bytes.subarray(0, body));
     const type = typeOf(input.byte(), version);
-    const value = finish(readValue(input, type, { hint: '', isOwn: false, limits, now }));
+    const value = runToEnd(readValue(input, type, { hint: '', isOwn: false, limits, now }));
     if (input.remaining > 0) return null;
     return value ?? (type > TYPE.stream3 ? undefined : null);
   } catch (error) {

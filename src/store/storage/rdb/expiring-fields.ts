@@ -5,9 +5,9 @@ import type { Steps } from '../../../base/steps.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { countEdits } from '../../keyspace/work.js';
 import type { ValueOrigin } from './format.js';
-import { once, type RdbInput, type Reading, repeat } from './input.js';
+import { once, type RdbInput, type ResumableRead, repeat } from './input.js';
 import { type RdbOutput, writeEach } from './output.js';
-import { packed, readListpack } from './packed-input.js';
+import { decodeBlob, readListpack } from './packed-input.js';
 
 /** Valkey stores -1 for a field without an expiry. */
 const NO_EXPIRY_BYTES = '\xff'.repeat(8);
@@ -40,7 +40,7 @@ class HashBuilder {
 export function* readExpiringFields(
   input: RdbInput,
   origin: ValueOrigin,
-): Reading<HashValue | null> {
+): ResumableRead<HashValue | null> {
   const fields = new HashBuilder(origin);
   const { first, count } = yield* once(input, () => ({
     first: readTimeMs(input),
@@ -80,7 +80,7 @@ function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
 /** Redis format: the earliest expiry, then a listpack of fields, values and expiries. */
 export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): HashValue | null {
   readTimeMs(input);
-  const items = packed(input, readListpack);
+  const items = decodeBlob(input, readListpack);
   if (items.length % 3 !== 0) throw input.fail('a field has no value or no time');
   const fields = new HashBuilder(origin);
   for (let i = 0; i < items.length; i += 3) {
@@ -90,7 +90,10 @@ export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): Hash
 }
 
 /** Valkey: each field and value is followed by its time. */
-export function* readValkeyFields(input: RdbInput, origin: ValueOrigin): Reading<HashValue | null> {
+export function* readValkeyFields(
+  input: RdbInput,
+  origin: ValueOrigin,
+): ResumableRead<HashValue | null> {
   const fields = new HashBuilder(origin);
   const count = yield* once(input, () => input.count(10));
   yield* repeat(input, count, () => fields.add(input.string(), input.string(), readTimeMs(input)));

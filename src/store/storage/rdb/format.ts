@@ -75,7 +75,7 @@ export function typeOf(byte: number, version: number): number {
 }
 
 /** Containers of the nodes of a list: a single element, or a listpack. */
-export const NODE = { plain: 1, packed: 2 } as const;
+export const LIST_CONTAINER = { plain: 1, packed: 2 } as const;
 
 /**
  * AUX field before a key, for what does not follow from its RDB type and value: the encoding of a

@@ -3,8 +3,8 @@
 // and tries again. A read past the end of the source throws RdbError. A length greater than the
 // rest of the source is refused before anything is allocated.
 
-import { type Span, STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { narrow } from '../../../base/numbers.js';
+import { type ByteSpan, STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { toNumberIfSafe } from '../../../base/numbers.js';
 import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import { RdbError } from './format.js';
@@ -19,13 +19,13 @@ const LZF_RATIO_MAX = 88;
 const YIELD_AFTER_BYTES = 2048;
 
 /** A resumable read. It yields NEED_MORE when it runs out of input, or undefined to pause. */
-export type Reading<T> = Generator<typeof NEED_MORE | undefined, T>;
+export type ResumableRead<T> = Generator<typeof NEED_MORE | undefined, T>;
 
 /**
  * Calls `read` `count` times. A call that runs out of input is retried with more, so `read` must
  * have no side effects until it has read everything it needs.
  */
-export function* repeat(input: RdbInput, count: number, read: () => void): Reading<void> {
+export function* repeat(input: RdbInput, count: number, read: () => void): ResumableRead<void> {
   for (let left = count; left > 0; ) {
     const end = input.offset + YIELD_AFTER_BYTES;
     let isShort = false;
@@ -45,7 +45,7 @@ export function* repeat(input: RdbInput, count: number, read: () => void): Readi
 }
 
 /** Like `repeat` for a single call. Returns the result of `read`. */
-export function* once<T>(input: RdbInput, read: () => T): Reading<T> {
+export function* once<T>(input: RdbInput, read: () => T): ResumableRead<T> {
   let result: T | undefined;
   yield* repeat(input, 1, () => {
     result = read();
@@ -171,7 +171,7 @@ export class RdbInput {
   /** Reads an unsigned integer of 64 bits that has the form of a length. */
   wideLength(): number | bigint {
     const start = this.offset;
-    if (this.byte() === 0x81) return narrow(this.bytes(8).readBigUInt64BE(0));
+    if (this.byte() === 0x81) return toNumberIfSafe(this.bytes(8).readBigUInt64BE(0));
     this.seek(start);
     return this.length();
   }
@@ -197,7 +197,7 @@ export class RdbInput {
   }
 
   /** Reads a string, without copying unless it is encoded. Valid until the window moves. */
-  span(span: Span): void {
+  span(span: ByteSpan): void {
     const start = this.offset;
     const length = this.#lengthOrEncoding();
     if (length >= 0) {

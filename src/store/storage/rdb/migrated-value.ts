@@ -2,12 +2,12 @@
 // Large values are processed in parts, so that they do not block other clients.
 
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
-import { frozen, isLarge, type Value } from '../../keyspace/value.js';
+import { frozenView, isLarge, type Value } from '../../keyspace/value.js';
 import { RdbError } from './format.js';
-import { NEED_MORE, once, RdbInput, type Reading } from './input.js';
+import { NEED_MORE, once, RdbInput, type ResumableRead } from './input.js';
 import { RdbOutput } from './output.js';
 import { readValue } from './value-reader.js';
-import { hintFor, rdbType, writeLarge, writeValue } from './value-writer.js';
+import { encodingHint, rdbType, writeLarge, writeValue } from './value-writer.js';
 
 const PART_BYTES = 512 * 1024;
 /** Values below this size do not grow the output buffer, so it can be reused. */
@@ -24,13 +24,13 @@ export function* migrationParts(value: Value, timeShift: number): Generator<stri
   reusableOutput = null;
   out.timeShift = timeShift;
   const before = out.bytes;
-  out.string(hintFor(value, timeShift));
+  out.string(encodingHint(value, timeShift));
   out.byte(rdbType(value));
   if (!isLarge(value)) {
     writeValue(out, value);
   } else {
     let begun = before;
-    for (const _ of writeLarge(out, frozen(value))) {
+    for (const _ of writeLarge(out, frozenView(value))) {
       const isFull = out.bytes - begun >= PART_BYTES;
       yield isFull ? drainToString(out) : null;
       if (isFull) begun = out.bytes;
@@ -55,7 +55,7 @@ export class ArrivingValue {
   /** All parts received so far. */
   text = '';
   readonly #input = new RdbInput(Number.POSITIVE_INFINITY, Buffer.alloc(0));
-  readonly #decoder: Reading<Value | null>;
+  readonly #decoder: ResumableRead<Value | null>;
   #undecodedText = '';
   #value: Value | null = null;
 
@@ -98,7 +98,10 @@ export class ArrivingValue {
   }
 }
 
-function* readMigrated(input: RdbInput, limits: Readonly<PackingLimits>): Reading<Value | null> {
+function* readMigrated(
+  input: RdbInput,
+  limits: Readonly<PackingLimits>,
+): ResumableRead<Value | null> {
   const { hint, type } = yield* once(input, () => ({ hint: input.string(), type: input.byte() }));
   for (;;) {
     try {

@@ -3,7 +3,7 @@
 // outside V8's heap, and for each 64 MB of new ones V8 marks the whole keyspace.
 
 import { assert } from '../../../base/assert.js';
-import { copyBytes, type Span } from '../../../base/latin1.js';
+import { type ByteSpan, copyBytes } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
 import type { PackedBytes } from '../../keyspace/packed-bytes.js';
 
@@ -96,7 +96,7 @@ export class RdbOutput {
   }
 
   /** As `blob`, for a part of a buffer. */
-  span({ bytes, start, end }: Span): void {
+  span({ bytes, start, end }: ByteSpan): void {
     this.length(end - start);
     this.#reserve(end - start);
     copyBytes(bytes, start, end, this.#buffer, this.#cursor);

@@ -1,12 +1,12 @@
 // Reads packed collections, which RDB stores as strings.
 
-import type { Span } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/latin1.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';
 import type { RdbInput } from './input.js';
 import { PackedError, type PackedReader } from './packed.js';
 
 /** Decodes a blob. Errors include its offset. */
-export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
+export function decodeBlob<T>(input: RdbInput, read: (blob: Buffer) => T): T {
   const start = input.offset;
   const blob = input.blob();
   try {
@@ -18,14 +18,14 @@ export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
   }
 }
 
-const sharedSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const sharedSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 /** Reads and validates a blob without copying it. */
-export function checked(
+export function readValidBlob(
   input: RdbInput,
-  check: (blob: Span) => string | null,
+  check: (blob: ByteSpan) => string | null,
   span = sharedSpan,
-): Span {
+): ByteSpan {
   const start = input.offset;
   input.span(span);
   const wrong = check(span);
@@ -34,8 +34,8 @@ export function checked(
   throw input.fail(wrong);
 }
 
-export function ownListpack(input: RdbInput): Listpack {
-  const { bytes, start, end } = checked(input, checkListpack);
+export function readListpackCopy(input: RdbInput): Listpack {
+  const { bytes, start, end } = readValidBlob(input, checkListpack);
   return new Listpack(bytes, start, end - start);
 }
 

@@ -2,7 +2,7 @@
 // end. The keys are loaded into an empty keyspace, or only verified. Invalid data rejects with
 // RdbError (E_RDB with the offset); the keyspace is then incomplete and must be discarded.
 
-import type { Span } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/latin1.js';
 import type { FilesToRead } from '../../../platform/disk.js';
 import type { Pacer } from '../../../platform/pacer.js';
 import { Digest } from '../../keyspace/digest.js';
@@ -27,10 +27,10 @@ import {
   typeOf,
   type ValueOrigin,
 } from './format.js';
-import { NEED_MORE, type RdbInput, type Reading } from './input.js';
+import { NEED_MORE, type RdbInput, type ResumableRead } from './input.js';
 import { JsonListReader } from './json-list.js';
 import { RdbSource } from './source.js';
-import { keyName, readModuleData, Unsupported, UnsupportedValueError } from './unsupported.js';
+import { keyName, readModuleData, UnsupportedData, UnsupportedValueError } from './unsupported.js';
 import { checkValue } from './value-check.js';
 import { readRecord, readValue } from './value-reader.js';
 
@@ -112,7 +112,7 @@ class RdbLoader {
   readonly digest: Digest | null;
   keys = 0;
   readonly libraries: string[] = [];
-  readonly unsupported = new Unsupported();
+  readonly unsupported = new UnsupportedData();
   readonly #input: RdbInput;
   /** Null when the file is only verified. */
   readonly #keyspace: Keyspace | null;
@@ -124,9 +124,9 @@ class RdbLoader {
   /** Values of the opcodes before the current key. */
   #expireAt = 0;
   #hint = '';
-  readonly #keySpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-  readonly #valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-  #pendingRead: Reading<Value | null> | null = null;
+  readonly #keySpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
+  readonly #valueSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
+  #pendingRead: ResumableRead<Value | null> | null = null;
   #scriptsReader: JsonListReader | null = null;
 
   constructor(input: RdbInput, keyspace: Keyspace | null, now: number) {
@@ -301,7 +301,7 @@ class RdbLoader {
   }
 
   /** Reads a value and adds it to the digest. */
-  *#readValue(type: number, origin: ValueOrigin): Reading<Value | null> {
+  *#readValue(type: number, origin: ValueOrigin): ResumableRead<Value | null> {
     if (this.digest !== null && this.#isHeliosFile) {
       const head = { db: this.#db, key: this.#keySpan, expireAt: this.#expireAt, hint: this.#hint };
       if (yield* checkValue(this.#input, type, head, this.digest)) {
@@ -316,7 +316,7 @@ class RdbLoader {
     return value;
   }
 
-  #continueValue(reading: Reading<Value | null>): void {
+  #continueValue(reading: ResumableRead<Value | null>): void {
     const next = this.#advanceRead(reading);
     if (next.done === true) {
       this.#pendingRead = null;
@@ -331,7 +331,7 @@ class RdbLoader {
   }
 
   /** Advances the reader. An unsupported value is recorded, unless its key has expired. */
-  #advanceRead(reading: Reading<Value | null>): ReturnType<typeof reading.next> {
+  #advanceRead(reading: ResumableRead<Value | null>): ReturnType<typeof reading.next> {
     try {
       return reading.next();
     } catch (error) {

@@ -9,14 +9,14 @@
 // computed from the values, not from the written bytes, and follows the last key.
 
 import { assert } from '../../../base/assert.js';
-import type { Span } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
 import type { ChangeObserver } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';
 import type { KeyTable, Renumbering, StoredKey } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
-import { frozen, isLarge, type LargeValue } from '../../keyspace/value.js';
+import { frozenView, isLarge, type LargeValue } from '../../keyspace/value.js';
 import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import {
@@ -37,7 +37,7 @@ import { writeKey, writeLarge, writeLibrary, writeText, writeValue } from './val
 
 /** A large value as it was when the snapshot started, with its key. */
 interface FrozenKey {
-  readonly key: Span;
+  readonly key: ByteSpan;
   readonly value: LargeValue;
   readonly expireAt: number;
 }
@@ -64,7 +64,7 @@ const EMPTY = Buffer.alloc(0);
 /** Writing a large value from one yield to the next costs as much as this many small keys. */
 const KEYS_PER_YIELD = 16;
 
-function emptySpan(): Span {
+function emptySpan(): ByteSpan {
   return { bytes: EMPTY, start: 0, end: 0 };
 }
 
@@ -281,7 +281,7 @@ export class SnapshotWriter implements ChangeObserver {
     const { bytes, start, end } = stored.key;
     const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
     this.layoutDigest.addSlot(db, slot, key);
-    return { key, value: frozen(value), expireAt: table.expireAt(current) };
+    return { key, value: frozenView(value), expireAt: table.expireAt(current) };
   }
 
   *#writeFrozen(db: number, { key, value, expireAt }: FrozenKey): Steps {

@@ -16,9 +16,9 @@ import {
 import { DELETED, SAME_FIELDS, StreamNode } from '../../keyspace/stream-node.js';
 import { entriesUpTo } from '../../keyspace/stream-progress.js';
 import type { ValueOrigin } from './format.js';
-import { once, type RdbInput, type Reading, repeat } from './input.js';
+import { once, type RdbInput, type ResumableRead, repeat } from './input.js';
 import { PackedError } from './packed.js';
-import { ownListpack, packed, readListpack } from './packed-input.js';
+import { decodeBlob, readListpack, readListpackCopy } from './packed-input.js';
 
 const RAW_ID_BYTES = 16;
 /** Minimum size of a pending entry: id, time and delivery count. */
@@ -35,7 +35,7 @@ export function* readStream(
   input: RdbInput,
   { isOwn, limits, hint }: ValueOrigin,
   format: StreamFormat,
-): Reading<StreamValue> {
+): ResumableRead<StreamValue> {
   const stream = new StreamValue(limits);
   let last = ID_MIN;
   yield* repeat(input, input.count(RAW_ID_BYTES), () => {
@@ -53,7 +53,7 @@ export function* readStream(
 }
 
 /** Skips idempotency ids, which are short-lived and which no Helios command uses. */
-function* skipProducers(input: RdbInput): Reading<void> {
+function* skipProducers(input: RdbInput): ResumableRead<void> {
   // Layout: retention time, maximum id count, the producers, and two counters.
   const producers = yield* once(input, () => [input.length(), input.length(), input.count(2)][2]!);
   for (let left = producers; left > 0; left--) {
@@ -87,8 +87,8 @@ function readNode(input: RdbInput, isOwn: boolean, last: StreamId): StreamNode {
   if (input.length() !== RAW_ID_BYTES) throw input.fail('a node of a stream has no id');
   const id = readRawId(input);
   if (!isBefore(last, id)) throw input.fail('the nodes of a stream are not in order');
-  if (!isOwn) return packed(input, (blob) => decodeNode(id, blob));
-  const pack = ownListpack(input);
+  if (!isOwn) return decodeBlob(input, (blob) => decodeNode(id, blob));
+  const pack = readListpackCopy(input);
   pack.reserve(0);
   return new StreamNode(id, pack);
 }
@@ -148,7 +148,7 @@ function* readGroup(
   stream: StreamValue,
   format: StreamFormat,
   activeTimes: number[],
-): Reading<void> {
+): ResumableRead<void> {
   const { group, pending } = yield* once(input, () => {
     const name = input.string();
     if (stream.group(name) !== undefined) throw input.fail('a consumer group occurs twice');
@@ -170,7 +170,7 @@ function* readGroup(
 }
 
 /** Entries released with XNACK have no owner. An unnamed consumer holds them until claimed. */
-function* readNackedEntries(input: RdbInput, group: ConsumerGroup): Reading<number> {
+function* readNackedEntries(input: RdbInput, group: ConsumerGroup): ResumableRead<number> {
   const count = yield* once(input, () => input.count(RAW_ID_BYTES));
   if (count === 0) return 0;
   const nobody = group.consumer('') ?? group.addConsumer('', 0);
@@ -184,7 +184,7 @@ function* readConsumer(
   group: ConsumerGroup,
   format: StreamFormat,
   activeTimes: number[],
-): Reading<number> {
+): ResumableRead<number> {
   const { consumer, count } = yield* once(input, () => {
     const name = input.string();
     if (group.consumer(name) !== undefined) throw input.fail('a consumer occurs twice');
@@ -204,7 +204,7 @@ function* readConsumerPending(
   group: ConsumerGroup,
   consumer: Consumer,
   count: number,
-): Reading<void> {
+): ResumableRead<void> {
   yield* repeat(input, count, () => {
     const isPending = group.own(readRawId(input), consumer);
     if (!isPending) throw input.fail('an entry of a consumer is not pending, or for another one');

@@ -1,7 +1,7 @@
 // Collects valid RDB values that Helios does not support, so that one error can list them all.
 
 import { OperationalError } from '../../../base/errors.js';
-import { once, type RdbInput, type Reading } from './input.js';
+import { once, type RdbInput, type ResumableRead } from './input.js';
 
 /** `isRead` is true if the value was skipped, so that reading can continue. */
 export class UnsupportedValueError extends Error {
@@ -51,7 +51,7 @@ function readModuleItem(input: RdbInput): boolean {
 }
 
 /** Skips a module value, then reports it as unsupported. */
-export function* readModule(input: RdbInput): Reading<never> {
+export function* readModule(input: RdbInput): ResumableRead<never> {
   const name = yield* once(input, () => readModuleName(input));
   while (yield* once(input, () => readModuleItem(input)));
   throw new UnsupportedValueError(`a value of the module "${name}"`, true);
@@ -67,7 +67,7 @@ export function readModuleData(input: RdbInput): string {
 const EXAMPLES_MAX = 5;
 
 /** The unsupported data found in one file. */
-export class Unsupported {
+export class UnsupportedData {
   readonly #examples: string[] = [];
   #count = 0;
   /** True after a value that could not be skipped. */

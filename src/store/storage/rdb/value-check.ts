@@ -1,20 +1,20 @@
 // Digests a large value without building it, so that verifying a snapshot needs little memory.
 
-import type { Span } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/latin1.js';
 import type { Digest } from '../../keyspace/digest.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';
-import { NODE, TYPE } from './format.js';
-import { type RdbInput, type Reading, repeat } from './input.js';
-import { checked } from './packed-input.js';
+import { LIST_CONTAINER, TYPE } from './format.js';
+import { type RdbInput, type ResumableRead, repeat } from './input.js';
+import { readValidBlob } from './packed-input.js';
 
 const NO_BYTES = Buffer.alloc(0);
-const elementSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-const valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+const elementSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
+const valueSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
 
 /** The metadata that precedes a value in a Helios snapshot. */
 export interface KeyHead {
   readonly db: number;
-  readonly key: Span;
+  readonly key: ByteSpan;
   readonly expireAt: number;
   /** The ENCODING_HINT before the key, or empty. */
   readonly hint: string;
@@ -26,7 +26,7 @@ export function* checkValue(
   type: number,
   { db, key, expireAt, hint }: KeyHead,
   digest: Digest,
-): Reading<boolean> {
+): ResumableRead<boolean> {
   if (type === TYPE.set) {
     const members = digest.addElements(db, key, 'set', expireAt);
     yield* repeat(input, input.count(1), () => {
@@ -61,18 +61,18 @@ function* checkList(
   input: RdbInput,
   digest: Digest,
   { db, key, expireAt, hint }: KeyHead,
-): Reading<void> {
+): ResumableRead<void> {
   const length = Number(hint);
   const elements = digest.addElements(db, key, 'list', expireAt, length);
   let seen = 0;
   yield* repeat(input, input.count(1), () => {
-    if (input.length() === NODE.plain) {
+    if (input.length() === LIST_CONTAINER.plain) {
       input.span(elementSpan);
       elements.push(elementSpan);
       seen++;
       return;
     }
-    const { bytes, start, end } = checked(input, checkListpack);
+    const { bytes, start, end } = readValidBlob(input, checkListpack);
     const pack = new Listpack(bytes, start, end - start);
     for (let at = pack.first; at < pack.end; at = pack.next(at), seen++) {
       pack.span(at, elementSpan);

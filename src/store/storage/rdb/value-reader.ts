@@ -4,7 +4,7 @@
 // this program has packed are in memory. Invalid data throws RdbError; lengths are checked before
 // memory is allocated. A large collection is read in parts, so that it need not fit in a buffer.
 
-import type { Span } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/latin1.js';
 import { parseDouble } from '../../../base/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { checkIntset, Intset } from '../../keyspace/intset.js';
@@ -18,27 +18,27 @@ import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import type { Value } from '../../keyspace/value.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { readExpiringFields, readExpiringListpack, readValkeyFields } from './expiring-fields.js';
-import { NODE, TYPE, type ValueOrigin } from './format.js';
-import { type RdbInput, type Reading, repeat } from './input.js';
+import { LIST_CONTAINER, TYPE, type ValueOrigin } from './format.js';
+import { type RdbInput, type ResumableRead, repeat } from './input.js';
 import { type PackedReader, readZiplist, readZipmap } from './packed.js';
-import { checked, ownListpack, packed, readListpack } from './packed-input.js';
+import { decodeBlob, readListpack, readListpackCopy, readValidBlob } from './packed-input.js';
 import { readStream } from './stream-reader.js';
 import { readModule, unsupportedType } from './unsupported.js';
 
 /** Readers return null for an empty collection, which Redis also ignores. */
 type TypeReader = (input: RdbInput, origin: ValueOrigin) => Value | null;
-type ResumableReader = (input: RdbInput, origin: ValueOrigin) => Reading<Value | null>;
+type ResumableReader = (input: RdbInput, origin: ValueOrigin) => ResumableRead<Value | null>;
 
 const READERS: ReadonlyMap<number, TypeReader> = new Map<number, TypeReader>([
   [TYPE.string, (input) => input.string()],
-  [TYPE.listZiplist, (input, { limits }) => toList(packed(input, readZiplist), limits)],
+  [TYPE.listZiplist, (input, { limits }) => toList(decodeBlob(input, readZiplist), limits)],
   [TYPE.setIntset, readIntset],
-  [TYPE.setListpack, (input, { limits }) => toSet(packed(input, readListpack), limits)],
-  [TYPE.hashZipmap, (input, origin) => toHash(input, packed(input, readZipmap), origin)],
-  [TYPE.hashZiplist, (input, origin) => toHash(input, packed(input, readZiplist), origin)],
+  [TYPE.setListpack, (input, { limits }) => toSet(decodeBlob(input, readListpack), limits)],
+  [TYPE.hashZipmap, (input, origin) => toHash(input, decodeBlob(input, readZipmap), origin)],
+  [TYPE.hashZiplist, (input, origin) => toHash(input, decodeBlob(input, readZiplist), origin)],
   [TYPE.hashListpack, readPackedHash],
   [TYPE.hashExpiringListpack, readExpiringListpack],
-  [TYPE.zsetZiplist, (input, origin) => toZset(input, packed(input, readZiplist), origin)],
+  [TYPE.zsetZiplist, (input, origin) => toZset(input, decodeBlob(input, readZiplist), origin)],
   [TYPE.zsetListpack, readPackedZset],
 ]);
 
@@ -68,7 +68,7 @@ export function* readValue(
   input: RdbInput,
   type: number,
   origin: ValueOrigin,
-): Reading<Value | null> {
+): ResumableRead<Value | null> {
   const reader = READERS.get(type);
   if (reader !== undefined) return reader(input, origin);
   const partsReader = RESUMABLE_READERS.get(type);
@@ -81,20 +81,20 @@ export function readRecord(
   input: RdbInput,
   type: number,
   hint: string,
-  value: Span,
+  value: ByteSpan,
 ): ByteKind | null {
   switch (type) {
     case TYPE.string:
       input.span(value);
       return KIND.text;
     case TYPE.setIntset:
-      checked(input, checkIntset, value);
+      readValidBlob(input, checkIntset, value);
       return KIND.integerSet;
     case TYPE.hashListpack:
-      checked(input, checkListpack, value);
+      readValidBlob(input, checkListpack, value);
       return KIND.hash;
     case TYPE.zsetListpack:
-      checked(input, checkListpack, value);
+      readValidBlob(input, checkListpack, value);
       return KIND.sortedSet;
     case TYPE.listQuicklist2:
       return readPackedList(input, value);
@@ -105,10 +105,10 @@ export function readRecord(
   }
 }
 
-function readPackedList(input: RdbInput, value: Span): ByteKind | null {
+function readPackedList(input: RdbInput, value: ByteSpan): ByteKind | null {
   const start = input.offset;
-  if (input.length() === 1 && input.length() === NODE.packed) {
-    checked(input, checkListpack, value);
+  if (input.length() === 1 && input.length() === LIST_CONTAINER.packed) {
+    readValidBlob(input, checkListpack, value);
     return KIND.list;
   }
   input.seek(start);
@@ -118,7 +118,7 @@ function readPackedList(input: RdbInput, value: Span): ByteKind | null {
 const listpackBuilder = new ListpackBuilder();
 
 /** Packs the members of a set that was a listpack: version 10 has no type for it. */
-function packSet(input: RdbInput, hint: string, value: Span): ByteKind | null {
+function packSet(input: RdbInput, hint: string, value: ByteSpan): ByteKind | null {
   const start = input.offset;
   const count = input.count(1);
   const { setEntries, setValueBytes } = DEFAULT_LIMITS;
@@ -134,13 +134,13 @@ function packSet(input: RdbInput, hint: string, value: Span): ByteKind | null {
   return isPacked ? KIND.set : null;
 }
 
-function* readStrings(input: RdbInput, count: number): Reading<string[]> {
+function* readStrings(input: RdbInput, count: number): ResumableRead<string[]> {
   const items: string[] = [];
   yield* repeat(input, count, () => items.push(input.string()));
   return items;
 }
 
-function* readPlainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+function* readPlainHash(input: RdbInput, { limits }: ValueOrigin): ResumableRead<Value | null> {
   const value = new HashValue(limits);
   value.convertToHashtable();
   yield* repeat(input, input.count(2), () => {
@@ -152,8 +152,8 @@ function* readPlainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value
 }
 
 function readPackedHash(input: RdbInput, origin: ValueOrigin): Value | null {
-  if (!origin.isOwn) return toHash(input, packed(input, readListpack), origin);
-  return new HashValue(origin.limits, ownListpack(input));
+  if (!origin.isOwn) return toHash(input, decodeBlob(input, readListpack), origin);
+  return new HashValue(origin.limits, readListpackCopy(input));
 }
 
 function toHash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
@@ -164,7 +164,7 @@ function toHash(input: RdbInput, items: readonly string[], { limits }: ValueOrig
   return value.size === 0 ? null : value;
 }
 
-function* readPlainList(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+function* readPlainList(input: RdbInput, { limits }: ValueOrigin): ResumableRead<Value | null> {
   return toList(yield* readStrings(input, input.count(1)), limits);
 }
 
@@ -175,13 +175,13 @@ function toList(items: readonly string[], limits: Readonly<PackingLimits>): Valu
   return value;
 }
 
-const nodeSpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const nodeSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 function* readQuicklist(
   input: RdbInput,
   { isOwn, limits }: ValueOrigin,
   read: PackedReader,
-): Reading<Value | null> {
+): ResumableRead<Value | null> {
   const hasTypes = read === readListpack;
   if (isOwn && hasTypes && readPackedList(input, nodeSpan) !== null) {
     return new ListValue(
@@ -193,12 +193,12 @@ function* readQuicklist(
   const value = ListValue.restore([], 'quicklist', limits);
   let isPlain = false;
   yield* repeat(input, nodes, () => {
-    const container = hasTypes ? input.length() : NODE.packed;
-    if (container === NODE.plain) {
+    const container = hasTypes ? input.length() : LIST_CONTAINER.packed;
+    if (container === LIST_CONTAINER.plain) {
       value.pushTail(input.string());
       isPlain = true;
-    } else if (container === NODE.packed) {
-      for (const entry of packed(input, read)) value.pushTail(entry);
+    } else if (container === LIST_CONTAINER.packed) {
+      for (const entry of decodeBlob(input, read)) value.pushTail(entry);
     } else {
       throw input.fail(`a list node has the unknown container ${container}`);
     }
@@ -209,7 +209,7 @@ function* readQuicklist(
 }
 
 function readIntset(input: RdbInput, { limits, isOwn }: ValueOrigin): Value | null {
-  const { bytes, start, end } = checked(input, checkIntset);
+  const { bytes, start, end } = readValidBlob(input, checkIntset);
   const value = new SetValue(limits, new Intset(bytes, start, end - start));
   if (!isOwn && value.size > limits.setIntegers) value.convertTo('hashtable');
   return value.size === 0 ? null : value;
@@ -226,7 +226,7 @@ function toSet(members: readonly string[], limits: Readonly<PackingLimits>): Set
 function* readPlainSet(
   input: RdbInput,
   { hint, isOwn, limits }: ValueOrigin,
-): Reading<Value | null> {
+): ResumableRead<Value | null> {
   const count = input.count(1);
   const isLarge = count > DEFAULT_LIMITS.setEntries && hint !== 'listpack';
   if (isOwn && !isLarge) {
@@ -256,7 +256,7 @@ function* readSortedSet(
   input: RdbInput,
   { limits }: ValueOrigin,
   readScore: (input: RdbInput) => number,
-): Reading<Value | null> {
+): ResumableRead<Value | null> {
   const value = new SortedSetValue(limits);
   value.convertToSkiplist();
   yield* repeat(input, input.count(2), () => {
@@ -268,8 +268,8 @@ function* readSortedSet(
 }
 
 function readPackedZset(input: RdbInput, origin: ValueOrigin): Value | null {
-  if (!origin.isOwn) return toZset(input, packed(input, readListpack), origin);
-  return new SortedSetValue(origin.limits, ownListpack(input));
+  if (!origin.isOwn) return toZset(input, decodeBlob(input, readListpack), origin);
+  return new SortedSetValue(origin.limits, readListpackCopy(input));
 }
 
 function toZset(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {

@@ -4,8 +4,8 @@
 // exactly. A large value is written in steps.
 
 import { assertNever } from '../../../base/assert.js';
-import type { Span } from '../../../base/latin1.js';
-import { finish, type Steps } from '../../../base/steps.js';
+import type { ByteSpan } from '../../../base/latin1.js';
+import { runToEnd, type Steps } from '../../../base/steps.js';
 import { Intset } from '../../keyspace/intset.js';
 import { ListValue } from '../../keyspace/list.js';
 import { Listpack } from '../../keyspace/listpack.js';
@@ -14,7 +14,7 @@ import { SetValue } from '../../keyspace/set.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { isLarge, type LargeValue, type PackableValue, type Value } from '../../keyspace/value.js';
 import { writeExpiringFields } from './expiring-fields.js';
-import { ENCODING_HINT, NODE, OPCODE, TYPE } from './format.js';
+import { ENCODING_HINT, LIST_CONTAINER, OPCODE, TYPE } from './format.js';
 import { type RdbOutput, writeEach } from './output.js';
 import { activeTimes, writeStream } from './stream-writer.js';
 import { fitsSetListpack } from './value-reader.js';
@@ -23,9 +23,9 @@ import { fitsSetListpack } from './value-reader.js';
 const NODE_BYTES = 8192;
 
 /** Writes the expiry, encoding hint, type and key. `expireAt`: Unix ms, or 0 for none. */
-export function writeKey(out: RdbOutput, key: Span, value: Value, expireAt: number): void {
+export function writeKey(out: RdbOutput, key: ByteSpan, value: Value, expireAt: number): void {
   writeExpiry(out, expireAt);
-  const hint = hintFor(value);
+  const hint = encodingHint(value);
   if (hint !== '') {
     out.byte(OPCODE.aux);
     out.string(ENCODING_HINT);
@@ -37,7 +37,7 @@ export function writeKey(out: RdbOutput, key: Span, value: Value, expireAt: numb
 }
 
 /** Writes a key and its string value from raw bytes. */
-export function writeText(out: RdbOutput, key: Span, text: Span, expireAt: number): void {
+export function writeText(out: RdbOutput, key: ByteSpan, text: ByteSpan, expireAt: number): void {
   writeExpiry(out, expireAt);
   out.byte(TYPE.string);
   out.span(key);
@@ -80,7 +80,7 @@ export function rdbType(value: Value): number {
 
 /** Writes a value without its type. */
 export function writeValue(out: RdbOutput, value: Value): void {
-  if (isLarge(value)) finish(writeLarge(out, value));
+  if (isLarge(value)) runToEnd(writeLarge(out, value));
   else if (typeof value !== 'object') out.string(String(value));
   else if (value instanceof RawString) out.blob(value.view());
   else writePacked(out, value);
@@ -137,7 +137,7 @@ export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
  * Returns the ENCODING_HINT: a set's encoding if the default limits imply another, a stream's
  * consumer active times plus `timeShift` ms, or a large list's length, which its digest needs.
  */
-export function hintFor(value: Value, timeShift = 0): string {
+export function encodingHint(value: Value, timeShift = 0): string {
   if (value instanceof ListValue && value.packed === null) return String(value.length);
   if (value instanceof StreamValue) return activeTimes(value, timeShift);
   if (!(value instanceof SetValue) || value.encoding === 'intset') return '';
@@ -145,7 +145,7 @@ export function hintFor(value: Value, timeShift = 0): string {
   return value.encoding === fitting ? '' : value.encoding;
 }
 
-const entrySpan: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const entrySpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 function writePackedSet(out: RdbOutput, packed: Listpack): void {
   out.length(packed.count);
@@ -158,7 +158,7 @@ function writePackedSet(out: RdbOutput, packed: Listpack): void {
 /** A `listpack` is written as one packed node, a `quicklist` as several nodes or one plain node. */
 function writePackedList(out: RdbOutput, packed: Listpack): void {
   out.length(1);
-  out.length(NODE.packed);
+  out.length(LIST_CONTAINER.packed);
   out.packed(packed);
 }
 
@@ -171,14 +171,14 @@ function* writeList(out: RdbOutput, list: ListValue): Steps {
   yield* writeEach(out, list, (item) => {
     if (left === 0) left = sizes[index++]!;
     if (left === PLAIN_NODE) {
-      out.length(NODE.plain);
+      out.length(LIST_CONTAINER.plain);
       out.string(item);
       left = 0;
       return;
     }
     node.push(item);
     if (--left > 0) return;
-    out.length(NODE.packed);
+    out.length(LIST_CONTAINER.packed);
     out.packed(node);
     node = new Listpack();
   });

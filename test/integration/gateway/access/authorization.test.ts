@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RULES } from '../../../../src/gateway/access/roles.js';
+import { ROLE_ACL_RULES } from '../../../../src/gateway/access/roles.js';
 import { eventually } from '../../../harness/waiting.js';
 import { PASSWORD, startGateway, type TestGateway } from '../test-gateway.js';
 
@@ -13,7 +13,7 @@ let gateway: TestGateway;
 let token: { authorization: string };
 beforeEach(async () => {
   gateway = await startGateway();
-  gateway.user('ann', ...RULES.admin);
+  gateway.user('ann', ...ROLE_ACL_RULES.admin);
   const login = { username: 'ann', password: PASSWORD };
   const { body } = await gateway.call('POST', '/api/v1/auth/login', login);
   token = { authorization: `Bearer ${body.token}` };
@@ -26,7 +26,11 @@ const CHANGES: readonly (readonly [string, number, () => unknown])[] = [
   ['is deleted', 401, () => gateway.group.machine.users.delete(['ann'], 7)],
   ['is disabled', 401, () => setRules('off')],
   ['gets a new password', 401, () => setRules(`#${'0'.repeat(64)}`)],
-  ['loses access to the command', 403, () => setRules('resetkeys', '-@all', ...RULES.readonly)],
+  [
+    'loses access to the command',
+    403,
+    () => setRules('resetkeys', '-@all', ...ROLE_ACL_RULES.readonly),
+  ],
   ['loses access to the queue', 403, () => setRules('resetkeys', '~helios:jobs:{other}:*')],
   ['logs out', 401, () => gateway.call('POST', '/api/v1/auth/logout', undefined, token)],
 ];

@@ -2,7 +2,12 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { mayRun, ROLES, RULES, type UserRole } from '../../../../src/gateway/access/roles.js';
+import {
+  mayRun,
+  ROLE_ACL_RULES,
+  ROLES,
+  type UserRole,
+} from '../../../../src/gateway/access/roles.js';
 import type { Route } from '../../../../src/gateway/route.js';
 import { allRoutes } from '../../../../src/gateway/routes/all-routes.js';
 import { type Headers, startGateway, type TestGateway } from '../test-gateway.js';
@@ -11,7 +16,7 @@ let gateway: TestGateway;
 const logins = {} as Record<UserRole, Headers>;
 beforeAll(async () => {
   gateway = await startGateway();
-  for (const role of ROLES) logins[role] = gateway.user(role, ...RULES[role]);
+  for (const role of ROLES) logins[role] = gateway.user(role, ...ROLE_ACL_RULES[role]);
   gateway.group.machine.users.set('default', ['resetpass'], Date.now());
 });
 afterAll(() => gateway.close());

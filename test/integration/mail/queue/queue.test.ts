@@ -18,7 +18,7 @@ import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
 import { type Logger, silentLogger } from '../../../../src/observe/logger.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
-import { inspect, removeStore, startStore, urlOf } from '../../../e2e/smtp/store.js';
+import { removeStore, startStore, storeClient, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';
 import { eventually } from '../../../harness/waiting.js';
 
@@ -96,7 +96,7 @@ describe('MailQueue', () => {
     const settings = { commitTimeoutMs: 1_000, orphanTtlMs: 60_000, failedRetentionMs: 100 };
     const destinationOf = (to: string): string => to.split('@')[1] ?? '';
     queue = new MailQueue(store, 't:', { ...settings, destinationOf, onDamage: () => {} });
-    redis = inspect(server);
+    redis = storeClient(server);
     expect(await store.waitUntilUp(2_000)).toBe(true);
   });
 

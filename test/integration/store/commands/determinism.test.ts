@@ -14,7 +14,7 @@ import { RawString } from '../../../../src/store/keyspace/raw-string.js';
 import type { Value } from '../../../../src/store/keyspace/value.js';
 import { work } from '../../../../src/store/keyspace/work.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
-import { command, key, some, text } from '../../../compat/generators.js';
+import { command, key, someOf, text } from '../../../compat/generators.js';
 import { spanOf } from '../../../harness/span.js';
 
 const smallInteger = fc.integer({ min: -3, max: 5 }).map(String);
@@ -69,7 +69,7 @@ const generators = [
   command('bitcount', key),
   command('bitpos', key, '1'),
   command('lcs', key, key),
-  command('sort', key, 'alpha', some(1, 'desc'), 'store', key),
+  command('sort', key, 'alpha', someOf(1, 'desc'), 'store', key),
   command('sort', key, 'by', 'nosort'),
   command('ttl', key),
 ];

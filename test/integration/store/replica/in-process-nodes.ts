@@ -14,7 +14,7 @@ import { freePorts } from '../../../harness/ports.js';
 import { configOf } from '../../../harness/settings.js';
 
 /** Keeps the log lines. */
-export class KeptLog implements LogOutput {
+export class RecordingLog implements LogOutput {
   readonly level = 'info';
   readonly lines: string[];
 
@@ -22,7 +22,7 @@ export class KeptLog implements LogOutput {
     this.lines = lines;
   }
 
-  child(): KeptLog {
+  child(): RecordingLog {
     return this;
   }
 
@@ -48,7 +48,7 @@ export class KeptLog implements LogOutput {
 export interface TestNode {
   readonly id: string;
   readonly node: Node;
-  readonly log: KeptLog;
+  readonly log: RecordingLog;
   readonly client: Redis;
   readonly dataDir: string;
   readonly parts: GroupParts;
@@ -103,7 +103,7 @@ export class NodeGroup {
   /** Starts a node, as a program that supports the feature levels up to `level`. */
   async run(id: string, level = FEATURE_LEVEL): Promise<TestNode> {
     const config = this.#configs.get(id)!;
-    const log = new KeptLog();
+    const log = new RecordingLog();
     const fatal = (error: unknown): never => {
       log.error('Fatal', { error: String(error) });
       throw error;

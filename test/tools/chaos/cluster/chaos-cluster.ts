@@ -5,7 +5,7 @@ import { ATLASD } from '../../../harness/daemon.js';
 import { digestsOfOneIndex } from '../../../harness/digests.js';
 import { freePorts } from '../../../harness/ports.js';
 import { eventually } from '../../../harness/waiting.js';
-import { ChaosNode, type NodePlace } from './chaos-node.js';
+import { ChaosNode, type ChaosNodeSpec } from './chaos-node.js';
 import type { Network } from './network.js';
 
 export interface ClusterOptions {
@@ -40,7 +40,7 @@ export class ChaosCluster {
   /** Starts `size` nodes with each other as peers. */
   static async start(options: ClusterOptions): Promise<ChaosCluster> {
     const cluster = new ChaosCluster(options);
-    const places: NodePlace[] = [];
+    const places: ChaosNodeSpec[] = [];
     for (let i = 0; i < options.size; i++) places.push(await cluster.#place());
     const peers = places.map(({ number, network, raftPort }) => {
       return `node-${number}:${network.addressOf(number)}:${raftPort}`;
@@ -139,7 +139,7 @@ export class ChaosCluster {
     return [...(await Promise.all(nodes)), await this.network.describe()].join('\n');
   }
 
-  async #place(): Promise<NodePlace> {
+  async #place(): Promise<ChaosNodeSpec> {
     const number = ++this.#made;
     const { network, directory } = this.#options;
     await network.add(number);
@@ -149,7 +149,7 @@ export class ChaosCluster {
     return { number, network, directory, port, raftPort };
   }
 
-  #node(place: NodePlace, peers: string): ChaosNode {
+  #node(place: ChaosNodeSpec, peers: string): ChaosNode {
     const { flags, command = [ATLASD], env } = this.#options;
     // The secret lets a wiped node rejoin.
     const own = { HELIOS_CLUSTER_SECRET: 'chaos', HELIOS_RAFT_PEERS: peers };

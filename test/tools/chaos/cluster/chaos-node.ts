@@ -5,7 +5,7 @@ import { Daemon, type DaemonOptions, memberFlags } from '../../../harness/daemon
 import { fieldsOf, type Reply, RespClient } from '../../../harness/resp-client.js';
 import type { Network } from './network.js';
 
-export interface NodePlace {
+export interface ChaosNodeSpec {
   readonly number: number;
   readonly network: Network;
   /** Has the node's data directory and log. */
@@ -22,7 +22,7 @@ export class ChaosNode extends Daemon {
   #control: RespClient | null = null;
 
   constructor(
-    { number, network, directory, port, raftPort }: NodePlace,
+    { number, network, directory, port, raftPort }: ChaosNodeSpec,
     flags: readonly string[],
     { command = [], env = {} }: DaemonOptions,
   ) {

@@ -35,7 +35,7 @@ export interface Fault {
 const EXPECTED_REASON = "Snapshot failed.*another member's snapshot takes its place";
 
 /** Matches error lines in the logs that the faults of this run explain. */
-export function explainedBy(
+export function expectedErrorPattern(
   faults: readonly Fault[],
   injected: ReadonlyMap<string, number>,
 ): RegExp {
@@ -46,7 +46,11 @@ export function explainedBy(
 }
 
 /** A random duration from `low` to `high` ms, distributed evenly on a logarithmic scale. */
-export function duration({ rng, holdMsMax }: FaultContext, low: number, high: number): number {
+export function randomDuration(
+  { rng, holdMsMax }: FaultContext,
+  low: number,
+  high: number,
+): number {
   const limit = Math.max(low, Math.min(high, holdMsMax));
   return low * (limit / low) ** rng.float();
 }

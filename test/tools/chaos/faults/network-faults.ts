@@ -3,13 +3,13 @@
 // would test nothing more.
 
 import type { ChaosNode } from '../cluster/chaos-node.js';
-import { anyNode, duration, type Fault, type FaultContext, leaderOrAny } from './fault.js';
+import { anyNode, type Fault, type FaultContext, leaderOrAny, randomDuration } from './fault.js';
 
 type Direction = 'both' | 'out' | 'in';
 
 async function applyThenHeal(context: FaultContext, what: string): Promise<void> {
   const { network } = context.cluster;
-  const ms = duration(context, 100, 20_000);
+  const ms = randomDuration(context, 100, 20_000);
   context.note(`${what} for ${ms.toFixed(0)} ms`);
   await network.apply();
   await context.sleep(ms);

@@ -2,20 +2,20 @@
 // snapshots and leadership transfers are also scheduled as faults.
 
 import { rmSync } from 'node:fs';
-import { playFault } from '../../../harness/faults.js';
+import { injectFault } from '../../../harness/faults.js';
 import type { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
-import { anyNode, duration, type Fault, type FaultContext, leaderOrAny } from './fault.js';
+import { anyNode, type Fault, type FaultContext, leaderOrAny, randomDuration } from './fault.js';
 
 async function killAndRestart(context: FaultContext, node: ChaosNode): Promise<void> {
   context.note(`kill ${node.id}`);
   await node.kill();
-  await context.sleep(duration(context, 10, 5000));
+  await context.sleep(randomDuration(context, 10, 5000));
   node.launch();
 }
 
 async function pauseAndResume(context: FaultContext, node: ChaosNode): Promise<void> {
-  const ms = duration(context, 10, 60_000);
+  const ms = randomDuration(context, 10, 60_000);
   context.note(`pause ${node.id} for ${ms.toFixed(0)} ms`);
   node.pause();
   await context.sleep(ms);
@@ -47,7 +47,7 @@ async function wipeOne(context: FaultContext): Promise<void> {
     context.note(`wipe ${node.id}`);
     await node.kill();
     rmSync(node.dataDir, { recursive: true, force: true });
-    await context.sleep(duration(context, 10, 2000));
+    await context.sleep(randomDuration(context, 10, 2000));
     node.launch();
     // The other lane may cause faults meanwhile.
     while (!(await allAreVoters(cluster).catch(() => false)) && !(await context.over(200)));
@@ -63,11 +63,11 @@ async function disturbDisk(
   end: string,
 ): Promise<void> {
   const node = context.rng.below(2) === 0 ? anyNode(context) : await leaderOrAny(context);
-  const ms = duration(context, 50, 10_000);
+  const ms = randomDuration(context, 50, 10_000);
   context.note(`disk of ${node.id} ${what} for ${ms.toFixed(0)} ms`);
-  await playFault(node, begin);
+  await injectFault(node, begin);
   await context.sleep(ms);
-  await playFault(node, end);
+  await injectFault(node, end);
 }
 
 /**
@@ -97,7 +97,7 @@ export const processFaults: readonly Fault[] = [
       const { nodes } = context.cluster;
       context.note('kill all');
       await Promise.all(nodes.map((node) => node.kill()));
-      await context.sleep(duration(context, 1, 2000));
+      await context.sleep(randomDuration(context, 1, 2000));
       for (const node of nodes) node.launch();
     },
   },
@@ -121,7 +121,7 @@ export const processFaults: readonly Fault[] = [
       const node = context.rng.below(2) === 0 ? anyNode(context) : await leaderOrAny(context);
       context.note(`stop ${node.id}`);
       await node.end('SIGTERM');
-      await context.sleep(duration(context, 10, 3000));
+      await context.sleep(randomDuration(context, 10, 3000));
       node.launch();
     },
   },
@@ -167,9 +167,9 @@ export const processFaults: readonly Fault[] = [
       const node = context.rng.below(2) === 0 ? anyNode(context) : await leaderOrAny(context);
       const step = Math.round((context.rng.float() * 2 - 1) * CLOCK_STEP_MS_MAX);
       context.note(`clock of ${node.id} moved by ${step} ms`);
-      await playFault(node, `clock ${step}`);
-      await context.sleep(duration(context, 100, 10_000));
-      await playFault(node, 'clock 0');
+      await injectFault(node, `clock ${step}`);
+      await context.sleep(randomDuration(context, 100, 10_000));
+      await injectFault(node, 'clock 0');
     },
   },
   {

@@ -20,14 +20,14 @@ export interface Change {
   done(roles: ReadonlyMap<string, string>): boolean;
 }
 
-export function adding(node: ChaosNode): Change {
+export function addPeerChange(node: ChaosNode): Change {
   return {
     command: ['RAFT.ADDPEER', node.id, node.raftAddress],
     done: (roles) => ['voter', 'leader'].includes(roles.get(node.id) ?? ''),
   };
 }
 
-export function removing(node: ChaosNode): Change {
+export function removePeerChange(node: ChaosNode): Change {
   return { command: ['RAFT.REMOVEPEER', node.id], done: (roles) => !roles.has(node.id) };
 }
 

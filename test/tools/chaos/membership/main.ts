@@ -9,13 +9,13 @@ import { sleep } from '../../../harness/waiting.js';
 import { checkInThread } from '../check-thread.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
-import { type EpochEnd, runEpoch } from '../epoch.js';
+import { type EpochResult, runEpoch } from '../epoch.js';
 import { allFaults } from '../faults/nemesis.js';
 import { type IsolatedRun, type RunEnvironment, runIsolated } from '../isolated-program.js';
-import { addTo, emptyTotals, failuresOf, reportResults } from '../report.js';
+import { addToTotals, emptyTotals, failuresOf, reportResults } from '../report.js';
 import type { Load } from '../workload/load.js';
 import { Recorder } from '../workload/recorder.js';
-import { adding, applyChange, type Change, removing } from './changes.js';
+import { addPeerChange, applyChange, type Change, removePeerChange } from './changes.js';
 
 interface Options {
   readonly seed: number;
@@ -102,7 +102,7 @@ class MembershipRun implements IsolatedRun {
   async #add(load: Load): Promise<ChaosNode> {
     const node = await this.#cluster!.newNode();
     node.launch();
-    await this.#step(`add ${node.id}`, adding(node), () => {
+    await this.#step(`add ${node.id}`, addPeerChange(node), () => {
       this.#cluster!.nodes = [...this.#cluster!.nodes, node];
     });
     load.join(node);
@@ -111,7 +111,7 @@ class MembershipRun implements IsolatedRun {
 
   /** The node's clients keep running briefly, so that a removed node's replies are checked too. */
   async #remove(node: ChaosNode, load: Load): Promise<void> {
-    await this.#step(`remove ${node.id}`, removing(node), () => {});
+    await this.#step(`remove ${node.id}`, removePeerChange(node), () => {});
     const cluster = this.#cluster!;
     cluster.nodes = cluster.nodes.filter((each) => each !== node);
     this.#gone.push(node);
@@ -133,13 +133,13 @@ class MembershipRun implements IsolatedRun {
     console.log(`${name.padEnd(16)} ${times}, ${without}`);
   }
 
-  async #conclude({ history, failure }: EpochEnd): Promise<number> {
+  async #conclude({ history, failure }: EpochResult): Promise<number> {
     const totals = emptyTotals();
     if (failure !== null) totals.failures.push(failure);
     const nodes = [...this.#cluster!.nodes, ...this.#gone];
     await this.stop();
     totals.failures.push(...failuresOf(nodes, /This node was removed from the cluster/));
-    addTo(totals, await checkInThread(history), history.transactions.length);
+    addToTotals(totals, await checkInThread(history), history.transactions.length);
     const { directory } = this.#environment;
     return reportResults(totals, this.#recorder, this.#faultCounts, this.#options.seed, directory);
   }

@@ -5,13 +5,13 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { type AuthUser, UserList } from '../../../../src/mail/access/auth.js';
 import {
   hashPassword,
-  matches,
   type PasswordHash,
   parseHash,
+  verifyPassword,
 } from '../../../../src/mail/access/password-hash.js';
 import { disabledUserWarnings, userList } from '../../../../src/mail/access/user-setting.js';
 import { mailConfigOf } from '../../../harness/settings.js';
-import { userWith } from '../../../harness/smtp-user.js';
+import { authUser } from '../../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 function parsed(text: string): PasswordHash {
@@ -24,8 +24,8 @@ describe('a password hash', () => {
   it('matches only its password and is salted', async () => {
     const text = await hashPassword('päss wörd');
     expect(text).not.toBe(await hashPassword('päss wörd'));
-    expect(await matches('päss wörd', parsed(text))).toBe(true);
-    expect(await matches('pass word', parsed(text))).toBe(false);
+    expect(await verifyPassword('päss wörd', parsed(text))).toBe(true);
+    expect(await verifyPassword('pass word', parsed(text))).toBe(false);
   });
 
   it('is verified in the scrypt format of passlib', async () => {
@@ -35,7 +35,7 @@ describe('a password hash', () => {
       'hex',
     );
     const text = `$scrypt$ln=10,r=8,p=16$TmFDbA$${hash.toString('base64').replace('=', '')}`;
-    expect(await matches('password', parsed(text))).toBe(true);
+    expect(await verifyPassword('password', parsed(text))).toBe(true);
   });
 
   // Made with libxcrypt, the Argon2 reference program and Python's hashlib.
@@ -64,7 +64,7 @@ describe('a password hash', () => {
     ['{SHA1.HEX}fe2e027d6b94c8e98b682f4ef1ef64fd305f6caf'],
   ])('is verified in the format %s', async (text, password = 'päss wörd') => {
     const attempts = [password, 'wrong', '', 'x'.repeat(10_000)];
-    const results = await Promise.all(attempts.map((one) => matches(one, parsed(text))));
+    const results = await Promise.all(attempts.map((one) => verifyPassword(one, parsed(text))));
     expect(results).toEqual([true, false, false, false]);
   });
 
@@ -85,7 +85,7 @@ describe('a password hash', () => {
 });
 
 describe('UserList', () => {
-  const [name = '', ...hash] = userWith('alice', 'pw').split(':');
+  const [name = '', ...hash] = authUser('alice', 'pw').split(':');
   const alice = { name, password: parsed(hash.join(':')) };
 
   it('accepts only a correct name and password', async () => {
@@ -109,9 +109,9 @@ describe('UserList', () => {
   it.each(['\n', '\r\n', '\r'])('is read from a file with the line ending %j', (ending) => {
     const lines = [
       '# staff',
-      `${userWith('a', 'x')}:5000:5000::/home/a`,
+      `${authUser('a', 'x')}:5000:5000::/home/a`,
       '',
-      `${userWith('b', 'x')} # new`,
+      `${authUser('b', 'x')} # new`,
     ];
     const read = (...more: string[]) => userList.parse([...lines, ...more].join(ending));
     expect(read()).toMatchObject([{ name: 'a' }, { name: 'b' }]);

@@ -1,7 +1,7 @@
 // Outcomes of successive delivery attempts, until a message leaves the queue.
 
 import { expect, it } from 'vitest';
-import { type Outcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
+import { type DeliveryOutcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
 import type { MessageFacts } from '../../../../src/mail/queue/queue.js';
 import { crashesBefore } from '../../../../src/mail/queue/retry.js';
 import { mailConfigOf } from '../../../harness/settings.js';
@@ -11,9 +11,13 @@ const MINUTE = 60_000;
 /**
  * The outcomes of all attempts for `count` recipients, when a server accepts `taken` per attempt.
  */
-function outcomesOf(yaml: string, count: number, taken: (attempt: number) => number): Outcome[] {
+function outcomesOf(
+  yaml: string,
+  count: number,
+  taken: (attempt: number) => number,
+): DeliveryOutcome[] {
   const settings = mailConfigOf(yaml);
-  const outcomes: Outcome[] = [];
+  const outcomes: DeliveryOutcome[] = [];
   let to = Array.from({ length: count }, (_, at) => `${at}@x.test`);
   let facts: MessageFacts = {
     envelope: { from: 'a@x.test', to, eightBit: false, smtpUtf8: false },

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../../src/config/problem.js';
 import { LocalLimiter } from '../../../../src/mail/limits/local-limiter.js';
-import { usesOf } from '../../../../src/mail/limits/uses.js';
+import { applicableLimits } from '../../../../src/mail/limits/uses.js';
 import { blockWith } from '../../../harness/manual.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
@@ -94,7 +94,7 @@ describe('a limit', () => {
   - { name: all, by: cluster, ${of} }
   - { name: m, by: client, of: messages, max: 1, per: 1m }`);
     const keysOf = (client: string, more = {}): string[] =>
-      usesOf(limits, 'p:', ['recipients'], { client, ...more }).map(({ key }) => key);
+      applicableLimits(limits, 'p:', ['recipients'], { client, ...more }).map(({ key }) => key);
     expect(keysOf('::ffff:192.0.2.1', { user: 'ann', senderDomain: 'A.test' })).toEqual([
       'p:c:192.0.2.1:count',
       'p:wide:192.0.2.1',

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import {
   HeaderEditor,
   type HeaderFacts,
-  type Pieces,
+  type SplitChunk,
 } from '../../../../src/mail/message/header-editor.js';
 
 interface Edited {
@@ -23,7 +23,7 @@ function edit(message: string, chunkBytes: number, removed: string[] = []): Edit
     },
   });
   const bytes = Buffer.from(message, 'latin1');
-  const pieces: Pieces[] = [];
+  const pieces: SplitChunk[] = [];
   for (let at = 0; at < bytes.length; at += chunkBytes) {
     pieces.push(editor.add(bytes.subarray(at, at + chunkBytes)));
   }

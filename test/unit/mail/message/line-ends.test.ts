@@ -2,13 +2,13 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { findBareLineEnd, LineEnds } from '../../../../src/mail/message/line-ends.js';
+import { findBareLineEnd, LineEndNormalizer } from '../../../../src/mail/message/line-ends.js';
 
 const LONG = 'x'.repeat(100_000);
 
 /** Returns the output text, or the reason for rejecting it. */
 function checkLineEnds(text: string, chunkBytes: number, isStrict: boolean): string {
-  const ends = new LineEnds(isStrict);
+  const ends = new LineEndNormalizer(isStrict);
   const bytes = Buffer.from(text);
   const passed: Buffer[] = [];
   try {

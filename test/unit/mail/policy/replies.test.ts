@@ -1,7 +1,7 @@
 // The replies that Postfix clients get when they exceed a rate limit.
 
 import { expect, it } from 'vitest';
-import { formatDelay, tooMany } from '../../../../src/mail/policy/replies.js';
+import { formatDelay, rateLimitReply } from '../../../../src/mail/policy/replies.js';
 import { policyConfigOf } from '../../../harness/settings.js';
 
 it.each([
@@ -15,7 +15,7 @@ it.each([
   ['of=bytes by=client', '::1', '452 4.7.1 Too many bytes from ::1, try again in 12 minutes'],
 ])('formats the rejection for the limit %s', (row, subject, expected) => {
   const [limit] = policyConfigOf(`-limits=name=a ${row} max=1024 per=1h`).limits;
-  const { responseCode, message } = tooMany(limit!, subject, 11 * 60_000 + 1);
+  const { responseCode, message } = rateLimitReply(limit!, subject, 11 * 60_000 + 1);
   expect(`${responseCode} ${message}`).toBe(expected);
 });
 

@@ -4,12 +4,12 @@
 import fc from 'fast-check';
 import { SMTPStream } from 'smtp-server/lib/smtp-stream.js';
 import { describe, expect, it } from 'vitest';
-import { DataEnd } from '../../../../src/mail/proxy/data-end.js';
+import { DataEndScanner } from '../../../../src/mail/proxy/data-end.js';
 import { tries } from '../../../harness/scale.js';
 
 /** Length up to and including the terminator, or -1 if there is none. */
 function endSeenByProxy(chunks: readonly Buffer[]): number {
-  const end = new DataEnd();
+  const end = new DataEndScanner();
   let before = 0;
   for (const chunk of chunks) {
     const at = end.find(chunk);

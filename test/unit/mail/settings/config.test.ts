@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../../src/config/problem.js';
 import { blockWith } from '../../../harness/manual.js';
 import { mailConfigOf } from '../../../harness/settings.js';
-import { userWith } from '../../../harness/smtp-user.js';
+import { authUser } from '../../../harness/smtp-user.js';
 
 function problems(...args: Parameters<typeof mailConfigOf>): readonly string[] {
   try {
@@ -204,7 +204,7 @@ next_hop:
       /requires logins, but there are no users; expected smtp\.auth\.users/,
     ],
     [
-      `smtp: { auth: { users: ["${userWith('a', 'b')}"] } }`,
+      `smtp: { auth: { users: ["${authUser('a', 'b')}"] } }`,
       /logins need TLS; expected smtp\.tls\.cert/,
     ],
     ['store: { cluster: true, url: "valkey://h/2" }', /a Redis Cluster has only database 0/],

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Outcome } from '../../../../src/mail/deliver/outcome.js';
+import type { DeliveryOutcome } from '../../../../src/mail/deliver/outcome.js';
 import type { MessageFacts } from '../../../../src/mail/queue/queue.js';
 import {
   type LoggedAttempt,
@@ -21,7 +21,7 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const HAS_PFLOGSUMM = spawnSync('pflogsumm', ['--help']).error === undefined;
 
-const EMPTY_OUTCOME: Outcome = {
+const EMPTY_OUTCOME: DeliveryOutcome = {
   delivered: [],
   reply: '',
   notifies: false,

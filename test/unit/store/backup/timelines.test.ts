@@ -1,12 +1,12 @@
 // The order and the usable range of backups after several disaster recoveries.
 
 import { expect, it } from 'vitest';
-import type { Description } from '../../../../src/store/backup/description.js';
+import type { BackupDescription } from '../../../../src/store/backup/description.js';
 import { leadsTo, oldestFirst, survivingHistory } from '../../../../src/store/backup/timelines.js';
 
-function historyOf(...backups: Partial<Description>[]): string[] {
+function historyOf(...backups: Partial<BackupDescription>[]): string[] {
   const all = backups.map((fields) => ({
-    about: { through: fields.index, made: 0, ...fields } as Description,
+    about: { through: fields.index, made: 0, ...fields } as BackupDescription,
   }));
   return survivingHistory(oldestFirst(all)).map((it) => `${it.about.index}-${it.abandonedAfter}`);
 }
@@ -35,12 +35,12 @@ it('treats separate recoveries as unrelated', () => {
   expect(leadsTo({ timeline: 'a', ancestors: '' }, { timeline: 'b', ancestors: '' })).toBe(false);
 });
 
-it.each<[string, Partial<Description>, boolean]>([
+it.each<[string, Partial<BackupDescription>, boolean]>([
   ['the next timeline', { ancestors: '', forkIndex: 20 }, false],
   ['a timeline after two recoveries', { ancestors: 'b', forkIndex: 20 }, true],
   ['version 0.4.0', {}, true],
 ])('reports whether a backup of %s leaves the first fork unknown', (_, fields, isUnknown) => {
-  const all = [{ index: 10 }, { index: 30, timeline: 'c', ...fields }] as Description[];
+  const all = [{ index: 10 }, { index: 30, timeline: 'c', ...fields }] as BackupDescription[];
   const history = survivingHistory(all.map((about) => ({ about })));
   expect(history.map(({ isForkUnknown }) => isForkUnknown)).toEqual([isUnknown, false]);
 });

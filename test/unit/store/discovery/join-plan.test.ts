@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { type DiscoveredNode, usableHosts } from '../../../../src/client/connection/discovery.js';
 import { planJoin } from '../../../../src/store/discovery/join-plan.js';
-import { configOf, configured, mailConfigOf } from '../../../harness/settings.js';
+import { configOf, mailConfigOf, runConfigure } from '../../../harness/settings.js';
 
 function node(
   id: string,
@@ -75,7 +75,7 @@ describe('discovery settings', () => {
     ['a separate secret', [`-discovery-secret=${secret}`, `-cluster-secret=${secret}`]],
     ['no port to advertise', [`-discovery-secret=${secret}`, '-listen=:0']],
   ])('are refused with "%s"', (text, flags) => {
-    expect(configured(['-discovery-mdns', ...flags]).err).toContain(text);
+    expect(runConfigure(['-discovery-mdns', ...flags]).err).toContain(text);
   });
 
   it('require a secret and a valid name on an SMTP node', () => {

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryMap } from '../../../../src/store/keyspace/entry-map.js';
-import { same } from '../../../harness/same.js';
+import { expectIdentical } from '../../../harness/same.js';
 
 const key = fc.oneof(fc.constantFrom('', 'lock', 'a'), fc.nat(300).map(String));
 const step = fc.record({ key, adds: fc.boolean() });
@@ -19,9 +19,9 @@ describe('an entry map', () => {
             if (adds) each.set(key, at);
             else each.delete(key);
           }
-          same(map.get(key), model.get(key));
+          expectIdentical(map.get(key), model.get(key));
         }
-        for (const { key } of steps) same(map.get(key), model.get(key));
+        for (const { key } of steps) expectIdentical(map.get(key), model.get(key));
         expect(map.size - model.size).toBeLessThanOrEqual(64);
       }),
     );
@@ -46,7 +46,8 @@ describe('an entry map', () => {
     const keyOf = (i: number) => (i % 2 === 0 ? `key:${i}` : `${i}${'.'.repeat(32)}`);
     for (let i = 0; i < 80_000; i++) map.set(keyOf(i), i);
     for (let i = 0; i < 80_000; i += 3) map.delete(keyOf(i));
-    for (let i = 0; i < 80_000; i++) same(map.get(keyOf(i)), i % 3 === 0 ? undefined : i);
+    for (let i = 0; i < 80_000; i++)
+      expectIdentical(map.get(keyOf(i)), i % 3 === 0 ? undefined : i);
     expect(map.size).toBe(53_333);
   });
 });

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { packingLimits } from '../../../../src/store/keyspace/packing-limits.js';
-import { same } from '../../../harness/same.js';
+import { expectIdentical } from '../../../harness/same.js';
 
 /** Does one random edit or choice and returns its results as text. */
 function randomOperation(hash: HashValue, rng: Rng, fields: number): string {
@@ -26,15 +26,15 @@ describe('HashValue', () => {
         const field = `f${rng.below(fields)}`;
         if (rng.below(3) > 0) {
           const value = `v${i}`;
-          same(hash.set(field, value), !model.has(field));
+          expectIdentical(hash.set(field, value), !model.has(field));
           model.set(field, value);
         } else {
-          same(hash.delete(field), model.delete(field));
+          expectIdentical(hash.delete(field), model.delete(field));
         }
-        same(hash.size, model.size);
+        expectIdentical(hash.size, model.size);
       }
       expect(new Map(hash)).toEqual(model);
-      for (const [field, value] of model) same(hash.get(field), value);
+      for (const [field, value] of model) expectIdentical(hash.get(field), value);
       expect(hash.get('absent')).toBeUndefined();
     }
   });
@@ -87,7 +87,7 @@ describe('HashValue', () => {
       const a = new Rng(7);
       const b = new Rng(7);
       for (let i = 0; i < 3000; i++)
-        same(randomOperation(restored, b, fields), randomOperation(original, a, fields));
+        expectIdentical(randomOperation(restored, b, fields), randomOperation(original, a, fields));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);
       expect(restored.bytes).toBe(original.bytes);

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { ListValue } from '../../../../src/store/keyspace/list.js';
 import { work } from '../../../../src/store/keyspace/work.js';
-import { same } from '../../../harness/same.js';
+import { expectIdentical } from '../../../harness/same.js';
 
 /** Does one random edit on the list and on an array. */
 function edit(list: ListValue, model: string[], rng: Rng, limit: number): void {
@@ -23,15 +23,15 @@ function edit(list: ListValue, model: string[], rng: Rng, limit: number): void {
     list.insertAt(at, value);
     model.splice(at, 0, value);
   } else if (action === 5) {
-    same(list.popHead(), model.shift());
+    expectIdentical(list.popHead(), model.shift());
   } else if (action === 6) {
-    same(list.popTail(), model.pop());
+    expectIdentical(list.popTail(), model.pop());
   } else if (model.length > 0) {
-    if (action === 7) same(list.removeAt(at), model.splice(at, 1)[0]);
+    if (action === 7) expectIdentical(list.removeAt(at), model.splice(at, 1)[0]);
     else if (action === 8) {
       list.set(at, value);
       model[at] = value;
-    } else same(list.get(at), model[at]);
+    } else expectIdentical(list.get(at), model[at]);
   }
 }
 
@@ -81,7 +81,7 @@ describe('ListValue', () => {
       const sought = model[model.length >> 1] ?? '';
       const read = list.search(sought, true, model.length, () => true);
       expect(read).toBe(model.toReversed().indexOf(sought) + 1);
-      for (let i = 0; i < model.length; i++) same(list.get(i), model[i]);
+      for (let i = 0; i < model.length; i++) expectIdentical(list.get(i), model[i]);
       expect(list.get(model.length)).toBeUndefined();
       expect(list.get(-1)).toBeUndefined();
       for (let i = 0; i < 50; i++) {
@@ -95,12 +95,12 @@ describe('ListValue', () => {
   it('works as a queue and as a stack over many chunks', () => {
     const list = new ListValue();
     for (let i = 0; i < 5000; i++) list.pushTail(String(i));
-    for (let i = 0; i < 2500; i++) same(list.popHead(), String(i));
-    for (let i = 4999; i >= 2500; i--) same(list.popTail(), String(i));
+    for (let i = 0; i < 2500; i++) expectIdentical(list.popHead(), String(i));
+    for (let i = 4999; i >= 2500; i--) expectIdentical(list.popTail(), String(i));
     expect(list.length).toBe(0);
     expect(list.popHead()).toBeUndefined();
     for (let i = 0; i < 1000; i++) list.pushHead(String(i));
-    for (let i = 0; i < 1000; i++) same(list.popTail(), String(i));
+    for (let i = 0; i < 1000; i++) expectIdentical(list.popTail(), String(i));
   });
 
   it('removes equal elements from either end, up to a limit', () => {

@@ -1,7 +1,7 @@
 // Compares listpacks and intsets with arrays, both standalone and embedded in a larger buffer.
 
 import { describe, expect, it } from 'vitest';
-import type { Span } from '../../../../src/base/latin1.js';
+import type { ByteSpan } from '../../../../src/base/latin1.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { checkIntset, Intset } from '../../../../src/store/keyspace/intset.js';
 import {
@@ -18,7 +18,7 @@ const TEXTS = ['007', '-0', '+1', '1.5', '99999999999999999999', 'a1', '\xff\x00
   LENGTHS.map((length) => 'x'.repeat(length)),
 );
 
-function fullSpan(bytes: Buffer): Span {
+function fullSpan(bytes: Buffer): ByteSpan {
   return { bytes, start: 0, end: bytes.length };
 }
 

@@ -2,7 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
-import { RecordPages, unitsOf, wordOf } from '../../../../src/store/keyspace/record-pages.js';
+import {
+  RecordPages,
+  recordUnits,
+  wordOffset,
+} from '../../../../src/store/keyspace/record-pages.js';
 
 /** Keeps records by slot, as a key table does. Their values are empty. */
 class Records {
@@ -15,12 +19,12 @@ class Records {
   /** Replaces a slot's record with one whose key has this length. -1 frees the record. */
   set(slot: number, length: number): void {
     if (this.#lengths[slot] !== undefined) {
-      this.pages.free(this.positions[slot]!, unitsOf(this.#lengths[slot], 0));
+      this.pages.free(this.positions[slot]!, recordUnits(this.#lengths[slot], 0));
     }
     delete this.#lengths[slot];
     if (length >= 0) {
-      const position = this.pages.reserve(unitsOf(length, 0));
-      this.pages.pageOf(position).words.set([slot, length << 3, 0], wordOf(position));
+      const position = this.pages.reserve(recordUnits(length, 0));
+      this.pages.pageOf(position).words.set([slot, length << 3, 0], wordOffset(position));
       this.#lengths[slot] = length;
       this.moved(slot, position);
     }
@@ -34,7 +38,7 @@ class Records {
 
   check(): void {
     const wrong = this.#lengths.flatMap((length, slot) => {
-      const at = wordOf(this.positions[slot]!);
+      const at = wordOffset(this.positions[slot]!);
       const { words } = this.pages.pageOf(this.positions[slot]!);
       return words[at] === slot && words[at + 1] === length << 3 ? [] : [slot];
     });

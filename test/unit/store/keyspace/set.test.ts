@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
-import { same } from '../../../harness/same.js';
+import { expectIdentical } from '../../../harness/same.js';
 
 type MakeMember = (n: number) => string;
 
@@ -33,15 +33,15 @@ describe('SetValue', () => {
         for (let i = 0; i < 3000; i++) {
           const member = make(rng.below(range));
           if (rng.below(3) > 0) {
-            same(set.add(member), !model.has(member));
+            expectIdentical(set.add(member), !model.has(member));
             model.add(member);
           } else {
-            same(set.delete(member), model.delete(member));
+            expectIdentical(set.delete(member), model.delete(member));
           }
-          same(set.size, model.size);
+          expectIdentical(set.size, model.size);
         }
         expect(new Set(set)).toEqual(model);
-        for (let n = 0; n < range; n++) same(set.has(make(n)), model.has(make(n)));
+        for (let n = 0; n < range; n++) expectIdentical(set.has(make(n)), model.has(make(n)));
       }
     }
   });
@@ -95,7 +95,7 @@ describe('SetValue', () => {
         const a = new Rng(7);
         const b = new Rng(7);
         for (let i = 0; i < 2000; i++) {
-          same(
+          expectIdentical(
             randomOperation(restored, b, make, range),
             randomOperation(original, a, make, range),
           );

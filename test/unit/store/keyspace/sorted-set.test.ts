@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { SortedSetValue } from '../../../../src/store/keyspace/sorted-set.js';
-import { same } from '../../../harness/same.js';
+import { expectIdentical } from '../../../harness/same.js';
 
 type Pair = [member: string, score: number];
 
@@ -39,14 +39,14 @@ function expectSame(sortedSet: SortedSetValue, model: Map<string, number>): void
   const sorted = [...model].sort(byOrder);
   expect([...sortedSet]).toEqual(sorted);
   sorted.forEach(([member, score], rank) => {
-    same(sortedSet.rank(member), rank);
-    same(sortedSet.score(member), score);
+    expectIdentical(sortedSet.rank(member), rank);
+    expectIdentical(sortedSet.score(member), score);
     expect(sortedSet.at(rank)).toEqual([member, score]);
   });
   for (const limit of [-Infinity, -3, 0, 1, 2.5, 4, 1e9, Infinity]) {
     const scores = sorted.map((pair) => pair[1]);
-    same(sortedSet.firstAtLeast(limit), scores.filter((score) => score < limit).length);
-    same(sortedSet.firstAbove(limit), scores.filter((score) => score <= limit).length);
+    expectIdentical(sortedSet.firstAtLeast(limit), scores.filter((score) => score < limit).length);
+    expectIdentical(sortedSet.firstAbove(limit), scores.filter((score) => score <= limit).length);
   }
 }
 
@@ -94,12 +94,12 @@ describe('SortedSetValue', () => {
         const member = `m${rng.below(range)}`;
         if (rng.below(4) > 0) {
           const score = randomScore(rng);
-          same(sortedSet.set(member, score), !model.has(member));
+          expectIdentical(sortedSet.set(member, score), !model.has(member));
           model.set(member, score);
         } else {
-          same(sortedSet.delete(member), model.delete(member));
+          expectIdentical(sortedSet.delete(member), model.delete(member));
         }
-        same(sortedSet.size, model.size);
+        expectIdentical(sortedSet.size, model.size);
       }
       expectSame(sortedSet, model);
       const members: string[] = [];
@@ -126,7 +126,7 @@ describe('SortedSetValue', () => {
       sortedSet.delete(`m${rng.below(6000)}`);
       const rank = rng.below(sortedSet.size);
       const [member, score] = sortedSet.at(rank)!;
-      same(sortedSet.rank(member), rank);
+      expectIdentical(sortedSet.rank(member), rank);
       expect(sortedSet.firstAtLeast(score)).toBeLessThanOrEqual(rank);
       expect(sortedSet.firstAbove(score)).toBeGreaterThan(rank);
     }
@@ -188,7 +188,7 @@ describe('SortedSetValue', () => {
       const a = new Rng(7);
       const b = new Rng(7);
       for (let i = 0; i < 4000; i++)
-        same(randomOperation(restored, b, range), randomOperation(original, a, range));
+        expectIdentical(randomOperation(restored, b, range), randomOperation(original, a, range));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);
       expect(restored.bytes).toBe(original.bytes);
@@ -227,7 +227,7 @@ describe('SortedSetValue', () => {
           sortedSet.delete(`go${rng.below(500)}`);
         }
       } while (cursor !== 0);
-      for (let i = 0; i < all; i++) same((seen.get(`stay${i}`) ?? 0) >= 1, true);
+      for (let i = 0; i < all; i++) expectIdentical((seen.get(`stay${i}`) ?? 0) >= 1, true);
       const total = [...seen.values()].reduce((sum, count) => sum + count, 0);
       expect(total).toBeLessThan(1.5 * seen.size);
     },

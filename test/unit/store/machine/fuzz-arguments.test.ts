@@ -17,7 +17,7 @@ import { migrationParts } from '../../../../src/store/storage/rdb/migrated-value
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { SCALE } from '../../../harness/scale.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
-import { damaged, damagedText, KEYS, pick, plausibleCall } from './malformed-arguments.js';
+import { corruptArguments, damagedText, KEYS, pick, plausibleCall } from './malformed-arguments.js';
 
 type Call = readonly string[];
 
@@ -153,7 +153,7 @@ describe.each([3, FEATURE_LEVEL])(
           const { name } = command;
           for (let round = 0; round < 20 * SCALE; round++) {
             if (round % 10 === 0 && command.flags.includes('write')) subject.fill();
-            const args = damaged(rng, plausibleCall(rng, command), name.split('|').length);
+            const args = corruptArguments(rng, plausibleCall(rng, command), name.split('|').length);
             const isInScript = FRAMING.has(name) || rng.below(8) === 0;
             subject.attempt(name, isInScript ? [...IN_SCRIPT, ...args] : args);
           }
@@ -171,7 +171,7 @@ describe.each([3, FEATURE_LEVEL])(
       const values = KEYS.map((key) => subject.read('dump', key) as string);
       const libraries = subject.read('function', 'dump') as string;
       for (let round = 0; round < 150 * SCALE; round++) {
-        const inner = damaged(rng, plausibleCall(rng, pick(rng, allCommands.rows)), 1);
+        const inner = corruptArguments(rng, plausibleCall(rng, pick(rng, allCommands.rows)), 1);
         const calls = [
           ['restore', `restored${round}`, '0', corruptPayload(rng, pick(rng, values))],
           ['function', 'restore', corruptPayload(rng, libraries), 'replace'],
@@ -185,8 +185,12 @@ describe.each([3, FEATURE_LEVEL])(
           ['import', 'cancel'],
           [EVICT, 'string', 'missing'],
         ];
-        for (const call of calls) subject.attempt(call[0]!, damaged(rng, call, 1));
-        subject.attempt('audit', damaged(rng, auditCommand(['a', 'b']), 1), AUDIT_DATABASE);
+        for (const call of calls) subject.attempt(call[0]!, corruptArguments(rng, call, 1));
+        subject.attempt(
+          'audit',
+          corruptArguments(rng, auditCommand(['a', 'b']), 1),
+          AUDIT_DATABASE,
+        );
       }
       await subject.expectUnharmed();
     });
@@ -204,7 +208,7 @@ describe.each([3, FEATURE_LEVEL])(
         const rebalance = machine.slots.rebalance.dump();
         const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
         for (let round = 0; round < rounds * SCALE; round++) {
-          subject.attempt(step[1]!, damaged(rng, step, round === 0 ? 1 : 2));
+          subject.attempt(step[1]!, corruptArguments(rng, step, round === 0 ? 1 : 2));
           subject.attempt('a later write', ['set', 'k', 'v', 'xx']);
           machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
           machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);

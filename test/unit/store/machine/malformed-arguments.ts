@@ -40,7 +40,7 @@ export function plausibleCall(rng: Rng, command: Command): string[] {
 }
 
 /** Damages up to two arguments. The first `kept` stay as they are. */
-export function damaged(rng: Rng, call: readonly string[], kept: number): string[] {
+export function corruptArguments(rng: Rng, call: readonly string[], kept: number): string[] {
   const args = [...call];
   for (let left = pick(rng, [0, 1, 1, 1, 2]); left > 0; left--) {
     const at = kept + rng.below(Math.max(1, args.length - kept));

@@ -7,21 +7,21 @@ import {
   encodeClockAnswer,
   encodeClockProbe,
 } from '../../../../src/store/peer/clock-codec.js';
-import { BODY_AT } from '../../../../src/store/peer/frame.js';
+import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 
 it('clock probes and answers round-trip through the codec', () => {
-  expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_AT))).toBe(123_456);
+  expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_OFFSET))).toBe(123_456);
   const answer = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1 };
-  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toEqual(answer);
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toEqual(answer);
 });
 
 it('rejects clock frames that are corrupt or out of range', () => {
-  expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_AT))).toMatch(/invalid timestamp/);
+  expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_OFFSET))).toMatch(/invalid timestamp/);
   const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
-  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toMatch(
     /invalid timestamp/,
   );
-  const body = encodeClockAnswer({ ...answer, clock: 1 }).subarray(BODY_AT);
+  const body = encodeClockAnswer({ ...answer, clock: 1 }).subarray(BODY_OFFSET);
   body[9]! ^= 1;
   expect(decodeClockAnswer(body)).toBe('clock with a wrong CRC');
   expect(decodeClockAnswer(body.subarray(1))).toBe('clock of 35 bytes, expected 36');

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { crcFrame } from '../../../../src/store/peer/crc-frame.js';
 import { decodeDiskState, encodeDiskState } from '../../../../src/store/peer/disk-codec.js';
-import { BODY_AT, FrameDecoder, FrameKind } from '../../../../src/store/peer/frame.js';
+import { BODY_OFFSET, FrameDecoder, FrameKind } from '../../../../src/store/peer/frame.js';
 
 it('a disk state round-trips through the codec', () => {
   for (const state of [
@@ -22,7 +22,7 @@ it('a disk state round-trips through the codec', () => {
 });
 
 it('rejects a disk state that is too short, too long or has an unknown flag', () => {
-  const valid = encodeDiskState({ full: true, stalled: false }).subarray(BODY_AT);
+  const valid = encodeDiskState({ full: true, stalled: false }).subarray(BODY_OFFSET);
   expect(decodeDiskState(valid.subarray(1))).toBe('disk state of 4 bytes, expected 5');
   expect(decodeDiskState(Buffer.concat([valid, valid]))).toBe('disk state of 10 bytes, expected 5');
   for (let bit = 0; bit < 8 * valid.length; bit++) {
@@ -31,5 +31,5 @@ it('rejects a disk state that is too short, too long or has an unknown flag', ()
     expect(decodeDiskState(flipped)).toBe('disk state with a wrong CRC');
   }
   const unknown = crcFrame(FrameKind.diskState, 1, (writer) => writer.u8(4));
-  expect(decodeDiskState(unknown.subarray(BODY_AT))).toMatch(/flags 4, expected 0 to 3/);
+  expect(decodeDiskState(unknown.subarray(BODY_OFFSET))).toMatch(/flags 4, expected 0 to 3/);
 });

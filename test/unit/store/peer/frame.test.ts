@@ -2,7 +2,12 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BODY_AT, FrameDecoder, FrameKind, frameHead } from '../../../../src/store/peer/frame.js';
+import {
+  BODY_OFFSET,
+  FrameDecoder,
+  FrameKind,
+  frameHead,
+} from '../../../../src/store/peer/frame.js';
 
 function frame(body: Buffer): Buffer {
   return Buffer.concat([frameHead(FrameKind.raft, body.length, 0), body]);
@@ -55,6 +60,6 @@ describe('frames', () => {
     });
     decoder.push(Buffer.concat([frame(Buffer.alloc(3)), frame(Buffer.alloc(3))]));
     expect(count).toBe(1);
-    expect(BODY_AT).toBe(5);
+    expect(BODY_OFFSET).toBe(5);
   });
 });

@@ -1,14 +1,14 @@
 // Encoding of subscriber counts.
 
 import { expect, it } from 'vitest';
-import { BODY_AT } from '../../../../src/store/peer/frame.js';
+import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 import {
   decodeSubscribers,
   encodeSubscribers,
-  type SubscriberNote,
+  type SubscriberUpdate,
 } from '../../../../src/store/peer/subscribers-codec.js';
 
-const COUNTS_MESSAGE: SubscriberNote = {
+const COUNTS_MESSAGE: SubscriberUpdate = {
   fresh: true,
   counts: [
     { kind: 'channels', name: '', count: 0 },
@@ -19,13 +19,13 @@ const COUNTS_MESSAGE: SubscriberNote = {
 
 it('subscriber counts round-trip through the codec', () => {
   for (const note of [COUNTS_MESSAGE, { fresh: false, counts: [] }]) {
-    expect(decodeSubscribers(encodeSubscribers(note).subarray(BODY_AT))).toEqual(note);
+    expect(decodeSubscribers(encodeSubscribers(note).subarray(BODY_OFFSET))).toEqual(note);
   }
 });
 
 it('rejects truncated or corrupt subscriber counts', () => {
   const counts = COUNTS_MESSAGE.counts.slice(0, 2);
-  const valid = encodeSubscribers({ fresh: true, counts }).subarray(BODY_AT);
+  const valid = encodeSubscribers({ fresh: true, counts }).subarray(BODY_OFFSET);
   for (let end = 0; end < valid.length; end++) {
     expect(decodeSubscribers(valid.subarray(0, end))).toBeTypeOf('string');
   }

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import type { Admission, Membership, Roster } from '../../../../src/store/raft/types.js';
-import { ELECTION, Group, Member } from './group.js';
+import { ELECTION_TICKS, Group, Member } from './group.js';
 
 const IDS = ['a', 'b', 'c'];
 
@@ -99,7 +99,7 @@ describe('a node that lost its disk', () => {
     'does not vote for a candidate with a non-empty log (%s)',
     (admission) => {
       const group = groupAfterDiskLoss(admission);
-      group.tick(8 * ELECTION);
+      group.tick(8 * ELECTION_TICKS);
       expect([group.core('b').role, group.core('c').role]).not.toContain('leader');
       expect(
         group.sentOf('voteResponse').filter(({ from, granted }) => from === 'c' && granted),
@@ -109,7 +109,7 @@ describe('a node that lost its disk', () => {
 
   it('would lose a committed entry if it still counted as admitted', () => {
     const group = groupAfterDiskLoss('admitted');
-    group.tick(8 * ELECTION);
+    group.tick(8 * ELECTION_TICKS);
     expect(group.core('b').role).toBe('leader');
     expect(group.bodies('b')).toEqual([]);
   });
@@ -173,7 +173,7 @@ describe('a node that lost its disk', () => {
     expect(admissions(group)).toEqual(['admitted', 'new', 'new']);
     group.heal();
     group.isolate('c');
-    group.tick(8 * ELECTION, 'a', 'b');
+    group.tick(8 * ELECTION_TICKS, 'a', 'b');
     expect(group.core('a').role).toBe('leader');
   });
 
@@ -192,7 +192,7 @@ describe('a node that lost its disk', () => {
     });
     group.collect();
     expect(group.sentOf('voteResponse')).toMatchObject([{ granted: false }]);
-    for (let i = 0; i < 5 * ELECTION; i++) member.core.tick();
+    for (let i = 0; i < 5 * ELECTION_TICKS; i++) member.core.tick();
     expect(member.core.role).toBe('follower');
   });
 
@@ -212,7 +212,7 @@ describe('a node that lost its disk', () => {
     group.settle();
     group.tick(3);
     group.isolate('a');
-    group.tick(8 * ELECTION, 'b', 'c');
+    group.tick(8 * ELECTION_TICKS, 'b', 'c');
     expect([group.core('b').role, group.core('c').role]).toContain('leader');
   });
 
@@ -257,9 +257,9 @@ describe('the roster', () => {
     const roster = { ...before.roster, members: before.roster.members.with(1, moved) };
     group.core('a').proposeMembership(IDS, [], roster);
     expect(group.core('a').membership.roster).toEqual(roster);
-    group.tick(6 * ELECTION, 'b', 'c');
+    group.tick(6 * ELECTION_TICKS, 'b', 'c');
     group.heal();
-    group.tick(6 * ELECTION);
+    group.tick(6 * ELECTION_TICKS);
     expect(IDS.map((id) => group.core(id).membership)).toEqual([before, before, before]);
   });
 

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import type { Message } from '../../../../src/store/raft/messages.js';
-import { type Body, ELECTION, entries, Group, Member, voters } from './group.js';
+import { type Body, ELECTION_TICKS, entries, Group, Member, voters } from './group.js';
 
 const ABC = voters('a', 'b', 'c');
 
@@ -53,8 +53,8 @@ describe('an election', () => {
         member.core.tick();
         ticks++;
       }
-      expect(ticks).toBeGreaterThanOrEqual(ELECTION);
-      expect(ticks).toBeLessThan(2 * ELECTION);
+      expect(ticks).toBeGreaterThanOrEqual(ELECTION_TICKS);
+      expect(ticks).toBeLessThan(2 * ELECTION_TICKS);
       waits.add(ticks);
     }
     expect(waits.size).toBeGreaterThan(3);
@@ -64,7 +64,7 @@ describe('an election', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.core('b').campaign();
-    group.tick(2 * ELECTION, 'b', 'c');
+    group.tick(2 * ELECTION_TICKS, 'b', 'c');
     expect(group.get('a').log.map(({ kind }) => kind)[0]).toBe('config');
     const leader = group.core('a').leader;
     expect(group.core(leader).commitIndex).toBe(group.core(leader).lastIndex);
@@ -156,7 +156,7 @@ describe('a vote', () => {
     group.core('b').step(vote('c', 'b', 9, 99, 9));
     expect(group.core('b').term).toBe(1);
     group.isolate('a');
-    group.tick(ELECTION, 'b');
+    group.tick(ELECTION_TICKS, 'b');
     group.core('b').step(vote('c', 'b', 9, 99, 9));
     expect(group.core('b').term).toBe(9);
   });
@@ -165,7 +165,7 @@ describe('a vote', () => {
     const learner = new Member('d', membershipOf(['a'], ['d']));
     learner.core.step(vote('a', 'd', 1));
     expect(takeResponses(learner).durable).toMatchObject([{ granted: true }]);
-    for (let i = 0; i < 5 * ELECTION; i++) learner.core.tick();
+    for (let i = 0; i < 5 * ELECTION_TICKS; i++) learner.core.tick();
     expect(learner.core.role).toBe('follower');
   });
 });
@@ -175,7 +175,7 @@ describe('pre-vote', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.isolate('c');
-    group.tick(20 * ELECTION);
+    group.tick(20 * ELECTION_TICKS);
     expect(group.core('c').term).toBe(1);
     group.heal();
     group.tick(5);
@@ -193,7 +193,7 @@ describe('pre-vote', () => {
     group.settle();
     group.heal();
     group.isolate('a');
-    group.tick(ELECTION, 'b');
+    group.tick(ELECTION_TICKS, 'b');
     group.core('c').campaign();
     group.settle();
     expect(group.core('c').role).not.toBe('leader');
@@ -205,7 +205,7 @@ describe('pre-vote', () => {
     const a = new Member('a', ab, {}, entries(1), { term: 9, vote: 'a' });
     const b = new Member('b', ab, {}, entries(1, 1, 1), { term: 1, vote: '' });
     const group = new Group(a, b);
-    group.tick(10 * ELECTION);
+    group.tick(10 * ELECTION_TICKS);
     expect(b.core.role).toBe('leader');
     expect(b.core.term).toBeGreaterThan(9);
   });
@@ -236,7 +236,7 @@ describe('a leader', () => {
     const group = Group.of('a', 'b', 'c', 'd', 'e');
     group.elect('a');
     group.isolate('c', 'd', 'e');
-    group.tick(3 * ELECTION, 'a');
+    group.tick(3 * ELECTION_TICKS, 'a');
     expect(group.core('a').role).toBe('follower');
   });
 
@@ -244,7 +244,7 @@ describe('a leader', () => {
     const group = Group.of('a', 'b', 'c', 'd', 'e');
     group.elect('a');
     group.isolate('d', 'e');
-    group.tick(10 * ELECTION, 'a', 'b', 'c');
+    group.tick(10 * ELECTION_TICKS, 'a', 'b', 'c');
     expect(group.core('a').role).toBe('leader');
   });
 
@@ -252,7 +252,7 @@ describe('a leader', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.isolate('a');
-    group.tick(3 * ELECTION, 'b', 'c');
+    group.tick(3 * ELECTION_TICKS, 'b', 'c');
     group.heal();
     expect(group.core('a').role).toBe('leader');
     group.tick(1, 'a');
@@ -265,7 +265,7 @@ describe('a leader', () => {
     group.elect('a');
     const stuck = new Member('c', ABC, {}, group.get('c').log, { term: 7, vote: 'c' });
     group.members.set('c', stuck);
-    group.tick(5 * ELECTION);
+    group.tick(5 * ELECTION_TICKS);
     const leaders = [...group.members.values()].filter(({ core }) => core.role === 'leader');
     expect(leaders).toHaveLength(1);
     expect(leaders[0]!.core.term).toBeGreaterThan(7);
@@ -278,7 +278,7 @@ describe('a leader', () => {
     group.isolate('a');
     group.core('b').linkDown('a');
     group.core('c').linkDown('a');
-    group.tick(Math.ceil(ELECTION / 4), 'b', 'c');
+    group.tick(Math.ceil(ELECTION_TICKS / 4), 'b', 'c');
     expect([group.core('b').role, group.core('c').role]).toContain('leader');
   });
 
@@ -286,7 +286,7 @@ describe('a leader', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.core('b').linkDown('a');
-    group.tick(3 * ELECTION);
+    group.tick(3 * ELECTION_TICKS);
     expect([group.core('a').role, group.core('a').term]).toEqual(['leader', 1]);
     expect(group.core('b').leader).toBe('a');
   });
@@ -346,13 +346,13 @@ describe('a liveness message', () => {
     ['of a later term', 'b', 2, false],
   ])('postpones an election only if from the current leader: %s', (_, from, term, postpones) => {
     const { member, ticksUntilCampaign } = follower();
-    for (let i = 0; i < 10 * ELECTION && member.core.role === 'follower'; i++) {
+    for (let i = 0; i < 10 * ELECTION_TICKS && member.core.role === 'follower'; i++) {
       member.core.tick();
       member.core.noteLiveness(from, term);
     }
     expect(member.core.role).toBe(postpones ? 'follower' : 'precandidate');
     expect(member.core.term).toBe(1);
-    if (postpones) expect(ticksUntilCampaign()).toBeGreaterThanOrEqual(ELECTION);
+    if (postpones) expect(ticksUntilCampaign()).toBeGreaterThanOrEqual(ELECTION_TICKS);
   });
 
   it('keeps a leader with busy followers in office, but confirms no reads', () => {
@@ -361,13 +361,13 @@ describe('a liveness message', () => {
     group.isolate('a');
     const leader = group.core('a');
     leader.readIndex(7);
-    for (let i = 0; i < 5 * ELECTION; i++) {
+    for (let i = 0; i < 5 * ELECTION_TICKS; i++) {
       group.tick(1, 'a');
       leader.noteLiveness('b', leader.term);
     }
     expect(leader.role).toBe('leader');
     expect(group.get('a').reads).toEqual([]);
-    group.tick(2 * ELECTION, 'a');
+    group.tick(2 * ELECTION_TICKS, 'a');
     expect(leader.role).toBe('follower');
   });
 });

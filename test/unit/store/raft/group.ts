@@ -19,10 +19,10 @@ import type {
 
 export type Body = string;
 
-export const ELECTION = 10;
+export const ELECTION_TICKS = 10;
 
 export const CONFIG: Omit<RaftConfig, 'id' | 'uuid'> = {
-  electionTicks: ELECTION,
+  electionTicks: ELECTION_TICKS,
   heartbeatTicks: 1,
   appendBytesMax: 1000,
   inflightMessagesMax: 4,

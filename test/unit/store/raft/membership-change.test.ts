@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
-import { ELECTION, entries, Group, Member, voters } from './group.js';
+import { ELECTION_TICKS, entries, Group, Member, voters } from './group.js';
 
 const EMPTY_MEMBERSHIP = membershipOf([], []);
 
@@ -89,9 +89,9 @@ describe('a membership change', () => {
     group.core('a').proposeMembership(['b', 'd', 'e'], []);
     group.deliver();
     group.isolate('a');
-    group.tick(6 * ELECTION);
+    group.tick(6 * ELECTION_TICKS);
     group.heal();
-    group.tick(6 * ELECTION);
+    group.tick(6 * ELECTION_TICKS);
     const leader = ['b', 'c', 'd', 'e'].find((id) => group.core(id).role === 'leader')!;
     expect(group.core(leader).membership).toEqual(voters('b', 'd', 'e'));
   });
@@ -102,7 +102,7 @@ describe('a membership change', () => {
     group.core('a').proposeMembership(['a', 'b'], []);
     group.settle();
     expect(group.core('a').membership).toEqual(voters('a', 'b'));
-    group.tick(3 * ELECTION, 'b', 'c');
+    group.tick(3 * ELECTION_TICKS, 'b', 'c');
     group.heal();
     group.tick(3);
     expect(group.core('a').membership).toEqual(voters('a', 'b', 'c'));
@@ -142,7 +142,7 @@ describe('a membership change', () => {
     expect(group.core('a').role).toBe('follower');
     const leaders = ['b', 'c'].filter((id) => group.core(id).role === 'leader');
     expect(leaders).toHaveLength(1);
-    group.tick(5 * ELECTION);
+    group.tick(5 * ELECTION_TICKS);
     expect(group.core('a').role).toBe('follower');
     expect(group.core(leaders[0]!).role).toBe('leader');
   });
@@ -173,7 +173,7 @@ describe('a membership change', () => {
     group.loses = ({ type, ...rest }) =>
       type === 'appendResponse' && 'index' in rest && rest.index > 2;
     group.settle();
-    group.tick(ELECTION - 1, 'a');
+    group.tick(ELECTION_TICKS - 1, 'a');
     expect(group.core('a').role).toBe('leader');
     group.tick(1, 'a');
     expect(group.core('a').role).toBe('follower');
@@ -195,9 +195,9 @@ describe('a membership change', () => {
     group.isolate('a');
     group.core('a').proposeMembership(['b'], []);
     group.settle();
-    group.tick(3 * ELECTION);
+    group.tick(3 * ELECTION_TICKS);
     group.heal();
-    group.tick(6 * ELECTION);
+    group.tick(6 * ELECTION_TICKS);
     expect(group.core('b').role).toBe('leader');
     expect(group.core('b').membership).toEqual(voters('b'));
   });
@@ -206,7 +206,7 @@ describe('a membership change', () => {
     const group = groupWith();
     changeMembership(group, 'a', left);
     expect(group.core('c').membership).toEqual(voters(...left));
-    group.tick(10 * ELECTION);
+    group.tick(10 * ELECTION_TICKS);
     expect([group.core('a').role, group.core('a').term]).toEqual(['leader', 1]);
   });
 

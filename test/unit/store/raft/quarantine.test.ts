@@ -1,7 +1,7 @@
 // A member whose data has diverged stays passive until another member's snapshot replaces the data.
 
 import { describe, expect, it } from 'vitest';
-import { ELECTION, Group } from './group.js';
+import { ELECTION_TICKS, Group } from './group.js';
 
 /** Leader a, quarantined member c; all have the same log. */
 function quarantinedGroup(): Group {
@@ -27,7 +27,7 @@ describe('a quarantined member', () => {
   it('does not vote or campaign', () => {
     const made = quarantinedGroup();
     made.isolate('a');
-    made.tick(4 * ELECTION);
+    made.tick(4 * ELECTION_TICKS);
     expect(made.core('b').role).not.toBe('leader');
     expect(made.core('c').role).toBe('follower');
     expect(made.core('c').leader).toBe('');
@@ -38,7 +38,7 @@ describe('a quarantined member', () => {
     made.elect('a');
     made.core('a').quarantine();
     expect(made.core('a').role).toBe('follower');
-    made.tick(4 * ELECTION);
+    made.tick(4 * ELECTION_TICKS);
     expect(['b', 'c'].filter((id) => made.core(id).role === 'leader')).toHaveLength(1);
     expect(made.core('a').leader).not.toBe('a');
   });

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { ReadLease } from '../../../../src/store/raft/read-lease.js';
 import type { RaftConfig } from '../../../../src/store/raft/types.js';
-import { ELECTION, Group, Member, voters } from './group.js';
+import { ELECTION_TICKS, Group, Member, voters } from './group.js';
 
 const PROMISE = 1000;
 const DURATION = 900;
@@ -153,7 +153,7 @@ describe('a member that has promised a lease', () => {
     group.isolate('a');
     group.core('b').linkDown('a');
     group.core('c').linkDown('a');
-    group.tick(3 * ELECTION, 'b', 'c');
+    group.tick(3 * ELECTION_TICKS, 'b', 'c');
     group.core('b').campaign();
     group.settle();
     expect([group.core('b').role, group.core('b').term]).toEqual(['follower', 1]);

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
-import { ELECTION, entries, Group, Member, voters } from './group.js';
+import { ELECTION_TICKS, entries, Group, Member, voters } from './group.js';
 
 const ABC = voters('a', 'b', 'c');
 
@@ -114,7 +114,7 @@ describe('a linearizable read', () => {
     group.core('a').readIndex(1);
     group.settle();
     expect(group.get('a').reads).toEqual([]);
-    group.tick(3 * ELECTION, 'a');
+    group.tick(3 * ELECTION_TICKS, 'a');
     expect(group.get('a').reads).toEqual([{ id: 1, index: -1 }]);
   });
 
@@ -181,7 +181,7 @@ describe('a linearizable read', () => {
     group.elect('a');
     group.lose('readIndex');
     group.core('b').readIndex(1);
-    group.tick(ELECTION + 1);
+    group.tick(ELECTION_TICKS + 1);
     expect(group.get('b').reads).toEqual([{ id: 1, index: -1 }]);
   });
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Append } from '../../../../src/store/raft/messages.js';
-import { type Body, ELECTION, entries, entry, Group, Member, voters } from './group.js';
+import { type Body, ELECTION_TICKS, entries, entry, Group, Member, voters } from './group.js';
 
 const ABC = voters('a', 'b', 'c');
 
@@ -289,7 +289,7 @@ describe('a follower', () => {
       transfer: true,
       voterUuid: '',
     });
-    for (let i = 0; i < 5 * ELECTION; i++) other.core.tick();
+    for (let i = 0; i < 5 * ELECTION_TICKS; i++) other.core.tick();
     expect([other.core.role, other.core.term, other.core.takeReady()]).toEqual([
       'follower',
       2,

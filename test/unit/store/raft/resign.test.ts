@@ -1,7 +1,7 @@
 // A leader whose disk does not respond steps down at once.
 
 import { describe, expect, it } from 'vitest';
-import { ELECTION, Group } from './group.js';
+import { ELECTION_TICKS, Group } from './group.js';
 
 function ledByA(...ids: string[]): Group {
   const group = Group.of(...ids);
@@ -45,7 +45,7 @@ describe('a member whose disk does not respond', () => {
     expect([group.core('a').role, group.core('b').role]).toEqual(['leader', 'follower']);
     group.isolate('a');
     const { term } = group.core('b');
-    group.tick(ELECTION * 5);
+    group.tick(ELECTION_TICKS * 5);
     expect([group.core('b').role, group.core('b').term]).toEqual(['follower', term]);
     group.core('b').stalled = false;
     group.heal();

@@ -1,7 +1,7 @@
 // When snapshots are requested, installed, ignored or refused.
 
 import { describe, expect, it } from 'vitest';
-import { ELECTION, entries, Group, Member, voters } from './group.js';
+import { ELECTION_TICKS, entries, Group, Member, voters } from './group.js';
 
 const ABC = voters('a', 'b', 'c');
 const meta = (index: number, term: number, membership = ABC) => ({ index, term, membership });
@@ -76,7 +76,7 @@ describe('a follower that needs compacted entries', () => {
   it('gets no snapshot while it does not respond', () => {
     const group = groupWithLaggingFollower();
     group.isolate('c');
-    group.tick(4 * ELECTION);
+    group.tick(4 * ELECTION_TICKS);
     expect(group.get('a').snapshotsWanted).toEqual([]);
   });
 
@@ -101,7 +101,7 @@ describe('a follower that needs compacted entries', () => {
     expect(core.lastIndex).toBe(group.get('a').snapshot.index);
     expect(core.entriesFrom(1, 1000)).toEqual([]);
     group.isolate('c');
-    group.tick(5 * ELECTION, 'c');
+    group.tick(5 * ELECTION_TICKS, 'c');
     expect(core.role).toBe('follower');
     group.heal();
     installSnapshot(group);

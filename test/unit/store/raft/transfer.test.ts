@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
-import { ELECTION, Group, Member, voters } from './group.js';
+import { ELECTION_TICKS, Group, Member, voters } from './group.js';
 
 function ledByA(): Group {
   const group = Group.of('a', 'b', 'c');
@@ -50,7 +50,7 @@ describe('leadership transfer', () => {
     group.isolate('c');
     group.propose('a', 'y');
     group.core('a').transferLeadership('c');
-    group.tick(ELECTION, 'a', 'b');
+    group.tick(ELECTION_TICKS, 'a', 'b');
     expect(group.core('a').role).toBe('leader');
     expect(group.core('a').propose('batch', 1, () => 'z')).not.toBeNull();
   });
@@ -80,7 +80,7 @@ describe('leadership transfer', () => {
     group.isolate('c');
     group.propose('a', 'y');
     group.core('a').transferLeadership('c');
-    group.tick(ELECTION, 'a', 'b');
+    group.tick(ELECTION_TICKS, 'a', 'b');
     group.core('a').proposeMembership(['a', 'b'], []);
     group.settle();
     expect(group.core('a').transferLeadership('c')).toBe(false);
@@ -110,7 +110,7 @@ describe('leadership transfer', () => {
     group.core('a').transferLeadership('b');
     group.settle();
     expect(group.core('a').membership.outgoing).toHaveLength(5);
-    group.tick(ELECTION, 'a', 'c', 'd', 'e');
+    group.tick(ELECTION_TICKS, 'a', 'c', 'd', 'e');
     expect(group.core('a').membership).toEqual(voters('a', 'b', 'c'));
   });
 });

@@ -1,10 +1,10 @@
 // Members know how many subscribers the others have: from a new link on, and after each change.
 
 import { expect, test } from 'vitest';
-import { BODY_AT } from '../../../../src/store/peer/frame.js';
+import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 import {
   decodeSubscribers,
-  type SubscriberNote,
+  type SubscriberUpdate,
 } from '../../../../src/store/peer/subscribers-codec.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { SubscriberCounts } from '../../../../src/store/replica/subscriber-counts.js';
@@ -24,7 +24,7 @@ function member(id: string, peer: () => SubscriberCounts): TestMember {
       isUp: () => true,
       isSending: () => false,
       sendFrame: (_to, frame) =>
-        peer().onPeer(id, decodeSubscribers(frame.subarray(BODY_AT)) as SubscriberNote),
+        peer().onPeer(id, decodeSubscribers(frame.subarray(BODY_OFFSET)) as SubscriberUpdate),
     },
     schedule: () => {},
   });

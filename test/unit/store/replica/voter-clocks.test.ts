@@ -6,7 +6,7 @@ import {
   decodeClockAnswer,
   decodeClockProbe,
 } from '../../../../src/store/peer/clock-codec.js';
-import { BODY_AT, FrameKind } from '../../../../src/store/peer/frame.js';
+import { BODY_OFFSET, FrameKind } from '../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { ClusterTime } from '../../../../src/store/replica/cluster-time.js';
 import { VoterClocks, type VoterClocksParts } from '../../../../src/store/replica/voter-clocks.js';
@@ -40,13 +40,13 @@ class Leader {
       isUp: () => true,
       identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
       sendFrame: (to: string, frame: Buffer) => {
-        if (frame[BODY_AT - 1] === FrameKind.clockAnswer) {
+        if (frame[BODY_OFFSET - 1] === FrameKind.clockAnswer) {
           this.syncWithLeader.push(
-            (decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time,
+            (decodeClockAnswer(frame.subarray(BODY_OFFSET)) as ClockAnswer).time,
           );
           return;
         }
-        const askedAt = decodeClockProbe(frame.subarray(BODY_AT));
+        const askedAt = decodeClockProbe(frame.subarray(BODY_OFFSET));
         expect(askedAt).toBe(this.clock.passed * 1000);
         this.questions.push(to);
       },

@@ -3,7 +3,12 @@
 import fc from 'fast-check';
 import Parser from 'redis-parser';
 import { describe, expect, test } from 'vitest';
-import { COMMAND, FAULT, NEED_MORE, RequestDecoder } from '../../../../src/store/resp/decoder.js';
+import {
+  COMMAND,
+  NEED_MORE,
+  PROTOCOL_ERROR,
+  RequestDecoder,
+} from '../../../../src/store/resp/decoder.js';
 import { DEFAULT_LIMITS } from '../../../../src/store/resp/limits.js';
 import { encodeCommand, nextCommand } from '../../../../src/store/resp/request.js';
 
@@ -26,7 +31,7 @@ function decode(chunks: readonly Buffer[], decoder = new RequestDecoder()): Outc
 /** False after a fault. */
 function decodeFed(decoder: RequestDecoder, outcome: Outcome): boolean {
   for (let found = decoder.next(); found !== NEED_MORE; found = decoder.next()) {
-    if (found === FAULT) {
+    if (found === PROTOCOL_ERROR) {
       outcome.fault = decoder.fault;
       return false;
     }
@@ -232,7 +237,7 @@ describe('protocol errors', () => {
     const outcome = decode(buffersOf('PING\r\n*x\r\n', 'PING\r\n'), decoder);
     expect(outcome.commands).toEqual([['PING']]);
     decoder.feed(Buffer.from('PING\r\n'));
-    expect(decoder.next()).toBe(FAULT);
+    expect(decoder.next()).toBe(PROTOCOL_ERROR);
   });
 
   test('stricter limits apply before authentication', () => {

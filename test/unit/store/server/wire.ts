@@ -4,7 +4,7 @@ import Parser from 'redis-parser';
 import type { Connection } from '../../../../src/platform/net.js';
 
 /** A connection without a socket. */
-export class Wire implements Connection {
+export class FakeConnection implements Connection {
   readonly remote: string;
   readonly local = '127.0.0.1:2';
   readonly pendingBytes = 0;

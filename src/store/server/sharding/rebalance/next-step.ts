@@ -102,7 +102,7 @@ function stepWhileMigrating(shards: readonly SurveyedShard[]): RebalanceStep | n
   const sources = reports.map(({ incoming }) => incoming).filter((id) => id !== '');
   const peers = new Set([...sources, ...outgoing.map(({ to }) => to)]);
   const missing = shards.find(({ id, report }) => report === null && peers.has(id));
-  if (missing !== undefined) return { kind: 'blocked', problem: unavailable(missing) };
+  if (missing !== undefined) return { kind: 'blocked', problem: unavailableReason(missing) };
   const stalled = outgoing.find(({ problem }) => problem !== '');
   if (stalled !== undefined) {
     const problem = `the migration to ${nameOf(stalled.to)} is stalled: ${stalled.problem}`;
@@ -117,8 +117,8 @@ function blockerOf(
   target: SurveyedShard,
   failed: FullTarget | undefined,
 ): string {
-  if (source.report === null) return unavailable(source);
-  if (target.report === null) return unavailable(target);
+  if (source.report === null) return unavailableReason(source);
+  if (target.report === null) return unavailableReason(target);
   if (source.report.isImporting) return `${nameOf(source.id)} is running an import`;
   const { room, hasSharedState, laggingReplicas = [] } = target.report;
   if (!hasSharedState) return `${nameOf(target.id)} has not received the users and functions yet`;
@@ -133,7 +133,7 @@ function blockerOf(
   return `${isShort}: ${shortageText(failed.needed, room)}`;
 }
 
-export function unavailable({ id, problem }: SurveyedShard): string {
+export function unavailableReason({ id, problem }: SurveyedShard): string {
   return `${nameOf(id)} is unavailable: ${problem}`;
 }
 

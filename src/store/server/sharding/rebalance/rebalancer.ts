@@ -11,9 +11,9 @@ import { OK, type Reply } from '../../../resp/reply.js';
 import type { ShardsHost } from '../host.js';
 import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from '../link.js';
 import type { ShardTasks } from '../tasks.js';
-import { nextStep, unavailable } from './next-step.js';
+import { nextStep, unavailableReason } from './next-step.js';
 import { ShardReporter } from './shard-report.js';
-import { OUTDATED, type Survey, surveyShards } from './survey.js';
+import { OUTDATED_REASON, type Survey, surveyShards } from './survey.js';
 
 /** The delay between two surveys while a migration is in progress. */
 const POLL_MS = 200;
@@ -65,11 +65,11 @@ export class Rebalancer {
     }
     const { shards } = await this.survey();
     const obstacle = shards.find(({ slots, report, problem }) => {
-      return problem === OUTDATED || (slots[0] === COMMON_SLOT && report === null);
+      return problem === OUTDATED_REASON || (slots[0] === COMMON_SLOT && report === null);
     });
     if (obstacle !== undefined) {
-      const code = obstacle.problem === OUTDATED ? 'ERR' : 'CLUSTERDOWN';
-      throw new RefusedError(`${code} ${unavailable(obstacle)}`);
+      const code = obstacle.problem === OUTDATED_REASON ? 'ERR' : 'CLUSTERDOWN';
+      throw new RefusedError(`${code} ${unavailableReason(obstacle)}`);
     }
     const policy = await this.#changeAtOwner(change);
     const available = shards.filter(({ report }) => report !== null);

@@ -9,11 +9,11 @@ import type {
 import { formatEndpoint } from '../../../../config/endpoint.js';
 import { settledWithin } from '../../../../platform/deadline.js';
 import type { FullTarget, RebalancePolicy } from '../../../machine/sharding/rebalance-state.js';
-import type { Handover, Leaving } from '../../../machine/sharding/slot-state.js';
+import type { Handover, OutgoingMigration } from '../../../machine/sharding/slot-state.js';
 import { effectiveMaxmemory } from '../../info/memory-limit.js';
 import type { MemberReport } from '../../info/report.js';
 import type { Server } from '../../server.js';
-import { stallOf } from '../condition.js';
+import { stallReason } from '../condition.js';
 import type { ShardsHost } from '../host.js';
 import { RefusedError } from '../link.js';
 import { roomForMigration } from '../target-memory.js';
@@ -121,7 +121,7 @@ export function localNodes({ group, topology }: Server): readonly ShardNode[] {
 function outgoingMigrations(host: ShardsHost): readonly RunningTransfer[] {
   const { self, leaving, given } = host.slots;
   const describe = (
-    { group, slots }: Leaving | Handover,
+    { group, slots }: OutgoingMigration | Handover,
     state: RunningTransfer['state'],
   ): RunningTransfer => ({
     from: self,
@@ -129,7 +129,7 @@ function outgoingMigrations(host: ShardsHost): readonly RunningTransfer[] {
     count: slots.size,
     slots: formatSlots(slots),
     state,
-    problem: stallOf(host),
+    problem: stallReason(host),
   });
   const transfers = given.map((each) => describe(each, 'given'));
   if (leaving !== null) transfers.push(describe(leaving, leaving.frozen ? 'deciding' : 'copying'));

@@ -6,7 +6,7 @@ import { drainEdit } from '../../../machine/sharding/rebalance-changes.js';
 import { hasWork } from '../../../machine/sharding/rebalance-state.js';
 import { ErrorReply } from '../../../resp/reply.js';
 import { RefusedError } from '../link.js';
-import { fullPlan, nextStep, pendingPlan, unavailable } from './next-step.js';
+import { fullPlan, nextStep, pendingPlan, unavailableReason } from './next-step.js';
 import type { Survey, SurveyedShard } from './survey.js';
 
 /** Plans as if the shard `drained` were marked for removal too. Throws RefusedError. */
@@ -36,7 +36,8 @@ function stateOf(
   if (survey.policy.paused) return { state: 'paused', problem: '' };
   if (!hasWork(survey.policy, ids)) return { state: 'idle', problem: '' };
   const coordinator = survey.shards.find(({ slots }) => slots[0] === 0);
-  if (coordinator?.report === null) return { state: 'blocked', problem: unavailable(coordinator) };
+  if (coordinator?.report === null)
+    return { state: 'blocked', problem: unavailableReason(coordinator) };
   const step = nextStep(survey);
   if (step.kind === 'blocked') return { state: 'blocked', problem: step.problem };
   return { state: 'running', problem: '' };

@@ -10,7 +10,7 @@ import type { ShardsHost } from '../host.js';
 import { ANSWER_MS_MAX, sanitizeErrorMessage } from '../link.js';
 import type { BalanceReport, ShardReporter } from './shard-report.js';
 
-export const OUTDATED = 'it runs an older version; upgrade all of its members';
+export const OUTDATED_REASON = 'it runs an older version; upgrade all of its members';
 
 export interface SurveyedShard {
   readonly id: string;
@@ -66,5 +66,5 @@ function withRecordedAddress(node: ShardNode, members: readonly MemberLocation[]
 
 function problemOf(error: unknown): string {
   const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
-  return /unknown subcommand|needs feature level/.test(reason) ? OUTDATED : reason;
+  return /unknown subcommand|needs feature level/.test(reason) ? OUTDATED_REASON : reason;
 }

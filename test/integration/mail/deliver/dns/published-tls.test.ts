@@ -14,7 +14,7 @@ import { SecureDns } from '../../../../../src/mail/deliver/dns/secure-dns.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
-import { phaseLimits } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
+import { phaseTimeouts } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
 import { certificate } from '../../../../harness/certificates.js';
@@ -167,7 +167,7 @@ function createNextHops(port: number): NextHops {
   const clock = systemClock;
   const log = recordingLogger(lines);
   const ca = pem(authority.cert);
-  const limits = phaseLimits(3_000);
+  const limits = phaseTimeouts(3_000);
   const own = { ownNames: () => ['us.test'], ownPort: () => 0 };
   const at = { dns: [dns.address], port, timeoutMs: 2_000, random: Math.random };
   const dane = new Dane(new SecureDns(at.dns, 300));

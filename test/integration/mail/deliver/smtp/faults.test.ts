@@ -9,12 +9,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { NO_DEMAND } from '../../../../../src/mail/deliver/dns/published-tls.js';
+import { NO_TLS_REQUIREMENT } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import type { Destination } from '../../../../../src/mail/deliver/routing/routing.js';
 import { refusedBy } from '../../../../../src/mail/deliver/smtp/answers.js';
 import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
-import { phaseLimits } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
+import { phaseTimeouts } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
 import { SmtpClient } from '../../../../../src/mail/deliver/smtp/smtp-client.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
@@ -131,7 +131,7 @@ async function deliver(port: number, isLmtp: boolean, channel: Channel) {
       clientCertificate: null,
       tlsFallback: false,
       name: 'mx.test',
-      limits: phaseLimits(0),
+      limits: phaseTimeouts(0),
     },
     {
       servers: {
@@ -139,7 +139,7 @@ async function deliver(port: number, isLmtp: boolean, channel: Channel) {
         namesOf: async () => [],
         isOurName: () => false,
       },
-      published: { demandOf: async () => NO_DEMAND },
+      published: { demandOf: async () => NO_TLS_REQUIREMENT },
       tokens: { get: async () => '', discard() {} },
       log: silentLogger,
     },

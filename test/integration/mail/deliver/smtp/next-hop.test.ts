@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
-import { NO_DEMAND } from '../../../../../src/mail/deliver/dns/published-tls.js';
+import { NO_TLS_REQUIREMENT } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import type { SmarthostLogin } from '../../../../../src/mail/deliver/routing/logins.js';
 import type { TlsRule } from '../../../../../src/mail/deliver/routing/route-kinds.js';
 import { SendError } from '../../../../../src/mail/deliver/send-error.js';
@@ -13,10 +13,10 @@ import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import type { NextHopSettings } from '../../../../../src/mail/deliver/smtp/connector.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
 import {
-  type PhaseLimits,
-  phaseLimits,
+  type PhaseTimeouts,
+  phaseTimeouts,
 } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
-import type { Outgoing, SendResult } from '../../../../../src/mail/deliver/smtp/sending.js';
+import type { OutgoingMessage, SendResult } from '../../../../../src/mail/deliver/smtp/sending.js';
 import type { DsnRequest } from '../../../../../src/mail/message/dsn.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
@@ -112,7 +112,7 @@ interface HopOptions {
   readonly ca?: string;
   readonly timeoutMs?: number;
   /** Overrides the timeouts derived from `timeoutMs`. */
-  readonly limits?: Partial<PhaseLimits>;
+  readonly limits?: Partial<PhaseTimeouts>;
   readonly login?: SmarthostLogin;
   readonly settings?: Partial<NextHopSettings>;
   /** The domain requires TLS by DANE or MTA-STS. */
@@ -128,18 +128,18 @@ const DESTINATION = {
   login: null,
 } as const;
 const DEPENDENCIES = {
-  published: { demandOf: async () => NO_DEMAND },
+  published: { demandOf: async () => NO_TLS_REQUIREMENT },
   tokens: { get: async () => '', discard() {} },
   log: silentLogger,
 };
 
 /** Sends to one next hop. */
-function nextHop(hop: HopOptions): { send(message: Outgoing): Promise<SendResult> } {
+function nextHop(hop: HopOptions): { send(message: OutgoingMessage): Promise<SendResult> } {
   const { host = '127.0.0.1', port = 25, tls = 'none', timeoutMs = TIMEOUT_MS } = hop;
   const { login = null } = hop;
   const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
   const servers = new MxLookup({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
-  const published = { demandOf: async () => ({ ...NO_DEMAND, isRequired: true }) };
+  const published = { demandOf: async () => ({ ...NO_TLS_REQUIREMENT, isRequired: true }) };
   const hops = new NextHops(settingsOf(hop), { ...DEPENDENCIES, servers, published });
   const channel = new Channel();
   opened.push(hops, { close: () => channel.disconnect() });
@@ -159,7 +159,7 @@ function settingsOf(hop: HopOptions): NextHopSettings {
     verify: true,
     ca,
     name: 'mx.test',
-    limits: { ...phaseLimits(timeoutMs), ...limits },
+    limits: { ...phaseTimeouts(timeoutMs), ...limits },
     clientCertificate: null,
     tlsFallback: false,
     ...hop.settings,
@@ -397,7 +397,7 @@ describe('a second server', () => {
 describe('the timeout', () => {
   const replies = { ...GREETING, DATA: '354 go' };
 
-  it.each<[keyof PhaseLimits, Readonly<Record<string, string>>]>([
+  it.each<[keyof PhaseTimeouts, Readonly<Record<string, string>>]>([
     ['greetingMs', { '': '' }],
     ['mailMs', { ...replies, MAIL: '' }],
     ['rcptMs', { ...replies, RCPT: '' }],

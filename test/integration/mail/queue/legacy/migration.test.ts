@@ -4,13 +4,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { StoreUnavailableError } from '../../../../../src/client/connection/store.js';
 import { JobQueue } from '../../../../../src/client/jobs/queue.js';
 import type { JobStore } from '../../../../../src/client/jobs/store.js';
-import { Bodies } from '../../../../../src/mail/queue/bodies.js';
+import { BodyStore } from '../../../../../src/mail/queue/bodies.js';
 import { LegacyMigration } from '../../../../../src/mail/queue/legacy/migration.js';
 import type { MailEntry } from '../../../../../src/mail/queue/mail-entry.js';
 import { MAIL_STATES, QueueControl } from '../../../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
-import { FORMER_IDS, writeFormerMail } from '../../../../harness/released-mail.js';
+import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../../../harness/released-mail.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { SERVERS, type TestServer, type TestStore } from '../../../client/jobs/test-store.js';
 
@@ -100,26 +100,30 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   };
   const mergedSnapshot = async (): Promise<unknown[]> => {
     const found = (await snapshot()) as { id: string; to: string[] }[];
-    const other = found.find(({ id }) => id === `${FORMER_IDS.large}.2`);
+    const other = found.find(({ id }) => id === `${LEGACY_MAIL_IDS.large}.2`);
     return found
       .filter((entry) => entry !== other)
       .map((entry) =>
-        entry.id === FORMER_IDS.large
+        entry.id === LEGACY_MAIL_IDS.large
           ? { ...entry, to: [...entry.to, ...(other?.to ?? [])] }
           : entry,
       );
   };
 
   it('is listed identically before and after migration', async () => {
-    await writeFormerMail(store.redis, Date.now());
+    await writeLegacyMail(store.redis, Date.now());
     const before = await mergedSnapshot();
     expect(before).toMatchObject([
-      { id: FORMER_IDS.part, state: 'deferred', attempts: 1, to: ['later1@example.net'] },
-      { id: FORMER_IDS.deferred, state: 'deferred', attempts: 1 },
-      { id: FORMER_IDS.failed, state: 'failed', to: ['never2@example.net'] },
-      { id: FORMER_IDS.active, state: 'active' },
-      { id: FORMER_IDS.waits, state: 'incoming', attempts: 0 },
-      { id: FORMER_IDS.large, state: 'incoming', to: ['large@example.net', 'large@example.com'] },
+      { id: LEGACY_MAIL_IDS.part, state: 'deferred', attempts: 1, to: ['later1@example.net'] },
+      { id: LEGACY_MAIL_IDS.deferred, state: 'deferred', attempts: 1 },
+      { id: LEGACY_MAIL_IDS.failed, state: 'failed', to: ['never2@example.net'] },
+      { id: LEGACY_MAIL_IDS.active, state: 'active' },
+      { id: LEGACY_MAIL_IDS.waits, state: 'incoming', attempts: 0 },
+      {
+        id: LEGACY_MAIL_IDS.large,
+        state: 'incoming',
+        to: ['large@example.net', 'large@example.com'],
+      },
     ]);
     expect(await migrate()).toEqual([
       expect.objectContaining({
@@ -129,13 +133,13 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       }),
     ]);
     expect(await mergedSnapshot()).toEqual(before);
-    const detailsOf = await control.show(FORMER_IDS.part);
+    const detailsOf = await control.show(LEGACY_MAIL_IDS.part);
     expect(detailsOf?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
     // A message that a 0.1.0 node is delivering stays with that node until its lease expires.
-    expect((await legacyKeys()).filter((key) => !key.includes(FORMER_IDS.active))).toEqual(
+    expect((await legacyKeys()).filter((key) => !key.includes(LEGACY_MAIL_IDS.active))).toEqual(
       expect.arrayContaining([`${Q}owners`, `${Q}attempts`]),
     );
-    await store.redis.zadd(`${Q}leased`, 1, FORMER_IDS.active);
+    await store.redis.zadd(`${Q}leased`, 1, LEGACY_MAIL_IDS.active);
     expect(await migrate()).toMatchObject([{ waiting: 1, failed: 0 }]);
     expect(await legacyKeys()).toEqual([]);
     expect(await migrate()).toEqual([]);
@@ -143,12 +147,12 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
 
   it('is neither lost nor duplicated if nodes are killed at any moment', async () => {
     const readAt = Date.now() - MINUTE;
-    await writeFormerMail(store.redis, readAt);
+    await writeLegacyMail(store.redis, readAt);
     const before = await mergedSnapshot();
     let changes = 0;
     for (let isGone = true; isGone; changes += 1) {
       await store.redis.flushall();
-      await writeFormerMail(store.redis, readAt);
+      await writeLegacyMail(store.redis, readAt);
       const dying = dyingStore(store, changes);
       await migrate(dying);
       isGone = dying.isGone;
@@ -161,10 +165,10 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('does not rely on a copied body that is about to be deleted', async () => {
-    await writeFormerMail(store.redis, Date.now() - MINUTE);
-    const id = FORMER_IDS.large;
+    await writeLegacyMail(store.redis, Date.now() - MINUTE);
+    const id = LEGACY_MAIL_IDS.large;
     const body = await bodyOf(id);
-    const bodies = new Bodies(store, 'q', { prefix: NAMESPACE });
+    const bodies = new BodyStore(store, 'q', { prefix: NAMESPACE });
     const copied = Buffer.from('by a node that was killed');
     for (const part of [0, 1, 2]) await bodies.put(id, part, copied, MINUTE);
     await bodies.keep({ id, parts: 3, jobs: 2 }, 200);
@@ -178,7 +182,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('is migrated once by nodes that start concurrently', async () => {
-    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    await writeLegacyMail(store.redis, Date.now() - MINUTE);
     const before = await mergedSnapshot();
     const logs = await Promise.all([migrate(), migrate(), migrate()]);
     expect(logs.flat()).toMatchObject([{ waiting: 5, failed: 1 }]);
@@ -186,8 +190,8 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('is not resent to recipients that a 0.1.0 node has delivered to meanwhile', async () => {
-    await writeFormerMail(store.redis, Date.now() - MINUTE);
-    const { large } = FORMER_IDS;
+    await writeLegacyMail(store.redis, Date.now() - MINUTE);
+    const { large } = LEGACY_MAIL_IDS;
     const facts = await store.redis.hget(`${Q}msg:${large}`, 'facts');
     const racingStore: JobStore = {
       async script(script, ...args) {
@@ -209,14 +213,14 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('is not stored again by a node of 0.1.0 that repeats a commit', async () => {
-    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    await writeLegacyMail(store.redis, Date.now() - MINUTE);
     await migrate();
-    expect(await store.redis.zscore(`${Q}done`, FORMER_IDS.waits)).not.toBeNull();
+    expect(await store.redis.zscore(`${Q}done`, LEGACY_MAIL_IDS.waits)).not.toBeNull();
   });
 
   it('is recovered if later versions have marked it as corrupt', async () => {
-    await writeFormerMail(store.redis, Date.now() - MINUTE);
-    const { active } = FORMER_IDS;
+    await writeLegacyMail(store.redis, Date.now() - MINUTE);
+    const { active } = LEGACY_MAIL_IDS;
     await store.redis.zrem(`${Q}leased`, active);
     await store.redis.zadd(`${Q}dead`, Date.now(), active);
     const damaged = 'd0  900000000000000 0 1 0 0 damaged: no state';
@@ -230,8 +234,8 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('can be modified before migration', async () => {
-    await writeFormerMail(store.redis, Date.now());
-    const { waits, large, part, deferred, active } = FORMER_IDS;
+    await writeLegacyMail(store.redis, Date.now());
+    const { waits, large, part, deferred, active } = LEGACY_MAIL_IDS;
     expect(await control.change('hold', [waits, deferred, active])).toEqual([true, true, false]);
     expect(await control.change('retry', [part, large])).toEqual([true, false]);
     expect(await control.change('delete', [large, 'other'])).toEqual([true, false]);
@@ -243,9 +247,9 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       [part]: 'incoming',
       [active]: 'active',
     };
-    expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
+    expect(await states()).toEqual({ ...expected, [LEGACY_MAIL_IDS.failed]: 'failed' });
     await migrate();
-    expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
+    expect(await states()).toEqual({ ...expected, [LEGACY_MAIL_IDS.failed]: 'failed' });
     expect(await store.redis.keys(`*${large}*`)).toEqual([]);
     expect(await control.change('release', [waits])).toEqual([true]);
   });
@@ -271,7 +275,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('warns that the meaning of an empty next_hop.host has changed', async () => {
-    await writeFormerMail(store.redis, Date.now());
+    await writeLegacyMail(store.redis, Date.now());
     const [, line] = await migrate(store, '');
     expect(line?.event).toMatch(/set next_hop.host: 127\.0\.0\.1 to keep it$/);
   });

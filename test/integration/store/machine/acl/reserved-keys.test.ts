@@ -1,7 +1,7 @@
 // Reserved keys grant privileges, so every command requires an ACL rule that names them.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RULES } from '../../../../../src/gateway/access/roles.js';
+import { ROLE_ACL_RULES } from '../../../../../src/gateway/access/roles.js';
 import { SetValue } from '../../../../../src/store/keyspace/set.js';
 import { Users } from '../../../../../src/store/machine/acl/users.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
@@ -19,12 +19,12 @@ describe('a key of the mail proxies', () => {
   };
 
   it.each([
-    [RULES.user, false, false],
-    [RULES.readonly, false, false],
-    [RULES.admin, true, true],
+    [ROLE_ACL_RULES.user, false, false],
+    [ROLE_ACL_RULES.readonly, false, false],
+    [ROLE_ACL_RULES.admin, true, true],
     [MAIL, true, false],
     [['~*', '+@all', '-flushall'], true, true],
-    [[...RULES.user, '(~helios:* +@read)'], true, false],
+    [[...ROLE_ACL_RULES.user, '(~helios:* +@read)'], true, false],
   ])('access for %s is %s, and in another namespace %s', (rules, own, other) => {
     expect(isAllowed(rules, 'GET', KEY)).toBe(own);
     expect(isAllowed(rules, 'GET', 'acme/proxy-key')).toBe(other);
@@ -32,11 +32,11 @@ describe('a key of the mail proxies', () => {
   });
 
   it('is denied in any key position, but allowed as a value', () => {
-    expect(isAllowed(RULES.user, 'MGET', 'a', KEY)).toBe(false);
-    expect(isAllowed(RULES.user, 'COPY', KEY, 'a')).toBe(false);
-    expect(isAllowed(RULES.user, 'EVAL', 'return 1', '1', KEY)).toBe(false);
-    expect(isAllowed(RULES.user, 'SET', 'a', KEY)).toBe(true);
-    expect(isAllowed(RULES.user, 'SET', 'my_proxy-key', 'b')).toBe(true);
+    expect(isAllowed(ROLE_ACL_RULES.user, 'MGET', 'a', KEY)).toBe(false);
+    expect(isAllowed(ROLE_ACL_RULES.user, 'COPY', KEY, 'a')).toBe(false);
+    expect(isAllowed(ROLE_ACL_RULES.user, 'EVAL', 'return 1', '1', KEY)).toBe(false);
+    expect(isAllowed(ROLE_ACL_RULES.user, 'SET', 'a', KEY)).toBe(true);
+    expect(isAllowed(ROLE_ACL_RULES.user, 'SET', 'my_proxy-key', 'b')).toBe(true);
   });
 });
 
@@ -49,7 +49,7 @@ describe('a server', () => {
 
   it('hides the reserved key over HTTP', async () => {
     gateway.group.machine.keyspace.database(0).set(KEY, 'secret');
-    const headers = gateway.user('eve', ...RULES.readonly);
+    const headers = gateway.user('eve', ...ROLE_ACL_RULES.readonly);
     const path = `/api/v1/kv/${encodeURIComponent(KEY)}`;
     expect((await gateway.call('GET', path, undefined, headers)).status).toBe(403);
     expect((await gateway.call('GET', path)).body.value).toBe('secret');
@@ -58,7 +58,7 @@ describe('a server', () => {
   it('hides the reserved key from scripts and SORT from feature level 3', () => {
     const { machine } = gateway.group;
     machine.keyspace.database(0).set(KEY, 'secret');
-    gateway.user('ann', ...RULES.user, '+sort_ro');
+    gateway.user('ann', ...ROLE_ACL_RULES.user, '+sort_ro');
     const ann = machine.users.find('ann')!;
     const run = (level: number, ...args: string[]): string => {
       const command = allCommands.find(args)!;

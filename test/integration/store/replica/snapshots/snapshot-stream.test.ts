@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../../src/platform/disk.js';
 import { type AcceptedLink, Acceptor } from '../../../../../src/store/peer/acceptor.js';
-import { BODY_AT, FrameKind } from '../../../../../src/store/peer/frame.js';
+import { BODY_OFFSET, FrameKind } from '../../../../../src/store/peer/frame.js';
 import type { Hello, MemberIdentity } from '../../../../../src/store/peer/handshake.js';
 import {
   decodeChunk,
@@ -241,7 +241,7 @@ async function feed(
 ): Promise<void> {
   for (const frame of frames.map((each) => (Array.isArray(each) ? Buffer.concat(each) : each))) {
     const before = by.sent.length;
-    to.receiver.onFrame(by, frame[4]!, frame.subarray(BODY_AT));
+    to.receiver.onFrame(by, frame[4]!, frame.subarray(BODY_OFFSET));
     await by.answers(before + 1);
   }
 }
@@ -284,7 +284,7 @@ describe('a receiver refuses', () => {
     expect(by.closed).toBe(true);
     const last = by.sent.at(-1)!;
     expect(last[4]).toBe(FrameKind.snapshotEnd);
-    expect(decodeSnapshotAck(last.subarray(BODY_AT))).toMatch(refusal);
+    expect(decodeSnapshotAck(last.subarray(BODY_OFFSET))).toMatch(refusal);
     expect(to.received).toEqual([]);
     await eventually('nothing is left', () => tempFiles().length === 0);
   });
@@ -295,13 +295,13 @@ describe('a receiver refuses', () => {
     await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN_BYTES));
     const rival = new RecordingLink('c');
     await feed(to, rival, encodeBegin(BEGIN));
-    const refusal = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_AT));
+    const refusal = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_OFFSET));
     expect([refusal, rival.closed]).toEqual(['a snapshot of a is on its way', true]);
     await feed(to, first, encodeChunk(10, TEN_BYTES));
-    expect(first.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(20);
+    expect(first.sent.at(-1)!.readDoubleLE(BODY_OFFSET)).toBe(20);
     const leader = new RecordingLink('c');
     await feed(to, leader, encodeBegin({ ...BEGIN, term: 4 }));
-    expect(leader.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(0);
+    expect(leader.sent.at(-1)!.readDoubleLE(BODY_OFFSET)).toBe(0);
     expect(first.closed).toBe(true);
   });
 
@@ -320,7 +320,7 @@ describe('a receiver refuses', () => {
       to.receiver.onClose(first);
       const second = new RecordingLink(from);
       await feed(to, second, encodeBegin(begin));
-      expect(second.sent.at(-1)!.readDoubleLE(BODY_AT), JSON.stringify(begin)).toBe(0);
+      expect(second.sent.at(-1)!.readDoubleLE(BODY_OFFSET), JSON.stringify(begin)).toBe(0);
       await feed(to, second, encodeEnd());
       await eventually('nothing is left', () => tempFiles().length === 0);
     }
@@ -329,7 +329,7 @@ describe('a receiver refuses', () => {
     to.receiver.onClose(first);
     const again = new RecordingLink('a');
     await feed(to, again, encodeBegin({ ...BEGIN, term: 9 }));
-    expect(again.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(10);
+    expect(again.sent.at(-1)!.readDoubleLE(BODY_OFFSET)).toBe(10);
     expect(tempFiles()).toHaveLength(1);
   });
 });

@@ -10,7 +10,7 @@ import { allCommands } from '../../../../../src/store/server/commands/registry.j
 import { commandSamples, type Sample } from '../../../../harness/command-samples.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { eventually } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 interface DenialCase {
@@ -86,7 +86,7 @@ describe('nothing is reachable without the permission', () => {
   });
 
   /** A command may have to wait for its time slice. */
-  async function replyTo(wire: Wire, text: string): Promise<string> {
+  async function replyTo(wire: FakeConnection, text: string): Promise<string> {
     const before = wire.replies.length;
     wire.send(text);
     await eventually('a reply', () => {
@@ -98,7 +98,7 @@ describe('nothing is reachable without the permission', () => {
 
   it.each(['on a connection', 'in MULTI'])('%s', async (where) => {
     defineUser(users, []);
-    const wire = new Wire();
+    const wire = new FakeConnection();
     node.server.accept(wire);
     await replyTo(wire, 'AUTH u x\r\n');
     for (const { args, rules, reason } of denialCases) {

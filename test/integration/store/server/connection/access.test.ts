@@ -7,7 +7,7 @@ import { allCommands } from '../../../../../src/store/server/commands/registry.j
 import { SharedSettings } from '../../../../../src/store/server/shared-settings.js';
 import { configOf, setConfig } from '../../../../harness/settings.js';
 import { sleep, until } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 let node: ReturnType<typeof makeServer>;
@@ -16,14 +16,14 @@ beforeEach(() => {
 });
 afterEach(() => node.server.close());
 
-function connect(remote: string): Wire {
-  const wire = new Wire(remote);
+function connect(remote: string): FakeConnection {
+  const wire = new FakeConnection(remote);
   node.server.accept(wire);
   return wire;
 }
 
 /** The last reply to these lines, as a text. */
-async function ask(wire: Wire, ...lines: string[]): Promise<string> {
+async function ask(wire: FakeConnection, ...lines: string[]): Promise<string> {
   const expected = wire.replies.length + lines.length;
   for (const line of lines) wire.send(`${line}\r\n`);
   while (wire.replies.length < expected) {

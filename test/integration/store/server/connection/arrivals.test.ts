@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { resp } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 let node: ReturnType<typeof makeServer>;
@@ -18,8 +18,8 @@ beforeEach(() => {
 
 afterEach(() => node.server.close());
 
-function connectAndSend(text: string): Wire {
-  const wire = new Wire();
+function connectAndSend(text: string): FakeConnection {
+  const wire = new FakeConnection();
   node.server.accept(wire);
   wire.send(text);
   return wire;

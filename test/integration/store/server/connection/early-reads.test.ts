@@ -5,18 +5,18 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { resp } from '../../../../harness/raw-client.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 let node: ReturnType<typeof makeServer>;
-let wire: Wire;
+let wire: FakeConnection;
 
 beforeEach(() => {
   // Commands take no time here, so a connection is classified as fast after its first command.
   node = makeServer([], { ...systemClock, monotonic: () => 1 });
   node.group.automatic = false;
   node.group.canReadNow = false;
-  wire = new Wire();
+  wire = new FakeConnection();
   node.server.accept(wire);
   write('old');
   send('PING');
@@ -96,7 +96,7 @@ test('no read runs early behind a large reply', () => {
 });
 
 test('reads on a new connection wait', () => {
-  wire = new Wire();
+  wire = new FakeConnection();
   node.server.accept(wire);
   send('GET a');
   node.group.runEarly();

@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import type { Client } from '../../../../../src/store/server/client.js';
-import { LATER, type ServerResult } from '../../../../../src/store/server/command.js';
+import { DEFERRED, type ServerResult } from '../../../../../src/store/server/command.js';
 import { rowsOf } from '../../../../../src/store/server/commands/row.js';
 import { InternalWrite } from '../../../../../src/store/server/internal-write.js';
 import type { Server } from '../../../../../src/store/server/server.js';
@@ -28,7 +28,7 @@ function take(client: Client, args: readonly string[], server: Server): ServerRe
     server.group.write(write);
   };
   attempt();
-  return LATER;
+  return DEFERRED;
 }
 const row = rowsOf('list')('test|take', 3, [], take, {
   docs: ['1.0.0', 'O(1)', 'Waits for an element.'],

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ErrorReply, OK, PushReply } from '../../../../../src/store/resp/reply.js';
 import type { Client } from '../../../../../src/store/server/client.js';
-import { LATER, type ServerResult } from '../../../../../src/store/server/command.js';
+import { DEFERRED, type ServerResult } from '../../../../../src/store/server/command.js';
 import { rowsOf } from '../../../../../src/store/server/commands/row.js';
 import { pauseClients } from '../../../../../src/store/server/pause.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
@@ -19,7 +19,7 @@ function wait(client: Client): ServerResult {
   waiting.push(client);
   client.onUnblock = (how) =>
     client.resolve(how === 'timeout' ? null : new ErrorReply('UNBLOCKED'));
-  return LATER;
+  return DEFERRED;
 }
 const waitCommand = rowsOf('server')('test|wait', 2, [], wait, {
   docs: ['1.0.0', 'O(1)', 'Waits.'],

@@ -5,7 +5,7 @@ import { systemClock } from '../../../../../src/platform/clock.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { MovedConnection } from '../../../../../src/store/server/connection/moved-connection.js';
 import { sleep, until } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 let node: ReturnType<typeof makeServer>;
@@ -18,15 +18,15 @@ beforeEach(() => {
 });
 afterEach(() => node.server.close());
 
-function connect(...lines: string[]): Wire {
-  const wire = new Wire('127.0.0.1:5');
+function connect(...lines: string[]): FakeConnection {
+  const wire = new FakeConnection('127.0.0.1:5');
   node.server.accept(wire);
   for (const line of lines) wire.send(`${line}\r\n`);
   node.server.flushOutputs();
   return wire;
 }
 
-async function waitForReplies(wire: Wire, count: number): Promise<string[]> {
+async function waitForReplies(wire: FakeConnection, count: number): Promise<string[]> {
   await until(() => wire.replies.length >= count);
   return wire.replies.map(String);
 }
@@ -85,7 +85,7 @@ it('a new server takes over connections accepted before the Raft group existed',
   server.readiness.opening = true;
   const wires = ['PING', 'SELECT 3\r\nCLIENT SETNAME me\r\nSET a 1\r\nGET a\r\nSE', 'ROLE'];
   const clients = wires.map((text) => {
-    const wire = new Wire('127.0.0.1:5');
+    const wire = new FakeConnection('127.0.0.1:5');
     server.accept(new MovedConnection(wire));
     wire.send(text.endsWith('SE') ? text : `${text}\r\n`);
     return wire;

@@ -10,7 +10,7 @@ import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { tries } from '../../../../harness/scale.js';
 import { sleep } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer, startServer, type TestServer } from '../test-server.js';
 
 type Step =
@@ -120,7 +120,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
   const { group, server } = makeServer([], clock);
   group.automatic = false;
   group.canReadNow = false;
-  const wires = [new Wire(), new Wire(), new Wire()];
+  const wires = [new FakeConnection(), new FakeConnection(), new FakeConnection()];
   const sent: SentOp[][] = [[], [], []];
   const checked = [0, 0, 0];
   const finished = new Set<number>();
@@ -182,7 +182,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
  * `finished` means that the client has half-closed, so its reads may be refused.
  */
 function checkReplies(
-  wire: Wire,
+  wire: FakeConnection,
   sent: readonly SentOp[],
   from: number,
   finished: boolean,

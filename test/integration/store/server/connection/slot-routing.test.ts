@@ -5,7 +5,7 @@ import { keySlot } from '../../../../../src/base/key-slot.js';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { encodeCommand } from '../../../../../src/store/resp/request.js';
 import { until } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 const { server, group } = makeServer();
@@ -15,7 +15,7 @@ group.machine.slots.map = new SlotMap([[0, 16_383, 'B', 1]], [{ id: 'B', members
 afterAll(() => server.close());
 
 async function replyTo(request: string): Promise<string> {
-  const wire = new Wire('127.0.0.1:5');
+  const wire = new FakeConnection('127.0.0.1:5');
   server.accept(wire);
   wire.send(request);
   server.flushOutputs();
@@ -47,7 +47,7 @@ it('redirects a read-only transaction as a whole if its slot leaves during EXEC'
   const slot = keySlot('leaving');
   map.set(slot, 'A', 2);
   group.canReadNow = false;
-  const wire = new Wire('127.0.0.1:5');
+  const wire = new FakeConnection('127.0.0.1:5');
   server.accept(wire);
   wire.send('MULTI\r\nGET leaving\r\nEXEC\r\n');
   expect(group.reads).toHaveLength(1);

@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import {
+  CHEAP_COMMAND_MICROS,
   type SlicedConnection,
-  SMALL_MICROS,
   TimeSlices,
 } from '../../../../../src/store/server/connection/time-slices.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
@@ -178,7 +178,7 @@ test('a client that reads large values is not scheduled as a light client', asyn
   await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
   for (let i = 0; i < 8; i++) await one.lines('GET a').expect(`$${value.length}\r\n${value}\r\n`);
   const [session] = node.server.clients.values();
-  expect(session!.meanMicros).toBeGreaterThan(SMALL_MICROS);
+  expect(session!.meanMicros).toBeGreaterThan(CHEAP_COMMAND_MICROS);
 });
 
 test('newly arriving slow commands do not starve fast commands', async () => {

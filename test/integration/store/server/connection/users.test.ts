@@ -4,11 +4,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { sleep } from '../../../../harness/waiting.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 let node: ReturnType<typeof makeServer>;
-let admin: Wire;
+let admin: FakeConnection;
 beforeEach(() => {
   // With a stopped clock, a busy machine cannot end a connection's time slice.
   node = makeServer([], { ...systemClock, monotonic: () => 0 });
@@ -16,14 +16,14 @@ beforeEach(() => {
 });
 afterEach(() => node.server.close());
 
-function connect(remote = '127.0.0.1:5'): Wire {
-  const wire = new Wire(remote);
+function connect(remote = '127.0.0.1:5'): FakeConnection {
+  const wire = new FakeConnection(remote);
   node.server.accept(wire);
   return wire;
 }
 
 /** The replies to these lines. */
-async function askAll(wire: Wire, ...lines: string[]): Promise<unknown[]> {
+async function askAll(wire: FakeConnection, ...lines: string[]): Promise<unknown[]> {
   const before = wire.replies.length;
   for (const line of lines) wire.send(`${line}\r\n`);
   while (wire.replies.length < before + lines.length) {
@@ -33,11 +33,11 @@ async function askAll(wire: Wire, ...lines: string[]): Promise<unknown[]> {
   return wire.replies.slice(before);
 }
 
-async function ask(wire: Wire, line: string): Promise<string> {
+async function ask(wire: FakeConnection, line: string): Promise<string> {
   return String((await askAll(wire, line))[0]);
 }
 
-async function logIn(name: string, ...rules: string[]): Promise<Wire> {
+async function logIn(name: string, ...rules: string[]): Promise<FakeConnection> {
   expect(await ask(admin, `ACL SETUSER ${name} on >pw ${rules.join(' ')}`)).toBe('OK');
   const wire = connect();
   expect(await ask(wire, `AUTH ${name} pw`)).toBe('OK');

@@ -7,7 +7,7 @@ import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { until } from '../../../../harness/waiting.js';
 import { twoShards } from '../../../../unit/store/server/sharding/two-shards.js';
-import { Wire } from '../../../../unit/store/server/wire.js';
+import { FakeConnection } from '../../../../unit/store/server/wire.js';
 import { makeServer } from '../test-server.js';
 
 const MOVED = `ReplyError: MOVED ${keySlot('news')} fd00::2:6379`;
@@ -30,14 +30,14 @@ function migrateNews(): void {
   slots.load(slots.dump());
 }
 
-function send(...lines: string[]): Wire {
-  const wire = new Wire();
+function send(...lines: string[]): FakeConnection {
+  const wire = new FakeConnection();
   node.server.accept(wire);
   wire.send(`${lines.join('\r\n')}\r\n`);
   return wire;
 }
 
-async function repliesOf(wire: Wire, count: number): Promise<string[]> {
+async function repliesOf(wire: FakeConnection, count: number): Promise<string[]> {
   node.server.flushOutputs();
   await until(() => wire.replies.length >= count);
   return wire.replies.splice(0).map(String);

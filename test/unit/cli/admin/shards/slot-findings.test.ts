@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { parseSlots } from '../../../../../src/base/key-slot.js';
 import { peerFields } from '../../../../../src/cli/admin/members.js';
 import {
-  lastingFindings,
+  persistentFindings,
   type ShardReport,
 } from '../../../../../src/cli/admin/shards/slot-findings.js';
 
@@ -14,7 +14,7 @@ function shard(id: string, slots: string, ...moves: string[]): ShardReport {
 }
 
 function findingsText(before: ShardReport[], now = before): string {
-  return lastingFindings(before, now)
+  return persistentFindings(before, now)
     .map(({ what }) => what)
     .join('\n');
 }

@@ -2,12 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { SendError } from '../../../../../src/mail/deliver/send-error.js';
-import { Answers } from '../../../../../src/mail/deliver/smtp/answers.js';
+import { RecipientResults } from '../../../../../src/mail/deliver/smtp/answers.js';
 
 const refusal = (to: string, code: number) => ({ to, code, reason: `${code} no` });
 
 it('each recipient has the answer of the last server that was asked about it', () => {
-  const answers = new Answers(['a', 'b', 'c', 'd']);
+  const answers = new RecipientResults(['a', 'b', 'c', 'd']);
   const refused = [refusal('b', 550), refusal('c', 450), refusal('d', 450)];
   answers.add({ accepted: ['a'], refused, reply: '250 one', notifies: true, server: 'one' });
   expect(answers.open).toEqual(['c', 'd']);
@@ -21,7 +21,7 @@ it('each recipient has the answer of the last server that was asked about it', (
 });
 
 it('a server failure affects only the recipients that were still pending', () => {
-  const answers = new Answers(['a', 'b']);
+  const answers = new RecipientResults(['a', 'b']);
   const first = { accepted: ['a'], refused: [refusal('b', 450)], reply: '250 one' };
   answers.add({ ...first, notifies: false, server: 'one' });
   answers.fail(new SendError(0, 'no answer', 'two'), true);

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Hello } from '../../../../../src/store/peer/handshake.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
-import { initialRoster, keepOnly } from '../../../../../src/store/raft/roster.js';
+import { initialRoster, retainMembers } from '../../../../../src/store/raft/roster.js';
 import {
   Applicants,
   type ApplicantsParts,
@@ -103,8 +103,8 @@ describe("a node that is in no member's peer list", () => {
 });
 
 it('a member that was removed before it ever connected is not admitted automatically', () => {
-  expect(handleHello({ roster: keepOnly(ROSTER, ['b']), hello: { trusted: true } }).joins).toBe(
-    false,
-  );
-  expect(keepOnly(ROSTER, ['b']).removed).toEqual(['c']);
+  expect(
+    handleHello({ roster: retainMembers(ROSTER, ['b']), hello: { trusted: true } }).joins,
+  ).toBe(false);
+  expect(retainMembers(ROSTER, ['b']).removed).toEqual(['c']);
 });

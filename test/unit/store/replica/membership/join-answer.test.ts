@@ -6,7 +6,7 @@ import type { Hello } from '../../../../../src/store/peer/handshake.js';
 import {
   answerJoin,
   answerLatePeer,
-  type OwnStanding,
+  type LocalJoinState,
 } from '../../../../../src/store/replica/membership/join-answer.js';
 
 const HELLO: Hello = {
@@ -24,7 +24,7 @@ const HELLO: Hello = {
   raftAddress: 'a:1',
   members: 'a=a:1,d=d:1',
 } as const;
-const ALONE: OwnStanding = {
+const ALONE: LocalJoinState = {
   nodeId: 'd',
   clusterId: 'D',
   admission: 'admitted',
@@ -34,7 +34,7 @@ const ALONE: OwnStanding = {
 } as const;
 
 describe('a node that is asked to join', () => {
-  it.each<[string, Partial<OwnStanding>]>([
+  it.each<[string, Partial<LocalJoinState>]>([
     ['is new', { admission: 'new', clusterId: '', alone: false }],
     ['waits to be added', { admission: 'joining', clusterId: '', alone: false }],
     ['belongs to this cluster', { clusterId: 'C', alone: false, hasData: true }],
@@ -46,7 +46,7 @@ describe('a node that is asked to join', () => {
     expect(answerJoin(HELLO, ALONE)).toMatchObject({ refusal: { code: 'again' }, leave: true });
   });
 
-  it.each<[string, Partial<OwnStanding>, RegExp]>([
+  it.each<[string, Partial<LocalJoinState>, RegExp]>([
     ['has data', { hasData: true }, /has data of its own .*RAFT\.RESET d at d/],
     [
       'is in another cluster',
@@ -77,7 +77,7 @@ describe('a standalone node that another node lists as a member', () => {
     );
   });
 
-  it.each<[string, Partial<Hello>, Partial<OwnStanding>]>([
+  it.each<[string, Partial<Hello>, Partial<LocalJoinState>]>([
     ['is not in the list', { members: 'a=a:1' }, {}],
     ['has members', {}, { alone: false }],
     ['is of the same cluster', { clusterId: 'D' }, {}],

@@ -1,10 +1,10 @@
 // Counts of forwarded writes across leader changes.
 
 import { expect, it } from 'vitest';
-import { Forwarded } from '../../../../../src/store/replica/writes/forwarded.js';
+import { ForwardedWrites } from '../../../../../src/store/replica/writes/forwarded.js';
 
 it('counts forwarded writes per leader, excluding writes made while this node led', () => {
-  const forwarded = new Forwarded('a');
+  const forwarded = new ForwardedWrites('a');
   const steps = [
     ['b', 0],
     ['', 5],

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { OK, type Reply } from '../../../../../src/store/resp/reply.js';
-import { LATER, NOTHING } from '../../../../../src/store/server/command.js';
+import { DEFERRED, NO_REPLY } from '../../../../../src/store/server/command.js';
 import { CommandStats } from '../../../../../src/store/server/instruments/stats.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { setConfig } from '../../../../harness/settings.js';
@@ -29,7 +29,7 @@ const becomeFollower = (): void => {
 
 describe('SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE', () => {
   it('SAVE replies when the snapshot is complete or has failed', async () => {
-    expect(run('save')).toBe(LATER);
+    expect(run('save')).toBe(DEFERRED);
     server.group.finishSnapshot();
     await Promise.resolve();
     expect(caller.resolved).toEqual([OK]);
@@ -77,9 +77,9 @@ describe('SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE', () => {
 
 describe('SHUTDOWN', () => {
   it('stops the node without a reply', () => {
-    expect(run('shutdown', 'NOSAVE', 'now', 'force')).toBe(NOTHING);
-    expect(run('shutdown', 'save')).toBe(NOTHING);
-    expect(run('shutdown')).toBe(NOTHING);
+    expect(run('shutdown', 'NOSAVE', 'now', 'force')).toBe(NO_REPLY);
+    expect(run('shutdown', 'save')).toBe(NO_REPLY);
+    expect(run('shutdown')).toBe(NO_REPLY);
     expect(server.shutdowns).toEqual([{ save: false }, { save: true }, { save: false }]);
   });
 
@@ -217,7 +217,7 @@ describe('SLOWLOG and LATENCY', () => {
 
 describe('DEBUG, ACL', () => {
   it('DEBUG SLEEP delays one connection, which may close meanwhile', () => {
-    expect(run('debug', 'sleep', '0.5')).toBe(LATER);
+    expect(run('debug', 'sleep', '0.5')).toBe(DEFERRED);
     server.clock.advance(499);
     expect(caller.resolved).toEqual([]);
     server.clock.advance(1);
@@ -251,7 +251,7 @@ describe('DEBUG, ACL', () => {
       return caller.resolved.at(-1);
     };
     group.disk = { ...group.disk, snapshotRunning: true };
-    expect(run('debug', 'reload')).toBe(LATER);
+    expect(run('debug', 'reload')).toBe(DEFERRED);
     expect(await lastReply()).toBeUndefined();
     expect(group.snapshots).toBe(0);
     group.disk = { ...group.disk, snapshotRunning: false };

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { UserRules } from '../../../../../src/store/machine/acl/user-rules.js';
 import { User } from '../../../../../src/store/machine/acl/users.js';
 import { OK } from '../../../../../src/store/resp/reply.js';
-import { LATER, NOTHING } from '../../../../../src/store/server/command.js';
+import { DEFERRED, NO_REPLY } from '../../../../../src/store/server/command.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
@@ -174,7 +174,7 @@ describe('CLIENT KILL', () => {
 describe('CLIENT PAUSE', () => {
   it('replies once earlier writes have completed', async () => {
     server.group.waitingBytes = 10;
-    expect(run('client', 'pause', '1000', 'write')).toBe(LATER);
+    expect(run('client', 'pause', '1000', 'write')).toBe(DEFERRED);
     server.clock.advance(100);
     await Promise.resolve();
     expect(caller.resolved).toEqual([]);
@@ -207,11 +207,11 @@ describe('CLIENT PAUSE', () => {
 
 describe('CLIENT REPLY', () => {
   it('turns replies off, on, and skips one', () => {
-    expect(run('client', 'reply', 'skip')).toBe(NOTHING);
+    expect(run('client', 'reply', 'skip')).toBe(NO_REPLY);
     expect(caller.replyMode).toBe('skip');
     caller.replyMode = 'on';
-    expect(run('client', 'reply', 'off')).toBe(NOTHING);
-    expect(run('client', 'reply', 'skip')).toBe(NOTHING);
+    expect(run('client', 'reply', 'off')).toBe(NO_REPLY);
+    expect(run('client', 'reply', 'skip')).toBe(NO_REPLY);
     expect(caller.replyMode).toBe('off');
     expect(run('client', 'reply', 'on')).toBe(OK);
     expect(caller.replyMode).toBe('on');

@@ -4,7 +4,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
-import { LATER, NOTHING, type ServerCommand } from '../../../../../src/store/server/command.js';
+import { DEFERRED, NO_REPLY, type ServerCommand } from '../../../../../src/store/server/command.js';
 import { serverRows } from '../../../../../src/store/server/commands/registry.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { FakeServer } from '../fake-server.js';
@@ -63,7 +63,7 @@ describe('with random arguments', () => {
           const server = new FakeServer();
           const client = server.connect();
           const result = server.run(client, ...args);
-          if (result === LATER || result === NOTHING) return;
+          if (result === DEFERRED || result === NO_REPLY) return;
           expect(plain(result)).not.toBeUndefined();
           if (result instanceof ErrorReply && command.name !== 'debug|error') {
             expect(result.text).toMatch(/^[A-Z]+ /);

@@ -1,7 +1,7 @@
 // WAIT and WAITAOF against a fake Raft group with scripted leader responses.
 
 import { beforeEach, expect, it } from 'vitest';
-import { LATER } from '../../../../../src/store/server/command.js';
+import { DEFERRED } from '../../../../../src/store/server/command.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { MEMBERSHIP } from '../fake-group.js';
 import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
@@ -30,8 +30,8 @@ const leaderResponse = () => new Promise(setImmediate);
 
 it("WAIT on a follower uses the leader's replication progress", async () => {
   setMatchIndexes(40, 39);
-  expect(run('wait', '1', '0')).toBe(LATER);
-  expect(run('waitaof', '1', '1', '0')).toBe(LATER);
+  expect(run('wait', '1', '0')).toBe(DEFERRED);
+  expect(run('waitaof', '1', '1', '0')).toBe(DEFERRED);
   await leaderResponse();
   expect(caller.resolved).toEqual([1, [1, 1]]);
   expect(server.clock.timers.size).toBe(0);

@@ -1,7 +1,7 @@
 // A failed full sync is reported to the replica once, and the node keeps running.
 
 import { expect, it } from 'vitest';
-import { LATER, NOTHING } from '../../../../../src/store/server/command.js';
+import { DEFERRED, NO_REPLY } from '../../../../../src/store/server/command.js';
 import { FakeServer } from '../fake-server.js';
 
 it('a full sync that fails immediately is not retried for the same replica', async () => {
@@ -11,7 +11,7 @@ it('a full sync that fails immediately is not retried for the same replica', asy
     tries += 1;
     return Promise.reject(new Error('the disk is full'));
   };
-  expect([LATER, NOTHING]).toContain(server.run(server.connect(), 'sync'));
+  expect([DEFERRED, NO_REPLY]).toContain(server.run(server.connect(), 'sync'));
   await new Promise(setImmediate);
   expect(tries).toBe(1);
 });
