@@ -99,7 +99,8 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
     options: [...FILTER_OPTIONS, ALL_OPTION],
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
-      if (ids.length > 0 && isChosen) throw new CliError('expected ids or options, not both');
+      if (ids.length > 0 && isChosen)
+        throw new CliError('expected queue IDs or filter options, not both');
       if (ids.length > 0) return changeByIds(session, what, done, ids, given);
       if (isChosen) return changeAll(session, what, done, given);
       throw new CliError('which messages? expected ids, --from, --to, --state, --older or --all');

@@ -1,5 +1,5 @@
-// Fair leasing within a job group, which the mail queue uses. See lua/lanes.lua. All jobs of a queue
-// with lanes must have the same priority, and ids that sort by age.
+// Fair leasing within a job group, which the mail queue uses. See lua/lanes.lua. All jobs of a
+// queue with lanes must have the same priority, and ids that sort by age.
 
 import { createHash } from 'node:crypto';
 

@@ -211,7 +211,7 @@ export class RaftCore<B> {
     return Math.min(heartbeatTicks - heartbeatElapsed, electionTicks - electionElapsed);
   }
 
-  /** Leader: starts a round that the next heartbeats carry, and returns its number. */
+  /** Leader: starts a leadership check on the next heartbeats, and returns its round number. */
   openRound(): number {
     openRound(this.#state);
     return this.#state.leaderReads.round;

@@ -129,7 +129,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
   };
   listenToMachine(context);
   const membership = makeMembership(options, context);
-  const dataPath = makeDataPath(options, context, time, maker);
+  const dataPath = makeReadWritePath(options, context, time, maker);
   const { applicants, ...administration } = makeAdministration(
     options,
     context,
@@ -165,7 +165,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
   };
 }
 
-function makeDataPath(
+function makeReadWritePath(
   options: AssemblyOptions,
   context: GroupContext,
   time: ClusterTime,

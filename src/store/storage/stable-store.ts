@@ -1,9 +1,9 @@
 // Stores the state a node must keep apart from the log (stable-state.ts). Every save is written
 // twice in raft.data_dir, as a line in stable.seal and as a value in LevelDB, and resolves when
 // both are synced. Each save has a counter and the higher one is used, so damage to one copy does
-// not lose a vote or a start. LevelDB alone is not enough, because it silently drops a damaged last
-// record. When neither copy is certain to hold the last save, opening fails with E_STABLE. A save
-// that rejects is fatal.
+// not lose a vote or an incarnation number. LevelDB alone is not enough, because it silently drops
+// a damaged last record. When neither copy is certain to hold the last save, opening fails with
+// E_STABLE. A save that rejects is fatal.
 
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';

@@ -142,7 +142,7 @@ export interface Options {
   readonly drift: number;
   /** Microseconds by which each reading advances a clock. */
   readonly readingCost: number;
-  /** The wall clocks of a minority are wrong, and only these step; see key-times.ts. */
+  /** The wall clocks of a minority are wrong, and only those clocks jump; see key-times.ts. */
   readonly skewsMinorityClocks: boolean;
   readonly faults: readonly Fault[];
   /** Mean time between faults, ms. */

@@ -379,7 +379,7 @@ export class Shards implements ShardsHost {
     const link = this.connect(at);
     try {
       const shard = await this.prove(link, null);
-      if (!accepts(shard)) throw new Error('it is not a shard of this cluster');
+      if (!accepts(shard)) throw new Error('the peer is not a shard of this cluster');
       if (shard !== this.place.id) await this.exchangeOn(link, true);
       return shard;
     } catch (error) {

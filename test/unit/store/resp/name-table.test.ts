@@ -44,5 +44,5 @@ test('finds the same as a Map with lower-case names', () => {
 });
 
 test('rejects a duplicate name', () => {
-  expect(() => new NameTable([['a', 1] as const, ['a', 2] as const])).toThrow(/once/);
+  expect(() => new NameTable([['a', 1] as const, ['a', 2] as const])).toThrow(/duplicate name a/);
 });

@@ -499,7 +499,7 @@ describe('configuration file validation', () => {
     expect(yamlProblems(Buffer.from(VALID_YAML, 'latin1'))).toEqual([
       expect.stringMatching(/^-config: .*c.yaml" has bytes in line 2 that are not UTF-8; save it/),
     ]);
-    expect(yamlProblems(Buffer.from(VALID_YAML, 'utf16le'))[0]).toMatch(/zero bytes, .* UTF-16/);
+    expect(yamlProblems(Buffer.from(VALID_YAML, 'utf16le'))[0]).toMatch(/zero bytes .* UTF-16/);
     expect(load([`-config=${writeYaml(' \n')}`]).notes[0]).toMatch(/c.yaml: has no settings/);
   });
 
