@@ -126,7 +126,7 @@ describe.skipIf(!HAS_REDIS)('hashes against redis-server', () => {
     await comparison.compare([['hset', 'k', 'f'.repeat(65), 'v'], encoding]);
   });
 
-  it('return random elements in the right form', async () => {
+  it('HRANDFIELD WITHVALUES returns the requested number of field-value pairs', async () => {
     await comparison.reset();
     const replyTree = (args: Command) => treeOfReply(comparison.subject.execute(args), 3);
     for (const args of [['hset', 'h', 'a', '1', 'b', '2', 'c', '3']])

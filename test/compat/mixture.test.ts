@@ -22,11 +22,17 @@ describe.skipIf(!IS_REDIS_7)('a node and a real server', () => {
     [3, false],
     [2, true],
     [3, true],
-  ] as const)('agree in RESP%i (mostly newer commands: %s)', async (protocol, newer) => {
-    const sequence = fc.array(commandSequences({ newer, known }), { minLength: 20, maxLength: 40 });
-    const property = fc.asyncProperty(sequence, async (parts) => {
-      expect(await pair.difference(parts.flat(), protocol)).toBeNull();
-    });
-    await fc.assert(property, { numRuns: tries(40), seed: protocol });
-  });
+  ] as const)(
+    'return the same replies to random commands in RESP%i (mostly newer commands: %s)',
+    async (protocol, newer) => {
+      const sequence = fc.array(commandSequences({ newer, known }), {
+        minLength: 20,
+        maxLength: 40,
+      });
+      const property = fc.asyncProperty(sequence, async (parts) => {
+        expect(await pair.difference(parts.flat(), protocol)).toBeNull();
+      });
+      await fc.assert(property, { numRuns: tries(40), seed: protocol });
+    },
+  );
 });

@@ -216,7 +216,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     },
   );
 
-  it('is not imported again when the imported data is lost', async () => {
+  it('is not imported again if the Helios log is lost: startup fails with E_LOG_LOST', async () => {
     await createRedisDirectory();
     const { port } = await start();
     expect(await ask(port, 'SET new 1')).toBe('OK');
@@ -273,7 +273,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     expect(readdirSync(dataDir)).toEqual(before);
   });
 
-  it('is refused by a member of a cluster, with the flag that imports it', async () => {
+  it('is refused by a cluster member, with an error that suggests -raft=false', async () => {
     await createRedisDirectory('--appendonly', 'yes');
     const place = { id: 'node-1', port: await freePort(), raftPort: await freePort(), dataDir };
     const { code, stderr } = await atlasd([

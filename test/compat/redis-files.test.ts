@@ -48,7 +48,7 @@ async function importDirectory(directory: string) {
 }
 
 describe('a Helios directory', () => {
-  it('is reported as damaged, not as one of Redis, when nothing in its log is readable', async () => {
+  it('with an unreadable log is reported as corrupt and not mistaken for Redis data', async () => {
     const directory = temporaryDirectory();
     const { store } = await openLogStore(storeOptions(directory));
     await append(store, ...items(1, 9));
@@ -65,7 +65,7 @@ describe('a Helios directory', () => {
     }
   });
 
-  it('is not replaced by a dump.rdb next to it when it is missing', async () => {
+  it('that has lost its log does not import a leftover dump.rdb', async () => {
     const directory = temporaryDirectory();
     writeFileSync(`${directory}/dump.rdb`, 'REDIS0009');
     expect(await findForeignData(systemDisk, directory, true)).toBeNull();
@@ -122,7 +122,7 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
       true,
     ],
     ['dump.rdb alone', [], false],
-  ])('has its data imported: %s', async (_, options, rewrite) => {
+  ])('writes data files that Helios imports: %s', async (_, options, rewrite) => {
     const directory = temporaryDirectory();
     const oracle = await RedisServer.start(directory, '--aof-timestamp-enabled', 'yes', ...options);
     let expected = new Map<string, string>();

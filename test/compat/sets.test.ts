@@ -130,15 +130,18 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     expect(run(['object', 'encoding', 'k'])).toBe('listpack');
   });
 
-  it.skipIf(!HAS_REDIS_7_2)('return to a smaller encoding in Redis too', async () => {
-    await comparison.reset();
-    const trees = await comparison.oracle.send([
-      ['sadd', 'k', ...names(0, 400)],
-      ['spop', 'k', '390'],
-      ['object', 'encoding', 'k'],
-    ]);
-    expect(trees[2]!.text).toBe('listpack');
-  });
+  it.skipIf(!HAS_REDIS_7_2)(
+    'redis-server also converts a set to a listpack after a large SPOP',
+    async () => {
+      await comparison.reset();
+      const trees = await comparison.oracle.send([
+        ['sadd', 'k', ...names(0, 400)],
+        ['spop', 'k', '390'],
+        ['object', 'encoding', 'k'],
+      ]);
+      expect(trees[2]!.text).toBe('listpack');
+    },
+  );
 });
 
 /** Makes SPOP pop the whole set, because a partial pop would leave different sets behind. */

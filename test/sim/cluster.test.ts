@@ -43,7 +43,7 @@ describe('simulated clusters', { timeout: 900_000 }, () => {
     expect(code).toBe(0);
   });
 
-  it.runIf(WITH_SLOW)('fail when a mutant is built in', async () => {
+  it.runIf(WITH_SLOW)('detect a deliberately injected bug (a mutant)', async () => {
     // With more jobs, the other processes would keep running after the mutant is caught.
     const args = ['--mutants', '--mutant', SAMPLE_MUTANT, '--ms', '1500', '--jobs', '1'];
     const { code, output } = await sim(...args);
@@ -71,7 +71,7 @@ describe('probes', () => {
     expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
-  it('are counted by calls and by log lines, and reported when never hit', () => {
+  it('count hits from both probe calls and matching log lines', () => {
     const hits = probeHits([
       ['probe conflicting tail truncated', 2],
       ['log Snapshot installed', 3],

@@ -64,7 +64,7 @@ describe('a power cut', () => {
     expect(lengths.size).toBe(5);
   });
 
-  it('may leave zeros after some sector, or nothing', async () => {
+  it('either drops unsynced bytes or zeroes them from a sector boundary', async () => {
     const endings = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
       const disk = createDisk({ crash: seed % 2 === 0 ? 'zeros' : 'drop' }, seed);

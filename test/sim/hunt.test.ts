@@ -29,7 +29,7 @@ it.each<[string, boolean, Fails]>([
   ['no seed fails', false, () => false],
   ['the seed also fails without the mutant', false, ({ seed }) => seed === 3],
   ['earlier seeds of the process cause the failure', false, ({ position }) => position === 2],
-])('if %s, caught is %s', async (_, isCaught, fails) => {
+])('when %s, the mutant counts as caught: %s', async (_, isCaught, fails) => {
   expect(await hunt(MUTANT, optionsOf(fails))).toMatchObject({ isCaught });
 });
 

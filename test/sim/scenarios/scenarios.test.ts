@@ -20,11 +20,11 @@ for (const [folder, runFile] of FOLDERS) {
     .sort();
 
   describe(folder, () => {
-    it('contains at least one file', () => {
+    it('the scenario folder contains at least one file', () => {
       expect(files.length).toBeGreaterThan(0);
     });
 
-    it.each(files)('%s', (name) => {
+    it.each(files)('the scenario %s produces its recorded trace', (name) => {
       const text = readFileSync(path + name, 'utf8');
       const { scenario, traces, errors } = runFile(`test/sim/scenarios/${folder}/${name}`, text);
       const actual = formatScenario(scenario, traces);

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { runConfigure } from '../../harness/settings.js';
 
-it('exits 2 with one line per problem', () => {
+it('invalid flags cause exit code 2 and one error line per flag', () => {
   const { err, out, code } = runConfigure(['-listen=x', '-maxclients=0']);
   expect(code).toBe(2);
   expect(out).toBe('');

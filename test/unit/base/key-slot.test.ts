@@ -39,7 +39,7 @@ it('computes the specified slot from a string or from a buffer range', () => {
   }
 });
 
-it('a single-slot key span contains its own keys and none from another slot', () => {
+it('a KeySpan built from keys of one hash slot contains those keys and no key of another slot', () => {
   const span = new KeySpan();
   let between = 0;
   for (const keys of keyLists()) {

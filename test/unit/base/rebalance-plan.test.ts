@@ -56,7 +56,7 @@ describe('drainPlan', () => {
 });
 
 describe('evenSlotsPlan', () => {
-  it('converges batch by batch, moves no slot twice, and moves pins only to drain', () => {
+  it('converges in batches, moves no slot twice, and moves pinned slots only off draining shards', () => {
     const rng = new Rng(1);
     for (let round = 0; round < 100; round++) {
       const ids = range(0, 1 + rng.below(6)).map(String);

@@ -11,7 +11,7 @@ async function readAll(spool: Spool, bytes: number): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-it('returns data that was written while the end of the spool was being read', async () => {
+it('the spool loses no data when a write overlaps the read of its last bytes', async () => {
   const spool = await Spool.create(join(temporaryDirectory(), 'changes'));
   const [first, end, next] = [9 * 2 ** 20, 10, 4_000_000].map((size, i) =>
     Buffer.alloc(size, i + 1),

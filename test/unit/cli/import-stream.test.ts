@@ -42,7 +42,7 @@ it('drops commands that change no data', () => {
     expect(translated(line)).toEqual([]);
 });
 
-it('keeps keyless commands away from databases that are in use on the target', () => {
+it('an import applies FLUSHALL and FLUSHDB only to databases that were not already in use on the target', () => {
   expect(translated('FLUSHALL ASYNC')).toEqual(['1 FLUSHDB', '2 FLUSHDB']);
   expect(translated('FLUSHDB')).toEqual([]);
   expect(translated('PUBLISH news x')).toEqual(['1 PUBLISH news x']);
@@ -58,7 +58,7 @@ it('deletes a function library once for a whole cluster', () => {
   expect(translated('FUNCTION DELETE lib', 'further')).toEqual([]);
 });
 
-it('removes the LIMIT of exact trimming, but not a field of that name', () => {
+it('an import strips the LIMIT option from an exact XTRIM, but keeps an XADD field named limit', () => {
   expect(translated('XTRIM s MINID = 5-0 LIMIT 9')).toEqual(['0 XTRIM s MINID = 5-0']);
   expect(translated('XADD s MAXLEN 5 1-0 limit 9')).toEqual(['0 XADD s MAXLEN 5 1-0 limit 9']);
 });

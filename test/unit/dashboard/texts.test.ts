@@ -83,7 +83,7 @@ function overview(members: readonly Member[], health: Overview['cluster']['healt
   return { time: 0, answered_by: 'a', cluster, members, groups: [] };
 }
 
-it('names the other shards, if there are any', () => {
+it('shardsText lists the other shards, and is empty for an unsharded cluster', () => {
   expect(shardsText({})).toBe('');
   const group = (id: string, port: number) => {
     return { id: `${id}0000000-1`, slots: 8192, nodes: [], addresses: [`10.0.0.1:${port}`] };

@@ -44,22 +44,25 @@ it.each([
   ['root <b@b.test>, www', 'root <b@b.test>, www@a.test'],
   ['Doe, John <root@host.local>', 'Doe, John <Ops@a.test>'],
   ['"a b"@host.local', '"a b"@host.local'],
-])('turns From: %j into %j, and checks the original', (from, expected) => {
-  const editor = new HeaderEditor({
-    removed: new Set(),
-    authorDomain: 'default.test',
-    rewriteAuthor: (address) => rewriter.author(address, 'root@host.local'),
-    added(facts) {
-      expect(facts.from.join()).not.toContain('@a.test');
-      return '';
-    },
-  });
-  expect(String(editor.add(Buffer.from(`From: ${from}\r\n\r\n`)).header)).toBe(
-    `From: ${expected}\r\n\r\n`,
-  );
-});
+])(
+  'the From header %j is rewritten to %j, while sender checks see the original address',
+  (from, expected) => {
+    const editor = new HeaderEditor({
+      removed: new Set(),
+      authorDomain: 'default.test',
+      rewriteAuthor: (address) => rewriter.author(address, 'root@host.local'),
+      added(facts) {
+        expect(facts.from.join()).not.toContain('@a.test');
+        return '';
+      },
+    });
+    expect(String(editor.add(Buffer.from(`From: ${from}\r\n\r\n`)).header)).toBe(
+      `From: ${expected}\r\n\r\n`,
+    );
+  },
+);
 
-it('keeps From in notifications, and unless rewrite.from_header is set', () => {
+it('the From header is not rewritten for a null sender or when rewrite.from_header is off', () => {
   expect(rewriter.author('root@host.local', '')).toBeNull();
   expect(new SenderRewriter(rules, 'mx.test', false).author('www', 'www')).toBeNull();
 });

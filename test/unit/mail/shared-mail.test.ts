@@ -34,11 +34,14 @@ it.each([
   ['message', '10.0.0.1', 1, 'no limit counts message; expected connections'],
   ['messages', 'localhost', 1, 'client is localhost; expected an IP address'],
   ['bytes', '10.0.0.1', 0, 'amount is 0; expected a whole number from 1'],
-])('take(%s, %s, %i) is refused', async (of, client, amount, text) => {
-  const mail = new SharedMail(QUIET);
-  await expect(mail.take(of as Counted, { client }, amount)).rejects.toThrow(text);
-  await mail.stop();
-});
+])(
+  'SharedMail.take(%s, %s, %i) rejects with an error that names the invalid argument',
+  async (of, client, amount, text) => {
+    const mail = new SharedMail(QUIET);
+    await expect(mail.take(of as Counted, { client }, amount)).rejects.toThrow(text);
+    await mail.stop();
+  },
+);
 
 it('stops promptly while the store is unavailable', async () => {
   const store = { url: 'valkey://127.0.0.1:1', command_timeout: '1m' };

@@ -49,7 +49,7 @@ function setup() {
   return { main, liveness, dialed, sent, tickAndPoll };
 }
 
-it('sends and dials nothing while the main thread is responsive', () => {
+it('no liveness message is sent and no connection is opened while the main thread is responsive', () => {
   const { dialed, tickAndPoll } = setup();
   for (let i = 0; i < 100; i++) expect(tickAndPoll(TICKS_PER_POLL - 2)).toEqual([]);
   expect(dialed).toEqual([]);
@@ -83,7 +83,7 @@ it.each([false, true])(
   },
 );
 
-it('allows a much longer stall during a script, and flags the messages accordingly', () => {
+it('during a script, liveness messages carry a script flag and continue through a much longer stall', () => {
   const { main, liveness, dialed, tickAndPoll } = setup();
   const to = [{ host: 'x', port: 1 }];
   liveness.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });

@@ -38,7 +38,7 @@ function stepsUntilDue(pacer: Pacer, clock: ManualClock, ms: number): number {
 }
 
 describe('pacer', () => {
-  it('ends a slice at the first clock check after its deadline', () => {
+  it('ends a time slice of work at the first clock check after the deadline', () => {
     const clock = new ManualClock();
     const pacer = new Pacer(clock, 1);
     const steps = stepsUntilDue(pacer, clock, 0.05);

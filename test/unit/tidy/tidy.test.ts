@@ -208,7 +208,7 @@ describe('command properties', () => {
     expect(tables).toEqual([]);
   });
 
-  it('are detected by this check in every kind of collection', () => {
+  it('listed outside the command table are detected in sets, maps, records and strings', () => {
     const text = [
       "const A: ReadonlySet<string> = new Set(['get', 'set', 'config|get']);",
       "export const B: Readonly<Record<string, number>> = { get: 1, 'script|kill': 2, set: 3 };",

@@ -211,7 +211,7 @@ describe('findings about placement', () => {
     ['too large a factor', [{}, {}, REPLICA], 3, /only 2 of the members can vote$/],
     ['extra voters', [{}, {}, {}], 1, /3 members vote$/],
     ['an ignored role', [member('n1', { raft_configured_role: 'replica' })], 0, /^n1 votes/],
-  ])('judge a layout with %s', (_name, members, factor, expected) => {
+  ])('match the expected text for a cluster with %s', (_name, members, factor, expected) => {
     const findings = placementFindings(viewOf(members, factor));
     expect(findings.map(({ member: id, what }) => `${id} ${what}`).join()).toMatch(expected);
   });

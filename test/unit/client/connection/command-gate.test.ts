@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { CommandGate } from '../../../../src/client/connection/command-gate.js';
 
-it('changes the connection after running commands and before later ones', async () => {
+it('a whenIdle callback runs after the commands in flight and before commands submitted later', async () => {
   const gate = new CommandGate();
   const events: string[] = [];
   let fail = (): void => {};

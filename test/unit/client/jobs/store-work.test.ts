@@ -69,7 +69,7 @@ async function startWorker(queue = new JobQueue(store, 'q'), handler = briefHand
 }
 
 it.each([1, 32])(
-  '%d small jobs take three scripts and no read, with idle workers',
+  'with idle workers, %d small jobs cost only three store calls: enqueue, lease and ack',
   async (count) => {
     await startWorker();
     await startWorker();
@@ -85,7 +85,7 @@ it('large payloads add one read per batch', async () => {
   expect(await callsWithin(100)).toEqual(['jobs_enqueue', 'jobs_lease', 'mget', 'jobs_ack']);
 });
 
-it('a worker that took the wake-up of a delayed job starts that job on time', async () => {
+it('a worker that is woken before a delayed job is due starts the job exactly when the delay ends', async () => {
   await startWorker(producer);
   await producer.enqueueAll([{ payload: 'now' }, { payload: 'later', delayMs: 500 }]);
   await clock.advance(499);
@@ -119,7 +119,7 @@ it('group commit sends a lone job at once, and later jobs together after its rep
   expect((await leased).map(({ id }) => id)).toEqual(await Promise.all(added));
 });
 
-it('group commit does not wait for a step that hangs', async () => {
+it('group commit sends the next job after GROUP_WAIT_MS if the previous store call hangs', async () => {
   const queue = new JobQueue(store, 'q', {}, new GroupCommit(clock));
   store.latencyMs = 5_000;
   void queue.enqueue({ payload: 'slow' });
@@ -128,7 +128,7 @@ it('group commit does not wait for a step that hangs', async () => {
   expect(await callsWithin(GROUP_WAIT_MS)).toEqual(['jobs_enqueue']);
 });
 
-it('a busy worker that leaves jobs behind restores the wake-up for other workers', async () => {
+it('a busy worker recreates the wake-up key for other workers while jobs are still waiting', async () => {
   const wake = 'helios:jobs:{q}:wake';
   await producer.enqueueAll([1, 2, 3, 4].map((payload) => ({ payload })));
   workers.push(new JobWorker(new JobQueue(store, 'q'), briefHandler, { concurrency: 1 }));

@@ -53,7 +53,7 @@ describe('rspamd header changes', () => {
     expect(applyReply(subject, 'A: 1\r\n\r\n')).toBe('A: 1\r\nSubject: [SPAM] hi\r\n\r\n');
   });
 
-  it('keep a field that continues in the next part', () => {
+  it('do not remove a header field that is cut off at the end of the message chunk', () => {
     const reply = {
       action: 'no action',
       milter: { remove_headers: { B: 0 }, add_headers: { C: 'x' } },

@@ -32,7 +32,7 @@ it.each([
   expect(verdictOf(JSON.stringify(reply))).toMatchObject({ isHeld: true, refusal: null });
 });
 
-it('keeps the action whatever the other fields contain', () => {
+it('verdictOf returns the rspamd action even if the other reply fields hold arbitrary JSON', () => {
   const value = fc.jsonValue();
   const milter = fc.record({ add_headers: value, remove_headers: value, spam_header: value });
   const reply = fc.record({

@@ -23,7 +23,7 @@ function checkLineEnds(text: string, chunkBytes: number, isStrict: boolean): str
 
 describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
   it.each(['a: b\r\n\r\n\r\ntext é\r\n', 'no end', `${LONG}\r\n${LONG}\r\n`])(
-    'a correct text passes unchanged (%#)',
+    'text with valid line endings passes the check unchanged (%#)',
     (text) => {
       if (text.length > 100 && chunkBytes < 100) return;
       expect(checkLineEnds(text, chunkBytes, true)).toBe(text);

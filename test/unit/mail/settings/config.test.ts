@@ -226,7 +226,7 @@ next_hop:
     expect(found.join('\n')).not.toContain('s3cret');
   });
 
-  it('names the variable or the flag, and finds every problem at once', () => {
+  it('reports all invalid settings at once, each with its file position, variable or flag', () => {
     const env = { SMTP_PORT: 'x', VALKEY_URL: 'host' };
     const found = problems('queue: { lease: x }', ['--metrics-port=-1'], env);
     expect(found.map((line) => line.split(': ')[0])).toEqual([

@@ -28,7 +28,7 @@ it('loads a 0.1.0 configuration and notes what has changed', () => {
   ]);
 });
 
-it('has no limit for a maximum of 0', () => {
+it('a legacy rate_limit with max: 0 creates no rate limit', () => {
   const { limits } = mailConfigOf('rate_limit: { max: 0, window: 5m }');
   expect(limits.map(({ name }) => name)).toEqual(['logins']);
 });

@@ -25,7 +25,7 @@ it.each(['', 'yesterday', '2026-13-01', '12:00', '-5', '2026-01-31T25:00:00Z'])(
   },
 );
 
-it('includes the entry exactly at the restore point', () => {
+it('a restore includes the log entry whose time or index equals the restore point', () => {
   const entry = { index: 7, time: 1000 };
   expect(isWithin(entry, { time: 1000 })).toBe(true);
   expect(isWithin(entry, { time: 999 })).toBe(false);

@@ -31,7 +31,7 @@ it('orders the timelines of version 0.4.0 by their first backups', () => {
   expect(history).toEqual([90, 40, 50, 30].map((index) => `${index}-Infinity`));
 });
 
-it('treats separate recoveries as unrelated', () => {
+it('a timeline does not lead to another timeline that was created by an independent recovery', () => {
   expect(leadsTo({ timeline: 'a', ancestors: '' }, { timeline: 'b', ancestors: '' })).toBe(false);
 });
 
@@ -39,8 +39,11 @@ it.each<[string, Partial<BackupDescription>, boolean]>([
   ['the next timeline', { ancestors: '', forkIndex: 20 }, false],
   ['a timeline after two recoveries', { ancestors: 'b', forkIndex: 20 }, true],
   ['version 0.4.0', {}, true],
-])('reports whether a backup of %s leaves the first fork unknown', (_, fields, isUnknown) => {
-  const all = [{ index: 10 }, { index: 30, timeline: 'c', ...fields }] as BackupDescription[];
-  const history = survivingHistory(all.map((about) => ({ about })));
-  expect(history.map(({ isForkUnknown }) => isForkUnknown)).toEqual([isUnknown, false]);
-});
+])(
+  'survivingHistory reports whether the first fork index is unknown, given a later backup of %s',
+  (_, fields, isUnknown) => {
+    const all = [{ index: 10 }, { index: 30, timeline: 'c', ...fields }] as BackupDescription[];
+    const history = survivingHistory(all.map((about) => ({ about })));
+    expect(history.map(({ isForkUnknown }) => isForkUnknown)).toEqual([isUnknown, false]);
+  },
+);

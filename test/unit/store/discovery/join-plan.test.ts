@@ -35,11 +35,14 @@ describe('a new node', () => {
     ['a cluster', 'join', [node('a', 'member', ['a'])]],
     ['a cluster that lists its ID', 'wait', [node('a', 'member', ['a', 'm'])]],
     ['two clusters', 'wait', [node('a', 'member', ['a']), node('b', 'member', ['b'])]],
-  ])('that may bootstrap and discovers %s will %s', (_, action, nodes) => {
-    expect(planJoin(self, { nodes, ignored: [] }).action).toBe(action);
-    const plain = planJoin({ ...self, mayBootstrap: false }, { nodes, ignored: [] });
-    expect(plain.action).toBe(action === 'join' ? 'join' : 'wait');
-  });
+  ])(
+    'that is allowed to bootstrap and discovers %s chooses the action "%s"',
+    (_, action, nodes) => {
+      expect(planJoin(self, { nodes, ignored: [] }).action).toBe(action);
+      const plain = planJoin({ ...self, mayBootstrap: false }, { nodes, ignored: [] });
+      expect(plain.action).toBe(action === 'join' ? 'join' : 'wait');
+    },
+  );
 
   it('does not bootstrap while a candidate is unverified', () => {
     const actionWith = (isForeign: boolean): string =>
@@ -48,7 +51,7 @@ describe('a new node', () => {
   });
 });
 
-it('gives clients only the members of the larger cluster', () => {
+it('when discovery finds two clusters, usableHosts returns only members of the larger one', () => {
   const nodes = [
     node('a', 'member', ['a']),
     node('b', 'member', ['a', 'b', 'c']),

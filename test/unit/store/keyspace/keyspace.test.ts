@@ -32,7 +32,7 @@ describe('Keyspace', () => {
     expect(touched(keyspace, 0, 'never there')).toBe(true);
   });
 
-  it('records a swap as a change to the keys of both databases in both', () => {
+  it('after a database swap, marks the keys of either database as changed in both databases', () => {
     const keyspace = new Keyspace();
     keyspace.beginEntry(1);
     keyspace.database(0).set('a', '1');

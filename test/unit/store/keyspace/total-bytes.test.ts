@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 
-it('equals the sum of the databases after writes, flushes, swaps and loaded snapshots', () => {
+it('Keyspace.bytes equals the sum of the database sizes after writes, flushes, swaps and snapshot loads', () => {
   const rng = new Rng(1);
   const keyspaces = [new Keyspace(), new Keyspace()] as const;
   for (let round = 0; round < 1000; round++) {

@@ -23,7 +23,10 @@ it.each([
   ['cjson.decode(cjson.encode({text}))[1]', "cjson.encode('finalizer')"],
   ['cmsgpack.unpack(cmsgpack.pack(text))', "pcall(cjson.decode, '[')"],
   ["redis.call('ECHO', text .. 'b'):sub(1, -2)", "redis.call('PING')"],
-])('%s survives a finalizer that calls %s, from level 5', (roundTrip, finalizer) => {
-  expect(corruptedResults(4, roundTrip, finalizer)).toBeGreaterThan(0);
-  expect(corruptedResults(5, roundTrip, finalizer)).toBe(0);
-});
+])(
+  'from feature level 5, the result of %s is not corrupted by a finalizer that calls %s',
+  (roundTrip, finalizer) => {
+    expect(corruptedResults(4, roundTrip, finalizer)).toBeGreaterThan(0);
+    expect(corruptedResults(5, roundTrip, finalizer)).toBe(0);
+  },
+);

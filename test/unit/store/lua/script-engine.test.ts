@@ -56,7 +56,7 @@ class ScriptRunner {
 }
 
 describe('a run', () => {
-  it('writes nothing below the static data that each run restores', () => {
+  it('of a script leaves the constants in Lua VM memory (below DATA_START) unchanged', () => {
     const bench = new ScriptRunner();
     const constants = () => bench.engine.vm.memory.bytes.toString('hex', 0, DATA_START);
     const before = constants();
@@ -204,7 +204,7 @@ describe('a compact image', () => {
   const plain = new ScriptRunner(COMPACT_IMAGE_LEVEL - 1);
   const compact = new ScriptRunner(COMPACT_IMAGE_LEVEL);
 
-  it('is smaller by at least a fifth', () => {
+  it('of Lua VM memory is at least 20 percent smaller than the plain image', () => {
     for (const bench of [plain, compact]) bench.run('return 1');
     expect(compact.engine.imageBytes).toBeLessThan(0.8 * plain.engine.imageBytes);
   });
@@ -224,8 +224,11 @@ describe('a compact image', () => {
       `return ${'(function() return '.repeat(60)}7${' end)()'.repeat(60)}`,
       /^7$/,
     ],
-  ])('gives the same result for %s', (_, script, expected) => {
-    expect(compact.run(script).text).toMatch(expected);
-    expect(compact.run(script).text).toBe(plain.run(script).text);
-  });
+  ])(
+    'of Lua VM memory gives the same script result as the plain image for %s',
+    (_, script, expected) => {
+      expect(compact.run(script).text).toMatch(expected);
+      expect(compact.run(script).text).toBe(plain.run(script).text);
+    },
+  );
 });

@@ -102,7 +102,7 @@ describe('scripts in a snapshot', () => {
   });
 });
 
-it('function libraries above the limit stay and can be replaced, but cannot grow', async () => {
+it('function libraries that already exceed the size limit are kept and replaceable, but cannot grow', async () => {
   const library = (name: string, padding = ''): string =>
     `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)${padding}`;
   const member = memberAt(4);
@@ -117,7 +117,7 @@ it('function libraries above the limit stay and can be replaced, but cannot grow
   expect(member.write('function', 'restore', dumpLibraries([library('z')]), 'flush')).toBe(OK);
 });
 
-it('users above the limit stay and can change, but no user or selector is added', async () => {
+it('when ACL users already exceed the limit, edits succeed but new users and selectors are refused', async () => {
   const member = memberAt(4);
   const set = (...args: string[]) => member.write('acl', 'setuser', ...args);
   const selectors = Array.from({ length: 100 }, () => '(+get)');

@@ -31,7 +31,7 @@ function pagesFrom(member: LoneMachine, cursor: string): string[][] {
 }
 
 describe('the upgrade to feature level 5', () => {
-  it('gives members with different layouts the same pages, random keys and digest', () => {
+  it('makes SCAN pages, RANDOMKEY and the digest equal on members that inserted keys in different orders', () => {
     expect(new Set(COLLIDING.map(textHash)).size).toBe(1);
     const [one, other] = [KEYS, KEYS.toReversed()].map((keys) => {
       const member = memberWith(keys);
@@ -99,11 +99,14 @@ describe('the upgrade to feature level 5', () => {
 it.each([
   { level: 4, digests: 1 },
   { level: 5, digests: 3 },
-])('three layouts have $digests digests at level $level', ({ level, digests }) => {
-  const members = [
-    memberWith(KEYS, level),
-    memberWith(KEYS.toReversed(), level),
-    memberWith(KEYS, level, GAPS.toReversed()),
-  ];
-  expect(new Set(members.map((member) => member.stateDigest)).size).toBe(digests);
-});
+])(
+  'the same keys in three table layouts give $digests distinct digests at feature level $level',
+  ({ level, digests }) => {
+    const members = [
+      memberWith(KEYS, level),
+      memberWith(KEYS.toReversed(), level),
+      memberWith(KEYS, level, GAPS.toReversed()),
+    ];
+    expect(new Set(members.map((member) => member.stateDigest)).size).toBe(digests);
+  },
+);

@@ -90,7 +90,7 @@ test('incompressible data does not grow, and text after it is compressed again',
   expect((await send([random, Buffer.alloc(4 * MB, 'text')])).length).toBeLessThan(MB);
 });
 
-test('a small input that inflates to many megabytes takes several turns', async () => {
+test('input that inflates to many megabytes is decompressed over several event loop turns', async () => {
   const receiver = new Receiver(await send(Array<Buffer>(10).fill(Buffer.alloc(MB - 5))));
   expect([receiver.bodies.length, receiver.isReading]).toEqual([2, false]);
   await nextTurn();

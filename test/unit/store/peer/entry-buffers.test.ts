@@ -10,7 +10,7 @@ function isReused(buffers: EntryBuffers, old: Buffer, length = old.length): bool
   return buffers.allocate(length).buffer === old.buffer;
 }
 
-test('a buffer is reused once, after its last entry is released', () => {
+test('a pooled buffer is handed out again only once, and only after its last log entry is released', () => {
   const buffers = new EntryBuffers();
   const frame = buffers.allocate(MB);
   buffers.holdUntil(frame.subarray(1), 7);
@@ -37,7 +37,7 @@ test('foreign and abandoned buffers are never reused', () => {
 test.each([
   ['propose', true],
   ['storedBlock', false],
-] as const)('a %s frame can be released: %s', (kind, expected) => {
+] as const)('the buffer of a %s frame is reused after release: %s', (kind, expected) => {
   const buffers = new EntryBuffers();
   const bodies: Buffer[] = [];
   const decoder = new FrameDecoder((_kind, body) => bodies.push(body), buffers);

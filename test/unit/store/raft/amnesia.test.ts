@@ -107,7 +107,7 @@ describe('a node that lost its disk', () => {
     },
   );
 
-  it('would lose a committed entry if it still counted as admitted', () => {
+  it('causes the loss of a committed entry if it is wrongly treated as admitted (control case)', () => {
     const group = groupAfterDiskLoss('admitted');
     group.tick(8 * ELECTION_TICKS);
     expect(group.core('b').role).toBe('leader');
@@ -162,7 +162,7 @@ describe('a node that lost its disk', () => {
     },
   );
 
-  it('elects the only node with the first entry, which no other node has seen', () => {
+  it('votes for the former leader when only that leader has the first log entry', () => {
     const group = newGroup();
     group.isolate('c');
     group.lose('append');
@@ -278,7 +278,7 @@ describe('the roster', () => {
     });
   });
 
-  it('of a snapshot admits a node only when the snapshot is durable', () => {
+  it('in a received snapshot admits a new node only after the snapshot is installed on disk', () => {
     const group = newGroup();
     group.elect('a');
     group.propose('a', 'x');

@@ -16,7 +16,7 @@ describe('Durability', () => {
     expect([disk.index, disk.isDurable(2, 'a')]).toEqual([8, true]);
   });
 
-  it('completes all writes before a token, and ignores old tokens', () => {
+  it('treats earlier writes as durable when a later write completes, and ignores stale completions', () => {
     const disk = newDurability();
     const first = disk.submit(2, '', 6);
     const second = disk.submit(2, 'b', 7);

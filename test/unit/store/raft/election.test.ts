@@ -135,7 +135,7 @@ describe('a vote', () => {
     [[1, 2], 9, 1, false],
     [[], 0, 0, true],
   ])(
-    'of a node with log terms %j for a log that ends at (%i, term %i): %s',
+    'by a node with log terms %j for a candidate whose log ends at (%i, term %i) is granted: %s',
     (terms, index, term, granted) => {
       const member = new Member('a', ABC, {}, entries(...terms));
       member.core.step(vote('b', 'a', 3, index, term));

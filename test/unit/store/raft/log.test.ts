@@ -97,7 +97,7 @@ describe('RaftLog', () => {
     expect(log.lastWithin(1, 3, 1000)).toBe(3);
   });
 
-  it('returns the same array for the same entries', () => {
+  it('returns a cached array when the same slice is requested twice', () => {
     const log = logOf(0, 0, 1, 1, 1);
     expect(log.slice(2, 3)).toBe(log.slice(2, 3));
     expect(log.slice(2, 3).map(({ index }) => index)).toEqual([2, 3]);

@@ -188,7 +188,7 @@ describe('a membership change', () => {
     expect(group.core('a').commitIndex).toBe(1);
   });
 
-  it('that only the removed node has can still be completed by that node', () => {
+  it('that removes the leader still completes if the leader was partitioned before replicating it', () => {
     const ab = voters('a', 'b');
     const group = new Group(new Member('a', ab), new Member('b', ab));
     group.elect('a');

@@ -14,7 +14,7 @@ function progress(next: number, match = 0): Progress {
 }
 
 describe('Inflights', () => {
-  it('is full by messages or by bytes, and one message may exceed the bytes', () => {
+  it('is full at the message limit or the byte limit, and lets the last message exceed the byte limit', () => {
     const byCount = new Inflights(2, BYTES_MAX);
     byCount.add(1, 1);
     expect(byCount.full).toBe(false);
@@ -92,7 +92,7 @@ describe('Progress', () => {
     ['replicate', 5, 10, 9, 2, true, 6],
     ['replicate', 5, 10, 12, 2, false, 10],
   ] as const)(
-    'in %s at (%i, %i) handles a refusal of %i with hint %i: %s, next %i',
+    'in state %s (match %i, next %i), a rejection of index %i with hint %i is accepted: %s, and next is %i',
     (state, match, next, rejected, hint, taken, after) => {
       const peer = progress(next, match);
       peer.state = state;

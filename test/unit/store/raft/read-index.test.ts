@@ -16,7 +16,7 @@ describe('LeaderReads', () => {
   };
   const addRead = (reads: LeaderReads, id: number): boolean => reads.add({ from: 'a', id });
 
-  it('confirms a round by its own or a later number, never by an earlier one', () => {
+  it('confirms a read when its heartbeat round or a later one is acknowledged, but not an earlier one', () => {
     const reads = new LeaderReads();
     const earlier = reads.round;
     addRead(reads, 1);
@@ -33,7 +33,7 @@ describe('LeaderReads', () => {
     expect(reads.waiting).toBe(false);
   });
 
-  it('does not confirm requests without a round', () => {
+  it('does not confirm a read before a heartbeat round has started for it', () => {
     const reads = new LeaderReads();
     addRead(reads, 1);
     expect(confirmed(reads, 1000)).toEqual([]);

@@ -47,7 +47,7 @@ describe('a lease', () => {
     expect(leaderLease.msLeft(1)).toBe(0);
   });
 
-  it('stays revoked until the next term', () => {
+  it('that was revoked is not renewed by heartbeats until the next term', () => {
     const leaderLease = new ReadLease(lease());
     leaderLease.begin(1);
     leaderLease.roundOpened();

@@ -16,7 +16,7 @@ describe('a linearizable read', () => {
     expect(group.get(at).reads).toEqual([{ id: 7, index: 2 }]);
   });
 
-  it('shares one round with all reads of its turn, local and forwarded', () => {
+  it('shares one heartbeat round with all local and forwarded reads of the same event loop turn', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.forget();
@@ -234,7 +234,7 @@ describe('a single-node group', () => {
     expect(group.get('a').reads).toEqual([{ id: 1, index: 3 }]);
   });
 
-  it('does not read at once if another node may have committed more', () => {
+  it('is required for immediate reads: canReadNow is false on the leader of two nodes', () => {
     const group = Group.of('a', 'b');
     group.elect('a');
     expect(group.core('a').canReadNow).toBe(false);

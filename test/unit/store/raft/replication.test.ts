@@ -37,7 +37,7 @@ describe('a proposal', () => {
     for (const id of ['a', 'b', 'c']) expect(group.bodies(id)).toEqual(['x', 'y']);
   });
 
-  it('is applied by a slow member that got a commit notice before the leader became busy', () => {
+  it('is applied by a follower with a slow disk after a commit notice, even if the leader then goes silent', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.get('c').holdDisk = true;
@@ -51,7 +51,7 @@ describe('a proposal', () => {
     expect(group.bodies('c')).toEqual(['x']);
   });
 
-  it('is not announced to a member that needs entries which are not in memory', () => {
+  it('causes no commit notice to a follower that still needs compacted entries', () => {
     const group = Group.of('a', 'b', 'c');
     group.elect('a');
     group.get('c').holdDisk = true;
@@ -247,7 +247,7 @@ describe('a follower', () => {
     },
   );
 
-  it('commits only what the append has shown to match', () => {
+  it('advances its commit index only to the last entry known to match the log of the leader', () => {
     const member = new Member('a', ABC, {}, entries(1, 1, 1));
     deliverAppend(member, { ...append(2, 0, 0, 1), commitIndex: 3 });
     expect(member.core.commitIndex).toBe(1);
@@ -297,7 +297,7 @@ describe('a follower', () => {
     ]);
   });
 
-  it('answers a leader with an old term with the new one', () => {
+  it('rejects an append from a stale leader and replies with the current term', () => {
     const member = new Member('a', ABC, {}, [], { term: 6, vote: '' });
     member.core.step(append(5, 0, 0, 5));
     expect(member.core.takeReady()!.messages).toMatchObject([
@@ -343,7 +343,7 @@ describe('the Raft paper', () => {
     for (const id of ids) expect(group.core(id).commitIndex).toBe(11);
   });
 
-  it('figure 8: an older term on a majority is not committed before an entry of this term is', () => {
+  it('figure 8: a majority-replicated entry of an older term commits only with an entry of the current term', () => {
     const ids = ['a', 'b', 'c', 'd', 'e'];
     const logs: Record<string, number[]> = { a: [1, 2], b: [1, 2], c: [1], d: [1], e: [1, 3] };
     const members = ids.map(

@@ -24,7 +24,7 @@ describe('linearizable reads', () => {
     expect(log).toEqual(['a', 'b']);
   });
 
-  it('run after onCurrent, which fires only once', () => {
+  it('run after the onCurrent callback, which fires once when the member has caught up', () => {
     const requestIds: number[] = [];
     const log: string[] = [];
     const reads = new Reads((id) => void requestIds.push(id));

@@ -39,7 +39,7 @@ it('a quiet replica wakes only at deadlines, and loses no tick', () => {
   expect(polls).toHaveLength(2);
 });
 
-it('input delivers the elapsed ticks, and can bring the deadline forward', () => {
+it('a sleeping replica receives the elapsed ticks on input, and can then schedule an earlier wake-up', () => {
   const { timers, core, batches } = sleepingReplica();
   vi.advanceTimersByTime(35);
   timers.catchUp();
@@ -49,7 +49,7 @@ it('input delivers the elapsed ticks, and can bring the deadline forward', () =>
   expect(batches).toEqual([3, 1]);
 });
 
-it('a stall delivers only the scheduled ticks, and wakes the replica', () => {
+it('after a process stall, a sleeping replica wakes and receives only the ticks it had scheduled', () => {
   const { world, batches, polls } = sleepingReplica();
   world.stallMs = 60_000;
   vi.advanceTimersByTime(120);

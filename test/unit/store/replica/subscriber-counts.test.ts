@@ -69,7 +69,7 @@ test('resends all counts in batches over a new link, replacing the old counts', 
   expect(b.counts.countOf('channels', 'c1')).toBe(5);
 });
 
-test('patterns are matched, and members that cannot be reached do not count', () => {
+test('the subscriber count of a channel includes matching patterns and excludes unreachable members', () => {
   a.counts.changed('patterns', 'n*', 3);
   a.counts.changed('patterns', 'x*', 1);
   a.counts.flush();

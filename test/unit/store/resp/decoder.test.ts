@@ -125,7 +125,7 @@ describe('arrays of bulk strings', () => {
     for (const raw of outcome.raw) expect(raw.equals(first)).toBe(true);
   });
 
-  test('only the bytes in the middle of an argument are absorbed', () => {
+  test('the decoder buffers a chunk without parsing only if the chunk lies entirely inside one argument', () => {
     const decoder = new RequestDecoder();
     const [start, middle, end] = buffersOf(
       '*2\r\n$3\r\nGET\r\n$9\r\na',

@@ -127,7 +127,7 @@ describe('the quick start', () => {
     expect(load(['-raft-bootstrap']).gatewayListen).toBeNull();
   });
 
-  it('removes this node from the peers and advertises the address it has there', () => {
+  it('removes the local node from the peer list and advertises the address from that entry', () => {
     const env = { HELIOS_RAFT_PEERS: 'node-1:helios-node1:7000,node-2:[::1]:7001' };
     const config = load(['-raft', '-raft-node-id=node-1', '-raft-addr=:7000'], env);
     expect(config.raftPeers).toEqual([{ id: 'node-2', address: { host: '::1', port: 7001 } }]);
@@ -371,7 +371,7 @@ describe('flag and environment validation', () => {
     expect(lines).toEqual(['-requirepass: has a line break or NUL; expected one line']);
   });
 
-  it('reports everything at once and creates nothing', () => {
+  it('reports all invalid settings at once and does not create the data directory', () => {
     const before = readdirSync(directory).length;
     const argv = [`-data-dir=${directory}/new`, '-listen=x', '-raft', '-nope', '-maxclients=z'];
     expect(problems(argv, { HELIOS_AOF_FSYNC: 'x' })).toHaveLength(5);

@@ -124,7 +124,7 @@ describe('the log', () => {
     }
   });
 
-  it('fails when retrying has stopped, so that the node can stop', async () => {
+  it('fails with E_DISK if shutdown begins while a write is waiting for disk space', async () => {
     const { full, directory, space } = setup();
     await space.start();
     const fatal: Error[] = [];
@@ -169,7 +169,7 @@ describe('a snapshot', () => {
 });
 
 describe('term and vote writes', () => {
-  it('wait for free space in either copy', async () => {
+  it('are retried until space is free when either the seal file or LevelDB finds the disk full', async () => {
     const { full, directory, space } = setup();
     await space.start();
     let levelRefuses = 0;

@@ -214,7 +214,7 @@ describe('truncated records', () => {
     await store.close();
   });
 
-  it('are read from a segment that begins with a truncated one', async () => {
+  it('are skipped in favour of their replacements, even at the start of a segment', async () => {
     const store = await open(temporaryDirectory());
     await append(store, ...items(1, 3));
     await store.rotate();

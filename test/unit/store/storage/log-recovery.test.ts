@@ -69,7 +69,7 @@ describe('a torn write in the last segment', () => {
     }
   });
 
-  it('is not assumed when the end of a complete record is zero, which may have been acknowledged', () => {
+  it('is ruled out if zeros start mid-sector in the last record: the log is reported as corrupt', () => {
     const last = RECORD_ENDS.at(-2)!;
     const sector = LOG.length - 1 - ((LOG.length - 1) % 512);
     for (let length = Math.max(last, sector) + 1; length < LOG.length; length++) {

@@ -103,7 +103,7 @@ describe('log store', () => {
     expect(aofFiles(directory).length).toBeGreaterThan(4);
   });
 
-  it('replaces the base, keeps the records after it and deletes those it covers', async () => {
+  it('replaceBase installs a snapshot, deletes the records it covers and keeps later records', async () => {
     const directory = temporaryDirectory();
     const { store } = await openLogStore(storeOptions(directory));
     await append(store, ...items(1, 5));
@@ -127,23 +127,26 @@ describe('log store', () => {
   it.each([
     ['by this process', false],
     ['before a restart', true],
-  ])('leaves no gap before a record that was truncated %s', async (_, restarts) => {
-    const directory = temporaryDirectory();
-    const first = await openLogStore(storeOptions(directory));
-    await append(first.store, ...items(1, 5));
-    await first.store.rotate();
-    await append(first.store, item(6));
-    await append(first.store, ...items(5, 7, 2));
-    if (restarts) await first.store.close();
-    const { store } = restarts ? await openLogStore(storeOptions(directory)) : first;
-    const at = { index: 4, term: 1 };
-    await store.replaceBase(at, await snapshotOf(store, new Keyspace(), at));
-    await store.close();
-    const { records } = await reopened(directory);
-    expect(records.map(({ record }) => `${record.index}/${record.term}`).join()).toBe(
-      '5/2,6/2,7/2',
-    );
-  });
+  ])(
+    'keeps the log contiguous when a snapshot ends just before a record that was truncated %s',
+    async (_, restarts) => {
+      const directory = temporaryDirectory();
+      const first = await openLogStore(storeOptions(directory));
+      await append(first.store, ...items(1, 5));
+      await first.store.rotate();
+      await append(first.store, item(6));
+      await append(first.store, ...items(5, 7, 2));
+      if (restarts) await first.store.close();
+      const { store } = restarts ? await openLogStore(storeOptions(directory)) : first;
+      const at = { index: 4, term: 1 };
+      await store.replaceBase(at, await snapshotOf(store, new Keyspace(), at));
+      await store.close();
+      const { records } = await reopened(directory);
+      expect(records.map(({ record }) => `${record.index}/${record.term}`).join()).toBe(
+        '5/2,6/2,7/2',
+      );
+    },
+  );
 
   it('starts a segment without waiting for a new file or the manifest', async () => {
     const directory = temporaryDirectory();
@@ -221,7 +224,7 @@ describe('log store', () => {
     ]);
   });
 
-  it('refuses another owner, a missing file and a second process', async () => {
+  it('refuses to open a directory that is locked, belongs to another node or lacks a segment', async () => {
     const directory = temporaryDirectory();
     const { store } = await openLogStore(storeOptions(directory));
     await expect(openLogStore(storeOptions(directory))).rejects.toMatchObject({ code: 'E_LOCKED' });

@@ -345,7 +345,7 @@ describe('both copies of the stable state', () => {
     await expectVoted(directory);
   });
 
-  it('are refused when the end of the seal is damaged and LevelDB is not newer', async () => {
+  it('are refused with E_STABLE when the seal file has a damaged end and LevelDB is not newer', async () => {
     const directory = await directoryWithVotes();
     const behind = temporaryDirectory();
     cpSync(directory, behind, { recursive: true });

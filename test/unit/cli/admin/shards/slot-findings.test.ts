@@ -24,19 +24,19 @@ const RECEIVING = shard('B', '100-16383', 'state=arriving from=A number=1 slots=
 const copying = (rest: string) => shard('A', '0-99', `state=copying to=B slots=99 ${rest}`);
 const HANDED_OVER = shard('A', '0-98', 'state=given to=B number=1 slots=99');
 
-it('reports slots without an owner and with two', () => {
+it('the slot check reports slots that have no owner or more than one owner', () => {
   expect(findingsText([shard('A', '0-89'), B])).toBe('slots 90-99 have no owner');
   expect(findingsText([shard('A', '0-101'), B])).toMatch(/^slots 100-101 have more than one owner/);
 });
 
-it('accepts a long copy and a handover that finishes', () => {
+it('the slot check reports no problem for a migration that is still copying or completes its handover', () => {
   expect(findingsText([copying('number=1'), RECEIVING])).toBe('');
   expect(findingsText([HANDED_OVER, RECEIVING], [shard('A', '0-98'), shard('B', '99-16383')])).toBe(
     '',
   );
 });
 
-it('reports each way in which a migration gets stuck, once', () => {
+it('the slot check reports exactly one finding for each kind of stuck migration', () => {
   expect(findingsText([copying('number=1 problem=disk full'), RECEIVING])).toMatch(
     /^.*stuck: disk full$/,
   );
@@ -48,7 +48,7 @@ it('reports each way in which a migration gets stuck, once', () => {
   expect(findingsText([lostSource, RECEIVING])).toMatch(/^.*does not hear from the source$/);
 });
 
-it('says that keys are lost only if the target answers without them', () => {
+it('the slot check reports lost keys only if the migration target is reachable and lacks them', () => {
   expect(findingsText([HANDED_OVER, B])).toMatch(
     /^slots 99 have no owner: the target lost their keys.*$/,
   );

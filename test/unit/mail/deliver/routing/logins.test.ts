@@ -131,7 +131,7 @@ describe('a login', () => {
     ]);
   });
 
-  it('is not shown by -check-config', () => {
+  it('is redacted in the output of -check-config', () => {
     const argv = ['-check-config', `-next-hop-logins=h.test ann:${SECRET_PART}`];
     const command = loadMailConfig({ argv, env: {} }, 'machine');
     expect(infoText(MAIL, command)).toContain('logins: "(redacted)"');

@@ -54,7 +54,7 @@ it.each([
   ['host: "lmtp:unix:private/dovecot-lmtp"', /is not an absolute path/],
   ['oauth: [{ host: h, token_url: "http://id.test/" }]', /token_url is not an https URL/],
   ['oauth: [{ host: h, user: u, token_url: "https://id.test/" }]', /has no client_id/],
-])('%s is refused', (settings, problem) => {
+])('the invalid routing setting %s is rejected with a reason', (settings, problem) => {
   expect(() => routingOf(settings)).toThrow(problem);
 });
 
@@ -66,7 +66,7 @@ it.each([
   ['451 4.7.1 Greylisted, slow down', false],
   ['452 4.5.3 Too many recipients', false],
   ['550 5.7.1 rate limit exceeded', false],
-])('%s is throttling: %s', (reason, expected) => {
+])('the SMTP reply %s is classified as throttling: %s', (reason, expected) => {
   expect(isThrottling({ code: Number.parseInt(reason, 10), reason })).toBe(expected);
 });
 

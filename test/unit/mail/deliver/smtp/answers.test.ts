@@ -6,7 +6,7 @@ import { RecipientResults } from '../../../../../src/mail/deliver/smtp/answers.j
 
 const refusal = (to: string, code: number) => ({ to, code, reason: `${code} no` });
 
-it('each recipient has the answer of the last server that was asked about it', () => {
+it('when several servers are tried, the result for each recipient is its most recent reply', () => {
   const answers = new RecipientResults(['a', 'b', 'c', 'd']);
   const refused = [refusal('b', 550), refusal('c', 450), refusal('d', 450)];
   answers.add({ accepted: ['a'], refused, reply: '250 one', notifies: true, server: 'one' });

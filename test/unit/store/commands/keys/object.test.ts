@@ -19,7 +19,7 @@ describe('OBJECT', () => {
     expect(subject.execute(['object', 'idletime', 'none'])).toBeNull();
   });
 
-  it('marks new keys and those from a snapshot as used', () => {
+  it('newly written keys and keys loaded from a snapshot get an access stamp', () => {
     const subject = new Subject();
     subject.keyspace.markAccess = () => 7;
     const db = subject.keyspace.database(0);

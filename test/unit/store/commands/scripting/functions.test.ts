@@ -165,7 +165,7 @@ describe('a function that FUNCTION RESTORE moves to another library', () => {
     expect(errorOf(member.write('function', 'load', library('c', 'f')))).toMatch(/already exists/);
   });
 
-  it('is dropped at level 3 as in 0.3.0, and returns at level 4', () => {
+  it('is not found at feature level 3, as in 0.3.0, and is callable again at level 4', () => {
     member.write(...restore);
     expect(errorOf(member.write('fcall', 'f', '0'))).toBe('ERR Function not found');
     member.raise(4);
@@ -176,17 +176,20 @@ describe('a function that FUNCTION RESTORE moves to another library', () => {
     [['delete', 'a'], 'c.f'],
     [['delete', 'c'], 'a.f'],
     [['load', 'replace', library('a', 'g')], 'c.f'],
-  ])('may be in a snapshot twice, and survives FUNCTION %j', async (change, result) => {
-    member.write(...restore);
-    expect(member.write('function', 'load', library('c', 'f'))).toBe('c');
-    const directory = temporaryDirectory();
-    await member.reload(join(directory, 'snapshot.rdb'));
-    rmSync(directory, { recursive: true });
-    expect(member.write('fcall', 'f', '0')).toBe('c.f');
-    member.raise(4);
-    member.write('function', ...change);
-    expect(member.write('fcall', 'f', '0')).toBe(result);
-  });
+  ])(
+    'can be loaded from a snapshot that defines it twice, and stays callable after FUNCTION %j',
+    async (change, result) => {
+      member.write(...restore);
+      expect(member.write('function', 'load', library('c', 'f'))).toBe('c');
+      const directory = temporaryDirectory();
+      await member.reload(join(directory, 'snapshot.rdb'));
+      rmSync(directory, { recursive: true });
+      expect(member.write('fcall', 'f', '0')).toBe('c.f');
+      member.raise(4);
+      member.write('function', ...change);
+      expect(member.write('fcall', 'f', '0')).toBe(result);
+    },
+  );
 
   it('is kept when the append-only file of a Redis server is loaded', () => {
     const imported = new ImportedLibraries(member.machine.scripting!.functions);

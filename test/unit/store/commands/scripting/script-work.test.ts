@@ -153,7 +153,7 @@ describe('a script', () => {
     ["while true do redis.call('INCR', 'n') end", 1.5],
     ["while true do pcall(error, 'x') end", 1],
     ["redis.call('INCR', 'n') while true do end", 1],
-  ])('is stopped after the threshold, or later if it writes: %s', (script, times) => {
+  ])('is stopped at busy-reply-threshold, or later if it keeps writing: %s', (script, times) => {
     const current = new LoneMachine();
     current.raise(FEATURE_LEVEL);
     current.machine.settings.luaTimeLimitMin = 100;

@@ -200,7 +200,7 @@ describe('members', () => {
     "return redis.pcall('incr', 'json').err",
   ];
 
-  it('have the same data, replies and digest, whatever else they ran', () => {
+  it('get the same script replies and digest even if only one of them also ran read-only scripts', () => {
     const one = new LoneMachine();
     const other = new LoneMachine();
     for (const each of [one, other]) each.write('config', 'set', 'busy-reply-threshold', '500');

@@ -27,7 +27,7 @@ describe('a snapshot of the users', () => {
   );
   before.delete(['gone'], 7);
 
-  it('restores them so that later rules have the same effect', () => {
+  it('restores users that respond to later ACL rule changes exactly as the originals do', () => {
     const after = new Users(allCommands);
     after.load(JSON.parse(JSON.stringify(before.dump())));
     const texts = (users: Users) => users.all.map(({ name, rules }) => `${name} ${rules}`);

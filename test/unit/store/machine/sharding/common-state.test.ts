@@ -41,7 +41,7 @@ beforeEach(() => {
   owner.write('acl', 'setuser', 'ann', 'on');
 });
 
-it('users arrive while functions are incomplete, and the transfer survives a snapshot', () => {
+it('a shard accepts ACL users during a partial transfer of functions, which resumes after a snapshot', () => {
   const [start, rest] = twoChunksOf('functions');
   expect(applyOnOther(rest)).toBeInstanceOf(ErrorReply);
   for (const chunk of [start, start, ...twoChunksOf('users')]) expect(applyOnOther(chunk)).toBe(OK);

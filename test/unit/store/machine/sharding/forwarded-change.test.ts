@@ -38,7 +38,7 @@ function forward(command: string | string[], fields: Partial<ForwardedChange> = 
 const library = (result: number): string =>
   `#!lua name=lib\nredis.register_function('f', function() return ${result} end)`;
 
-it('applies a retry once, even after a snapshot, a handover or its expiry', () => {
+it('a retried forwarded change is not applied again after a snapshot, a slot handover or request expiry', () => {
   const sameRequest = { id: 'first', expiresAt: owner.time + 1000 };
   expect(forward('ACL SETUSER ann on', sameRequest)).toBe(OK);
   expect(forward('ACL DELUSER ann')).toBe(1);
@@ -54,7 +54,7 @@ it('applies a retry once, even after a snapshot, a handover or its expiry', () =
   expect(users.find('ann')).toBeUndefined();
 });
 
-it('accepts repeated changes of functions, but not conflicting ones', () => {
+it('a forwarded FUNCTION command succeeds when repeated, but a conflicting FUNCTION LOAD fails', () => {
   const twice = (...args: string[]) => [0, 1].map(() => forward(['FUNCTION', ...args]));
   expect(twice('LOAD', library(1))).toEqual(['lib', 'lib']);
   expect(forward(['FUNCTION', 'LOAD', library(2)])).toMatch(/already exists/);
@@ -70,7 +70,7 @@ it('accepts repeated changes of functions, but not conflicting ones', () => {
   expect(owner.machine.slots.common.receipts.dump()).toHaveLength(1);
 });
 
-it('skips a repeated change of a user unless the user has changed in between', () => {
+it('a repeated forwarded ACL change is skipped unless the user was modified in between', () => {
   const hash = 'a'.repeat(64);
   for (const rule of ['(+get)', `#${hash}`, `!${hash}`, 'on', 'off', 'on']) {
     for (let node = 0; node < 3; node++) expect(forward(`ACL SETUSER ann ${rule}`)).toBe(OK);
@@ -80,7 +80,7 @@ it('skips a repeated change of a user unless the user has changed in between', (
   expect([forward('ACL DELUSER ann'), forward('ACL DELUSER ann')]).toEqual([1, 1]);
 });
 
-it('checks the named user, even for a repeat', () => {
+it('a forwarded change is checked against the current permissions of its user, even when repeated', () => {
   forward('ACL SETUSER ann on +function');
   const user = owner.machine.users.find('ann')!;
   const load = ['FUNCTION', 'LOAD', library(1)];
@@ -92,7 +92,7 @@ it('checks the named user, even for a repeat', () => {
   expect(forward(load, { user })).toMatch(/no longer exists/);
 });
 
-it('refuses a change unless slot 0 is here, writable and in the expected epoch', () => {
+it('a shard refuses a forwarded change unless it owns slot 0, unfrozen and in the expected epoch', () => {
   expect(forward('FUNCTION FLUSH', {}, other)).toMatch(/^GONE/);
   expect(forward('FUNCTION FLUSH', { epoch: 0 })).toMatch(/^GONE/);
   owner.writeOwn(0, 'SLOTS', 'move', 'B', '0');
@@ -108,7 +108,7 @@ it('refuses a library, but not a deletion, when memory is full', () => {
   expect(forward('FUNCTION FLUSH')).toBe(OK);
 });
 
-it('refuses other commands, and everything below its feature level', () => {
+it('forwarding rejects unsupported commands, and is unavailable below its feature level', () => {
   for (const command of ['SET a 1', 'MULTI', 'ACL', 'ACL SETUSER', []]) {
     expect(forward(command)).toMatch(/malformed/);
   }

@@ -23,7 +23,7 @@ it('the rebalancer is unavailable below its feature level', () => {
   expect(JSON.stringify(machine.dumpState())).not.toContain('rebalance');
 });
 
-it('keeps its migration on a second start, and cancels it on a pause after a snapshot', () => {
+it('a rebalance migration survives a second start and a snapshot, and is cancelled by a pause', () => {
   const { apply, machine, slots } = owningShard();
   apply('rebalance start', 'rebalance migrate 1 0 B 5', 'rebalance start');
   const snapshot = JSON.stringify(machine.dumpState());
@@ -54,7 +54,7 @@ it('accepts no change once slot 0 is frozen', () => {
   expect(apply('give 1', 'rebalance pause')).toBe('TRYAGAIN');
 });
 
-it('keeps only the automatic mode when the cluster becomes unsharded', () => {
+it('leaving sharded mode stops the rebalancer and clears its pins, but keeps the auto setting', () => {
   const { apply, slots } = owningShard();
   apply('rebalance auto on', 'rebalance pin 5 A', 'rebalance drain B', 'forget B', 'leave');
   expect(slots.rebalance.policy).toMatchObject({ auto: true, running: false, pinned: [] });

@@ -25,13 +25,13 @@ describe.each([4, 5])('at feature level %i', (level) => {
     expect(target.machine.slots.old.has(7)).toBe(!isNew);
   });
 
-  it(`a late handover ${isNew ? 'yields to' : 'overrides'} a claim`, () => {
+  it(`a late slot handover ${isNew ? 'yields to' : 'overrides'} a newer claim by another shard`, () => {
     const [, target] = twoShards(level);
     apply(target, 'begin 1 A 7', 'complete 1 A 0', 'learn [[7,7,"C",1001]]', 'take 1 A 2 7');
     expect(target.machine.slots.owns(7)).toBe(!isNew);
   });
 
-  it(`snapshots have ${isNew ? 'the' : 'no'} new fields`, () => {
+  it(`snapshots have ${isNew ? 'the' : 'no'} extra fields for tombstones, lost slots and stalls`, () => {
     const [source] = twoShards(level);
     const { slots } = source.machine;
     const released = Object.keys(slots.dump()!);

@@ -275,7 +275,7 @@ describe('a target that has fully imported a slot', () => {
     expect(target.read('GET', 'k')).toBe('v');
   });
 
-  it('refuses to propose another migration at level 3, but replays one as 0.3.0 does', () => {
+  it('at feature level 3 refuses to propose a second migration, but applies a logged one as 0.3.0 does', () => {
     const { slots } = target.machine;
     expect(errorTextOf(slots.refusalToPropose('begin', ['2', 'A', '5']))).toMatch(/^BUSY /);
     expect(slots.refusalToPropose('begin', ['2', 'A', SLOT])).toBe(null);
@@ -295,7 +295,7 @@ it('accepts the first migration of a shard that was removed and added again', ()
   expect(applyStep(source, 'begin', '1', 'C', '6')).toBe(OK);
 });
 
-it('a shard keeps its secrets when it rejoins, unless the cluster shares none of them', () => {
+it('a rejoining shard keeps its secrets if one matches a cluster secret, and otherwise discards them', () => {
   target.raise(4);
   const { map, secrets } = target.machine.slots;
   const shared = 'a'.repeat(64);

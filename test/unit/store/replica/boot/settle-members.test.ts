@@ -27,7 +27,7 @@ async function membersOf(hasLeft: boolean): Promise<string> {
   return settled!.members.map(({ id }) => id).join();
 }
 
-it('a single node waits for the peer that asked it to leave its own cluster', async () => {
+it('a lone node includes a peer in its initial members only if that peer asked it to leave its own cluster', async () => {
   expect(await membersOf(false)).toBe('a');
   expect(await membersOf(true)).toBe('a,b');
 });

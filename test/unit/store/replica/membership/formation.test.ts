@@ -34,7 +34,7 @@ it('a new cluster forms only once all other members report being empty', () => {
   expect(mayForm({ b: 'new', c: 'new' })).toBe(true);
 });
 
-it('does not wait for a member that the operator excluded, unless it responds and has data', () => {
+it('a cluster forms without a member that the operator excluded, unless that member reports having data', () => {
   expect(mayForm({ b: 'new' }, ['c'])).toBe(true);
   expect(mayForm({ b: 'new', c: 'admitted' }, ['c'])).toBe(false);
 });

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { LogAges } from '../../../../../src/store/replica/membership/log-ages.js';
 
-it('measures from the first missing entry, not from the last one before an idle period', () => {
+it('replication lag is the age of the first missing entry, so an idle period before it does not count', () => {
   const ages = new LogAges();
   ages.record(5, 0);
   expect(ages.ageAfter(5, 60_000)).toBe(0);

@@ -78,7 +78,7 @@ describe('a leader', () => {
     });
   });
 
-  it('does not go back to the key in an old greeting', () => {
+  it('does not replace the key of a disconnected member with the one from its outdated greeting', () => {
     const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), alive: false } };
     expect(plan(membership('abc'), changed)).toBeNull();
   });

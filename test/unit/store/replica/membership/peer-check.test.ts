@@ -159,7 +159,7 @@ describe('a member of a cluster', () => {
     expect(check.lastGreeting('b')?.key).toBe('z');
   });
 
-  it('accepts a full member that its own log does not have yet, if a member vouches for it', () => {
+  it('accepts a peer that is missing from the local roster if a known member vouches for the peer', () => {
     const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('d', 'd-1'))?.cause).toBe('stranger');
     expect(check.unlisted.size).toBe(0);

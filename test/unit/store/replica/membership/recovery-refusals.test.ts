@@ -86,13 +86,13 @@ it.each<[string, Situation, string]>([
   expect(await recover(situation)).toEqual({ text: expect.stringContaining(reason), rosters: [] });
 });
 
-it('waits for a dead link to close, and reports how far behind the replica is', async () => {
+it('RAFT.RECOVER waits for a dead link to close, then reports the age of the last log entry', async () => {
   const { text, rosters } = await recover({ linkedMs: 4000 });
   expect(text).toContain('last entry is 9 of 2026-01-01T00:00:00.000Z, 86400.0 s old');
   expect(rosters[0]!.timeline?.id).toBe('timeline');
 });
 
-it('waits for a member that is stopping, and starts no timeline that 0.3.0 would ignore', async () => {
+it('RAFT.RECOVER waits for a stopping member, and creates no timeline at feature level 3', async () => {
   const { rosters } = await recover({ level: 3, linkedMs: 4000, isStopping: true });
   expect(rosters).toEqual([{ ...NO_ROSTER, level: 3 }]);
 });

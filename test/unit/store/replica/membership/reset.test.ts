@@ -81,7 +81,7 @@ it('refuses to reset a member, even if its membership is not committed yet', asy
   expect((await reset()).outcome).toBe('done');
 });
 
-it('does not reset a node that has become a member since the reply', async () => {
+it('an accepted reset is skipped if the node becomes a member before the reset runs', async () => {
   const { state, later, reset } = nodeA();
   expect((await reset()).outcome).toBe('done');
   state.membership = WITH_ROSTER;

@@ -69,7 +69,7 @@ it.each<[string, string, Partial<GuardedLog>, Timeline]>([
     { roster: { ...NO_ROSTER, removed: [FIRST.uuid] } },
     WITHOUT_SELF,
   ],
-])('a node that %s %s', (_, action, log, timeline) => {
+])('on meeting a recovered peer, a node that %s %s', (_, action, log, timeline) => {
   const { guard, actions } = node(log);
   const refusal = guard.meet({ nodeId: 'promoted', clusterId: 'cluster', timeline });
   if (guard.rivals.length > 0) actions.push('reports a rival');
@@ -77,7 +77,7 @@ it.each<[string, string, Partial<GuardedLog>, Timeline]>([
   expect(refusal === null).toBe(action === 'follows');
 });
 
-it('a survivor refuses the old leader even before the recovery is in its log', () => {
+it('a node that has met a recovered peer refuses the old leader, even before its log has the recovery', () => {
   const { guard } = node({});
   guard.meet({ nodeId: 'promoted', clusterId: 'cluster', timeline: FIRST });
   expect(guard.meet({ nodeId: 'old', clusterId: 'cluster' })?.code).toBe('superseded');

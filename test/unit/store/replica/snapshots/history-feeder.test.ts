@@ -94,7 +94,7 @@ describe('catch-up from the on-disk log', () => {
     expect(log.slice(0, BASE)).toEqual(LEADER_TERMS.slice(0, BASE));
   });
 
-  it('leaves a log unchanged that matches up to the base', async () => {
+  it('does not change a follower log that already matches the leader up to the compaction point', async () => {
     const { outcome, log } = await feed(LEADER_TERMS.slice(0, BASE));
     expect(outcome).toBe('done');
     expect(log).toEqual(LEADER_TERMS.slice(0, BASE));

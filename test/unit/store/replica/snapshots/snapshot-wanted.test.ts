@@ -7,7 +7,7 @@ import {
   type IntegrityParts,
 } from '../../../../../src/store/replica/snapshots/integrity.js';
 
-it('a quarantined member requests a snapshot that its log continues, even after a late digest check', () => {
+it('a quarantined member requests a snapshot that leaves no gap before its log, even after a late digest check', () => {
   const wanted: [string, number][] = [];
   const core = {
     membership: membershipOf(['a', 'b', 'c'], []),

@@ -40,7 +40,7 @@ it('writes no entry before the hard state it depends on', async () => {
   expect(log.slice(3)).toEqual(['done 5', 'done 6']);
 });
 
-it('completes an empty submission only after everything before it', () => {
+it('a submission without records completes only after all earlier writes are durable', () => {
   const { log, appends, stream } = setup();
   stream.submit(null, records(5), () => log.push('done 5'));
   stream.submit(null, [], () => log.push('votes'));
@@ -51,7 +51,7 @@ it('completes an empty submission only after everything before it', () => {
   expect(log.at(-1)).toBe('at once');
 });
 
-it('appends records submitted from a completion after those that were waiting', async () => {
+it('records submitted from a completion callback are appended after records already queued', async () => {
   const { log, saves, stream } = setup();
   stream.submit({ term: 2, vote: 'a' }, [], () => stream.submit(null, records(6), () => {}));
   stream.submit(null, records(5), () => {});
@@ -60,7 +60,7 @@ it('appends records submitted from a completion after those that were waiting', 
   expect(log).toEqual(['save 2', 'append 5', 'append 6']);
 });
 
-it('saves a hard state submitted from a completion after one that was waiting', async () => {
+it('a hard state submitted from a completion callback is saved after one already queued', async () => {
   const { log, saves, stream } = setup();
   const vote = (term: number, done = () => {}) => stream.submit({ term, vote: 'a' }, [], done);
   vote(2, () => vote(4));

@@ -200,7 +200,7 @@ describe("the leader's sequencer", () => {
     expect(offer(sequencer, 9, 1)).toEqual({ taken: false, expectedSeq: 8 });
   });
 
-  it('combines writes from several nodes into one entry and keeps it until dropped', () => {
+  it('combines writes from several nodes into one entry, which stays pending until drop() is called', () => {
     const sequencer = new Sequencer();
     sequencer.begin(() => 0, []);
     offer(sequencer, 1, 2, 'a');

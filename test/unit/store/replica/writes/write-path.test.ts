@@ -18,7 +18,7 @@ test.each([
   ['a link is sending', { ...UNUSED, isDrained: false }, false],
   ['the core may have a message with it', { ...UNUSED, turns: 1 }, false],
 ])(
-  'reuses the buffer of entry 5 only if that is safe: %s',
+  'the buffer of a log entry is reused only when nothing can still read it: %s',
   (_name, { firstIndex, appliedIndex, isDrained, turns }, expected) => {
     const buffers = new EntryBuffers();
     const writes = new WritePath({

@@ -46,7 +46,7 @@ function keysOf(victims: readonly Victim[]): string[] {
   return victims.map(({ key }) => key);
 }
 
-test('selects exactly the oldest of a few keys, and not again until they are released', () => {
+test('eviction selects the oldest keys of a small database, and skips selected keys until they are released', () => {
   const database = keysByAge(20).database(0);
   const { table } = database;
   const bytes = table.bytesAt(table.find('0'));
@@ -68,7 +68,7 @@ test('selects mostly old keys when sampling a large database', () => {
   expect(old.length).toBeGreaterThan(0.95 * keys.length);
 });
 
-test('keys of several databases are compared', () => {
+test('eviction selects the oldest keys across all databases', () => {
   const keyspace = keysByAge(50);
   const one = keyspace.database(0);
   const other = keyspace.database(7);
@@ -82,7 +82,7 @@ test('keys of several databases are compared', () => {
 test.each([
   ['the only key with an expiry', true],
   ['the only key of a table that was full', false],
-])('finds %s', (_, volatile) => {
+])('eviction sampling of a large table finds %s', (_, volatile) => {
   const database = keysByAge(100_000).database(0);
   if (volatile) database.setExpireAt('777', 1);
   else for (let i = 0; i < 100_000; i++) if (i !== 777) database.delete(String(i));
@@ -170,7 +170,7 @@ function longQueue(): Database {
   return database;
 }
 
-test('a single cache key behind a long queue is evicted before the database is ruled out', () => {
+test('eviction finds the only cache key among many queue keys before it gives up on the database', () => {
   const database = longQueue();
   database.set('cached', 'value');
   const selector = selectorFor(OLDEST_FIRST);

@@ -22,11 +22,11 @@ function collections(limit: number, live: number, garbage: number): number {
   return count;
 }
 
-test('forces one collection near twice the memory limit, and none for live data', () => {
+test('garbage collection is forced only once when memory use stays near twice the limit', () => {
   expect(collections(256, 300, 60)).toBe(1);
 });
 
-test('nothing is forced with memory to spare, or if the pause would be long', () => {
+test('garbage collection is not forced when memory is plentiful or the pause would be long', () => {
   expect(collections(2048, 300, 60)).toBe(0);
   expect(collections(2048, 2048, 2048)).toBe(0);
 });

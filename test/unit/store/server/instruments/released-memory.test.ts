@@ -92,7 +92,7 @@ it('bursty work triggers a collection after the last burst, not in every pause',
   expect(idleCollections(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
 
-it('V8 keeps compiled code in its own collections, unless data makes the heap large', () => {
+it('V8 is told to keep compiled code during garbage collection, unless the dataset makes the heap large', () => {
   const keepCodeCalls: boolean[] = [];
   let heapUsed = 0;
   let user = 0;

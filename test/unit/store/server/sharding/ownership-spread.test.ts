@@ -6,7 +6,7 @@ import type { Gossip } from '../../../../../src/store/server/sharding/host.js';
 import { awaitOwnershipSpread } from '../../../../../src/store/server/sharding/ownership-spread.js';
 import { hostOf, twoShards } from './two-shards.js';
 
-it('polls a shard until it knows the owner, and skips shards that fail', async () => {
+it('awaitOwnershipSpread polls each shard until it reports the new slot owner, and skips failing shards', async () => {
   const [source, target] = twoShards(FEATURE_LEVEL);
   const host = hostOf(source, target, () => {});
   const map = host.slots.map!;

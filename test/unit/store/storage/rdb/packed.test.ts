@@ -128,7 +128,7 @@ describe('damage', () => {
     ['zipmap', readZipmap, Buffer.from([2, 1, 97, 2, 0, 49, 50, 1, 98, 1, 0, 51, 255])],
     ['LZF', (bytes: Buffer) => [expandLzf(bytes, 16)], Buffer.from([1, 97, 98, 0xe0, 5, 1])],
     ['listpack', readListpack, listpackOf(['abc', '5', '-4000', '70000', 'x'.repeat(70)])],
-  ])('in a %s gives entries or PackedError', (_, read, valid) => {
+  ])('to %s data never makes the decoder throw anything but PackedError', (_, read, valid) => {
     const edit = fc.tuple(fc.nat(valid.length - 1), fc.nat(255));
     fc.assert(
       fc.property(fc.array(edit, { maxLength: 4 }), fc.nat(valid.length), (edits, length) => {

@@ -182,7 +182,7 @@ describe('a snapshot', () => {
     await expect(load(bytes)).rejects.toMatchObject({ code: 'E_RDB' });
   });
 
-  it('restores slots, order and random choices, so that later changes have the same result', async () => {
+  it('restores the key table layout, so later writes give the same key order and random choices', async () => {
     const keyspace = new Keyspace();
     fillKeyspace(keyspace, new Rng(6), 120);
     const rng = new Rng(7);

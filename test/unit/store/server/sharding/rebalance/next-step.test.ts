@@ -50,11 +50,14 @@ it.each([
   ['does not have enough memory', { room: 0 }],
   ['has not received the users', { hasSharedState: false }],
   ['has read replicas that are unreachable', { laggingReplicas: ['dr'] }],
-])('skips a target that %s, and reports it when nothing else is left', (problem, facts) => {
-  const target = shard('b', '', facts);
-  expect(decide([shard('a', ALL), target, shard('c', '')])).toBe('a to c: 8875-10922');
-  expect(decide([shard('a', ALL), target])).toContain(`shard b ${problem}`);
-});
+])(
+  'the rebalancer skips a target shard that %s, and reports the problem if no other target exists',
+  (problem, facts) => {
+    const target = shard('b', '', facts);
+    expect(decide([shard('a', ALL), target, shard('c', '')])).toBe('a to c: 8875-10922');
+    expect(decide([shard('a', ALL), target])).toContain(`shard b ${problem}`);
+  },
+);
 
 it('drains to another shard if the planned target is full', () => {
   const source = shard('a', '0-99', {
@@ -108,7 +111,7 @@ it('halves a batch that does not fit, down to one slot', () => {
   expect(after(1)).toContain('does not have enough memory');
 });
 
-it('moves other queues and slots past a queue that does not fit', () => {
+it('the rebalancer still moves other queues and slots when one queue does not fit on its target', () => {
   const [source] = twoShards(SHARD_CONDITION_LEVEL);
   const { rebalance } = source.machine.slots;
   const apply = (...steps: string[]): void => {
