@@ -11,30 +11,37 @@ import { temporaryDirectory } from '../harness/temporary-directory.js';
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
-it.skipIf(!hasPrograms('git'))('keeps LF with core.autocrlf=true', async () => {
-  const origin = join(directory, 'origin');
-  const checkout = join(directory, 'checkout');
-  const texts = [
-    'bin/helios-atlasd',
-    'bin/node-with-heap',
-    'src/client/jobs/lua/clock.lua',
-    '.ci/run',
-  ];
-  for (const name of ['.gitattributes', 'package.json', 'bin', ...texts]) {
-    cpSync(join(REPOSITORY, name), join(origin, name), { recursive: true });
-  }
-  for (const args of [['init'], ['add', '.'], ['checkout-index', '-a', `--prefix=${checkout}/`]]) {
-    execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { cwd: origin, stdio: 'pipe' });
-  }
-  for (const name of texts) {
-    expect(readFileSync(join(checkout, name), 'utf8'), name).not.toContain('\r');
-  }
-  for (const name of ['dist', 'node_modules']) {
-    symlinkSync(join(REPOSITORY, name), join(checkout, name));
-  }
-  const { output } = await run(process.execPath, [join(checkout, texts[0]!), '--version']);
-  expect(output).toMatch(/^helios-atlasd \d/);
-});
+it.skipIf(!hasPrograms('git'))(
+  'a checkout keeps LF line endings with core.autocrlf=true',
+  async () => {
+    const origin = join(directory, 'origin');
+    const checkout = join(directory, 'checkout');
+    const texts = [
+      'bin/helios-atlasd',
+      'bin/node-with-heap',
+      'src/client/jobs/lua/clock.lua',
+      '.ci/run',
+    ];
+    for (const name of ['.gitattributes', 'package.json', 'bin', ...texts]) {
+      cpSync(join(REPOSITORY, name), join(origin, name), { recursive: true });
+    }
+    for (const args of [
+      ['init'],
+      ['add', '.'],
+      ['checkout-index', '-a', `--prefix=${checkout}/`],
+    ]) {
+      execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { cwd: origin, stdio: 'pipe' });
+    }
+    for (const name of texts) {
+      expect(readFileSync(join(checkout, name), 'utf8'), name).not.toContain('\r');
+    }
+    for (const name of ['dist', 'node_modules']) {
+      symlinkSync(join(REPOSITORY, name), join(checkout, name));
+    }
+    const { output } = await run(process.execPath, [join(checkout, texts[0]!), '--version']);
+    expect(output).toMatch(/^helios-atlasd \d/);
+  },
+);
 
 it('says how to install when the build tools are missing', () => {
   const cwd = join(directory, 'bare');

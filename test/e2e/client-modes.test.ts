@@ -123,20 +123,23 @@ it('a stopping leader accepts clients until its peers report a new leader', asyn
   await cluster.leader();
 });
 
-it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])('%s announces a new leader', async (line) => {
-  const leader = await cluster.leader();
-  const clients = cluster.ports.map((port) => new RawClient(port).lines('HELLO 3', line));
-  await Promise.all(clients.map((client) => client.answer(/subscribe[^:]*:1\r\n$/)));
-  await ask(leader.port, 'RAFT.TRANSFER');
-  const announcement = new RegExp(
-    `\\+switch-master\r\n\\$\\d+\r\nmymaster 127.0.0.1 ${leader.port} 127`,
-  );
-  for (const client of clients) {
-    expect(await client.answer(announcement)).toMatch(announcement);
-    client.destroy();
-  }
-  await cluster.leader();
-});
+it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])(
+  'a client that sent %s is notified of a new leader',
+  async (line) => {
+    const leader = await cluster.leader();
+    const clients = cluster.ports.map((port) => new RawClient(port).lines('HELLO 3', line));
+    await Promise.all(clients.map((client) => client.answer(/subscribe[^:]*:1\r\n$/)));
+    await ask(leader.port, 'RAFT.TRANSFER');
+    const announcement = new RegExp(
+      `\\+switch-master\r\n\\$\\d+\r\nmymaster 127.0.0.1 ${leader.port} 127`,
+    );
+    for (const client of clients) {
+      expect(await client.answer(announcement)).toMatch(announcement);
+      client.destroy();
+    }
+    await cluster.leader();
+  },
+);
 
 it('a deposed leader does not report itself as master after a pause', async () => {
   const leader = await cluster.leader();

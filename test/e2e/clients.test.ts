@@ -48,12 +48,12 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     await run('redis-cli', portArgs(), { input: `${lines.join('\n')}\n` });
   });
 
-  it('--scan --pattern', async () => {
+  it('--scan --pattern lists the matching keys', async () => {
     const found = await cli(portOf(role), '--scan', '--pattern', 'scan:1*');
     expect(found.split('\n').sort()).toHaveLength(11);
   });
 
-  it('--pipe with 10000 commands', async () => {
+  it('--pipe runs 10000 commands without an error', async () => {
     const command = '*3\r\n$3\r\nSET\r\n$4\r\npipe\r\n$1\r\nv\r\n';
     const input = command.repeat(10_000);
     const { code, output } = await run('redis-cli', [...portArgs(), '--pipe'], { input });
@@ -62,7 +62,7 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     expect(await cli(portOf(role), 'GET', 'pipe')).toBe('v');
   });
 
-  it('--bigkeys and --memkeys', async () => {
+  it('--bigkeys and --memkeys report the largest keys', async () => {
     const big = await run('redis-cli', [...portArgs(), '--bigkeys']);
     expect(big.output).toMatch(/Biggest string found .*scan:99.* has 99 bytes/);
     expect(big.output).toMatch(/Biggest\s+list found .*biglist.* has 3 items/);
@@ -72,7 +72,7 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     expect(memory.code).toBe(0);
   });
 
-  it('--latency for a second and --stat until Ctrl-C', async () => {
+  it('--latency and --stat print their measurements', async () => {
     const latency = await run('redis-cli', [...portArgs(), '--latency', '--raw']);
     const [min, max, average, samples] = latency.output.trim().split(/\s+/).map(Number);
     expect(samples).toBeGreaterThan(10);
@@ -84,7 +84,7 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     expect(stat.output).toMatch(until);
   });
 
-  it('-3 and -n', async () => {
+  it('-3 selects RESP3, and -n selects a database', async () => {
     const port = portOf(role);
     expect(await cli(port, '-3', 'HGETALL', 'bighash')).toBe('f v');
     expect(await cli(port, '-3', '--json', 'HGETALL', 'bighash')).toBe('{"f":"v"}');
@@ -111,94 +111,103 @@ describe.skipIf(!HAS_CLI)('redis-cli', () => {
     expect(code).toBe(0);
   });
 
-  it.skipIf(!hasPrograms('script', 'stty'))('in a terminal', async () => {
-    // Without a window size, redis-cli queries the terminal and waits forever for a reply.
-    const command = `stty cols 80 rows 24; redis-cli -p ${portOf(role)}`;
-    const { code } = await run('script', ['-qec', command, '/dev/null'], {
-      steps: [
-        [/127\.0\.0\.1:\d+> /, 'help zadd\r'],
-        [/ZADD[^\n]* \[NX\|XX\] [\s\S]*summary:[\s\S]*> $/, 'SET term 1\r'],
-        [/OK[\s\S]*> $/, 'GET term\r'],
-        [/"1"[\s\S]*> $/, 'exit\r'],
-      ],
-    });
-    expect(code).toBe(0);
-  });
+  it.skipIf(!hasPrograms('script', 'stty'))(
+    'shows help and runs commands in a terminal',
+    async () => {
+      // Without a window size, redis-cli queries the terminal and waits forever for a reply.
+      const command = `stty cols 80 rows 24; redis-cli -p ${portOf(role)}`;
+      const { code } = await run('script', ['-qec', command, '/dev/null'], {
+        steps: [
+          [/127\.0\.0\.1:\d+> /, 'help zadd\r'],
+          [/ZADD[^\n]* \[NX\|XX\] [\s\S]*summary:[\s\S]*> $/, 'SET term 1\r'],
+          [/OK[\s\S]*> $/, 'GET term\r'],
+          [/"1"[\s\S]*> $/, 'exit\r'],
+        ],
+      });
+      expect(code).toBe(0);
+    },
+  );
 });
 
 it.skipIf(!HAS_BENCHMARK).each([
   ['leader', 16, 640],
   ['follower', 1, 100],
-] as const)('redis-benchmark at the %s, pipeline %i', async (role, pipeline, requests) => {
-  const tests = [
-    'ping_inline',
-    'ping_mbulk',
-    'set',
-    'get',
-    'incr',
-    'lpush',
-    'rpush',
-    'lpop',
-    'rpop',
-    'sadd',
-    'hset',
-    'spop',
-    'zadd',
-    'zpopmin',
-    'lrange',
-    'mset',
-  ];
-  const { code, output } = await run('redis-benchmark', [
-    '-p',
-    String(portOf(role)),
-    '-t',
-    tests.join(','),
-    '-n',
-    String(requests),
-    '-c',
-    '20',
-    '-P',
-    String(pipeline),
-    '-r',
-    '1000',
-    '--csv',
-  ]);
-  expect(code).toBe(0);
-  expect(output).not.toMatch(/error/i);
-  const rows = output.split('\n').filter((line) => /^"[^"]+","\d/.test(line));
-  expect(rows.length).toBeGreaterThanOrEqual(tests.length);
-});
+] as const)(
+  'redis-benchmark runs without errors against the %s with pipeline depth %i',
+  async (role, pipeline, requests) => {
+    const tests = [
+      'ping_inline',
+      'ping_mbulk',
+      'set',
+      'get',
+      'incr',
+      'lpush',
+      'rpush',
+      'lpop',
+      'rpop',
+      'sadd',
+      'hset',
+      'spop',
+      'zadd',
+      'zpopmin',
+      'lrange',
+      'mset',
+    ];
+    const { code, output } = await run('redis-benchmark', [
+      '-p',
+      String(portOf(role)),
+      '-t',
+      tests.join(','),
+      '-n',
+      String(requests),
+      '-c',
+      '20',
+      '-P',
+      String(pipeline),
+      '-r',
+      '1000',
+      '--csv',
+    ]);
+    expect(code).toBe(0);
+    expect(output).not.toMatch(/error/i);
+    const rows = output.split('\n').filter((line) => /^"[^"]+","\d/.test(line));
+    expect(rows.length).toBeGreaterThanOrEqual(tests.length);
+  },
+);
 
 describe.each(ROLES)('ioredis at the %s', (role) => {
-  it.each([2, 3] as const)('RESP%i: types, binary, large values', async (protocol) => {
-    const client = connect(portOf(role), { protocol });
-    await client.flushall();
-    expect(await client.set('a', '1')).toBe('OK');
-    expect(await client.incrby('a', 4)).toBe(5);
-    expect(await client.get('nothing')).toBeNull();
-    expect(await client.hset('h', { a: '1', b: '2' })).toBe(2);
-    expect(await client.hgetall('h')).toEqual({ a: '1', b: '2' });
-    await client.zadd('z', 1.5, 'm');
-    await client.zadd('z', 2, 'n');
-    expect((await client.zrange('z', '0', '-1', 'WITHSCORES')).map(String)).toEqual([
-      'm',
-      '1.5',
-      'n',
-      '2',
-    ]);
-    await client.sadd('s', 'x', 'y');
-    expect((await client.smembers('s')).sort()).toEqual(['x', 'y']);
-    const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
-    await client.set(allBytes, allBytes);
-    expect(await client.getBuffer(allBytes)).toEqual(allBytes);
-    const large = Buffer.alloc(1 << 20, 'helios ');
-    await client.set('large', large);
-    expect((await client.getBuffer('large'))!.equals(large)).toBe(true);
-    await expect(client.incr('h')).rejects.toThrow(/WRONGTYPE/);
-    await expect(client.call('NOSUCH')).rejects.toThrow(/unknown command/);
-  });
+  it.each([2, 3] as const)(
+    'round-trips data types, binary data and large values over RESP%i',
+    async (protocol) => {
+      const client = connect(portOf(role), { protocol });
+      await client.flushall();
+      expect(await client.set('a', '1')).toBe('OK');
+      expect(await client.incrby('a', 4)).toBe(5);
+      expect(await client.get('nothing')).toBeNull();
+      expect(await client.hset('h', { a: '1', b: '2' })).toBe(2);
+      expect(await client.hgetall('h')).toEqual({ a: '1', b: '2' });
+      await client.zadd('z', 1.5, 'm');
+      await client.zadd('z', 2, 'n');
+      expect((await client.zrange('z', '0', '-1', 'WITHSCORES')).map(String)).toEqual([
+        'm',
+        '1.5',
+        'n',
+        '2',
+      ]);
+      await client.sadd('s', 'x', 'y');
+      expect((await client.smembers('s')).sort()).toEqual(['x', 'y']);
+      const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+      await client.set(allBytes, allBytes);
+      expect(await client.getBuffer(allBytes)).toEqual(allBytes);
+      const large = Buffer.alloc(1 << 20, 'helios ');
+      await client.set('large', large);
+      expect((await client.getBuffer('large'))!.equals(large)).toBe(true);
+      await expect(client.incr('h')).rejects.toThrow(/WRONGTYPE/);
+      await expect(client.call('NOSUCH')).rejects.toThrow(/unknown command/);
+    },
+  );
 
-  it('explicit pipelines and auto-pipelining', async () => {
+  it('gets replies in order with explicit pipelines and auto-pipelining', async () => {
     const client = connect(portOf(role), { enableAutoPipelining: true });
     await client.del('n', 'text');
     const results = await client.pipeline().incr('n').lpush('n', 'x').incr('n').get('n').exec();
@@ -212,7 +221,7 @@ describe.each(ROLES)('ioredis at the %s', (role) => {
     expect(values).toEqual(Array.from({ length: 500 }, (_, i) => i + 3));
   });
 
-  it('transactions, and WATCH with a conflicting write on another node', async () => {
+  it('runs transactions, which abort if a watched key is written on another node', async () => {
     const watcher = connect(portOf(role));
     const otherClient = connect(followers[1]!.port);
     await watcher.set('balance', '10');

@@ -26,9 +26,12 @@ it('V8 accepts the code cache', async () => {
 
 const SPELLINGS = ['--max-old-space-size', '--max_old_space_size'];
 
-it.each(SPELLINGS)('%s in NODE_OPTIONS replaces only its own flag', async (flag) => {
-  const command = [`NODE_OPTIONS=${flag}=90`, 'bin/node-with-heap'];
-  const { output } = await run('env', [...command, '-p', 'process.execArgv.join(" ")']);
-  expect(output).not.toContain('--max-old-space-size');
-  expect(output).toContain('--max-semi-space-size=16');
-});
+it.each(SPELLINGS)(
+  "%s in NODE_OPTIONS overrides the launcher's heap size and keeps its other flags",
+  async (flag) => {
+    const command = [`NODE_OPTIONS=${flag}=90`, 'bin/node-with-heap'];
+    const { output } = await run('env', [...command, '-p', 'process.execArgv.join(" ")']);
+    expect(output).not.toContain('--max-old-space-size');
+    expect(output).toContain('--max-semi-space-size=16');
+  },
+);

@@ -178,11 +178,14 @@ it('covers the failures in the manual, except job workers, which doctor does not
   expect(others).toEqual(['a job worker crashes']);
 });
 
-it.each(Object.entries(CLUSTER_SCENARIOS))('%s, and the cluster heals', async (_, scenario) => {
-  const leader = await cluster.leader();
-  await scenario(leader, cluster.others(leader)[0]!);
-  await cluster.startAll();
-  await doctorReports(leader.port, 0, HEALTHY);
-});
+it.each(Object.entries(CLUSTER_SCENARIOS))(
+  'doctor diagnoses "%s", and reports a healthy cluster after the repair',
+  async (_, scenario) => {
+    const leader = await cluster.leader();
+    await scenario(leader, cluster.others(leader)[0]!);
+    await cluster.startAll();
+    await doctorReports(leader.port, 0, HEALTHY);
+  },
+);
 
-it.each(Object.entries(STANDALONE_SCENARIOS))('%s', (_, scenario) => scenario());
+it.each(Object.entries(STANDALONE_SCENARIOS))('doctor diagnoses "%s"', (_, scenario) => scenario());

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { backlogDrill, violationsOf } from '../tools/backlog/drill.js';
 
-it('a mail backlog causes few probes, blocks no other sender, and survives a failover', async () => {
+it('a mail backlog is not leased in bulk to probe a failing smarthost, blocks no other sender, and survives a failover', async () => {
   const result = await backlogDrill({ messages: 80, perSecond: 40, probes: 3 });
   expect(violationsOf(result), JSON.stringify(result)).toEqual([]);
 }, 180_000);

@@ -29,7 +29,7 @@ afterAll(async () => {
   await removeStore(store);
 });
 
-it('helios-cli lists the pause', async () => {
+it('helios-cli lists a destination that is paused after a refused login', async () => {
   const { out } = await at(store, 'queue', 'summary');
   expect(out).toMatch(/^login ann at 127\.0\.0\.1:\d+ +paused.* 535 5\.7\.8 /m);
   expect(await jsonAt(store, 'queue', 'destinations')).toMatchObject([
@@ -37,10 +37,13 @@ it('helios-cli lists the pause', async () => {
   ]);
 });
 
-it.skipIf(!HAS_BROWSER)('the dashboard shows the reply as text', async () => {
-  const browser = await openBrowser();
-  onTestFinished(() => browser.close());
-  const { page, errors } = await openPage(browser, `http://${gateway}/`);
-  await page.locator('#destinations', { hasText: REFUSAL }).waitFor();
-  expect(errors).toEqual([]);
-});
+it.skipIf(!HAS_BROWSER)(
+  'the dashboard shows the SMTP refusal of a paused destination as plain text',
+  async () => {
+    const browser = await openBrowser();
+    onTestFinished(() => browser.close());
+    const { page, errors } = await openPage(browser, `http://${gateway}/`);
+    await page.locator('#destinations', { hasText: REFUSAL }).waitFor();
+    expect(errors).toEqual([]);
+  },
+);

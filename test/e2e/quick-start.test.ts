@@ -148,7 +148,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
     expect(await cli(c, 'GET', 'elemta:cluster:nodes:n1')).toBe('{"id":"n1"}');
   });
 
-  it('keeps a queue and delivery counters', async () => {
+  it('shares a sorted-set queue and delivery counters among all nodes', async () => {
     const [a, b, c] = ports as [number, number, number];
     expect(await cli(a, 'ZADD', 'q:queue:pending', '1', 'a')).toBe('1');
     expect(await cli(b, '-3', 'ZPOPMIN', 'q:queue:pending', '1')).toBe('a\n1');

@@ -53,7 +53,7 @@ describe('invalid settings', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it('do not include options that redis-server accepts', async () => {
+  it('are not reported for redis-server options such as --appendonly and --maxmemory', async () => {
     const { port } = await start(
       '--appendonly',
       'yes',

@@ -122,7 +122,7 @@ describe.skipIf(skipReason !== null || !WITH_SLOW)('the backup guide', () => {
   });
 });
 
-it('every command of the page is run', () => {
+it('contains only commands that the restore test runs', () => {
   const known = /^bin.helios-(?:atlasd|cli (?:backup|log|restore|-p \d+ addpeer)) /;
   const others = commandsOf('docs/operate/backup.md').filter((each) => !known.test(each));
   expect(others.filter((each) => !COPY_COMMAND.test(each))).toEqual([]);

@@ -11,7 +11,7 @@ const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md'];
 const EXAMPLE_BLOCK =
   /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;
 
-it.each(PAGES)('%s shows its example', async (page) => {
+it.each(PAGES)('the code block of %s matches the example file that it links to', async (page) => {
   const shown = new Set<string>();
   const text = readPage(page).replace(EXAMPLE_BLOCK, (_, before: string, file: string) => {
     shown.add(file);

@@ -49,7 +49,7 @@ const STEPS: Readonly<Record<string, Step>> = {
 const canRun = hasPrograms('redis-cli', 'openssl') && sandboxUnavailableReason() === null;
 
 it.skipIf(!canRun)(
-  'both layouts fail over with the commands of the page',
+  'both multi-region layouts fail over with the commands in regions.md',
   async () => {
     const directory = temporaryDirectory();
     symlinkSync(join(REPOSITORY, 'bin'), join(directory, 'bin'));

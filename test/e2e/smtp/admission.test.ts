@@ -125,7 +125,7 @@ it('accepts a retry from another server of a pool, if DNS confirms its name', as
   expect(await send(port, '203.0.113.1', 'postmaster@ours.test')).toMatch(/^250 /);
 });
 
-it('exempts a confirmed name from greylisting, and only an override lifts its limit', async () => {
+it('a client with a DNS-confirmed exempt name skips greylisting, but stays rate-limited until overridden', async () => {
   const smtp = 'greylist: 1h, greylist_exempt: { clients: [pool.test] }, proxy_from: [127.0.0.1]';
   const limits = '[{ name: ip, of: messages, by: client, max: 1, per: 1h }]';
   const port = await start(smtp, { limits });
@@ -144,7 +144,7 @@ it('warns about a domain in smtp.allow', async () => {
   expect(JSON.stringify(log)).toMatch(/smtp\.allow: .* sender domain pool\.test/);
 });
 
-it('probes with the configured sender, and again after the cache is cleared', async () => {
+it('recipient verification uses the configured sender, and repeats after its cache is cleared', async () => {
   const senders: string[] = [];
   const mailboxes = new SMTPServer({
     disabledCommands: ['AUTH', 'STARTTLS'],

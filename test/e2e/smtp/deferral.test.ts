@@ -134,7 +134,7 @@ test.skipIf(IS_CLUSTER).each([
   ['before it makes the part permanent', '"parts":1,"bytes"', 1],
   ['before it updates the job', '"large":', 1],
   ['after it has updated the job', '"attempt":2', 1],
-])('a node that is killed %s loses nothing', async (_, marker, parts) => {
+])('deferring a message loses no mail if the node is killed %s', async (_, marker, parts) => {
   await submit('bob@example.net');
   const { url, isCut } = await startProxyThatCutsAt(marker);
   const victim = spawnWorker(url, '{ lease: 5m, retry_schedule: "1ms,..." }');
@@ -153,18 +153,21 @@ test.skipIf(IS_CLUSTER).each([
   await waitForBodyDeletion();
 });
 
-test.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node delivers identical bytes', async () => {
-  await submit('bob@example.net', 'eve@other.test');
-  const originals = await deferAll();
-  expect(await bodyParts()).toHaveLength(2);
-  deferralsLeft = 1;
-  spawnWorker(urlOf(store), '{ retry_schedule: "1ms,..." }', releaseDirectory('0.4.0'));
-  await sink.until(() => sink.received.length === 2);
-  expect(sink.received.map(({ text }) => text)).toEqual(originals);
-  await waitForBodyDeletion();
-});
+test.skipIf(!hasRelease('0.4.0'))(
+  'a 0.4.0 node delivers a message deferred by the current version unchanged',
+  async () => {
+    await submit('bob@example.net', 'eve@other.test');
+    const originals = await deferAll();
+    expect(await bodyParts()).toHaveLength(2);
+    deferralsLeft = 1;
+    spawnWorker(urlOf(store), '{ retry_schedule: "1ms,..." }', releaseDirectory('0.4.0'));
+    await sink.until(() => sink.received.length === 2);
+    expect(sink.received.map(({ text }) => text)).toEqual(originals);
+    await waitForBodyDeletion();
+  },
+);
 
-test('later deferrals do not write the body again', async () => {
+test('deferring a message a second time does not write its body to the store again', async () => {
   await submit('bob@example.net');
   const originals = await deferAll();
   const scripts = vi.spyOn(intake.service.store, 'script');
@@ -174,14 +177,17 @@ test('later deferrals do not write the body again', async () => {
   expect(Math.max(...words.map((word) => String(word).length))).toBeLessThan(2_000);
 });
 
-test.skipIf(IS_CLUSTER)('the body stays inline while the store is out of memory', async () => {
-  await submit('bob@example.net');
-  await redis.config('SET', 'maxmemory', '1');
-  const originals = await deferAll().finally(() => redis.config('SET', 'maxmemory', '0'));
-  expect(await bodyParts()).toEqual([]);
-  expect(await deferAll()).toEqual(originals);
-  expect(await bodyParts()).toHaveLength(1);
-});
+test.skipIf(IS_CLUSTER)(
+  'the body of a deferred message stays inside its job while the store is out of memory',
+  async () => {
+    await submit('bob@example.net');
+    await redis.config('SET', 'maxmemory', '1');
+    const originals = await deferAll().finally(() => redis.config('SET', 'maxmemory', '0'));
+    expect(await bodyParts()).toEqual([]);
+    expect(await deferAll()).toEqual(originals);
+    expect(await bodyParts()).toHaveLength(1);
+  },
+);
 
 test('deleting a deferred job frees its own body only', async () => {
   const id = await submit('bob@example.net', 'eve@other.test');

@@ -186,6 +186,6 @@ test.each([
   ['maxmemory:9000 effective_maxmemory:1000', 500],
   ['maxmemory:1000 helios_disk_free_bytes:500 aof_current_size:200 log_history_size:100', 200],
   ['maxmemory:1000 helios_disk_free_bytes:-1 aof_current_size:200 log_history_size:100', 500],
-])('the default size for %s is %d', (info, bytes) => {
+])('with the INFO fields %s, queue.max_size defaults to %d bytes', (info, bytes) => {
   expect(maxSizeFor(info.replaceAll(' ', '\r\n'))).toBe(bytes);
 });

@@ -109,7 +109,7 @@ describe('a faulty node', () => {
     await eventually('an answer clears the problem', () => service.problems.length === 0);
   });
 
-  it('uses its fallback once a node with another smarthost has failed too', async () => {
+  it('uses its fallback host only after a node with another smarthost has failed too', async () => {
     const fallback = await rig.provider();
     for (const region of ['east', 'west']) {
       const hop = await rig.provider(() => `421 4.3.2 ${region} is down`);
@@ -119,7 +119,7 @@ describe('a faulty node', () => {
     await eventually('the fallback has all mail', () => fallback.received.length === 16, 30_000);
   });
 
-  it('shares the pause of a login with nodes that have the same password', async () => {
+  it('whose smarthost login is refused pauses that login on all nodes with the same password', async () => {
     const hop = await rig.provider(checksPassword);
     await rig.start(`${via(hop)}, user: u, password: old`, SERIAL, 3);
     await rig.send(6);
@@ -129,7 +129,7 @@ describe('a faulty node', () => {
   });
 });
 
-describe('throttling', () => {
+describe('a throttling reply from the next hop', () => {
   const throttling = (reply: string): Promise<Provider> =>
     rig.provider((verb, _, line) =>
       verb === 'MAIL' && line.includes('<list') ? reply : undefined,
@@ -144,7 +144,7 @@ describe('throttling', () => {
     ],
     ['names the address', '421 4.7.28 <list@news.test> is rate limited', ['news'], 'a@news.test'],
     ['names nobody', '421 4.7.0 try again later', ['news'], RESET.from],
-  ])('that %s pauses no other sender', async (_, reply, domains, from) => {
+  ])('that %s does not pause mail from other senders', async (_, reply, domains, from) => {
     const hop = await throttling(reply);
     await rig.start(via(hop), SERIAL);
     for (const domain of domains) await rig.send(8, { from: `list@${domain}.test` });
@@ -161,7 +161,7 @@ describe('throttling', () => {
   it.each([
     ['widens the pause', 0],
     ['does not widen the pause while a third succeeds', 1],
-  ])('of a second sender %s', async (_, successes) => {
+  ])('to a second sender %s', async (_, successes) => {
     const hop = await throttling('421 4.7.0 try again later');
     await rig.start(via(hop), SERIAL);
     await rig.send(successes, RESET);
@@ -174,26 +174,29 @@ describe('throttling', () => {
   });
 });
 
-describe('senders take turns', () => {
-  it.each(['new', 'released'])('with %s mail, whatever addresses they use', async (state) => {
-    const hop = await rig.provider();
-    await rig.start(via(hop), 'concurrency: 0');
-    for (const name of 'ghijkl') await rig.send(1, { from: `${name}@${name}.news.test` });
-    for (const tag of 'ghijkl') await rig.send(1, { from: `list+${tag}@app.test` });
-    await rig.send(2, RESET);
-    if (state === 'released') {
-      await rig.queue.changeAll('hold', {});
-      await rig.queue.changeAll('release', {});
-    }
-    await rig.start(via(hop), SERIAL);
-    await rig.logged('sent', 14);
-    const first = sendersAt(hop)
-      .slice(0, 8)
-      .filter((from) => from.endsWith('app.test'));
-    expect(first.sort()).toEqual(['list+g@app.test', 'list+h@app.test', RESET.from, RESET.from]);
-  });
+describe('round-robin delivery among senders', () => {
+  it.each(['new', 'released'])(
+    'applies to %s mail, even if a sender varies its subdomain or address tag',
+    async (state) => {
+      const hop = await rig.provider();
+      await rig.start(via(hop), 'concurrency: 0');
+      for (const name of 'ghijkl') await rig.send(1, { from: `${name}@${name}.news.test` });
+      for (const tag of 'ghijkl') await rig.send(1, { from: `list+${tag}@app.test` });
+      await rig.send(2, RESET);
+      if (state === 'released') {
+        await rig.queue.changeAll('hold', {});
+        await rig.queue.changeAll('release', {});
+      }
+      await rig.start(via(hop), SERIAL);
+      await rig.logged('sent', 14);
+      const first = sendersAt(hop)
+        .slice(0, 8)
+        .filter((from) => from.endsWith('app.test'));
+      expect(first.sort()).toEqual(['list+g@app.test', 'list+h@app.test', RESET.from, RESET.from]);
+    },
+  );
 
-  it('after a pause, which releases no mail that is on hold', async () => {
+  it('resumes after a delivery pause, and leaves held mail on hold', async () => {
     const hop = await rig.provider(checksPassword);
     await rig.start(`${via(hop)}, user: u, password: old`, SERIAL);
     await rig.send(30, NEWS);
@@ -220,7 +223,7 @@ it('delivers mail that has no job group, because its domain is too long for one'
   await eventually('the message arrives', () => hop.received.length === 1);
 });
 
-it('a full queue keeps a reserve for destinations that hold little of it', async () => {
+it('a full queue still accepts mail for destinations with little queued mail', async () => {
   const hop = await rig.provider(() => '421 4.3.2 down');
   for (const [domain, mx] of Object.entries({ dead: 'a', sibling: 'a', other: 'b' })) {
     rig.dns.zones[`${domain}.test`] = { mx: [[10, `${mx}.mx.test`]] };
@@ -249,7 +252,7 @@ it('a full queue keeps a reserve for destinations that hold little of it', async
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
 });
 
-it('mail that a full queue refuses uses no quota, but mail in the reserve does', async () => {
+it('mail refused by a full queue uses no rate-limit quota, but mail accepted into its reserve does', async () => {
   const dead = await rig.provider();
   const other = await rig.provider();
   const limits = ['messages', 'recipients'].map(
@@ -282,7 +285,7 @@ it.each([
   ['a configured concurrency covers all logins', '', 'destination_concurrency: 2', 2],
   ['a configured rate covers all logins', '', 'destination_rate: 1', 1],
   ['a rule covers all logins', 'limits: [{ mx: smtp.office365.com, rate: 0 }]', '', 3],
-])('at Microsoft 365, %s', async (_, rule, queue, granted) => {
+])('with Microsoft 365 as the smarthost, %s', async (_, rule, queue, granted) => {
   // Only slots are requested, so nothing connects to that host.
   await rig.start('', 'concurrency: 0');
   const users = ['a', 'b', 'c', 'd'];
@@ -323,7 +326,7 @@ describe.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node', () => {
     return (await registeredPorts('old', store)).smtp_port;
   }
 
-  it('shares the queue and its limits through an outage', async () => {
+  it('shares the queue and the connection limit with a current node through a smarthost outage', async () => {
     const hop = await rig.provider(() => '421 4.3.2 down');
     const queue = 'destination_concurrency: 2, retry_schedule: [300ms, ...]';
     await rig.start(via(hop), queue);
@@ -346,7 +349,7 @@ describe.skipIf(!hasRelease('0.4.0'))('a 0.4.0 node', () => {
     expect(rig.events('deferred')).toEqual([]);
   });
 
-  it('queues a backlog that takes turns with newer mail', async () => {
+  it('does not make mail queued by a current node wait behind its backlog', async () => {
     const hop = await rig.provider();
     const port = await startReleased(hop, 'concurrency: 0');
     await Promise.all(Array.from({ length: 10 }, () => sendOne(port, NEWS)));

@@ -78,7 +78,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     limits.take(['bytes'], { client }, bytes);
 
   it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
-    'a %s lets exactly 100 of 300 hits of 30 clients over three nodes through',
+    'a %s limit of 100 allows exactly 100 of 300 connections across three nodes',
     async (algorithm) => {
       // The window outlasts the test, so no quota is replenished.
       const per = 'per: 720h';
@@ -239,7 +239,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(alone).toBe(20);
   });
 
-  it('counts a unit with an ID once, even in a limit that stores no IDs', async () => {
+  it('counts a message once if its ID is repeated, even in a token bucket, which stores no IDs', async () => {
     const limits = await open(
       `{ name: tokens, of: messages, by: cluster, max: 2, per: 720h, algorithm: token-bucket },
        { name: window, of: messages, by: cluster, max: 9, per: 720h }`,

@@ -85,15 +85,18 @@ function drainQuota(more: Attributes = {}, port = servers.at(-1)!.port): Promise
   return sendRecipients(new PolicyClient(port), newMessage({ policy_context: '', ...more }), 9);
 }
 
-describe('a refund', () => {
-  it.each(ALGORITHMS)('returns only abandoned recipients to a %s', async (algorithm) => {
-    const client = await start(`${QUOTA} algorithm=${algorithm}`);
-    const sent = newMessage();
-    await sendRecipients(client, sent, 1);
-    expect(await endMessage(client, sent, 1)).toBe('DUNNO');
-    for (let round = 0; round < 3; round += 1)
-      expect(await sendRecipients(client, newMessage(), 4)).toBe(2);
-  });
+describe('a quota refund', () => {
+  it.each(ALGORITHMS)(
+    'credits a %s limit only for the recipients of abandoned messages',
+    async (algorithm) => {
+      const client = await start(`${QUOTA} algorithm=${algorithm}`);
+      const sent = newMessage();
+      await sendRecipients(client, sent, 1);
+      expect(await endMessage(client, sent, 1)).toBe('DUNNO');
+      for (let round = 0; round < 3; round += 1)
+        expect(await sendRecipients(client, newMessage(), 4)).toBe(2);
+    },
+  );
 
   it('is given only once Postfix is known to report END-OF-MESSAGE', async () => {
     const client = await start(QUOTA);
@@ -166,7 +169,7 @@ describe('a refund', () => {
   });
 });
 
-describe('an override', () => {
+describe('a rate limit override', () => {
   const smtp = (line: string) => at(store, 'smtp', ...line.split(' '));
   const untilLoaded = (wanted: number) =>
     eventually(
@@ -185,7 +188,7 @@ describe('an override', () => {
     ],
     ['sender-domain', 'sender', '.a.test bü.a.test', 'x@eu.a.test x@BÜ.a.test x@a.test'],
   ])(
-    'by %s matches %s against the most specific of %s',
+    'for a limit by %s matches the attribute %s against the most specific of %s',
     async (by, attribute, targets, callers) => {
       const flag = QUOTA.replace('by=user', `by=${by}`);
       await start(flag);
@@ -203,7 +206,7 @@ describe('an override', () => {
   it.each([
     ['sliding-window', 2],
     ['token-bucket', 5],
-  ])('of a used-up %s applies at run time', async (algorithm, expected) => {
+  ])('raises an exhausted %s limit without a restart', async (algorithm, expected) => {
     await start(`${QUOTA} algorithm=${algorithm}`);
     expect(await drainQuota()).toBe(3);
     await smtp('set-limit quota ann 5');

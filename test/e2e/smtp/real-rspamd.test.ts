@@ -95,7 +95,7 @@ describe
         expect(/^X-Rspamd-Server/m.test(text)).toBe(modules.includes('milter_headers'));
     });
 
-    it('rejects and quarantines', async () => {
+    it('mail is rejected or put on hold according to the verdict of rspamd', async () => {
       expect(await send('rejects')).toMatch(/^554 /);
       const reply = await send('holds');
       expect(reply).toMatch(/^250 /);

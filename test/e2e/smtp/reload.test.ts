@@ -85,7 +85,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it('open sessions continue under the new rules', async () => {
+it('a configuration reload applies the new rules to open SMTP sessions without closing them', async () => {
   const client = SmtpClient.open(port);
   await client.reply();
   await client.say('EHLO pc.test');
@@ -122,7 +122,7 @@ it('open sessions continue under the new rules', async () => {
   await other.until(() => other.received.length === 1);
 });
 
-it('a broken file changes nothing, and the log says what is wrong', async () => {
+it('reloading an invalid configuration file changes nothing, and logs the reason', async () => {
   writeConfig('relay_domains: [third.test]', 'next_hop: { tls: perhaps }');
   expect(await reload('reload failed')).toMatch(/next_hop\.tls: .*perhaps/);
   writeConfig('relay_domains: [third.test]');

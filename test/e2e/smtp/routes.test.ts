@@ -99,7 +99,7 @@ describe('a reused connection', () => {
     expect(hop.received.slice(1).map(({ to }) => to)).toEqual([['a@x.test'], ['b@x.test']]);
   });
 
-  it('causes no bounce if no fresh connection can confirm its refusal', async () => {
+  it('that refuses a recipient defers it if no fresh connection can confirm the refusal', async () => {
     const hop = await openReusableConnection(() => undefined);
     hop.script = (verb, _, line) => (verb === 'CONNECT' || /<b@/.test(line) ? '554 no' : undefined);
     await rig.send(1, TWO_RECIPIENTS);
@@ -110,16 +110,19 @@ describe('a reused connection', () => {
   it.each([
     ['does not answer', HANG_UP, 'deferred'],
     ['refuses', '554 5.7.1 spam', 'bounced'],
-  ])('that %s the final dot ends the attempt', async (_, reply, event) => {
-    const fallback = await rig.provider();
-    const hop = await openReusableConnection(
-      (verb) => (verb === '.' ? reply : undefined),
-      `fallback: "${fallback.address}"`,
-    );
-    await rig.send(1, TWO_RECIPIENTS);
-    await rig.logged(event, 2);
-    expect([hop.sessions.length, fallback.sessions.length]).toEqual([1, 0]);
-  });
+  ])(
+    'that %s the final dot causes no resend on a fresh connection or to the fallback host',
+    async (_, reply, event) => {
+      const fallback = await rig.provider();
+      const hop = await openReusableConnection(
+        (verb) => (verb === '.' ? reply : undefined),
+        `fallback: "${fallback.address}"`,
+      );
+      await rig.send(1, TWO_RECIPIENTS);
+      await rig.logged(event, 2);
+      expect([hop.sessions.length, fallback.sessions.length]).toEqual([1, 0]);
+    },
+  );
 });
 
 describe('routes', () => {

@@ -95,8 +95,8 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
   });
 });
 
-describe('limits', () => {
-  it('cover all domains of a provider, and idle connections of other nodes', async () => {
+describe('outbound delivery limits', () => {
+  it('are shared by all domains of a provider, and count idle connections of other nodes', async () => {
     const hop = await rig.provider((verb) => delayFinalReply(verb, 10));
     const to = ['a', 'b', 'c'].flatMap((n) =>
       addDomainsWithMx(`${n}.big.test`, '127.0.0.1', `${n}.test`),
@@ -110,7 +110,7 @@ describe('limits', () => {
     expect(Math.max(...hop.sessions.map(({ messages }) => messages))).toBe(2);
   });
 
-  it('keep a backlog in the queue, where operators see why', async () => {
+  it('keep excess mail queued, and list its destination as throttled with the reason', async () => {
     const hop = await rig.provider();
     await rig.start(`host: "${hop.address}", limits: [{ domain: x.test, rate: 1 }]`, '', 3);
     await rig.send(6, { to: ['ann@x.test', 'bob@y.test'] });
@@ -175,21 +175,26 @@ describe('limits', () => {
     expect(await rig.logged('sent', 2)).toHaveLength(2);
   });
 
-  it.skipIf(IS_CLUSTER)('and bounces work when the store is out of memory', async () => {
-    const hop = await rig.provider((_verb, _, line) => (/<bad/.test(line) ? '550 no' : undefined));
-    const nextHop = `host: "${hop.address}", limits: [{ mx: 127.0.0.1, concurrency: 2, rate: 6000 }]`;
-    await queueBacklog(nextHop, 5, ['ann@x.test', 'bad@x.test']);
-    const redis = storeClient(store);
-    onTestFinished(async () => {
-      await redis.config('SET', 'maxmemory', '0');
-      redis.disconnect();
-    });
-    await redis.config('SET', 'maxmemory', '1');
-    await expect(redis.set('more', 'data')).rejects.toThrow(/^OOM/);
-    await rig.start(nextHop);
-    const sent = await rig.logged('sent', 10);
-    expect(sent.filter(({ from }) => from === '')).toHaveLength(5);
-  });
+  it.skipIf(IS_CLUSTER)(
+    'do not block deliveries or bounces when the store is out of memory',
+    async () => {
+      const hop = await rig.provider((_verb, _, line) =>
+        /<bad/.test(line) ? '550 no' : undefined,
+      );
+      const nextHop = `host: "${hop.address}", limits: [{ mx: 127.0.0.1, concurrency: 2, rate: 6000 }]`;
+      await queueBacklog(nextHop, 5, ['ann@x.test', 'bad@x.test']);
+      const redis = storeClient(store);
+      onTestFinished(async () => {
+        await redis.config('SET', 'maxmemory', '0');
+        redis.disconnect();
+      });
+      await redis.config('SET', 'maxmemory', '1');
+      await expect(redis.set('more', 'data')).rejects.toThrow(/^OOM/);
+      await rig.start(nextHop);
+      const sent = await rig.logged('sent', 10);
+      expect(sent.filter(({ from }) => from === '')).toHaveLength(5);
+    },
+  );
 });
 
 describe('a destination that keeps failing', () => {

@@ -138,7 +138,7 @@ describe('SMTP node', () => {
   it.each([
     ['may pause for minutes', 100, /^250 /],
     ['may not trickle bytes when connection slots are scarce', 1, /^421 4\.4\.2 /],
-  ])('a client %s', async (_what, max_clients, expected) => {
+  ])('during DATA, a client %s', async (_what, max_clients, expected) => {
     let clockOffsetMs = 0;
     const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + clockOffsetMs };
     const plan = { id: 'node-1', storeUrl: urlOf(store), nextHopPort: sink.port };

@@ -55,7 +55,7 @@ async function startBalancer(
 const smtpTest = (...args: string[]) => at(store, 'smtp', 'test', ...args);
 
 it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
-  'shows one rate limit and one queue, and leaves a real %s limit untouched',
+  'smtp test confirms that nodes share limits and a queue, without using the quota of a real %s limit',
   async (algorithm) => {
     const limits = perClientLimit(
       2,

@@ -106,18 +106,21 @@ it('delivery skips delivery_acquire once the concurrency window has reached its 
   });
 });
 
-it.skipIf(process.env.HELIOS_TEST_STORE)('the writes of one turn share a log entry', async () => {
-  const commitIndex = async (): Promise<number> =>
-    Number((await raftInfo(server.port)).raft_commit_index);
-  const write = (client: StoreClient): Promise<number> => {
-    // The store has time to commit each command that has already been sent.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
-    return client.incr('counter');
-  };
-  // Retry, because the node's heartbeat may add a log entry.
-  await eventually('ten writes make one entry', async () => {
-    const before = await commitIndex();
-    await Promise.all(Array.from({ length: 10 }, () => store.run('incr', write)));
-    return (await commitIndex()) === before + 1;
-  });
-});
+it.skipIf(process.env.HELIOS_TEST_STORE)(
+  'store writes from one event loop turn share one Raft log entry',
+  async () => {
+    const commitIndex = async (): Promise<number> =>
+      Number((await raftInfo(server.port)).raft_commit_index);
+    const write = (client: StoreClient): Promise<number> => {
+      // The store has time to commit each command that has already been sent.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+      return client.incr('counter');
+    };
+    // Retry, because the node's heartbeat may add a log entry.
+    await eventually('ten writes make one entry', async () => {
+      const before = await commitIndex();
+      await Promise.all(Array.from({ length: 10 }, () => store.run('incr', write)));
+      return (await commitIndex()) === before + 1;
+    });
+  },
+);

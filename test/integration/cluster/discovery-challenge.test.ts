@@ -95,7 +95,7 @@ it('refuses a node that is not in the discovered cluster', async () => {
   expect(String(error)).toContain('not a member of the discovered cluster');
 });
 
-it('does not mistake a node at maxclients for a foreign one', async () => {
+it('a node that is at maxclients is not reported as having a different cluster secret', async () => {
   const failure = (secret: string): Promise<unknown> =>
     challengeNode(dial({ host, port: node.port }, null), [secret]).catch((error: unknown) => error);
   expect(await failure('another')).toBeInstanceOf(ChallengeFailedError);
@@ -112,7 +112,7 @@ it('verifies the certificate chain', async () => {
   await expect(challengeNode(socket, [NEW])).rejects.toThrow(/certificate/);
 });
 
-it('binds the proof to the current TLS key', async () => {
+it('a node accepts a proof of the cluster secret only if it was made for its current TLS key', async () => {
   const client = clientAt(tlsPort, { tls: { ca: readFileSync(own.cert) } });
   const tlsKey = tlsKeyOf(new X509Certificate(readFileSync(other.cert)));
   const proof = clientProofs([NEW], { nonce: 'n', address: `${host}:${tlsPort}`, tlsKey });

@@ -204,7 +204,7 @@ it.skipIf(process.getuid!() !== 0).each<[string, number, Record<string, number>,
   ['a subdirectory of the user node', 1000, { '.': 0, node1: 1000 }, 1000],
   ['a new volume with --user 0', 0, { '.': 1000 }, 0],
   ['existing data with --user 0', 999, { '.': 0, appendonlydir: 999 }, 0],
-])('the image opens %s as uid %i', async (_, expected, owners, initialGroup) => {
+])('the container image opens %s as uid %i', async (_, expected, owners, initialGroup) => {
   const volume = join(directory, 'volume');
   for (const [name, owner] of Object.entries(owners)) {
     mkdirSync(join(volume, name), 0o755);

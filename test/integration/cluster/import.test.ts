@@ -233,22 +233,25 @@ describe.skipIf(!HAS_REDIS)('the cutover', () => {
   it.each([
     ['CANCEL', false, /may have been cancelled.*accepts writes again/s],
     ['END', true, /Imported 1 keys/],
-  ])('recognizes IMPORT %s after a lost connection', async (subcommand, succeeds, output) => {
-    const source = await rig.redis();
-    await send(source.port, 'SET a 1');
-    const to = await rig.proxy(port, async (chunk) => {
-      const status = chunk.includes('\nEND\r') ? await importStatus(port) : null;
-      if (status === null) return;
-      const args = subcommand === 'END' ? ` ${status.id} ${status.offset}` : '';
-      await send(port, `IMPORT ${subcommand}${args}`);
-      throw new Error('drop the connection');
-    });
-    const outcome = await rig.importer(source.port, to, '--cut-over').exited;
-    expect(outcome.output).toMatch(output);
-    expect(outcome.code === 0).toBe(succeeds);
-  });
+  ])(
+    'reports the right outcome if IMPORT %s ran while its connection was lost',
+    async (subcommand, succeeds, output) => {
+      const source = await rig.redis();
+      await send(source.port, 'SET a 1');
+      const to = await rig.proxy(port, async (chunk) => {
+        const status = chunk.includes('\nEND\r') ? await importStatus(port) : null;
+        if (status === null) return;
+        const args = subcommand === 'END' ? ` ${status.id} ${status.offset}` : '';
+        await send(port, `IMPORT ${subcommand}${args}`);
+        throw new Error('drop the connection');
+      });
+      const outcome = await rig.importer(source.port, to, '--cut-over').exited;
+      expect(outcome.output).toMatch(output);
+      expect(outcome.code === 0).toBe(succeeds);
+    },
+  );
 
-  it('keeps a write that slips in between the pause and the fence', async () => {
+  it('imports a write that reaches the source after CLIENT PAUSE but before writes are disabled', async () => {
     const source = await rig.redis();
     const from = await proxyWithHook('1000000000', source.port, () =>
       send(source.port, 'CLIENT UNPAUSE', 'SET late 1'),

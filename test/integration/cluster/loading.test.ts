@@ -43,7 +43,7 @@ it('a loading member answers commands that need no data, and defers the rest', a
   expect(await ask(node.port, 'GET n')).toBe('7');
 });
 
-it('a freshly started member rejects nothing, and clients leave a removed leader', async () => {
+it('a restarted member accepts a write at once, and Sentinel clients leave a removed leader', async () => {
   cluster = await Cluster.start(3);
   const leader = await cluster.leader();
   const [late] = cluster.others(leader) as [Daemon];

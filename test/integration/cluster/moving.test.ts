@@ -74,7 +74,7 @@ class Writer {
   }
 }
 
-describe.skipIf(!HAS_REDIS)('moving', () => {
+describe.skipIf(!HAS_REDIS)('moving from Redis to Helios', () => {
   let old: RedisServer;
   let next: RedisServer;
   let cluster: Cluster;
@@ -96,7 +96,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     await Promise.all([old.kill(), next.kill(), cluster.stop()]);
   });
 
-  it('loses and duplicates no write', async () => {
+  it('loses and duplicates no write during a live import', async () => {
     await old.client.set('soon', '1', 'PX', 90_000_000);
     const writer = new Writer([old.port]);
     const leader = await cluster.leader();
@@ -164,7 +164,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     expect(Number(await next.client.get('counter'))).toBe(writer.acknowledged);
   });
 
-  it('refreshes the file that backup scripts copy', async () => {
+  it('keeps backup scripts working: BGSAVE writes an RDB file that Redis loads', async () => {
     const { port } = cluster.daemons.find(({ running }) => running)!;
     const before = await ask(port, 'LASTSAVE');
     expect(await ask(port, 'BGSAVE')).toBe('Background saving started');

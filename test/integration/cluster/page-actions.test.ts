@@ -273,39 +273,42 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
   },
 };
 
-it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
-  const { users, given = async () => '', input, cli: words, seen, atMailNode } = CASES[name];
-  const [allowedUser, deniedUser] = users;
-  const overHttp = (user: string, id: string) => {
-    const { method, path, body } = requestOf(name, input(id));
-    return http(daemon, method, `/${path}`, body, tokens.get(user));
-  };
-  const withCli = (user: string, id: string) =>
-    cli(['-p', String(daemon.port), '--user', user, '-a', PASSWORD, ...words(id)]);
+it.each(Object.keys(ACTIONS) as ActionName[])(
+  'the dashboard action %s behaves the same over HTTP and in helios-cli',
+  async (name) => {
+    const { users, given = async () => '', input, cli: words, seen, atMailNode } = CASES[name];
+    const [allowedUser, deniedUser] = users;
+    const overHttp = (user: string, id: string) => {
+      const { method, path, body } = requestOf(name, input(id));
+      return http(daemon, method, `/${path}`, body, tokens.get(user));
+    };
+    const withCli = (user: string, id: string) =>
+      cli(['-p', String(daemon.port), '--user', user, '-a', PASSWORD, ...words(id)]);
 
-  const id = await given();
-  expect((await overHttp(deniedUser, id)).status).toBe(403);
-  const refused = await withCli(deniedUser, id);
-  expect([refused.code, refused.error]).toEqual([1, expect.stringMatching(/NOPERM|may not/)]);
+    const id = await given();
+    expect((await overHttp(deniedUser, id)).status).toBe(403);
+    const refused = await withCli(deniedUser, id);
+    expect([refused.code, refused.error]).toEqual([1, expect.stringMatching(/NOPERM|may not/)]);
 
-  const { status, body } = await overHttp(allowedUser, id);
-  const change = await seen?.(id);
-  const next = await given();
-  const { code, error } = await withCli(allowedUser, next);
-  expect([code, await seen?.(next)]).toEqual([status < 400 ? 0 : 1, change]);
-  if (code !== 0) expect(error).toContain((body as { error: string }).error);
+    const { status, body } = await overHttp(allowedUser, id);
+    const change = await seen?.(id);
+    const next = await given();
+    const { code, error } = await withCli(allowedUser, next);
+    expect([code, await seen?.(next)]).toEqual([status < 400 ? 0 : 1, change]);
+    if (code !== 0) expect(error).toContain((body as { error: string }).error);
 
-  expect(atMailNode !== undefined).toBe(/Mail$|Service$/.test(name));
-  if (atMailNode === undefined) return;
-  const last = await given();
-  const [method = '', path = ''] = atMailNode(last).split(' ');
-  const url = new URL(path, `http://127.0.0.1:${mail.httpPort}/queue/`);
-  const withPassword = (password: string) =>
-    fetch(url, { method, headers: { authorization: `Bearer ${password}` } });
-  expect((await withPassword('guess')).status).toBe(401);
-  expect((await withPassword('secret')).status).toBe(200);
-  expect(await seen?.(last)).toEqual(change);
-});
+    expect(atMailNode !== undefined).toBe(/Mail$|Service$/.test(name));
+    if (atMailNode === undefined) return;
+    const last = await given();
+    const [method = '', path = ''] = atMailNode(last).split(' ');
+    const url = new URL(path, `http://127.0.0.1:${mail.httpPort}/queue/`);
+    const withPassword = (password: string) =>
+      fetch(url, { method, headers: { authorization: `Bearer ${password}` } });
+    expect((await withPassword('guess')).status).toBe(401);
+    expect((await withPassword('secret')).status).toBe(200);
+    expect(await seen?.(last)).toEqual(change);
+  },
+);
 
 it('a read-only user sees the same information with helios-cli', async () => {
   const id = await addJob();

@@ -65,7 +65,7 @@ async function votersAt(port: number): Promise<string> {
   return voters.map(({ id }) => id).join();
 }
 
-it('a node with seed_nodes joins the cluster that proves the password, and no other', async () => {
+it('a node with seed_nodes joins only the cluster that proves it knows the password', async () => {
   const [first = 0, second = 0, foreign = 0] = await freePorts(3);
   const seeds = `seed_nodes: ["127.0.0.1:${foreign}", "localhost:${first}"]`;
   const joining = await prepare('node2', second, seeds, PASSWORD);

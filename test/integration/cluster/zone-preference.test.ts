@@ -69,7 +69,7 @@ async function loseLocalNodeAndReturn(store: JobStore): Promise<void> {
   await writeUntilLocal(store);
 }
 
-it('moves an SMTP node to its own zone, away after a failure, and back', async () => {
+it('an SMTP node uses the store node in its zone, switches when that node fails, and returns when it recovers', async () => {
   await loseLocalNodeAndReturn(await mailStore());
 });
 

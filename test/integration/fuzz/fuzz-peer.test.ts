@@ -329,7 +329,7 @@ describe('a connection of a member', () => {
   });
 });
 
-describe('a refusal', () => {
+describe('refused peer input', () => {
   const hello = (change: object): Buffer =>
     encodeHello({ ...identity(otherMemberId()), ...change }, 'raft', target.id);
   const flipped = (frame: Buffer): Buffer => {
@@ -358,7 +358,7 @@ describe('a refusal', () => {
     ],
     ['snapshot', 'bulk', () => Buffer.concat(encodeChunk(5, Buffer.alloc(9))), /refused/],
   ])(
-    '(%s) is counted each time, logged once, and changes nothing (%s)',
+    'with the cause "%s" is counted each time, logged once, and changes nothing (link: %s)',
     async (cause, link, bytes, line) => {
       const { port } = target;
       const counter = `raft_peer_refused_${cause}`;

@@ -42,7 +42,7 @@ it.each([
   expect(await audit.list(10, null)).toHaveLength(entries);
 });
 
-it('does not blame the next client for a script that ran after its timeout', async () => {
+it('the audit log attributes a script that ran after its timeout to the timed-out client, not the next one', async () => {
   const { group } = node;
   group.onWrite = () => {
     group.onWrite = () => {};

@@ -6,7 +6,7 @@ import { write } from '../../../src/gateway/group-calls.js';
 import { eventually } from '../../harness/waiting.js';
 import { startGateway } from './test-gateway.js';
 
-it('stops recording workers once the node is unsharded and empty', async () => {
+it('a node stops recording HTTP workers once it has no slot map and no keys', async () => {
   const gateway = await startGateway();
   const opened = vi.spyOn(JobQueue.prototype, 'presence');
   onTestFinished(() => opened.mockRestore());

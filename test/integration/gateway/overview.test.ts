@@ -32,7 +32,7 @@ it('discards the cached value when the leader changes', async () => {
   expect(await cached.get()).toBe('node-2');
 });
 
-it('caches an expensive value for longer', async () => {
+it('CachedValue keeps a value longer if it was slow to compute', async () => {
   let now = 0;
   let computations = 0;
   const clock = { ...systemClock, monotonic: () => now };

@@ -56,7 +56,7 @@ function capacities(...megabytes: number[]): (node: number) => string[] {
   return (node) => [`-memory-capacity=${megabytes[node]}mb`];
 }
 
-test('the smallest voter sets the limit, and members agree, even after a replay', async () => {
+test('the voter with the least memory sets the memory limit, and members keep equal data after a log replay', async () => {
   cluster = await Cluster.prepare([ALL, ALL, ALL], capacities(100, 100, 8));
   const [leader, follower, small] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.startAll();
@@ -117,28 +117,31 @@ test('a replica that the data outgrows stops following and is not promoted', asy
   await expectEqualDigests();
 });
 
-test.skipIf(!hasRelease('0.3.0'))('members of 0.3.0 agree at the limit', async () => {
-  cluster = await Cluster.start(3, ['-maxmemory=6mb'], versionOptions('0.3.0'));
-  const [old, , last] = cluster.daemons as [Daemon, Daemon, Daemon];
-  await waitForVoters(old, 3);
-  await last.kill();
-  const upgraded = last.with('-memory-capacity=4mb');
-  cluster.daemons[2] = upgraded;
-  await upgraded.restartAs(versionOptions('current'));
-  for (const leader of [old, upgraded]) {
-    await makeLeader(leader);
-    await cluster.ready();
-    await allocate(leader, 10);
-    expect(await allocate(leader, 1)).toBe(1);
+test.skipIf(!hasRelease('0.3.0'))(
+  '0.3.0 members and an upgraded member keep equal data at the memory limit',
+  async () => {
+    cluster = await Cluster.start(3, ['-maxmemory=6mb'], versionOptions('0.3.0'));
+    const [old, , last] = cluster.daemons as [Daemon, Daemon, Daemon];
+    await waitForVoters(old, 3);
+    await last.kill();
+    const upgraded = last.with('-memory-capacity=4mb');
+    cluster.daemons[2] = upgraded;
+    await upgraded.restartAs(versionOptions('current'));
+    for (const leader of [old, upgraded]) {
+      await makeLeader(leader);
+      await cluster.ready();
+      await allocate(leader, 10);
+      expect(await allocate(leader, 1)).toBe(1);
+      await expectEqualDigests();
+      await ask(leader.port, 'FLUSHALL');
+      // 0.3.0 has no reserve, so no member may stop this script.
+      expect(await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '42'])).toEqual(['1']);
+      await expectEqualDigests();
+      await ask(leader.port, 'FLUSHALL');
+    }
+    // The hard limit of the new leader also holds for the clients of an old member.
+    expect(await allocate(upgraded, 4)).toBe(0);
+    expect(await allocate(old, 1)).toBe(1);
     await expectEqualDigests();
-    await ask(leader.port, 'FLUSHALL');
-    // 0.3.0 has no reserve, so no member may stop this script.
-    expect(await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '42'])).toEqual(['1']);
-    await expectEqualDigests();
-    await ask(leader.port, 'FLUSHALL');
-  }
-  // The hard limit of the new leader also holds for the clients of an old member.
-  expect(await allocate(upgraded, 4)).toBe(0);
-  expect(await allocate(old, 1)).toBe(1);
-  await expectEqualDigests();
-});
+  },
+);

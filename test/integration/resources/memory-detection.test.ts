@@ -39,16 +39,19 @@ test.each([
   ['v1 container', V1, { 'memory/memory.limit_in_bytes': 512 * MB }, 512],
   ['v1 host', V1, { 'memory/docker/abc/memory.limit_in_bytes': 256 * MB }, 256],
   ['v1 unlimited', V1, { 'memory/memory.limit_in_bytes': '9223372036854771712' }, PHYSICAL_MB],
-])('cgroup %s', (_name, cgroup, limits, megabytes) => {
-  const files = Object.entries(limits).map(([name, limit]) => [`sys/fs/cgroup/${name}`, limit]);
-  const root = hostWith({
-    'proc/meminfo': `MemTotal: ${PHYSICAL_MB * 1024} kB`,
-    'proc/self/cgroup': cgroup,
-    ...Object.fromEntries(files),
-  });
-  expect(Math.min(PHYSICAL_MB, cgroupMemoryLimit(root) / MB)).toBe(megabytes);
-  expect(nodeFlags(root)).toContain(`--max-old-space-size=${megabytes * 0.75} `);
-});
+])(
+  'the memory limit and heap size are derived from the cgroup (%s)',
+  (_name, cgroup, limits, megabytes) => {
+    const files = Object.entries(limits).map(([name, limit]) => [`sys/fs/cgroup/${name}`, limit]);
+    const root = hostWith({
+      'proc/meminfo': `MemTotal: ${PHYSICAL_MB * 1024} kB`,
+      'proc/self/cgroup': cgroup,
+      ...Object.fromEntries(files),
+    });
+    expect(Math.min(PHYSICAL_MB, cgroupMemoryLimit(root) / MB)).toBe(megabytes);
+    expect(nodeFlags(root)).toContain(`--max-old-space-size=${megabytes * 0.75} `);
+  },
+);
 
 test('a cgroup v1 reservation, which Node reports as a constraint, is not a limit', async () => {
   const constraint = vi.spyOn(process, 'constrainedMemory').mockReturnValue(MB);

@@ -41,44 +41,51 @@ function peakMegabytes({ pid }: Daemon): number {
   return Math.round(Number(/VmHWM:\s*(\d+)/.exec(status)![1]) / 1024);
 }
 
-describe.skipIf(!WITH_SLOW || process.platform !== 'linux')('with 512 MB', () => {
-  test.for(LOADS)('$name', { timeout: TIMEOUT_MS }, async ({ pipeline, command }, { annotate }) => {
-    const directory = temporaryDirectory();
-    const node = await startAlone(join(directory, 'data'), [`-memory-limit=${LIMIT_MB}mb`], {
-      env,
-    });
-    const client = await RespClient.connect('127.0.0.1', node.port, TIMEOUT_MS);
-    onTestFinished(async () => {
-      client.close();
-      await node.kill();
-      rmSync(directory, { recursive: true });
-    });
-    let refused = 0;
-    const onError = ({ message }: Error): void => {
-      expect(message).toMatch(/^OOM/);
-      refused++;
-    };
-    for (let sent = 0; refused < 10 * pipeline; ) {
-      const send = () => client.call(command(sent++)).catch(onError);
-      await Promise.all(Array.from({ length: pipeline }, send));
-      expect(peakMegabytes(node)).toBeLessThan(LIMIT_MB);
-    }
-    const contents = async () =>
-      `${await ask(node.port, 'DBSIZE')} ${await ask(node.port, 'LLEN list')}`;
-    const before = await contents();
-    const peak = peakMegabytes(node);
+describe.skipIf(!WITH_SLOW || process.platform !== 'linux')(
+  'a node with a 512 MB memory limit',
+  () => {
+    test.for(LOADS)(
+      'stays below the limit under the load $name',
+      { timeout: TIMEOUT_MS },
+      async ({ pipeline, command }, { annotate }) => {
+        const directory = temporaryDirectory();
+        const node = await startAlone(join(directory, 'data'), [`-memory-limit=${LIMIT_MB}mb`], {
+          env,
+        });
+        const client = await RespClient.connect('127.0.0.1', node.port, TIMEOUT_MS);
+        onTestFinished(async () => {
+          client.close();
+          await node.kill();
+          rmSync(directory, { recursive: true });
+        });
+        let refused = 0;
+        const onError = ({ message }: Error): void => {
+          expect(message).toMatch(/^OOM/);
+          refused++;
+        };
+        for (let sent = 0; refused < 10 * pipeline; ) {
+          const send = () => client.call(command(sent++)).catch(onError);
+          await Promise.all(Array.from({ length: pipeline }, send));
+          expect(peakMegabytes(node)).toBeLessThan(LIMIT_MB);
+        }
+        const contents = async () =>
+          `${await ask(node.port, 'DBSIZE')} ${await ask(node.port, 'LLEN list')}`;
+        const before = await contents();
+        const peak = peakMegabytes(node);
 
-    await node.kill();
-    await node.start();
-    await eventually('the data is back', async () => (await contents()) === before, TIMEOUT_MS);
-    await eventually(
-      'a snapshot is written',
-      async () => (await ask(node.port, 'SAVE', TIMEOUT_MS)) === 'OK',
-      TIMEOUT_MS,
+        await node.kill();
+        await node.start();
+        await eventually('the data is back', async () => (await contents()) === before, TIMEOUT_MS);
+        await eventually(
+          'a snapshot is written',
+          async () => (await ask(node.port, 'SAVE', TIMEOUT_MS)) === 'OK',
+          TIMEOUT_MS,
+        );
+        expect(await ask(node.port, 'FLUSHALL')).toBe('OK');
+        expect(await ask(node.port, 'SET a 1')).toBe('OK');
+        expect(peakMegabytes(node)).toBeLessThan(LIMIT_MB);
+        await annotate(`peak: ${peak} MB, after the restart ${peakMegabytes(node)} MB`);
+      },
     );
-    expect(await ask(node.port, 'FLUSHALL')).toBe('OK');
-    expect(await ask(node.port, 'SET a 1')).toBe('OK');
-    expect(peakMegabytes(node)).toBeLessThan(LIMIT_MB);
-    await annotate(`peak: ${peak} MB, after the restart ${peakMegabytes(node)} MB`);
-  });
-});
+  },
+);

@@ -148,14 +148,14 @@ function problemWith(found: OpenResult | string, withSeal: boolean): string {
 
 describe('every file of LevelDB', () => {
   it.each(['image', 'live'])(
-    'in the "%s" copy is restored from the seal after any corruption',
+    'in the "%s" copy can be corrupted without losing the term and vote, which stable.seal restores',
     async (from) => {
       expect(await tryAllCorruptions(join(root, from), true)).toEqual([]);
     },
     60_000,
   );
 
-  it('either opens or fails clearly when corrupted without the seal', async () => {
+  it('either opens or fails with a clear error when it is corrupted and stable.seal is missing', async () => {
     expect(await tryAllCorruptions(image, false)).toEqual([]);
   });
 });

@@ -158,7 +158,7 @@ it('drains the owner of slot 0 and a shard with a pinned queue, but not the last
   expect(body).toMatchObject({ jobs: [{ payload: 'kept' }] });
 });
 
-it('refills a shard that is removed and added again, and audits both kinds of start', async () => {
+it('moves slots back to a re-added shard, and audits manual and automatic rebalance starts', async () => {
   await jsonAt(c, 'shards', 'remove', addressOf(b));
   await jsonAt(c, 'shards', 'add', addressOf(b));
   expect(slotCounts(await jsonAt(c, 'shards', 'status', '--wait'))).toEqual([0, 8192, 8192]);

@@ -161,7 +161,7 @@ it('a repeated invitation does not bring back an older secret', async () => {
   expect(await isAccepted(connect(shard), older.text)).toBe(false);
 });
 
-it('a backup holds no usable secret, and a restored shard claims with credentials', async () => {
+it('a backup holds no usable shard secret, so a restored shard needs credentials to claim its slots', async () => {
   const [first, second] = await twoShards();
   expect(await ask(first.port, 'GROUPS STATUS')).toMatch(/^secret=sealed/);
   const key = keyIn(100, 199);
@@ -186,7 +186,7 @@ it('a backup holds no usable secret, and a restored shard claims with credential
   expect(await usableSecrets(restored.dataDir, first)).toEqual([]);
 });
 
-it('a shard that missed a forced claim follows the restored owner of slot 0', async () => {
+it('a shard that was down during GROUPS CLAIM FORCE gets user changes from the restored owner of slot 0', async () => {
   const [first, second] = await twoShards();
   const [backup] = await backUp(first);
   await expectPropagation(first, second, 'ann');
@@ -226,32 +226,35 @@ it('a user who cannot change users cannot obtain or set a shard secret', async (
   }
 });
 
-it.skipIf(!hasRelease(RELEASE))('an upgrade from 0.3.0 makes older backups harmless', async () => {
-  const [first, second] = await twoShards(versionOptions(RELEASE), versionOptions(RELEASE));
-  await at(first, 'groups', 'move', '100-199', addressOf(second));
-  const [, backup] = await backUp(first);
-  expect(await usableSecrets(backup!, first)).toHaveLength(1);
+it.skipIf(!hasRelease(RELEASE))(
+  'an upgrade from 0.3.0 invalidates the shard secret in older backups',
+  async () => {
+    const [first, second] = await twoShards(versionOptions(RELEASE), versionOptions(RELEASE));
+    await at(first, 'groups', 'move', '100-199', addressOf(second));
+    const [, backup] = await backUp(first);
+    expect(await usableSecrets(backup!, first)).toHaveLength(1);
 
-  await second.restartAs(versionOptions('current'));
-  await waitForReply(second, 'GROUPS STATUS', /^secret=plain/);
-  expect(await ask(second.port, 'GROUPS ROTATESECRET')).toContain('upgrade all members');
-  expect(await ask(second.port, 'GROUPS REBALANCE START')).toContain('runs an older version');
-  expect((await at(first, 'shards', 'auto', 'on')).error).toContain('needs version 0.4.0');
-  await expectPropagation(first, second, 'ann');
-  await at(first, 'groups', 'move', '0', addressOf(second));
-  await expectPropagation(second, first, 'bob');
+    await second.restartAs(versionOptions('current'));
+    await waitForReply(second, 'GROUPS STATUS', /^secret=plain/);
+    expect(await ask(second.port, 'GROUPS ROTATESECRET')).toContain('upgrade all members');
+    expect(await ask(second.port, 'GROUPS REBALANCE START')).toContain('runs an older version');
+    expect((await at(first, 'shards', 'auto', 'on')).error).toContain('needs version 0.4.0');
+    await expectPropagation(first, second, 'ann');
+    await at(first, 'groups', 'move', '0', addressOf(second));
+    await expectPropagation(second, first, 'bob');
 
-  await first.restartAs(versionOptions('current'));
-  for (const node of [first, second]) {
-    await waitForReply(node, 'GROUPS STATUS', /^secret=sealed/);
-    expect(await usableSecrets(backup!, node)).toEqual([]);
-  }
-  await second.kill();
-  const restored = await restore(backup!);
-  await waitForReply(restored, 'GROUPS STATUS', /^secret=/);
-  expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('100-199');
-  // Slot 0 arrived after the backup.
-  expect(await ask(restored.port, 'GROUPS CLAIM 0 FORCE')).toBe('0');
-  expect(await usableSecrets(backup!, restored)).toEqual([]);
-  await expectPropagation(restored, first, 'cyd');
-});
+    await first.restartAs(versionOptions('current'));
+    for (const node of [first, second]) {
+      await waitForReply(node, 'GROUPS STATUS', /^secret=sealed/);
+      expect(await usableSecrets(backup!, node)).toEqual([]);
+    }
+    await second.kill();
+    const restored = await restore(backup!);
+    await waitForReply(restored, 'GROUPS STATUS', /^secret=/);
+    expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('100-199');
+    // Slot 0 arrived after the backup.
+    expect(await ask(restored.port, 'GROUPS CLAIM 0 FORCE')).toBe('0');
+    expect(await usableSecrets(backup!, restored)).toEqual([]);
+    await expectPropagation(restored, first, 'cyd');
+  },
+);

@@ -125,7 +125,7 @@ it('changes succeed while slot 0 migrates', async () => {
 });
 
 it.skipIf(!HAS_ALIASES)(
-  'names the address that the client reached, or that a shard was added by',
+  'redirects and topology replies use the host that the client connected to, or that the shard was added with',
   async () => {
     const send = await connect(a, '127.0.0.2');
     expect(await send('SENTINEL GET-MASTER-ADDR-BY-NAME x')).toBe(`127.0.0.2,${a.port}`);
@@ -140,7 +140,7 @@ it.skipIf(!HAS_ALIASES)(
   },
 );
 
-it('shards that all have new addresses report the failure until they are introduced', async () => {
+it('after all shards change address, CLUSTER INFO reports a failure until they are given the new addresses', async () => {
   await Promise.all([a, b, c].map((daemon) => daemon.kill()));
   [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
   await waitForReply(b, 'CLUSTER INFO', /state:fail.*slots_ok:5000\r.*slots_fail:11384\r/s);
@@ -157,7 +157,7 @@ it('shards that all have new addresses report the failure until they are introdu
 });
 
 it.skipIf(!hasRelease('0.3.0'))(
-  'redirects changes until the last shard of 0.3.0 is upgraded',
+  'FUNCTION FLUSH is redirected to the owner of slot 0 until the last 0.3.0 shard is upgraded',
   async () => {
     const [first, old] = await Promise.all([
       nodes.start('new'),

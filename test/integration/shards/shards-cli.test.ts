@@ -57,7 +57,7 @@ it('adds a shard and rebalances', async () => {
   expect((await at(first, 'shards', 'rebalance')).out).toBe('There is nothing to move.');
 });
 
-it('accepts and completes the legacy names', async () => {
+it('helios-cli accepts the legacy "groups" subcommands, and offers them in bash completion', async () => {
   const [, { id }] = (await listShards()) as [ShardSummary, ShardSummary];
   const drain = await at(first, 'shards', 'drain', id, '--preview');
   expect(drain.out).toContain('8,192 slots');

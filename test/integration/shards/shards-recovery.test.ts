@@ -59,7 +59,7 @@ async function promoteReplica(nodes: PartitionedNodes): Promise<string> {
   return nodes.answers(2, 'RAFT.RECOVER node-2', 'only voter');
 }
 
-it('keeps the keys of a migration whose decision had not arrived', async () => {
+it('a promoted replica of the target shard keeps migrated keys, even if it never learned the migration outcome', async () => {
   const [source, target] = await startJoined();
   dropRequests('take', 'FATE');
   await source.ask(1, `GROUPS REBALANCE PIN ${SLOT} ${addressOf(target)}`);
@@ -69,7 +69,7 @@ it('keeps the keys of a migration whose decision had not arrived', async () => {
   expect(await target.ask(2, 'GET old')).toBe('precious');
 });
 
-it('refuses a recovery that would delete arrived keys at level 4, and restores them', async () => {
+it('at feature level 4, RAFT.RECOVER refuses to delete the only copy of migrated keys, and a restore keeps them', async () => {
   const [source, target] = await startJoined(4);
   dropRequests('take', 'FATE');
   await source.ask(1, `GROUPS REBALANCE PIN ${SLOT} ${addressOf(target)}`);
@@ -148,7 +148,7 @@ it('reports a stalled migration on members other than the leader', async () => {
   await second.answers(2, 'GROUPS PLAN', '"state":"idle"');
 });
 
-it('needs force to add a shard without a read replica, and takes that replica back', async () => {
+it('adding a shard needs --force while a read replica lags, and that replica can be added back after promotion', async () => {
   const [first, second] = await Promise.all([startShard(1), startShard(0)]);
   await first.answers(2, 'DBSIZE', '0');
   first.partition();

@@ -53,7 +53,7 @@ function withTls(...args: readonly string[]): Promise<CliOutput> {
 }
 
 describe.skipIf(!CAN_RUN)('helios-cli with TLS', () => {
-  it('asks every member', async () => {
+  it('status and listpeers show the TLS address of a member', async () => {
     const { out, code } = await withTls('--json', 'status');
     expect(code).toBe(0);
     expect(out).toContain(`127.0.0.1:${ports[1]}`);

@@ -121,28 +121,31 @@ async function expectConnected(sites: readonly Site[]): Promise<void> {
   }
 }
 
-it.each(Object.keys(ADAPTERS))('%s', async (name) => {
-  await cluster.ready();
-  const leader = await cluster.leader();
-  const sites: Site[] = [];
-  for (const [i, port] of cluster.ports.entries()) {
-    sites.push(await openSite(await ADAPTERS[name]!(port), i % 2 === 0 ? 'even' : 'odd'));
-  }
-  await expectConnected(sites);
+it.each(Object.keys(ADAPTERS))(
+  'Socket.IO with %s delivers every event in order when the leader is killed',
+  async (name) => {
+    await cluster.ready();
+    const leader = await cluster.leader();
+    const sites: Site[] = [];
+    for (const [i, port] of cluster.ports.entries()) {
+      sites.push(await openSite(await ADAPTERS[name]!(port), i % 2 === 0 ? 'even' : 'odd'));
+    }
+    await expectConnected(sites);
 
-  const [from, to] = sites.filter((_, i) => cluster.daemons[i] !== leader);
-  to!.notes.length = 0;
-  const numbers = Array.from({ length: EVENT_COUNT }, (_, i) => i);
-  for (const i of numbers) {
-    if (i === EVENT_COUNT / 2) await leader.kill();
-    from!.server.emit('note', i);
-  }
-  await eventually('the other client receives the last event', () =>
-    to!.notes.includes(EVENT_COUNT - 1),
-  );
-  expect(to!.notes).toEqual(numbers);
+    const [from, to] = sites.filter((_, i) => cluster.daemons[i] !== leader);
+    to!.notes.length = 0;
+    const numbers = Array.from({ length: EVENT_COUNT }, (_, i) => i);
+    for (const i of numbers) {
+      if (i === EVENT_COUNT / 2) await leader.kill();
+      from!.server.emit('note', i);
+    }
+    await eventually('the other client receives the last event', () =>
+      to!.notes.includes(EVENT_COUNT - 1),
+    );
+    expect(to!.notes).toEqual(numbers);
 
-  await leader.start();
-  await cluster.ready();
-  await expectConnected(sites);
-});
+    await leader.start();
+    await cluster.ready();
+    await expectConnected(sites);
+  },
+);

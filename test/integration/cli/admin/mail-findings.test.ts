@@ -25,7 +25,7 @@ async function registerNode(id: string, ms: number, facts = {}): Promise<void> {
   await server.store.command('hset', `${PREFIX}{cluster}:nodes`, id, record);
 }
 
-it('counts mail leased by the last node, and does not promise a takeover', async () => {
+it('when the last SMTP node has failed, doctor counts its leased mail and does not claim that others deliver it', async () => {
   const queue = new JobQueue(server.store, 'q', { prefix: PREFIX });
   for (let i = 0; i < 3; i++) await queue.enqueue({ payload: i });
   await queue.lease({ max: 1, leaseMs: 60_000 });

@@ -391,7 +391,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftoverKeys()).toEqual([]);
   });
 
-  it('appears paused to older versions, which cannot find the payloads', async () => {
+  it('appears paused to older library versions, so they lease no job whose payload they cannot find', async () => {
     await add('a');
     expect(await store.redis.hexists('helios:jobs:{emails}:settings', 'paused')).toBe(1);
     expect((await queue.admin.stats()).paused).toBe(false);

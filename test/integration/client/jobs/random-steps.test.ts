@@ -211,14 +211,14 @@ function payloadOf(id: string): string {
   return id.endsWith('7') ? id.repeat(1_000) : id;
 }
 
-describe.each(SERVERS)('random steps on %s', (_, start) => {
+describe.each(SERVERS)('random queue operations on %s', (_, start) => {
   let server: TestServer;
   beforeAll(async () => {
     server = await start();
   });
   afterAll(() => server.close());
 
-  it(`match the model (HELIOS_FUZZ_SEED=${SEED})`, async () => {
+  it(`give the same results as the reference model (HELIOS_FUZZ_SEED=${SEED})`, async () => {
     await new Trial(server).run();
   });
 });

@@ -34,7 +34,7 @@ it('gives a node of another region 10 s to accept a session, and others 2 s', as
   silent.close();
 });
 
-it('uses the fastest curve, since every session starts with a handshake', async () => {
+it('the TLS handshake between the proxy and a node uses X25519, the fastest curve', async () => {
   const psk = Buffer.alloc(32, 1);
   const node = tls.createServer({ ...PROXY_TLS, pskCallback: () => psk }).listen(0, '127.0.0.1');
   await once(node, 'listening');

@@ -15,7 +15,7 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
-describe('a list', () => {
+describe('a recipient list', () => {
   it.each([
     ['ann@example.org'],
     ['Ann@EXAMPLE.org OK'],
@@ -50,7 +50,7 @@ describe('a list', () => {
     ['ann@example.org # was eve@example.org'],
     [',,\rann@example.org\r;;'],
     ['team@example.org bob@example.org,\n  ann@example.org, joe@example.net'],
-  ])('finds ann in %j', (line) => {
+  ])('finds the recipient ann@example.org in the entry %j', (line) => {
     const { table, warnings } = readRecipients(`# people\n${line}\n`);
     expect(table.has('ann@example.org')).toBe(true);
     expect(table.has('ANN+news@Example.Org')).toBe(true);
@@ -105,7 +105,7 @@ describe('a list', () => {
     ['SRS0=a+B1=7Q=far.example=joe', null],
     ['SRS1=kf3x=hop.example==aB12=7Q=far.example=joe', null],
     ['srs0', false],
-  ])('looks up the return address %s', (local, exists) => {
+  ])('looks up the local part %s with BATV and SRS tags taken into account', (local, exists) => {
     expect(readRecipients('ann@example.org').table.has(`${local}@example.org`)).toBe(exists);
   });
 
@@ -122,7 +122,7 @@ describe('a list', () => {
   });
 });
 
-describe('a file', () => {
+describe('a recipient file', () => {
   let now = 0;
   const clock: Clock = {
     ...systemClock,

@@ -189,7 +189,7 @@ it.each<[string, MemberInfo[], string | null, string[]?]>([
   ],
   ['the first, if none reaches it', [member('a'), member('b', { leader: true })], 'a', ['a', 'b']],
   ['without a leader, no member', [member('a'), member('b')], null],
-])('%s runs the backups', (_, members, expected, failing = []) => {
+])('choice of the backup member: %s runs the backups', (_, members, expected, failing = []) => {
   const problems = new Map(failing.map((id) => [id, 'away']));
   expect(backupMember(members, problems)).toBe(expected);
 });

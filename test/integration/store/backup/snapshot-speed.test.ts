@@ -7,7 +7,7 @@ import { NodeGroup } from '../replica/in-process-nodes.js';
 it.each([
   ['the backup starts', false],
   ['is already running', true],
-])('a backup gets full speed from a snapshot that %s', async (_, isRunning) => {
+])('a backup turns off the throttling of a snapshot that %s', async (_, isRunning) => {
   const group = await NodeGroup.start(1);
   const rest = vi.spyOn(Pacer.prototype, 'rest');
   onTestFinished(async () => {

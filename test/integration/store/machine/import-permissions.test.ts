@@ -33,7 +33,7 @@ describe('IMPORT by a restricted user', () => {
     },
   );
 
-  it('checks all carried commands before it runs the first', () => {
+  it('runs no command of a batch if the ACL denies any of them', () => {
     const write = machineAt(4, 'ACL SETUSER default -flushdb -acl resetchannels', BEGIN);
     for (const denied of ['1 FLUSHDB', '3 PUBLISH news x', '3 SET helios:mail:proxy-key x']) {
       expect(write(`${APPLY} 0 2 INCR n 0 ${denied}`)).toMatch(/^NOPERM/);
@@ -42,7 +42,7 @@ describe('IMPORT by a restricted user', () => {
     expect(write('GET n')).toBe('1');
   });
 
-  it('is replayed at feature level 3 as it was applied', () => {
+  it('skips key permission checks when a log of feature level 3 is replayed', () => {
     const write = machineAt(3, 'SET a 1', 'ACL SETUSER default resetkeys ~cache:*', BEGIN);
     expect(write(`${APPLY} 5 3 SWAPDB 5 0`)).toBe(OK);
   });
@@ -66,7 +66,7 @@ describe('IMPORT by a restricted user', () => {
 });
 
 it.each(['3 SWAPDB 5 0', '3 MOVE k 0', '6 COPY k a DB 0 REPLACE', '1 FLUSHALL'])(
-  'keeps %s away from a database that is not being imported',
+  'IMPORT refuses the command "%s", which touches a database that is not being imported',
   (carried) => {
     const write = machineAt(4, 'SET a 1', BEGIN);
     expect(write(`${APPLY} 5 3 SET k 2 5 ${carried}`)).toMatch(/database 0, which is in use/);

@@ -22,7 +22,7 @@ it.each([1, 3])(
   },
 );
 
-it('does not wake up for each tick', async () => {
+it('a single node runs no periodic timer more often than every 50 ms', async () => {
   const timers = new Set<{ readonly ms: number }>();
   const every: Clock['every'] = (ms, run) => {
     const period = { ms };

@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import { NodeGroup } from './in-process-nodes.js';
 
-it('tells a late subscriber that the node is current', async () => {
+it('whenCurrent runs its callback immediately if the node has already caught up', async () => {
   const group = await NodeGroup.start(1);
   try {
     const { client, parts } = group.nodes[0]!;

@@ -61,7 +61,7 @@ describe('the age of local data', () => {
     expect(staleness.verdict()).toBe('stale');
   });
 
-  it('is not probed without a limit', () => {
+  it('is not measured repeatedly when the staleness limit is off', () => {
     const { staleness, probes, runTo } = member();
     staleness.limitMs = 0;
     runTo(5000);

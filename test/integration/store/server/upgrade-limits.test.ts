@@ -25,7 +25,7 @@ it('refuses new scripts while the cache is full, but runs cached ones', async ()
   expect(await client.eval('return 9', 0)).toBe(9);
 });
 
-it('refuses function libraries above the limit, but replaces them', async () => {
+it('refuses new function libraries above 32 MB in total, but allows replacing existing ones', async () => {
   const library = (name: string): string =>
     `#!lua name=${name}\nredis.register_function('${name}', function() end)${PADDING}`;
   for (const name of 'abcdefg') await client.function('LOAD', library(name));

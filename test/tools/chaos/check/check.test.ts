@@ -181,8 +181,8 @@ function anyOrderFits(operations: readonly Operation[]): boolean {
   return extend(operations, model.initial);
 }
 
-describe('partitions', () => {
-  it('are the connected components of keys', () => {
+describe('partitionByKeys', () => {
+  it('groups operations that share a key, directly or through other operations', () => {
     const parts = partitionByKeys([['a'], ['b', 'c'], ['d'], ['c', 'a'], []], (keys) => keys);
     expect(parts.map((part) => part.flat().sort().join())).toEqual(['a,a,b,c,c', 'd']);
   });

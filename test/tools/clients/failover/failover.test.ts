@@ -55,7 +55,7 @@ describe.each(['plain', 'sentinel', 'cluster'] as const)('Helios, %s', (mode) =>
   afterAll(() => system?.stop());
 
   it.each(clients.flatMap((client) => EVENTS.map((event) => [client, event] as const)))(
-    '%s, master %s',
+    '%s fails no command when the master is %s, unless it is known to give up',
     async (client, event) => {
       system ??= await startHelios(mode);
       const { failed, recovered } = await countFailed('Helios', system, [mode, client, event]);
@@ -71,13 +71,16 @@ describe.skipIf(!HAS_REDIS)('Redis', () => {
     ([mode, client, events]) => events.map((event) => [mode, client, event] as const),
   );
 
-  it.each(rowsOfRedis)('%s: %s fails commands too, master %s', async (mode, client, event) => {
-    const system = await (mode === 'cluster' ? startRedisCluster() : startSentinels());
-    try {
-      const { failed } = await countFailed('Redis', system, [mode, client, event]);
-      expect(failed).not.toEqual({});
-    } finally {
-      await system.stop();
-    }
-  });
+  it.each(rowsOfRedis)(
+    'in %s mode, %s also fails commands against Redis when the master is %s',
+    async (mode, client, event) => {
+      const system = await (mode === 'cluster' ? startRedisCluster() : startSentinels());
+      try {
+        const { failed } = await countFailed('Redis', system, [mode, client, event]);
+        expect(failed).not.toEqual({});
+      } finally {
+        await system.stop();
+      }
+    },
+  );
 });

@@ -55,7 +55,7 @@ const clients = (Object.keys(CLIENTS) as ClientName[]).filter(
   (name) => name !== 'redis-py' || HAS_REDIS_PY,
 );
 
-it.each(clients)('%s', async (client) => {
+it.each(clients)('%s fails no command while slots migrate', async (client) => {
   const writers = await CLIENTS[client]('cluster', portsOf());
   await moveSlots();
   expect(await writers.finish()).toEqual({ failed: {}, recovered: true });

@@ -174,7 +174,7 @@ describe('MX lookup', () => {
   });
 });
 
-describe('a destination', () => {
+describe('routing', () => {
   const routing = new Routing({
     ...SETTINGS,
     nextHopHost: { host: 'relay.test', port: null },
@@ -196,7 +196,7 @@ describe('a destination', () => {
     ['a@deep.ours.test', '[2001:db8::1]:25', 'required'],
     ['a@very.deep.ours.test', 'very.deep.ours.test', 'required'],
     ['postmaster', 'relay.test:25', 'none'],
-  ])('of %s is %s', (address, name, tls) => {
+  ])('sends mail for %s to the destination %s', (address, name, tls) => {
     expect(routing.destinationOf(address)).toMatchObject({ name, tls });
   });
 });

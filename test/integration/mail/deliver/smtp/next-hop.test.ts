@@ -532,25 +532,28 @@ describe('TLS', () => {
     ).toMatch(/encrypted/);
   });
 
-  it.each(['PLAIN', 'LOGIN', 'CRAM-MD5'])('carries a login with %s', async (method) => {
-    const port = await serveTls({
-      ...server,
-      authMethods: [method],
-      onAuth(auth, _, done) {
-        const isRight =
-          auth.method === 'CRAM-MD5'
-            ? auth.validatePassword(ANN.password)
-            : 'password' in auth && auth.password === ANN.password;
-        done(isRight && auth.username === ANN.user ? null : new Error('wrong'), { user: 'ann' });
-      },
-    });
-    expect(await replyOf({ port, tls: 'opportunistic', login: ANN })).toMatch(/encrypted/);
-    await expect(
-      replyOf({ port, tls: 'opportunistic', login: { ...ANN, password: 'other' } }),
-    ).rejects.toThrow(/535/);
-  });
+  it.each(['PLAIN', 'LOGIN', 'CRAM-MD5'])(
+    'protects a login with AUTH %s, which fails with a wrong password',
+    async (method) => {
+      const port = await serveTls({
+        ...server,
+        authMethods: [method],
+        onAuth(auth, _, done) {
+          const isRight =
+            auth.method === 'CRAM-MD5'
+              ? auth.validatePassword(ANN.password)
+              : 'password' in auth && auth.password === ANN.password;
+          done(isRight && auth.username === ANN.user ? null : new Error('wrong'), { user: 'ann' });
+        },
+      });
+      expect(await replyOf({ port, tls: 'opportunistic', login: ANN })).toMatch(/encrypted/);
+      await expect(
+        replyOf({ port, tls: 'opportunistic', login: { ...ANN, password: 'other' } }),
+      ).rejects.toThrow(/535/);
+    },
+  );
 
-  it('1.0 is accepted only where plain text would be', async () => {
+  it('version 1.0 is accepted only for opportunistic TLS without a login', async () => {
     const old = {
       minVersion: 'TLSv1',
       maxVersion: 'TLSv1',

@@ -164,7 +164,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(changes).toBeGreaterThan(8);
   });
 
-  it('does not rely on a copied body that is about to be deleted', async () => {
+  it('is not migrated until a leftover body copy from a killed node has been deleted', async () => {
     await writeLegacyMail(store.redis, Date.now() - MINUTE);
     const id = LEGACY_MAIL_IDS.large;
     const body = await bodyOf(id);
@@ -254,7 +254,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await control.change('release', [waits])).toEqual([true]);
   });
 
-  it('does not block on a lease that a 0.1.0 node mistook for a message', async () => {
+  it('finishes migrating even if a 0.1.0 node mistook a job lease for a message', async () => {
     const jobs = new JobQueue(store, 'q', { prefix: NAMESPACE });
     await jobs.enqueue({ payload: 'x', id: 'extended' });
     await jobs.enqueue({ payload: 'x', id: 'usual' });

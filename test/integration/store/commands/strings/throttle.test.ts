@@ -46,7 +46,7 @@ describe('CL.THROTTLE', () => {
     expect(run('exists', 'k')).toBe(0);
   });
 
-  it("continues from the seconds that KumoMTA's Lua throttle stored, from level 5", () => {
+  it("reads the state that KumoMTA's Lua throttle stored in seconds, from feature level 5", () => {
     const member = new LoneMachine();
     member.time = 1_800_000_000_000;
     const throttleFrom = (state: string): unknown => {
@@ -159,7 +159,7 @@ class Bucket {
 }
 
 describe('KumoMTA', () => {
-  it('finds the command and uses it instead of its script', async () => {
+  it('can detect CL.THROTTLE with COMMAND INFO, and gets the replies that it expects', async () => {
     const server = await startServer();
     const client = await RespClient.connect('127.0.0.1', server.port, 5000);
     const [described] = (await client.call(['COMMAND', 'INFO', 'CL.THROTTLE'])) as unknown[];

@@ -10,7 +10,7 @@ import { startGateway, type TestGateway } from '../../../gateway/test-gateway.js
 const KEY = 'helios:mail:proxy-key';
 const MAIL = '~helios:mail:* ~elemta:ratelimit:* +@all -@admin -@dangerous +info'.split(' ');
 
-describe('a key of the mail proxies', () => {
+describe('the shared key of the mail proxies', () => {
   const users = new Users(allCommands);
   const isAllowed = (rules: readonly string[], ...args: string[]): boolean => {
     users.set('someone', ['reset', ...rules], 1);
@@ -25,7 +25,7 @@ describe('a key of the mail proxies', () => {
     [MAIL, true, false],
     [['~*', '+@all', '-flushall'], true, true],
     [[...ROLE_ACL_RULES.user, '(~helios:* +@read)'], true, false],
-  ])('access for %s is %s, and in another namespace %s', (rules, own, other) => {
+  ])('is readable with the ACL rules %s: %s (in another namespace: %s)', (rules, own, other) => {
     expect(isAllowed(rules, 'GET', KEY)).toBe(own);
     expect(isAllowed(rules, 'GET', 'acme/proxy-key')).toBe(other);
     expect(isAllowed(rules, 'GET', 'helios:mail:sessions')).toBe(true);

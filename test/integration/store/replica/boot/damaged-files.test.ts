@@ -160,7 +160,7 @@ function lastSegmentOf(kind: NodeKind): string {
   return filesOf(kind).findLast((name) => name.endsWith('.incr.aof'))!;
 }
 
-it('a member rejoins whenever it loses its term and vote, even without the seal', async () => {
+it('a member rejoins with a new identity whenever it loses its term and vote, even without stable.seal', async () => {
   const directory = join(root, 'twice');
   cpSync(join(root, 'member'), directory, { recursive: true });
   const uuids = new Set([healthy.get('member')!.uuid]);
@@ -195,7 +195,7 @@ it('a standalone node keeps its data, even if restarted with peers', async () =>
 });
 
 describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) => {
-  it('include every kind', () => {
+  it('include a manifest, a snapshot, log segments, stable.seal and the disk reserve', () => {
     const kinds = ['.manifest', '.base.rdb', '.incr.aof', 'stable.seal', 'helios.reserve'];
     for (const suffix of kinds) {
       expect(filesOf(kind).filter((name) => name.endsWith(suffix)).length, suffix).toBeGreaterThan(

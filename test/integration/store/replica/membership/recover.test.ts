@@ -73,7 +73,7 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   expect(nodes.roles(5).learners).toEqual(['node-5']);
 });
 
-it('needs a lost leader and the newest log, and resynchronizes a survivor that is ahead', async () => {
+it('RAFT.RECOVER needs an unreachable leader and the newest log; FORCE resynchronizes a survivor that is ahead', async () => {
   const nodes = await start(1, 3);
   const ahead = uuidOf(nodes, 3);
   const behind = uuidOf(nodes, 4);
@@ -181,7 +181,7 @@ it('recovers every shard after the loss of their common home site', async () => 
   await one.answers(2, 'GET key', promoted);
 });
 
-it('restores and retains the recovered timeline, although the lost site is ahead', async () => {
+it("after a recovery, restore and retention prefer the recovered site's backups, even if the lost site's log is longer", async () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const place = `${directory}/backups`;

@@ -63,8 +63,11 @@ it.each<[string, Partial<Config>, string]>([
   ['has no cluster secret', { clusterSecret: [] }, ''],
   ['has a different cluster secret', { clusterSecret: ['a different long secret'] }, ''],
   ['began with imported data', {}, '*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n'],
-])('only warns if the node %s', async (_, config, aof) => {
-  const nodes = await splitBrain(config, aof);
-  expect(nodes.node(1).log.lines.join()).toContain('Possible split brain');
-  await nodes.answers(1, 'SET lock eve GET', 'bob');
-});
+])(
+  'a possible split brain is logged without blocking writes if the node %s',
+  async (_, config, aof) => {
+    const nodes = await splitBrain(config, aof);
+    expect(nodes.node(1).log.lines.join()).toContain('Possible split brain');
+    await nodes.answers(1, 'SET lock eve GET', 'bob');
+  },
+);

@@ -142,7 +142,7 @@ describe('a member that is behind', () => {
     await expectConverged(nodes);
   });
 
-  it('is sent one snapshot at a time by a member', async () => {
+  it('has its running snapshot transfer cancelled when the leader starts another', async () => {
     const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
     const { store } = lagging.parts;
     const create = store.createSnapshot.bind(store);

@@ -62,7 +62,7 @@ function defineUser(users: Users, rules: readonly string[], name = 'u'): void {
   expect(reply, rules.join(' ')).toMatchObject({ text: 'OK' });
 }
 
-describe('nothing is reachable without the permission', () => {
+describe('ACL enforcement', () => {
   const node = makeServer();
   afterAll(() => node.server.close());
   const { users } = node.group.machine;
@@ -96,27 +96,30 @@ describe('nothing is reachable without the permission', () => {
     return String(wire.replies.at(-1));
   }
 
-  it.each(['on a connection', 'in MULTI'])('%s', async (where) => {
-    defineUser(users, []);
-    const wire = new FakeConnection();
-    node.server.accept(wire);
-    await replyTo(wire, 'AUTH u x\r\n');
-    for (const { args, rules, reason } of denialCases) {
-      if (where === 'in MULTI') {
-        if (allCommands.find(args)!.flags.includes('no_multi')) continue;
+  it.each(['on a connection', 'in MULTI'])(
+    'denies every forbidden command, key and channel %s',
+    async (where) => {
+      defineUser(users, []);
+      const wire = new FakeConnection();
+      node.server.accept(wire);
+      await replyTo(wire, 'AUTH u x\r\n');
+      for (const { args, rules, reason } of denialCases) {
+        if (where === 'in MULTI') {
+          if (allCommands.find(args)!.flags.includes('no_multi')) continue;
+          defineUser(users, ['+@all']);
+          await replyTo(wire, 'MULTI\r\n');
+        }
+        defineUser(users, rules);
+        const reply = await replyTo(wire, encodeCommand(args).toString('latin1'));
+        expect(reply, `${rules}: ${args}`).toContain(reason);
+        if (where !== 'in MULTI') continue;
         defineUser(users, ['+@all']);
-        await replyTo(wire, 'MULTI\r\n');
+        await replyTo(wire, 'DISCARD\r\n');
       }
-      defineUser(users, rules);
-      const reply = await replyTo(wire, encodeCommand(args).toString('latin1'));
-      expect(reply, `${rules}: ${args}`).toContain(reason);
-      if (where !== 'in MULTI') continue;
-      defineUser(users, ['+@all']);
-      await replyTo(wire, 'DISCARD\r\n');
-    }
-  });
+    },
+  );
 
-  it('in a script', () => {
+  it('denies every forbidden command, key and channel in a script', () => {
     const lone = new LoneMachine();
     lone.raise(FEATURE_LEVEL);
     const script = 'return redis.pcall(unpack(ARGV))';

@@ -106,7 +106,7 @@ test('counts keys whose deletion would unblock a client', async () => {
   expect(node.server.waits.keys).toBe(1);
 });
 
-test('a subcommand name is not a command', async () => {
+test('"CONFIG|GET" sent as a command name is an unknown command', async () => {
   client.lines('CONFIG|GET x');
   await client.expect("-ERR unknown command 'CONFIG|GET', with args beginning with: 'x' \r\n");
 });

@@ -25,7 +25,7 @@ function connectAndSend(text: string): FakeConnection {
   return wire;
 }
 
-test('the first input of a turn runs immediately, and the rest in order at its end', async () => {
+test('the first input of an event loop turn runs immediately, and later input runs in order at the end of the turn', async () => {
   const wires = ['a', 'b', 'c'].map((name) => connectAndSend(resp('ECHO', name)));
   expect(started).toEqual(['a']);
   await until(() => wires[2]!.replies.length > 0);
@@ -51,7 +51,7 @@ test('large input runs immediately, but never before earlier input', () => {
   expect(started.length).toBeGreaterThan(3);
 });
 
-test('a connection that is closed meanwhile runs nothing', () => {
+test('queued input does not run if its connection is killed first', () => {
   connectAndSend(resp('ECHO', 'a'));
   connectAndSend(resp('CLIENT', 'KILL', 'ID', '3'));
   const killed = connectAndSend(resp('SET', 'k', 'v'));

@@ -44,7 +44,7 @@ test('evicts the largest client first, and never an exempt client', async () => 
   expect(node.warnings).toHaveLength(1);
 });
 
-test('counts unread replies', async () => {
+test('unread replies count toward maxmemory-clients', async () => {
   setConfig(node.settings, ['maxmemory-clients', '20mb']);
   const slowReader = new RawClient(node.port);
   open.push(slowReader);
@@ -65,7 +65,7 @@ test('rejects an oversized command as soon as its length is announced', async ()
   expect(await client.closed()).toMatch(/^-ERR Protocol error: too big request: .* 5242880 bytes/);
 });
 
-test('counts a waiting command', async () => {
+test('a command held by CLIENT PAUSE counts toward maxmemory-clients', async () => {
   setConfig(node.settings, ['maxmemory-clients', '40mb']);
   const command = resp('SET', 'k', 'v'.repeat(15 * MIB));
   const clients = Array.from({ length: 3 }, () => new RawClient(node.port));

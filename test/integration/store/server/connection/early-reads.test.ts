@@ -77,7 +77,7 @@ test('no speculative reply follows a reply from a newer state', () => {
   expect(takeReplies()).toEqual(['new', 'new']);
 });
 
-test('a slow read waits, as do the reads behind it', () => {
+test('a slow read and the reads behind it do not run before Raft confirmation', () => {
   send('GET a', 'GETRANGE a 0 -1', 'GET a');
   node.group.runEarly();
   write('new');
@@ -85,7 +85,7 @@ test('a slow read waits, as do the reads behind it', () => {
   expect(takeReplies()).toEqual(['old', 'new', 'new']);
 });
 
-test('no read runs early behind a large reply', () => {
+test('a read behind a large reply does not run before Raft confirmation', () => {
   const long = 'x'.repeat(5000);
   write(long);
   send('GET a', 'GET a');
@@ -95,7 +95,7 @@ test('no read runs early behind a large reply', () => {
   expect(takeReplies()).toEqual([long, 'new']);
 });
 
-test('reads on a new connection wait', () => {
+test('reads on a new connection do not run before Raft confirmation', () => {
   wire = new FakeConnection();
   node.server.accept(wire);
   send('GET a');
@@ -108,7 +108,7 @@ test('reads on a new connection wait', () => {
 test.each([
   ['a cache', 'CLIENT TRACKING ON OPTIN'],
   ['a subscription', 'SUBSCRIBE news'],
-])('reads from a client with %s wait', (_, command) => {
+])('reads from a client with %s do not run before Raft confirmation', (_, command) => {
   // The test client parses only RESP2.
   wire.write = () => true;
   send('HELLO 3', command);
@@ -122,7 +122,7 @@ test.each([
 test.each([
   ['keymiss notifications are enabled', () => Object.assign(node.group.keyspace, { onMiss() {} })],
   ['the slice is used up', () => Object.assign(node.server.slices, { over: true })],
-])('no read runs early while %s', (_, change) => {
+])('no read runs before Raft confirmation while %s', (_, change) => {
   send('GET a');
   change();
   node.group.runEarly();

@@ -44,8 +44,8 @@ function bulk(length: number): string {
   return `$${length}\r\n${'v'.repeat(length)}\r\n`;
 }
 
-describe('a client may send everything before it reads', () => {
-  test('a large reply followed by a large value', async () => {
+describe('a client that sends its whole pipeline before reading', () => {
+  test('can send a large value while a large reply is pending', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(10 * MIB))).expect('+OK\r\n');
     await sendAll(client, resp('GET', 'k'), resp('SET', 'k', 'w'.repeat(20 * MIB)), 'STRLEN k\r\n');
@@ -53,7 +53,7 @@ describe('a client may send everything before it reads', () => {
     await client.expect(`${bulk(10 * MIB)}+OK\r\n:${20 * MIB}\r\n`);
   });
 
-  test('many short commands', async () => {
+  test('gets the replies to many short commands', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(100))).expect('+OK\r\n');
     const count = 100_000;
@@ -62,7 +62,7 @@ describe('a client may send everything before it reads', () => {
     await client.expect(`${bulk(100).repeat(count)}$3\r\nend\r\n`);
   });
 
-  test('writes with large replies, which run in smaller batches', async () => {
+  test('gets large replies to its writes, which run in smaller batches', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(100_000))).expect('+OK\r\n');
     const count = 2500;
@@ -78,7 +78,7 @@ describe('a client may send everything before it reads', () => {
     expect(client.received.length).toBe(size);
   });
 
-  test('behind a blocking command that its second connection unblocks', async () => {
+  test('can send it behind a blocking command that its second connection unblocks', async () => {
     const client = connect();
     await sendAll(client, 'BLPOP q 0\r\n', resp('SET', 'k', 'v'.repeat(20 * MIB)));
     await connect().lines('RPUSH q 1').expect(':1\r\n');
@@ -86,7 +86,7 @@ describe('a client may send everything before it reads', () => {
     await client.expect('*2\r\n$1\r\nq\r\n$1\r\n1\r\n+OK\r\n');
   });
 
-  test('and may then half-close the connection', async () => {
+  test('gets its replies after half-closing the connection', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(MIB))).expect('+OK\r\n');
     const gets = resp('GET', 'k').repeat(20);
@@ -154,7 +154,7 @@ describe('buffered input is bounded', () => {
     ]);
   });
 
-  test('input buffered for several clients does not reach the limit', async () => {
+  test('five flooding clients stay below the client memory limit, and none is evicted', async () => {
     const clients = await floodingClients(5);
     const used = clients.reduce((sum, client) => sum + sessionOf(client).memory, 0);
     expect(used).toBeLessThan(30 * MIB);
@@ -162,7 +162,7 @@ describe('buffered input is bounded', () => {
     for (const client of clients) expect(sessionOf(client).inputBytes).toBeGreaterThan(MIB / 2);
   });
 
-  test('CLIENT LIST and INFO count it', async () => {
+  test('CLIENT LIST and INFO report the buffered bytes', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(4 * MIB))).expect('+OK\r\n');
     await sendAll(client, resp('GET', 'k'), resp('GET', 'k'), 'ECHO x\r\n'.repeat(500_000));

@@ -58,7 +58,7 @@ async function applyWrite(): Promise<void> {
   node.group.step(1);
 }
 
-test('a command tries again until it has a reply, and later commands wait for it', async () => {
+test('a blocking command is retried until it has a reply, and later commands of its client wait', async () => {
   taker.lines('SET a 1', 'TEST TAKE list', 'GET a', 'SET a 2', 'GET a');
   await applyWrite();
   await taker.expect('+OK\r\n');

@@ -59,7 +59,7 @@ describe('large values and many connections', () => {
     redis.disconnect();
   });
 
-  test('a thousand connections', async () => {
+  test('a thousand concurrent connections are all served', async () => {
     const clients = Array.from({ length: 1000 }, client);
     for (const [i, each] of clients.entries()) each.lines(`SET k${i} v${i}`, `GET k${i}`);
     await Promise.all(
@@ -70,7 +70,7 @@ describe('large values and many connections', () => {
     await until(() => node.server.clients.size === 0);
   });
 
-  test('ioredis: pipelines, transactions, autopipelining, both protocols', async () => {
+  test('ioredis runs auto-pipelined commands and transactions over RESP2 and RESP3', async () => {
     for (const protocol of [2, 3] as const) {
       const redis = new Redis({
         port: node.port,
@@ -113,7 +113,7 @@ describe('large values and many connections', () => {
 });
 
 describe('limits', () => {
-  test('maxclients', async () => {
+  test('a connection above maxclients is refused until another one closes', async () => {
     setConfig(node.settings, ['maxclients', '2']);
     await client().lines('PING').expect('+PONG\r\n');
     await client().lines('PING').expect('+PONG\r\n');
@@ -190,14 +190,14 @@ describe('limits', () => {
     ]);
   });
 
-  test('the query buffer limit', async () => {
+  test('a request above client-query-buffer-limit closes the connection with an error', async () => {
     setConfig(node.settings, ['client-query-buffer-limit', '1048576']);
     const one = client();
     one.send(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n`, 'x'.repeat(100));
     expect(await one.closed()).toMatch(/^-ERR Protocol error: too big request: client-query-/);
   });
 
-  test('the size of a transaction', async () => {
+  test('a transaction above client-query-buffer-limit is aborted', async () => {
     setConfig(node.settings, ['client-query-buffer-limit', '1048576']);
     const one = client();
     const set = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n${'x'.repeat(600_000)}\r\n`;
@@ -239,7 +239,7 @@ describe('waiting', () => {
     expect(waiting[0]!.blocked).toBe(false);
   });
 
-  test('CLIENT UNBLOCK', async () => {
+  test('CLIENT UNBLOCK ends a blocked command with a null reply or an error', async () => {
     const one = client();
     one.lines('TEST WAIT', 'TEST WAIT');
     await until(() => waiting.length === 1);
@@ -279,7 +279,7 @@ describe('waiting', () => {
 });
 
 describe('replies', () => {
-  test('CLIENT REPLY', async () => {
+  test('are suppressed in the CLIENT REPLY modes SKIP and OFF, while the commands still run', async () => {
     const one = client();
     await one.lines('PING').expect('+PONG\r\n');
     onlySession().replyMode = 'skip';
@@ -291,7 +291,7 @@ describe('replies', () => {
     await one.lines('GET a').expect('$1\r\n2\r\n');
   });
 
-  test('one packet for a pipeline', async () => {
+  test('to a pipeline of 100 writes arrive in one packet', async () => {
     const one = client();
     await one.lines('PING').expect('+PONG\r\n');
     let packets = 0;
@@ -331,7 +331,7 @@ describe('a client that half-closes its connection', () => {
 });
 
 describe('accounting', () => {
-  test('calls, failures, rejections, errors by code, bytes', async () => {
+  test('statistics count calls, failures, rejections, errors by code and network bytes', async () => {
     const one = client();
     one.lines(
       'SET a x',

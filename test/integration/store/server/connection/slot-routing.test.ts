@@ -33,14 +33,17 @@ it.each([
   'XREAD COUNT 1 STREAMS #1 #2 0 0',
   'SORT #1 STORE #2',
   'GEORADIUS #1 0 0 1 m STORE #2',
-])('%s', async (line) => {
-  const moved = `MOVED ${keySlot('tag')} 10.0.0.1:2`;
-  const alike = line.replaceAll('#', 'queue:{tag}:');
-  expect(await replyTo(`${alike}\r\n`)).toContain(moved);
-  expect(await replyTo(encodeCommand(alike.split(' ')).toString('latin1'))).toContain(moved);
-  expect(await replyTo(`${alike.replace('queue:{tag}:2', 'tag')}\r\n`)).toContain(moved);
-  expect(await replyTo(`${alike.replace('{tag}:2', '{tags}')}\r\n`)).toContain('CROSSSLOT');
-});
+])(
+  '%s gets MOVED for keys in one remote slot, and CROSSSLOT for keys in different slots',
+  async (line) => {
+    const moved = `MOVED ${keySlot('tag')} 10.0.0.1:2`;
+    const alike = line.replaceAll('#', 'queue:{tag}:');
+    expect(await replyTo(`${alike}\r\n`)).toContain(moved);
+    expect(await replyTo(encodeCommand(alike.split(' ')).toString('latin1'))).toContain(moved);
+    expect(await replyTo(`${alike.replace('queue:{tag}:2', 'tag')}\r\n`)).toContain(moved);
+    expect(await replyTo(`${alike.replace('{tag}:2', '{tags}')}\r\n`)).toContain('CROSSSLOT');
+  },
+);
 
 it('redirects a read-only transaction as a whole if its slot leaves during EXEC', async () => {
   const map = group.machine.slots.map!;

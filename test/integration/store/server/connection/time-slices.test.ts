@@ -106,7 +106,7 @@ describe.each([
     },
   );
 
-  test('a write pipelined behind slow reads does not force them into one slice', async () => {
+  test('slow reads still yield to other clients when a write is pipelined behind them', async () => {
     const small = client();
     await small.lines('SET a 1').expect('+OK\r\n');
     const others = await busyClients(['HGETALL h']);
@@ -172,7 +172,7 @@ test('a write does not make all long reads of a new connection run at once', asy
   expect(peakRuns).toBeLessThan(CLIENTS / 4);
 });
 
-test('a client that reads large values is not scheduled as a light client', async () => {
+test('large replies count toward the average command cost by which a client is scheduled', async () => {
   const value = 'x'.repeat(2 * MIB);
   const one = client();
   await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
@@ -234,7 +234,7 @@ test('a burst of connections is not limited to two accepts per slice', async () 
   expect(runs() - before).toBeLessThan(8 * 80);
 });
 
-test('a slice begins although connections keep coming', () => {
+test('a steady stream of new connections does not postpone the next time slice forever', () => {
   const due: (() => void)[] = [];
   let begun = 0;
   const clock = { ...systemClock, endOfTurn: (run: () => void) => void due.push(run) };

@@ -86,7 +86,7 @@ describe('a transaction proposes', () => {
 });
 
 describe('WATCH', () => {
-  test('is part of the entry, with the index up to which the keys did not change', async () => {
+  test('is proposed with its transaction, along with the log index up to which the keys were unchanged', async () => {
     node.group.foreign('SET', 'a', '0');
     node.group.applyNext();
     client.lines('WATCH a b', 'MULTI', 'SET a 1', 'EXEC');

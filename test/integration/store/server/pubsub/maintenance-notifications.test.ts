@@ -34,7 +34,7 @@ it('a stopping node redirects clients to another member and waits for them to le
   await moved;
 });
 
-it('clients without an endpoint type choose their own target', async () => {
+it('a client with the endpoint type "none" gets a MOVING notification without an address', async () => {
   client.send(resp(...ON, 'none'));
   await client.answer(/\+OK\r\n$/);
   void MaintenanceNotifications.of(server.server).moveClients();

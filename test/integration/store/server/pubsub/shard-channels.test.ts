@@ -82,15 +82,18 @@ it('redirects a subscription whose slot migrates while it waits for the leader',
 it.each([
   [SHARD_CHANNELS_LEVEL, true],
   [SHARD_CHANNELS_LEVEL - 1, false],
-])('at level %i, apply refuses a message for another shard: %s', (level, isRefused) => {
-  const [owner, other] = twoShards(level);
-  const publish = ['SPUBLISH', 'news', 'x'];
-  expect(owner.write(...publish)).toBe(0);
-  for (const reply of [
-    other.write(...publish),
-    other.transaction([publish]),
-    other.write('EVAL', 'return redis.call(unpack(ARGV))', '0', ...publish),
-  ]) {
-    expect(reply instanceof ErrorReply).toBe(isRefused);
-  }
-});
+])(
+  'at feature level %i, the state machine refuses SPUBLISH to a channel of another shard: %s',
+  (level, isRefused) => {
+    const [owner, other] = twoShards(level);
+    const publish = ['SPUBLISH', 'news', 'x'];
+    expect(owner.write(...publish)).toBe(0);
+    for (const reply of [
+      other.write(...publish),
+      other.transaction([publish]),
+      other.write('EVAL', 'return redis.call(unpack(ARGV))', '0', ...publish),
+    ]) {
+      expect(reply instanceof ErrorReply).toBe(isRefused);
+    }
+  },
+);

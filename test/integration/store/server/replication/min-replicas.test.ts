@@ -59,7 +59,7 @@ it('refuses a transaction as a whole', async () => {
   expect(await call('GET', 'k')).toBe('v');
 });
 
-it('lets scripts read', async () => {
+it('scripts can read but not write while min-replicas-to-write is not met', async () => {
   await call('CONFIG', 'SET', 'min-replicas-to-write', '99');
   const read = "return redis.call('GET', KEYS[1])";
   expect(await call('EVAL', read, '1', 'k')).toBe('v');
