@@ -14,7 +14,7 @@ interface Declaration {
 export function exportEntries(entry: string, file: string): ApiEntry[] {
   const names = [...statementsOf(file)].flatMap((text) => {
     const [, list = ''] = /^export (?:type )?\{([^}]*)\} from/.exec(text) ?? [];
-    return namesIn(list);
+    return [...bindingsIn(list).keys()];
   });
   return names.flatMap((name) => {
     const found = findDeclaration(name, file);
@@ -77,16 +77,19 @@ function findDeclaration(name: string, file: string): Declaration | null {
     if (own.test(text)) return { text, file };
     const [, list = '', from = ''] =
       /^(?:import|export) (?:type )?\{([^}]*)\} from '(.*)'/.exec(text) ?? [];
-    if (from.startsWith('.') && namesIn(list).includes(name)) {
-      return findDeclaration(name, join(dirname(file), from.replace(/\.js$/, '.d.ts')));
+    const original = bindingsIn(list).get(name);
+    if (from.startsWith('.') && original !== undefined) {
+      return findDeclaration(original, join(dirname(file), from.replace(/\.js$/, '.d.ts')));
     }
   }
   return null;
 }
 
-function namesIn(list: string): string[] {
+/** Maps each name of an import or export list to its original: `a as b` maps b to a. */
+function bindingsIn(list: string): Map<string, string> {
   const names = list.split(',').map((each) => each.trim().replace(/^type /, ''));
-  return names.filter((name) => name !== '');
+  const pairs = names.filter((name) => name !== '').map((name) => name.split(' as '));
+  return new Map(pairs.map((pair) => [pair.at(-1)!, pair[0]!]));
 }
 
 /** The compiler indents everything but the first and the last line of a statement. */
