@@ -83,8 +83,8 @@ export interface Deferral {
   /** 0 if the message only waits for its turn, or for another node. */
   readonly pauseMs: number;
   readonly reason: string;
-  /** The name under which a paused message is parked. */
-  readonly parking?: string;
+  /** Set if the message is to be parked; see PausedReply. */
+  readonly parking?: readonly string[];
   /** Set if other nodes should take the message, because this node failed or is paused. */
   readonly handover?: 'failed' | { readonly pauseMs: number };
 }
@@ -212,7 +212,7 @@ export class Scheduler {
       lane: senderLane((payload as MailPayload).facts),
       delayMs,
       reason: handover === undefined ? pauseReason : handoverReason(job, nodeId, wait.reason),
-      parking: parking === undefined ? undefined : { name: parking, ms },
+      parking: parking === undefined ? undefined : { names: parking, ms },
     });
     if (parking !== undefined) this.#unparker.runWithin(ms);
     return isRequeued;

@@ -87,8 +87,8 @@ export interface PausedReply {
   /** The rest of the pause, or how long its probe has been running. */
   readonly ms: number;
   readonly reason: string;
-  /** The name under which mail is parked for this pause. */
-  readonly parking: string;
+  /** The name under which mail is parked for this pause, then those of other paused paths. */
+  readonly parking: readonly string[];
   /** Remaining pause in ms by node id. Undefined if the pause covers all nodes. */
   readonly pausedNodes?: Readonly<Record<string, number>>;
 }
@@ -139,7 +139,7 @@ export interface Requeue {
   readonly lane: string;
   readonly delayMs: number;
   /** The pause that the job waits for, and the time until its next probe. */
-  readonly parking: { readonly name: string; readonly ms: number } | undefined;
+  readonly parking: { readonly names: readonly string[]; readonly ms: number } | undefined;
   /** Why the job waits. An empty string keeps the reason of the last attempt. */
   readonly reason: string;
 }

@@ -17,6 +17,17 @@ local function holdOf(pause)
   if probeLease and tonumber(probeLease) > now then return now - probe.startedAt, 'probing' end
 end
 
+-- The parking name of this path, followed by those of the scope's other paused paths.
+local function parkingNames(scope)
+  local names = { parkingOf(scope) }
+  for path, pause in pairs(records[scope.field].paths) do
+    if path ~= scope.path and pause.round > 0 then
+      names[#names + 1] = parkingOf({ field = scope.field, path = path })
+    end
+  end
+  return names
+end
+
 if call('EXISTS', PAUSES) == 1 then loadPauses() end
 local probed, hasFailures = {}, false
 for _, scope in ipairs(scopes) do
@@ -31,7 +42,7 @@ for _, scope in ipairs(scopes) do
       end
       -- Mail that is not sent must not use up the rate of its job group.
       if destination.rate > 0 then call('ZADD', RATES, destination.nextStart, group) end
-      return reply({ is = is, ms = ms, reason = pause.reason, parking = parkingOf(scope),
+      return reply({ is = is, ms = ms, reason = pause.reason, parking = parkingNames(scope),
         pausedNodes = scope.path ~= '*' and byNode(holdOf) or nil })
     end
     probed[#probed + 1] = scope

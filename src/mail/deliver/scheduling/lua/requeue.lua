@@ -13,9 +13,13 @@ if request.reason ~= '' or job.reason == LEASE_EXPIRED then job.reason = request
 if not isLane(job.position) then job.position = sub(job.position, 1, 1) .. request.lane end
 local parking = request.parking
 if parking then
-  call('ZADD', PARKED, 0, parking.name .. ' ' .. job.position .. ' ' .. id)
-  call('ZADD', PARKING, now + parking.ms, parking.name)
-  call('HDEL', UNPARKING, parking.name)
+  call('ZADD', PARKED, 0, parking.names[1] .. ' ' .. job.position .. ' ' .. id)
+  call('ZADD', PARKING, now + parking.ms, parking.names[1])
+  -- The message may have been released from another paused node's list. Stop that release too, or
+  -- its growing batches would move the whole backlog from one list to the other.
+  for _, name in ipairs(parking.names) do
+    if call('HDEL', UNPARKING, name) == 1 then call('ZADD', PARKING, now + parking.ms, name) end
+  end
 end
 giveBack(id, job, request.delayMs, false)
 announce()
