@@ -44,7 +44,7 @@ function typeOf({ name, isList, itemKeys, hasFields }: Kind<unknown>): string {
   if (name === 'true|false') return 'boolean';
   if (name === 'number' || name === 'size') return 'number | string';
   if (name === 'duration') return 'Duration';
-  return CHOICE.test(name) ? `Word<'${name.split('|').join("' | '")}'>` : 'string';
+  return CHOICE.test(name) ? `SuggestedString<'${name.split('|').join("' | '")}'>` : 'string';
 }
 
 function commentOf(row: Setting, indent: string): string[] {
