@@ -2,6 +2,7 @@
 // access to the directory or bucket.
 
 import { randomBytes } from 'node:crypto';
+import { bytesText } from '../../base/quantities.js';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
@@ -11,7 +12,7 @@ import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { askAboutShards } from './shards/shard-view.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
-import { bytesText, table } from './table.js';
+import { table } from './table.js';
 
 const TARGET_HELP = 'directory, or s3://bucket/prefix';
 const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: TARGET_HELP, isNeeded: true };

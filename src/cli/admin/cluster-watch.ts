@@ -3,10 +3,15 @@
 
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
-import { infoOf, type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import {
+  infoOf,
+  type MemberView,
+  peerFields,
+  type StoreView,
+} from '../../diagnostics/cluster-view.js';
+import { detachmentOf, isReplicating } from '../../diagnostics/failures.js';
+import { isLeader, listedMember, storeViewOf } from '../../diagnostics/member-views.js';
 import { CliError } from './errors.js';
-import { detachmentOf, isReplicating } from './failures.js';
-import { peerFields } from './members.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
 
@@ -26,14 +31,7 @@ export class ClusterWatch {
   /** Rejects if no node is reachable, or if the server is not Helios. */
   async look(): Promise<StoreView> {
     const at = Date.now();
-    const members = await this.#pollMembers();
-    members.sort((a, b) => (a.id < b.id ? -1 : 1));
-    const leader = members.filter(isReplicating).find(isLeader)?.id ?? '';
-    const term = Math.max(
-      0,
-      ...members.filter(isReplicating).map(({ info }) => numberIn(info, 'raft_term')),
-    );
-    return { members, leader, term, at };
+    return storeViewOf(await this.#pollMembers(), at);
   }
 
   close(): void {
@@ -86,26 +84,19 @@ export class ClusterWatch {
   }
 
   async #pollMember(peer: Record<string, string>): Promise<MemberView> {
-    const { id = '', role = '', resp: address = '', connected, stopped } = peer;
-    const lag = peer.match === '0' ? null : Number(peer.lag);
-    const state = {
-      isConnected: connected === 'yes',
-      isStopped: stopped === 'yes',
-      isUnresponsive: peer.unresponsive === 'yes',
-    };
-    const known = { id, role, address, ...state, lag, ...parsePlacement(peer) };
-    const silent = { info: null, clockAhead: 0, clockError: 0 };
+    const known = listedMember(peer);
+    const { address } = known;
     try {
       const client = await this.#clientAt(address);
       const before = Date.now();
       const info = infoOf(await client.ask(['INFO', ...this.#infoSections], REPLY_TIMEOUT_MS));
       const clockError = (Date.now() - before) / 2;
       const clock = Number(info.get('server_time_usec')) / 1_000;
-      return { ...known, info, problem: '', clockAhead: clock - before - clockError, clockError };
+      return { ...known, info, clockAhead: clock - before - clockError, clockError };
     } catch (error) {
       this.#clients.get(address)?.close();
       this.#clients.delete(address);
-      return { ...known, ...silent, problem: (error as Error).message };
+      return { ...known, problem: (error as Error).message };
     }
   }
 
@@ -119,24 +110,6 @@ export class ClusterWatch {
     await client.connect();
     return client;
   }
-}
-
-function parsePlacement(
-  peer: Record<string, string>,
-): Pick<MemberView, 'lagSeconds' | 'zone' | 'priority' | 'wantedRole'> {
-  const { lag_seconds: seconds, zone = '', priority = '1', stays, spare } = peer;
-  const replica = spare === 'yes' ? 'spare' : 'replica';
-  return {
-    lagSeconds: seconds === undefined ? null : Number(seconds),
-    zone: decodeURIComponent(zone),
-    priority: Number(priority),
-    wantedRole: stays === undefined ? 'voter' : replica,
-  };
-}
-
-/** For a member that is unreachable from here, relies on what its peers report. */
-function isLeader({ info, role, isConnected }: MemberView): boolean {
-  return info === null ? role === 'leader' && isConnected : info.get('raft_state') === 'Leader';
 }
 
 function parsePeers(reply: unknown): Record<string, string>[] {

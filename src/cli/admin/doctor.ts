@@ -1,14 +1,15 @@
 // `doctor`: what is wrong with the cluster, and what to do about it.
 
+import { pluralize } from '../../base/quantities.js';
+import { CHECK_COUNT } from '../../diagnostics/findings.js';
 import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-watch.js';
-import { CHECK_COUNT } from './findings.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { pluralize, wrapText } from './table.js';
+import { wrapText } from './table.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 

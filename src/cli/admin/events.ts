@@ -1,13 +1,13 @@
 // `events`: prints cluster changes, detected by polling the members every second.
 
+import type { MemberView, StoreView } from '../../diagnostics/cluster-view.js';
+import { isUp } from '../../diagnostics/failures.js';
+import { findingsIn } from '../../diagnostics/findings.js';
+import { stateOf } from '../../diagnostics/member-views.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import type { MemberView, StoreView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
-import { isUp } from './failures.js';
-import { findingsIn } from './findings.js';
 import type { CliSession } from './session.js';
-import { stateOf } from './status.js';
 import type { Subcommand } from './subcommand.js';
 import { wholeNumber } from './values.js';
 

@@ -1,5 +1,6 @@
 // Subcommands that change jobs in a queue, or delete it.
 
+import { pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -9,7 +10,6 @@ import { CliError } from './errors.js';
 import { JOB_STATES, jobKeyPrefix, PREFIX, requireQueue } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { pluralize } from './table.js';
 import { wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;

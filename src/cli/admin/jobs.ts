@@ -1,5 +1,6 @@
 // Subcommands for job queues (src/client/jobs). For the mail queue, see queue.ts.
 
+import { countText, formatDuration, pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { displayName, statsOrProblem } from '../../client/jobs/queue-names.js';
@@ -7,7 +8,7 @@ import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { countText, formatDuration, pluralize, table } from './table.js';
+import { table } from './table.js';
 import { wholeNumber, wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;

@@ -1,8 +1,8 @@
 // Legacy subcommands. The read-only ones still work; the others fail and name their replacement.
 
 import { keySlot } from '../../base/key-slot.js';
+import { peerFields } from '../../diagnostics/cluster-view.js';
 import { CliError } from './errors.js';
-import { peerFields } from './members.js';
 import type { CliSession } from './session.js';
 import { askAboutShards, ShardClients } from './shards/shard-view.js';
 import type { Answer, Subcommand } from './subcommand.js';

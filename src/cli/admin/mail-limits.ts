@@ -1,14 +1,14 @@
 // `smtp limits`: recent rate limit rejections by SMTP nodes and helios-policy servers.
 
+import { countText, pluralize } from '../../base/quantities.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
-import type { Finding } from './findings.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
-import { countText, pluralize, table } from './table.js';
+import { table } from './table.js';
 
 export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',
@@ -75,17 +75,4 @@ function rejectionsAt(of: RejectionCount['of'], nodes: readonly ClusterNode[]): 
       wouldRefuse: warned.get(limit) ?? 0,
     }));
   });
-}
-
-/** Reports failed policy servers to `doctor`, because Postfix fails open without them. */
-export async function policyFindings(session: CliSession, namespace: string): Promise<Finding[]> {
-  const { nodes } = await lookAtCluster(await session.store(), policyPrefix(namespace));
-  return nodes
-    .filter(({ state }) => state === 'failed')
-    .map(({ id }) => ({
-      level: 'warning',
-      member: '',
-      what: `helios-policy at ${id} has failed: its Postfix runs without rate limits and greylisting`,
-      advice: 'Restart it. The end of its log shows why it exited.',
-    }));
 }

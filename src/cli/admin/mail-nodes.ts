@@ -1,5 +1,6 @@
 // Subcommands that list SMTP nodes and control their maintenance mode.
 
+import { formatDuration, pluralize } from '../../base/quantities.js';
 import {
   forgetNode,
   lookAtCluster,
@@ -12,7 +13,7 @@ import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { formatDuration, pluralize, table } from './table.js';
+import { table } from './table.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 

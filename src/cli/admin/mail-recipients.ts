@@ -1,6 +1,7 @@
 // `smtp forget-recipients`: clears the cache of recipient verification for all mail nodes.
 
 import { Cluster } from 'ioredis';
+import { pluralize } from '../../base/quantities.js';
 import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
 import { CliError } from './errors.js';
@@ -8,7 +9,6 @@ import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
-import { pluralize } from './table.js';
 
 export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   name: 'smtp forget-recipients',

@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
+import { countText, pluralize } from '../../base/quantities.js';
 import type { Store } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
@@ -21,7 +22,7 @@ import { type NodeVisit, visitProblems } from './mail-test-problems.js';
 import type { CliSession } from './session.js';
 import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { countText, pluralize, table } from './table.js';
+import { table } from './table.js';
 
 export const MAIL_TEST_SUBCOMMAND: Subcommand = {
   name: 'smtp test',

@@ -1,5 +1,6 @@
 // Subcommands that list and change the members of a cluster.
 
+import { peerFields } from '../../diagnostics/cluster-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { formatReply } from './data.js';
@@ -90,16 +91,6 @@ async function listPeers(session: CliSession): Promise<Answer> {
 
 async function peerLines(session: CliSession): Promise<string[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
-}
-
-/** Parses a line of `name=value` fields, as in RAFT.LISTPEERS. Values may contain spaces. */
-export function peerFields(line: string): Record<string, string> {
-  return Object.fromEntries(
-    line.split(/ (?=\w+=)/).map((field) => {
-      const at = field.indexOf('=');
-      return [field.slice(0, at), field.slice(at + 1)];
-    }),
-  );
 }
 
 /** Rejects if the node is too old to know replication factors and roles. */

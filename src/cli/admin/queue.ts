@@ -1,5 +1,6 @@
 // Mail queue subcommands. They talk to the store directly, so no mail node needs to be running.
 
+import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
 import type {
   DestinationStatus,
   MailDetails,
@@ -18,7 +19,7 @@ import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
-import { bytesText, countText, formatDuration, pluralize, table } from './table.js';
+import { table } from './table.js';
 import { parseDurationMs, wholeNumber, wordListParser } from './values.js';
 
 type Flags = Readonly<Record<string, unknown>>;

@@ -2,9 +2,9 @@
 
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
+import type { MemberView } from '../../diagnostics/cluster-view.js';
 import type { CopiedSegment, CopyMetadata, DataCopy } from '../../store/backup/copy.js';
 import type { LogPosition } from '../../store/backup/moment.js';
-import type { MemberView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';

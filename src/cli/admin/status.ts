@@ -1,14 +1,22 @@
 // `status`: prints a table of the members, and any health findings.
 
+import { bytesText, countText } from '../../base/quantities.js';
+import {
+  infoOf,
+  keysIn,
+  type MemberView,
+  numberIn,
+  type StoreView,
+} from '../../diagnostics/cluster-view.js';
+import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
+import { stateOf } from '../../diagnostics/member-views.js';
 import { allFindings } from './all-findings.js';
-import { infoOf, keysIn, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
-import { failureTolerance, isReplicating, isUp } from './failures.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
-import { bytesText, countText, table } from './table.js';
+import { table } from './table.js';
 
 export const STATUS_SUBCOMMAND: Subcommand = {
   name: 'status',
@@ -85,15 +93,6 @@ export function summary({ members, leader, term }: StoreView): string {
       : can
     : 'no quorum, so writes are refused';
   return `${leads}. ${up} of ${voters.length} voters are up: ${left}.`;
-}
-
-export function stateOf(member: MemberView): string {
-  const { info, role, isConnected, isStopped } = member;
-  if (isUp(member) && !isReplicating(member)) return 'detached';
-  if (info === null) return isConnected ? 'hidden' : isStopped ? 'stopped' : 'down';
-  if (info.get('raft_quarantined') === '1') return 'quarantined';
-  if (info.get('raft_behind') === '1') return 'catching up';
-  return role === 'learner' ? 'learner' : (info.get('raft_state') ?? '').toLowerCase();
 }
 
 function hasPlacement({ zone, priority, wantedRole }: MemberView): boolean {

@@ -1,4 +1,4 @@
-// Formats tables, sizes, counts and durations for the terminal.
+// Formats tables and paragraphs for the terminal.
 
 /** A heading that starts with a space makes its column right-aligned. */
 export function table(heading: readonly string[], rows: readonly (readonly string[])[]): string[] {
@@ -13,38 +13,6 @@ export function table(heading: readonly string[], rows: readonly (readonly strin
       .join('  ')
       .trimEnd(),
   );
-}
-
-const BYTE_UNITS = ['B', 'KB', 'MB', 'GB', 'TB'] as const;
-
-/** Formats a size, such as `1.2 GB`. */
-export function bytesText(bytes: number): string {
-  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
-  const value = bytes / 2 ** (10 * power);
-  return `${value < 10 && power > 0 ? value.toFixed(1) : Math.round(value)} ${BYTE_UNITS[power]}`;
-}
-
-/** Adds thousands separators: `1,234,567`. */
-export function countText(count: number): string {
-  return String(Math.round(count)).replace(/\B(?=(?:\d{3})+$)/g, ',');
-}
-
-/** Pluralizes: `1 job`, `2 jobs`. */
-export function pluralize(count: number, what: string): string {
-  return `${countText(count)} ${what}${count === 1 ? '' : 's'}`;
-}
-
-const TIME_UNITS = [
-  [86_400_000, 'd'],
-  [3_600_000, 'h'],
-  [60_000, 'm'],
-  [1_000, 's'],
-] as const;
-
-/** Formats a duration in one unit, rounded down, such as `3 h`. */
-export function formatDuration(ms: number): string {
-  const [unit, name] = TIME_UNITS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
-  return `${Math.floor(ms / unit)} ${name}`;
 }
 
 const WRAP_COLUMNS = 80;

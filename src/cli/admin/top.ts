@@ -1,13 +1,20 @@
 // `top`: a live view of each member's load and the most expensive commands.
 
+import { bytesText, countText } from '../../base/quantities.js';
+import {
+  type InfoFields,
+  type MemberView,
+  numberIn,
+  type StoreView,
+} from '../../diagnostics/cluster-view.js';
+import { stateOf } from '../../diagnostics/member-views.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import type { CliSession } from './session.js';
-import { stateOf, summary } from './status.js';
+import { summary } from './status.js';
 import type { Subcommand } from './subcommand.js';
-import { bytesText, countText, table } from './table.js';
+import { table } from './table.js';
 import { wholeNumber } from './values.js';
 
 export const TOP_SUBCOMMAND: Subcommand = {

@@ -2,8 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { queueSizeFindings } from '../../../src/cli/admin/queue-size-findings.js';
-import type { CliSession } from '../../../src/cli/admin/session.js';
+import { queueSizeFindings } from '../../../src/diagnostics/queue-size-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { maxSizeFor } from '../../../src/mail/queue/default-size.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
@@ -56,8 +55,7 @@ async function measureQueueSize({ service }: SmtpNode): Promise<void> {
 async function doctor(node: SmtpNode): Promise<string> {
   await measureQueueSize(node);
   await node.cluster.announce('active');
-  const session = { store: async () => node.service.store } as unknown as CliSession;
-  const findings = await queueSizeFindings(session, NAMESPACE);
+  const findings = await queueSizeFindings(node.service.store, NAMESPACE);
   return findings.map(({ level, what }) => `${level}: ${what}`).join('\n');
 }
 

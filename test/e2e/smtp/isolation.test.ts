@@ -12,7 +12,7 @@ import {
   it,
   onTestFinished,
 } from 'vitest';
-import { pauseFindings } from '../../../src/cli/admin/mail-findings.js';
+import { pauseFindings } from '../../../src/diagnostics/mail-findings.js';
 import { Routing } from '../../../src/mail/deliver/routing/routing.js';
 import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';

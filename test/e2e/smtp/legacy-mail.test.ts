@@ -1,7 +1,7 @@
 // Current nodes deliver mail that 0.1.0 nodes have queued.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Finding } from '../../../src/cli/admin/findings.js';
+import type { Finding } from '../../../src/diagnostics/findings.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../harness/released-mail.js';
 import { at } from '../../integration/cli/run-cli.js';

@@ -1,7 +1,7 @@
 // Tests of `doctor` that inject faults into a running cluster.
 
 import { describe, expect, it } from 'vitest';
-import type { Finding } from '../../../src/cli/admin/findings.js';
+import type { Finding } from '../../../src/diagnostics/findings.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { injectFault } from '../../harness/faults.js';
 import { ask, RespClient } from '../../harness/resp-client.js';

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { peerFields } from '../../../src/cli/admin/members.js';
+import { peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';

@@ -40,12 +40,13 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
+  diagnostics: 'mail client/coordination client/jobs base platform',
   gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail/queue/queue-api mail/queue/queue-control service ${SHARED}`,
+    mail/queue/queue-api mail/queue/queue-control diagnostics service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: 'base/rebalance-status gateway/api-types mail/queue/mail-entry',
-  cli: `store/backup store/settings mail ${MAIL}`,
+  cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
 };

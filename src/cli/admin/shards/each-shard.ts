@@ -1,8 +1,8 @@
 // Runs a subcommand on every shard, starting with the shard of the connected node.
 
+import { pluralize } from '../../../base/quantities.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
-import { pluralize } from '../table.js';
 import { addressOf, askAboutShards } from './shard-view.js';
 
 /** Cluster-wide information should be shown only if `isFirst` is true. */

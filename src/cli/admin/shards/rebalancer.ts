@@ -2,6 +2,7 @@
 // interrupting one of these commands does not stop it.
 
 import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
+import { bytesText, countText, pluralize } from '../../../base/quantities.js';
 import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-status.js';
 import { queueName } from '../../../client/jobs/queue-names.js';
 import { systemClock } from '../../../platform/clock.js';
@@ -9,7 +10,7 @@ import { pause } from '../../../platform/deadline.js';
 import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { bytesText, countText, pluralize, table } from '../table.js';
+import { table } from '../table.js';
 import { ShardClients, shortId } from './shard-view.js';
 
 const POLL_MS = 200;

@@ -3,9 +3,15 @@
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import { type InfoFields, infoOf, keysIn, numberIn } from '../cluster-view.js';
+import {
+  type InfoFields,
+  infoOf,
+  keysIn,
+  numberIn,
+  peerFields,
+} from '../../../diagnostics/cluster-view.js';
+import type { MigrationStatus } from '../../../diagnostics/slot-findings.js';
 import { CliError, UnreachableError } from '../errors.js';
-import { peerFields } from '../members.js';
 import { type CommandWords, type NodeAddress, NodeClient } from '../node-client.js';
 import type { CliSession } from '../session.js';
 
@@ -16,9 +22,6 @@ export interface ShardView {
   /** The members' client addresses, `host:port`. */
   readonly members: readonly string[];
 }
-
-/** The fields of a line of GROUPS MOVES. */
-export type MigrationStatus = Readonly<Record<string, string>>;
 
 /** Commands that use keys of several slots. */
 export interface CrossSlotUsage {

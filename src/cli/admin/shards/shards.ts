@@ -1,6 +1,7 @@
 // `shards`: adds and removes shards, and migrates slots between them.
 
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { bytesText, countText, pluralize } from '../../../base/quantities.js';
 import {
   BATCH_SLOTS,
   drainPlan,
@@ -10,12 +11,14 @@ import {
   rebalancePlan,
   type ShardLoad,
 } from '../../../base/rebalance-plan.js';
+import { lossAdvice, REMOVED_ADVICE } from '../../../diagnostics/shard-findings.js';
+import type { MigrationStatus } from '../../../diagnostics/slot-findings.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { bytesText, countText, pluralize, table } from '../table.js';
+import { table } from '../table.js';
 import { wordListParser } from '../values.js';
 import {
   controlRebalancer,
@@ -26,21 +29,8 @@ import {
   statusIfSupported,
   transferText,
 } from './rebalancer.js';
-import {
-  lossAdvice,
-  REMOVED_ADVICE,
-  rotateSecret,
-  SHARD_USER,
-  shardLogin,
-  statusOf,
-} from './shard-sync.js';
-import {
-  type MigrationStatus,
-  ShardClients,
-  type ShardUsage,
-  type ShardView,
-  shortId,
-} from './shard-view.js';
+import { rotateSecret, SHARD_USER, shardLogin, statusOf } from './shard-sync.js';
+import { ShardClients, type ShardUsage, type ShardView, shortId } from './shard-view.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 

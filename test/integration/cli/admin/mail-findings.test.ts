@@ -1,9 +1,8 @@
 // Doctor findings for queued mail when the SMTP nodes have failed.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { mailFindings } from '../../../../src/cli/admin/mail-findings.js';
-import type { CliSession } from '../../../../src/cli/admin/session.js';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
+import { mailFindings } from '../../../../src/diagnostics/mail-findings.js';
 import { SERVERS, type TestServer } from '../../client/jobs/test-store.js';
 
 const PREFIX = 'mail:';
@@ -15,8 +14,7 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 async function findingTexts(): Promise<string[]> {
-  const session = { store: async () => server.store } as unknown as CliSession;
-  return (await mailFindings(session, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
+  return (await mailFindings(server.store, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
 }
 
 /** `ms` is the time from now until the node counts as failed. */

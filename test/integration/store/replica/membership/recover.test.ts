@@ -3,8 +3,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';
-import type { StoreView } from '../../../../../src/cli/admin/cluster-view.js';
-import { recoveryFindings } from '../../../../../src/cli/admin/recovery-findings.js';
+import type { StoreView } from '../../../../../src/diagnostics/cluster-view.js';
+import { recoveryFindings } from '../../../../../src/diagnostics/recovery-findings.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { listBackups } from '../../../../../src/store/backup/catalogue.js';
 import { DESCRIPTION } from '../../../../../src/store/backup/names.js';

@@ -1,10 +1,10 @@
 // Doctor findings that are hard to provoke on real nodes: low memory, mixed versions, corruption.
 
 import { describe, expect, it } from 'vitest';
-import type { MemberView, StoreView } from '../../../../src/cli/admin/cluster-view.js';
-import { findingsIn } from '../../../../src/cli/admin/findings.js';
-import { placementFindings } from '../../../../src/cli/admin/placement-findings.js';
-import { summary } from '../../../../src/cli/admin/status.js';
+import { summary } from '../../../src/cli/admin/status.js';
+import type { MemberView, StoreView } from '../../../src/diagnostics/cluster-view.js';
+import { findingsIn } from '../../../src/diagnostics/findings.js';
+import { placementFindings } from '../../../src/diagnostics/placement-findings.js';
 
 function member(id: string, info: Readonly<Record<string, string | number>>): MemberView {
   const fields = Object.entries(info).map(([name, value]) => [name, String(value)] as const);

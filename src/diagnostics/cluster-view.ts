@@ -67,3 +67,13 @@ export function keysIn(info: InfoFields): number {
   }
   return sum;
 }
+
+/** Parses a line of `name=value` fields, as in RAFT.LISTPEERS. Values may contain spaces. */
+export function peerFields(line: string): Record<string, string> {
+  return Object.fromEntries(
+    line.split(/ (?=\w+=)/).map((field) => {
+      const at = field.indexOf('=');
+      return [field.slice(0, at), field.slice(at + 1)];
+    }),
+  );
+}

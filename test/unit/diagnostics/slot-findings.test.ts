@@ -1,12 +1,9 @@
 // What `doctor` concludes from two surveys of all shards.
 
 import { expect, it } from 'vitest';
-import { parseSlots } from '../../../../../src/base/key-slot.js';
-import { peerFields } from '../../../../../src/cli/admin/members.js';
-import {
-  persistentFindings,
-  type ShardReport,
-} from '../../../../../src/cli/admin/shards/slot-findings.js';
+import { parseSlots } from '../../../src/base/key-slot.js';
+import { peerFields } from '../../../src/diagnostics/cluster-view.js';
+import { persistentFindings, type ShardReport } from '../../../src/diagnostics/slot-findings.js';
 
 function shard(id: string, slots: string, ...moves: string[]): ShardReport {
   const owned = new Set(parseSlots(slots));

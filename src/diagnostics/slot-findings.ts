@@ -1,12 +1,13 @@
 // For `doctor` and `status`: slots without an owner, slots with two, and migrations that are stuck.
 // A shard is authoritative only about its own slots, so every shard is asked.
 
-import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
-import { systemClock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
-import type { Finding } from '../findings.js';
-import type { CliSession } from '../session.js';
-import { type MigrationStatus, ShardClients, type ShardView } from './shard-view.js';
+import { formatSlots, parseSlots, SLOTS } from '../base/key-slot.js';
+import type { Clock } from '../platform/clock.js';
+import { pause } from '../platform/deadline.js';
+import type { Finding } from './findings.js';
+
+/** The fields of a line of GROUPS MOVES. */
+export type MigrationStatus = Readonly<Record<string, string>>;
 
 export interface ShardReport {
   readonly id: string;
@@ -23,33 +24,17 @@ type Survey = readonly ShardReport[];
 const RECHECK_DELAY_MS = 2500;
 const ALL_SLOTS = Array.from({ length: SLOTS }, (_, slot) => slot);
 
-export async function slotFindings(session: CliSession): Promise<Finding[]> {
-  const clients = new ShardClients(session);
-  try {
-    // Other checks report a node that cannot answer.
-    const shards = await clients.list().catch(() => []);
-    if (shards.length === 0) return [];
-    const survey = (): Promise<Survey> =>
-      Promise.all(shards.map((each) => queryShard(clients, each)));
-    const before = await survey();
-    const isIdle = before.every(({ moves }) => moves.length === 0);
-    if (isIdle && persistentFindings(before, before).length === 0) return [];
-    await pause(systemClock, RECHECK_DELAY_MS);
-    return persistentFindings(before, await survey());
-  } finally {
-    clients.close();
-  }
-}
-
-async function queryShard(clients: ShardClients, shard: ShardView): Promise<ShardReport> {
-  const { id } = shard;
-  const address = shard.members[0] ?? '';
-  try {
-    const slots = new Set(await clients.slotsOf(shard));
-    return { id, address, answers: true, slots, moves: await clients.migrationsOf(shard) };
-  } catch {
-    return { id, address, answers: false, slots: new Set(shard.slots), moves: [] };
-  }
+/** `survey` asks every shard. It is called a second time if something looks wrong. */
+export async function slotFindings(
+  survey: () => Promise<Survey>,
+  clock: Clock,
+): Promise<Finding[]> {
+  const before = await survey();
+  if (before.length === 0) return [];
+  const isIdle = before.every(({ moves }) => moves.length === 0);
+  if (isIdle && persistentFindings(before, before).length === 0) return [];
+  await pause(clock, RECHECK_DELAY_MS);
+  return persistentFindings(before, await survey());
 }
 
 /** Reports problems that persist across two polls, which must list the shards in the same order. */

@@ -1,9 +1,9 @@
 // A mail queue that is full or nearly full, for `doctor`. Mail nodes report its size in heartbeats.
 
-import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { bytesText } from '../base/quantities.js';
+import { lookAtCluster } from '../client/coordination/cluster.js';
+import type { JobStore } from '../client/jobs/store.js';
 import type { Finding } from './findings.js';
-import type { CliSession } from './session.js';
-import { bytesText } from './table.js';
 
 const WARNING_RATIO = 0.8;
 const FULL_QUEUE_ADVICE =
@@ -11,11 +11,8 @@ const FULL_QUEUE_ADVICE =
   'To queue more, raise queue.max_size or give the store more memory and disk space.';
 
 /** All nodes share the queue, so there is at most one finding. */
-export async function queueSizeFindings(
-  session: CliSession,
-  namespace: string,
-): Promise<Finding[]> {
-  const { nodes } = await lookAtCluster(await session.store(), namespace);
+export async function queueSizeFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const { nodes } = await lookAtCluster(store, namespace);
   const reports = nodes
     .filter(({ isRunning }) => isRunning)
     .map(({ facts }) => ({

@@ -1,5 +1,6 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
+import { bytesText, countText, formatDuration, pluralize } from '../base/quantities.js';
 import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import {
   canAcknowledge,
@@ -11,7 +12,6 @@ import {
   isUp,
   LAG_MAX,
 } from './failures.js';
-import { bytesText, countText, formatDuration, pluralize } from './table.js';
 
 export interface Finding {
   /** A `problem` affects clients now, or will after the next failure. */

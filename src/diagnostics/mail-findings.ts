@@ -1,22 +1,23 @@
 // `doctor` checks for failed mail nodes, and for queued mail that no node is delivering.
 
-import { lookAtCluster } from '../../client/coordination/cluster.js';
-import type { ClusterNode } from '../../client/coordination/view.js';
-import { JobQueue } from '../../client/jobs/queue.js';
-import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/access/relay-policy.js';
-import { BROKEN_RESOLVER } from '../../mail/deliver/dns/resolver-health.js';
-import { LegacyQueue } from '../../mail/queue/legacy/legacy-queue.js';
-import type { DestinationStatus } from '../../mail/queue/mail-entry.js';
+import { formatDuration, pluralize } from '../base/quantities.js';
+import { lookAtCluster } from '../client/coordination/cluster.js';
+import { policyPrefix } from '../client/coordination/refusals.js';
+import type { ClusterNode } from '../client/coordination/view.js';
+import { JobQueue } from '../client/jobs/queue.js';
+import type { JobStore } from '../client/jobs/store.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
+import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
+import { LegacyQueue } from '../mail/queue/legacy/legacy-queue.js';
+import type { DestinationStatus } from '../mail/queue/mail-entry.js';
+import { systemClock } from '../platform/clock.js';
 import type { Finding } from './findings.js';
-import type { CliSession } from './session.js';
-import { formatDuration, pluralize } from './table.js';
 
 const NO_NODE_ADVICE =
   'Start helios-smtp, or bring a node back into service: helios-cli smtp return NODE. ' +
   'helios-cli queue lists the messages.';
 
-export async function mailFindings(session: CliSession, namespace: string): Promise<Finding[]> {
-  const store = await session.store();
+export async function mailFindings(store: JobStore, namespace: string): Promise<Finding[]> {
   const { nodes } = await lookAtCluster(store, namespace);
   const isServed = nodes.some(({ state }) => state === 'active');
   const failed = nodes
@@ -91,10 +92,23 @@ function failedNodeFinding({ id, until }: ClusterNode, isServed: boolean): Findi
   return {
     level: 'problem',
     member: '',
-    what: `SMTP node ${id} has failed: silent for ${formatDuration(Math.max(0, Date.now() - until))}`,
+    what: `SMTP node ${id} has failed: silent for ${formatDuration(Math.max(0, systemClock.now() - until))}`,
     advice:
       'Restart it. The end of its log shows why it exited. ' +
       (isServed ? 'The other nodes deliver its mail. ' : '') +
       `If it is permanently lost: helios-cli smtp remove ${id}`,
   };
+}
+
+/** Reports failed policy servers to `doctor`, because Postfix fails open without them. */
+export async function policyFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const { nodes } = await lookAtCluster(store, policyPrefix(namespace));
+  return nodes
+    .filter(({ state }) => state === 'failed')
+    .map(({ id }) => ({
+      level: 'warning',
+      member: '',
+      what: `helios-policy at ${id} has failed: its Postfix runs without rate limits and greylisting`,
+      advice: 'Restart it. The end of its log shows why it exited.',
+    }));
 }

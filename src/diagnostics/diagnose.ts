@@ -1,0 +1,60 @@
+// Runs all checks, for `helios-cli doctor` and the dashboard. Each collects the input its own way.
+
+import type { JobStore } from '../client/jobs/store.js';
+import { restrictedDestinations } from '../mail/queue/destination-status.js';
+import type { StoreView } from './cluster-view.js';
+import { type Finding, findingsIn } from './findings.js';
+import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
+import { placementFindings } from './placement-findings.js';
+import { queueSizeFindings } from './queue-size-findings.js';
+import { recoveryFindings } from './recovery-findings.js';
+
+/** Findings that need more input than the members' INFO. */
+interface OtherFindings {
+  readonly slots?: readonly Finding[];
+  readonly mail?: readonly Finding[];
+  readonly shardStatus?: readonly Finding[];
+}
+
+/** All findings of one shard, with problems before warnings. */
+export function diagnose(
+  view: StoreView,
+  { slots = [], mail = [], shardStatus = [] }: OtherFindings,
+): Finding[] {
+  const found = [
+    ...recoveryFindings(view),
+    ...slots,
+    ...mail,
+    ...findingsIn(view),
+    ...placementFindings(view),
+    ...shardStatus,
+  ];
+  return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
+}
+
+export async function mailServiceFindings(
+  connect: () => Promise<JobStore>,
+  { leader, at }: StoreView,
+  namespace: string,
+): Promise<Finding[]> {
+  // Without a leader, the mail keys cannot be read.
+  if (leader === '') return [];
+  try {
+    const store = await connect();
+    return [
+      ...(await mailFindings(store, namespace)),
+      ...pauseFindings(await restrictedDestinations(store, namespace), at),
+      ...(await queueSizeFindings(store, namespace)),
+      ...(await policyFindings(store, namespace)),
+    ];
+  } catch (error) {
+    // Only a warning, because the store may be healthy. Strip the internal command name.
+    const [, code = '', why = ''] = /^(?:\w+: )?(?:([A-Z]+) )?(.*)$/s.exec(
+      (error as Error).message,
+    )!;
+    const what = `the mail nodes could not be checked: ${why}`;
+    const advice =
+      code === 'NOPERM' ? 'Log in as a user who may read the mail keys.' : 'Try another node.';
+    return [{ level: 'warning', member: '', what, advice }];
+  }
+}
