@@ -86,6 +86,11 @@ export class Keyspace implements DatabaseOwner {
     return this.total.bytes;
   }
 
+  /** The size of all keys and values, in memory or on disk. A snapshot is about this large. */
+  get totalBytes(): number {
+    return this.total.bytes;
+  }
+
   get size(): number {
     return this.databases.reduce((sum, database) => sum + database.size, 0);
   }
