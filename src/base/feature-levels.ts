@@ -118,6 +118,8 @@ export const STEP_GUARDS_LEVEL = 4;
 
 /** Adds RAFT.UNFENCE. Older members would refuse an ACL rule that names it. */
 export const UNFENCE_LEVEL = 5;
+/** Adds AUDIT.NOTE. Older members would refuse an ACL rule that names it. */
+export const AUDIT_NOTE_LEVEL = 5;
 /**
  * The layout of the key tables is replicated state, and digests cover it. SCAN, RANDOMKEY and
  * DBSIZE work in scripts as they do outside.

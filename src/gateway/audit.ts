@@ -2,8 +2,11 @@
 // to the node's log, and to the replicated audit log (store/machine/audit-log.ts) if any member
 // serves the HTTP API, which is the only way to read it.
 
+import { resultText } from '../base/audit-text.js';
+import { reasonOf } from '../base/errors.js';
 import { AUDIT_LOG_LEVEL, BASE_LEVEL } from '../base/feature-levels.js';
 import type { Logger } from '../observe/logger.js';
+import { HttpError } from '../platform/http.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
 import { ErrorReply, SimpleString } from '../store/resp/reply.js';
@@ -63,6 +66,20 @@ export class Audit {
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
       this.#logger.warn('Failed to write to the cluster audit log', { ...noted, error });
     });
+  }
+
+  /** Runs an action of the HTTP API, and records its outcome. */
+  async noteOutcome(actor: Actor, action: string, run: () => unknown): Promise<unknown> {
+    try {
+      const reply = await run();
+      this.note({ ...actor, action, result: resultText(reply) }, AUDIT_LOG_LEVEL);
+      return reply;
+    } catch (error) {
+      // After any error other than a refusal, data may have changed.
+      const isRefusal = error instanceof HttpError && error.status < 500;
+      if (!isRefusal) this.note({ ...actor, action, result: reasonOf(error) }, AUDIT_LOG_LEVEL);
+      throw error;
+    }
   }
 
   /** Runs `reload`, and records the names of the changed settings, or the error. */

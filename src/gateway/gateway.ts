@@ -24,6 +24,7 @@ import { grpcEndpointOf } from '../store/settings/grpc-address.js';
 import { type ApiCaller, Authentication } from './access/authentication.js';
 import { Authorization } from './access/authorization.js';
 import { corsHeaders } from './access/origin.js';
+import { nameOf } from './access/roles.js';
 import { type Signer, Tokens } from './access/tokens.js';
 import type { Audit } from './audit.js';
 import { CachedValue } from './cached-value.js';
@@ -37,7 +38,7 @@ import { type Input, readInput } from './input.js';
 import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
-import type { Route } from './route.js';
+import type { Call, Route } from './route.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
 import { rebalanceStatus } from './sharding.js';
@@ -197,7 +198,7 @@ class Gateway {
     if (caller !== null) caller = authorization.check(caller, permission);
     const clients = this.#clients;
     try {
-      const result = await route.handle({
+      const result = await runHandler(route, {
         ...input,
         request,
         caller,
@@ -215,6 +216,15 @@ class Gateway {
       throw toHttpError(error);
     }
   }
+}
+
+function runHandler(route: Route, call: Call): unknown {
+  if (route.audit === undefined) return route.handle(call);
+  const { caller, input, request, services } = call;
+  assert(caller !== null, 'an audited route is not public');
+  const actor = { user: nameOf(caller.user), from: request.connection.remote };
+  const action = route.audit(input as Record<string, unknown>);
+  return services.audit.noteOutcome(actor, action, () => route.handle(call));
 }
 
 /** Signs the response if the caller authenticated with a password proof. */

@@ -40,6 +40,8 @@ export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
   readonly bodyMax?: number;
   /** The success status, for the OpenAPI document; 200 by default. */
   readonly success?: number;
+  /** Describes the action for the audit log. Not needed if the node audits the commands itself. */
+  audit?(input: z.output<Schema>): string;
 }
 
 export interface Route extends RouteSpec {

@@ -1,5 +1,6 @@
 // Subcommands that change jobs in a queue, or delete it.
 
+import { actionText } from '../../base/audit-text.js';
 import { pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
@@ -31,6 +32,7 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> <to> [id...]',
     options: [PREFIX, STATE_OPTION],
     help: 'move jobs to another queue, where they start over',
+    audit: ([queue, to, ...ids], given) => actionText(`move jobs ${queue}`, { to, ...given }, ids),
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new CliError('the target queue must differ from the source');
       const from = await requireQueue(session, name, given);
@@ -72,6 +74,7 @@ function bulkSubcommand(
     args: '<queue> [id...]',
     help,
     options: [PREFIX, STATE_OPTION],
+    audit: ([queue, ...ids], given) => actionText(`${word} jobs ${queue}`, given, ids),
     run: async (session, [name = '', ...ids], given) => {
       const queue = await requireQueue(session, name, given);
       return changeJobs(queue, ids, given, done, (some) => queue.admin[action](some));

@@ -24,6 +24,7 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs schedule',
     args: '<queue> <name> <payload>',
+    audit: ([queue, name]) => `set schedule ${queue} ${name}`,
     run: addSchedule,
     help: 'schedule a cron or interval job; the payload is JSON',
     options: [
@@ -50,6 +51,7 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> <name>',
     help: 'delete a schedule',
     options: [PREFIX],
+    audit: ([queue, name]) => `delete schedule ${queue} ${name}`,
     run: deleteSchedule,
   },
   {

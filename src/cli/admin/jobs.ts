@@ -1,5 +1,6 @@
 // Subcommands for job queues (src/client/jobs). For the mail queue, see queue.ts.
 
+import { actionText } from '../../base/audit-text.js';
 import { countText, formatDuration, pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -67,6 +68,7 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> [id...]',
     help: 'retry jobs in the dead-letter queue (default: all)',
     options: [PREFIX],
+    audit: ([queue, ...ids], given) => actionText(`replay jobs ${queue}`, given, ids),
     run: replayDeadJobs,
   },
   {
@@ -74,6 +76,7 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> [id...]',
     help: 'delete jobs from the dead-letter queue (default: all)',
     options: [PREFIX],
+    audit: ([queue, ...ids], given) => actionText(`purge jobs ${queue}`, given, ids),
     run: purgeDeadJobs,
   },
   {

@@ -1,5 +1,6 @@
 // Subcommands that list SMTP nodes and control their maintenance mode.
 
+import { actionText } from '../../base/audit-text.js';
 import { formatDuration, pluralize } from '../../base/quantities.js';
 import {
   forgetNode,
@@ -43,6 +44,7 @@ export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'smtp remove',
     args: '<node>',
     options: [NAMESPACE],
+    audit: ([id], given) => actionText(`remove mail node ${id}`, given),
     run: removeNode,
     help: 'remove a permanently lost SMTP node from the list',
   },
@@ -54,6 +56,8 @@ function stateSubcommand(word: string, state: WantedState, help: string): Subcom
     args: '<node>',
     help,
     options: [NAMESPACE],
+    audit: ([id], given) =>
+      actionText(`maintenance ${state === 'active' ? 'exit' : 'enter'} ${id}`, given),
     run: async (session, [id = ''], given) => {
       const store = await session.store();
       const prefix = mailKeyPrefix(given);

@@ -1,6 +1,7 @@
 // Subcommands that override a limit for one user, domain or network, on all mail nodes and policy
 // servers.
 
+import { actionText } from '../../base/audit-text.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -32,6 +33,7 @@ export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
       { flags: '--burst <number>', help: 'the size of a token bucket (default: max)' },
       NAMESPACE,
     ],
+    audit: (args, given) => actionText(`set limit override ${args.join(' ')}`, given),
     run: setOverride,
   },
   {
@@ -39,6 +41,7 @@ export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<limit> <who>',
     help: 'remove an override',
     options: [NAMESPACE],
+    audit: (args, given) => actionText(`delete limit override ${args.join(' ')}`, given),
     run: removeOverride,
   },
 ];

@@ -15,6 +15,7 @@ export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   args: '[who]',
   help: 'clear the recipient verification cache: all of it, a domain or an address',
   options: [NAMESPACE],
+  audit: ([who = 'all']) => `forget recipients ${who}`,
   run: forgetRecipients,
 };
 

@@ -13,6 +13,7 @@ import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-
 import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
 import { commandLine, hideInProcessList, packageVersion } from '../../platform/process.js';
+import { runAudited } from './audit.js';
 import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
 import { completionSubcommand } from './completion.js';
 import { DATA_SUBCOMMANDS } from './data.js';
@@ -189,7 +190,9 @@ async function execute(
   try {
     const at = await resolveAddress(options, terminal.env.VALKEY_URL);
     session = openSession(options, terminal, at);
-    const answer = await subcommand.run(session, words, given);
+    const run = subcommand.run.bind(null, session, words, given);
+    const action = subcommand.audit?.(words, given);
+    const answer = await (action === undefined ? run() : runAudited(session, action, run));
     if (answer === undefined) return STATUS.done;
     if (session.isJson) terminal.out(jsonOf(answer.data));
     else for (const line of answer.lines) terminal.out(line);

@@ -1,5 +1,6 @@
 // Mail queue subcommands. They talk to the store directly, so no mail node needs to be running.
 
+import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
 import type {
   DestinationStatus,
@@ -88,6 +89,7 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     args: '',
     help: 'deliver all deferred messages now',
     options: [NAMESPACE],
+    audit: (_, given) => actionText('retry mail all', given),
     run: (session, _, given) => changeAll(session, 'retry', 'to be delivered now', given),
   },
 ];
@@ -98,6 +100,8 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
     args: '[id...]',
     help,
     options: [...FILTER_OPTIONS, ALL_OPTION],
+    audit: (ids, { older, ...given }) =>
+      actionText(`${what} mail`, { ...given, older: older && `${Number(older) / 1000}s` }, ids),
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
       if (ids.length > 0 && isChosen)

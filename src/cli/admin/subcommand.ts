@@ -30,6 +30,8 @@ export interface Subcommand {
   readonly isDefault?: boolean;
   /** Omits the subcommand from --help. */
   readonly isHidden?: boolean;
+  /** Describes the action for the audit log. Not needed if the node audits the commands itself. */
+  readonly audit?: (args: readonly string[], options: Readonly<Record<string, unknown>>) => string;
   /** Resolves with undefined if the handler printed its own output. */
   readonly run: (
     session: CliSession,

@@ -1,6 +1,7 @@
 // The gateway's routes for the mail queue API (mail/queue/queue-api.ts).
 
 import { z } from 'zod';
+import { actionText } from '../../base/audit-text.js';
 import {
   bulkFilterOf,
   changeMessages,
@@ -91,6 +92,7 @@ function changeRoute(action: MailChange): Route {
       path: `${QUEUE_PATH}/${action}`,
       permission: 'evalsha',
       summary: SUMMARIES[action],
+      audit: ({ ids, ...filter }) => actionText(`${action} mail`, filter, ids),
       input: z.object({
         ...filterShape,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),

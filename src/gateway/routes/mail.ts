@@ -12,7 +12,6 @@ import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { evaluate } from '../../client/jobs/store.js';
 import { HttpError } from '../../platform/http.js';
-import { nameOf } from '../access/roles.js';
 import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
 
@@ -41,11 +40,6 @@ async function refusalsBy(of: Refusals['of'], call: MailCall, prefix: string): P
   return [...sums].map(([name, refused]) => ({ of, name, refused }));
 }
 
-function recordAction({ caller, request, services }: Call, action: string): void {
-  const who = { user: nameOf(caller!.user), from: request.connection.remote };
-  services.audit.note({ ...who, action, result: 'OK' });
-}
-
 /** The mail node sees the request at its next heartbeat, so its HTTP port need not be reachable. */
 function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: string): Route {
   return route(
@@ -53,6 +47,7 @@ function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: s
       method: 'POST',
       path: `/v1/mail/nodes/{node}/maintenance/${verb}`,
       summary,
+      audit: ({ node }) => `maintenance ${verb} ${node}`,
       permission: 'evalsha',
       input: z.object({ node: z.string(), namespace }),
     },
@@ -63,7 +58,6 @@ function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: s
       if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
       const store = { script: evaluate.bind(null, data) };
       await wantState(store, prefix, node, state);
-      recordAction(call, `maintenance ${verb} ${node}`);
       return { node_id: node, state: found.state, wanted: state };
     },
   );
@@ -96,6 +90,7 @@ export const mailRoutes: readonly Route[] = [
       path: '/v1/mail/nodes/{node}',
       permission: 'evalsha',
       summary: 'Removes a permanently failed mail node from the list',
+      audit: ({ node }) => `remove mail node ${node}`,
       input: z.object({ node: z.string(), namespace }),
     },
     async (call) => {
@@ -104,7 +99,6 @@ export const mailRoutes: readonly Route[] = [
       const outcome = await forgetNode(store, prefix, node);
       if (outcome === 'unknown') throw new HttpError(404, `there is no mail node ${node}`);
       if (outcome === 'runs') throw new HttpError(409, `${node} is running; stop it first`);
-      recordAction(call, `remove mail node ${node}`);
       return { success: true };
     },
   ),

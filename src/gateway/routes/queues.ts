@@ -1,13 +1,11 @@
 // Queue administration routes: statistics, listings, rate limits and bulk job operations.
 
 import { z } from 'zod';
-import { reasonOf } from '../../base/errors.js';
-import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
+import { actionText } from '../../base/audit-text.js';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
-import { nameOf } from '../access/roles.js';
 import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
 import { jobsResponse, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
@@ -180,34 +178,6 @@ const readRoutes: readonly Route[] = [
   ),
 ];
 
-/** Runs an operation on a whole queue, and records its outcome in the audit log. */
-async function runAudited(
-  call: QueueCall,
-  verb: string,
-  run: () => Promise<void>,
-): Promise<object> {
-  const { caller, input, request, services } = call;
-  const note = (result: string): void =>
-    services.audit.note(
-      {
-        user: nameOf(caller!.user),
-        from: request.connection.remote,
-        action: `${verb} queue ${input.queue}`,
-        result,
-      },
-      AUDIT_LOG_LEVEL,
-    );
-  try {
-    await run();
-  } catch (error) {
-    // An HttpError is a refusal. After any other error, the queue may have changed.
-    if (!(error instanceof HttpError)) note(reasonOf(error));
-    throw error;
-  }
-  note('OK');
-  return successBody();
-}
-
 async function deleteQueue({
   caller,
   input,
@@ -231,8 +201,9 @@ const writeRoutes: readonly Route[] = [
         queue: queueSchema,
         only_empty: booleanParam.describe('Refuses to delete a queue that has jobs'),
       }),
+      audit: ({ queue }) => `delete queue ${queue}`,
     },
-    (call) => runAudited(call, 'delete', () => deleteQueue(call)),
+    (call) => deleteQueue(call).then(successBody),
   ),
   route(
     {
@@ -253,6 +224,7 @@ const writeRoutes: readonly Route[] = [
       ...writeSpec,
       path: '/v1/queues/{queue}/dlq/replay',
       summary: 'Requeues dead jobs and resets their attempts',
+      audit: ({ queue, job_ids: ids }) => actionText(`replay jobs ${queue}`, {}, ids),
       input: z.object({ queue: queueSchema, job_ids: jobIdsSchema }),
     },
     async (call) => {
@@ -271,6 +243,7 @@ const writeRoutes: readonly Route[] = [
       ...writeSpec,
       path: '/v1/queues/{queue}/dlq/purge',
       summary: 'Deletes dead jobs',
+      audit: ({ queue, ...filter }) => actionText(`purge jobs ${queue}`, filter),
       input: z.object({ queue: queueSchema, older_than_ms: z.int().min(0).default(0) }),
     },
     async (call) => ({
@@ -283,8 +256,9 @@ const writeRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/pause',
       input: z.object({ queue: queueSchema }),
       summary: 'Pauses leasing; jobs can still be added',
+      audit: ({ queue }) => `pause queue ${queue}`,
     },
-    (call) => runAudited(call, 'pause', () => writableQueue(call).admin.pause()),
+    (call) => writableQueue(call).admin.pause().then(successBody),
   ),
   route(
     {
@@ -292,14 +266,16 @@ const writeRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/resume',
       input: z.object({ queue: queueSchema }),
       summary: 'Resumes leasing',
+      audit: ({ queue }) => `resume queue ${queue}`,
     },
-    (call) => runAudited(call, 'resume', () => writableQueue(call).admin.resume()),
+    (call) => writableQueue(call).admin.resume().then(successBody),
   ),
   route(
     {
       ...writeSpec,
       path: '/v1/queues/{queue}/rate_limit',
       summary: 'Sets the enqueue rate limit: a burst size and a rate per second',
+      audit: ({ queue, ...limit }) => actionText(`limit queue ${queue}`, limit),
       input: z.object({
         queue: queueSchema,
         capacity: z.number().min(1).max(1e9),
@@ -342,8 +318,16 @@ const JOB_CHANGES = {
 
 const bulkJobRoutes: readonly Route[] = [
   ...Object.entries(JOB_CHANGES).map(([word, [verb, summary]]) =>
-    route({ ...writeSpec, path: `/v1/queues/{queue}/${word}`, summary, input: selection }, (call) =>
-      changeJobs(call, (named) => writableQueue(call).admin[verb](named)),
+    route(
+      {
+        ...writeSpec,
+        path: `/v1/queues/{queue}/${word}`,
+        summary,
+        input: selection,
+        audit: ({ queue, place: state, job_ids: ids }) =>
+          actionText(`${word} jobs ${queue}`, { state }, ids),
+      },
+      (call) => changeJobs(call, (named) => writableQueue(call).admin[verb](named)),
     ),
   ),
   route(
@@ -351,6 +335,8 @@ const bulkJobRoutes: readonly Route[] = [
       ...writeSpec,
       path: '/v1/queues/{queue}/move',
       summary: 'Moves unleased jobs to another queue, where they start over',
+      audit: ({ queue, to, place: state, job_ids: ids }) =>
+        actionText(`move jobs ${queue}`, { to, state }, ids),
       input: selection.extend({ to: z.string().describe('Name of the target queue') }),
     },
     (call) => {

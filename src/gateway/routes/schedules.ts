@@ -61,6 +61,7 @@ export const scheduleRoutes: readonly Route[] = [
       method: 'PUT',
       path: SCHEDULE_PATH,
       summary: 'Creates or replaces a schedule',
+      audit: ({ queue, name }) => `set schedule ${queue} ${name}`,
       bodyMax: JOB_BYTES_MAX,
       input: scheduleSchema,
     },
@@ -84,6 +85,7 @@ export const scheduleRoutes: readonly Route[] = [
       method: 'DELETE',
       path: SCHEDULE_PATH,
       summary: 'Deletes a schedule',
+      audit: ({ queue, name }) => `delete schedule ${queue} ${name}`,
       input: z.object({ queue: queueSchema, name: z.string() }),
     },
     async ({ caller, input, services }) => {

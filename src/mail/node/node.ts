@@ -24,6 +24,7 @@ import { ProxyKey } from '../receive/proxy-link.js';
 import { ProxyPort } from '../receive/proxy-port.js';
 import { planMailReload } from '../settings/reload.js';
 import type { MailConfig } from '../settings/settings.js';
+import { requestAuditor } from '../status/audit.js';
 import {
   addClusterMetrics,
   clusterStatus,
@@ -312,6 +313,7 @@ export class SmtpNode {
           last_failed: await queue.failures(FAILURES_SHOWN),
         }),
         messages,
+        audit: requestAuditor(this.service.store, this.#config.nodeId, this.#log),
       },
       this.#config.metricsToken,
     );

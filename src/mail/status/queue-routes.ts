@@ -9,6 +9,7 @@
 //   POST   /queue/retry               all that fit the options; also hold, release and delete
 
 import { z } from 'zod';
+import { actionText } from '../../base/audit-text.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
 import { responseOf } from '../../service/response.js';
@@ -24,6 +25,7 @@ import {
   summaryByField,
 } from '../queue/queue-api.js';
 import { MAIL_CHANGES, type MailChange, type QueueControl } from '../queue/queue-control.js';
+import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
 
 export const QUEUE_PATH = '/queue/';
@@ -38,6 +40,8 @@ const QUERY = z.strictObject({
 });
 
 interface QueueRoute extends Routable {
+  /** Unset if the route only reads. */
+  readonly change?: MailChange;
   /** Resolves with a Response, or with a value to send as JSON. */
   answer(queue: QueueControl, input: z.output<typeof QUERY> & { id: string }): Promise<unknown>;
 }
@@ -68,6 +72,7 @@ export async function handleQueueRequest(
   queue: QueueControl,
   request: HttpRequest,
   password: string | null,
+  audit: RequestAuditor,
 ): Promise<HttpResponse> {
   authorizeOperator(request, password);
   const { route, fields } = ROUTER.find(request.method, request.path);
@@ -75,7 +80,11 @@ export async function handleQueueRequest(
   if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
   const query = QUERY.safeParse(Object.fromEntries(request.query));
   if (!query.success) throw new HttpError(400, query.error.issues.map(formatIssue).join('; '));
-  return responseOf(await route.answer(queue, { ...query.data, id: id ?? '' }).catch(outageTo503));
+  const run = (): Promise<unknown> => route.answer(queue, { ...query.data, id: id ?? '' });
+  if (route.change === undefined) return responseOf(await run().catch(outageTo503));
+  const filter = Object.fromEntries(request.query);
+  const action = actionText(`${route.change} mail`, filter, id === undefined ? [] : [id]);
+  return responseOf(await audit(request, action, run).catch(outageTo503));
 }
 
 function authorizeOperator(request: HttpRequest, password: string | null): void {
@@ -105,6 +114,7 @@ function singleChangeRoute(change: MailChange): QueueRoute {
   return {
     method: change === 'delete' ? 'DELETE' : 'POST',
     path: change === 'delete' ? MESSAGE_PATH : `${MESSAGE_PATH}/${change}`,
+    change,
     async answer(queue, { id }) {
       const { changed } = await changeMessages(queue, change, [id]);
       if (changed > 0) return { changed };
@@ -118,6 +128,7 @@ function bulkChangeRoute(change: MailChange): QueueRoute {
   return {
     method: 'POST',
     path: `/queue/${change}`,
+    change,
     async answer(queue, input) {
       const filter = bulkFilterOf(input, input.all !== undefined);
       if (filter !== null) return { changed: await queue.changeAll(change, filter) };

@@ -30,6 +30,7 @@ import {
 import { json } from '../../service/response.js';
 import { Router } from '../../service/router.js';
 import type { QueueControl } from '../queue/queue-control.js';
+import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
 import { handleQueueRequest, QUEUE_PATH } from './queue-routes.js';
 
@@ -44,6 +45,7 @@ export interface StatusSources {
   readonly cluster: () => Promise<unknown>;
   readonly want: (state: WantedState) => Promise<void>;
   readonly state: () => string;
+  readonly audit: RequestAuditor;
 }
 
 interface Route extends StatusRoute {
@@ -68,7 +70,7 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
   };
   return async (request) => {
     if (request.path.startsWith(QUEUE_PATH))
-      return handleQueueRequest(sources.messages, request, token);
+      return handleQueueRequest(sources.messages, request, token, sources.audit);
     const route = router.match(request.method, request.path)?.route;
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {
@@ -98,12 +100,12 @@ function withAliases(route: Route): Route[] {
 function routesFor(sources: StatusSources): Route[] {
   const view = (path: string, read: () => Promise<unknown>): StatusRoute =>
     getRoute(path, async () => json(200, await read()));
-  const maintenance = (path: string, state: WantedState): Route => ({
+  const maintenance = (verb: string, state: WantedState): Route => ({
     method: 'POST',
-    path,
+    path: `/maintenance/${verb}`,
     access: 'private',
-    answer: async () => {
-      await sources.want(state);
+    answer: async (request) => {
+      await sources.audit(request, `maintenance ${verb}`, () => sources.want(state));
       return json(sources.state() === state ? 200 : 503, { state: sources.state() });
     },
   });
@@ -114,7 +116,7 @@ function routesFor(sources: StatusSources): Route[] {
     { ...view('/nodes', sources.nodes), access: 'listing' },
     { ...view('/cluster/status', sources.cluster), access: 'listing' },
     { ...view('/queue', sources.queue), access: 'private' },
-    maintenance('/maintenance/enter', 'maintenance'),
-    maintenance('/maintenance/exit', 'active'),
+    maintenance('enter', 'maintenance'),
+    maintenance('exit', 'active'),
   ];
 }

@@ -302,6 +302,7 @@ acl|genpass [bits]
 acl|getuser username
 acl|log [count | RESET]
 acl|setuser username [rule] ...
+audit.note action [result]
 backup|log index term
 bgsave [SCHEDULE | CANCEL]
 command|docs [command-name] ...

@@ -4,6 +4,7 @@ import { Catalogue } from '../../commands/catalogue.js';
 import { dataRows } from '../../commands/registry.js';
 import type { ServerCommand } from '../command.js';
 import { aclCommands } from './acl.js';
+import { auditCommands } from './audit.js';
 import { backupCommands } from './backup.js';
 import { clientCommands } from './client.js';
 import { clusterCommands } from './cluster.js';
@@ -51,6 +52,7 @@ export const serverRows: readonly ServerCommand[] = [
   ...shardCommands,
   ...rebalanceCommands,
   ...aclCommands,
+  ...auditCommands,
   ...debugCommands,
   ...pubsubCommands,
   ...monitorCommands,
