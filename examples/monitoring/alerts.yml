@@ -61,6 +61,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Scheduled backups fail on {{ $labels.instance }}"
+      - alert: HeliosBackupOverdue
+        expr: helios_backup_overdue{job="helios"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The shard of {{ $labels.instance }} has no recent backup"
       - alert: HeliosMemberBehind
         expr: helios_behind{job="helios"} == 1
         for: 5m

@@ -59,6 +59,7 @@ const CHECKS: readonly Check[] = [
   perMember(checkCertificateExpiry),
   perMember(checkLastSnapshot),
   perMember(checkLastBackup),
+  checkBackupAge,
   checkMixedVersions,
 ];
 
@@ -445,6 +446,20 @@ function checkLastBackup(info: InfoFields): CheckResult {
     'its last backup failed',
     'The node retries automatically. Its log shows the cause.',
   ];
+}
+
+function checkBackupAge({ members }: StoreView): Finding[] {
+  const late = members.find(({ info }) => info?.get('backup_overdue') === '1');
+  if (late === undefined) return [];
+  const ageOf = (field: string): string => formatDuration(numberIn(late.info, field) * 1000);
+  const what =
+    numberIn(late.info, 'backup_age_seconds') < 0
+      ? 'backups are scheduled, but none has succeeded'
+      : `backups are overdue: the last one is ${ageOf('backup_age_seconds')} old, and the log ` +
+        `was archived ${ageOf('backup_log_age_seconds')} ago`;
+  const advice =
+    'Check that the members can write to backup_to. Meanwhile, run: helios-cli backup --to PLACE';
+  return [{ level: 'problem', member: '', what, advice }];
 }
 
 function checkMixedVersions({ members }: StoreView): Finding[] {

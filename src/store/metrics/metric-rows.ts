@@ -328,6 +328,11 @@ const DISK_METRICS: readonly MetricRow[] = [
     'Time at which this node last completed a scheduled backup; 0: never',
     ({ server }) => Math.floor((server.backups?.madeAt ?? 0) / 1000),
   ),
+  gauge(
+    'helios_backup_overdue',
+    "1: the shard's scheduled backup or log archiving is more than an hour late",
+    ({ server }) => (server.backups?.latest().overdue ? 1 : 0),
+  ),
 ];
 
 /** Cluster metrics that RivetQ dashboards use. */

@@ -17,6 +17,7 @@ import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
 import { leadsTo } from '../backup/timelines.js';
 import { archiveLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
+import { BackupAge, CLOCK_SKEW_MS_MAX } from './backup-age.js';
 import type { MemberReport } from './info/report.js';
 import type { BackupStatus, Server } from './server.js';
 
@@ -36,7 +37,6 @@ export interface BackupScheduleOptions {
 /** How often the idle loop checks for shutdown, and how long shutdown waits for a running round. */
 const STOP_POLL_MS = 100;
 const STOP_WAIT_MS = 1_000;
-const CLOCK_SKEW_MS_MAX = 60_000;
 
 /** The state of the member that is currently responsible for backups. */
 interface BackupRun {
@@ -46,6 +46,8 @@ interface BackupRun {
   /** Reads the log that follows the backup. */
   log: LogCopy | null;
 }
+
+type ReportsById = ReadonlyMap<string, Partial<MemberReport>>;
 
 const NO_PROBLEMS: ReadonlyMap<string, string> = new Map();
 
@@ -69,13 +71,21 @@ export function backupMember(
 
 export class ScheduledBackups {
   readonly #options: BackupScheduleOptions;
-  readonly status: BackupStatus = { madeAt: 0, loggedAt: 0, problem: '' };
+  readonly #age: BackupAge;
+  readonly status: BackupStatus = {
+    madeAt: 0,
+    loggedAt: 0,
+    problem: '',
+    latest: () => this.#age.latest,
+  };
   #currentRun: BackupRun | null = null;
   #stopped = false;
   readonly #loopDone: Promise<void>;
 
   constructor(options: BackupScheduleOptions) {
     this.#options = options;
+    const { server, intervalMs, logIntervalMs } = options;
+    this.#age = new BackupAge(() => server.clock.now(), intervalMs, logIntervalMs);
     this.#loopDone = this.#runLoop();
   }
 
@@ -123,8 +133,12 @@ export class ScheduledBackups {
     // A fenced node has outdated data, and its backup would be mistaken for the newest one.
     if (group.membership().fence !== undefined) return;
     const { nodeId } = group.status();
-    const list = await members.list();
-    const problems = await this.#collectProblems(nodeId);
+    const reports = await this.#collectReports();
+    // A member without backup_to would never take its turn.
+    const list = (await members.list()).filter(
+      ({ id, leader }) => leader || reports.get(id)?.backup !== null,
+    );
+    const problems = this.#problemsIn(reports, nodeId);
     if (backupMember(list, problems) !== nodeId) {
       this.#closeCurrentRun();
       const { problem } = this.status;
@@ -144,11 +158,22 @@ export class ScheduledBackups {
     if (this.#isDue(this.#currentRun.backup)) await this.#takeBackup(this.#currentRun);
   }
 
-  /** Collects each member's last backup error. */
-  async #collectProblems(nodeId: string): Promise<ReadonlyMap<string, string>> {
-    const problems = new Map<string, string>();
+  /** Asks all members for their reports, and learns of their backups. */
+  async #collectReports(): Promise<ReportsById> {
+    const reports = new Map<string, Partial<MemberReport>>();
     for (const [id, text] of await this.#options.server.group.reports.ask()) {
-      const { backup_problem: problem = '' } = JSON.parse(text || '{}') as Partial<MemberReport>;
+      const report = JSON.parse(text || '{}') as Partial<MemberReport>;
+      if (report.backup) this.#age.learn(report.backup.made_at, report.backup.logged_at);
+      reports.set(id, report);
+    }
+    return reports;
+  }
+
+  /** Returns each member's last backup error. */
+  #problemsIn(reports: ReportsById, nodeId: string): ReadonlyMap<string, string> {
+    const problems = new Map<string, string>();
+    for (const [id, { backup, backup_problem: problem = '' }] of reports) {
+      if (backup === null) problems.set(id, 'backup_to is not set');
       if (problem !== '' && id !== nodeId) problems.set(id, problem);
     }
     if (this.status.problem !== '') problems.set(nodeId, this.status.problem);
@@ -168,6 +193,7 @@ export class ScheduledBackups {
   async #resume(): Promise<BackupRun> {
     const place = await this.#options.openTarget();
     const backup = (await this.#ownBackups(place)).at(-1) ?? null;
+    if (backup !== null) this.#age.learn(backup.about.made, backup.last.time);
     return { place, backup, log: null };
   }
 
@@ -197,6 +223,7 @@ export class ScheduledBackups {
       current.log ??= group.services.copies.follow(current.backup.last.index);
       current.backup = await archiveLog(current.backup, current.log, this.#throwIfStopped);
       this.status.loggedAt = clock.now();
+      this.#age.learn(current.backup.about.made, clock.now());
     } catch (error) {
       if (!(error instanceof OperationalError) || error.code !== 'E_LOG_GAP') throw error;
       this.#options.logger.warn('A new backup is needed', { reason: error.message });
@@ -231,6 +258,7 @@ export class ScheduledBackups {
       current.backup = backup;
       this.status.madeAt = backup.about.made;
       this.status.loggedAt = clock.now();
+      this.#age.learn(backup.about.made, clock.now());
       const ms = Math.round(clock.monotonic() - begun);
       const { bytes } = backup.about;
       logger.info('Backup completed', {

@@ -31,6 +31,16 @@ export interface BackupStatus {
   loggedAt: number;
   /** Why the last attempt failed; empty if it did not. */
   problem: string;
+  readonly latest: () => LatestBackup;
+}
+
+/** What a node knows about its shard's scheduled backups, whichever member took them. */
+export interface LatestBackup {
+  /** Unix times in ms of the newest full backup and the last log archiving; 0 for none. */
+  readonly made_at: number;
+  readonly logged_at: number;
+  /** True if either of them is more than an hour late. */
+  readonly overdue: boolean;
 }
 
 /** A Redis replica of this node. */

@@ -79,6 +79,8 @@ tests:
       - {series: 'redis_cluster_slots_fail{job="helios", instance="a"}', values: "8000x20"}
       - {series: 'redis_cluster_slots_assigned{job="helios", instance="a"}', values: "16000x20"}
       - {series: 'helios_slot_migration_blocked{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_backup_overdue{job="helios", instance="a"}', values: "0x20"}
+      - {series: 'helios_backup_overdue{job="helios", instance="b"}', values: "1x20"}
       - {series: 'helios_backup_last_ok{job="helios", instance="a"}', values: "1x20"}
       - {series: 'helios_backup_last_ok{job="helios", instance="b"}', values: "0x20"}
     alert_rule_test:
@@ -118,6 +120,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios, instance: b, severity: warning}
             exp_annotations: {summary: Scheduled backups fail on b}
+      - {eval_time: 0m, alertname: HeliosBackupOverdue}
+      - eval_time: 18m
+        alertname: HeliosBackupOverdue
+        exp_alerts:
+          - exp_labels: {job: helios, instance: b, severity: critical}
+            exp_annotations: {summary: The shard of b has no recent backup}
 
   - name: memory, data and disks
     interval: 1m

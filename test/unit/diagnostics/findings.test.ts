@@ -56,6 +56,14 @@ describe('findingsIn', () => {
     ],
     [{ loaded_scripts_limit_perc: 95 }, 'warning : SCRIPT LOAD has used 95% of its limit'],
     [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
+    [
+      { backup_overdue: 1, backup_age_seconds: -1 },
+      'problem : backups are scheduled, but none has succeeded',
+    ],
+    [
+      { backup_overdue: 1, backup_age_seconds: 18_000, backup_log_age_seconds: 7_200 },
+      'problem : backups are overdue: the last one is 5 h old, and the log was archived 2 h ago',
+    ],
     [{ tls_certificate_days_left: 3 }, 'warning b: its certificate expires in 3 days'],
     [{ tls_certificate_days_left: -1 }, 'problem b: its certificate has expired'],
     [{ loading: 1 }, 'problem b: is starting, and refuses clients'],

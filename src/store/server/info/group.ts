@@ -218,13 +218,19 @@ export function persistenceFields(server: Server): InfoField[] {
   ];
 }
 
-/** Only the member that makes the backups has times other than 0. */
-function backupFields({ backups }: Server): InfoField[] {
+/** Only the member that makes the backups has times other than 0. The ages are the shard's. */
+function backupFields({ backups, clock }: Server): InfoField[] {
   if (backups === null) return [];
+  const latest = backups.latest();
+  const ageOf = (at: number): number =>
+    at === 0 ? -1 : Math.max(0, Math.floor((clock.now() - at) / 1000));
   return [
     ['backup_last_time', Math.floor(backups.madeAt / 1000)],
     ['backup_log_last_time', Math.floor(backups.loggedAt / 1000)],
     ['backup_last_status', backups.problem === '' ? 'ok' : 'err'],
+    ['backup_age_seconds', ageOf(latest.made_at)],
+    ['backup_log_age_seconds', ageOf(latest.logged_at)],
+    ['backup_overdue', latest.overdue ? 1 : 0],
   ];
 }
 

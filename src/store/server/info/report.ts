@@ -2,7 +2,7 @@
 // Members may have different versions, so fields are only ever added.
 
 import type { GroupStatus, Latencies } from '../../replica/group.js';
-import type { Server } from '../server.js';
+import type { LatestBackup, Server } from '../server.js';
 import { memoryReport } from './process.js';
 
 export interface MemberReport {
@@ -37,6 +37,8 @@ export interface MemberReport {
   readonly latency_us: Latencies;
   /** Why its last scheduled backup failed; empty if it did not, or if it makes none. */
   readonly backup_problem: string;
+  /** Null without `backup_to`. Missing before version 0.5.0. */
+  readonly backup?: LatestBackup | null;
   /** Replication lag in entries, by member. Only the leader reports it. */
   readonly lags: Readonly<Record<string, number>>;
   /** The same lags as times. Missing before version 0.4.0. */
@@ -76,6 +78,7 @@ export function memberReport(server: Server): MemberReport {
     },
     latency_us: group.latencies(),
     backup_problem: server.backups?.problem ?? '',
+    backup: server.backups?.latest() ?? null,
     lags: group.leads ? Object.fromEntries(heard.map(({ id, lag }) => [id, lag])) : {},
     lag_seconds: Object.fromEntries(
       status.peers.flatMap(({ id, lagMs }) => (lagMs === undefined ? [] : [[id, lagMs / 1000]])),

@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import type { Disk } from '../../../../src/platform/disk.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
@@ -16,6 +16,7 @@ import type { MemberInfo } from '../../../../src/store/replica/group.js';
 import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { backupMember, ScheduledBackups } from '../../../../src/store/server/scheduled-backups.js';
+import { Cluster } from '../../../harness/cluster.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { eventually, until } from '../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from '../replica/in-process-nodes.js';
@@ -77,6 +78,25 @@ async function verifyBackups(from: Directory): Promise<number> {
   }
   return backups.length;
 }
+
+it('every member knows the age of the last backup', async () => {
+  const ages = /backup_age_seconds:\d+\s+backup_log_age_seconds:\d+\s+backup_overdue:0/;
+  for (const { client } of group.nodes) {
+    await eventually('the ages', async () => ages.test(await client.info('persistence')));
+  }
+});
+
+it('members without backup_to do not keep the others from taking backups', async () => {
+  const to = new Directory(disk, join(directory, 'last-member'));
+  const peers = [1, 2, 3];
+  const cluster = await Cluster.prepare([peers, peers, peers], (node) =>
+    node === 2 ? [`-backup-to=${to.title}`, '-backup-log-interval=50ms'] : [],
+  );
+  onTestFinished(() => cluster.stop());
+  await cluster.startAll();
+  await cluster.ready();
+  await eventually('a backup', async () => (await listBackups(to)).backups.length > 0);
+});
 
 it('another member takes over while one cannot reach the backup target', async () => {
   const [{ client }] = group.nodes as [TestNode];
