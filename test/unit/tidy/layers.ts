@@ -106,6 +106,7 @@ const MAIL_PARTS = [
   /^(?:lua\/|(?:keys|list-file|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
+  /^history\//,
   /^queue\//,
   /^telemetry\//,
   /^limits\//,

@@ -1,0 +1,100 @@
+// The mail history as helios-cli, the HTTP API, webhooks and the dashboard present it. This file
+// has only types, so that browser code can import it.
+
+export type MailEventType =
+  | 'accepted'
+  | 'deferred'
+  | 'held'
+  | 'released'
+  | 'delivered'
+  | 'bounced'
+  | 'expired'
+  | 'deleted'
+  | 'discarded'
+  | 'refused';
+
+/** `unrecorded`: the recipient left the queue without an event, for example on a 0.4.0 node. */
+export type RecipientOutcome =
+  | Exclude<MailEventType, 'accepted' | 'released'>
+  | 'pending'
+  | 'unrecorded';
+
+/** What happened to one recipient, as stored. Optional fields are omitted if they are empty. */
+export interface MailEventData {
+  readonly type: MailEventType;
+  /** The ID in the 250 reply; empty for a refusal. */
+  readonly queueId: string;
+  /** The recipient's entry in the queue, if it differs from `queueId`. */
+  readonly entryId?: string | undefined;
+  readonly from: string;
+  /** Empty for a refusal before RCPT. */
+  readonly to: string;
+  /** Without angle brackets. */
+  readonly messageId?: string | undefined;
+  /** The mail node; omitted for an operator's action. */
+  readonly node?: string | undefined;
+  readonly client?: string | undefined;
+  readonly user?: string | undefined;
+  readonly bytes?: number | undefined;
+  readonly subject?: string | undefined;
+  readonly attempt?: number | undefined;
+  readonly server?: string | undefined;
+  /** Protocol version and cipher; omitted for plaintext. */
+  readonly tls?: string | undefined;
+  /** The enhanced status code, such as 5.1.1. */
+  readonly status?: string | undefined;
+  readonly reply?: string | undefined;
+}
+
+export interface MailEvent extends MailEventData {
+  /** The position in the history, as a stream ID. */
+  readonly id: string;
+  /** Unix ms on the store's clock. */
+  readonly at: number;
+}
+
+export interface RecipientHistory {
+  readonly to: string;
+  readonly outcome: RecipientOutcome;
+  /** Oldest first. A deferral that repeats the previous reply has no event. */
+  readonly events: readonly MailEvent[];
+}
+
+/** Unknown text is empty, and unknown numbers are null. */
+export interface MessageHistory {
+  /** The queue ID; empty for a refusal. */
+  readonly id: string;
+  readonly from: string;
+  readonly messageId: string;
+  readonly subject: string;
+  readonly bytes: number | null;
+  readonly receivedAt: number | null;
+  readonly node: string;
+  readonly client: string;
+  readonly user: string;
+  /** A search returns only the recipients that match. */
+  readonly recipients: readonly RecipientHistory[];
+}
+
+export interface HistoryPage {
+  /** Sorted by their latest matching event, newest first. */
+  readonly messages: readonly MessageHistory[];
+  /** The cursor of the next page; null at the end. A page before the end may be short or empty. */
+  readonly next: string | null;
+  /** How far back the history reaches, in Unix ms; null if it is empty. */
+  readonly oldestAt: number | null;
+}
+
+/** The events that webhooks receive and that are counted over time. */
+export type DeliveryEventType = 'accepted' | 'delivered' | 'deferred' | 'bounced' | 'expired';
+
+export interface HistoryBucket extends Record<DeliveryEventType, number> {
+  /** The start of the interval, in Unix ms. */
+  readonly at: number;
+}
+
+export interface HistoryCounts {
+  readonly stepMs: number;
+  /** Oldest first, including empty intervals. */
+  readonly buckets: readonly HistoryBucket[];
+}
