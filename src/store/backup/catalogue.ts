@@ -140,14 +140,16 @@ export async function noBackupsError(place: BackupTarget): Promise<OperationalEr
 /**
  * Finds the newest backup that starts at or before the restore point, or the newest overall if the
  * point is null. Rejects with E_BACKUP. Calls `onSkipped` for each newer backup that is damaged or
- * unreadable.
+ * unreadable. With `cluster`, the backups of other clusters are ignored.
  */
 export async function findBackupCovering(
   place: BackupTarget,
   moment: RestorePoint | null,
   onSkipped: (problem: string) => void = () => {},
+  cluster?: string,
 ): Promise<StoredBackup> {
-  const { backups, broken } = await listBackups(place);
+  const { backups: all, broken } = await listBackups(place);
+  const backups = all.filter(({ about }) => cluster === undefined || about.cluster === cluster);
   if (backups.length === 0) {
     const problem = broken.at(-1)?.problem;
     throw problem === undefined
@@ -186,4 +188,10 @@ export async function findBackupCovering(
 export function pointTooEarlyError(what: string, { index, time }: TimedIndex): OperationalError {
   const begins = `${what} begins at entry ${index} of ${isoTime(time)}`;
   return new OperationalError('E_BACKUP', `${begins}: earlier points cannot be restored`);
+}
+
+/** Groups backups by cluster, and keeps their order. Each shard is a cluster of its own. */
+export function backupsByCluster(backups: readonly StoredBackup[]): StoredBackup[][] {
+  const clusters = new Set(backups.map(({ about }) => about.cluster));
+  return [...clusters].map((id) => backups.filter(({ about }) => about.cluster === id));
 }

@@ -21,7 +21,7 @@ import { loadPlainData } from './plain-data.js';
 import { restoreUsers } from './restored-users.js';
 import { type KnownDigest, loadStoredData } from './stored-data.js';
 
-export interface RestoreOptions extends OwnDataOptions {
+export interface RestoreSource extends OwnDataOptions {
   /**
    * A backup target, a single backup, a data directory, an AOF directory, an RDB file or a
    * redis.conf.
@@ -31,13 +31,18 @@ export interface RestoreOptions extends OwnDataOptions {
   readonly env: Variables;
   /** Later writes are skipped. Null restores everything. */
   readonly moment: RestorePoint | null;
+  /** Selects a cluster's or shard's backups in a target that has several. */
+  readonly cluster?: string | undefined;
+  /** All commands; scripts may call some of them. */
+  readonly commands: Catalogue;
+}
+
+export interface RestoreOptions extends RestoreSource {
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;
   /** Restores a shard as a standalone, unsharded cluster. */
   readonly alone?: boolean;
-  /** All commands; scripts may call some of them. */
-  readonly commands: Catalogue;
 }
 
 export interface RestoreReport {
@@ -90,14 +95,27 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
 type LoadResult = ReplayEnd &
   Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
 
-async function loadSource(options: RestoreOptions, machine: Machine): Promise<LoadResult> {
+/** Loads the source into a state machine that exists only during `use`. */
+export async function withRestoredData<T>(
+  source: RestoreSource,
+  use: (machine: Machine, loaded: LoadResult) => Promise<T>,
+): Promise<T> {
+  const { platform, commands } = source;
+  const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
+  return use(machine, await loadSource(source, machine));
+}
+
+async function loadSource(options: RestoreSource, machine: Machine): Promise<LoadResult> {
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
   const own = { libraries: [], users: [], plain: null, from };
   const place = await openTarget(from, disk, env);
   if (isBucket(from) || (await hasBackups(place))) {
-    const backup = await findBackupCovering(place, moment, (problem) =>
-      options.logger.warn('Skipping a newer backup', { problem }),
+    const backup = await findBackupCovering(
+      place,
+      moment,
+      (problem) => options.logger.warn('Skipping a newer backup', { problem }),
+      options.cluster,
     );
     if (backup.isForkUnknown) {
       options.logger.warn(

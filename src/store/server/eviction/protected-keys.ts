@@ -10,16 +10,16 @@ import type { KeyTable } from '../../keyspace/key-table.js';
 import { SetValue } from '../../keyspace/set.js';
 import type { Value } from '../../keyspace/value.js';
 
-const HASH_TAG_END = '}:';
+export const HASH_TAG_END = '}:';
 /** Hash tags examined per key. A prefix may contain tags of its own. */
-const TAGS_MAX = 4;
+export const TAGS_MAX = 4;
 /** Members of a set that are examined to tell whether it lists queues. */
-const SAMPLED_MEMBERS_MAX = 16;
-const QUEUE_LIST_SUFFIXES = ['queues', 'schedules'];
-const SETTINGS_FIELD = /^(?:paused$|listened$|limit:|schedule:|slot:)/;
+export const SAMPLED_MEMBERS_MAX = 16;
+export const QUEUE_LIST_SUFFIXES = ['queues', 'schedules'];
+export const SETTINGS_FIELD = /^(?:paused$|listened$|limit:|schedule:|slot:)/;
 const JOB_PART = /^job:\S{1,200}:\d+$/;
 /** The mail queue of version 0.1.0 has one of these keys while it holds mail. */
-const LEGACY_MAIL_KEYS = ['pending', 'attempts', 'failed'];
+export const LEGACY_MAIL_KEYS = ['pending', 'attempts', 'failed'];
 
 /** Caches what it has found, so an instance is only valid until the next write. */
 export class ProtectedKeys {
