@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
+import type { StoreCredentials } from '../client/connection/store.js';
 import type { Cluster, WantedState } from '../client/coordination/cluster.js';
 import type { NodeState } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
@@ -102,6 +103,11 @@ export class SharedMail {
   /** The store connection, which your own job queues can reuse. */
   get store(): JobStore {
     return this.#node.service.store;
+  }
+
+  /** Sets the credentials for later reconnections. The log reports if they do not work. */
+  useStoreCredentials(credentials: StoreCredentials): void {
+    this.#node.service.store.useCredentials(credentials);
   }
 
   /** The node's state: `active` in service, then `draining` and `maintenance` after want(). */

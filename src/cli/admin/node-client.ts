@@ -35,12 +35,14 @@ export class NodeClient {
   readonly address: string;
   readonly #redis: Redis;
   readonly #connectTimeoutMs: number;
+  readonly #tls: ConnectionOptions | null;
   #lastError = '';
 
   /** `connectMs` also limits how long the node may take to accept the login. */
   constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
     const { username, password, tls, discoverySecrets: secrets = [] } = access;
     this.at = at;
+    this.#tls = tls;
     this.#connectTimeoutMs = connectMs;
     this.address = formatEndpoint(at);
     this.#redis = new Redis({
@@ -48,7 +50,7 @@ export class NodeClient {
       ...(username === '' ? {} : { username }),
       ...(password === '' ? {} : { password }),
       ...(tls === null ? {} : { tls }),
-      ...(secrets.length === 0 ? {} : { Connector: challengingConnector(secrets) }),
+      ...(secrets.length === 0 ? {} : { Connector: challengingConnector(() => secrets) }),
       connectionName: 'helios-cli',
       lazyConnect: true,
       connectTimeout: connectMs,
@@ -105,14 +107,31 @@ export class NodeClient {
     if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
       return new LoginRejectedError(this.address);
     }
-    if (/closed/.test(reason)) {
-      const ask = 'check that this is the Redis client port, and whether it needs --tls';
-      return new UnreachableError(`${this.address} closed the connection: ${ask}`, false);
-    }
+    const diagnosis = tlsDiagnosis(reason, this.#tls);
+    if (diagnosis !== null) return new UnreachableError(`${this.address} ${diagnosis}`, false);
     // Strip the address from the system error, because the message already names it.
     const why = reason.replace(/^connect (E\w+) .*$/, '$1');
     return new UnreachableError(`${this.address} cannot be reached: ${why}`, false);
   }
+}
+
+/** Explains a failure that TLS settings can cause. Returns null for any other failure. */
+function tlsDiagnosis(reason: string, tls: ConnectionOptions | null): string | null {
+  const isClosed = /closed|EPIPE|ECONNRESET|Protocol error|SSL alert number/.test(reason);
+  if (tls === null) {
+    const advice = 'check that this is the Redis client port, and whether it needs --tls';
+    return isClosed ? `closed the connection: ${advice}` : null;
+  }
+  if (/wrong version number|packet length too long|before secure TLS|ETIMEDOUT/.test(reason)) {
+    return 'cannot be reached: no TLS handshake; check that the node is up and this is its TLS port';
+  }
+  if (/self.signed|unable to (?:verify|get local issuer)/.test(reason)) {
+    return `has an untrusted certificate (${reason}): pass its CA with --cacert`;
+  }
+  if (!isClosed) return null;
+  return tls.cert === undefined
+    ? 'closed the connection: it may need a client certificate (--cert and --key)'
+    : 'closed the connection: the client certificate may be expired or from another CA';
 }
 
 function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {

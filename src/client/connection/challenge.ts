@@ -87,7 +87,7 @@ function readLine(socket: Socket): Promise<string> {
  * `expectedCluster` returns the ID of the cluster that the node must belong to, if that is known.
  */
 export function challengingConnector(
-  secrets: readonly string[],
+  secrets: () => readonly string[],
   expectedCluster: () => string | undefined = () => undefined,
 ): NonNullable<RedisOptions['Connector']> {
   return class extends AbstractConnector {
@@ -111,7 +111,7 @@ export function challengingConnector(
       this.stream = socket;
       this.connecting = true;
       try {
-        const { clusterId } = await challengeNode(socket, secrets);
+        const { clusterId } = await challengeNode(socket, secrets());
         if (clusterId !== (expected ?? clusterId)) {
           throw new Error(`the node at ${host}:${port} is not a member of the discovered cluster`);
         }

@@ -5,8 +5,10 @@ import { OperationalError } from '../../base/errors.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import type { JobStore } from '../jobs/store.js';
-import { Store } from './store.js';
+import { Store, type StoreCredentials } from './store.js';
 import { describeStore, discoverySecretProblem, parseStoreUrl, splitSecrets } from './store-url.js';
+
+export type { StoreCredentials };
 
 export interface ConnectOptions {
   /** Prefer store nodes with this `availability_zone`. */
@@ -31,6 +33,8 @@ export interface ConnectOptions {
 export interface StoreConnection extends JobStore {
   /** False while the connection is being restored. */
   readonly up: boolean;
+  /** Sets the credentials for later reconnections. `onWarning` reports if they do not work. */
+  useCredentials(credentials: StoreCredentials): void;
   close(): void;
 }
 

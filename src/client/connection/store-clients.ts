@@ -1,6 +1,6 @@
 // Opens the ioredis clients of one store: to one node at a time, or to all shards in cluster mode.
 
-import type { ConnectionOptions } from 'node:tls';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { Cluster, Redis, type RedisOptions } from 'ioredis';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -17,6 +17,17 @@ export interface StoreTls {
   readonly cert: string | undefined;
   readonly key: string | undefined;
   readonly verify: boolean;
+}
+
+/** New credentials for a store. Omitted fields keep their values. */
+export interface StoreCredentials {
+  /** Empty for the default user. */
+  readonly username?: string;
+  readonly password?: string;
+  /** Certificates and the key are PEM text. */
+  readonly tls?: Partial<StoreTls>;
+  /** For a `+mdns` URL. */
+  readonly discoverySecrets?: readonly string[];
 }
 
 export interface StoreClientOptions {
@@ -44,24 +55,43 @@ const LOOKUP_RETRY_MS = 500;
 
 export class StoreClients {
   readonly hosts: StoreHosts;
-  /** Applies to later connections, except those of an open cluster client. */
-  tls: StoreTls;
   /** Known members of a sharded store. A cluster client that lost all connections tries them too. */
   members: readonly StoreHost[] = [];
-  readonly #options: StoreClientOptions;
+  #options: StoreClientOptions;
 
   constructor(options: StoreClientOptions) {
     this.#options = options;
-    this.tls = options.tls;
     this.hosts = new StoreHosts(options.address, this.#createHostLookup(), options.log);
   }
 
+  /** Applies to every later connection, including the reconnections of open clients. */
+  useCredentials(next: StoreCredentials): void {
+    const { address, tls, discoverySecrets = [] } = this.#options;
+    const { username = address.username, password = address.password } = next;
+    this.#options = {
+      ...this.#options,
+      address: { ...address, username, password },
+      tls: { ...tls, ...next.tls, verify: next.tls?.verify ?? tls.verify },
+      discoverySecrets: next.discoverySecrets ?? discoverySecrets,
+    };
+  }
+
+  /** ioredis reads these options for each connection, so getters keep them current. */
+  #supplyCredentials({ options }: Redis, tls: () => ConnectionOptions): void {
+    Object.defineProperties(options, {
+      username: { enumerable: true, get: () => this.#options.address.username || null },
+      password: { enumerable: true, get: () => this.#options.address.password || null },
+      tls: { enumerable: true, get: () => (this.#options.address.tls ? tls() : undefined) },
+    });
+  }
+
   #createHostLookup(): (() => Promise<StoreHost[]>) | null {
-    const { address, dns = [], discoverySecrets: secrets = [] } = this.#options;
+    const { address, dns = [] } = this.#options;
     const { service, discoveryNames: names } = address;
     if (service !== undefined) return () => resolveSrvHosts(service, dns);
     if (names === undefined) return null;
     return async () => {
+      const { discoverySecrets: secrets = [] } = this.#options;
       const tls = address.tls ? this.#tlsFor(undefined) : null;
       return usableHosts(await discoverNodes({ names, secrets, tls }));
     };
@@ -69,7 +99,7 @@ export class StoreClients {
 
   /** Connects to `first`, or to the first host. After a failure it tries the hosts in turn. */
   single(first?: StoreHost, timeoutMs = this.#options.commandTimeoutMs): Redis {
-    const { address, clock } = this.#options;
+    const { clock } = this.#options;
     const { hosts } = this;
     let current: StoreHost | undefined;
     let turn = first === undefined ? 0 : hosts.indexOf(first) + 1;
@@ -80,7 +110,6 @@ export class StoreClients {
       current = at;
       client.options.host = at.host;
       client.options.port = at.port;
-      if (address.tls) client.options.tls = this.#tlsFor(at);
     };
     const client: Redis = new Redis({
       ...this.#commonOptions(timeoutMs, () => current?.clusterId),
@@ -92,6 +121,7 @@ export class StoreClients {
         return Math.min(50 * Math.ceil(times / hosts.all.length), 1_000);
       },
     });
+    this.#supplyCredentials(client, () => this.#tlsFor(current));
     const connect = async (): Promise<void> => {
       while (hosts.all.length === 0 && client.status !== 'end') {
         await hosts.refresh();
@@ -106,14 +136,12 @@ export class StoreClients {
   }
 
   cluster(routes: ShardRoutes, timeoutMs = this.#options.commandTimeoutMs): Cluster {
-    const { address } = this.#options;
     const redisOptions = this.#commonOptions(timeoutMs);
-    if (address.tls) redisOptions.tls = this.#tlsFor(this.hosts.all[0]);
     const known = (): StoreHost[] =>
       [...this.hosts.all, ...this.members].map(({ host, port }) => ({ host, port }));
     // ioredis reads this array for each attempt.
     const seeds = known();
-    return new Cluster(seeds, {
+    const cluster = new Cluster(seeds, {
       redisOptions,
       natMap: (member) => routes.get(member) ?? null,
       enableOfflineQueue: false,
@@ -126,6 +154,21 @@ export class StoreClients {
         return Math.min(50 * times, 1_000);
       },
     });
+    return cluster.on('+node', (node: Redis) =>
+      this.#supplyCredentials(node, () => this.#memberTls(this.hostOf(node))),
+    );
+  }
+
+  /** A member's certificate may name its own address or any configured host. */
+  #memberTls(member: StoreHost): ConnectionOptions {
+    const names = [member, ...this.hosts.all].map(({ name, host }) => name ?? host);
+    return {
+      ...this.#tlsFor(this.hosts.all[0]),
+      checkServerIdentity(_name, certificate) {
+        const errors = names.map((name) => checkServerIdentity(name, certificate));
+        return errors.includes(undefined) ? undefined : errors[0];
+      },
+    };
   }
 
   /** The host that a single-node client is connected to, or will try next. */
@@ -134,7 +177,7 @@ export class StoreClients {
   }
 
   #commonOptions(timeoutMs: number, expectedCluster?: () => string | undefined): ClientOptions {
-    const { address, clientName, discoverySecrets = [] } = this.#options;
+    const { address, clientName } = this.#options;
     const common: ClientOptions = {
       replyMapping: 'legacy',
       db: address.db,
@@ -149,16 +192,15 @@ export class StoreClients {
       maxLoadingRetryTime: 200,
       keepAlive: 5_000,
     };
-    if (address.username !== '') common.username = address.username;
-    if (address.password !== '') common.password = address.password;
     if (address.discoveryNames !== undefined) {
-      common.Connector = challengingConnector(discoverySecrets, expectedCluster);
+      const secrets = (): readonly string[] => this.#options.discoverySecrets ?? [];
+      common.Connector = challengingConnector(secrets, expectedCluster);
     }
     return common;
   }
 
   #tlsFor(at: StoreHost | undefined): ConnectionOptions {
-    const { ca, cert, key, verify } = this.tls;
+    const { ca, cert, key, verify } = this.#options.tls;
     const tls: ConnectionOptions = { rejectUnauthorized: verify };
     if (ca !== undefined) tls.ca = ca;
     if (cert !== undefined) tls.cert = cert;

@@ -19,17 +19,19 @@ import {
   type Waiter,
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
+import { LoginCheck } from './login-check.js';
 import {
   type StoreClient,
   type StoreClientOptions,
   StoreClients,
+  type StoreCredentials,
   type StoreTls,
   waitForReady,
 } from './store-clients.js';
 import { describeHost, describeStore } from './store-url.js';
 import { ZonePreference } from './zone-preference.js';
 
-export type { StoreClient, StoreTls };
+export type { StoreClient, StoreCredentials, StoreTls };
 
 export interface StoreOptions extends StoreClientOptions {
   readonly cluster: boolean;
@@ -61,6 +63,7 @@ export class Store implements JobStore {
   readonly #clients: StoreClients;
   readonly #zonePreference: ZonePreference | null = null;
   readonly #gate = new CommandGate();
+  #loginCheck: LoginCheck | null = null;
   #client: StoreClient;
   /** The cluster client, while it connects. */
   #nextClient: StoreClient | null = null;
@@ -137,9 +140,17 @@ export class Store implements JobStore {
     return this.#isUp ? 0 : this.#clock.monotonic() - this.#downSince;
   }
 
-  /** Applies to new connections, except those of an open cluster client. */
-  useTls(tls: StoreTls): void {
-    this.#clients.tls = tls;
+  /** Applies to new connections; open ones stay logged in. Tests the login in the background. */
+  useCredentials(credentials: StoreCredentials): void {
+    if (this.#isClosed) return;
+    this.#clients.useCredentials(credentials);
+    this.#loginCheck?.cancel();
+    this.#loginCheck = new LoginCheck(this.#clients, this.#options);
+  }
+
+  /** Why the credentials from useCredentials() do not work, or an empty string. */
+  get loginProblem(): string {
+    return this.#loginCheck?.problem ?? '';
   }
 
   /** True if the store is up within `ms`. */
@@ -286,6 +297,7 @@ export class Store implements JobStore {
 
   close(): void {
     this.#isClosed = true;
+    this.#loginCheck?.cancel();
     this.#zonePreference?.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();

@@ -169,7 +169,6 @@ export class MailService {
   use(files: MailFiles): void {
     this.#deps = { ...this.#deps, ...files };
     const { config } = files;
-    this.store.useTls(files.storeTls);
     this.#routing = new Routing(config);
     this.#mxLookup = null;
     this.#resolverHealth.reset();
@@ -192,6 +191,7 @@ export class MailService {
     const proxies = this.#hiddenProxies.problems((client) => this.relay.isOwn(client, ''));
     return [
       certificate,
+      this.store.loginProblem,
       this.#recipients.problem,
       ...proxies,
       ...this.#resolverHealth.problems,

@@ -184,6 +184,7 @@ export class SmtpNode {
     const reload = planMailReload(this.#config, files.config);
     const { config } = reload;
     this.#config = config;
+    reload.updateCredentials(this.service.store, files.storeTls);
     this.service.use({ ...files, config });
     this.#listener.renew();
     this.#maintenance.renewWorker();

@@ -15,7 +15,7 @@ import {
   metricsRoute,
   readOnlyHandler,
 } from '../../service/endpoints.js';
-import { logReload, planReload } from '../../service/reload.js';
+import { logReload } from '../../service/reload.js';
 import { allowlistWarnings } from '../address/access-list.js';
 import { limitPrefix } from '../keys.js';
 import { Greylist } from '../limits/greylist.js';
@@ -24,6 +24,8 @@ import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
+import { readStoreFiles } from '../settings/key-files.js';
+import { planStoreReload } from '../settings/store-reload.js';
 import { Decisions } from './decisions.js';
 import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
@@ -40,10 +42,9 @@ export interface PolicyParts {
 }
 
 const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
-  ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
-  'storeDiscoverySecret',
+  ...(['nodeId', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
   'storeZone',
-  ...(['ratePrefix', 'namespace', 'storeCa', 'storeCert', 'storeKey', 'storeVerify'] as const),
+  ...(['ratePrefix', 'namespace'] as const),
   ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
 ]);
 const HEARTBEAT_MS = 2_000;
@@ -133,9 +134,10 @@ export class PolicyServer {
   /** Applies the reloadable settings. Throws ConfigError before changing anything. */
   reload(next: PolicyConfig): void {
     const { log } = this.#deps;
-    const reload = planReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
+    const reload = planStoreReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
+    reload.updateCredentials(this.#store, readStoreFiles(config));
     this.#deps = { ...this.#deps, config };
     this.#metrics.list(config.limits);
     this.#limits.use(config.limits);

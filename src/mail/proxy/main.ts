@@ -7,6 +7,7 @@ import { ConfigError } from '../../config/problem.js';
 import { createLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
+import { applyReload } from '../../service/reload.js';
 import { readKeyFiles } from '../settings/key-files.js';
 import type { Chooser } from './balance.js';
 import { loadProxyConfig } from './config.js';
@@ -37,11 +38,11 @@ export function main(input: ProxyInput): Promise<number | null> {
       return {
         start: () => proxy.start(),
         stop: () => proxy.stop(),
-        reload() {
-          const renewed = readKeyFiles(config).tls;
-          proxy.useCertificate(renewed && tlsContextOf(renewed));
-          log.info('Certificate reloaded; other changes need a restart');
-        },
+        reload: () =>
+          applyReload(loadProxyConfig(input), log, (next) => {
+            const files = readKeyFiles(next);
+            proxy.reload({ ...files, config: next, tls: files.tls && tlsContextOf(files.tls) });
+          }),
       };
     },
   });

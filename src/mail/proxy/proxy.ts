@@ -13,10 +13,12 @@ import {
   metricsRoute,
   readOnlyHandler,
 } from '../../service/endpoints.js';
+import { logReload } from '../../service/reload.js';
 import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import type { MailPort } from '../settings/ports.js';
+import { CREDENTIAL_SETTINGS, planStoreReload } from '../settings/store-reload.js';
 import { Affinity } from './affinity.js';
 import type { Chooser } from './balance.js';
 import { NodeConnector } from './connector.js';
@@ -24,7 +26,7 @@ import { ProxyListener } from './listener.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
 import { NodeWatch } from './node-watch.js';
-import type { ProxyConfig } from './settings.js';
+import { type ProxyConfig, type ProxySettings, proxySettings } from './settings.js';
 
 export interface ProxyParts {
   readonly config: ProxyConfig;
@@ -37,8 +39,13 @@ export interface ProxyParts {
   readonly log: Logger;
 }
 
+const RELOADABLE: readonly string[] = [...CREDENTIAL_SETTINGS, 'tlsCert', 'tlsKey', 'logLevel'];
+const NEEDS_RESTART = new Set(
+  Object.keys(proxySettings).filter((key) => !RELOADABLE.includes(key)) as (keyof ProxySettings)[],
+);
+
 export class SmtpProxy {
-  readonly #config: ProxyConfig;
+  #config: ProxyConfig;
   readonly #log: Logger;
   readonly #store: Store;
   readonly #pool: NodePool;
@@ -133,9 +140,14 @@ export class SmtpProxy {
     this.#log.info('Ready', { smtp, http: this.httpPort, nodes });
   }
 
-  /** Replaces the certificate for new sessions. */
-  useCertificate(tls: SecureContext | null): void {
-    this.#listener.tls = tls;
+  /** Replaces the certificate for new sessions, and the credentials for the store. */
+  reload({ config, tls, storeTls }: Pick<ProxyParts, 'config' | 'tls' | 'storeTls'>): void {
+    const reload = planStoreReload(proxySettings, NEEDS_RESTART, this.#config, config);
+    this.#config = reload.config;
+    // A port with implicit TLS stays open until a restart, and needs a certificate.
+    if (tls !== null) this.#listener.tls = tls;
+    reload.updateCredentials(this.#store, storeTls);
+    logReload(this.#log, reload);
   }
 
   /** Finishes the running transactions within the drain timeout. */

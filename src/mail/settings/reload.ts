@@ -1,22 +1,16 @@
 // Which settings of an SMTP node a reload changes. Changes also apply to open sessions.
 
-import { planReload, type ReloadPlan } from '../../service/reload.js';
 import { type MailConfig, type MailSettings, mailSettings } from './settings.js';
+import { planStoreReload, type StoreReloadPlan } from './store-reload.js';
 
 const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'nodeId',
-  'storeUrl',
   'storeCluster',
   'storeDns',
-  'storeDiscoverySecret',
   'storeZone',
   'commandTimeoutMs',
   'ratePrefix',
   'namespace',
-  'storeCa',
-  'storeCert',
-  'storeKey',
-  'storeVerify',
   'smtpHost',
   'smtpPort',
   'smtpPorts',
@@ -36,6 +30,9 @@ const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'logFormat',
 ]);
 
-export function planMailReload(before: MailConfig, next: MailConfig): ReloadPlan<MailSettings> {
-  return planReload(mailSettings, NEEDS_RESTART, before, next);
+export function planMailReload(
+  before: MailConfig,
+  next: MailConfig,
+): StoreReloadPlan<MailSettings> {
+  return planStoreReload(mailSettings, NEEDS_RESTART, before, next);
 }

@@ -20,7 +20,10 @@ export async function joinThrough(
     host: seed.at.host,
     port: seed.at.port,
     ...(tls === null ? {} : { tls }),
-    Connector: challengingConnector(secrets, () => seed.clusterId),
+    Connector: challengingConnector(
+      () => secrets,
+      () => seed.clusterId,
+    ),
     password: requirepass,
     connectionName: 'helios-discovery',
     commandTimeout: REPLY_TIMEOUT_MS,

@@ -47,7 +47,7 @@ afterAll(async () => {
 });
 
 function clientAt(port: number, options: object = {}): Redis {
-  const Connector = challengingConnector([NEW]);
+  const Connector = challengingConnector(() => [NEW]);
   const client = new Redis({ host, port, password: PASSWORD, Connector, ...options });
   onTestFinished(() => client.disconnect());
   return client.on('error', () => {});
@@ -90,7 +90,12 @@ it.each<[string, (socket: Socket) => void]>([
 });
 
 it('refuses a node that is not in the discovered cluster', async () => {
-  const client = clientAt(node.port, { Connector: challengingConnector([NEW], () => 'another') });
+  const client = clientAt(node.port, {
+    Connector: challengingConnector(
+      () => [NEW],
+      () => 'another',
+    ),
+  });
   const error = await new Promise((resolve) => client.once('error', resolve));
   expect(String(error)).toContain('not a member of the discovered cluster');
 });

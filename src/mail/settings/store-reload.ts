@@ -1,0 +1,54 @@
+// Reloads the store credentials of a mail program. The rest of `store.url` needs a restart.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Store, StoreTls } from '../../client/connection/store.js';
+import { describeHost, type StoreAddress } from '../../client/connection/store-url.js';
+import type { Rows, Values } from '../../config/setting.js';
+import { planReload, type ReloadPlan } from '../../service/reload.js';
+import { type MailConfig, mailSettings } from './settings.js';
+
+export const CREDENTIAL_SETTINGS = [
+  'storeUrl',
+  'storeDiscoverySecret',
+  'storeCa',
+  'storeCert',
+  'storeKey',
+  'storeVerify',
+] as const;
+
+type CredentialConfig = Pick<MailConfig, (typeof CREDENTIAL_SETTINGS)[number]>;
+
+export interface StoreReloadPlan<R extends Rows> extends ReloadPlan<R> {
+  updateCredentials(store: Store, tls: StoreTls): void;
+}
+
+/** Like planReload(). Credentials that are meant for another store wait for the restart too. */
+export function planStoreReload<R extends Rows>(
+  rows: R,
+  needsRestart: ReadonlySet<keyof R>,
+  before: Values<R> & CredentialConfig,
+  next: Values<R> & CredentialConfig,
+): StoreReloadPlan<R> {
+  if (!isSameStore(before.storeUrl, next.storeUrl)) {
+    const fixed = new Set<keyof R>([...needsRestart, ...CREDENTIAL_SETTINGS]);
+    return { ...planReload(rows, fixed, before, next), updateCredentials() {} };
+  }
+  const { username, password } = next.storeUrl;
+  const storeUrl = { ...before.storeUrl, username, password };
+  const plan = planReload(rows, needsRestart, before, { ...next, storeUrl });
+  const isComplete = isDeepStrictEqual(storeUrl, next.storeUrl);
+  const discoverySecrets = next.storeDiscoverySecret;
+  return {
+    ...plan,
+    kept: isComplete ? plan.kept : [...plan.kept, mailSettings.storeUrl.path],
+    updateCredentials: (store, tls) =>
+      store.useCredentials({ username, password, tls, discoverySecrets }),
+  };
+}
+
+/** True if the addresses have a host or a lookup name in common. */
+function isSameStore(one: StoreAddress, other: StoreAddress): boolean {
+  const names = ({ hosts, service, discoveryNames }: StoreAddress): readonly string[] =>
+    service === undefined ? (discoveryNames ?? hosts.map(describeHost)) : [service];
+  return one.tls === other.tls && names(one).some((name) => names(other).includes(name));
+}
