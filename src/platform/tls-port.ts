@@ -47,18 +47,24 @@ export class TlsPort {
   tlsKey = '';
   /** Performs handshakes but does not own the port, so a reload can replace it. */
   #server: TlsServer | null = null;
-  /** A second TLS server for gRPC, which needs ALPN. The other ports must not offer HTTP/2. */
+  /** The HTTP API has its own policy for client certificates. */
+  #httpServer: TlsServer | null = null;
+  /** A separate TLS server for gRPC, which needs ALPN. The other ports must not offer HTTP/2. */
   #http2Server: TlsServer | null = null;
   /** Pending handshakes, keyed by remote address and local port. */
   readonly #handshakes = new Map<string, Handshake>();
 
   /** Loads certificates for new handshakes. On E_TLS, the previous certificates stay in use. */
-  use(files: TlsFiles): void {
+  use(files: TlsFiles, httpClientCertificates = files.clientCertificates): void {
     const { server, expiresAt, tlsKey } = openTls(files);
-    const { server: http2Server } = openTls(files, 'h2');
-    server.on('secureConnection', (socket) => this.#onHandshakeDone(socket));
-    http2Server.on('secureConnection', (socket) => this.#onHandshakeDone(socket));
+    const httpFiles = { ...files, clientCertificates: httpClientCertificates };
+    const { server: httpServer } = openTls(httpFiles);
+    const { server: http2Server } = openTls(httpFiles, 'h2');
+    for (const each of [server, httpServer, http2Server]) {
+      each.on('secureConnection', (socket) => this.#onHandshakeDone(socket));
+    }
     this.#server = server;
+    this.#httpServer = httpServer;
     this.#http2Server = http2Server;
     this.expiresAt = expiresAt;
     this.tlsKey = tlsKey;
@@ -71,7 +77,7 @@ export class TlsPort {
     const server = createServer(options, (socket) => {
       const seconds = keepAliveSeconds?.();
       if (seconds !== undefined) socket.setKeepAlive(seconds > 0, seconds * 1000);
-      this.begin(socket, (secured) => accept(new SocketConnection(secured)));
+      this.#handshake(this.#server!, socket, (secured) => accept(new SocketConnection(secured)));
     });
     const listener = await listenOn(server, { host, port });
     const close = (): Promise<void> => {
@@ -81,8 +87,12 @@ export class TlsPort {
     return { ...listener, close };
   }
 
-  /** Does the handshake with a client that has connected, and passes the secured socket on. */
+  /** Does the handshake with an HTTP or gRPC client, and passes the secured socket on. */
   begin(socket: Socket, accept: (secured: TLSSocket) => void, alpn?: 'h2'): void {
+    this.#handshake(alpn === 'h2' ? this.#http2Server! : this.#httpServer!, socket, accept);
+  }
+
+  #handshake(server: TlsServer, socket: Socket, accept: (secured: TLSSocket) => void): void {
     const ends = connectionKey(socket);
     const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS_MAX);
     const handshake = { socket, timer, accept };
@@ -96,8 +106,7 @@ export class TlsPort {
       const [oldest] = this.#handshakes.values();
       oldest!.socket.destroy();
     }
-    const server = alpn === 'h2' ? this.#http2Server : this.#server;
-    server!.emit('connection', socket);
+    server.emit('connection', socket);
   }
 
   #onHandshakeDone(socket: TLSSocket): void {

@@ -1,12 +1,13 @@
 // TLS for the client port and the HTTP API. CONFIG SET and SIGHUP reload the certificate files. If
 // they are invalid, the previous certificate stays in use.
 
+import { OperationalError } from '../../base/errors.js';
 import type { Setting } from '../../config/setting.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Connection, ListenAt, Listener, Socket } from '../../platform/net.js';
 import { openTls, TlsPort } from '../../platform/tls-port.js';
 import { type AtlasValues, atlasSettings } from '../settings/atlas-settings.js';
-import { tlsFilesOf } from '../settings/client-ports.js';
+import { gatewayCaProblem, httpClientCertificates, tlsFilesOf } from '../settings/client-ports.js';
 import type { Server } from './server.js';
 
 const TLS_SETTINGS: readonly Setting[] = [
@@ -14,6 +15,7 @@ const TLS_SETTINGS: readonly Setting[] = [
   atlasSettings.tlsKeyFile,
   atlasSettings.tlsCaCertFile,
   atlasSettings.tlsAuthClients,
+  atlasSettings.gatewayTlsAuthClients,
 ];
 
 export class ClientTls {
@@ -36,7 +38,10 @@ export class ClientTls {
     const concerns = (rows: readonly Setting[]): boolean =>
       rows.some((row) => TLS_SETTINGS.includes(row));
     server.settings.onCheck((next, rows) => {
-      if (concerns(rows)) openTls(tlsFilesOf(next));
+      if (!concerns(rows)) return;
+      const problem = gatewayCaProblem(next);
+      if (problem !== null) throw new OperationalError('E_TLS', problem);
+      openTls(tlsFilesOf(next));
     });
     server.settings.onChange((_values, rows) => {
       if (concerns(rows)) this.reload();
@@ -62,7 +67,7 @@ export class ClientTls {
   }
 
   #loadCertificates(values: AtlasValues): void {
-    this.#port.use(tlsFilesOf(values));
+    this.#port.use(tlsFilesOf(values), httpClientCertificates(values));
     this.#server.instruments.tlsKey = this.#port.tlsKey;
     this.#server.instruments.certificateExpiresAt = this.#port.expiresAt;
   }

@@ -512,6 +512,13 @@ export const atlasSettings = {
     'address of the gRPC API for job queues, such as `:50051`; requires `gateway.listen`',
     { rivetq: 'server.grpc_addr', flag: 'grpc-addr' },
   ),
+  gatewayTlsAuthClients: setting(
+    'gateway.tls_auth_clients',
+    choice(['inherit', 'yes', 'no', 'optional']),
+    'inherit',
+    'whether dashboard, HTTP and gRPC clients need a certificate; inherit: as atlas.tls_auth_clients',
+    { set: 'live' },
+  ),
   gatewayWorkersMax: setting(
     'gateway.workers_max',
     integer(0),

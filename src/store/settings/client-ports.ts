@@ -78,6 +78,20 @@ export function tlsFilesOf(values: AtlasValues): TlsFiles {
   return { cert, key, ca, clientCertificates: tlsAuthClients };
 }
 
+/** Whether clients of the HTTP and gRPC APIs need a certificate. */
+export function httpClientCertificates(values: AtlasValues): TlsFiles['clientCertificates'] {
+  const { gatewayTlsAuthClients: own, tlsAuthClients } = values;
+  return own === 'inherit' ? tlsAuthClients : own;
+}
+
+/** Without a CA, any certificate from a public CA would pass. */
+export function gatewayCaProblem(values: AtlasValues): string | null {
+  const { gatewayTlsAuthClients: own, tlsCertFile, tlsCaCertFile } = values;
+  if (own === 'inherit' || own === 'no' || (tlsCertFile !== '' && tlsCaCertFile !== ''))
+    return null;
+  return 'client certificates need TLS and a CA; expected atlas.tls_cert_file and atlas.tls_ca_cert_file';
+}
+
 /** The limit of Linux. Node.js would silently truncate a longer path. */
 const SOCKET_PATH_BYTES_MAX = 107;
 
@@ -101,6 +115,13 @@ export const UNIX_SOCKET_RULE: Rule<AtlasSettings> = {
 };
 
 export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
+  {
+    about: ['gatewayTlsAuthClients', 'tlsCertFile', 'tlsCaCertFile'],
+    check({ values, origins, problems }) {
+      const problem = gatewayCaProblem(values);
+      if (problem !== null) problems.add(origins.gatewayTlsAuthClients.label, problem);
+    },
+  },
   {
     about: [
       ...(['tlsPort', 'gatewayListen', 'tlsCertFile', 'tlsKeyFile'] as const),
@@ -131,7 +152,8 @@ function hasCertificate(atlas: LoadedSettings): boolean {
 function checkClientCa(atlas: LoadedSettings): void {
   const { values, problems } = atlas;
   const { tlsAuthClients, tlsCaCertFile } = values;
-  if (tlsAuthClients === 'no' || tlsCaCertFile !== '') return;
+  const isUnused = values.tlsPort === 0 && values.gatewayTlsAuthClients !== 'inherit';
+  if (isUnused || tlsAuthClients === 'no' || tlsCaCertFile !== '') return;
   problems.add(
     tlsSettingLabel(atlas),
     `tls_auth_clients is ${tlsAuthClients}, so clients need a certificate; expected the CA ` +

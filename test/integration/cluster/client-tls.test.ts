@@ -17,6 +17,7 @@ import { ask } from '../../harness/resp-client.js';
 import { runConfigure } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { cli as heliosCli } from '../cli/run-cli.js';
 
 const CAN_RUN = hasPrograms('openssl', 'redis-cli');
 
@@ -168,6 +169,32 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     await expect(connect(untrusted).ping()).rejects.toThrow();
     expect(await ask(daemon.port, 'CONFIG SET tls-auth-clients no')).toBe('OK');
     expect(await connect(untrusted).ping()).toBe('PONG');
+  });
+
+  it('requires a certificate for HTTPS too, unless gateway.tls_auth_clients relaxes that', async () => {
+    const file = join(directory, 'gateway.yaml');
+    writeFileSync(file, 'gateway: { workers_max: 10 }');
+    await start(`-tls-ca-cert-file=${authority.cert}`, FREE_HTTP_PORT, `-config=${file}`);
+    await expect(overHttps('/healthz')).rejects.toThrow();
+    writeFileSync(file, 'gateway: { tls_auth_clients: no }');
+    process.kill(daemon.pid, 'SIGHUP');
+    expect(await eventually('HTTPS', () => overHttps('/healthz'))).toContain('healthy');
+    await expect(connect().ping()).rejects.toThrow();
+    expect(runConfigure(['-gateway-tls-auth-clients=yes']).err).toContain('need TLS and a CA');
+  });
+
+  it('helios-cli names the TLS flag that is missing or wrong', async () => {
+    await start(`-tls-ca-cert-file=${authority.cert}`);
+    const trusting = ['--tls', '--cacert', authority.cert];
+    for (const [at, flags, advice] of [
+      [port, [], 'needs --tls'],
+      [port, ['--tls'], '--cacert'],
+      [port, trusting, '--cert and --key'],
+      [port, [...trusting, '--cert', untrusted.cert, '--key', untrusted.key], 'another CA'],
+      [daemon.port, trusting, 'its TLS port'],
+    ] as const) {
+      expect((await heliosCli(['-p', String(at), ...flags, 'status'])).error).toContain(advice);
+    }
   });
 
   it('reloads the certificate on SIGHUP and CONFIG SET, unless the new one is invalid', async () => {
