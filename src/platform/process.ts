@@ -148,9 +148,14 @@ export function exitFatal(error: unknown): never {
   process.exit(error instanceof OperationalError ? 1 : 70);
 }
 
+/** Reads a file that this package ships. `path` is relative to the package's root. */
+export function readPackageFile(path: string): string {
+  return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+}
+
 /** Version of this package, with the commit if the build knows it: `0.3.0+9769456`. */
 export function packageVersion(): string {
-  const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+  const manifest = readPackageFile('package.json');
   const { version } = JSON.parse(manifest) as { version: string };
   const commit = new URL('../../dist/commit', import.meta.url);
   return existsSync(commit) ? `${version}+${readFileSync(commit, 'utf8')}` : version;

@@ -22,6 +22,12 @@ export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
     'print the time to live of a key; -1: unlimited, -2: no such key',
     (args) => ['TTL', ...args],
   ),
+  keySubcommand(
+    'call',
+    '<command...>',
+    'send any command; put -- first if an argument starts with a dash',
+    (args) => args,
+  ),
 ];
 
 function keySubcommand(

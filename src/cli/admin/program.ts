@@ -21,6 +21,7 @@ import { DOCTOR_SUBCOMMAND } from './doctor.js';
 import { CliError, UnreachableError } from './errors.js';
 import { EVENTS_SUBCOMMAND } from './events.js';
 import { IMPORT_SUBCOMMAND } from './import.js';
+import { INIT_SUBCOMMANDS } from './init.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
 import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
 import { JOB_SUBCOMMANDS } from './jobs.js';
@@ -31,6 +32,7 @@ import { MAIL_OVERRIDE_SUBCOMMANDS } from './mail-overrides.js';
 import { FORGET_RECIPIENTS_SUBCOMMAND } from './mail-recipients.js';
 import { MAIL_TEST_SUBCOMMAND } from './mail-test.js';
 import { MEMBER_SUBCOMMANDS } from './members.js';
+import { type ClientProfile, readProfile } from './profile.js';
 import { QUEUE_SUBCOMMANDS } from './queue.js';
 import { RESTORE_SUBCOMMAND } from './restore.js';
 import { CliSession } from './session.js';
@@ -44,6 +46,7 @@ export { terminalOn } from './terminal.js';
 
 const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
   ['Cluster:', [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND]],
+  ['Deployment:', INIT_SUBCOMMANDS],
   ['Members:', MEMBER_SUBCOMMANDS],
   ['Sharding:', SHARD_SUBCOMMANDS],
   ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],
@@ -67,6 +70,7 @@ interface GlobalFlags {
   readonly host?: string;
   readonly port?: number;
   readonly url?: string;
+  readonly profile?: string;
   readonly user?: string;
   readonly password?: string;
   readonly json?: boolean;
@@ -82,6 +86,7 @@ const DEFAULT_PORT = 6379;
 
 const GLOBAL_OPTIONS: readonly (readonly [flags: string, help: string])[] = [
   ['-u, --url <url>', 'connection URL (or VALKEY_URL): valkey://:password@host:port,host:port'],
+  ['--profile <file>', 'YAML file with url, cacert, cert and key (or HELIOS_PROFILE)'],
   ['--user <name>', 'ACL user (default: default)'],
   ['-a, --password <password>', 'password (or HELIOS_PASSWORD)'],
   ['--tls', 'connect with TLS'],
@@ -93,7 +98,8 @@ const GLOBAL_OPTIONS: readonly (readonly [flags: string, help: string])[] = [
 ];
 
 const HELP_FOOTER = `
-Without --host, --port or --url, helios-cli connects to VALKEY_URL, or else to 127.0.0.1.
+Without --host, --port or --url, helios-cli connects to the profile's URL, VALKEY_URL or 127.0.0.1.
+With --host or --port, the profile still supplies the login and TLS.
 One node is enough: the other nodes are discovered automatically.
 
 Exit status:
@@ -160,6 +166,7 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
 }
 
 const PARENT_HELP: Readonly<Record<string, string>> = {
+  init: 'generate a production deployment, and rotate its credentials',
   shards: 'list, add, rebalance, drain and remove shards',
   groups: 'alias of "shards"',
   backup: 'create, list and verify backups',
@@ -188,8 +195,11 @@ async function execute(
 ): Promise<number> {
   let session: CliSession | null = null;
   try {
-    const at = await resolveAddress(options, terminal.env.VALKEY_URL);
-    session = openSession(options, terminal, at);
+    const file = options.profile ?? terminal.env.HELIOS_PROFILE;
+    const profile = file && subcommand.isOffline !== true ? await readProfile(file) : null;
+    const at = await resolveAddress(options, profile?.url ?? terminal.env.VALKEY_URL);
+    const flags = { ...profile?.files, ...options };
+    session = openSession(flags, terminal, withProfileLogin(at, profile, options));
     const run = subcommand.run.bind(null, session, words, given);
     const action = subcommand.audit?.(words, given);
     const answer = await (action === undefined ? run() : runAudited(session, action, run));
@@ -226,7 +236,19 @@ function openSession(options: GlobalFlags, terminal: Terminal, at: StoreAddress)
   return new CliSession(terminal, options.json === true, address, () => tlsOptions(options));
 }
 
-/** Precedence: --host, --url, --port, VALKEY_URL. */
+/** The profile's password is not used with --url, or for another user. */
+function withProfileLogin(
+  at: StoreAddress,
+  profile: ClientProfile | null,
+  { url, user }: GlobalFlags,
+): StoreAddress {
+  if (profile === null || url !== undefined) return at;
+  const { tls, username, password } = profile.address;
+  const isSameUser = user === undefined || user === (username || 'default');
+  return { ...at, tls, username, password: isSameUser ? password : '' };
+}
+
+/** Precedence: --host, --url, --port, the profile, VALKEY_URL. */
 async function resolveAddress(
   { host, port, url }: GlobalFlags,
   fromEnvironment: string | undefined,

@@ -32,6 +32,8 @@ export interface Subcommand {
   readonly isHidden?: boolean;
   /** Describes the action for the audit log. Not needed if the node audits the commands itself. */
   readonly audit?: (args: readonly string[], options: Readonly<Record<string, unknown>>) => string;
+  /** Uses no cluster, so the profile is not read. */
+  readonly isOffline?: boolean;
   /** Resolves with undefined if the handler printed its own output. */
   readonly run: (
     session: CliSession,

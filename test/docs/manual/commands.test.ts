@@ -30,7 +30,6 @@ const OWN_CLUSTER_PAGES = [
   ['docs/operate/rebalancing.md'],
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
   ['docs/migrate/redis.md'],
-  ['docs/deploy/tls.md'],
 ];
 const GRPC_PAGE = 'docs/jobs/grpc.md';
 const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
@@ -42,8 +41,8 @@ const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/deploy/kubernetes.md': 'needs Kubernetes: npm run tool -- kubernetes',
   'docs/use/load-balancer.md':
     'test/integration/cluster/one-address.test.ts starts HAProxy with nodes of its own',
-  'docs/deploy/systemd.md':
-    'needs systemd, and changes the machine: test/integration/cluster/systemd.test.ts',
+  'docs/deploy/systemd.md': 'test/docs/manual/production.test.ts',
+  'docs/deploy/tls.md': 'test/docs/manual/production.test.ts',
   'docs/operate/upgrade.md': 'needs older data: test/docs/manual/upgrade.test.ts',
 };
 
@@ -58,7 +57,6 @@ const EXCLUDED_COMMANDS: Readonly<Record<string, string>> = {
 /** Long-running commands, and the output that shows they work. */
 const LONG_RUNNING: Readonly<Record<string, RegExp>> = {
   'npm start': /^Dashboard: http/m,
-  'bin/helios-atlasd -tls': /Ready to accept connections/,
   'bin/helios-atlasd -grpc': /Ready to accept connections/,
   'bin/helios-cli top': /\bnode-1\b/,
   'bin/helios-cli events': /snapshot/,

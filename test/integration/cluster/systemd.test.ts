@@ -14,10 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { loadProxyConfig } from '../../../src/mail/proxy/config.js';
-import { loadConfig } from '../../../src/store/settings/load.js';
 import { startAlone } from '../../harness/daemon.js';
-import { blockWith } from '../../harness/manual.js';
 import { hasPrograms, run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -89,24 +86,3 @@ it.skipIf(!hasPrograms('systemd-notify', 'python3'))(
     expect(received).toBe('open\nREADY=1\n');
   },
 );
-
-it('the documented configuration is valid for three nodes and their client programs', () => {
-  const home = join(directory, 'etc');
-  mkdirSync(home);
-  const writeConfig = (name: string, text: string): string => {
-    const file = join(home, name);
-    writeFileSync(file, blockWith('docs/deploy/systemd.md', text));
-    return `-config=${file}`;
-  };
-  const loaded = loadConfig({ argv: [writeConfig('atlasd.yaml', 'node_id: node-1')], env: {} });
-  if (loaded.do !== 'run') throw new Error(loaded.do);
-  expect(loaded.config.notes).toEqual([]);
-  expect(loaded.config.raftMembers).toHaveLength(3);
-  const proxy = loadProxyConfig({ argv: [writeConfig('proxy.yaml', 'store:')], env: {} });
-  if (proxy.do !== 'run') throw new Error(proxy.do);
-  const { storeUrl } = proxy.config.values;
-  expect(storeUrl).toMatchObject({ password: loaded.config.requirepass });
-  expect(storeUrl.hosts.map(({ host }) => host)).toEqual(
-    loaded.config.raftMembers.map(({ address }) => address.host),
-  );
-});

@@ -1,0 +1,53 @@
+#!/bin/sh
+# Installs a folder that `helios-cli init` wrote on this host, then starts or reloads its service.
+# Run it as root. It can run again at any time, and never touches the data.
+
+set -eu
+cd "$(dirname "$0")"
+
+fail() {
+  echo "install.sh: $*" >&2
+  exit 1
+}
+
+checksum() {
+  sha256sum <"$1" | cut -d ' ' -f 1
+}
+
+if [ -f etc/atlasd.yaml ]; then name=atlasd; else name=smtp; fi
+service=helios-$name
+# The checksums of the files that this folder has installed.
+record=/etc/helios/.installed-$(cat identity)
+
+[ "$(id -u)" -eq 0 ] || fail "run this script as root"
+command -v "$service" >/dev/null || fail "$service is missing; run: npm install --global helios-atlas-*.tgz"
+
+for file in etc/*; do
+  target=/etc/helios/${file#etc/}
+  if [ -e "$target" ] && ! cmp -s "$file" "$target" && ! grep -qsx "$(checksum "$target")" "$record"; then
+    fail "$target was edited on this host, or belongs to another node." \
+      "Copy it into the node's folder, or move it away. Nothing was changed."
+  fi
+done
+
+id helios >/dev/null 2>&1 ||
+  useradd --system --user-group --home-dir /var/lib/helios --shell /usr/sbin/nologin helios
+install -d -g helios -m 750 /etc/helios
+for file in etc/*; do
+  grep -qsx "$(checksum "$file")" "$record" || checksum "$file" >>"$record"
+  install -g helios -m 640 "$file" /etc/helios/.new
+  mv /etc/helios/.new "/etc/helios/${file#etc/}"
+done
+
+find systemd -type f | while read -r file; do
+  install -D -m 644 "$file" "/etc/systemd/system/${file#systemd/}"
+  for directory in $(sed -n 's/^ReadWritePaths=-//p' "$file"); do
+    [ -d "$directory" ] || install -d -o helios -g helios -m 700 "$directory"
+  done
+done
+
+"$service" -config="/etc/helios/$name.yaml" -check-config >/dev/null ||
+  fail "the installed configuration is invalid; fix it and deploy again before $service restarts"
+systemctl daemon-reload
+systemctl enable --quiet "$service"
+systemctl reload-or-restart "$service"

@@ -1,0 +1,167 @@
+// `init`: generates a production deployment, and later adds hosts and rotates its credentials.
+
+import { resolve } from 'node:path';
+import { InvalidArgumentError } from 'commander';
+import { CERTIFICATE_DAYS } from '../init/certificates.js';
+import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
+import { DeploymentDirectory } from '../init/directory.js';
+import { CliError } from './errors.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+
+type Flags = Readonly<Record<string, unknown>>;
+/** Stages changes, and returns the lines to print. */
+type Action = (
+  directory: DeploymentDirectory,
+  given: Flags,
+  hosts: readonly string[],
+) => Promise<string[]>;
+
+const DEFAULT_DIRECTORY = 'helios-deploy';
+const LOCAL_BACKUPS = '/var/backups/helios';
+
+const ADDITION_OPTIONS: readonly SubcommandOption[] = [
+  { flags: '--mail <hosts...>', help: 'hosts of mail nodes' },
+  { flags: '--client <names...>', help: 'applications that need a client certificate' },
+];
+
+export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
+  initSubcommand(create, {
+    name: 'init create',
+    args: '<hosts...>',
+    help: 'write configuration, secrets, certificates and systemd units for these store hosts (default)',
+    isDefault: true,
+    options: [
+      ...ADDITION_OPTIONS,
+      {
+        flags: '--backup-to <target>',
+        help: `shared directory or s3://bucket/prefix (default: ${LOCAL_BACKUPS} on each host)`,
+        read: parseBackupTarget,
+      },
+    ],
+  }),
+  initSubcommand(add, {
+    name: 'init add',
+    args: '[hosts...]',
+    help: 'add store hosts, mail hosts or client certificates',
+    options: ADDITION_OPTIONS,
+  }),
+  initSubcommand(renew, {
+    name: 'init renew',
+    args: '',
+    help: "replace all keys and certificates except the CA's",
+  }),
+  initSubcommand(rotatePasswords, {
+    name: 'init rotate-passwords',
+    args: '',
+    help: 'add new passwords for the administrator and the mail nodes',
+    options: [
+      { flags: '--finish', help: 'remove the old passwords, after deploying the new ones' },
+    ],
+  }),
+];
+
+function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcommand {
+  const help = `deployment directory (default: ${DEFAULT_DIRECTORY})`;
+  return {
+    ...spec,
+    options: [...(spec.options ?? []), { flags: '--dir <path>', help }],
+    isOffline: true,
+    async run(_session, hosts, given): Promise<Answer> {
+      const directory = new DeploymentDirectory(resolve(String(given.dir ?? DEFAULT_DIRECTORY)));
+      const lines = await action(directory, given, hosts);
+      return { lines, data: { directory: directory.path, files: directory.commit() } };
+    },
+  };
+}
+
+/** Loaded lazily, to keep the schema library out of the start-up of other subcommands. */
+const loadDeployment = () => import('../init/deployment.js');
+
+async function open(directory: DeploymentDirectory): Promise<Deployment> {
+  return (await loadDeployment()).Deployment.open(directory);
+}
+
+async function create(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
+  const { Deployment, PROFILE_FILE } = await loadDeployment();
+  const additions = additionsOf(hosts, given);
+  const backupTo = String(given.backupTo ?? LOCAL_BACKUPS);
+  Deployment.create(directory, additions, backupTo);
+  const lines = [`Wrote ${directory.path}. Keep it safe: it holds the CA key and all passwords.`];
+  const { length } = additions.storeHosts;
+  if (length < 3 || length % 2 === 0) lines.push('Warning: use three or five store hosts.');
+  if (given.backupTo === undefined) {
+    lines.push(`Warning: backups are lost with their host unless ${backupTo} is shared storage.`);
+  }
+  if (backupTo.startsWith('s3://')) {
+    lines.push("Put the bucket's credentials in each store node's etc/backup.env.");
+  }
+  return [
+    ...lines,
+    'Install the Helios package on every host, then run:',
+    deployCommand(directory),
+    `  export HELIOS_PROFILE=${shellWord(resolve(directory.path, PROFILE_FILE))}`,
+    '  helios-cli doctor',
+  ];
+}
+
+async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
+  const folders = (await open(directory)).add(additionsOf(hosts, given));
+  if (folders.length === 0) throw new CliError('nothing to add; name hosts, --mail or --client');
+  const wrote = `Wrote ${folders.join(', ')} in ${directory.path}.`;
+  const nodes = folders.filter((folder) => !folder.startsWith('client-'));
+  if (nodes.length === 0) return [wrote];
+  return [
+    wrote,
+    'Repeat your own configuration changes there, install the Helios package, then run:',
+    `${deployCommand(directory)} ${nodes.join(' ')}`,
+    '  helios-cli doctor',
+  ];
+}
+
+async function renew(directory: DeploymentDirectory) {
+  (await open(directory)).renew();
+  return [
+    `Renewed all certificates for ${CERTIFICATE_DAYS} days. Give each client its folder, and run:`,
+    deployCommand(directory),
+  ];
+}
+
+async function rotatePasswords(directory: DeploymentDirectory, given: Flags) {
+  const deployment = await open(directory);
+  if (given.finish === true) {
+    deployment.finishRotation();
+    return ['The profile has the new password. To revoke the old ones:', deployCommand(directory)];
+  }
+  deployment.beginRotation();
+  return [
+    'Added new passwords, which private/state.json lists. The old ones stay valid. Run:',
+    deployCommand(directory),
+    `  helios-cli init rotate-passwords --finish --dir ${shellWord(directory.path)}`,
+  ];
+}
+
+function additionsOf(hosts: readonly string[], { mail, client }: Flags): DeploymentAdditions {
+  const split = (words: unknown = []): string[] =>
+    (words as readonly string[]).flatMap((word) => word.split(','));
+  return { storeHosts: split(hosts), mailHosts: split(mail), clients: split(client) };
+}
+
+function parseBackupTarget(text: string): string {
+  if (!/^(?:\/|s3:\/\/)\w[\w./-]*$/.test(text)) {
+    throw new InvalidArgumentError(
+      'expected an absolute path or s3://bucket/prefix, with letters, digits and . _ - /',
+    );
+  }
+  if (/^\/(?:home|root|tmp|var\/tmp)(?:\/|$)/.test(text)) {
+    throw new InvalidArgumentError('the service cannot use home or temporary directories');
+  }
+  return text;
+}
+
+function deployCommand({ path }: DeploymentDirectory): string {
+  return `  ${shellWord(resolve(path, 'deploy.sh'))}`;
+}
+
+function shellWord(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}

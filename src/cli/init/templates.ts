@@ -1,0 +1,142 @@
+// The configuration files that `init` generates.
+
+import { createHash } from 'node:crypto';
+import { formatEndpoint } from '../../config/endpoint.js';
+
+export interface DeployedNode {
+  readonly id: string;
+  readonly host: string;
+}
+
+/** The store's users: the administrator, and the mail programs. */
+export const USERS = ['default', 'smtp'] as const;
+export type UserPasswords = Readonly<Record<(typeof USERS)[number], string>>;
+
+const CLIENT_PORT = 6379;
+const RAFT_PORT = 7000;
+
+export function storeConfig(
+  { id, host }: DeployedNode,
+  peers: readonly DeployedNode[],
+  backupTo: string,
+): string {
+  const peerLines = peers.map((peer) => {
+    const address = formatEndpoint({ host: peer.host, port: RAFT_PORT });
+    return `      - { id: ${peer.id}, address: "${address}" }`;
+  });
+  return `# Store node ${id}. Edit this file in the deployment directory, then run deploy.sh.
+# docs/reference/configuration.md lists all settings.
+atlas:
+  data_dir: /var/lib/helios/atlasd
+
+  # Port 0 disables plaintext. Clients need TLS, a certificate from the CA, and a password.
+  listen: ":0"
+  advertise_addr: "${formatEndpoint({ host, port: CLIENT_PORT })}"
+  tls_port: ${CLIENT_PORT}
+  tls_cert_file: /etc/helios/atlasd.pem
+  tls_key_file: /etc/helios/atlasd.key
+  tls_ca_cert_file: /etc/helios/ca.pem
+  tls_auth_clients: "yes"
+  # The administrator (default) and the user of the mail nodes (smtp), with hashed passwords.
+  aclfile: /etc/helios/users.acl
+
+  # A full backup every day, and the new log entries every minute.
+  # A different directory also needs ReadWritePaths in the unit's backup.conf.
+  backup_to: "${backupTo}"
+  backup_interval: 24h
+  backup_log_interval: 1m
+  backup_keep: 7
+
+  # Members authenticate each other with this secret. Never use ca.pem as raft.tls_ca_file:
+  # every client could then join the cluster.
+  cluster_secret_file: /etc/helios/cluster.secret
+  raft:
+    enabled: true
+    node_id: ${id}
+    bind_addr: ":${RAFT_PORT}"
+    # An empty node finds its cluster through this list.
+    peers:
+${peerLines.join('\n')}
+
+# The dashboard and the HTTP API, over HTTPS.
+gateway:
+  listen: ":8443"
+  # Uncomment to let browsers log in without a client certificate.
+  # tls_auth_clients: "no"
+
+observability:
+  # Metrics need no password. Use ":9090" if Prometheus runs on another host.
+  metrics_port: 127.0.0.1:9090
+`;
+}
+
+export function mailConfig({ id, host }: DeployedNode): string {
+  return `# Mail node ${id}. Edit this file in the deployment directory, then run deploy.sh.
+# docs/reference/mail-configuration.md lists all settings.
+node_id: ${id}
+
+# helios-proxy and helios-policy accept the same section.
+store:
+  url_file: /etc/helios/store.url
+  tls: { ca: /etc/helios/ca.pem, cert: /etc/helios/smtp.pem, key: /etc/helios/smtp.key }
+
+smtp:
+  host: "${host.includes(':') ? '::' : '0.0.0.0'}"
+  # Add 587 and 465 once there are users.
+  ports: [25]
+  # Only these networks and authenticated users may relay.
+  mynetworks: [127.0.0.0/8, "::1"]
+  # Use a certificate from a public CA if mail clients do not trust ca.pem.
+  tls: { cert: /etc/helios/smtp.pem, key: /etc/helios/smtp.key }
+  # The name in the greeting. The default is the host name.
+  # hostname: mx.example.org
+  # Domains for which anyone may send mail.
+  # relay_domains: [example.org]
+  # Logins. helios-smtp -hash-password prints a hash.
+  # auth: { users: [{ name: ann, hash: "HASH" }] }
+
+# Without a smarthost, mail goes to the MX hosts of each recipient's domain.
+# next_hop: { host: smtp.example.org, port: 25 }
+`;
+}
+
+/** The ACL rule that adds a password by its hash. */
+export function passwordRule(password: string): string {
+  return `#${createHash('sha256').update(password).digest('hex')}`;
+}
+
+export function aclFile(passwords: UserPasswords): string {
+  const keys = '~helios:mail:* ~elemta:ratelimit:* db=0';
+  const commands = '+@all -@admin -@dangerous -function -script|flush +info';
+  return `user default on ${passwordRule(passwords.default)} ~* &* +@all
+user smtp on ${passwordRule(passwords.smtp)} ${keys} ${commands}
+`;
+}
+
+export function storeUrl(user: string, password: string, nodes: readonly DeployedNode[]): string {
+  const hosts = nodes.map(({ host }) => formatEndpoint({ host, port: CLIENT_PORT }));
+  return `valkeys://${user}:${password}@${hosts.join(',')}`;
+}
+
+export function adminProfile(url: string): string {
+  return `# For helios-cli --profile or HELIOS_PROFILE. Paths are relative to this file.
+url: "${url}"
+cacert: ca.pem
+cert: client.pem
+key: client.key
+`;
+}
+
+export function backupDropIn(backupTo: string): string {
+  const access = backupTo.startsWith('/')
+    ? `ReadWritePaths=-${backupTo}`
+    : 'EnvironmentFile=/etc/helios/backup.env';
+  return `# Gives the service access to backup_to.\n[Service]\n${access}\n`;
+}
+
+export const BUCKET_ENVIRONMENT = `# Credentials for backup_to. A change needs a restart.
+# AWS_ACCESS_KEY_ID=
+# AWS_SECRET_ACCESS_KEY=
+# AWS_REGION=us-east-1
+# AWS_ENDPOINT_URL=https://store.example:9000
+`;

@@ -1,0 +1,145 @@
+// A production cluster, deployed from the packed package with the commands of the manual. The
+// sandbox is the operator's workstation. Each host has network and mount namespaces inside it, so
+// addresses, ports and paths are the documented ones. site/ has stand-ins for ssh, sudo and systemd.
+
+import { chmodSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect } from 'vitest';
+import { blocksOf } from '../../harness/manual.js';
+import { installPackage } from '../../harness/package.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { ERROR_REPLY, Sandbox } from './sandbox.js';
+
+export const DEPLOY_PAGE = 'docs/deploy/systemd.md';
+export const STORE_HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+export const MAIL_HOST = '10.0.0.4';
+const WORKSTATION = '10.0.0.100';
+
+export interface LoadFailures {
+  readonly failedWrites: number;
+  readonly failedMessages: number;
+}
+
+export class ProductionSite {
+  /** The working directory of the workstation. */
+  readonly directory = temporaryDirectory();
+  readonly #sandbox: Sandbox;
+  #loadRuns = 0;
+
+  constructor() {
+    const { directory } = this;
+    chmodSync(directory, 0o755);
+    const installed = installPackage(directory);
+    cpSync(join(REPOSITORY, 'test/docs/manual/site'), `${directory}/site`, { recursive: true });
+    this.#sandbox = new Sandbox(directory, {
+      PATH: `${directory}/site:${installed}/bin:${directory}/node/bin:${process.env.PATH}:/usr/sbin`,
+      SITE: directory,
+      SITE_UID: String(process.getuid?.()),
+    });
+  }
+
+  async deploy(): Promise<void> {
+    const installed = 'node_modules/helios-atlas';
+    await this.#runAll([
+      `umask 022 && mkdir node backups ${installed}/node_modules && chmod -R a+rX site node_modules`,
+      // The service user may have no access to the directories above Node and the repository.
+      `mount --rbind ${quote(dirname(dirname(process.execPath)))} node`,
+      `mount --rbind ${quote(join(REPOSITORY, 'node_modules'))} ${installed}/node_modules`,
+      'mount --bind backups /var/backups',
+      'ip link add br0 address 02:00:00:00:01:00 type bridge',
+      `ip address add ${WORKSTATION}/24 dev br0 && ip link set br0 up`,
+      ...[...STORE_HOSTS, MAIL_HOST].map((host) => `boot-host ${host}`),
+      `node ${installed}/dist/cli/mailbox-daemon.js :2500 mailbox >/dev/null &`,
+    ]);
+    await this.runSection(DEPLOY_PAGE, '1. Generate the files');
+    this.#configure();
+    await this.runSection(DEPLOY_PAGE, '2. Deploy');
+    await this.runSection(DEPLOY_PAGE, '3. Check');
+    await this.runSection('docs/deploy/tls.md', 'Connect an application');
+  }
+
+  /** Sets the smarthost, and adapts intervals to a short test on a busy machine. */
+  #configure(): void {
+    const edit = (name: string, from: RegExp, to: string): void => {
+      const file = join(this.directory, 'helios-deploy', name);
+      const text = readFileSync(file, 'utf8');
+      expect(text).toMatch(from);
+      writeFileSync(file, text.replace(from, to));
+    };
+    for (const id of ['node-1', 'node-2', 'node-3']) {
+      edit(`${id}/etc/atlasd.yaml`, /backup_log_interval: 1m/, 'backup_log_interval: 1s');
+    }
+    const mail = 'mail-1/etc/smtp.yaml';
+    edit(mail, /^# next_hop.*/m, `next_hop: { host: ${WORKSTATION}, port: 2500 }`);
+    edit(mail, /^store:/m, 'queue: { lease: 10s, commit_timeout: 30s }\n$&\n  command_timeout: 3s');
+  }
+
+  /** Runs a command on the workstation and returns its output. Fails if the command does. */
+  async run(command: string): Promise<string> {
+    const { status, output } = await this.#sandbox.run(command);
+    expect(status, `${command}\n${output}`).toBe(0);
+    expect(output, command).not.toMatch(ERROR_REPLY);
+    return output;
+  }
+
+  /** Runs a command as root on a host. */
+  on(host: string, command: string): Promise<string> {
+    return this.run(`ssh ${host} ${quote(command)}`);
+  }
+
+  /** Runs the commands below a heading on the workstation. `doctor` is repeated until it is clean. */
+  runSection(page: string, heading: string): Promise<string> {
+    const commands = blocksOf(page)
+      .filter(({ section, language }) => section === heading && language === 'sh')
+      .flatMap(({ code }) => code.trimEnd().split(/(?<!\\)\n/));
+    expect(commands, `${page}: ${heading}`).not.toEqual([]);
+    return this.#runAll(commands);
+  }
+
+  async #runAll(commands: readonly string[]): Promise<string> {
+    let output = '';
+    for (const command of commands) {
+      output += await (command === 'helios-cli doctor' ? this.healthy() : this.run(command));
+    }
+    return output;
+  }
+
+  until(command: string, pattern: RegExp): Promise<string> {
+    return this.#sandbox.until(`${command} || sleep 0.5`, pattern);
+  }
+
+  /** Waits until `doctor` has no findings. */
+  healthy(): Promise<string> {
+    return this.until('helios-cli doctor', /nothing is wrong/);
+  }
+
+  /** Writes keys and sends mail during `action`. Fails if anything acknowledged is lost. */
+  async underLoad(action: () => Promise<unknown>): Promise<LoadFailures> {
+    const run = `run${++this.#loadRuns}`;
+    await this.run(`ssh ${MAIL_HOST} "cd $SITE && node site/load.mjs ${run}" >${run}.log 2>&1 &`);
+    try {
+      await this.until(`cat ${run}.log`, /started .*started /s);
+      await action();
+    } finally {
+      writeFileSync(join(this.directory, `${run}.stop`), '');
+    }
+    const { lostWrites, ...failures } = JSON.parse(await this.until(`tail -1 ${run}.log`, /^\{/));
+    expect(lostWrites).toBe(0);
+    return failures;
+  }
+
+  /** The end of every service's log. */
+  async logs(): Promise<string> {
+    return (await this.#sandbox.run('tail -n 25 hosts/*/*.log run*.log')).output;
+  }
+
+  async close(): Promise<void> {
+    await this.#sandbox.close();
+    rmSync(this.directory, { recursive: true, maxRetries: 5 });
+  }
+}
+
+function quote(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,138 @@
+// Deploys a cluster with `helios-cli init`, and runs the manual's runbooks on it under load.
+
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { hasPrograms } from '../../harness/programs.js';
+import { DEPLOY_PAGE, MAIL_HOST, ProductionSite, STORE_HOSTS } from './production-site.js';
+import { sandboxUnavailableReason } from './sandbox.js';
+
+const CAN_RUN =
+  hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter') && sandboxUnavailableReason() === null;
+const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };
+const SEND_MAIL = 'node $SITE/node_modules/helios-atlas/examples/send-mail.mjs';
+const ADMIN = 'helios-deploy/admin';
+
+let site: ProductionSite;
+
+/** The start of a redis-cli command that logs in as the administrator. */
+async function redisCli(host: string): Promise<string> {
+  const [, password] = /default:(\w+)@/.exec(await site.run(`cat ${ADMIN}/profile.yaml`))!;
+  const tls = `--tls --cacert ${ADMIN}/ca.pem --cert ${ADMIN}/client.pem --key ${ADMIN}/client.key`;
+  return `REDISCLI_AUTH=${password} redis-cli -h ${host} ${tls}`;
+}
+
+/** Makes the mail node log in again, and waits until it accepts mail. */
+async function reconnectMailNode(): Promise<void> {
+  let closed = 0;
+  for (const host of STORE_HOSTS) {
+    closed += Number(await site.run(`${await redisCli(host)} CLIENT KILL USER smtp`));
+  }
+  expect(closed).toBeGreaterThan(0);
+  await site.until(`ssh ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
+}
+
+describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', () => {
+  beforeAll(async () => {
+    site = new ProductionSite();
+    await site.deploy().catch(async (error: unknown) => {
+      throw new Error(await site.logs(), { cause: error });
+    });
+  });
+  afterEach(async ({ task }) => {
+    if (task.result?.state === 'fail') process.stderr.write(await site.logs());
+  });
+  afterAll(() => site.close());
+
+  it('runs without privileges, except for binding port 25', async () => {
+    const capabilities = (unit: string): string =>
+      `grep CapEff /proc/$(cat $SITE_HOST/${unit}.pid)/status`;
+    for (const host of STORE_HOSTS) {
+      expect(await site.on(host, capabilities('helios-atlasd'))).toMatch(/\s0+$/m);
+    }
+    expect(await site.on(MAIL_HOST, capabilities('helios-smtp'))).toMatch(/\s0+400$/m);
+  });
+
+  it('relays mail only from loopback', async () => {
+    await site.until(`ssh ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
+    await site.until('cat mailbox/*', /Hello from Helios/);
+    expect(await site.run(`! ${SEND_MAIL} ${MAIL_HOST}:25`)).toContain('Relay access denied');
+  });
+
+  it('confines the mail user to the mail keys', async () => {
+    const dryRun = `${await redisCli('10.0.0.1')} ACL DRYRUN smtp`;
+    for (const command of ['GET other', 'FLUSHALL', 'FUNCTION FLUSH', 'RAFT.REMOVEPEER node-1']) {
+      expect(await site.run(`${dryRun} ${command}`)).toContain('no permissions');
+    }
+  });
+
+  it('takes scheduled backups', async () => {
+    await site.until('find /var/backups/helios', /backup\.json/);
+  });
+
+  it("overwrites neither a host's own edits nor another node's files", async () => {
+    const file = '/etc/helios/atlasd.yaml';
+    await site.on('10.0.0.1', `echo '# edited' >>${file}`);
+    try {
+      expect(await site.run('! helios-deploy/deploy.sh')).toContain(`${file} was edited`);
+      await site.on('10.0.0.1', `grep -x '# edited' ${file}`);
+    } finally {
+      await site.on('10.0.0.1', `sed -i '/^# edited$/d' ${file}`);
+    }
+    const wrongHost = '! ssh 10.0.0.1 $SITE/helios-deploy/node-2/install.sh';
+    expect(await site.run(wrongHost)).toContain('belongs to another node');
+  });
+
+  it('rotates the passwords without failing a request', async () => {
+    const urls = await site.run(`cat ${ADMIN}/profile.yaml helios-deploy/mail-1/etc/store.url`);
+    const failures = await site.underLoad(async () => {
+      await site.runSection(DEPLOY_PAGE, 'Rotate the passwords');
+      for (const url of urls.match(/valkeys:[^"\n]+/g)!) {
+        await site.until(`helios-cli --url ${url} get a`, /rejected the username or password/);
+      }
+    });
+    expect(failures).toEqual(NO_FAILURES);
+    await reconnectMailNode();
+    await site.healthy();
+  });
+
+  it('renews the certificates without failing a request', async () => {
+    const serial = 'openssl x509 -noout -serial';
+    const issued = (at: number): Promise<string> =>
+      site.run(`${serial} -in helios-deploy/node-${at + 1}/etc/atlasd.pem`);
+    const before = await issued(0);
+    const failures = await site.underLoad(async () => {
+      await site.runSection('docs/deploy/tls.md', 'Renew a certificate');
+      for (const [at, host] of STORE_HOSTS.entries()) {
+        const presented = `openssl s_client -connect ${host}:6379 2>/dev/null | ${serial}`;
+        await site.until(presented, new RegExp(await issued(at)));
+      }
+    });
+    expect(failures).toEqual(NO_FAILURES);
+    expect(await issued(0)).not.toBe(before);
+    await site.run(`openssl verify -x509_strict -CAfile ${ADMIN}/ca.pem hosts/*/etc/helios/*.pem`);
+    await reconnectMailNode();
+    await site.healthy();
+  });
+
+  it('replaces a lost disk without losing a write or a message', async () => {
+    await site.run('helios-cli set before-the-loss kept');
+    await site.underLoad(async () => {
+      await site.run('boot-host 10.0.0.1');
+      await site.runSection(DEPLOY_PAGE, 'Replace a lost disk');
+    });
+    await site.until('helios-cli --host 10.0.0.1 get before-the-loss', /^kept$/m);
+    await site.until('helios-cli listpeers', /node-1\b.*(?:voter|leader|follower)/);
+  });
+
+  it('adds a host', async () => {
+    await site.run('boot-host 10.0.0.5 && cp helios-deploy/private/state.json .');
+    try {
+      await site.runSection(DEPLOY_PAGE, 'Add or remove a host');
+      await site.until('helios-cli doctor', /4 voters tolerate.*: 1 finding/s);
+      await site.until('helios-cli removepeer node-4', /^OK|removed|not a member/i);
+    } finally {
+      await site.run('rm -rf helios-deploy/node-4 && mv state.json helios-deploy/private/');
+      await site.on('10.0.0.5', 'systemctl stop helios-atlasd');
+    }
+    await site.healthy();
+  });
+});
