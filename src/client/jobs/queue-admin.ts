@@ -85,7 +85,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['dwh', ...batch]));
   }
 
-  /** Keeps ready and delayed jobs from workers until they are released. */
+  /** Keeps ready and delayed jobs, and jobs with an expired lease, from workers until release(). */
   hold(ids: readonly string[]): Promise<boolean[]> {
     return this.#inBatches(ids, (batch) => this.#steps.each(hold, batch));
   }

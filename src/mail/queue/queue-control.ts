@@ -52,7 +52,7 @@ export type MailChange = (typeof MAIL_CHANGES)[number];
 const PENDING_STATES: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
 const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
   retry: ['deferred'],
-  hold: ['incoming', 'deferred'],
+  hold: ['incoming', 'active', 'deferred'],
   release: ['hold'],
   delete: PENDING_STATES,
 };
@@ -153,7 +153,8 @@ export class QueueControl {
 
   /**
    * Resolves with whether each message was changed. `retry` is for deferred messages, `release` for
-   * those on hold. An active message cannot be held, and may be delivered though it is deleted.
+   * those on hold. An active message can be held only once its lease has expired, and may be
+   * delivered though it is deleted.
    */
   async change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
     if (what === 'retry' || what === 'release') await this.#endPauses();

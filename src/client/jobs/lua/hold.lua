@@ -1,13 +1,24 @@
---- Holds ready and delayed jobs. ARGV ids. Returns a digit for each: 1 if it is held now.
---- include step state leaving
+--- Holds ready and delayed jobs, and jobs whose lease has expired, as all do in a restored queue.
+--- ARGV ids. Returns a digit for each: 1 if it is held now.
+--- include step clock state leaving
+local function hasExpired(id, token)
+  local expiry = call('ZSCORE', LEASED, id) or call('ZSCORE', LEASED, ' ' .. token)
+  return expiry and tonumber(expiry) <= now
+end
 local reply = {}
 for at = 2, #ARGV do
   local id = ARGV[at]
   local job = parse(call('HGET', STATE, id))
-  reply[at - 1] = job and job.place == 'w' and not tokenOf(id, job) and 1 or 0
+  local token = job and tokenOf(id, job)
+  reply[at - 1] = job and job.place ~= 'd' and (not token or hasExpired(id, token)) and 1 or 0
   if reply[at - 1] == 1 then
     leave(id, job)
     call('ZADD', DELAYED, HELD_UNTIL, id)
+    if token then
+      job.place, job.token = 'w', 0
+      save(id, job)
+    end
   end
 end
+if next(shortened) then settle() end
 return done(table.concat(reply))

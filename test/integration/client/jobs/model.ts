@@ -89,10 +89,14 @@ export class Model {
     return true;
   }
 
-  /** Withholds a job from workers. Returns false unless the job is waiting. */
+  /** Withholds a job from workers. Returns false if it is dead or has a valid lease. */
   hold(id: string): boolean {
     const job = this.jobs.get(id);
-    if (job?.place !== 'ready' && job?.place !== 'delayed' && job?.place !== 'held') return false;
+    if (job === undefined || job.place === 'dead') return false;
+    if (job.place === 'leased') {
+      if (job.until > this.now) return false;
+      job.token = '';
+    }
     job.place = 'held';
     return true;
   }

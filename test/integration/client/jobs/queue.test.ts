@@ -254,6 +254,18 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(await leftoverKeys()).toEqual([]);
   });
 
+  it('holds a job whose lease has expired, without using up an attempt', async () => {
+    await add('a', { id: 'a', attempts: 1 });
+    await lease(1);
+    await advanceTime(86_400_000);
+    expect(await queue.admin.hold(['a'])).toEqual([true]);
+    expect(await queue.admin.stats()).toMatchObject({ leased: 0, held: 1 });
+    expect(await lease()).toEqual([]);
+    await queue.admin.release(['a']);
+    expect(await leaseAndAck()).toEqual(['a']);
+    expect(await leftoverKeys()).toEqual([]);
+  });
+
   it('holds jobs until they are released, however long that takes', async () => {
     for (const name of ['a', 'b', 'c']) await add(name, { id: name, attempts: 1 });
     await add('d', { id: 'd', delayMs: 100 });
