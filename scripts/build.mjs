@@ -27,12 +27,7 @@ function bundle() {
 }
 
 function dashboard() {
-  run('tsc', '-p', 'src/dashboard');
-  for (const name of ['page.html', 'style.css', 'icon.svg']) {
-    copyFileSync(`src/dashboard/${name}`, `dist/dashboard/${name}`);
-  }
-  copyFileSync('node_modules/uplot/dist/uPlot.esm.js', 'dist/dashboard/uplot.js');
-  copyFileSync('node_modules/uplot/dist/uPlot.min.css', 'dist/dashboard/uplot.css');
+  run(process.execPath, 'scripts/bundle-dashboard.mjs');
 }
 
 const STEPS = { compile, bundle, dashboard };

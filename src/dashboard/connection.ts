@@ -19,7 +19,11 @@ export class ApiError extends Error {
   }
 }
 
-export class ApiConnection {
+export function hasStatus(error: unknown, ...statuses: readonly number[]): boolean {
+  return error instanceof ApiError && statuses.includes(error.status);
+}
+
+class ApiConnection {
   /** Base URLs with a trailing slash, starting with the current node. */
   #nodeUrls = [new URL('.', location.href).href];
   readonly #pageOriginUrl = this.#nodeUrls[0]!;
@@ -48,7 +52,7 @@ export class ApiConnection {
     let failure: unknown;
     for (const node of this.#nodeUrls) {
       try {
-        const answer = await this.#request(node, { path }, msMax);
+        const answer = await this.#request(node, { path }, AbortSignal.timeout(msMax));
         this.#preferNode(node);
         return answer;
       } catch (error) {
@@ -83,7 +87,8 @@ export class ApiConnection {
   /** Never retries on another node, because the action may already have been applied. */
   async #post<Answer>(request: Request, node = this.#nodeUrls[0]!): Promise<Answer> {
     try {
-      const answer = await this.#request(new URL('.', node).href, request, WRITE_TIMEOUT_MS);
+      const signal = AbortSignal.timeout(WRITE_TIMEOUT_MS);
+      const answer = await this.#request(new URL('.', node).href, request, signal);
       return (await answer.json()) as Answer;
     } catch (error) {
       if (error instanceof ApiError) throw error;
@@ -92,8 +97,11 @@ export class ApiConnection {
   }
 
   /** Yields the events of a stream until it ends. Rejects like `get`. */
-  async *events(path: string): AsyncGenerator<{ type: string; data: unknown }> {
-    const answer = await this.#request(this.#nodeUrls[0]!, { path }, null);
+  async *events(
+    path: string,
+    signal: AbortSignal,
+  ): AsyncGenerator<{ type: string; data: unknown }> {
+    const answer = await this.#request(this.#nodeUrls[0]!, { path }, signal);
     const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
     let text = '';
     for (;;) {
@@ -117,7 +125,7 @@ export class ApiConnection {
   async #request(
     node: string,
     request: Pick<Request, 'path'> & Partial<Request>,
-    msMax: number | null,
+    signal: AbortSignal,
   ): Promise<Response> {
     const { method = 'GET', path, body } = request;
     const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
@@ -128,13 +136,13 @@ export class ApiConnection {
         ...(token === null ? {} : { authorization: `Bearer ${token}` }),
       },
       ...(body === undefined ? {} : { body: serializeBody(body) }),
-      ...(msMax === null ? {} : { signal: AbortSignal.timeout(msMax) }),
+      signal,
     });
     if (answer.ok) return answer;
     if (answer.status === 401 && token !== null) {
       // The token has expired. Retry without it, because a cookie may hold a newer session.
       sessionStorage.removeItem(TOKEN_STORAGE_KEY);
-      return this.#request(node, request, msMax);
+      return this.#request(node, request, signal);
     }
     const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
     // Strip the machine-readable error code.
@@ -142,3 +150,5 @@ export class ApiConnection {
     throw new ApiError(answer.status, text ?? `the node answered ${answer.status}`);
   }
 }
+
+export const api = new ApiConnection();

@@ -1,5 +1,8 @@
 // Formats numbers, sizes and times for display.
 
+/** Marks a value as healthy, as a warning or as an error. */
+export type Tone = 'good' | 'odd' | 'bad';
+
 const BYTE_UNITS = ['B', 'KB', 'MB', 'GB', 'TB'];
 
 function formatRounded(value: number): string {
@@ -62,4 +65,36 @@ export function relativeTime(ms: number): string {
   const seconds = (ms - Date.now()) / 1000;
   if (seconds > -1 && seconds < 1) return 'now';
   return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`;
+}
+
+/** Formats a Unix time in ms as local time, such as `28 Dec 17:05:09`. */
+export function dateAndTime(ms: number): string {
+  const day = new Date(ms).toLocaleDateString('en-GB', { day: 'numeric', month: 'short' });
+  return `${day} ${timeOfDay(ms)}`;
+}
+
+/** Formats the time since a Unix time in ms. */
+export function age(ms: number): string {
+  return duration(Math.max(0, (Date.now() - ms) / 1000));
+}
+
+/** Formats a list as `a, b and 3 more`. */
+export function shortList(words: readonly string[], shown: number): string {
+  return list(
+    words.length > shown ? [...words.slice(0, shown), `${words.length - shown} more`] : words,
+  );
+}
+
+/** The short form of a shard ID. */
+export function shortId(id: string): string {
+  return id.slice(0, 8);
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
+
+/** Pluralizes: `1 job`, `2 jobs`. */
+export function pluralize(itemCount: number, what: string): string {
+  return `${count(itemCount)} ${what}${itemCount === 1 ? '' : 's'}`;
 }

@@ -211,3 +211,16 @@ export interface MailNode {
   /** Unix time in ms. Set only for a node that is down. */
   readonly silent_since?: number;
 }
+
+export interface AuditAction {
+  /** A stream ID, so later actions have higher IDs. */
+  readonly id: string;
+  /** Unix time in ms. */
+  readonly time: number;
+  readonly node: string;
+  readonly user: string;
+  /** Address of the client. */
+  readonly from: string;
+  readonly action: string;
+  readonly result: string;
+}

@@ -13,20 +13,8 @@ import { ErrorReply, SimpleString } from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
 import type { ReloadReport } from '../store/settings/reload.js';
 import { nameOf } from './access/roles.js';
+import type { AuditAction } from './api-types.js';
 import { upToDate, write } from './group-calls.js';
-
-export interface AuditAction {
-  /** A stream ID, so later actions have higher IDs. */
-  readonly id: string;
-  /** Unix time in ms. */
-  readonly time: number;
-  readonly node: string;
-  readonly user: string;
-  /** Address of the client. */
-  readonly from: string;
-  readonly action: string;
-  readonly result: string;
-}
 
 type Actor = Pick<AuditAction, 'user' | 'from'>;
 

@@ -4,8 +4,8 @@
 import type { Timer } from '../platform/clock.js';
 import { HttpError, type HttpStream } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
-import type { ApiMember } from './api-types.js';
-import type { Audit, AuditAction } from './audit.js';
+import type { ApiMember, AuditAction } from './api-types.js';
+import type { Audit } from './audit.js';
 import { membersOf } from './member-view.js';
 
 /** Event payloads by name. `emit` adds `time`, a Unix time in ms. */

@@ -7,7 +7,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_BROWSER, type MonitoredPage, openBrowser, openPage } from '../harness/browser.js';
+import {
+  HAS_BROWSER,
+  type MonitoredPage,
+  navigate,
+  openBrowser,
+  openPage,
+} from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
 import { http, httpPort } from '../harness/http-api.js';
@@ -60,7 +66,8 @@ const STEPS: readonly Step[] = [
   {
     name: 'retries, holds, releases and deletes mail',
     run: async (page) => {
-      const panel = page.locator('#mail-queue-panel');
+      await navigate(page, 'Mail');
+      const panel = page.locator('#mail-queue');
       for (const [tab, verb] of [
         ...([
           ['Deferred', 'Retry'],
@@ -82,6 +89,7 @@ const STEPS: readonly Step[] = [
   {
     name: 'finds mail by address and shows the domains',
     run: async (page) => {
+      await navigate(page, 'Mail');
       await page
         .locator('#mail-queue')
         .getByRole('button', { name: /^Waiting/ })
@@ -93,23 +101,23 @@ const STEPS: readonly Step[] = [
       await field.fill('');
       await field.press('Enter');
       await page.locator('#mail-queue tbody tr').first().waitFor();
-      const isOpen = await page.locator('#mail-domains').getAttribute('open');
-      if (isOpen === null) await page.getByText('By domain').click();
-      await page.locator('#mail-domains-table').getByText('example.net').waitFor();
+      await navigate(page, 'Destinations');
+      await page.locator('#mail-domains').getByText('example.net').waitFor();
     },
   },
   {
     name: 'opens a queue, and changes its jobs',
     run: async (page) => {
-      await page.locator('#queues').getByRole('button', { name: 'work', exact: true }).click();
-      await applyToAllJobs(page, /^Failed [1-9]/, 'Retry');
+      await navigate(page, 'Jobs');
+      await page.locator('#queues').getByRole('link', { name: 'work', exact: true }).click();
+      await applyToAllJobs(page, /^Dead [1-9]/, 'Retry');
       await applyToAllJobs(page, /^Delayed [1-9]/, 'Run now');
-      await applyToAllJobs(page, /^Waiting [1-9]/, 'Hold');
-      await applyToAllJobs(page, /^On hold [1-9]/, 'Release');
-      await applyToAllJobs(page, /^Waiting [1-9]/, 'Move', { Queue: 'elsewhere' });
-      await button(page, /^Running [1-9]/).click();
+      await applyToAllJobs(page, /^Ready [1-9]/, 'Hold');
+      await applyToAllJobs(page, /^Held [1-9]/, 'Release');
+      await applyToAllJobs(page, /^Ready [1-9]/, 'Move', { Queue: 'elsewhere' });
+      await button(page, /^Leased [1-9]/).click();
       await eventually('a running job is shown', async () => {
-        await page.locator('#jobs tbody button').first().click();
+        await page.locator('#jobs tbody a').first().click();
         const dialog = page.getByRole('dialog');
         const payload = dialog.getByText('"text": "<b>');
         // The job may have finished in the meantime.
@@ -123,13 +131,14 @@ const STEPS: readonly Step[] = [
       await page.getByText('Paused: workers get no jobs.').waitFor();
       await button(page, 'Resume').click();
       await confirm(page, 'Resume');
-      await button(page, 'All queues').click();
+      await page.getByRole('link', { name: 'All queues' }).click();
     },
   },
   {
     name: 'deletes a queue, and sends a test job',
     run: async (page) => {
-      await page.locator('#queues').getByRole('button', { name: 'elsewhere' }).click();
+      await navigate(page, 'Jobs');
+      await page.locator('#queues').getByRole('link', { name: 'elsewhere' }).click();
       await button(page, 'Delete queue').click();
       await confirm(page, 'Delete queue');
       await eventually('the test job is done', async () => {
@@ -143,6 +152,7 @@ const STEPS: readonly Step[] = [
   {
     name: 'takes a mail node out of service and back',
     run: async (page) => {
+      await navigate(page, 'Mail', 'Nodes');
       const row = page.locator('#mail').getByRole('row', { name: 'smtp-1' });
       await row.getByRole('button', { name: 'Take out of service' }).click();
       await confirm(page, 'Take out of service');
@@ -155,6 +165,7 @@ const STEPS: readonly Step[] = [
   {
     name: 'writes a snapshot and transfers leadership',
     run: async (page, dying = '') => {
+      await navigate(page, 'Cluster');
       const enabledButton = (name: string): Locator =>
         page
           .locator(`#nodes button:enabled:not([aria-description="${dying}"])`, { hasText: name })
@@ -220,7 +231,9 @@ describe.skipIf(!isEnabled)('the dashboard under load', () => {
 
   it('names the mail node that died, and removes it', async () => {
     const { page } = dashboard;
-    await page.locator('#summary', { hasText: 'Mail node smtp-2 has failed.' }).waitFor();
+    await navigate(page, 'Overview');
+    await page.getByText('SMTP node smtp-2 has failed').waitFor();
+    await navigate(page, 'Mail', 'Nodes');
     const row = page.locator('#mail').getByRole('row', { name: 'smtp-2' });
     await row.getByRole('button', { name: 'Remove' }).click();
     await confirm(page, 'Remove smtp-2');

@@ -6,7 +6,13 @@ import { pipeline } from 'node:stream';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dashboardAddress } from '../../src/cli/dashboard-address.js';
-import { HAS_BROWSER, type MonitoredPage, openBrowser, openPage } from '../harness/browser.js';
+import {
+  HAS_BROWSER,
+  type MonitoredPage,
+  navigate,
+  openBrowser,
+  openPage,
+} from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
 import { http, httpPort } from '../harness/http-api.js';
@@ -46,11 +52,11 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await cluster?.stop();
   });
 
-  const openDashboard = (node = 0, options = {}): Promise<MonitoredPage> =>
-    openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[node]!)}/`, options);
+  const openDashboard = (node = 0, path = '', options = {}): Promise<MonitoredPage> =>
+    openPage(browser, `http://127.0.0.1:${httpPort(cluster.daemons[node]!)}/${path}`, options);
 
   it('shows the nodes, and loads nothing from outside the cluster', async () => {
-    const { page, errors, origins } = await openDashboard();
+    const { page, errors, origins } = await openDashboard(0, 'cluster');
     const leader = await cluster.leader();
     await waitForSummary(page, `${leader.id} leads. All 3 nodes answer.`);
     expect(await page.locator('#nodes thead th').allTextContents()).toEqual([
@@ -71,14 +77,14 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   });
 
   it('fits a phone screen without horizontal scrolling', async () => {
-    const { page } = await openDashboard(1, PHONE);
+    const { page } = await openDashboard(1, '#/cluster', PHONE);
     await waitForSummary(page, 'All 3 nodes answer');
     expect(await horizontalOverflow(page)).toBeLessThanOrEqual(0);
     await page.close();
   });
 
   it('transfers leadership, writes snapshots, and removes and adds a node', async () => {
-    const { page, errors } = await openDashboard();
+    const { page, errors } = await openDashboard(0, '#/cluster');
     const old = await cluster.leader();
     const next = cluster.others(old)[0]!;
     const at = cluster.daemons.indexOf(next);
@@ -105,7 +111,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const remove = page.getByRole('button', { name: 'Remove' });
     expect(await remove.nth(3).getAttribute('aria-description')).toBe(spare.id);
     // A second operator is about to do the same.
-    const other = await openDashboard(1);
+    const other = await openDashboard(1, '#/cluster');
     await waitForSummary(other.page, 'All 4 nodes answer');
     await other.page.getByRole('button', { name: 'Remove' }).nth(3).click();
     await clickAndConfirm(page, remove.nth(3), `Remove ${spare.id}`);
@@ -121,12 +127,12 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   it('shows queues with failed jobs, retries them, and sends a test job', async () => {
     const [node] = cluster.daemons as [Daemon];
     await failJob(node, 'emails');
-    const { page, errors } = await openDashboard(1);
+    const { page, errors } = await openDashboard(1, '#/jobs');
     const row = page.getByRole('row', { name: 'emails' });
     const failed = (count: number, queue = row): Promise<void> =>
       queue.getByRole('cell').nth(1).getByText(String(count), { exact: true }).waitFor();
     await failed(1);
-    await row.getByRole('button', { name: 'Retry failed' }).click();
+    await row.getByRole('button', { name: 'Retry dead' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByText('The last one failed with "no such host".').waitFor();
     await dialog.getByRole('button', { name: 'Retry' }).click();
@@ -134,7 +140,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     for (const queue of ['emails', 'invoices']) await failJob(node, queue);
     const invoices = page.getByRole('row', { name: 'invoices' });
     await Promise.all([failed(1), failed(1, invoices)]);
-    await clickAndConfirm(page, page.getByRole('button', { name: 'Retry all failed' }), 'Retry');
+    await clickAndConfirm(page, page.getByRole('button', { name: 'Retry all dead jobs' }), 'Retry');
     await Promise.all([failed(0), failed(0, invoices)]);
     await clickAndConfirm(page, row.getByRole('button', { name: 'Pause' }), 'Pause');
     await row.getByRole('cell', { name: ', paused' }).waitFor();
@@ -153,15 +159,14 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await add({ html: '<img src=x onerror=alert(1)>' });
     await failJob(node, 'reports');
     await add({ big: 'x'.repeat(200_000) }, { delay_ms: 3_600_000 });
-    const { page, errors } = await openDashboard(1);
-    await page.getByRole('button', { name: 'reports' }).click();
+    const { page, errors } = await openDashboard(1, '#queue=reports');
     const tab = (name: string): Promise<void> => page.getByRole('button', { name }).click();
-    await tab('Failed 1');
+    await tab('Dead 1');
     await page.getByRole('cell', { name: 'no such host' }).waitFor();
     await clickAndConfirm(page, page.getByRole('button', { name: 'Retry all' }), 'Retry');
     await page.getByText('1 job run again.').waitFor();
-    await tab('Waiting 2');
-    await page.getByRole('button', { name: '<img src=x' }).click();
+    await tab('Ready 2');
+    await page.getByRole('link', { name: '<img src=x' }).click();
     const details = page.getByRole('dialog');
     await details.getByText('"html": "<img src=x onerror=alert(1)>"').waitFor();
     // A second operator deletes the job in the meantime.
@@ -176,12 +181,12 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await clickAndConfirm(page, page.getByRole('button', { name: 'Add a job' }), 'Add', {
       'Payload (JSON)': '{"id": 12345678901234567890}',
     });
-    await tab('Waiting 1');
-    await page.getByRole('button', { name: '{"id": 12345678901234567890}' }).click();
+    await tab('Ready 1');
+    await page.getByRole('link', { name: '{"id": 12345678901234567890}' }).click();
     await details.getByRole('button', { name: 'Add a copy' }).click();
     await page.getByRole('button', { name: 'Add', exact: true }).click();
     await details.getByRole('button', { name: 'Close' }).click();
-    await tab('Waiting 2');
+    await tab('Ready 2');
     await clickAndConfirm(page, page.getByRole('button', { name: 'Delete queue' }), 'Delete queue');
     await page.getByText('reports was deleted.').waitFor();
     await http(node, 'DELETE', '/v1/queues/archive', {});
@@ -194,7 +199,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const [node] = cluster.daemons as [Daemon];
     await registerFailedMailNode(node.port, 'smtp-8');
     await failJob(node, 'both');
-    const pages = (await Promise.all([openDashboard(0), openDashboard(1)])).map(({ page }) => page);
+    const pages = (
+      await Promise.all([openDashboard(0, '#/mail/nodes'), openDashboard(1, '#/mail/nodes')])
+    ).map(({ page }) => page);
     const [first, second] = pages as [Page, Page];
     /**
      * Both operators open the dialog, then confirm in turn. Returns the second operator's dialog.
@@ -219,8 +226,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await removal.getByText('there is no mail node smtp-8').waitFor();
     await removal.getByRole('button', { name: 'Cancel' }).click();
     for (const page of pages) {
-      await page.getByRole('button', { name: 'both' }).click();
-      await page.getByRole('button', { name: 'Failed 1' }).click();
+      await navigate(page, 'Jobs');
+      await page.getByRole('link', { name: 'both' }).click();
+      await page.getByRole('button', { name: 'Dead 1' }).click();
       await page.getByLabel('Select all').last().check();
     }
     await confirmOnBothPages((page) => page.getByRole('button', { name: 'Retry 1' }), 'Retry');
@@ -239,11 +247,12 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const names = Array.from({ length: 30 }, (_, at) => `tenant-${at + 10}`);
     const add = (name: string) => http(node, 'POST', `/v1/queues/${name}/enqueue`, { payload: 1 });
     await Promise.all([...names.map(add), failJob(node, 'W'.repeat(100))]);
-    const { page, errors } = await openDashboard(1);
+    const { page, errors } = await openDashboard(1, '#/jobs');
     await page.getByText(/^20 of \d+ queues/).waitFor();
     expect(await page.locator('#queues tbody tr').count()).toBe(20);
     expect(await horizontalOverflow(page)).toBeLessThanOrEqual(0);
     await page.getByLabel('Find a queue').fill('ANT-39');
+    await page.keyboard.press('Enter');
     await page.getByText(/^1 of \d+ queues/).waitFor();
     expect(await page.locator('#queues tbody td').first().textContent()).toBe('tenant-39');
     expect(errors).toEqual([]);
@@ -260,8 +269,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     for (const code of ['220', '421']) {
       expect(await SmtpClient.open(node.smtpPort).reply()).toMatch(RegExp(`^${code} `));
     }
-    const { page, errors } = await openDashboard(1);
+    const { page, errors } = await openDashboard(1, '#/mail/limits');
     await page.getByRole('row', { name: 'ip Mail nodes 1' }).waitFor();
+    await navigate(page, 'Nodes');
     const row = page.locator('#mail').getByRole('row', { name: 'smtp-1' });
     await clickAndConfirm(page, row.getByRole('button'), 'Take out of service');
     await row.getByText('maintenance').waitFor();
@@ -277,9 +287,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const node = await startNode(plan);
     const to = ['"<b>ann</b>"@example.net'];
     expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
-    const { page, errors } = await openDashboard(1);
-    const message = page.getByRole('button', { name: '<b>ann</b>' });
-    // The table of throttled destinations shows the same reason.
+    const { page, errors } = await openDashboard(1, '#/mail');
+    const message = page.getByRole('link', { name: '<b>ann</b>' });
     await page.getByRole('row').filter({ has: message }).getByText('ECONNREFUSED').waitFor();
     await page.getByLabel('Address or domain').fill('elsewhere.example');
     await page.getByLabel('Address or domain').press('Enter');
@@ -307,7 +316,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByText('The mail queue is empty.').waitFor();
     await node.stop();
     await registerFailedMailNode(port, 'smtp-9');
-    await waitForSummary(page, 'Mail node smtp-9 has failed.');
+    await navigate(page, 'Mail', 'Nodes');
     const failed = page.locator('#mail').getByRole('row', { name: 'smtp-9' });
     await clickAndConfirm(page, failed.getByRole('button', { name: 'Remove' }), 'Remove smtp-9');
     await failed.waitFor({ state: 'detached' });
@@ -335,7 +344,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
 
   it('shows the new leader after a kill, and fails over to another node', async () => {
     const leader = await cluster.leader();
-    const { page } = await openDashboard(cluster.daemons.indexOf(leader));
+    const { page } = await openDashboard(cluster.daemons.indexOf(leader), '#/cluster');
     await waitForSummary(page, 'All 3 nodes answer');
     await leader.kill();
     const next = await cluster.leader();

@@ -42,7 +42,7 @@ it.skipIf(!HAS_BROWSER)(
   async () => {
     const browser = await openBrowser();
     onTestFinished(() => browser.close());
-    const { page, errors } = await openPage(browser, `http://${gateway}/`);
+    const { page, errors } = await openPage(browser, `http://${gateway}/#/mail/destinations`);
     await page.locator('#destinations', { hasText: REFUSAL }).waitFor();
     expect(errors).toEqual([]);
   },

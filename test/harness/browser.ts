@@ -36,3 +36,12 @@ export async function openPage(
   await page.goto(url);
   return { page, errors, origins };
 }
+
+/** Follows the navigation links to a view, and to one of its sections. */
+export async function navigate(page: Page, ...titles: readonly string[]): Promise<void> {
+  for (const name of titles) {
+    const link = page.getByRole('navigation').getByRole('link', { name, exact: true });
+    await link.click();
+    await link.and(page.locator('[aria-current=page]')).waitFor();
+  }
+}

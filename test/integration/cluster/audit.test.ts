@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { JobQueue, RedisJobStore } from '../../../src/client/jobs/jobs.js';
-import type { AuditAction } from '../../../src/gateway/audit.js';
+import type { AuditAction } from '../../../src/gateway/api-types.js';
 import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
 import { Cluster } from '../../harness/cluster.js';

@@ -124,7 +124,7 @@ it.skipIf(!HAS_BROWSER)('shows all shards and their migrations on the dashboard'
   await ask(a.port, `GROUPS MOVE 100-199 ${addressOf(c)}`);
   const browser = await openBrowser();
   try {
-    const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(a)}/`);
+    const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(a)}/#/cluster/shards`);
     const row = (hasText: string) => page.locator('#shards tbody tr', { hasText }).innerText();
     expect(await row('100 slots to')).toMatch(/active.*1 of 1\s+8,191/s);
     expect(await row(addressOf(b))).toMatch(/8,193.*2\.0 MB/s);

@@ -1,11 +1,11 @@
 // What the dashboard says about numbers, events and the state of the cluster.
 
 import { describe, expect, it } from 'vitest';
-import { describeEvent } from '../../../src/dashboard/event-text.js';
+import { isHigh, isRare, nodeFacts } from '../../../src/dashboard/cluster/node-facts.js';
 import { bytes, count, duration, latency, list, rate } from '../../../src/dashboard/format.js';
-import { isHigh, isRare, nodeFacts } from '../../../src/dashboard/node-facts.js';
 import { extractPayload } from '../../../src/dashboard/payload.js';
-import { shardsText, summaryOf } from '../../../src/dashboard/summary.js';
+import { describeEvent } from '../../../src/dashboard/shell/event-text.js';
+import { shardsText, summaryOf } from '../../../src/dashboard/shell/summary.js';
 import type { Member, Overview } from '../../../src/gateway/api-types.js';
 
 it.each([
@@ -112,10 +112,6 @@ it('the summary names the leader and unreachable nodes', () => {
   expect(summaryOf(overview([member('a'), member('b'), stopped], 'degraded')).text).toBe(
     'a leads. c was stopped.',
   );
-  expect(summaryOf(overview(all, 'healthy'), ['mx1', 'mx2'])).toEqual({
-    tone: 'odd',
-    text: 'a leads. All 3 nodes answer. Mail nodes mx1 and mx2 have failed.',
-  });
 });
 
 it('shows an unreachable node as down, with dashes for its metrics', () => {

@@ -43,9 +43,11 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   diagnostics: 'mail client/coordination client/jobs base platform',
   gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail/queue/queue-api mail/queue/queue-control diagnostics service ${SHARED}`,
+    mail/queue/queue-api mail/queue/queue-control mail/history/history-api diagnostics
+    service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: 'base/rebalance-status gateway/api-types mail/queue/mail-entry',
+  dashboard: `base/inspection base/rebalance-status gateway/api-types mail/history/history-types
+    mail/queue/mail-entry`,
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
@@ -59,7 +61,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'mail/shared-mail': 'mail/node',
   // Restores a backup without a node.
   'cli/restore/': `store/replica/boot/restore store/replica/boot/key-history
-    store/server/commands/registry store/storage/storage-errors`,
+    store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
+    store/keyspace store/machine/machine store/server/eviction/protected-keys`,
   // Reads the data of other servers.
   'cli/import/': 'store/storage store/keyspace store/commands store/resp',
 };
@@ -96,7 +99,7 @@ const SERVER_PARTS = [
   /^server\.ts/,
   /^command\.ts/,
   /^info\//,
-  /^(?:(?:acl|blocking|eviction|pubsub|replication|sharding|tracking)\/|[\w-]+\.ts)/,
+  /^(?:(?:acl|blocking|eviction|inspect|pubsub|replication|sharding|tracking)\/|[\w-]+\.ts)/,
   /^commands\//,
   /^connection\//,
 ];

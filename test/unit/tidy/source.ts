@@ -74,6 +74,8 @@ function endOfTemplateText(source: string, from: number): number {
 
 /** A slash begins a regular expression where a value is expected. */
 function startsRegExp(out: readonly string[], at: number): boolean {
+  // JSX: the slashes in `</p>` and `<p id={id} />`.
+  if (out[at - 1] === '<' || (out[at - 1] === ' ' && out[at + 1] === '>')) return false;
   let before = at - 1;
   while (before >= 0 && /\s/.test(out[before] ?? '')) before--;
   if (before < 0 || '(,=:[!&|?{};+*<>~^%'.includes(out[before] ?? '')) return true;

@@ -2,7 +2,7 @@
 // not use, where the operating system may be reached, sizes, and what every file must have. Each
 // rule lists all of its violations as file:line: what.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
@@ -19,7 +19,7 @@ interface Source {
 
 function sourcesUnder(folder: string): Source[] {
   return readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts') && !/node_modules|lua.texts\.ts$/.test(name))
+    .filter((name) => /\.tsx?$/.test(name) && !/node_modules|lua.texts\.ts$/.test(name))
     .map((name) => {
       const text = readFileSync(join(folder, name), 'utf8');
       return { path: `${folder}/${name.replaceAll('\\', '/')}`, text, code: codeOnly(text) };
@@ -36,7 +36,8 @@ const DETERMINISTIC = ['store/raft', 'store/keyspace', 'store/commands', 'store/
 /** The file that a relative import names, from the repository's root. */
 function targetOf(specifier: string, source: Source): string {
   const target = normalize(join(dirname(source.path), specifier)).replaceAll('\\', '/');
-  return target.replace(/\.js$/, '.ts');
+  const path = target.replace(/\.js$/, '.ts');
+  return existsSync(`${path}x`) ? `${path}x` : path;
 }
 
 /** `file:line: what` for each match of `pattern` in code. */
@@ -297,7 +298,7 @@ describe('every file', () => {
 
   it('has a name that says what it contains', () => {
     const genericName = /(?:^|\/)(?:utils?|helpers?|common|misc|shared|lib|index)(?:\/|\.ts$)/;
-    const kebabCase = /^(?:src|test)\/(?:[a-z0-9.-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.ts$/;
+    const kebabCase = /^(?:src|test)\/(?:[a-z0-9.-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.tsx?$/;
     const wrong = all.filter(({ path }) => genericName.test(path) || !kebabCase.test(path));
     expect(wrong.map((source) => source.path)).toEqual([]);
   });

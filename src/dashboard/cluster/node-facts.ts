@@ -1,12 +1,12 @@
 // Defines the rows of the nodes table.
 
-import type { Member, Report } from '../gateway/api-types.js';
-import { bytes, count, duration, latency, rate } from './format.js';
+import type { Member, Report } from '../../gateway/api-types.js';
+import { bytes, count, duration, latency, rate, type Tone } from '../format.js';
 
 /** The tones `odd` and `bad` highlight a cell as a warning or an error. */
 export interface Cell {
   readonly text: string;
-  readonly tone?: 'good' | 'odd' | 'bad' | undefined;
+  readonly tone?: Tone | undefined;
   /** A tooltip that explains the highlight. */
   readonly hint?: string;
 }

@@ -1,18 +1,14 @@
 // The state of the cluster in one or two sentences.
 
-import type { Overview } from '../gateway/api-types.js';
-import { count, list } from './format.js';
+import type { Overview } from '../../gateway/api-types.js';
+import { count, list, type Tone } from '../format.js';
 
 export interface Summary {
-  readonly tone: 'good' | 'odd' | 'bad';
+  readonly tone: Tone;
   readonly text: string;
 }
 
-/** `failedMail` lists the ids of failed mail nodes. */
-export function summaryOf(
-  { cluster, members }: Overview,
-  failedMail: readonly string[] = [],
-): Summary {
+export function summaryOf({ cluster, members }: Overview): Summary {
   const gone = members.filter(({ status }) => status !== 'alive');
   const namesOf = (stopped: boolean): string[] =>
     gone.filter((member) => member.stopped === stopped).map(({ id }) => id);
@@ -35,12 +31,9 @@ export function summaryOf(
   }
   const nodes =
     members.length === 1 ? 'The only node answers' : `All ${members.length} nodes answer`;
-  const store = `${cluster.leader} leads. ${faults > 0 ? missing : nodes}.`;
-  const which = failedMail.length === 1 ? 'Mail node' : 'Mail nodes';
-  const mail = `${which} ${list(failedMail)} ${failedMail.length === 1 ? 'has' : 'have'} failed.`;
   return {
-    tone: faults + failedMail.length > 0 ? 'odd' : 'good',
-    text: failedMail.length === 0 ? store : `${store} ${mail}`,
+    tone: faults > 0 ? 'odd' : 'good',
+    text: `${cluster.leader} leads. ${faults > 0 ? missing : nodes}.`,
   };
 }
 

@@ -1,10 +1,15 @@
 // All shards with their slots, memory and load, and the slot migrations in progress.
 
-import type { RebalanceStatus, RunningTransfer, ShardSummary } from '../base/rebalance-status.js';
-import type { ApiConnection } from './connection.js';
-import { byId, setText } from './element.js';
-import { bytes, count } from './format.js';
-import { ItemTable, type TableColumn } from './item-table.js';
+import type {
+  RebalanceStatus,
+  RunningTransfer,
+  ShardSummary,
+} from '../../base/rebalance-status.js';
+import { Card, Empty, Loaded } from '../components/card.js';
+import { Table, type TableColumn } from '../components/table.js';
+import { bytes, count, shortId } from '../format.js';
+import { useApi } from '../shell/polling.js';
+import { useSession } from '../shell/session.js';
 
 interface ShardRow extends ShardSummary {
   readonly migrations: readonly RunningTransfer[];
@@ -17,59 +22,78 @@ const NO_VALUE = '–';
 const WARNING_RATIO = 0.9;
 
 const columns: readonly TableColumn<ShardRow>[] = [
-  { name: 'Shard', text: ({ id }) => shortId(id) },
-  { name: 'State', text: stateText, odd: ({ usage }) => usage === null },
+  { name: 'Shard', kind: 'short', cell: ({ id }) => shortId(id) },
+  { name: 'State', kind: 'short', cell: stateText, odd: ({ usage }) => usage === null },
   {
     name: 'Leader',
-    isShort: true,
-    text: ({ nodes }) => nodes.find(({ leader }) => leader)?.address ?? NO_VALUE,
+    kind: 'short',
+    cell: ({ nodes }) => nodes.find(({ leader }) => leader)?.address ?? NO_VALUE,
   },
   {
     name: 'Nodes up',
-    isShort: true,
-    text: ({ nodes, usage }) =>
+    kind: 'short',
+    cell: ({ nodes, usage }) =>
       usage === null ? NO_VALUE : `${nodes.filter(({ alive }) => alive).length} of ${nodes.length}`,
     odd: ({ nodes }) => nodes.some(({ alive }) => alive === false),
   },
-  { name: 'Slots', text: (shard) => count(shard.count) },
-  { name: 'Keys', text: ({ usage }) => (usage === null ? NO_VALUE : count(usage.keys)) },
-  { name: 'Memory', isShort: true, text: memoryText, odd: isNearlyFull },
-  { name: 'Ops/s', text: ({ usage }) => (usage === null ? NO_VALUE : count(usage.ops_per_second)) },
+  { name: 'Slots', kind: 'number', cell: (shard) => count(shard.count) },
+  {
+    name: 'Keys',
+    kind: 'number',
+    cell: ({ usage }) => (usage === null ? NO_VALUE : count(usage.keys)),
+  },
+  { name: 'Memory', kind: 'short', cell: memoryText, odd: isNearlyFull },
+  {
+    name: 'Ops/s',
+    kind: 'number',
+    cell: ({ usage }) => (usage === null ? NO_VALUE : count(usage.ops_per_second)),
+  },
   {
     name: 'Migrations',
-    text: ({ id, migrations }) =>
+    cell: ({ id, migrations }) =>
       migrations.map((each) => migrationText(each, id)).join('; ') || NO_VALUE,
     odd: ({ migrations }) => migrations.some(({ problem }) => problem !== ''),
   },
 ];
 
-export class ShardsPanel {
-  readonly #connection: ApiConnection;
-  readonly #isSharded: () => boolean;
-  readonly #table = new ItemTable(byId('shards'), { columns, key: ({ id }: ShardRow) => id });
-
-  constructor(connection: ApiConnection, isSharded: () => boolean) {
-    this.#connection = connection;
-    this.#isSharded = isSharded;
-  }
-
-  async refresh(): Promise<void> {
-    byId('shards-panel').hidden = !this.#isSharded();
-    if (!this.#isSharded()) return;
-    const status = await this.#connection.get<RebalanceStatus>('v1/cluster/shards', TIMEOUT_MS);
-    const rows = status.shards.map((shard) => ({
-      ...shard,
-      migrations: status.migrations.filter(({ from, to }) => from === shard.id || to === shard.id),
-    }));
-    this.#table.show(rows);
-    const auto = `Automatic rebalancing is ${status.auto ? 'on' : 'off'}.`;
-    setText(byId('rebalance'), `${progressText(status)} ${auto}`);
-    byId('rebalance').classList.toggle('problem', status.state === 'blocked');
-  }
+export function Shards() {
+  const { overview } = useSession();
+  const unsharded = (
+    <Empty icon="cluster" title="This cluster is not sharded">
+      Every node holds all keys. To spread the keys, start a second cluster and run{' '}
+      <code>helios-cli shards add</code>.
+    </Empty>
+  );
+  return (
+    <Card title="Shards and migrations">
+      <Loaded from={overview}>
+        {({ groups = [] }) => (groups.length > 0 ? <ShardTable /> : unsharded)}
+      </Loaded>
+    </Card>
+  );
 }
 
-function shortId(id: string): string {
-  return id.slice(0, 8);
+function ShardTable() {
+  const polled = useApi<RebalanceStatus>('v1/cluster/shards', { timeoutMs: TIMEOUT_MS });
+  return (
+    <Loaded from={polled}>
+      {(status) => (
+        <>
+          <p id="rebalance" class={status.state === 'blocked' ? 'problem' : 'quiet'}>
+            {progressText(status)} Automatic rebalancing is {status.auto ? 'on' : 'off'}.
+          </p>
+          <Table id="shards" columns={columns} items={rowsOf(status)} keyOf={({ id }) => id} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function rowsOf({ shards, migrations }: RebalanceStatus): ShardRow[] {
+  return shards.map((shard) => ({
+    ...shard,
+    migrations: migrations.filter(({ from, to }) => from === shard.id || to === shard.id),
+  }));
 }
 
 function slotsText(slots: number): string {

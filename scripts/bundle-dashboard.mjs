@@ -1,0 +1,37 @@
+// Bundles the dashboard into one script and one style sheet. `npm run check` checks its types.
+
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { build } from 'rolldown';
+
+const SOURCE = 'src/dashboard';
+const TARGET = 'dist/dashboard';
+
+const read = (path) => readFileSync(path, 'utf8');
+const licenses = ['preact', 'uplot'].map(
+  (name) => `/*! ${name}\n${read(`node_modules/${name}/LICENSE`)}*/`,
+);
+
+rmSync(TARGET, { recursive: true, force: true });
+await build({
+  input: `${SOURCE}/main.tsx`,
+  platform: 'browser',
+  tsconfig: `${SOURCE}/tsconfig.json`,
+  output: { file: `${TARGET}/main.js`, minify: true, postFooter: licenses.join('\n') },
+});
+
+// Later sheets take precedence, so those of the views come last.
+const sheets = new Set([
+  'style.css',
+  'components/components.css',
+  ...readdirSync(SOURCE, { recursive: true })
+    .filter((name) => name.endsWith('.css'))
+    .sort(),
+]);
+const styles = [...sheets].map((name) => read(`${SOURCE}/${name}`));
+writeFileSync(
+  `${TARGET}/style.css`,
+  [read('node_modules/uplot/dist/uPlot.min.css'), ...styles].join('\n'),
+);
+
+for (const name of ['page.html', 'icon.svg'])
+  copyFileSync(`${SOURCE}/${name}`, `${TARGET}/${name}`);

@@ -1,0 +1,137 @@
+// Buttons, tabs and search forms.
+
+import type { ComponentChildren, FunctionComponent } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { count } from '../format.js';
+import { setParams, useUrl } from '../shell/navigation.js';
+import { linkTo } from '../shell/url.js';
+
+interface ButtonProps {
+  readonly onClick: () => unknown;
+  readonly disabled?: boolean;
+  /** Tells screen readers which row or node the button belongs to. */
+  readonly about?: string;
+  readonly children: ComponentChildren;
+}
+
+export function Button({ onClick, disabled, about, children }: ButtonProps) {
+  return (
+    <button type="button" disabled={disabled} aria-description={about} onClick={() => onClick()}>
+      {children}
+    </button>
+  );
+}
+
+export interface ViewSection {
+  /** The second segment of the URL. Empty for the first section. */
+  readonly name: string;
+  readonly title: string;
+  readonly Page: FunctionComponent;
+}
+
+/** Links to the sections of a view, followed by the current section. */
+export function Sections({ sections }: { sections: readonly ViewSection[] }) {
+  const { view, section } = useUrl();
+  const current = sections.find(({ name }) => name === section) ?? sections[0]!;
+  return (
+    <>
+      <nav class="sections" aria-label="Sections">
+        {sections.map(({ name, title }) => (
+          <a
+            key={name}
+            href={linkTo(name === '' ? view : `${view}/${name}`)}
+            aria-current={name === current.name && 'page'}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+      <current.Page />
+    </>
+  );
+}
+
+export type Choices = readonly (readonly [value: string, label: string])[];
+
+interface TabsProps {
+  readonly choices: Choices;
+  readonly value: string;
+  readonly counts?: Readonly<Record<string, number>>;
+  readonly onChange: (value: string) => void;
+}
+
+/** Switches between filters within a card. */
+export function Tabs({ choices, value, counts = {}, onChange }: TabsProps) {
+  return (
+    <div class="tabs">
+      {choices.map(([each, label]) => (
+        <button
+          key={each}
+          type="button"
+          aria-pressed={each === value}
+          onClick={() => onChange(each)}
+        >
+          {label} {counts[each] !== undefined && <span>{count(counts[each])}</span>}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+/** Writes its fields to the URL. `resets` lists parameters that a new search clears. */
+export function SearchForm({
+  resets = [],
+  children,
+}: {
+  resets?: readonly string[];
+  children: ComponentChildren;
+}) {
+  const search = (event: Event): void => {
+    event.preventDefault();
+    const fields = new FormData(event.currentTarget as HTMLFormElement);
+    for (const name of resets) fields.set(name, '');
+    setParams(Object.fromEntries(fields) as Record<string, string>);
+  };
+  return (
+    <form class="search" onSubmit={search} onChange={search}>
+      {children}
+      <button type="submit">Search</button>
+    </form>
+  );
+}
+
+/** Copies a URL parameter into a field when the URL changes, but not while the user types. */
+function useField<Field extends { value: string }>(name: string, initial = '') {
+  const field = useRef<Field>(null);
+  const value = useUrl().params[name] ?? initial;
+  useLayoutEffect(() => {
+    field.current!.value = value;
+  }, [value]);
+  return field;
+}
+
+export function SearchInput({ name, label }: { name: string; label: string }) {
+  const field = useField<HTMLInputElement>(name);
+  return <input ref={field} type="search" name={name} placeholder={label} aria-label={label} />;
+}
+
+export function SearchSelect({
+  name,
+  label,
+  choices,
+}: {
+  name: string;
+  label: string;
+  choices: Choices;
+}) {
+  const field = useField<HTMLSelectElement>(name, choices[0]?.[0]);
+  return (
+    <select ref={field} name={name} aria-label={label}>
+      {choices.map(([value, text]) => (
+        <option key={value} value={value}>
+          {text}
+        </option>
+      ))}
+    </select>
+  );
+}

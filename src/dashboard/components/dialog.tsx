@@ -1,0 +1,171 @@
+// Modal dialogs: a drawer for details, and confirmations with optional input fields.
+
+import { type ComponentChildren, render } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { notify } from '../shell/notification.js';
+import { reloadAll } from '../shell/polling.js';
+import { Button } from './controls.js';
+
+export interface Field {
+  readonly name: string;
+  readonly label: string;
+  /** `long` renders a textarea. */
+  readonly type?: 'text' | 'password' | 'long';
+  readonly value?: string;
+  readonly autocomplete?: string;
+  /** Suggested values. Other input is also accepted. */
+  readonly known?: readonly string[];
+}
+
+export interface Confirmation {
+  readonly title: string;
+  /** Explains the action's consequences. */
+  readonly text: string;
+  /** Label of the confirm button. */
+  readonly verb: string;
+  readonly isDestructive?: boolean;
+  readonly fields?: readonly Field[];
+  /** Performs the action. If it rejects, the dialog stays open and shows the error. */
+  readonly run: (values: Readonly<Record<string, string>>) => Promise<unknown>;
+  /** The notification after the action has succeeded. */
+  readonly done?: string;
+}
+
+interface ModalProps {
+  readonly title: string;
+  readonly kind: 'drawer' | 'question';
+  /** Undefined if the dialog cannot be dismissed. */
+  readonly onClose: (() => void) | undefined;
+  readonly children: ComponentChildren;
+}
+
+function Modal({ title, kind, onClose, children }: ModalProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = ref.current!;
+    dialog.showModal();
+    // Closing returns the focus to the element that opened the dialog.
+    return () => dialog.close();
+  }, []);
+  const cancel = (event: Event): void => {
+    event.preventDefault();
+    onClose?.();
+  };
+  // Browsers close a dialog on the second Escape, even if the page objects.
+  const reopen = (): void => {
+    if (onClose === undefined) ref.current?.showModal();
+  };
+  return (
+    <dialog ref={ref} class={kind} aria-label={title} onCancel={cancel} onClose={reopen}>
+      {children}
+    </dialog>
+  );
+}
+
+/** Shows the details of one item beside its list. */
+export function Drawer({
+  title,
+  onClose,
+  children,
+}: {
+  title: string;
+  onClose: () => void;
+  children: ComponentChildren;
+}) {
+  return (
+    <Modal title={title} kind="drawer" onClose={onClose}>
+      <div class="card-head">
+        <h2>{title}</h2>
+        <Button onClick={onClose}>Close</Button>
+      </div>
+      {children}
+    </Modal>
+  );
+}
+
+/** Resolves with true once the action has succeeded, or false if the user cancels. */
+export function confirmAction(question: Confirmation): Promise<boolean> {
+  const container = document.body.appendChild(document.createElement('div'));
+  return new Promise((resolve) => {
+    const end = (isDone: boolean): void => {
+      render(null, container);
+      container.remove();
+      resolve(isDone);
+    };
+    render(<ConfirmDialog question={question} onEnd={end} />, container);
+  });
+}
+
+/** Without `onEnd`, the dialog cannot be dismissed. */
+export function ConfirmDialog({
+  question,
+  onEnd,
+}: {
+  question: Confirmation;
+  onEnd?: (isDone: boolean) => void;
+}) {
+  const { title, text, verb, fields = [], isDestructive, run, done } = question;
+  const [problem, setProblem] = useState('');
+  const [isRunning, setRunning] = useState(false);
+  const submit = async (event: Event): Promise<void> => {
+    event.preventDefault();
+    const values = new FormData(event.currentTarget as HTMLFormElement);
+    setRunning(true);
+    setProblem('');
+    try {
+      await run(Object.fromEntries(values) as Record<string, string>);
+      onEnd?.(true);
+      if (done !== undefined) notify(done);
+      reloadAll();
+    } catch (error) {
+      setProblem((error as Error).message);
+    }
+    setRunning(false);
+  };
+  const cancel = onEnd && (() => onEnd(false));
+  return (
+    <Modal title={title} kind="question" onClose={isRunning ? undefined : cancel}>
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        <p>{text}</p>
+        {fields.map((field) => (
+          <Input key={field.name} field={field} />
+        ))}
+        <p class="problem" role="alert">
+          {problem || null}
+        </p>
+        <div class="toolbar">
+          {cancel && (
+            <Button onClick={cancel} disabled={isRunning}>
+              Cancel
+            </Button>
+          )}
+          <button type="submit" class={isDestructive ? 'danger' : 'primary'} disabled={isRunning}>
+            {verb}
+          </button>
+        </div>
+      </form>
+    </Modal>
+  );
+}
+
+function Input({ field }: { field: Field }) {
+  const { name, label, type = 'text', value = '', autocomplete = 'off', known = [] } = field;
+  const id = `field-${name}`;
+  const shared = { id, name, autocomplete, defaultValue: value };
+  return (
+    <>
+      <label for={id}>{label}</label>
+      {type === 'long' && <textarea {...shared} />}
+      {type === 'password' && <input {...shared} type="password" />}
+      {type === 'text' && <input {...shared} type="text" list={`known-${name}`} />}
+      {known.length > 0 && (
+        <datalist id={`known-${name}`}>
+          {known.map((each) => (
+            <option key={each} value={each} />
+          ))}
+        </datalist>
+      )}
+    </>
+  );
+}

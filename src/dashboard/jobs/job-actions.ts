@@ -1,0 +1,81 @@
+// Actions on jobs, the same as in `helios-cli jobs`.
+
+import type { ApiJobState } from '../../gateway/api-types.js';
+import type { ActionName } from '../actions.js';
+import type { Field } from '../components/dialog.js';
+import type { Action } from '../components/work-list.js';
+import { api } from '../connection.js';
+import { listQueues, RETRY_TEXT } from './queue-actions.js';
+
+const SUGGESTED_QUEUES = 20;
+
+export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
+  ['dead', 'Dead'],
+  ['ready', 'Ready'],
+  ['leased', 'Leased'],
+  ['delayed', 'Delayed'],
+  ['held', 'Held'],
+];
+
+function change(queue: string, name: ActionName): Action['run'] {
+  return async (chosen, values) => {
+    const jobs = 'ids' in chosen ? { job_ids: chosen.ids } : { place: chosen.state };
+    const input = { queue, ...jobs, ...values };
+    const result = await api.change<{ count: number; unchanged?: string[] }>(name, input);
+    return { changed: result.count, unchanged: result.unchanged ?? [] };
+  };
+}
+
+async function moveFields(): Promise<Field[]> {
+  const queues = await listQueues(SUGGESTED_QUEUES).catch(() => []);
+  const known = queues.filter(({ problem }) => problem === undefined).map(({ name }) => name);
+  return [{ name: 'to', label: 'Queue', known }];
+}
+
+export function jobActions(queue: string): readonly Action[] {
+  return [
+    {
+      verb: 'Retry',
+      states: ['dead'],
+      done: 'run again',
+      run: change(queue, 'runJobs'),
+      text: RETRY_TEXT,
+    },
+    {
+      verb: 'Run now',
+      states: ['delayed'],
+      done: 'run now',
+      run: change(queue, 'runJobs'),
+      text: 'They skip their delay and run as soon as a worker is free.',
+    },
+    {
+      verb: 'Release',
+      states: ['held'],
+      done: 'released',
+      run: change(queue, 'releaseJobs'),
+      text: 'They run as soon as a worker is free.',
+    },
+    {
+      verb: 'Hold',
+      states: ['ready', 'delayed'],
+      done: 'held',
+      run: change(queue, 'holdJobs'),
+      text: 'Workers do not get them until somebody releases them.',
+    },
+    {
+      verb: 'Move',
+      states: ['dead', 'ready', 'delayed', 'held'],
+      run: change(queue, 'moveJobs'),
+      text: 'They start over in another queue.',
+      done: 'moved',
+      fields: moveFields,
+    },
+    {
+      verb: 'Delete',
+      states: STATE_TABS.map(([state]) => state),
+      run: change(queue, 'deleteJobs'),
+      text: 'They are deleted permanently. Running jobs are not interrupted.',
+      done: 'deleted',
+    },
+  ];
+}

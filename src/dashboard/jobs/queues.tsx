@@ -1,0 +1,147 @@
+// The searchable list of job queues, with failing queues first.
+
+import { useRef } from 'preact/hooks';
+import type { Queue, QueueList } from '../../gateway/api-types.js';
+import { Card, Empty, Loaded } from '../components/card.js';
+import { Button, SearchForm, SearchInput } from '../components/controls.js';
+import { Table, type TableColumn } from '../components/table.js';
+import { age, count, rate } from '../format.js';
+import { useUrl } from '../shell/navigation.js';
+import { useApi } from '../shell/polling.js';
+import { useSession } from '../shell/session.js';
+import { linkTo, withQuery } from '../shell/url.js';
+import {
+  deleteQueue,
+  LIST_TIMEOUT_MS,
+  retryAllQueues,
+  retryDeadJobs,
+  runTestJob,
+  togglePause,
+} from './queue-actions.js';
+
+interface QueueRow extends Queue {
+  /** Completed jobs per second. Null until there are two samples. */
+  readonly throughput: number | null;
+}
+
+/** Number of samples over which throughput is averaged. */
+const RATE_SAMPLES = 6;
+const QUEUES_SHOWN = 20;
+
+const columns: readonly TableColumn<QueueRow>[] = [
+  { name: 'Queue', cell: ({ name }) => name },
+  { name: 'Dead', kind: 'number', cell: ({ dlq }) => count(dlq), odd: ({ dlq }) => dlq > 0 },
+  {
+    name: 'Ready',
+    kind: 'number',
+    cell: ({ ready, paused, problem }) => problem ?? `${count(ready)}${paused ? ', paused' : ''}`,
+    odd: ({ paused, problem }) => paused || problem !== undefined,
+  },
+  { name: 'Leased', kind: 'number', cell: ({ inflight }) => count(inflight) },
+  { name: 'Delayed', kind: 'number', cell: ({ delayed }) => count(delayed) },
+  { name: 'Held', kind: 'number', cell: ({ held }) => count(held) },
+  {
+    name: 'Oldest',
+    kind: 'number',
+    cell: ({ ready, oldest_at: at }) => (ready > 0 && at !== null ? age(at) : '–'),
+  },
+  {
+    name: 'Done per second',
+    kind: 'number',
+    cell: ({ throughput }) => (throughput === null ? '–' : rate(throughput)),
+  },
+];
+
+function useThroughput(list: QueueList | undefined): QueueRow[] {
+  const samples = useRef<readonly QueueList[]>([]);
+  if (list === undefined) return [];
+  // Skip cached lists, and older lists from another node behind a load balancer.
+  if (list.time > (samples.current.at(-1)?.time ?? 0)) {
+    samples.current = [...samples.current, list].slice(-RATE_SAMPLES);
+  }
+  return list.queues.map((queue) => {
+    const [first, ...later] = samples.current.flatMap(({ time, queues }) =>
+      queues
+        .filter(({ name }) => name === queue.name)
+        .map(({ totals }) => ({ time, done: totals.acked ?? 0 })),
+    );
+    const last = later.at(-1);
+    if (first === undefined || last === undefined) return { ...queue, throughput: null };
+    const seconds = (last.time - first.time) / 1000;
+    return { ...queue, throughput: Math.max(0, last.done - first.done) / seconds };
+  });
+}
+
+function queueButtons(queue: Queue) {
+  const { name, problem, dlq, paused } = queue;
+  // Valid queues are deleted from their own page instead.
+  if (problem !== undefined)
+    return (
+      <Button about={name} onClick={() => deleteQueue(queue)}>
+        Delete
+      </Button>
+    );
+  return (
+    <>
+      {dlq > 0 && (
+        <Button about={name} onClick={() => retryDeadJobs(queue)}>
+          Retry dead
+        </Button>
+      )}
+      <Button about={name} onClick={() => togglePause(queue)}>
+        {paused ? 'Resume' : 'Pause'}
+      </Button>
+    </>
+  );
+}
+
+export function Queues() {
+  const { mayWrite } = useSession();
+  const find = useUrl().params.find?.trim();
+  const path = withQuery('v1/queues/', { stats: 'true', limit: String(QUEUES_SHOWN), find });
+  const list = useApi<QueueList>(path, { timeoutMs: LIST_TIMEOUT_MS });
+  const rows = useThroughput(list.data);
+  const { failed, total = 0 } = list.data ?? {};
+  const tools = (
+    <>
+      <SearchForm>
+        <SearchInput name="find" label="Find a queue" />
+      </SearchForm>
+      {mayWrite && failed && failed.queues > 1 && (
+        <Button onClick={() => retryAllQueues(failed)}>Retry all dead jobs</Button>
+      )}
+      {mayWrite && <Button onClick={runTestJob}>Send a test job</Button>}
+    </>
+  );
+  const empty =
+    total > 0 ? (
+      <Empty title="No queue matches." />
+    ) : (
+      <Empty icon="jobs" title="No job queues yet">
+        The first job creates its queue. Add one with <code>helios-cli jobs add</code>, the HTTP API
+        or the <code>helios-atlas/jobs</code> library.
+      </Empty>
+    );
+  return (
+    <Card title="Job queues" tools={tools}>
+      <Loaded from={list}>
+        {() => (
+          <Table
+            id="queues"
+            columns={columns}
+            items={rows}
+            keyOf={({ name }) => name}
+            link={({ name }) => linkTo('jobs', { queue: name })}
+            buttons={mayWrite && queueButtons}
+            empty={empty}
+          />
+        )}
+      </Loaded>
+      {rows.length < total && (
+        <p class="quiet">
+          {rows.length} of {count(total)} queues, sorted by dead and ready jobs.
+        </p>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,167 @@
+// The mail queue, and the details of a queued message.
+
+import type { MailDetails, MailEntry, MailPage } from '../../mail/queue/mail-entry.js';
+import { Card, Empty, Loaded } from '../components/card.js';
+import {
+  Button,
+  type Choices,
+  SearchForm,
+  SearchInput,
+  SearchSelect,
+} from '../components/controls.js';
+import { Drawer } from '../components/dialog.js';
+import type { TableColumn } from '../components/table.js';
+import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
+import { ActionButtons, useLimit, WorkList } from '../components/work-list.js';
+import { age, bytes, count, pluralize, relativeTime, shortList } from '../format.js';
+import { linkWith, setParams, useUrl } from '../shell/navigation.js';
+import { useApi } from '../shell/polling.js';
+import { withQuery } from '../shell/url.js';
+import {
+  download,
+  MAIL_ACTIONS,
+  messagePath,
+  SCAN_TIMEOUT_MS,
+  WAITING_STATES,
+} from './mail-actions.js';
+
+const RECIPIENTS_SHOWN = 2;
+const NULL_SENDER = 'a delivery status notification';
+
+const TABS: Choices = [
+  [WAITING_STATES, 'Waiting'],
+  ['deferred', 'Deferred'],
+  ['hold', 'On hold'],
+  ['failed', 'Failed'],
+];
+const SEARCH_FIELDS: Choices = [
+  ['to', 'To'],
+  ['from', 'From'],
+];
+
+function stateBadge({ state, at }: MailEntry) {
+  switch (state) {
+    case 'incoming':
+      return <Badge>is next</Badge>;
+    case 'active':
+      return <Badge tone="good">is being delivered</Badge>;
+    case 'deferred':
+      return <Badge tone="odd">{at === null ? 'deferred' : `next try ${relativeTime(at)}`}</Badge>;
+    case 'hold':
+      return <Badge>on hold</Badge>;
+    case 'failed':
+      return <Badge tone="bad">bounced</Badge>;
+  }
+}
+
+const columns: readonly TableColumn<MailEntry>[] = [
+  { name: 'To', cell: ({ to }) => shortList(to, RECIPIENTS_SHOWN) || '–' },
+  { name: 'From', cell: ({ from }) => from || NULL_SENDER },
+  { name: 'Age', kind: 'short', cell: ({ receivedAt }) => age(receivedAt) },
+  { name: 'State', kind: 'short', cell: stateBadge },
+  { name: 'Tries', kind: 'number', cell: ({ attempts }) => count(attempts) },
+  { name: 'Reason', cell: ({ reason }) => reason || '–' },
+];
+
+function waitingIn({ counts }: MailPage): number {
+  return counts.active + counts.incoming + counts.deferred + counts.hold;
+}
+
+/** `showsAll`: the page starts with the oldest waiting message, unless it is partial. */
+function summaryText(page: MailPage, showsAll: boolean): string {
+  const waiting = waitingIn(page);
+  if (waiting === 0) return 'The mail queue is empty.';
+  const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
+  if (page.is_partial) return `${text}. Sorted by next attempt.`;
+  const [first] = page.messages;
+  return showsAll && first ? `${text}, the oldest for ${age(first.receivedAt)}.` : `${text}.`;
+}
+
+export function MailQueue() {
+  const { params } = useUrl();
+  const [state, tabName] = TABS.find(([name]) => name === params.state) ?? TABS[0]!;
+  const find = params.find?.trim();
+  const filter = find ? { [params.by === 'from' ? 'from' : 'to']: find } : {};
+  const scope = withQuery('v1/mail/queue', { state, ...filter });
+  const polled = useApi<MailPage>(`${scope}&limit=${useLimit()}`, {
+    scope,
+    timeoutMs: SCAN_TIMEOUT_MS,
+  });
+  const page = polled.data;
+  // With a filter, only the current tab's count is known.
+  const counts =
+    page &&
+    (find ? { [state]: page.total } : { ...page.counts, [WAITING_STATES]: waitingIn(page) });
+  const search = (
+    <SearchForm resets={['limit']}>
+      <SearchSelect name="by" label="Search field" choices={SEARCH_FIELDS} />
+      <SearchInput name="find" label="Address or domain" />
+    </SearchForm>
+  );
+  const empty = find ? (
+    <Empty title="No message matches." />
+  ) : (
+    <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
+      To send a message, start <code>helios-smtp</code> and run <code>helios-cli smtp test</code>.
+    </Empty>
+  );
+  return (
+    <Card title="Mail queue" tools={search}>
+      {page && <p class="quiet">{summaryText(page, state === WAITING_STATES && !find)}</p>}
+      <WorkList
+        id="mail-queue"
+        noun="message"
+        tabs={TABS}
+        state={state}
+        counts={counts ?? {}}
+        filter={filter}
+        items={{ ...polled, data: page?.messages }}
+        columns={columns}
+        actions={MAIL_ACTIONS}
+        link={({ id }) => linkWith({ message: id })}
+        empty={empty}
+      />
+      {params.message && <QueuedMessage id={params.message} />}
+    </Card>
+  );
+}
+
+function QueuedMessage({ id }: { id: string }) {
+  const details = useApi<MailDetails>(messagePath(id));
+  return (
+    <Drawer title={`Message ${id}`} onClose={() => setParams({ message: '' })}>
+      <Loaded from={details}>
+        {(mail) => (
+          <>
+            <div class="toolbar">
+              <ActionButtons
+                noun="message"
+                actions={MAIL_ACTIONS}
+                target={{ ids: [id] }}
+                state={['incoming', 'active'].includes(mail.state) ? WAITING_STATES : mail.state}
+              />
+              {mail.state !== 'failed' && <Button onClick={() => download(id)}>Download</Button>}
+            </div>
+            <Facts rows={factsOf(mail)} />
+            <TextBlock title="Header" text={mail.header} />
+          </>
+        )}
+      </Loaded>
+    </Drawer>
+  );
+}
+
+function factsOf(mail: MailDetails): FactRows {
+  const { client, helo, user } = mail;
+  const origin = client === '' ? 'this server' : `${client} (${helo})${user && `, user ${user}`}`;
+  return [
+    ['From', mail.from || NULL_SENDER],
+    ['To', mail.to.join(', ')],
+    ['State', stateBadge(mail)],
+    ['Tries', count(mail.attempts)],
+    ['Last reply', mail.reason],
+    ['Bounced', mail.failures.map(({ to, reason }) => `${to}: ${reason}`).join('\n')],
+    ['Received', `${age(mail.receivedAt)} ago by ${mail.node} from ${origin}`],
+    ['Size', bytes(mail.bytes)],
+  ];
+}

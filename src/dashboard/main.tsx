@@ -1,0 +1,28 @@
+// The dashboard's entry point, and the list of its views.
+
+import { render } from 'preact';
+import { ClusterPage } from './cluster/cluster-page.js';
+import { api } from './connection.js';
+import { JobsPage } from './jobs/jobs-page.js';
+import { MailPage } from './mail/mail-page.js';
+import { OverviewPage } from './overview/overview-page.js';
+import { App, type DashboardView } from './shell/app.js';
+import { notify } from './shell/notification.js';
+
+const VIEWS: readonly DashboardView[] = [
+  { name: 'overview', title: 'Overview', Page: OverviewPage },
+  { name: 'cluster', title: 'Cluster', Page: ClusterPage },
+  { name: 'mail', title: 'Mail', Page: MailPage },
+  { name: 'jobs', title: 'Jobs', Page: JobsPage },
+];
+
+/** Redeems the one-time login code in the URL that `npm start` prints. */
+async function redeemLoginCode(): Promise<void> {
+  const code = /^#code=(.+)$/.exec(location.hash)?.[1];
+  if (code === undefined) return;
+  history.replaceState(null, '', location.pathname);
+  await api.logIn({ code }).catch((error: Error) => notify(error.message));
+}
+
+await redeemLoginCode();
+render(<App views={VIEWS} />, document.getElementById('app')!);

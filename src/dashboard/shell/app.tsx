@@ -1,0 +1,159 @@
+// The frame around the views: login, navigation and the status line. Only one view is mounted.
+
+import type { FunctionComponent } from 'preact';
+import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { ApiUser, Overview } from '../../gateway/api-types.js';
+import { Button } from '../components/controls.js';
+import { type Confirmation, ConfirmDialog } from '../components/dialog.js';
+import { Icon, type IconName } from '../components/icon.js';
+import { ApiError, api, hasStatus } from '../connection.js';
+import { useEvents } from './events.js';
+import { UrlContext } from './navigation.js';
+import { notify } from './notification.js';
+import { useApi, usePoll } from './polling.js';
+import { SessionContext } from './session.js';
+import { summaryOf } from './summary.js';
+import { linkTo, parseUrl } from './url.js';
+
+export interface DashboardView {
+  /** The first segment of the view's URL, and the name of its icon. */
+  readonly name: IconName;
+  readonly title: string;
+  readonly Page: FunctionComponent;
+}
+
+const USER_REFRESH_MS = 30_000;
+
+const LOGIN: Confirmation = {
+  title: 'Log in',
+  text: 'Use a cluster account. The initial user is "default", with the password of the Redis port.',
+  verb: 'Log in',
+  fields: [
+    { name: 'username', label: 'User', value: 'default', autocomplete: 'username' },
+    { name: 'password', label: 'Password', type: 'password', autocomplete: 'current-password' },
+  ],
+  run: (credentials) => api.logIn(credentials),
+};
+
+async function loadOverview(): Promise<Overview> {
+  const overview = await api.get<Overview>('v1/overview');
+  api.know(overview.members.filter(({ status }) => status === 'alive').map(({ url }) => url));
+  return overview;
+}
+
+function logOut(): void {
+  api.logOut().then(
+    () => location.reload(),
+    (error: Error) => notify(error.message),
+  );
+}
+
+export function App({ views }: { views: readonly DashboardView[] }) {
+  const [url, setUrl] = useState(() => parseUrl(location));
+  useLayoutEffect(() => addEventListener('hashchange', () => setUrl(parseUrl(location))), []);
+  const me = useApi<ApiUser>('api/v1/auth/me', { everyMs: USER_REFRESH_MS });
+  const overview = usePoll(me.data?.username ?? null, loadOverview);
+  const events = useEvents(overview.data !== undefined, overview.reload);
+  const error = overview.error ?? (me.data ? undefined : me.error);
+  const needsLogin = hasStatus(error, 401);
+  const user = needsLogin ? undefined : me.data;
+  const view = views.find(({ name }) => name === url.view) ?? views[0]!;
+  const isAdmin = user?.role === 'admin';
+  const mayWrite = user?.role !== 'readonly';
+  return (
+    <>
+      <Sidebar views={views} current={view} user={user} />
+      <main>
+        <div class="page-head">
+          <Heading title={view.title} />
+          <StatusLine overview={overview.data} error={error} />
+        </div>
+        <UrlContext.Provider value={url}>
+          <SessionContext.Provider value={{ isAdmin, mayWrite, overview, events }}>
+            {user && <Content key={`${view.name} ${user.username}`} view={view} />}
+          </SessionContext.Provider>
+        </UrlContext.Provider>
+        {overview.data && <p id="answered-by">Answered by {overview.data.answered_by}</p>}
+      </main>
+      {needsLogin && <ConfirmDialog question={LOGIN} />}
+    </>
+  );
+}
+
+/** Keeps the navigation usable if a view fails, for example on a reply from an older node. */
+function Content({ view: { Page } }: { view: DashboardView }) {
+  const [error, retry] = useErrorBoundary(reportError);
+  if (!error) return <Page />;
+  return (
+    <p class="problem" role="alert">
+      This view failed: {String(error)} <Button onClick={retry}>Try again</Button>
+    </p>
+  );
+}
+
+/** Takes the focus after navigation, so that screen readers announce the new view. */
+function Heading({ title }: { title: string }) {
+  const heading = useRef<HTMLHeadingElement>(null);
+  const isFirst = useRef(true);
+  useLayoutEffect(() => {
+    document.title = `${title} · Helios`;
+    if (!isFirst.current) heading.current?.focus();
+    isFirst.current = false;
+  }, [title]);
+  return (
+    <h1 ref={heading} tabIndex={-1}>
+      {title}
+    </h1>
+  );
+}
+
+function Sidebar(props: {
+  views: readonly DashboardView[];
+  current: DashboardView;
+  user: ApiUser | undefined;
+}) {
+  const { views, current, user } = props;
+  return (
+    <header class="sidebar">
+      <div class="brand">
+        <img src="dashboard/icon.svg" alt="" width="26" height="26" />
+        Helios
+      </div>
+      <nav aria-label="Views">
+        {views.map(({ name, title }) => (
+          <a key={name} href={linkTo(name)} aria-current={name === current.name && 'page'}>
+            <Icon name={name} />
+            {title}
+          </a>
+        ))}
+      </nav>
+      {user && (
+        <div class="account">
+          <span>
+            {user.username} <small>{user.role}</small>
+          </span>
+          {/* A local user of a cluster without a password has no session to log out of. */}
+          {user.expires_in !== undefined && <Button onClick={logOut}>Log out</Button>}
+        </div>
+      )}
+    </header>
+  );
+}
+
+function StatusLine({
+  overview,
+  error,
+}: {
+  overview: Overview | undefined;
+  error: Error | undefined;
+}) {
+  if (hasStatus(error, 401, 403)) return null;
+  const why = error instanceof ApiError ? error.message : 'No node answers';
+  const known = overview ? summaryOf(overview) : { tone: '', text: 'Connecting to the cluster.' };
+  const { tone, text } = error ? { tone: 'bad', text: `${why}. Trying again.` } : known;
+  return (
+    <p id="summary" role="status" class={tone}>
+      {text}
+    </p>
+  );
+}

@@ -1,0 +1,109 @@
+// Loads data for a component while it is mounted and the browser tab is visible.
+
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { api, hasStatus } from '../connection.js';
+
+const INTERVAL_MS = 1000;
+const ERROR_RETRY_MS = 2000;
+const DENIED_RETRY_MS = 30_000;
+
+export interface Polled<Data> {
+  /** Undefined while loading. It survives a failed refresh, unless access was denied. */
+  readonly data: Data | undefined;
+  readonly error: Error | undefined;
+  readonly reload: () => void;
+}
+
+interface PollOptions {
+  /** The pause between requests. With 0, only actions and `reload` refresh the data. */
+  readonly everyMs?: number;
+  /** The previous data stays visible while a new key loads, if this value is unchanged. */
+  readonly scope?: string;
+}
+
+const activePollers = new Set<Poller>();
+
+/** Reloads everything on the page, for example after an action. */
+export function reloadAll(): void {
+  for (const poller of activePollers) poller.reload();
+}
+
+document.addEventListener('visibilitychange', () => {
+  for (const poller of activePollers) void poller.runIfDue();
+});
+
+/** Runs one request at a time. */
+class Poller {
+  readonly #poll: () => Promise<number>;
+  #timer = 0;
+  #isDue = false;
+  #isRunning = false;
+
+  /** `poll` resolves with the delay before its next call, or 0 for none. */
+  constructor(poll: () => Promise<number>) {
+    this.#poll = poll;
+  }
+
+  reload(): void {
+    this.#isDue = true;
+    void this.runIfDue();
+  }
+
+  async runIfDue(): Promise<void> {
+    while (this.#isDue && !this.#isRunning && !document.hidden && activePollers.has(this)) {
+      clearTimeout(this.#timer);
+      this.#isDue = false;
+      this.#isRunning = true;
+      const delay = await this.#poll();
+      this.#isRunning = false;
+      if (delay > 0) this.#timer = setTimeout(() => this.reload(), delay);
+    }
+  }
+}
+
+function retryDelay(error: unknown): number {
+  if (hasStatus(error, 400, 401)) return 0;
+  return hasStatus(error, 403) ? DENIED_RETRY_MS : ERROR_RETRY_MS;
+}
+
+/** Starts over when `key` changes. A null key loads nothing. */
+export function usePoll<Data>(
+  key: string | null,
+  load: () => Promise<Data>,
+  options: PollOptions = {},
+): Polled<Data> {
+  const { everyMs = INTERVAL_MS, scope = key } = options;
+  const [result, setResult] = useState<{ scope?: string | null; data?: Data; error?: Error }>({});
+  const current = useRef<Poller | null>(null);
+  useLayoutEffect(() => {
+    if (key === null) return;
+    const poller = new Poller(async () => {
+      try {
+        const data = await load();
+        if (activePollers.has(poller)) setResult({ scope, data });
+        return everyMs;
+      } catch (error) {
+        if (!activePollers.has(poller)) return 0;
+        setResult((before) => {
+          const keepsData = before.scope === scope && !hasStatus(error, 401, 403, 404);
+          return { ...(keepsData ? before : {}), scope, error: error as Error };
+        });
+        return retryDelay(error);
+      }
+    });
+    current.current = poller;
+    activePollers.add(poller);
+    poller.reload();
+    return () => void activePollers.delete(poller);
+  }, [key, everyMs]);
+  const { data, error } = result.scope === scope ? result : {};
+  return { data, error, reload: () => current.current?.reload() };
+}
+
+/** Polls a GET route. After `timeoutMs`, the request fails over to another node. */
+export function useApi<Data>(
+  path: string | null,
+  options: PollOptions & { readonly timeoutMs?: number } = {},
+): Polled<Data> {
+  return usePoll(path, () => api.get<Data>(path!, options.timeoutMs), options);
+}
