@@ -50,6 +50,11 @@ export interface LogRecord {
   readonly outOfMemory: boolean;
   /** Only in batches, from feature level 4 on. */
   readonly memoryLimits?: MemoryLimits | undefined;
+  /**
+   * The leader's commit index when it made the entry, from feature level 5 on. A restart applies
+   * the log up to there without waiting for a leader. The state machine ignores it.
+   */
+  readonly commitIndex?: number | undefined;
   readonly runs: readonly OriginRun[];
   /**
    * For `batch`, the writes counted by `runs`, as RESP (store/machine/payload.ts). For `config`,

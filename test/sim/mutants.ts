@@ -4,6 +4,7 @@ import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
 import { RECOVERY_MUTANTS } from './recovery-mutants.js';
+import { RESTART_MUTANTS } from './restart-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
 
@@ -462,9 +463,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-tail-recovered',
-    file: 'store/storage/segment.ts',
-    from: 'this.records.length = index - this.#base - 1;',
-    to: 'this.records.length = Math.max(this.records.length, index - this.#base - 1);',
+    file: 'store/storage/log-tail.ts',
+    from: 'this.records.splice(last - this.#evictedThrough);',
+    to: 'this.records.slice(last - this.#evictedThrough);',
     profile: 'rotate',
   },
   {
@@ -529,4 +530,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLOT_MUTANTS,
   ...REBALANCE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...RESTART_MUTANTS,
 ];

@@ -267,6 +267,7 @@ export const LINES = [
   { name: 'voter could not be replaced', log: 'Cannot replace an unreachable voter' },
   { name: 'leadership moved by priority', log: 'Transferring leadership to a voter' },
   { name: 'preferred leader backed off', log: 'The preferred leader is unstable' },
+  { name: 'log streamed at a restart', log: 'Log replayed from disk' },
   { name: 'snapshot installed', log: 'Snapshot installed' },
   { name: 'snapshot stream broke', log: 'Snapshot not received' },
   { name: 'received snapshot not usable', log: 'Received snapshot is not usable' },

@@ -498,6 +498,14 @@ export class RaftCore<B> {
     return log.bytesBetween(log.baseIndex, Math.max(log.baseIndex, appliedIndex));
   }
 
+  /** Bytes of the committed but unapplied entries up to `index`, plus `overhead` each. */
+  unappliedBytes(index: number, overhead: number): number {
+    const { log, appliedIndex, commitIndex } = this.#state;
+    const after = Math.max(log.baseIndex, appliedIndex);
+    const last = Math.min(index, commitIndex);
+    return last > after ? log.bytesBetween(after, last) + (last - after) * overhead : 0;
+  }
+
   /** The last applied entry that every peer in the `replicate` state has. */
   get sharedIndex(): number {
     const { peers, appliedIndex } = this.#state;

@@ -103,8 +103,9 @@ export class RaftState<B> {
     this.config = config;
     this.rng = rng;
     this.bodyOf = bodyOf;
-    this.log = new RaftLog(boot.snapshot.index, boot.snapshot.term);
-    this.memberships = new LogRuns(boot.snapshot.index, boot.snapshot.membership);
+    const base = boot.applied ?? boot.snapshot;
+    this.log = new RaftLog(base.index, base.term);
+    this.memberships = new LogRuns(base.index, base.membership);
     this.firstRoster = boot.firstRoster;
     this.admission = boot.admission;
     for (const entry of boot.entries) {
@@ -114,8 +115,8 @@ export class RaftState<B> {
     this.durability = new Durability(boot.hardState, this.log.lastIndex);
     this.term = boot.hardState.term;
     this.vote = boot.hardState.vote;
-    this.commitIndex = boot.snapshot.index;
-    this.appliedIndex = boot.snapshot.index;
+    this.commitIndex = base.index;
+    this.appliedIndex = base.index;
     this.snapshotIndex = boot.snapshot.index;
     this.lease = new ReadLease(config.lease ?? null);
     this.forwardedReads = new ForwardedReads(rng.below(FIRST_READ_ID_BOUND));

@@ -141,7 +141,9 @@ export interface BootState<B> {
   readonly hardState: HardState;
   /** Base of the log. Without a snapshot, index 0 and the initial membership. */
   readonly snapshot: SnapshotMeta;
-  /** Entries after the snapshot, without gaps, all durable. */
+  /** The last committed entry that the driver has already applied. By default the snapshot. */
+  readonly applied?: SnapshotMeta | null;
+  /** Entries after `applied`, without gaps, all durable. */
   readonly entries: readonly Entry<B>[];
   readonly admission: Admission;
   /**

@@ -45,8 +45,8 @@ import { Staleness } from './staleness.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 import { VoterClocks } from './voter-clocks.js';
 import { Applier } from './writes/applier.js';
+import { ApplyBackpressure } from './writes/apply-backpressure.js';
 import { DurableStream } from './writes/durable-stream.js';
-import { EntryApplier } from './writes/entry-applier.js';
 import { EntryMaker } from './writes/entry-maker.js';
 import { WritePath } from './writes/write-path.js';
 
@@ -86,6 +86,7 @@ type DataPathParts = Pick<
   | 'durable'
   | 'lag'
   | 'applier'
+  | 'backpressure'
   | 'integrity'
   | 'diskMonitor'
   | 'time'
@@ -191,7 +192,6 @@ function makeReadWritePath(
     appendRecords: (records, done) => store.append(records, done),
     fatal,
   });
-  const entries = new EntryApplier(machine, config.skipEntry, logger);
   const onQuarantine = (): void => {
     writes.proposals.failAll();
     reads.failAll(QUARANTINED);
@@ -211,7 +211,8 @@ function makeReadWritePath(
     staleness: new Staleness({ core, machine, clock }),
     subscribers: new SubscriberCounts({ core, links, schedule }),
     lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
-    applier: new Applier(core, machine, entries, writes.proposals, clock),
+    applier: new Applier(core, machine, opened.entryApplier, writes.proposals, clock),
+    backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
     integrity: new Integrity({ ...context, onQuarantine }),
     diskMonitor: new DiskMonitor({
       core,
@@ -322,7 +323,7 @@ function makeSnapshots(
   };
   const base = new SnapshotBase(opened.snapshot);
   const shared = { ...context, integrity, base };
-  const due = new SnapshotSchedule(policy, clock, machine, store, capacities);
+  const due = new SnapshotSchedule(policy, clock, machine, store, capacities, opened.snapshotMark);
   const own = new OwnSnapshots({
     ...shared,
     space: opened.space,

@@ -21,7 +21,7 @@ type MemoryFacts = Pick<ProcessInfo, 'totalMemory' | 'heapLimit'>;
 
 /**
  * Data gets half of the available memory. The other half is for garbage, copy-on-write during a
- * snapshot, the log during a restart, and a snapshot from the leader, which loads beside the data.
+ * snapshot, the tail of the log, and a snapshot from the leader, which loads beside the data.
  */
 export function estimateCapacity(settings: MemorySettings, process: MemoryFacts): number {
   if (settings.memoryCapacity > 0) return settings.memoryCapacity;

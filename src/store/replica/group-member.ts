@@ -168,6 +168,7 @@ export class GroupMember {
     const opened = await openMember({
       ...this.#options,
       logPieceBytes: limits.logPieceBytes,
+      logTailBytes: limits.unappliedBytesMax,
       logger: logger.child('storage'),
       fatal: (error) => {
         this.#handleFatalError(error);
@@ -433,7 +434,7 @@ export class GroupMember {
     }
     const { entries, snapshot, admission } = this.#openedMember!;
     const { index: lastIndex = 0, term: lastTerm = 0 } = entries.at(-1) ?? snapshot ?? {};
-    const { roster } = newestMembership(entries, snapshot) ?? NO_MEMBERS;
+    const { roster } = newestMembership(this.#openedMember!) ?? NO_MEMBERS;
     return { lastIndex, lastTerm, roster, isAdmitted: admission === 'admitted', leads: false };
   }
 

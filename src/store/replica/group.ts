@@ -314,7 +314,9 @@ export interface Group extends GroupRequests, GroupView {
 export interface SnapshotBacklog {
   /** Old values of changed keys, kept until the snapshot reaches them. */
   readonly copiedBytes: number;
+  /** The growth of the log, and the growth above which writes are slowed down. */
   readonly logBytes: number;
+  readonly logGrowthMax: number;
 }
 
 /** A temporary RDB export. */

@@ -36,6 +36,7 @@ import { FIRST_PROBE_ID, type Staleness } from './staleness.js';
 import type { SubscriberCounts } from './subscriber-counts.js';
 import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
+import type { ApplyBackpressure } from './writes/apply-backpressure.js';
 import type { DurableStream } from './writes/durable-stream.js';
 import type { WritePath } from './writes/write-path.js';
 
@@ -60,6 +61,7 @@ export interface ReplicaParts extends GroupContext {
   readonly reads: Reads;
   readonly durable: DurableStream;
   readonly applier: Applier;
+  readonly backpressure: ApplyBackpressure;
   readonly diskMonitor: DiskMonitor;
   readonly lag: LagMonitor;
   readonly staleness: Staleness;
@@ -209,6 +211,7 @@ export class Replica {
         this.#processReady();
       }
       if (this.#readPace.needsTurn) this.schedule();
+      this.#parts.backpressure.release();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
       if (this.#links.hasUrgentFrames || !this.#writes.holdsNotices) this.#links.flush();
@@ -230,7 +233,7 @@ export class Replica {
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
       if (ready.fault !== '') throw lostLogError(ready.fault, this.#parts.nodeId);
       if (ready.change !== null) this.#onRoleChange(ready.change);
-      for (const message of ready.messages) this.#links.send(message);
+      for (const message of ready.messages) this.#parts.backpressure.send(message);
       this.#makeDurable(ready);
       for (const { id, index } of ready.reads) {
         if (id < 0) this.#parts.lag.answered(id, index);
@@ -271,7 +274,7 @@ export class Replica {
     durable.submit(hardState, records, () => {
       // A stopped replica must not send: its directory may belong to another member by now.
       if (this.timers.stopped) return;
-      for (const message of afterDurable) this.#links.send(message);
+      for (const message of afterDurable) this.#parts.backpressure.send(message);
       if (token !== 0) this.#core.appended(token);
       if (admitted) stable.saveAdmitted().catch(fatal);
       // Process the completion now instead of at the end of the event-loop iteration.

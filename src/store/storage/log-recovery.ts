@@ -25,15 +25,14 @@ import {
   parseManifest,
   seqOfIncr,
 } from './manifest.js';
-import { isWithoutRecords, readLog, type TornWrite } from './read-log.js';
-import { type RecoveredRecord, segmentHeader } from './segment.js';
+import { isWithoutRecords, readLog, type StreamedLog, type TornWrite } from './read-log.js';
+import { segmentHeader } from './segment.js';
 import { missingFile, unlistedSegment } from './storage-errors.js';
 
-export interface RecoveredLog {
+/** All of its records are durable. */
+export interface RecoveredLog extends StreamedLog {
   readonly store: LogStore;
   readonly snapshot: SnapshotFile | null;
-  /** All records after the snapshot, without gaps; all durable. */
-  readonly records: readonly RecoveredRecord[];
   /** The torn write that was truncated; it was never acknowledged. */
   readonly cut: TornWrite | null;
 }
@@ -91,7 +90,7 @@ async function createLog(
     lock,
   };
   const store = new LogStore(options, state);
-  return { store, snapshot: null, records: [], cut: null };
+  return { store, snapshot: null, readPrefix: () => [], records: [], cut: null };
 }
 
 /** Without a manifest, only an empty first segment may exist, from an interrupted first start. */
@@ -118,11 +117,12 @@ async function recoverLog(
   for (const { name } of [...(manifest.base === null ? [] : [manifest.base]), ...manifest.incr]) {
     if (!(await disk.exists(`${aof}/${name}`))) throw missingFile(`${aof}/${name}`, manifestPath);
   }
-  const { snapshot, segments, records, lastIndex, cut } = await readLog(
+  const { snapshot, segments, readPrefix, records, lastIndex, cut } = await readLog(
     disk,
     aof,
     manifest,
     options.owner,
+    options.tailBytes,
   );
   await refuseUnlisted(options, aof, manifest);
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
@@ -133,7 +133,7 @@ async function recoverLog(
   await removeLeftovers(options, aof, manifest);
   const baseSeq = manifest.base?.seq ?? 0;
   const state = { aofDirectory: aof, snapshot, baseSeq, segments, history, file, lastIndex, lock };
-  return { store: new LogStore(options, state), snapshot, records, cut };
+  return { store: new LogStore(options, state), snapshot, readPrefix, records, cut };
 }
 
 /**

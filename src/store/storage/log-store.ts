@@ -36,6 +36,8 @@ export interface LogStoreOptions {
   readonly segmentBytesMax?: number;
   /** Bytes written and synced at a time. Default PIECE_BYTES. */
   readonly pieceBytes?: number | undefined;
+  /** Memory for the records that opening the store returns. Default UNAPPLIED_BYTES_MAX. */
+  readonly tailBytes?: number | undefined;
   /** Retries writes when the disk is full. Without it, a full disk is fatal. */
   readonly space?: DiskFullRetrier;
   /** Size limit of the history; default 0, no history. */

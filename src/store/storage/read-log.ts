@@ -1,16 +1,22 @@
 // Reads the files of a log that a manifest lists: the position of the snapshot and the records
-// after it. Changes nothing on disk.
+// after it. Changes nothing on disk. The whole log is validated first, but only its tail stays in
+// memory (log-tail.ts); the records before the tail are read again on demand.
 
 import { OperationalError } from '../../base/errors.js';
-import type { LogRecord } from '../../base/log-entry.js';
-import { type Disk, readStart } from '../../platform/disk.js';
+import { type Disk, readBytes, readStart } from '../../platform/disk.js';
 import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
-import { recordToFormat4 } from './format-1.js';
 import type { SegmentState, SnapshotFile } from './log-store.js';
+import { type LogExtent, UNAPPLIED_BYTES_MAX } from './log-tail.js';
 import type { Manifest } from './manifest.js';
 import { readAux } from './rdb/aux-fields.js';
 import { decodeRecord } from './record.js';
-import { HEADER_MAX, LogAssembler, type RecoveredRecord } from './segment.js';
+import { HEADER_MAX, inCurrentFormat, LogAssembler, type RecoveredRecord } from './segment.js';
+import {
+  readWindow,
+  SEGMENT_WINDOW_BYTES,
+  type SegmentWindow,
+  wholeSegment,
+} from './segment-window.js';
 import { LogCorruptError } from './storage-errors.js';
 
 const LINE_FEED = 10;
@@ -22,11 +28,21 @@ export interface TornWrite {
   readonly bytes: number;
 }
 
-export interface LogContents {
+export type RecordBatches =
+  | AsyncIterable<readonly RecoveredRecord[]>
+  | Iterable<readonly RecoveredRecord[]>;
+
+/** The records after the snapshot, without gaps. */
+export interface StreamedLog {
+  /** Streams the records that precede `records` from disk. They are all committed. */
+  readonly readPrefix: () => RecordBatches;
+  /** The tail of the log. Empty only if there is no record after the snapshot. */
+  readonly records: readonly RecoveredRecord[];
+}
+
+export interface LogContents extends StreamedLog {
   readonly snapshot: SnapshotFile | null;
   readonly segments: SegmentState[];
-  /** All records after the snapshot, without gaps. */
-  readonly records: readonly RecoveredRecord[];
   /** Index of the last record, or of the snapshot. */
   readonly lastIndex: number;
   readonly cut: TornWrite | null;
@@ -44,21 +60,51 @@ export async function readLog(
   aof: string,
   { base, incr }: Pick<Manifest, 'base' | 'incr'>,
   owner: string | null,
+  tailBytes = UNAPPLIED_BYTES_MAX,
 ): Promise<LogContents> {
   const snapshot = base === null ? null : await readSnapshotInfo(disk, `${aof}/${base.name}`);
-  const assembler = new LogAssembler(snapshot?.index ?? 0, owner);
+  const assembler = new LogAssembler(snapshot?.index ?? 0, owner, tailBytes);
+  const windowBytes = Math.min(SEGMENT_WINDOW_BYTES, tailBytes);
   const segments: SegmentState[] = [];
   const lastSeq = await lastNonEmptySeq(disk, aof, incr);
   let cut: TornWrite | null = null;
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
-    const bytes = await disk.readFile(path);
-    const { end, ...indexes } = assembler.scan(path, bytes, seq, seq >= lastSeq);
+    const file = await disk.open(path, { create: false, readOnly: true });
+    const { size } = file;
+    const { end, ...indexes } = await assembler
+      .scanFile(path, file, seq, seq >= lastSeq, windowBytes)
+      .finally(() => file.close());
     segments.push({ seq, ...indexes, bytes: end });
-    if (end < bytes.length) cut = { file: path, offset: end, bytes: bytes.length - end };
+    if (end < size) cut = { file: path, offset: end, bytes: size - end };
   }
-  const { records, next, owner: writer } = assembler;
-  return { snapshot, segments, records, lastIndex: next - 1, cut, owner: writer };
+  const { records, evicted, next, owner: writer } = assembler;
+  const readPrefix = (): RecordBatches => readExtents(disk, evicted, windowBytes);
+  return { snapshot, segments, readPrefix, records, lastIndex: next - 1, cut, owner: writer };
+}
+
+/** Streams all records after the snapshot. */
+export async function* allRecords(log: StreamedLog): AsyncGenerator<readonly RecoveredRecord[]> {
+  yield* log.readPrefix();
+  yield log.records;
+}
+
+async function* readExtents(
+  disk: Disk,
+  extents: readonly LogExtent[],
+  windowBytes: number,
+): AsyncGenerator<readonly RecoveredRecord[]> {
+  for (const extent of extents) {
+    const { path, offset, first, last } = extent;
+    let next = first;
+    for await (const batch of readSegment(disk, path, extent, windowBytes)) {
+      if (batch.some(({ record }, at) => record.index !== next + at)) break;
+      yield batch;
+      next += batch.length;
+    }
+    if (next <= last)
+      throw new LogCorruptError(path, offset, next, 'the file changed while it was read');
+  }
 }
 
 /** The last segment with records. An empty spare segment may follow it. */
@@ -86,19 +132,66 @@ async function readSnapshotInfo(disk: Disk, path: string): Promise<SnapshotFile>
   return { index, term, path, bytes };
 }
 
-/** Reads one segment up to any torn write. Throws E_FORMAT_VERSION or LogCorruptError. */
-export function* recordsIn(file: string, bytes: Buffer): Generator<LogRecord> {
-  const format = formatOfSegment(bytes) ?? DATA_FORMAT;
-  if (!isReadable(format)) throw unknownFormat(file, format);
-  let next = 0;
-  for (let at = bytes.indexOf(LINE_FEED) + 1; at < bytes.length; ) {
-    const found = decodeRecord(bytes, at, format);
+/** Decodes one segment up to any torn write. Throws E_FORMAT_VERSION or LogCorruptError. */
+export function recordsIn(path: string, bytes: Buffer): readonly RecoveredRecord[] {
+  return new SegmentDecoder(path, bytes).decode(wholeSegment(bytes));
+}
+
+/** Like recordsIn(), but streams the file, or only one extent of it. */
+export async function* readSegment(
+  disk: Disk,
+  path: string,
+  extent?: LogExtent,
+  windowBytes = SEGMENT_WINDOW_BYTES,
+): AsyncGenerator<readonly RecoveredRecord[]> {
+  const file = await disk.open(path, { create: false, readOnly: true });
+  try {
+    const decoder = new SegmentDecoder(path, await readBytes(file, 0, HEADER_MAX), extent);
+    let window: SegmentWindow | undefined;
+    while (!decoder.isDone) {
+      window = await readWindow(file, decoder.offset, windowBytes, window);
+      yield decoder.decode(window);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+class SegmentDecoder {
+  /** The position of the next record. */
+  offset: number;
+  isDone = false;
+  readonly #path: string;
+  readonly #format: number;
+  readonly #lastIndex: number;
+  #nextIndex: number;
+
+  /** `start` contains the segment's first line. */
+  constructor(path: string, start: Buffer, extent?: LogExtent) {
+    this.offset = extent?.offset ?? start.indexOf(LINE_FEED) + 1;
+    this.#nextIndex = extent?.first ?? 0;
+    this.#lastIndex = extent?.last ?? Number.POSITIVE_INFINITY;
+    this.#path = path;
+    this.#format = formatOfSegment(start) ?? DATA_FORMAT;
+    if (!isReadable(this.#format)) throw unknownFormat(path, this.#format);
+  }
+
+  decode({ bytes, offset, endsFile }: SegmentWindow): RecoveredRecord[] {
+    const records: RecoveredRecord[] = [];
+    let at = this.offset - offset;
     // An unfinished write can leave zeros where the file was extended.
-    if (found === 'incomplete' || bytes[at] === 0) return;
-    if (!('record' in found)) throw new LogCorruptError(file, at, next, found.corrupt);
-    const { record } = found;
-    yield format === DATA_FORMAT ? record : recordToFormat4(record).record;
-    at = found.end;
-    next = record.index + 1;
+    while (at < bytes.length && bytes[at] !== 0 && this.#nextIndex <= this.#lastIndex) {
+      const found = decodeRecord(bytes, at, this.#format);
+      if (found === 'incomplete') break;
+      if (!('record' in found)) {
+        throw new LogCorruptError(this.#path, offset + at, this.#nextIndex, found.corrupt);
+      }
+      records.push(inCurrentFormat(found.record, bytes.subarray(at, found.end), this.#format));
+      this.#nextIndex = found.record.index + 1;
+      at = found.end;
+    }
+    this.offset = offset + at;
+    this.isDone = endsFile || bytes[at] === 0 || this.#nextIndex > this.#lastIndex;
+    return records;
   }
 }

@@ -12,6 +12,7 @@
 // Redis skips every line that starts with "#".
 // Memory limits are written as a first run without writes, memory:refuseAbove:hard:0. Version 0.3.0
 // can parse that, so it reports the feature level instead of treating the log as damaged.
+// The commit index is written the same way, as a last run: commit:index:0:0.
 // Invariants: every line is shorter than 1024 bytes including CRLF (the size of Redis' buffer for
 // annotations); a record never ends with a zero byte. Decoding never throws, and never uses a
 // length before its checksum was verified.
@@ -30,6 +31,7 @@ const PREFIX = prefixOf(DATA_FORMAT);
 /** Offset of the part covered by `crc`. */
 const CRC_START = PREFIX.length + 8;
 const LIMITS_RUN = 'memory';
+const COMMIT_RUN = 'commit';
 const LINE_CONTINUATION = ' +\r\n';
 const KINDS: readonly EntryKind[] = ['batch', 'noop', 'config', 'tick', 'checkpoint'];
 const EMPTY: Uint8Array = Buffer.alloc(0);
@@ -60,7 +62,7 @@ export function encodeRecord(
   }
   const inHeader = record.kind === 'config';
   assert(length === 0 || inHeader || record.kind === 'batch', 'only batch and config have payload');
-  const runs = runsWithLimits(record);
+  const runs = withCommitRun(runsWithLimits(record), record.commitIndex);
   let header = `${fixedFields(record, inHeader ? 0 : length, sum)} runs=${runs.length}`;
   if (runs.length > 0) header = withRuns(header, runs);
   if (inHeader) header = withJson(header, payloadChunks);
@@ -108,6 +110,7 @@ export function decodeRecord(
   const sum = header.hexField(' sum=');
   const count = header.field(' runs=');
   const runs = readRuns(count, !isFirst);
+  const commitIndex = popCommitRun(runs);
   const json = kind === 'config' ? header.json() : EMPTY;
   const valid = !header.failed && header.at === body - 2;
   if (!valid || !isKind(kind) || index < 1 || term < 1 || outOfMemory > 1) {
@@ -118,8 +121,31 @@ export function decodeRecord(
   if (end > buffer.length) return 'incomplete';
   const payload = kind === 'config' ? json : buffer.subarray(body, end);
   if (crc32(payload) !== sum) return corrupt('payload checksum does not match');
-  const record = { index, term, kind, time, seed, outOfMemory: outOfMemory === 1, runs, payload };
+  const record = {
+    index,
+    term,
+    kind,
+    time,
+    seed,
+    outOfMemory: outOfMemory === 1,
+    commitIndex,
+    runs,
+    payload,
+  };
   return { record: withLimitsFromRuns(record), end };
+}
+
+function withCommitRun(runs: readonly OriginRun[], commitIndex?: number): readonly OriginRun[] {
+  if (commitIndex === undefined) return runs;
+  return [
+    ...runs,
+    { node: COMMIT_RUN, incarnation: commitIndex, firstSeq: 0, count: 0, watchIndex: 0, user: 0 },
+  ];
+}
+
+function popCommitRun(runs: OriginRun[]): number | undefined {
+  const last = runs.at(-1);
+  return last?.count === 0 && last.node === COMMIT_RUN ? runs.pop()!.incarnation : undefined;
 }
 
 function runsWithLimits({ runs, memoryLimits }: LogRecord): readonly OriginRun[] {
@@ -131,10 +157,10 @@ function runsWithLimits({ runs, memoryLimits }: LogRecord): readonly OriginRun[]
 function withLimitsFromRuns(record: LogRecord): LogRecord {
   const first = record.runs[0];
   if (first?.count !== 0 || first.node !== LIMITS_RUN) return record;
-  const { index, term, kind, time, seed, outOfMemory, payload } = record;
+  const { index, term, kind, time, seed, outOfMemory, commitIndex, payload } = record;
   const memoryLimits = { refuseAbove: first.incarnation, hard: first.firstSeq };
   const runs = record.runs.slice(1);
-  return { index, term, kind, time, seed, outOfMemory, memoryLimits, runs, payload };
+  return { index, term, kind, time, seed, outOfMemory, memoryLimits, commitIndex, runs, payload };
 }
 
 /** Whether the record at `offset` has a valid header, and the buffer ends inside its payload. */
@@ -150,7 +176,6 @@ export function crcOf(record: Buffer): string {
 
 /** Shared by all calls: decoding is synchronous and keeps no state between calls. */
 const header = new HeaderReader();
-const NO_RUNS: readonly OriginRun[] = [];
 
 function beginHeader(buffer: Buffer, offset: number, format: number): string {
   return header.begin(buffer, offset, format === FIRST_FORMAT ? prefixOf(format) : PREFIX);
@@ -160,8 +185,7 @@ function prefixOf(format: number): string {
   return `#HELIOS/${format} crc=`;
 }
 
-function readRuns(count: number, hasUsers: boolean): readonly OriginRun[] {
-  if (count === 0 || header.failed) return NO_RUNS;
+function readRuns(count: number, hasUsers: boolean): OriginRun[] {
   const runs: OriginRun[] = [];
   while (runs.length < count && !header.failed) {
     header.continueLine('#+');

@@ -7,9 +7,12 @@
 
 import type { LogRecord } from '../../base/log-entry.js';
 import { crc32 } from '../../platform/checksum.js';
+import type { FileToRead } from '../../platform/disk.js';
 import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
 import { recordToFormat4 } from './format-1.js';
+import { type LogExtent, LogTail } from './log-tail.js';
 import { decodeRecord, isPayloadCut } from './record.js';
+import { readWindow, type SegmentWindow, wholeSegment } from './segment-window.js';
 import { foreignOwner, LogCorruptError } from './storage-errors.js';
 
 const PREFIX = `#HELIOS-SEGMENT/${DATA_FORMAT} crc=`;
@@ -35,6 +38,14 @@ export interface SegmentScan {
   readonly maxIndex: number;
 }
 
+/** A segment that is being scanned. */
+interface ScanCursor {
+  readonly path: string;
+  readonly format: number;
+  readonly isLast: boolean;
+  readonly found: { -readonly [Field in keyof SegmentScan]: number };
+}
+
 /** `owner`: the node's UUID, printable ASCII without spaces. */
 export function segmentHeader(seq: number, owner: string): Buffer {
   const covered = ` seq=${seq} owner=${owner}\r\n`;
@@ -44,22 +55,31 @@ export function segmentHeader(seq: number, owner: string): Buffer {
 
 /** Collects the records of all segments in order. Each record extends or truncates the log. */
 export class LogAssembler {
-  /** All records after the snapshot, without gaps. */
-  readonly records: RecoveredRecord[] = [];
   /** UUID of the node that wrote the last segment read. */
   owner = '';
   readonly #base: number;
   readonly #expectedOwner: string | null;
+  readonly #tail: LogTail;
   #lastIndex = 0;
-  #lastTerm = 0;
 
   /**
    * `base`: index of the snapshot. Records up to it are checked, then dropped. `owner`: the node
-   * that the segments must belong to; null for any.
+   * that the segments must belong to; null for any. `tailBytes` limits the memory of `records`.
    */
-  constructor(base: number, owner: string | null) {
+  constructor(base: number, owner: string | null, tailBytes = Number.POSITIVE_INFINITY) {
     this.#base = base;
     this.#expectedOwner = owner;
+    this.#tail = new LogTail(base, tailBytes);
+  }
+
+  /** The positions of the committed records that precede `records`. */
+  get evicted(): readonly LogExtent[] {
+    return this.#tail.evicted;
+  }
+
+  /** The end of the log, without gaps. */
+  get records(): readonly RecoveredRecord[] {
+    return this.#tail.records;
   }
 
   /** Index expected next. */
@@ -71,29 +91,54 @@ export class LogAssembler {
    * Reads one segment, and turns records of an older format into the present one. Throws
    * LogCorruptError, E_FORMAT_VERSION or E_FOREIGN_DATA.
    */
-  scan(file: string, bytes: Buffer, seq: number, isLast: boolean): SegmentScan {
-    const format = formatOfSegment(bytes) ?? DATA_FORMAT;
-    let at = this.#checkHeader(file, bytes, seq, format);
-    let firstIndex = 0;
-    let minIndex = 0;
-    let maxIndex = 0;
-    while (at < bytes.length) {
-      const found = decodeRecord(bytes, at, format);
-      if (found === 'incomplete' || !('record' in found)) {
-        if (isLast && isTorn(bytes, at, format)) break;
-        throw this.#decodeError(file, at, found);
-      }
-      const { record, end } = found;
-      const isPresent = format === DATA_FORMAT;
-      const item = isPresent ? { record, bytes: bytes.subarray(at, end) } : recordToFormat4(record);
-      this.#addRecord(file, at, item);
-      const { index } = found.record;
-      firstIndex ||= index;
-      if (minIndex === 0 || index < minIndex) minIndex = index;
-      maxIndex = Math.max(maxIndex, index);
-      at = found.end;
+  scan(path: string, bytes: Buffer, seq: number, isLast: boolean): SegmentScan {
+    const cursor = this.#beginScan(path, bytes, seq, isLast);
+    this.#scanWindow(cursor, wholeSegment(bytes));
+    return cursor.found;
+  }
+
+  /** Like scan(), but reads about `windowBytes` at a time. */
+  async scanFile(
+    path: string,
+    file: FileToRead,
+    seq: number,
+    isLast: boolean,
+    windowBytes: number,
+  ): Promise<SegmentScan> {
+    let window = await readWindow(file, 0, Math.max(windowBytes, HEADER_MAX));
+    const cursor = this.#beginScan(path, window.bytes, seq, isLast);
+    for (;;) {
+      this.#scanWindow(cursor, window);
+      if (window.endsFile) return cursor.found;
+      window = await readWindow(file, cursor.found.end, windowBytes, window);
     }
-    return { end: at, firstIndex, minIndex, maxIndex };
+  }
+
+  #beginScan(path: string, start: Buffer, seq: number, isLast: boolean): ScanCursor {
+    const format = formatOfSegment(start) ?? DATA_FORMAT;
+    const end = this.#checkHeader(path, start, seq, format);
+    return { path, format, isLast, found: { end, firstIndex: 0, minIndex: 0, maxIndex: 0 } };
+  }
+
+  #scanWindow({ path, format, isLast, found }: ScanCursor, window: SegmentWindow): void {
+    const { bytes, offset, endsFile } = window;
+    for (let at = found.end - offset; at < bytes.length; ) {
+      const decoded = decodeRecord(bytes, at, format);
+      if (decoded === 'incomplete' || !('record' in decoded)) {
+        // A later window completes the record, or shows whether zeros reach the end of the file.
+        if (!endsFile && (decoded === 'incomplete' || bytes.at(-1) === 0)) return;
+        if (endsFile && isLast && isTorn(window, at, format)) return;
+        throw this.#decodeError(path, found.end, decoded);
+      }
+      const { record, end } = decoded;
+      this.#addRecord(path, found.end, inCurrentFormat(record, bytes.subarray(at, end), format));
+      const { index } = record;
+      found.firstIndex ||= index;
+      if (found.minIndex === 0 || index < found.minIndex) found.minIndex = index;
+      found.maxIndex = Math.max(found.maxIndex, index);
+      found.end = offset + end;
+      at = end;
+    }
   }
 
   #addRecord(file: string, offset: number, item: RecoveredRecord): void {
@@ -102,16 +147,11 @@ export class LogAssembler {
     if (index > (first ? this.#base : this.#lastIndex) + 1) {
       throw new LogCorruptError(file, offset, this.next, `found record ${index} instead`);
     }
-    if (index <= this.#base) {
-      this.records.length = 0;
-    } else {
-      this.records.length = index - this.#base - 1;
-      this.#lastTerm = this.records.at(-1)?.record.term ?? 0;
-      if (term < this.#lastTerm) {
-        throw new LogCorruptError(file, offset, index, `its term ${term} is too low`);
-      }
-      this.records.push(item);
+    const previous = this.records[this.records.length - 1 - (this.next - index)];
+    if (previous !== undefined && term < previous.record.term) {
+      throw new LogCorruptError(file, offset, index, `its term ${term} is too low`);
     }
+    this.#tail.add(item, file, offset);
     this.#lastIndex = index;
   }
 
@@ -141,18 +181,22 @@ export class LogAssembler {
   }
 }
 
+export function inCurrentFormat(record: LogRecord, bytes: Buffer, format: number): RecoveredRecord {
+  return format === DATA_FORMAT ? { record, bytes } : recordToFormat4(record);
+}
+
 /**
  * Whether the bytes from `at` are a torn write: the beginning of a record, then nothing, or zeros
  * where the file was extended but its data was not written. Disks write whole sectors, so the zeros
  * start at the record or not after the start of the last sector. Fewer zeros are damage, since a
  * record never ends with a zero byte. A value may have zeros anywhere.
  */
-function isTorn(bytes: Buffer, at: number, format: number): boolean {
+function isTorn({ bytes, offset }: SegmentWindow, at: number, format: number): boolean {
   if (isPayloadCut(bytes, at, format)) return true;
   let end = bytes.length;
   while (end > at && bytes[end - 1] === 0) end--;
   if (end === at) return true;
   if (decodeRecord(bytes.subarray(0, end), at, format) !== 'incomplete') return false;
   const last = bytes.length - 1;
-  return end > last || end <= last - (last % SECTOR_BYTES);
+  return end > last || end <= last - ((offset + last) % SECTOR_BYTES);
 }

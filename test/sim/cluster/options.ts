@@ -177,6 +177,7 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
       appendBytesMax: pick(rng, 1, 300, 5000, 2 ** 20),
       inflightMessagesMax: pick(rng, 1, 2, 8, 64),
       uncommittedBytesMax: pick(rng, 1, 2000, 2 ** 30),
+      unappliedBytesMax: pick(rng, 1000, 10_000, 2 ** 26),
       snapshotChunkBytes: pick(rng, 100, 1000, 2 ** 18),
       logPieceBytes: 2 ** 18,
     },

@@ -435,6 +435,19 @@ const PROFILES = {
   },
   /** A running or stopped shard is removed during a migration. */
   removal: (options, rng) => ({ ...scripted(options, rng), nodes: pick(rng, 1, 1, 3) }),
+  /** Members crash at every disk operation of a restart that streams the log. */
+  restart: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: pick(rng, 1, 3, 3),
+    snapshotWrites: 0,
+    segmentBytes: pick(rng, 5000, 50_000),
+    disk: { ...options.disk, syncMax: 3000 },
+    limits: {
+      ...options.limits,
+      uncommittedBytesMax: 2 ** 30,
+      unappliedBytesMax: pick(rng, 1500, 4000),
+    },
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

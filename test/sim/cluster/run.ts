@@ -14,6 +14,7 @@ import { RecoveryRun } from './recovery.js';
 import { RemovalRun } from './removal.js';
 import { ScanningScriptsRun } from './scanning-scripts.js';
 import { Simulation } from './simulation.js';
+import { StreamedRestartRun } from './streamed-restart.js';
 
 interface Job {
   readonly seeds: readonly number[];
@@ -40,6 +41,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
+  if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
   return new Simulation(seed, profile, durationMs);
 }

@@ -2,7 +2,7 @@
 // and expiries. It also searches the log segments retained from before the snapshot.
 
 import { OperationalError } from '../../../base/errors.js';
-import type { LogRecord, OriginRun } from '../../../base/log-entry.js';
+import type { LoggedRecord, LogRecord, OriginRun } from '../../../base/log-entry.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import type { Variables } from '../../backup/bucket.js';
@@ -19,16 +19,15 @@ import { PayloadReader } from '../../machine/payload.js';
 import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
-import { recordsIn } from '../../storage/read-log.js';
+import { readSegment, recordsIn } from '../../storage/read-log.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
 import { luaOf } from './own-data.js';
 
-/** Log segments, oldest first, and the AUX fields of their snapshot. */
+/** Batches of log records, oldest first, and the AUX fields of their snapshot. */
 interface LogFiles {
   readonly files: AsyncIterable<{
-    readonly name: string;
-    readonly bytes: Buffer;
+    readonly records: readonly LoggedRecord[];
     readonly abandonedAfter?: number;
   }>;
   readonly aux: AuxFields;
@@ -57,8 +56,8 @@ export async function keyHistory(
   const times = new EntryTimes();
   let steps: Step[] = [];
   let last = 0;
-  for await (const { name, bytes, abandonedAfter = Infinity } of files) {
-    for (const record of recordsIn(name, bytes)) {
+  for await (const { records, abandonedAfter = Infinity } of files) {
+    for (const { record } of records) {
       if (record.index > abandonedAfter) break;
       // A repeated index overwrites the tail. Backups can also overlap.
       if (record.index <= last) steps = steps.filter(({ event }) => event.index < record.index);
@@ -88,11 +87,8 @@ async function backupLog(place: Awaited<ReturnType<typeof openTarget>>): Promise
   async function* files(): LogFiles['files'] {
     for (const { folder, title, pieces, abandonedAfter } of survivingHistory(backups)) {
       for (const { name } of pieces) {
-        yield {
-          name: `${title}/${name}`,
-          bytes: await readWhole(place, pathIn(folder, name)),
-          abandonedAfter,
-        };
+        const bytes = await readWhole(place, pathIn(folder, name));
+        yield { records: recordsIn(`${title}/${name}`, bytes), abandonedAfter };
       }
     }
   }
@@ -110,10 +106,9 @@ async function dataDirLog(disk: Disk, from: string): Promise<LogFiles> {
     throw new OperationalError('E_BACKUP', `${from} ${why}`);
   }
   segments.sort((a, b) => seqOfIncr(a)! - seqOfIncr(b)!);
-  async function* files(): AsyncGenerator<{ name: string; bytes: Buffer }> {
+  async function* files(): LogFiles['files'] {
     for (const name of segments) {
-      const path = `${directory}/${name}`;
-      yield { name: path, bytes: await disk.readFile(path) };
+      for await (const records of readSegment(disk, `${directory}/${name}`)) yield { records };
     }
   }
   const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);

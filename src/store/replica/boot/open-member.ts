@@ -29,7 +29,7 @@ import type { LogStore, LogStoreOptions } from '../../storage/log-store.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdb } from '../../storage/rdb/reader.js';
-import { readLog } from '../../storage/read-log.js';
+import { allRecords, readLog } from '../../storage/read-log.js';
 import { refuseUnfinishedRestore } from '../../storage/restore-mark.js';
 import type { StableState } from '../../storage/stable-state.js';
 import {
@@ -41,10 +41,13 @@ import {
 import { damagedSnapshot } from '../../storage/storage-errors.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
 import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
+import { markOf, type SnapshotMark } from '../snapshots/snapshot-schedule.js';
 import { entryOf } from '../writes/core-entry.js';
+import { EntryApplier } from '../writes/entry-applier.js';
 import { importPlainDirectory } from './import.js';
 import { luaOf } from './own-data.js';
 import { renameIfNeeded } from './rename.js';
+import { replayPrefix } from './replay-log.js';
 import { upgradeData } from './upgrade-data.js';
 
 export interface OpenOptions {
@@ -57,10 +60,24 @@ export interface OpenOptions {
   readonly logger: Logger;
   /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes?: number;
+  /** Memory for the tail of the log. The entries before the tail are applied from disk. */
+  readonly logTailBytes?: number;
   readonly fatal: (error: unknown) => void;
 }
 
-export interface OpenedMember {
+/** What loading the snapshot and the log leaves for the Raft group. */
+interface LoadedState {
+  readonly snapshot: SnapshotMeta | null;
+  /** The machine's counters before any entry was replayed. */
+  readonly snapshotMark: SnapshotMark;
+  /** The position of the machine: the snapshot, or the last entry replayed from disk. */
+  readonly applied: SnapshotMeta | null;
+  /** The entries after `applied`. Cleared once the core owns them, so that they can be freed. */
+  entries: readonly Entry<LoggedRecord>[];
+  readonly entryApplier: EntryApplier;
+}
+
+export interface OpenedMember extends LoadedState {
   readonly stable: StableStore;
   readonly store: LogStore;
   readonly space: DiskSpace;
@@ -76,9 +93,6 @@ export interface OpenedMember {
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
   readonly hardState: BootState<LoggedRecord>['hardState'];
-  /** Cleared once the core owns the entries, so that they can be garbage-collected. */
-  entries: readonly Entry<LoggedRecord>[];
-  readonly snapshot: SnapshotMeta | null;
 }
 
 const DAMAGE_ERROR_CODES: ReadonlySet<string> = new Set([
@@ -225,6 +239,7 @@ async function openDirectories(
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,
+    tailBytes: options.logTailBytes,
     space,
     historyBytesMax: config.logHistorySize,
     onFatal: options.fatal,
@@ -249,17 +264,15 @@ async function openDirectories(
   }
   const self = { node: originName(nodeId, uuid), incarnation };
   const machine = new Machine(self, luaOf(platform), options.commands, options.level);
-  const entries = recovered.records.map(entryOf);
-  let snapshot: SnapshotMeta | null;
+  let loaded: LoadedState;
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
-    snapshot = await loadSnapshot(machine, recovered.store, disk, logger);
-    if (!config.raftEnabled) requireSingleMember(newestMembership(entries, snapshot), config);
+    loaded = await loadState(options, machine, recovered);
   } catch (error) {
     await recovered.store.close();
     throw error;
   }
-  const lostLog = state.admitted && entries.length === 0 && snapshot === null;
+  const lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
   if (lostLog && alone) throw soleCopyLostError(config);
   return {
     stable,
@@ -274,10 +287,23 @@ async function openDirectories(
     members: addressesOf(roster),
     incarnation,
     hardState,
-    entries,
-    snapshot,
+    ...loaded,
     lostLog,
   };
+}
+
+async function loadState(
+  { config, platform: { disk, clock }, logger }: OpenOptions,
+  machine: Machine,
+  log: RecoveredLog,
+): Promise<LoadedState> {
+  const snapshot = await loadSnapshot(machine, log.store, disk, logger);
+  const snapshotMark = markOf(machine);
+  const entryApplier = new EntryApplier(machine, config.skipEntry, logger);
+  const applied = await replayPrefix(log.readPrefix(), snapshot, entryApplier, clock, logger);
+  const entries = log.records.map(entryOf);
+  if (!config.raftEnabled) requireSingleMember(newestMembership({ entries, applied }), config);
+  return { snapshot, snapshotMark, applied, entries, entryApplier };
 }
 
 /**
@@ -312,11 +338,11 @@ function admissionOf(state: StableState): Admission {
 }
 
 /** The newest membership on disk; null if there is none. */
-export function newestMembership(
-  entries: readonly Entry<LoggedRecord>[],
-  snapshot: SnapshotMeta | null,
-): Membership | null {
-  let membership = snapshot?.membership ?? null;
+export function newestMembership({
+  entries,
+  applied,
+}: Pick<OpenedMember, 'entries' | 'applied'>): Membership | null {
+  let membership = applied?.membership ?? null;
   for (const entry of entries) membership = entry.membership ?? membership;
   return membership;
 }
@@ -414,10 +440,13 @@ async function loggedMembership(disk: Disk, dataDir: string): Promise<Membership
   try {
     const data = await findBackup(disk, dataDir);
     if (!('directory' in data)) return null;
-    const { snapshot, records } = await readLog(disk, data.directory, data.files, null);
-    const logged = records.flatMap((record) => entryOf(record).membership ?? []);
-    if (logged.length > 0) return logged.at(-1)!;
-    if (snapshot === null) return null;
+    const log = await readLog(disk, data.directory, data.files, null);
+    let logged: Membership | null = null;
+    for await (const records of allRecords(log)) {
+      for (const record of records) logged = entryOf(record).membership ?? logged;
+    }
+    const { snapshot } = log;
+    if (logged !== null || snapshot === null) return logged;
     return membershipOfSnapshot((await readAux(disk, snapshot.path)).aux, snapshot.path);
   } catch {
     return null;

@@ -9,7 +9,7 @@ import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import type { OwnBackup } from '../../storage/backup.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
-import { readLog } from '../../storage/read-log.js';
+import { allRecords, readLog } from '../../storage/read-log.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
 
@@ -42,7 +42,8 @@ export async function loadOwnData(
   machine: Machine,
   moment: RestorePoint | null = null,
 ): Promise<OwnDataReport> {
-  const { snapshot, records, cut } = await readLog(disk, directory, files, null);
+  const log = await readLog(disk, directory, files, null);
+  const { snapshot, cut } = log;
   if (snapshot !== null) {
     const { path } = snapshot;
     const { aux } = await loadRdbFile(disk, path, machine.keyspace);
@@ -51,10 +52,13 @@ export async function loadOwnData(
   const begun = { index: machine.appliedIndex, time: machine.time };
   if (!isWithin(begun, moment)) throw pointTooEarlyError(directory, begun);
   const applier = new EntryApplier(machine, skipEntry, logger);
-  const wanted = records.filter(({ record }) => isWithin(record, moment));
-  for (const entry of wanted) applier.apply(entry, NULL_RESULT_SINK);
+  for await (const records of allRecords(log)) {
+    const wanted = records.filter(({ record }) => isWithin(record, moment));
+    for (const entry of wanted) applier.apply(entry, NULL_RESULT_SINK);
+    if (wanted.length < records.length) break;
+  }
   const last = { index: machine.appliedIndex, time: machine.time };
-  const isAll = wanted.length === records.length;
+  const isAll = last.index === log.lastIndex;
   return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };
 }
 

@@ -70,7 +70,7 @@ function findNewPeers(
   self: string,
   logger: Logger,
 ): readonly MemberAddress[] {
-  const newest = newestMembership(opened.entries, opened.snapshot);
+  const newest = newestMembership(opened);
   const others = configured.filter(({ id }) => id !== self);
   if (newest === null || others.length === 0) return [];
   const logged = allMembers(newest);

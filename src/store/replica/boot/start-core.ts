@@ -9,6 +9,7 @@ import type { LeaseConfig } from '../../raft/read-lease.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import { givenClusterSettings } from '../../settings/cluster-settings.js';
 import type { Config } from '../../settings/load.js';
+import { UNAPPLIED_BYTES_MAX } from '../../storage/log-tail.js';
 import { PIECE_BYTES } from '../../storage/log-writer.js';
 import type { EntryMaker } from '../writes/entry-maker.js';
 import type { OpenedMember } from './open-member.js';
@@ -19,6 +20,8 @@ export interface ReplicationLimits {
   readonly appendBytesMax: number;
   readonly inflightMessagesMax: number;
   readonly uncommittedBytesMax: number;
+  /** Memory for committed entries that wait to be applied, after a restart or during catch-up. */
+  readonly unappliedBytesMax: number;
   /** Bytes of a snapshot that are read and sent at a time. */
   readonly snapshotChunkBytes: number;
   /** Bytes of the log that are written and synced at a time. */
@@ -30,6 +33,7 @@ export const REPLICATION_LIMITS: ReplicationLimits = {
   // A lagging member gets a whole window in one turn, and encrypting it takes tens of ms.
   inflightMessagesMax: 16,
   uncommittedBytesMax: 2 ** 30,
+  unappliedBytesMax: UNAPPLIED_BYTES_MAX,
   snapshotChunkBytes: 2 ** 21,
   logPieceBytes: PIECE_BYTES,
 };
@@ -59,7 +63,7 @@ export interface CoreParts {
 
 export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
   const { config, limits, platform, opened, settled, maker, firstRoster } = parts;
-  const { hardState, entries, uuid } = opened;
+  const { hardState, applied, entries, uuid } = opened;
   const admission = settled.joining ? 'joining' : opened.admission;
   const voters = settled.joining ? [] : settled.members.map(({ id }) => id);
   const initial = { index: 0, term: 0, membership: membershipOf(voters, []) };
@@ -72,7 +76,7 @@ export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
       ...limits,
       ...(config.raftLeaseReads ? { lease: leaseConfigOf(config, platform) } : {}),
     },
-    { hardState, snapshot: opened.snapshot ?? initial, entries, admission, firstRoster },
+    { hardState, snapshot: opened.snapshot ?? initial, applied, entries, admission, firstRoster },
     new Rng(platform.entropy.seed48()),
     (kind, index, term, membership) => {
       // The first entry of a log also has the settings that the cluster begins with.

@@ -41,7 +41,8 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     const begun = clock.monotonic();
     const path = `${aof}/${MANIFEST_NAME}`;
     const manifest = parseManifest(await disk.readFile(path), path);
-    const { snapshot, records, owner } = await readLog(disk, aof, manifest, null);
+    // The versions that wrote older formats also held the whole log in memory.
+    const { snapshot, records, owner } = await readLog(disk, aof, manifest, null, Infinity);
     const adoption = await StagedLogDirectory.begin({
       disk,
       clock,

@@ -243,7 +243,7 @@ export class OwnSnapshots {
       log: store.logBytes,
       history: store.historyBytes,
       snapshot: store.snapshot?.bytes ?? 0,
-      nextSnapshot: machine.keyspace.bytes + this.#overheadBytes,
+      nextSnapshot: machine.keyspace.totalBytes + this.#overheadBytes,
     };
   }
 
@@ -349,6 +349,7 @@ export class OwnSnapshots {
       clock,
       logBytes: () => store.logBytes,
       logBytesMax: due.logBytesMax,
+      logGrowthMax: due.logGrowthMax,
     };
     this.#walk = new SnapshotWalk(ports, meta, this.#atFullSpeed);
     return this.#walk;
@@ -361,7 +362,7 @@ export class OwnSnapshots {
     const { generation } = base;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;
     const begun = clock.monotonic();
-    const dataBytes = this.#parts.machine.keyspace.bytes;
+    const dataBytes = this.#parts.machine.keyspace.totalBytes;
     const sink = await walk.write(() => store.createSnapshot());
     if (compared && !this.#stopping && !isObsolete()) {
       const walkMs = clock.monotonic() - begun;

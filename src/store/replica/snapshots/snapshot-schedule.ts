@@ -1,6 +1,7 @@
 // Decides when a snapshot is due. A snapshot rewrites all data, so it must be justified: by the
 // growth of the log, the cost of replaying it, a large deletion, or the daily digest comparison.
 
+import { STREAMED_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { Clock } from '../../../platform/clock.js';
 import { WORK_PER_MS } from '../../keyspace/work.js';
 import type { Machine } from '../../machine/machine.js';
@@ -21,13 +22,13 @@ const LOG_SHARE_MIN = 0.5;
 const SMALL_SNAPSHOT_BYTES = 4 * 2 ** 20;
 /** Members compare digests at checkpoints, so writes lead to a checkpoint within a day. */
 const CHECKPOINT_MS_MAX = 86_400_000;
-/** A snapshot is always due when the log has this size, bytes. */
-const LOG_BYTES_MAX = 512 * 2 ** 20;
-/** A restart reads the log into memory, so small nodes keep it below this share of their limit. */
+/**
+ * The log's limit while the snapshot is small. Below STREAMED_LOG_LEVEL it is the only limit, and a
+ * restart reads the whole log into memory, so it is a share of the memory within these bounds.
+ */
 const LOG_SHARE_OF_MEMORY = 0.5;
 const LOG_BYTES_MIN = 32 * 2 ** 20;
-/** The memory that a restart needs for each entry, in addition to the entry's bytes. */
-const ENTRY_OVERHEAD_BYTES = 600;
+const LOG_BYTES_MAX = 512 * 2 ** 20;
 /**
  * A snapshot is also due when replaying the log would take longer than both this limit and loading
  * the last snapshot.
@@ -37,13 +38,17 @@ const LOAD_BYTES_PER_MS = 50_000;
 /** A failed snapshot is tried again after this time, ms. */
 const RETRY_MS = 30_000;
 
-interface ScheduledMachine extends Pick<Machine, 'writes' | 'work' | 'appliedIndex' | 'time'> {
-  readonly keyspace: { readonly bytes: number };
+interface ScheduledMachine extends Pick<Machine, 'writes' | 'work' | 'level' | 'time'> {
+  readonly keyspace: { readonly totalBytes: number };
 }
 
 /** The machine's counters at the start of a snapshot. */
-export interface SnapshotMark extends Pick<Machine, 'writes' | 'work' | 'appliedIndex'> {
+export interface SnapshotMark extends Pick<Machine, 'writes' | 'work' | 'time'> {
   readonly dataBytes: number;
+}
+
+export function markOf({ writes, work, time, keyspace }: ScheduledMachine): SnapshotMark {
+  return { writes, work, time, dataBytes: keyspace.totalBytes };
 }
 
 export class SnapshotSchedule {
@@ -63,13 +68,14 @@ export class SnapshotSchedule {
   /** When a failed snapshot is tried again, monotonic ms; 0 if the last one succeeded. */
   #retryAt = 0;
 
-  /** `machine` holds the state of the last snapshot; the log has not been replayed yet. */
+  /** `loaded` describes the last snapshot, before any of the log was replayed. */
   constructor(
     policy: SnapshotPolicy,
     clock: Pick<Clock, 'now' | 'monotonic'>,
     machine: ScheduledMachine,
     store: Pick<LogStore, 'logBytes' | 'snapshot'>,
     memory = { hardLimit: Number.POSITIVE_INFINITY },
+    loaded = markOf(machine),
   ) {
     this.#capacity = memory;
     this.#policy = policy;
@@ -78,15 +84,31 @@ export class SnapshotSchedule {
     this.#store = store;
     this.#endedAtUnixMs = clock.now();
     this.#endedAt = clock.monotonic();
-    this.#lastMark = this.mark();
+    this.#lastMark = loaded;
     // The age of the snapshot counts, so that frequent restarts cannot postpone the checkpoint.
-    const age = Math.max(0, clock.now() - machine.time);
+    const age = Math.max(0, clock.now() - loaded.time);
     this.#checkpointAt = this.#endedAt + Math.max(policy.intervalMs, CHECKPOINT_MS_MAX - age);
   }
 
+  /** A snapshot is due at once when the log exceeds this size. */
   get logBytesMax(): number {
     const share = LOG_SHARE_OF_MEMORY * this.#capacity.hardLimit;
-    return Math.min(LOG_BYTES_MAX, Math.max(LOG_BYTES_MIN, share));
+    const fixed = Math.min(LOG_BYTES_MAX, Math.max(LOG_BYTES_MIN, share));
+    return Math.max(fixed, this.#proportionalLogBytes);
+  }
+
+  /** Writes are slowed down once the log has grown by this much during a snapshot. */
+  get logGrowthMax(): number {
+    const fixed = Math.max(LOG_BYTES_MIN, LOG_SHARE_OF_MEMORY * this.#capacity.hardLimit) / 2;
+    return Math.max(fixed, this.#proportionalLogBytes);
+  }
+
+  get #proportionalLogBytes(): number {
+    return this.#isLogStreamed ? LOG_SHARE_MIN * this.#snapshotBytes : 0;
+  }
+
+  get #isLogStreamed(): boolean {
+    return this.#machine.level >= STREAMED_LOG_LEVEL;
   }
 
   get lastAt(): number {
@@ -94,8 +116,7 @@ export class SnapshotSchedule {
   }
 
   mark(): SnapshotMark {
-    const { writes, work, appliedIndex, keyspace } = this.#machine;
-    return { writes, work, appliedIndex, dataBytes: keyspace.bytes };
+    return markOf(this.#machine);
   }
 
   /** Call when a checkpoint is applied. Local snapshots do not count: they compare no digests. */
@@ -136,7 +157,8 @@ export class SnapshotSchedule {
     if (this.#isReplaySlow) return true;
     const isWorthwhile = logBytes >= LOG_SHARE_MIN * this.#snapshotBytes;
     if (intervalMs > 0 && age >= intervalMs) {
-      return isWorthwhile || this.#snapshotBytes <= SMALL_SNAPSHOT_BYTES || this.#hasTooManyEntries;
+      // Without streaming, hours of small entries could exhaust the memory of a restart.
+      return isWorthwhile || this.#snapshotBytes <= SMALL_SNAPSHOT_BYTES || !this.#isLogStreamed;
     }
     return intervalWrites > 0 && writes >= intervalWrites && isWorthwhile;
   }
@@ -148,7 +170,7 @@ export class SnapshotSchedule {
   /** More than half of the data in a large snapshot has been deleted or has expired. */
   get #hasShrunk(): boolean {
     const { dataBytes } = this.#lastMark;
-    const freed = dataBytes - this.#machine.keyspace.bytes;
+    const freed = dataBytes - this.#machine.keyspace.totalBytes;
     const bytes = this.#snapshotBytes;
     return bytes > SMALL_SNAPSHOT_BYTES && freed > Math.max(dataBytes, bytes) / 2;
   }
@@ -161,12 +183,6 @@ export class SnapshotSchedule {
   get #isReplaySlow(): boolean {
     const replayMs = (this.#machine.work - this.#lastMark.work) / WORK_PER_MS;
     return replayMs > Math.max(REPLAY_MS_MAX, this.#snapshotBytes / LOAD_BYTES_PER_MS);
-  }
-
-  /** Light traffic makes small entries, which need far more memory than disk space. */
-  get #hasTooManyEntries(): boolean {
-    const entries = this.#machine.appliedIndex - this.#lastMark.appliedIndex;
-    return this.#store.logBytes + entries * ENTRY_OVERHEAD_BYTES > this.logBytesMax;
   }
 
   /** No leader has appended a checkpoint for too long: this member takes a snapshot by itself. */

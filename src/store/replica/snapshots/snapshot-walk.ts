@@ -44,6 +44,8 @@ export interface WalkPorts {
   readonly logBytes: () => number;
   /** The size of the log at which a snapshot is due. */
   readonly logBytesMax: number;
+  /** See SnapshotBacklog. */
+  readonly logGrowthMax: number;
 }
 
 /** The snapshot has the machine's state at the moment of construction. */
@@ -78,7 +80,11 @@ export class SnapshotWalk {
   get backlog(): SnapshotBacklog | null {
     if (this.#digest !== '') return null;
     const logBytes = this.#ports.logBytes() - this.#logBytesAtStart;
-    return { copiedBytes: this.#writer.savedBytes, logBytes };
+    return {
+      copiedBytes: this.#writer.savedBytes,
+      logBytes,
+      logGrowthMax: this.#ports.logGrowthMax,
+    };
   }
 
   hurry(): void {

@@ -24,7 +24,7 @@ export class EntryMaker {
     chunks: readonly Uint8Array[],
     allocate?: (length: number) => Buffer,
   ): LoggedRecord {
-    const { index, term, kind, outOfMemory, memoryLimits, runs } = head;
+    const { index, term, kind, outOfMemory, memoryLimits, commitIndex, runs } = head;
     const time = this.#time.forEntry();
     const seed = this.#entropy.seed48();
     const withoutPayload: LogRecord = {
@@ -35,6 +35,7 @@ export class EntryMaker {
       seed,
       outOfMemory,
       memoryLimits,
+      commitIndex,
       runs,
       payload: EMPTY,
     };
@@ -46,7 +47,18 @@ export class EntryMaker {
       payload = bytes.subarray(bytes.length - length);
     }
     return {
-      record: { index, term, kind, time, seed, outOfMemory, memoryLimits, runs, payload },
+      record: {
+        index,
+        term,
+        kind,
+        time,
+        seed,
+        outOfMemory,
+        memoryLimits,
+        commitIndex,
+        runs,
+        payload,
+      },
       bytes,
     };
   }

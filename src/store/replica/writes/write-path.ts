@@ -2,7 +2,7 @@
 // batches, with retries until this node has applied them. The leader combines all members' batches
 // into entries. Writes wait while no leader is known.
 
-import { MEMORY_LIMITS_LEVEL } from '../../../base/feature-levels.js';
+import { MEMORY_LIMITS_LEVEL, STREAMED_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
@@ -112,9 +112,18 @@ export class WritePath {
       const { outOfMemory } = this;
       const { level } = this.#core.membership.roster;
       const memoryLimits = level >= MEMORY_LIMITS_LEVEL ? this.memoryLimits : undefined;
+      const commitIndex = this.#commitIndexToLog;
       const entry = this.#core.propose('batch', content.bytes, (index, term) =>
         this.#parts.maker.make(
-          { index, term, kind: 'batch', outOfMemory, memoryLimits, runs: content.runs },
+          {
+            index,
+            term,
+            kind: 'batch',
+            outOfMemory,
+            memoryLimits,
+            commitIndex,
+            runs: content.runs,
+          },
           content.chunks,
           buffers.allocate,
         ),
@@ -134,8 +143,9 @@ export class WritePath {
   /** Leader: appends an entry without writes. Returns its index, or 0 if it cannot be appended. */
   proposeEmpty(kind: 'tick' | 'checkpoint'): number {
     if (this.#core.role !== 'leader') return 0;
+    const commitIndex = this.#commitIndexToLog;
     const entry = this.#core.propose(kind, 1, (index, term) =>
-      this.#parts.maker.make({ index, term, kind, outOfMemory: false, runs: [] }, []),
+      this.#parts.maker.make({ index, term, kind, outOfMemory: false, commitIndex, runs: [] }, []),
     );
     this.#parts.schedule();
     return entry?.index ?? 0;
@@ -252,6 +262,10 @@ export class WritePath {
   stop(): void {
     this.#longLinkPace.stop();
     this.#expiryTicker.stop();
+  }
+
+  get #commitIndexToLog(): number | undefined {
+    return this.#machine.level >= STREAMED_LOG_LEVEL ? this.#core.commitIndex : undefined;
   }
 
   /** Number of this node's last write in the machine's state. */

@@ -12,7 +12,6 @@ const GROWTH_MAX = 8;
 /** A snapshot's backlog may be this large, or a share of the limit if that is more. */
 const BACKLOG_BYTES_MIN = 16 * 2 ** 20;
 const COPIED_SHARE = 1 / 16;
-const LOG_SHARE = 1 / 4;
 /** A snapshot's backlog may still grow at this rate, so that writes slow down but never stop. */
 const TRICKLE_BYTES_PER_MS = 2048;
 const UNGATED_BYTES = 64 * 2 ** 20;
@@ -73,7 +72,7 @@ export class WriteBackpressure implements Gate {
     }
     const excess = Math.max(
       backlog.copiedBytes - Math.max(BACKLOG_BYTES_MIN, COPIED_SHARE * limit),
-      backlog.logBytes - Math.max(BACKLOG_BYTES_MIN, LOG_SHARE * group.capacities.hardLimit),
+      backlog.logBytes - backlog.logGrowthMax,
     );
     if (excess <= 0) return false;
     this.#backloggedAt ??= clock.monotonic();

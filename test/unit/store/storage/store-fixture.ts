@@ -51,7 +51,7 @@ export interface Item {
 }
 
 /** A batch record that sets key `k<index>` to `value`. */
-export function item(index: number, term = 1, value = `v${index}`): Item {
+export function item(index: number, term = 1, value = `v${index}`, commitIndex?: number): Item {
   const payload = Buffer.from(command('SET', `k${index}`, value), 'latin1');
   const runs = [
     { node: 'node-1', incarnation: 1, firstSeq: index, count: 1, watchIndex: 0, user: 0 },
@@ -63,6 +63,7 @@ export function item(index: number, term = 1, value = `v${index}`): Item {
     time: 1.7e12 + index,
     seed: index,
     outOfMemory: false,
+    commitIndex,
     runs,
     payload,
   };

@@ -87,7 +87,7 @@ describe('at the hard limit', () => {
 });
 
 test('writes wait while they outrun a snapshot, and reads do not', async () => {
-  node.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0 };
+  node.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0, logGrowthMax: 0 };
   policy.check();
   client.lines('SET a 1');
   await until(() => node.server.stats.bytesIn > 0);

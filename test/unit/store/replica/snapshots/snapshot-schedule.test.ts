@@ -10,7 +10,7 @@ const DAY = 86_400_000;
 
 /** A member whose last snapshot is `bytes` large and `ageMs` old, with one write since. */
 function memberWith(bytes: number, policy = POLICY, ageMs = 0) {
-  const machine = { writes: 0, work: 0, appliedIndex: 1, time: -ageMs, keyspace: { bytes } };
+  const machine = { writes: 0, work: 0, level: 5, time: -ageMs, keyspace: { totalBytes: bytes } };
   const time = { ms: 0 };
   const clock = { now: () => time.ms, monotonic: () => time.ms };
   const store = { logBytes: 100, snapshot: { bytes, index: 1, term: 1, path: '' } };
@@ -59,20 +59,52 @@ describe('a snapshot', () => {
   it('is due once after half of the data has expired', () => {
     const { machine, schedule, dueAt } = memberWith(100 * MB);
     machine.writes = 0;
-    machine.keyspace.bytes = 51 * MB;
+    machine.keyspace.totalBytes = 51 * MB;
     expect(dueAt(POLICY.intervalMsMin)).toBe(false);
-    machine.keyspace.bytes = 49 * MB;
+    machine.keyspace.totalBytes = 49 * MB;
     expect(schedule.due).toBe(true);
     schedule.succeeded(schedule.mark());
     expect(dueAt(2 * DAY)).toBe(false);
   });
 
-  it('is due before many small entries would exhaust memory on restart', () => {
-    const { machine, store, dueAt } = memberWith(1000 * MB);
-    store.logBytes = 100 * MB;
-    expect(dueAt(POLICY.intervalMs)).toBe(false);
-    machine.appliedIndex += 1_000_000;
-    expect(dueAt(POLICY.intervalMs)).toBe(true);
+  it('of large data is due at each interval while restarts cannot stream the log', () => {
+    const { machine, dueAt } = memberWith(1000 * MB);
+    machine.level = 4;
+    expect([POLICY.intervalMs - 1, POLICY.intervalMs].map(dueAt)).toEqual([false, true]);
+  });
+
+  it.each([
+    [4, 192, 96],
+    [5, 1500, 1500],
+  ])('of 3 GB at feature level %d is due after %d MB of log', (level, limit, growth) => {
+    const { machine, store, memory, schedule } = memberWith(3000 * MB);
+    machine.level = level;
+    memory.hardLimit = 384 * MB;
+    store.logBytes = limit * MB;
+    expect([schedule.due, schedule.overdue]).toEqual([false, false]);
+    store.logBytes++;
+    expect(schedule.due).toBe(true);
+    expect(schedule.logGrowthMax).toBe(growth * MB);
+  });
+
+  it('rewrites a growing mail backlog at most six times in total', () => {
+    const { machine, store, memory, schedule, time, dueAt } = memberWith(0);
+    memory.hardLimit = 384 * MB;
+    let written = 0;
+    for (let mail = MB; mail <= 20_000 * MB; mail += MB) {
+      // A deferred message is logged as base64, and then once more as raw bytes.
+      store.logBytes += 2.4 * MB;
+      machine.keyspace.totalBytes = mail;
+      machine.writes += 60;
+      if (!dueAt(time.ms + 1000)) continue;
+      written += mail;
+      store.snapshot.bytes = mail;
+      store.logBytes = 0;
+      schedule.succeeded(schedule.mark());
+      schedule.checkpointed();
+      expect(written / mail).toBeLessThan(6);
+    }
+    expect(written).toBeGreaterThan(20_000 * MB);
   });
 
   it('is due before the log becomes too large to replay within the memory limit', () => {
