@@ -2,12 +2,12 @@
 // follows the syntax and error texts of Redis 7.2.
 
 import { parseInt64 } from '../base/numbers.js';
+import { parseSize } from '../base/size.js';
 import { didYouMean } from '../base/suggest.js';
 import { parseDuration } from './duration.js';
 import { type Endpoint, formatEndpoint, parseEndpoint, parseHost } from './endpoint.js';
 import { type Peer, parseNodeId, parsePeer } from './peers.js';
 import { InvalidValue, quoted } from './problem.js';
-import { parseSize } from './size.js';
 
 export interface Kind<T> {
   /** One word for tables and --help: `duration`, `host:port`, `true|false`. */

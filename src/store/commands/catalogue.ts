@@ -2,6 +2,8 @@
 // checks arity and derives ACL categories.
 
 import { assert } from '../../base/assert.js';
+import { BASE_LEVEL } from '../../base/feature-levels.js';
+import { FEEDS_LEVEL } from '../../base/feeds-level.js';
 import { NOT_FROM_SCRIPTS } from './errors.js';
 import {
   CATEGORIES,
@@ -107,7 +109,10 @@ export class Catalogue implements CommandLookup {
 function containerCommand(word: string, children: readonly Command[]): Command {
   const [oldest] = children.toSorted((a, b) => versionNumber(a.since) - versionNumber(b.since));
   const { group, since } = oldest!;
+  const level = Math.min(...children.map((child) => child.level));
   return rowsOf(group)(word, -2, [], () => NOT_FROM_SCRIPTS, {
+    // The containers that are older than FEED were released without a gate.
+    level: level < FEEDS_LEVEL ? BASE_LEVEL : level,
     categories: CATEGORIES.filter((name) => name !== 'slow').map((name) => `-${name}` as const),
     docs: [since, 'Depends on subcommand.', `Commands that begin with ${word.toUpperCase()}.`],
   });

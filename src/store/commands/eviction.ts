@@ -11,6 +11,8 @@ export function evict({ db, keyspace }: CommandContext, args: readonly string[])
   let evicted = 0;
   for (let i = 1; i < args.length; i++) {
     if (keyspace.isElsewhere?.(args[i]!)) continue;
+    if (db.isPinned(args[i]!)) continue;
+    db.expireForFeeds(args[i]!);
     if (db.delete(args[i]!, 'evicted')) evicted++;
   }
   keyspace.stats.evicted += evicted;

@@ -9,6 +9,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { RegisteredFunction } from '../lua/library-engine.js';
 import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
+import type { FeedDefinition } from './feeds/definition.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
 import type { KeyWaitFactory } from './key-wait.js';
 import type { MemoryBudget } from './memory-budget.js';
@@ -112,6 +113,8 @@ interface OptionalMetadata {
   readonly changesCommon: boolean;
   /** An administrative command, which the audit log records through `Server.onAction`. */
   readonly audited: boolean;
+  /** A write that may use the stream of a change feed. */
+  readonly allowedOnFeed: boolean;
   /** The wait condition of a blocking command; otherwise null. */
   readonly waits: KeyWaitFactory | null;
   /** Whether SLOWLOG and MONITOR redact argument `at`. `isSecret` tests a CONFIG parameter. */
@@ -192,6 +195,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   logged: false,
   changesCommon: false,
   audited: false,
+  allowedOnFeed: false,
   waits: null,
   hides: () => false,
   times: null,
@@ -270,6 +274,8 @@ export interface CommandContext {
   readonly users: UsersHost | null;
   /** Absent in contexts that cannot run IMPORT. */
   readonly imports?: ImportHost;
+  /** Absent in contexts without a state machine. */
+  readonly feeds?: FeedHost;
   /** The calling user's permissions; null if the user is unrestricted. */
   readonly permissions: Permissions | null;
 }
@@ -281,6 +287,8 @@ export type Publish = (channel: string, message: string, toShard: boolean) => nu
 export interface SettingsHost {
   /** Runs CONFIG SET. `pairs` alternates names and values. */
   set(pairs: readonly string[]): Reply;
+  /** A value as CONFIG GET shows it. */
+  text(name: string): string;
 }
 
 /** The users that all members share. */
@@ -329,6 +337,16 @@ export interface ImportHost {
   cancel(): Reply;
 }
 
+/** The change feeds (machine/feeds/feeds.ts). The `before` methods may throw an ErrorReply. */
+export interface FeedHost {
+  readonly definitions: readonly FeedDefinition[];
+  create(definition: FeedDefinition): Reply;
+  delete(db: number, stream: string): Reply;
+  beforeOverwrite(database: Database, key: string): void;
+  beforeFlush(databases: readonly Database[]): void;
+  beforeSwap(a: Database, b: Database): void;
+}
+
 /** Why a user may not run a command. */
 export interface Denial {
   readonly reason: 'command' | 'key' | 'channel' | 'database';
@@ -351,8 +369,8 @@ export interface Permissions {
   /** Whether the user may run the command at all, whatever the keys. */
   allowsCommand(command: Command): boolean;
   allowsChannel(name: string, isPattern: boolean): boolean;
-  /** Whether the user may run `args` and read any key with it. */
-  readsAllKeys(args: readonly string[], db: number): boolean;
+  /** Whether the user may run `args` and read any key with it, or any key with `prefix`. */
+  readsAllKeys(args: readonly string[], db: number, prefix?: string): boolean;
   /** Whether a key is hidden from indirect lookups such as SORT GET (reserved-keys.ts). */
   hides(key: string): boolean;
 }

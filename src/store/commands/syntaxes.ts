@@ -330,6 +330,8 @@ debug|stringmatch-len length pattern
 failover [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 flushall [ASYNC | SYNC]
 flushdb [ASYNC | SYNC]
+feed|create key PREFIX prefix [EVENTS classes] [MAXSIZE size] [VALUES size]
+feed|delete key
 import|apply id from to selected [database arguments argument ...] ...
 import|begin id source [database] ...
 import|end id offset

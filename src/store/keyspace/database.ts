@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
 import type { Rng } from '../../base/rng.js';
 import { DeadlineQueue } from './deadline-queue.js';
-import type { EventName } from './events.js';
+import type { EventName, FeedObserver } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
 import type { HashValue } from './hash.js';
 import {
@@ -41,6 +41,7 @@ export interface DatabaseOwner {
   readonly onFieldExpired: ((db: number, key: string, field: string) => void) | null;
   readonly isElsewhere: ((key: string) => boolean) | null;
   readonly observer: ChangeObserver | null;
+  readonly feeds: FeedObserver | null;
   readonly limits: Readonly<PackingLimits>;
   noteAccess(table: KeyTable, slot: number): void;
   /** Records a change and notifies the listeners. */
@@ -148,6 +149,7 @@ export class Database {
 
   /** Sets a key to a value with a new expiry (ms since 1970; 0 for none). */
   set(key: string, value: Value, event: EventName = 'set', expireAt = 0): void {
+    if (this.#keyspace.feeds !== null) this.expireForFeeds(key);
     let slot = this.#table.find(key);
     if (slot < 0) {
       slot = this.#insert(key, value);
@@ -246,24 +248,52 @@ export class Database {
 
   /**
    * Deletes up to `budget` keys and then fields expired at `now`, ordered by expiry, then by key,
-   * so that every member deletes the same ones. Returns their number.
+   * so that every member deletes the same ones. Returns their number. Pinned keys use no budget,
+   * because a member that has loaded a snapshot postpones them a second time.
    */
   deleteExpired(now: number, budget: number): number {
     if (this.isImporting) return 0;
     let removed = 0;
     while (removed < budget && this.#nextKeyDeadline() <= now) {
-      this.#expireSlot(this.#expiryQueue.first());
+      const slot = this.#expiryQueue.first();
+      if (this.#keyspace.feeds?.pins(this.index, this.#table.keyAt(slot)!)) {
+        this.#expiryQueue.postpone(slot);
+        continue;
+      }
+      this.#expireSlot(slot);
       removed++;
     }
     while (removed < budget) {
       const next = this.#expiringHashes.first();
       if (next === undefined || next.at > now) break;
+      if (this.isPinned(next.key)) {
+        this.#expiringHashes.postponeFirst();
+        continue;
+      }
       const slot = this.#table.find(next.key);
       this.#keyspace.observer?.beforeChange(this.#table, slot);
       const hash = this.#table.valueAt(slot) as HashValue;
       removed += this.expireFields(next.key, hash, now, budget - removed);
     }
     return removed;
+  }
+
+  /** True if a change feed keeps the key from expiring and from being evicted. */
+  isPinned(key: string): boolean {
+    return this.#keyspace.feeds?.pins(this.index, key) === true;
+  }
+
+  /** Call when keys are no longer pinned. */
+  resumeExpiry(): void {
+    this.#expiryQueue.resume();
+    this.#expiringHashes.resume();
+  }
+
+  /** Call before replacing or evicting a key, so that its feeds do not miss that it had expired. */
+  expireForFeeds(key: string): void {
+    const { feeds } = this.#keyspace;
+    if (feeds === null || this.#nextKeyDeadline() > feeds.now) return;
+    if (feeds.covers(this.index, key) && !this.isPinned(key)) this.#slotForWrite(key, feeds.now);
   }
 
   /**
@@ -423,6 +453,7 @@ export class Database {
   }
 
   #removeSlot(slot: number, key: string): void {
+    this.#keyspace.feeds?.beforeRemove(this.index, key, slot);
     this.#keyspace.observer?.beforeChange(this.#table, slot);
     if (this.#table.expireAt(slot) !== 0) this.#expiryQueue.remove(slot);
     if (this.#expiringHashes.size > 0) this.#expiringHashes.note(key, Number.POSITIVE_INFINITY);

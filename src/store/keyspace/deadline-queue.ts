@@ -1,6 +1,6 @@
 // The slots with an expiry, ordered by expiry, then by key: a binary heap of slot numbers. The
 // order does not depend on slots or history. The owner calls `update` and `remove`, so that each
-// slot with an expiry is in the heap exactly once. It takes eight bytes per slot.
+// slot with an expiry is in the heap exactly once, or postponed. It takes eight bytes per slot.
 
 import { assert } from '../../base/assert.js';
 
@@ -19,13 +19,14 @@ export class DeadlineQueue {
   /** For each slot, its index in the heap plus one; 0 when it is not in the heap. */
   #heapIndexes: Int32Array = new Int32Array(0);
   #size = 0;
+  #postponed: Set<number> | null = null;
 
   constructor(table: DeadlineOwner) {
     this.#table = table;
   }
 
   get size(): number {
-    return this.#size;
+    return this.#size + (this.#postponed?.size ?? 0);
   }
 
   /** The slot that expires first, or -1. */
@@ -48,6 +49,7 @@ export class DeadlineQueue {
       this.#heapIndexes = growArray(this.#heapIndexes, this.#table.slotCount);
     let at = this.#heapIndexes[slot]! - 1;
     if (at < 0) {
+      this.#postponed?.delete(slot);
       at = this.#size++;
       if (at === this.#heap.length) this.#heap = growArray(this.#heap, this.#size);
       this.#setHeapEntry(at, slot);
@@ -57,6 +59,7 @@ export class DeadlineQueue {
 
   /** Removes a slot. Call it before removing the key from the table. */
   remove(slot: number): void {
+    if (this.#postponed?.delete(slot)) return;
     const at = this.#heapIndexes[slot]! - 1;
     assert(at >= 0, 'a slot with an expiry is in the queue');
     this.#heapIndexes[slot] = 0;
@@ -64,8 +67,21 @@ export class DeadlineQueue {
     if (last !== slot) this.#sift(at, last);
   }
 
+  /** Hides a slot from `first` until its next update, or until `resume`. */
+  postpone(slot: number): void {
+    this.remove(slot);
+    this.#postponed ??= new Set();
+    this.#postponed.add(slot);
+  }
+
+  resume(): void {
+    for (const slot of this.#postponed ?? []) this.update(slot);
+    this.#postponed = null;
+  }
+
   /** Call it after the owner has renumbered its slots. `newSlots` is indexed by old slot. */
   renumber(newSlots: Int32Array): void {
+    assert(this.#postponed === null, 'slots are renumbered before any can be postponed');
     if (this.#size === 0) return;
     this.#heapIndexes = new Int32Array(this.#table.slotCount);
     for (let at = 0; at < this.#size; at++) this.#setHeapEntry(at, newSlots[this.#heap[at]!]!);

@@ -54,6 +54,18 @@ export const EVENTS = {
 
 export type EventName = (typeof EVENTS)[keyof typeof EVENTS][number];
 
+const EVENTS_BY_CLASS = new Map<string, readonly EventName[]>(Object.entries(EVENTS));
+/** The event classes that `A` includes. */
+const ALL_CLASSES = [...EVENTS_BY_CLASS.keys()].filter(
+  (letter) => letter !== 'none' && letter !== 'n',
+);
+
+/** The events that these class letters select. Other letters are ignored. */
+export function eventsOfClasses(letters: string): ReadonlySet<EventName> {
+  const classes = [...letters].flatMap((letter) => (letter === 'A' ? ALL_CLASSES : letter));
+  return new Set(classes.flatMap((letter) => EVENTS_BY_CLASS.get(letter) ?? []));
+}
+
 export interface KeyspaceListener {
   /** Called after the change, once for each event. */
   keyChanged(db: number, key: string, event: EventName): void;
@@ -61,4 +73,15 @@ export interface KeyspaceListener {
   databaseChanged(db: number, event: 'flushdb' | 'swapdb' | null): void;
   /** Called once per FLUSHDB or FLUSHALL, before the events of the deleted keys. */
   flushing?(): void;
+}
+
+/** The change feeds, as the keyspace sees them (machine/feeds/). */
+export interface FeedObserver extends KeyspaceListener {
+  /** The replicated time, in ms. */
+  readonly now: number;
+  covers(db: number, key: string): boolean;
+  /** True if the key must neither expire nor be evicted now. */
+  pins(db: number, key: string): boolean;
+  /** Called while the slot still has the key's last value. */
+  beforeRemove(db: number, key: string, slot: number): void;
 }

@@ -15,6 +15,7 @@ function isBefore(a: Deadline, b: Deadline): boolean {
 export class ExpiringHashes {
   readonly #deadlines = new Map<string, number>();
   readonly #queue = new Heap<Deadline>(isBefore);
+  #hasPostponed = false;
 
   get size(): number {
     return this.#deadlines.size;
@@ -40,7 +41,18 @@ export class ExpiringHashes {
     return undefined;
   }
 
+  /** Hides the result of `first`, at most until `resume`. */
+  postponeFirst(): void {
+    this.#queue.pop();
+    this.#hasPostponed = true;
+  }
+
+  resume(): void {
+    if (this.#hasPostponed) this.#rebuild();
+  }
+
   #rebuild(): void {
+    this.#hasPostponed = false;
     this.#queue.clear();
     for (const [key, at] of this.#deadlines) this.#queue.push({ key, at });
   }

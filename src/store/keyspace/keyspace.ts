@@ -47,6 +47,8 @@ export class Keyspace implements DatabaseOwner {
    * including changes that WATCH, tracking and notifications ignore.
    */
   onDirty: DatabaseOwner['onDirty'] = null;
+  /** Set while there are change feeds. */
+  feeds: DatabaseOwner['feeds'] = null;
   /** Set while a snapshot is written. */
   observer: ChangeObserver | null = null;
   /** Updates an access stamp. Set by the server, which knows the clock and eviction policy. */

@@ -16,6 +16,8 @@ const BASE_BYTES = 400;
 const NODE_BYTES = 300;
 
 const NODE_SEEK_COST = 100;
+/** Whatever the settings, trimming one node removes only a small share of a change feed. */
+const RESERVED_NODES_MIN = 8;
 
 /** An entry's location, valid until the next change. */
 interface EntryLocation {
@@ -61,12 +63,15 @@ export class StreamValue extends MutableValue {
   maxDeletedId = ID_MIN;
   /** Entries that were ever added. */
   added = 0;
+  /** For the stream of a change feed, the fixed size that its entries count as; otherwise 0. */
+  reservedBytes = 0;
   readonly #limits: Readonly<PackingLimits>;
   readonly #memory: SizeEstimate = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
   #nodes: StreamNode[] = [];
   #sharedNodes: WeakSet<StreamNode> | null = null;
   #size = 0;
+  #entryBytes = 0;
 
   constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
     super();
@@ -74,7 +79,11 @@ export class StreamValue extends MutableValue {
   }
 
   get bytes(): number {
-    return this.#memory.bytes;
+    return this.#memory.bytes + (this.reservedBytes || this.#entryBytes);
+  }
+
+  get entryBytes(): number {
+    return this.#entryBytes;
   }
 
   get size(): number {
@@ -116,7 +125,7 @@ export class StreamValue extends MutableValue {
     }
     const before = node.pack.length;
     node.append(id, args, from);
-    this.#memory.bytes += node.pack.length - before;
+    this.#entryBytes += node.pack.length - before;
     this.#size++;
     this.added++;
     this.lastId = id;
@@ -126,7 +135,7 @@ export class StreamValue extends MutableValue {
   addNode(node: StreamNode): void {
     this.#nodes.push(node);
     this.#size += node.live;
-    this.#memory.bytes += NODE_BYTES + node.pack.length;
+    this.#entryBytes += NODE_BYTES + node.pack.length;
   }
 
   /** Returns up to `limit` entries between `start` and `end`, inclusive. */
@@ -215,13 +224,26 @@ export class StreamValue extends MutableValue {
         break;
       }
       this.#size -= live;
-      this.#memory.bytes -= NODE_BYTES + node.pack.length;
+      this.#entryBytes -= NODE_BYTES + node.pack.length;
       nodes++;
     }
     this.#nodes.splice(0, nodes);
     countReads(nodes);
     if (this.#size < before) this.findFirst();
     return before - this.#size;
+  }
+
+  /** Removes the oldest nodes until the entries take at most `bytes`. */
+  trimToBytes(bytes: number): void {
+    if (this.#entryBytes <= bytes) return;
+    let nodes = 0;
+    while (this.#entryBytes > bytes) {
+      const { live, pack } = this.#nodes[nodes++]!;
+      this.#size -= live;
+      this.#entryBytes -= NODE_BYTES + pack.length;
+    }
+    this.#nodes.splice(0, nodes);
+    this.findFirst();
   }
 
   /**
@@ -251,7 +273,7 @@ export class StreamValue extends MutableValue {
       const node = this.#writableNode(visited);
       countReads(NODE_SEEK_COST + 10 * live);
       this.#trimNode(node, trimming, select);
-      if (isWhole && node.live === 0) this.#memory.bytes -= NODE_BYTES + node.pack.length;
+      if (isWhole && node.live === 0) this.#entryBytes -= NODE_BYTES + node.pack.length;
       else this.#nodes[kept++] = node;
     }
     this.#nodes.splice(kept, visited - kept);
@@ -305,6 +327,7 @@ export class StreamValue extends MutableValue {
     const { streamNodeBytes, streamNodeEntries } = this.#limits;
     let bytes = node.pack.length;
     for (let i = from; i < args.length; i++) bytes += args[i]!.length;
+    if (this.reservedBytes > 0 && bytes >= this.reservedBytes / RESERVED_NODES_MIN) return true;
     return bytes >= streamNodeBytes || node.live + node.deleted >= streamNodeEntries;
   }
 
@@ -361,7 +384,7 @@ export class StreamValue extends MutableValue {
   #delete({ number, node, at }: EntryLocation): void {
     this.#size--;
     if (node.live === 1) {
-      this.#memory.bytes -= NODE_BYTES + node.pack.length;
+      this.#entryBytes -= NODE_BYTES + node.pack.length;
       this.#nodes.splice(number, 1);
     } else {
       const writableNode = this.#writableNode(number);
@@ -392,6 +415,6 @@ export class StreamValue extends MutableValue {
   #countDeleted(node: StreamNode, deleted: number): void {
     const before = node.pack.length;
     node.countDeleted(deleted);
-    this.#memory.bytes += node.pack.length - before;
+    this.#entryBytes += node.pack.length - before;
   }
 }

@@ -37,13 +37,14 @@ export class EffectRecorder implements KeyspaceListener {
   /** The value of `keyspace.dirty` up to which changes have been propagated. */
   #propagatedChangeCount = 0;
   #commandDepth = 0;
+  #isPaused = false;
 
   constructor(keyspace: Keyspace, listener: EffectsListener) {
     this.#keyspace = keyspace;
     this.#listener = listener;
     keyspace.addListener(this);
     keyspace.onFieldExpired = (db, key, field) => {
-      this.#propagate(['HDEL', key, field], keyspace.database(db));
+      this.propagate(['HDEL', key, field], keyspace.database(db));
     };
   }
 
@@ -53,11 +54,12 @@ export class EffectRecorder implements KeyspaceListener {
   }
 
   keyChanged(index: number, key: string, event: EventName): void {
+    if (this.#isPaused) return;
     const db = this.#keyspace.database(index);
     if (event === 'expired' || event === 'evicted' || event === 'left') {
       const cause =
         event === 'expired' ? 'expire' : event === 'evicted' ? 'eviction' : 'server-del';
-      this.#propagate([this.#listener.deletionFor(cause), key], db);
+      this.propagate([this.#listener.deletionFor(cause), key], db);
       this.#propagatedChangeCount++;
     } else if (event === 'hexpired') {
       this.#propagatedChangeCount++;
@@ -87,7 +89,7 @@ export class EffectRecorder implements KeyspaceListener {
       // The number of arguments has not been checked yet.
       const expireAt = at < args.length ? db.expireAt(args[at]!) : 0;
       if (expireAt === 0 || expireAt > now) continue;
-      this.#propagate([this.#listener.deletionFor('expire'), args[at]!], db);
+      this.propagate([this.#listener.deletionFor('expire'), args[at]!], db);
     }
   }
 
@@ -102,7 +104,7 @@ export class EffectRecorder implements KeyspaceListener {
     this.#changedKeys = [];
     this.#propagatedChangeCount = this.#keyspace.dirty;
     if (!propagates) return;
-    const propagate: Propagate = (propagated, db = context.db) => this.#propagate(propagated, db);
+    const propagate: Propagate = (propagated, db = context.db) => this.propagate(propagated, db);
     this.#runOrResync(command.name, () => {
       const deletion = this.#listener.deletionFor('server-del');
       (effects ?? defaultEffects(command))(
@@ -123,16 +125,31 @@ export class EffectRecorder implements KeyspaceListener {
     if (this.#changedKeys.length > 0) {
       const changed = this.#changedKeys;
       this.#changedKeys = [];
-      this.#runOrResync('', () =>
-        propagateValues(changed, now, (args, db) => this.#propagate(args, db!)),
-      );
+      this.propagateKeys(changed, now);
     }
     if (this.#pendingCommands.length === 0) return;
     this.#listener.changed(this.#pendingCommands);
     this.#pendingCommands = [];
   }
 
-  #propagate(args: readonly string[], db: Database): void {
+  /** Ignores changes until `resume`, because the caller propagates them. Call between commands. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#propagatedChangeCount = this.#keyspace.dirty;
+  }
+
+  /** Propagates the current values of the keys. */
+  propagateKeys(keys: readonly ChangedKey[], now: number): void {
+    this.#runOrResync('', () =>
+      propagateValues(keys, now, (args, db) => this.propagate(args, db!)),
+    );
+  }
+
+  propagate(args: readonly string[], db: Database): void {
     this.#pendingCommands.push({ db: db.index, args });
   }
 

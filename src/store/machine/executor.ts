@@ -9,6 +9,7 @@ import { MemoryBudget } from '../commands/memory-budget.js';
 import type {
   Command,
   CommandContext,
+  FeedHost,
   ImportHost,
   Permissions,
   Publish,
@@ -38,6 +39,7 @@ export class ExecutionContext implements CommandContext {
   readonly settings: SettingsHost | null;
   readonly users: UsersHost | null;
   readonly imports?: ImportHost;
+  feeds?: FeedHost;
   #seed = 0;
   #rng: Rng | null = null;
 

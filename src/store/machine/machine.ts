@@ -39,6 +39,7 @@ import { AuditLog } from './audit-log.js';
 import { ClusterSettings } from './cluster-settings.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
 import { ExecutionContext, execute } from './executor.js';
+import type { Feeds } from './feeds/feeds.js';
 import { Import } from './import.js';
 import { type MachineEvents, noListeners } from './listeners.js';
 import { Origins } from './origins.js';
@@ -127,6 +128,7 @@ export class Machine {
   readonly scripting: Scripting | null;
   readonly imports: Import;
   readonly slots: Slots;
+  readonly feeds: Feeds;
   /** Client writes applied by this process since its start. */
   writes = 0;
   /** The work done by long writes, in the units of keyspace/work.ts. */
@@ -176,18 +178,7 @@ export class Machine {
     this.imports = new Import(keyspace, commands, (args, db) => this.#runImported(args, db));
     const { imports, scripting } = this;
     this.#writeContext = new ExecutionContext(keyspace, scripting, settings, users, imports);
-    this.#writeContext.publish = (channel, message, toShard) => {
-      let receivers = 0;
-      for (const listener of this.#listeners.publish)
-        receivers += listener(channel, message, toShard);
-      return receivers;
-    };
     this.#readContext = new ExecutionContext(keyspace, scripting, null, null, imports);
-    const stop = (ms: number): void => {
-      if (!this.appliesForeign) for (const listener of this.#listeners.sleep) listener(ms);
-    };
-    Object.assign(this.#writeContext, { stop });
-    Object.assign(this.#readContext, { stop });
     const scripts =
       scripting === null
         ? EMPTY_SCRIPT_PARTS
@@ -196,6 +187,8 @@ export class Machine {
       keyspace,
       new CommonState(settings, users, scripting?.functions ?? null),
     );
+    this.feeds = this.slots.feeds;
+    this.#connectContexts();
     this.#forwardedChanges = new ForwardedChanges({
       slots: this.slots,
       users,
@@ -219,7 +212,23 @@ export class Machine {
       imports,
       this.slots,
       this.slots.rebalance,
+      this.feeds,
     ];
+  }
+
+  #connectContexts(): void {
+    this.#writeContext.publish = (channel, message, toShard) => {
+      let receivers = 0;
+      for (const listener of this.#listeners.publish)
+        receivers += listener(channel, message, toShard);
+      return receivers;
+    };
+    for (const context of [this.#writeContext, this.#readContext]) {
+      context.feeds = this.feeds;
+      context.stop = (ms) => {
+        if (!this.appliesForeign) for (const listener of this.#listeners.sleep) listener(ms);
+      };
+    }
   }
 
   /** Applies the first entry of a new single-node cluster, at the highest feature level. */
@@ -251,8 +260,7 @@ export class Machine {
   /** Applies the next entry. `sink` gets the replies to writes of this incarnation of this node. */
   apply(record: LogRecord, sink: ResultSink): void {
     this.#beginEntry(record);
-    this.keyspace.deleteExpired(this.time, RECLAIM_PER_ENTRY);
-    this.#effectRecorder?.endExpiry();
+    this.deleteExpired(RECLAIM_PER_ENTRY);
     if (record.kind === 'config') this.#applyConfig(record);
     this.#effectRecorder?.endWrite(this.time);
     if (record.kind !== 'batch') return;
@@ -265,6 +273,16 @@ export class Machine {
     for (const run of record.runs) this.#applyRun(run, sink);
     assert(this.#reader.isAtEnd(), 'an entry has the writes its runs count');
     this.work += work.units;
+  }
+
+  /** Deletes up to `budget` expired keys and fields. Only `apply` and a restore may call it. */
+  deleteExpired(budget: number): void {
+    const { recorder } = this.feeds;
+    recorder.now = this.time;
+    this.keyspace.deleteExpired(this.time, budget);
+    // Redis replicas get feed events in one transaction with their deletions.
+    if (recorder.hasEvents) recorder.appendEvents(this.#effectRecorder);
+    else this.#effectRecorder?.endExpiry();
   }
 
   /** Skips an entry that cannot be applied. Its writes count as done, so they are not resent. */
@@ -506,7 +524,7 @@ export class Machine {
     if (context.db.index !== db) context.db = this.keyspace.database(db);
     const command = this.#commands.find(args);
     if (command === null) {
-      if (args[0] === EVICT) return evict(context, args);
+      if (args[0] === EVICT) return this.#withFeedEvents(evict(context, args));
       if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
       if (args[0] === FORWARDED_COMMAND && this.#user === null && this.level >= FORWARDING_LEVEL) {
         return this.#forwardedChanges.apply(args.slice(1), this.time);
@@ -570,6 +588,19 @@ export class Machine {
     if (context.db.isImporting && command.flags.includes('write') && command.keys.length > 0) {
       return IMPORT_IN_PROGRESS;
     }
+    if (this.keyspace.feeds === null) return this.#executeWithEffects(command, context, args);
+    const refused = this.feeds.refusalOf(command, args, context.db.index);
+    return refused ?? this.#withFeedEvents(this.#executeWithEffects(command, context, args));
+  }
+
+  /** Appends the events of the command that has just returned `reply`. */
+  #withFeedEvents(reply: Reply): Reply {
+    const { recorder } = this.feeds;
+    if (recorder.hasEvents) recorder.appendEvents(this.#effectRecorder);
+    return reply;
+  }
+
+  #executeWithEffects(command: Command, context: CommandContext, args: readonly string[]): Reply {
     const effects = context === this.#writeContext ? this.#effectRecorder : null;
     if (effects === null) return execute(command, context, args, this.#onBug);
     effects.begin(command, context, args);

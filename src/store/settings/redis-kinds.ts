@@ -1,8 +1,8 @@
 // Value types specific to Redis parameters. They always use CONFIG SET syntax.
 
+import { parseSize } from '../../base/size.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
-import { parseSize } from '../../config/size.js';
 
 function wordsOf(text: string): readonly string[] {
   return text.split(/\s+/).filter((word) => word !== '');

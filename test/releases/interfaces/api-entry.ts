@@ -3,8 +3,8 @@
 //
 //     atlasd setting atlas.timeout  flag -timeout  takes 0..2147483647  default 0
 
+import { parseSize } from '../../../src/base/size.js';
 import { parseDuration } from '../../../src/config/duration.js';
-import { parseSize } from '../../../src/config/size.js';
 
 export interface ApiEntry {
   readonly name: string;

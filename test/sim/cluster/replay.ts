@@ -59,7 +59,8 @@ export class Replay {
   constructor(luaBinary: Uint8Array | null) {
     const scripting = luaBinary === null ? null : makeScripting(luaBinary);
     const set = (pairs: readonly string[]): Reply => this.#set(pairs);
-    this.#context = new ExecutionContext(this.keyspace, scripting, { set }, this.users);
+    const text = (name: string): string => this.#shared.text(name);
+    this.#context = new ExecutionContext(this.keyspace, scripting, { set, text }, this.users);
     this.#reading = new ExecutionContext(this.keyspace, scripting);
   }
 

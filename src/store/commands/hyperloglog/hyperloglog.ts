@@ -103,6 +103,8 @@ function pfdebug(context: CommandContext, args: Args): Reply {
   if (changes) {
     registers.makeDense();
     context.db.amend(args[2]!, registers.bytes.latin1Slice());
+    // Redis sends no notification, but a feed must report the new string.
+    context.keyspace.feeds?.keyChanged(context.db.index, args[2]!, 'pfadd');
   }
   if (word === 'getreg') return [...registers.values()];
   return changes ? 1 : 0;

@@ -33,6 +33,7 @@ function checkFlushMode(args: Args): void {
 function flushdb(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
   if (context.db.isImporting) throw IMPORT_IN_PROGRESS;
+  context.feeds?.beforeFlush([context.db]);
   context.keyspace.flush([context.db]);
   return OK;
 }
@@ -41,6 +42,7 @@ function flushall(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
   const { databases } = context.keyspace;
   if (databases.some(({ isImporting }) => isImporting)) throw IMPORT_IN_PROGRESS;
+  context.feeds?.beforeFlush(databases);
   context.keyspace.flush(databases);
   return OK;
 }
@@ -56,7 +58,9 @@ function swapdb(context: CommandContext, args: Args): Reply {
   if (a.isImporting || b.isImporting) throw IMPORT_IN_PROGRESS;
   // Emitting an event per key would take far longer than the fuel charged to the script covers.
   const changesAll = context.inScript && context.level >= SCRIPT_SWAP_LEVEL;
-  if (a !== b) keyspace.swap(a, b, changesAll);
+  if (a === b) return OK;
+  context.feeds?.beforeSwap(a, b);
+  keyspace.swap(a, b, changesAll);
   return OK;
 }
 

@@ -112,6 +112,7 @@ function copy(context: CommandContext, args: Args): Reply {
     else throw SYNTAX;
   }
   if (target === db && from === to) throw SAME_OBJECT;
+  context.feeds?.beforeOverwrite(target, to);
   const value = db.lookup(from, now);
   if (value === undefined || (!replace && target.has(to, now))) return 0;
   context.memory.checkAllocation(valueBytes(value));

@@ -269,12 +269,14 @@ export const streamClaimCommands: readonly Command[] = [
     docs: ['5.0.0', 'O(N) for N entries', 'Returns what is pending in a consumer group.'],
   }),
   row('xclaim', -6, ['write', 'fast'], xclaim, {
+    allowedOnFeed: true,
     keys: [key(1, 'RW update')],
     tips: ['nondeterministic_output'],
     effects: xclaimEffects,
     docs: ['5.0.0', 'O(log N) for N pending entries', 'Gives pending entries to a consumer.'],
   }),
   row('xautoclaim', -6, ['write', 'fast'], xautoclaim, {
+    allowedOnFeed: true,
     keys: [key(1, 'RW delete')],
     tips: ['nondeterministic_output'],
     effects: xautoclaimEffects,

@@ -155,26 +155,32 @@ const row = rowsOf('stream');
 
 export const streamGroupCommands: readonly Command[] = [
   row('xgroup|create', -5, ['write', 'denyoom'], xgroupCreate, {
+    allowedOnFeed: true,
     keys: [key(2, 'RW insert')],
     docs: ['5.0.0', 'O(1)', 'Creates a consumer group that reads entries after an id.'],
   }),
   row('xgroup|createconsumer', 5, ['write', 'denyoom'], xgroupCreateConsumer, {
+    allowedOnFeed: true,
     keys: [key(2, 'RW insert')],
     docs: ['6.2.0', 'O(1)', 'Creates a consumer in a group.'],
   }),
   row('xgroup|delconsumer', 5, ['write'], xgroupDelConsumer, {
+    allowedOnFeed: true,
     keys: [key(2, 'RW delete')],
     docs: ['5.0.0', 'O(1)', 'Deletes a consumer and returns how many entries were pending.'],
   }),
   row('xgroup|destroy', 4, ['write'], xgroupDestroy, {
+    allowedOnFeed: true,
     keys: [key(2, 'RW delete')],
     docs: ['5.0.0', 'O(N) for N consumers', 'Deletes a consumer group.'],
   }),
   row('xgroup|setid', -5, ['write'], xgroupSetId, {
+    allowedOnFeed: true,
     keys: [key(2, 'RW update')],
     docs: ['5.0.0', 'O(1)', 'Sets the last id that a group has read.'],
   }),
   row('xack', -4, ['write', 'fast'], xack, {
+    allowedOnFeed: true,
     keys: [key(1, 'RW update')],
     docs: ['5.0.0', 'O(1) for each id', 'Acknowledges pending entries.'],
   }),

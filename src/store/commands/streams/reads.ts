@@ -153,6 +153,7 @@ export const streamReadCommands: readonly Command[] = [
     docs: ['5.0.0', 'O(N) for N entries', 'Returns the entries of streams after given ids.'],
   }),
   row('xreadgroup', -7, ['write', 'blocking'], xreadgroup, {
+    allowedOnFeed: true,
     keys: [streamKeys(4, 'RO access', findKeys)],
     waits: waitsForNew,
     effects: xreadgroupEffects,

@@ -219,6 +219,7 @@ export const streamCommands: readonly Command[] = [
     docs: ['5.0.0', 'O(1) for each id', 'Deletes entries and returns how many there were.'],
   }),
   row('xtrim', -4, ['write'], xtrim, {
+    allowedOnFeed: true,
     keys: [key(1, 'RW delete')],
     tips: ['nondeterministic_output'],
     effects: xtrimEffects,

@@ -38,6 +38,11 @@ function matches(pattern: string, name: string): boolean {
   return !(searches && name.length > SEARCHED_LENGTH_MAX) && globMatches(pattern, name);
 }
 
+/** False if the final `*` may be escaped or inside a character class. */
+function endsInWildcard(pattern: string): boolean {
+  return pattern.endsWith('*') && !pattern.endsWith('\\*') && !pattern.includes('[');
+}
+
 /** The rights that a key access requires. An existence check needs only a matching pattern. */
 function rightsFor(use: KeyUse): number {
   const writes = use.includes('insert') || use.includes('update') || use.includes('delete');
@@ -128,6 +133,15 @@ export class Selector {
 
   get readsAllKeys(): boolean {
     return this.#keyPatterns === null || ((this.#keyPatterns.get('*') ?? 0) & READ) !== 0;
+  }
+
+  /** True if one pattern grants read access to every key that starts with `prefix`. */
+  readsPrefix(prefix: string): boolean {
+    if (this.readsAllKeys) return true;
+    return [...this.#keyPatterns!].some(
+      ([pattern, rights]) =>
+        (rights & READ) !== 0 && endsInWildcard(pattern) && matches(pattern, prefix),
+    );
   }
 
   allowsCommand(command: Command): boolean {

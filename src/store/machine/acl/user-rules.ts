@@ -185,12 +185,13 @@ class RestrictedPermissions implements Permissions {
     return this.#selectors.some((each) => each.allowsChannel(name, isPattern));
   }
 
-  readsAllKeys(args: readonly string[], db: number): boolean {
+  readsAllKeys(args: readonly string[], db: number, prefix = ''): boolean {
     const command = this.#catalogue.find(args);
     if (command === null) return false;
     return this.#selectors.some(
       (each) =>
-        each.readsAllKeys && each.denial(command, args, this.#guardsReservedKeys, db) === null,
+        each.readsPrefix(prefix) &&
+        each.denial(command, args, this.#guardsReservedKeys, db) === null,
     );
   }
 

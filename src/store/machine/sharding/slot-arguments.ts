@@ -4,6 +4,11 @@
 
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { isCount } from '../../../base/numbers.js';
+import {
+  definitionProblem,
+  type FeedDefinition,
+  staysInOneSlot,
+} from '../../commands/feeds/definition.js';
 import type { Args } from '../../commands/spec.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 
@@ -64,6 +69,20 @@ const isInvitation = objectOf({
   groups: (value) => Array.isArray(value) && value.length > 0 && value.every(isShard),
 });
 
+const hasFeedFields = objectOf({
+  db: (value) => isCount(value) && Number(value) < DATABASE_COUNT,
+  stream: isText,
+  prefix: isText,
+  events: isText,
+  maxBytes: isCount,
+  valueBytes: isCount,
+});
+
+function isFeed(value: unknown): boolean {
+  const feed = value as FeedDefinition;
+  return hasFeedFields(value) && definitionProblem(feed) === null && staysInOneSlot(feed);
+}
+
 /** Further arguments are ignored, so that a later version can add some. */
 function startsWith(...checks: readonly Check<string>[]): Check<Args> {
   return (args) => args.length >= checks.length && checks.every((check, at) => check(args[at]!));
@@ -98,6 +117,7 @@ const ARGUMENT_CHECKS = {
   cancel: startsWith(isNumeral),
   told: startsWith(isNumeral),
   begin: startsWith(isNumeral, isName, isSlotList),
+  feeds: startsWith(isNumeral, isName, jsonOf(listOf(isFeed))),
   piece: isPiece,
   complete: isPieceHead,
   take: startsWith(isNumeral, isName, isNumeral, isSlotList),

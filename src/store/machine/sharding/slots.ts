@@ -15,9 +15,12 @@ import {
   SHARD_RECOVERY_LEVEL,
   STEP_GUARDS_LEVEL,
 } from '../../../base/feature-levels.js';
+import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
+import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import type { Command, CommandContext } from '../../commands/spec.js';
 import { type ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { Feeds } from '../feeds/feeds.js';
 import {
   cancelMigration,
   forgetDecision,
@@ -76,21 +79,26 @@ const MIN_LEVELS: Readonly<Partial<Record<SlotChange, number>>> = {
   lost: SHARD_RECOVERY_LEVEL,
   rejoin: SHARD_RECOVERY_LEVEL,
   condition: SHARD_CONDITION_LEVEL,
+  feeds: FEEDS_LEVEL,
 };
 
 type ChangeHandler = (args: readonly string[], context: CommandContext) => Reply;
 
 export class Slots extends SlotState {
   readonly guard = new SlotGuard(this);
+  /** A separate part of the snapshot, because feeds also exist in an unsharded cluster. */
+  readonly feeds = new Feeds(this);
   /** True while a message from another shard is being published. */
   relays = false;
   /** Counts the commands that may have had an effect, those in scripts included. Not replicated. */
   writes = 0;
   readonly #handlers: Readonly<Record<SlotChange, ChangeHandler>> = {
-    found: ([self, secret]) => createShardedCluster(this, self!, secret!),
+    found: ([self, secret]) =>
+      this.feeds.shardingRefusal ?? createShardedCluster(this, self!, secret!),
     join: ([invitation, ...secretIds], { level }) =>
       joinCluster(this, JSON.parse(invitation!) as SlotsDump, secretIds, level),
     rejoin: ([invitation, former]) =>
+      this.feeds.shardingRefusal ??
       rejoinCluster(this, JSON.parse(invitation!) as SlotsDump, former!),
     leave: ([joinId], { level }) => leaveCluster(this, joinId, level),
     group: ([location, option], { level }) =>
@@ -114,6 +122,8 @@ export class Slots extends SlotState {
     begin: ([number, shard, slots], { level }) => {
       return beginArrival(this, Number(number), shard!, slots!, level);
     },
+    feeds: ([number, shard, definitions]) =>
+      this.feeds.receive(Number(number), shard!, JSON.parse(definitions!) as FeedDefinition[]),
     piece: ([number, shard, next, ...keys]) => {
       return storePiece(this, Number(number), shard!, Number(next), keys);
     },
@@ -139,6 +149,7 @@ export class Slots extends SlotState {
     if (command.changesCommon) this.common.version += 1;
     if (this.arriving === null || !changesAll(command)) return;
     dropArrival(this, this.arriving.number, this.arriving.group);
+    this.feeds.followSlots();
     this.changed();
   }
 
@@ -159,7 +170,9 @@ export class Slots extends SlotState {
     if (this.isRemoved && name !== 'join') return name === 'leave' ? OK : REMOVED;
     if (this.map === null && !UNSHARDED_CHANGES.has(name)) return NOT_SHARDED;
     const reply = this.#handlers[name](rest, context);
-    if (!SILENT_CHANGES.has(name)) this.changed();
+    if (SILENT_CHANGES.has(name)) return reply;
+    this.feeds.followSlots();
+    this.changed();
     return reply;
   }
 
@@ -216,6 +229,7 @@ export class Slots extends SlotState {
       dropArrival(this, arriving.number, arriving.group);
     }
     Object.assign(this, { self: '', former: self || this.former, leaving: null, given: [] });
+    this.feeds.followSlots();
   }
 
   /** The entries that a disaster recovery has lost may have migrated slots. */

@@ -37,7 +37,7 @@ export async function writeFirstSnapshot(
   machine.appliedIndex = Math.max(machine.appliedIndex, 1);
   machine.appliedTerm = Math.max(machine.appliedTerm, 1);
   machine.time = Math.max(machine.time, now);
-  machine.keyspace.deleteExpired(machine.time, Number.MAX_SAFE_INTEGER);
+  machine.deleteExpired(Number.MAX_SAFE_INTEGER);
   const { parts, ...position } = machine.dumpState();
   const members = [{ id, uuid: store.owner, key: '', address: '', promote: true }];
   const roster = { ...NO_ROSTER, clusterId, members, level: machine.level };

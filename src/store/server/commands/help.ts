@@ -1,5 +1,7 @@
 // The HELP subcommands. Each lists the subcommands of its parent as their rows describe them.
 
+import { BASE_LEVEL } from '../../../base/feature-levels.js';
+import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
 import type { Command } from '../../commands/spec.js';
 import { syntaxOf } from '../../commands/syntaxes.js';
 import { type Reply, SimpleString } from '../../resp/reply.js';
@@ -33,7 +35,12 @@ function help(_client: Client, args: readonly string[], { commands }: Server): R
   return helpReply(`${title}. Subcommands are:`, `${parent.name}|`, rows);
 }
 
-type ContainerCommand = readonly [name: string, group: Command['group'], since: string];
+type ContainerCommand = readonly [
+  name: string,
+  group: Command['group'],
+  since: string,
+  level?: number,
+];
 
 const PARENTS: readonly ContainerCommand[] = [
   ['acl', 'server', '6.0.0'],
@@ -43,6 +50,7 @@ const PARENTS: readonly ContainerCommand[] = [
   ['command', 'server', '5.0.0'],
   ['config', 'server', '5.0.0'],
   ['debug', 'server', '1.0.0'],
+  ['feed', 'server', '7.2.0', FEEDS_LEVEL],
   ['function', 'scripting', '7.0.0'],
   ['groups', 'cluster', '7.2.0'],
   ['latency', 'server', '2.8.13'],
@@ -62,9 +70,11 @@ const CATEGORIES: Readonly<Record<string, Command['categories']>> = {
   pubsub: ['-pubsub'],
 };
 
-export const helpCommands: readonly ServerCommand[] = PARENTS.map(([parent, group, since]) =>
-  rowsOf(group)(`${parent}|help`, 2, ALWAYS, help, {
-    categories: CATEGORIES[parent] ?? [],
-    docs: [since, 'O(1)', 'Lists the subcommands.'],
-  }),
+export const helpCommands: readonly ServerCommand[] = PARENTS.map(
+  ([parent, group, since, level = BASE_LEVEL]) =>
+    rowsOf(group)(`${parent}|help`, 2, ALWAYS, help, {
+      categories: CATEGORIES[parent] ?? [],
+      level,
+      docs: [since, 'O(1)', 'Lists the subcommands.'],
+    }),
 );

@@ -112,7 +112,8 @@ class Migration {
     const bytes = encodeTransaction([key], null, [encodeCommand(['DEL', key])]);
     return new Promise((resolve) => {
       const onEnd = (reply: Reply): void => {
-        const failure = reply === NULL_ARRAY ? KEY_CHANGED : reply;
+        const result: Reply = Array.isArray(reply) ? reply[0] : reply;
+        const failure = result === NULL_ARRAY ? KEY_CHANGED : result;
         resolve(failure instanceof ErrorReply ? failure : null);
       };
       this.#server.group.write(new InternalWrite(bytes, this.#db, NODE, onEnd, false, index));

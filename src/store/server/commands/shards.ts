@@ -467,6 +467,7 @@ async function migrationOutcome(shards: Shards, [number]: Args): Promise<Reply> 
 /** The changes that another shard may write to this shard's log. */
 const REMOTE_CHANGES: ReadonlySet<string> = new Set([
   'begin',
+  'feeds',
   'complete',
   'take',
   'drop',

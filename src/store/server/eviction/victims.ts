@@ -81,7 +81,7 @@ export class VictimSelector {
    * takes several calls to rule out a large database.
    */
   evictable(databases: readonly Database[]): readonly Database[] {
-    return databases.filter(({ table }) => this.#sweepToEvictable(table));
+    return databases.filter((database) => this.#sweepToEvictable(database));
   }
 
   /**
@@ -133,7 +133,7 @@ export class VictimSelector {
     const { samples, score } = this.rules;
     const { table } = database;
     const { slotCount } = table;
-    const isEvictable = this.#evictabilityTest(table);
+    const isEvictable = this.#evictabilityTest(database);
     const end = this.#scanBudget - SCAN_SLOTS_MAX;
     let slot = (from ?? this.#randomSlot(table, isEvictable)) % slotCount;
     let found = 0;
@@ -155,12 +155,13 @@ export class VictimSelector {
   }
 
   /** Advances to the next evictable key. False if a full pass has found none. */
-  #sweepToEvictable(table: KeyTable): boolean {
+  #sweepToEvictable(database: Database): boolean {
+    const { table } = database;
     const { slotCount } = table;
     if (table.size === 0) return false;
     const sweep = this.#sweeps.get(table) ?? { slot: 0, misses: 0 };
     this.#sweeps.set(table, sweep);
-    const isEvictable = this.#evictabilityTest(table);
+    const isEvictable = this.#evictabilityTest(database);
     const probe = this.#randomSlot(table, isEvictable);
     if (isEvictable(probe)) sweep.slot = probe;
     this.#scanBudget = Number.isFinite(sweep.misses) ? SWEEP_BUDGET : RECHECK_BUDGET;
@@ -179,12 +180,14 @@ export class VictimSelector {
   }
 
   /** Tells whether the key in a slot may be evicted. Valid until the next write. */
-  #evictabilityTest(table: KeyTable): SlotTest {
+  #evictabilityTest(database: Database): SlotTest {
+    const { table } = database;
     const protectedKeys = new ProtectedKeys(table, this.isElsewhere);
     return (slot) => {
       if (this.rules.volatile ? table.expireAt(slot) === 0 : !table.isUsed(slot)) return false;
       const key = table.keyAt(slot)!;
-      if (!this.isElsewhere?.(key) && !protectedKeys.has(key)) return true;
+      if (!this.isElsewhere?.(key) && !protectedKeys.has(key) && !database.isPinned(key))
+        return true;
       this.#scanBudget -= PROTECTED_COST;
       return false;
     };

@@ -2,15 +2,9 @@
 // it applies. Key-miss events (class `m`) come only from the node that served the read. No listener
 // is registered while notifications are off.
 
-import { EVENTS, type EventName, type KeyspaceListener } from '../../keyspace/events.js';
+import { type EventName, eventsOfClasses, type KeyspaceListener } from '../../keyspace/events.js';
 import type { Server } from '../server.js';
 import type { PubSub } from './pubsub.js';
-
-const EVENTS_BY_CLASS = new Map<string, readonly string[]>(Object.entries(EVENTS));
-/** The event classes that `A` includes. */
-const ALL_CLASSES = [...EVENTS_BY_CLASS.keys()].filter(
-  (letter) => letter !== 'none' && letter !== 'n',
-);
 
 export class KeyspaceNotifications implements KeyspaceListener {
   readonly #server: Server;
@@ -30,14 +24,12 @@ export class KeyspaceNotifications implements KeyspaceListener {
   #applySetting(): void {
     const { machine } = this.#server.group;
     const { keyspace } = machine;
-    const letters = [...this.#server.settings.values.notifyKeyspaceEvents];
+    const letters = this.#server.settings.values.notifyKeyspaceEvents;
     this.#sendsKeyspace = letters.includes('K');
     this.#sendsKeyevent = letters.includes('E');
     const isSent = this.#sendsKeyspace || this.#sendsKeyevent;
-    const classes = letters.flatMap((letter) => (letter === 'A' ? ALL_CLASSES : letter));
-    const events = classes.flatMap((letter) => EVENTS_BY_CLASS.get(letter) ?? []);
     keyspace.removeListener(this);
-    this.#enabledEvents = new Set(isSent ? events : []);
+    this.#enabledEvents = eventsOfClasses(isSent ? letters : '');
     if (this.#enabledEvents.size > 0) keyspace.addListener(this);
     const missed = (db: number, key: string): void => {
       if (!machine.appliesForeign) this.#send(db, key, 'keymiss');

@@ -4,9 +4,11 @@
 // restarts under a new number, which lifts the freeze.
 
 import { assert } from '../../../base/assert.js';
+import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { pause, within } from '../../../platform/deadline.js';
+import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import { VALUE_CONTINUES } from '../../machine/sharding/slot-arguments.js';
@@ -186,6 +188,10 @@ export class SlotMigration {
     await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
+    const feeds = host.slots.feeds.definitions.filter(({ stream }) =>
+      this.#slots.has(keySlot(stream)),
+    );
+    if (feeds.length > 0 && !(await this.#sendFeeds(feeds))) return;
     await this.#checkTargetMemory();
     await this.#sendAllKeys();
     for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FREEZE_KEYS_MAX; ) {
@@ -212,6 +218,25 @@ export class SlotMigration {
       to: this.#target,
       slots: this.#slots.size,
     });
+  }
+
+  /** Resolves with false if the migration was cancelled because the target cannot take the feeds. */
+  async #sendFeeds(feeds: readonly FeedDefinition[]): Promise<boolean> {
+    const { place } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
+    try {
+      if ((place.level ?? 0) < FEEDS_LEVEL) throw new RefusedError('ERR upgrade it first');
+      await this.#tell('feeds', JSON.stringify(feeds));
+      return true;
+    } catch (error) {
+      if (!(error instanceof RefusedError && error.code === 'ERR')) throw error;
+      const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
+      const problem = `the target shard cannot take the change feeds of these slots: ${reason}`;
+      // The rebalancer would repeat a cancelled migration at once, but it reports a stalled one.
+      if (this.#host.slots.leaving?.planned === true) throw new Error(problem);
+      await this.#cancel(problem);
+      await this.#discardAtTarget();
+      return false;
+    }
   }
 
   /** Resolves with false if the migration was cancelled because of the target's read replicas. */
@@ -333,7 +358,9 @@ export class SlotMigration {
   /** Adds the key's current value to the piece. Returns a promise only if it must be awaited. */
   #sendKey({ db, key }: ChangedKey): Promise<void> | null {
     const head = [String(db.index), key];
-    const value = db.peek(key, this.#host.server.group.machine.time);
+    const { keyspace, time } = this.#host.server.group.machine;
+    // An expired key migrates too if its feed has yet to report the expiry.
+    const value = db.peek(key, keyspace.feeds?.covers(db.index, key) ? 0 : time);
     if (value === undefined) return this.#addToPiece(head, '0', '');
     const expireAt = db.expireAt(key);
     const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);

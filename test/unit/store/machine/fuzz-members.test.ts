@@ -55,6 +55,7 @@ const COMMANDS = `
   xreadgroup group g C count I streams X >; xreadgroup group g C count I noack streams X >
   xclaim X g C 0 W W W force; xclaim X g C 9 W W justid; xautoclaim X g C 0 W count I
   flushdb; flushall; swapdb 0 1
+  feed create X prefix s values 1kb maxsize 16kb; feed create events prefix hash; feed delete X
   function load replace J; function delete lib1; function restore V; function flush; fcall f1 1 K T
   import begin i s; import apply i 0 1 0 3 2 incr a; import follow i r 9; import end i 9
   import cancel; import apply i 9 10 3 3 1 ping

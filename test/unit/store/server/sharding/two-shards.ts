@@ -41,7 +41,7 @@ export function hostOf(
     write: (...args: string[]) => change(source, args),
     ask: (_group: string, _verb: string, ...args: string[]) => change(target, ['piece', ...args]),
     tell: (_group: string, ...args: string[]) => change(target, args),
-    exchangeGossip: async () => ({ now: target.time }),
+    exchangeGossip: async () => ({ now: target.time, place: { level: target.machine.level } }),
     sendDecisions: () => {},
     sendSharedState: async () => {},
   };

@@ -1,0 +1,3 @@
+// The feature gate of change feeds.
+
+export const FEEDS_LEVEL = 5;
