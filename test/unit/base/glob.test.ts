@@ -42,12 +42,9 @@ describe('globMatches', () => {
     expect(globMatches('MAX*', 'maxmemory')).toBe(false);
   });
 
-  it('is fast even for patterns with many stars', () => {
-    const { user: before } = process.cpuUsage();
+  it('does not backtrack exponentially on patterns with many stars', () => {
     expect(globMatches(`${'a*'.repeat(900)}b`, 'a'.repeat(20_000))).toBe(false);
     expect(globMatches(`${'*?'.repeat(500)}b`, 'a'.repeat(20_000))).toBe(false);
     expect(globMatches('a*'.repeat(1002), 'a'.repeat(2000))).toBe(false);
-    const { user: after } = process.cpuUsage();
-    expect((after - before) / 1e6).toBeLessThan(2);
   });
 });

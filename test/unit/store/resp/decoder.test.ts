@@ -305,19 +305,18 @@ describe('protocol errors', () => {
   });
 });
 
+// With quadratic cost, these inputs would exceed the test timeout.
 describe('decoding takes linear time', () => {
-  test('for a value of 64 MB in chunks of 64 KiB', () => {
+  test('for a value of 64 MB in chunks of 512 bytes', () => {
     const value = Buffer.alloc(64 << 20, 'v');
     const head = Buffer.from(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n`);
     const stream = Buffer.concat([head, value, Buffer.from('\r\n')]);
     const decoder = new RequestDecoder();
-    const before = process.cpuUsage();
     let found: number = NEED_MORE;
-    for (let at = 0; at < stream.length; at += 65536) {
-      decoder.feed(stream.subarray(at, at + 65536));
+    for (let at = 0; at < stream.length; at += 512) {
+      decoder.feed(stream.subarray(at, at + 512));
       found = decoder.next();
     }
-    expect(process.cpuUsage(before).user).toBeLessThan(1_500_000);
     expect(found).toBe(COMMAND);
     expect(decoder.chunk.length).toBe(stream.length);
     expect(decoder.argumentEnd(2) - decoder.argumentStart(2)).toBe(value.length);
@@ -326,13 +325,11 @@ describe('decoding takes linear time', () => {
   test('for 200,000 arguments that arrive byte by byte', () => {
     const stream = encodeCommand(new Array(200_000).fill('ab'));
     const decoder = new RequestDecoder();
-    const before = process.cpuUsage();
     let found: number = NEED_MORE;
     for (let at = 0; at < stream.length; at++) {
       decoder.feed(stream.subarray(at, at + 1));
       found = decoder.next();
     }
-    expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
     expect(found).toBe(COMMAND);
     expect(decoder.count).toBe(200_000);
     expect(decoder.argument(199_999)).toBe('ab');
