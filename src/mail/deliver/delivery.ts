@@ -53,10 +53,12 @@ export interface DeliveryOptions extends RetrySettings {
   readonly hostname: string;
 }
 
+/** Reads the beginning of the message, at most once. Mail that only waits is never read. */
+type HeadReader = () => Promise<Buffer>;
+
 interface FinishedAttempt {
   readonly result: SentTo;
-  /** The beginning of the message. */
-  readonly head: Buffer;
+  readonly head: HeadReader;
   readonly startedAt: number;
 }
 
@@ -106,8 +108,12 @@ export class Delivery {
   async run(job: Job): Promise<DeliveryResult> {
     const startedAt = this.#options.clock.monotonic();
     const message = this.#options.queue.message(job);
+    let reading: Promise<Buffer> | undefined;
+    const head: HeadReader = () => {
+      reading ??= this.#readHead(job);
+      return reading;
+    };
     try {
-      const head = await this.#readHead(job);
       const result = await this.#sendToAll(job, message, head);
       if (result !== null && 'is' in result)
         return await this.#postpone(job, message, head, result);
@@ -128,7 +134,7 @@ export class Delivery {
   async #postpone(
     job: Job,
     message: QueuedMessage,
-    head: Buffer,
+    head: HeadReader,
     wait: Deferral,
   ): Promise<DeliveryResult> {
     if (wait.pauseMs === 0) {
@@ -187,7 +193,7 @@ export class Delivery {
   async #sendToAll(
     job: Job,
     { facts, attempt }: QueuedMessage,
-    head: Buffer,
+    head: HeadReader,
   ): Promise<SentTo | Deferral | null> {
     const { routing, clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
@@ -195,7 +201,7 @@ export class Delivery {
       const reason = 'too many workers died while delivering it';
       return { ...allRefused(to, 554, reason), server: '' };
     }
-    const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
+    const hasUtf8Header = smtpUtf8 && headerOf(await head()).some((byte) => byte > 127);
     const { sizeBytes, isAscii = false } = facts;
     const content = {
       from: facts.rewrittenFrom ?? from,
@@ -243,7 +249,7 @@ export class Delivery {
 
   async #sendTo(
     job: Job,
-    head: Buffer,
+    head: HeadReader,
     content: Omit<OutgoingMessage, 'to' | 'body' | 'onEnd'>,
     request: DeliveryRequest,
   ): Promise<SentTo | Deferral | null> {
@@ -251,7 +257,8 @@ export class Delivery {
     let storeError: unknown = null;
     async function* body(): AsyncGenerator<Buffer> {
       try {
-        yield* queue.body(job, head.length > 0 ? head : undefined);
+        const first = await head();
+ yield* queue.body(job, first.length > 0 ? first : undefined);
       } catch (error) {
         storeError = error;
         throw error;
@@ -290,7 +297,7 @@ export class Delivery {
   async #recordAndLog(
     job: Job,
     message: QueuedMessage,
-    head: Buffer,
+    head: HeadReader,
     outcome: DeliveryOutcome,
     about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
   ): Promise<DeliveryResult> {
@@ -329,7 +336,7 @@ export class Delivery {
   async #composeBounce(
     job: Job,
     original: QueuedMessage,
-    firstPart: Buffer,
+    head: HeadReader,
     outcome: DeliveryOutcome,
   ): Promise<NewMessage | null> {
     const notices = this.#requestedNotices(original.facts, outcome);
@@ -338,6 +345,7 @@ export class Delivery {
     const now = clock.now();
     const id = newQueueId(now);
     const retryUntil = original.facts.receivedAt + maxAgeMs;
+    const firstPart = await head();
     const about = { original, firstPart, isWhole: queue.isSmall(job), retryUntil, notices };
     const bounce = await composeBounce({ id, now, hostname, nodeId, ...about });
     // Only a key for our host name aligns with the From field, but any signature beats none.
