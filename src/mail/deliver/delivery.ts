@@ -258,7 +258,7 @@ export class Delivery {
     async function* body(): AsyncGenerator<Buffer> {
       try {
         const first = await head();
- yield* queue.body(job, first.length > 0 ? first : undefined);
+        yield* queue.body(job, first.length > 0 ? first : undefined);
       } catch (error) {
         storeError = error;
         throw error;

@@ -9,8 +9,8 @@ import { isOutOfMemory } from '../../client/jobs/full-store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { SmtpReply } from '../smtp-reply.js';
-import { defaultMaxSize } from './default-size.js';
-import { bytesByGroup, queueBytes } from './queue-size.js';
+import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';
+import { bytesByGroup, EMPTY_QUEUE, queueSize } from './queue-size.js';
 
 export const NO_STORAGE = new SmtpReply(
   452,
@@ -62,10 +62,10 @@ export class QueueCapacity {
   readonly #options: CapacityOptions;
   #timer: Timer | null = null;
   #pendingMeasurement: Promise<void> | null = null;
-  #measuredBytes = 0;
+  #measuredSize = EMPTY_QUEUE;
   /** Accepted by this node since the last measurement began. */
   #acceptedBytes = 0;
-  #defaultMaxBytes = Number.POSITIVE_INFINITY;
+  #budget: StoreBudget = { memoryBytes: Number.POSITIVE_INFINITY, diskBytes: 0 };
   #wasFull = false;
   #wasReserveFull = false;
   /** Read on demand while the queue is full, at most once per measurement. */
@@ -143,11 +143,12 @@ export class QueueCapacity {
   }
 
   get #queueBytes(): number {
-    return this.#measuredBytes + this.#acceptedBytes;
+    return this.#measuredSize.bytes + this.#acceptedBytes;
   }
 
   get #maxBytes(): number {
-    return (this.#options.maxBytes() ?? this.#defaultMaxBytes) || Number.POSITIVE_INFINITY;
+    const bytes = this.#options.maxBytes() ?? defaultMaxSize(this.#budget, this.#measuredSize);
+    return bytes || Number.POSITIVE_INFINITY;
   }
 
   get #isFull(): boolean {
@@ -162,7 +163,7 @@ export class QueueCapacity {
   async #measure(): Promise<void> {
     const { store, log } = this.#options;
     if (!store.up) return;
-    const steps = [this.#measureQueue(), this.#readDefaultLimit(), this.#probeStore()];
+    const steps = [this.#measureQueue(), this.#readBudget(), this.#probeStore()];
     const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
     if (failed !== undefined) this.#logFailure(failed.reason);
     this.#wasFull = this.#isFull;
@@ -177,13 +178,13 @@ export class QueueCapacity {
 
   async #measureQueue(): Promise<void> {
     const included = this.#acceptedBytes;
-    this.#measuredBytes = await queueBytes(this.#options.store, this.#options.namespace);
+    this.#measuredSize = await queueSize(this.#options.store, this.#options.namespace);
     this.#acceptedBytes -= included;
   }
 
-  async #readDefaultLimit(): Promise<void> {
+  async #readBudget(): Promise<void> {
     const { store, maxBytes } = this.#options;
-    if (maxBytes() === null) this.#defaultMaxBytes = await defaultMaxSize(store);
+    if (maxBytes() === null) this.#budget = await readStoreBudget(store);
   }
 
   /** Detects a full store with a no-op write to the queue's shard. */

@@ -1,4 +1,4 @@
-// Estimates how much of the store's memory the mail queue takes. A running total would drift, since
+// Estimates how much room the mail queue takes in the store. A running total would drift, since
 // nodes of older versions change the queue without updating it. So the size is extrapolated from a
 // random sample of jobs, at a cost that does not grow with the queue.
 
@@ -14,14 +14,38 @@ type Commands = Pick<JobStore, 'command'>;
 const SAMPLE_JOBS = 500;
 /** Memory per job for its state and index entries. */
 const JOB_OVERHEAD_BYTES = 300;
+/** Memory for the key and the handle of a value on disk. */
+const HANDLE_BYTES = 300;
+const DISK_BLOCK_BYTES = 4096;
+
+export interface QueueSize {
+  readonly bytes: number;
+  /** The memory and the disk space that the queue takes in a store that keeps bodies on disk. */
+  readonly memoryBytes: number;
+  readonly diskBytes: number;
+}
+
+export const EMPTY_QUEUE: QueueSize = { bytes: 0, memoryBytes: 0, diskBytes: 0 };
 
 /** Failed messages are not counted: they have no body, and delivery cannot remove them. */
-export async function queueBytes(store: Commands, namespace: string): Promise<number> {
+export async function queueSize(store: Commands, namespace: string): Promise<QueueSize> {
   const [messages, bodies] = await Promise.all([
-    estimateBytes(store, new QueueKeys(namespace, 'q'), ({ size }) => size),
-    estimateBytes(store, new QueueKeys(namespace, 'bodies'), bodyBytes),
+    sampleJobs(store, new QueueKeys(namespace, 'q')),
+    sampleJobs(store, new QueueKeys(namespace, 'bodies')),
   ]);
-  return Math.round(messages + bodies);
+  const total = { ...EMPTY_QUEUE };
+  const add = (scale: number, { data }: JobRecord, bytes: number, valueKeys: number): void => {
+    const blocks = valueKeys === 0 ? 0 : Math.ceil(bytes / DISK_BLOCK_BYTES);
+    const residentBytes = (data?.length ?? 0) + valueKeys * HANDLE_BYTES;
+    total.bytes += scale * (JOB_OVERHEAD_BYTES + bytes);
+    total.memoryBytes += scale * (JOB_OVERHEAD_BYTES + residentBytes);
+    total.diskBytes += scale * blocks * DISK_BLOCK_BYTES;
+  };
+  for (const { state } of messages.jobs) {
+    add(messages.scale, state, state.size, state.data === null ? 1 : 0);
+  }
+  for (const { state } of bodies.jobs) add(bodies.scale, state, bodyBytes(state), state.job.parts);
+  return { ...total, bytes: Math.round(total.bytes) };
 }
 
 /** The bytes of each job group. A body that several jobs share counts in full for each. */
@@ -44,15 +68,6 @@ export async function bytesByGroup(
 /** Older versions do not record the size of a body. Its last part is half full on average. */
 function bodyBytes({ data, job }: JobRecord): number {
   return Number(/"bytes":(\d+)/.exec(data ?? '')?.[1] ?? (job.parts - 0.5) * PART_BYTES);
-}
-
-async function estimateBytes(
-  store: Commands,
-  keys: QueueKeys,
-  bytesOf: (state: JobRecord) => number,
-): Promise<number> {
-  const { jobs, scale } = await sampleJobs(store, keys);
-  return scale * jobs.reduce((sum, { state }) => sum + JOB_OVERHEAD_BYTES + bytesOf(state), 0);
 }
 
 /** Each job of the sample stands for `scale` jobs of the queue. */

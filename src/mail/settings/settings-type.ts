@@ -155,7 +155,7 @@ export interface SharedMailSettings {
     /** A message of this age gets its last delivery attempt. Default: 120h */
     readonly max_age?: Duration | undefined;
     /**
-     * With a larger queue, new mail gets 452; auto: half of the store's memory limit; 0: no limit.
+     * With a larger queue, new mail gets 452; auto: what the store's disk can hold; 0: no limit.
      * Default: auto
      */
     readonly max_size?: SuggestedString<'size' | 'auto'> | undefined;

@@ -344,7 +344,7 @@ export const mailSettings = {
     'queue.max_size',
     optional(size('64kb', '', 'no limit'), 'auto'),
     'auto',
-    "with a larger queue, new mail gets 452; auto: half of the store's memory limit; 0: no limit",
+    "with a larger queue, new mail gets 452; auto: what the store's disk can hold; 0: no limit",
   ),
   delayWarningMs: setting(
     'queue.delay_warning',

@@ -4,9 +4,8 @@ import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { queueSizeFindings } from '../../../src/diagnostics/queue-size-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
-import { maxSizeFor } from '../../../src/mail/queue/default-size.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
-import { queueBytes } from '../../../src/mail/queue/queue-size.js';
+import { queueSize } from '../../../src/mail/queue/queue-size.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
@@ -136,7 +135,9 @@ for (const [name, start, isInstalled] of [
       const { service } = await startWith('{ concurrency: 0 }');
       const jobs = Array.from({ length: 1_500 }, (_, at) => ({ payload: 'x'.repeat(1_000 + at) }));
       await service.queue.jobs.enqueueAll(jobs);
-      const perJob = (await queueBytes(service.store, NAMESPACE)) / jobs.length;
+      const { bytes, diskBytes } = await queueSize(service.store, NAMESPACE);
+      expect(diskBytes).toBe(4096 * jobs.length);
+      const perJob = bytes / jobs.length;
       expect(perJob).toBeGreaterThan(1_900);
       expect(perJob).toBeLessThan(2_300);
     });
@@ -178,12 +179,3 @@ for (const [name, start, isInstalled] of [
     });
   });
 }
-
-test.each([
-  ['maxmemory:0', Number.POSITIVE_INFINITY],
-  ['maxmemory:9000 effective_maxmemory:1000', 500],
-  ['maxmemory:1000 helios_disk_free_bytes:500 aof_current_size:200 log_history_size:100', 200],
-  ['maxmemory:1000 helios_disk_free_bytes:-1 aof_current_size:200 log_history_size:100', 500],
-])('with the INFO fields %s, queue.max_size defaults to %d bytes', (info, bytes) => {
-  expect(maxSizeFor(info.replaceAll(' ', '\r\n'))).toBe(bytes);
-});
