@@ -117,7 +117,10 @@ class HistoryFeed {
       const silentMs = this.#handleProgress(progress);
       if (silentMs >= STALL_MS_MAX || !links.isUp(this.#peer)) return 'silent';
       if (this.#nextIndex <= progress.base && this.#inFlightBytes < WINDOW_BYTES) {
+        const begun = clock.monotonic();
         if (!(await this.#sendAppend(progress))) return 'cannot';
+        // Scanning a large segment takes seconds, which must not count as the peer's silence.
+        this.#progressAt += clock.monotonic() - begun;
       } else {
         await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       }
