@@ -150,8 +150,10 @@ export class Attempt<Payload, Result> {
     }
     if (this.#abortCause === 'lost lease') return false;
     if (this.#abortCause === 'stop') return wasEnded || queue.release(job);
-    this.#options.onError(outcome.error, job);
-    return (await queue.nack(job, { reason: reasonOf(outcome.error) })) !== 'lost' || wasEnded;
+    const { error } = outcome;
+    this.#options.onError(error, job);
+    const stack = error instanceof Error ? String(error.stack ?? '') : '';
+    return (await queue.nack(job, { reason: reasonOf(error), stack })) !== 'lost' || wasEnded;
   }
 
   async #extendLease(): Promise<void> {

@@ -108,6 +108,7 @@ export const DATA_BYTES_MAX = 256 * 1024;
 export const DELAY_MS_MAX = 10 * 365 * 86_400_000;
 export const PARTS_MAX = 4_000;
 const REASON_LENGTH_MAX = 500;
+const STACK_LENGTH_MAX = 2_000;
 const IDENTIFIER_PATTERN = /^[!-~]{1,200}$/;
 
 export function invalidJobError(message: string): OperationalError {
@@ -212,8 +213,18 @@ function delayOf({ held, delayMs }: NewJob): number {
   return held === true ? HELD_UNTIL : integer('delayMs', delayMs ?? 0, 0, DELAY_MS_MAX);
 }
 
+/** The reason, followed by each line of the stack trace after a tab (lua/state.lua). */
+export function encodeFailure(reason: string, stack = ''): string {
+  if (stack === '') return truncateReason(reason);
+  // Lines are shortened first, so that a long error message leaves room for the frames.
+  const lines = stack
+    .split(/\r?\n/, STACK_LENGTH_MAX)
+    .map((line) => line.slice(0, REASON_LENGTH_MAX).replaceAll('\t', '    '));
+  return `${truncateReason(reason)}\t${lines.join('\t').slice(0, STACK_LENGTH_MAX)}`;
+}
+
 /** Shortens a failure reason to one line for the job's state record. */
-export function truncateReason(reason: string): string {
+function truncateReason(reason: string): string {
   return reason.replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX);
 }
 

@@ -56,6 +56,8 @@ export interface JobInfo<Payload = unknown> extends Omit<Job<Payload>, 'token'> 
   readonly place: JobState;
   /** The due time, lease expiry or dead-letter time in ms. Null for a ready or held job. */
   readonly at: number | null;
+  /** The stack trace of the failure that killed the job, if its worker reported one. */
+  readonly stack?: string;
 }
 
 export interface Range {
@@ -344,8 +346,9 @@ export class QueueView<Payload = unknown> {
     const known = found.map(([{ id }]) => id);
     const states = found.map(([, state]) => state);
     const data = await loadData(this.store, this.keys, known, states);
-    const jobs = found.map(([{ size: _, ...job }], i) => ({
+    const jobs = found.map(([{ size: _, ...job }, { stack }], i) => ({
       ...job,
+      ...(stack === '' ? {} : { stack: stack.replaceAll('\t', '\n') }),
       ...(data[i] ?? NO_DATA),
     }));
     return jobs as JobInfo<Payload>[];

@@ -22,6 +22,7 @@ import { perTurnTiming, type QueueTiming } from './group-commit.js';
 import {
   checkIdentifier,
   DELAY_MS_MAX,
+  encodeFailure,
   integer,
   invalidJobError,
   type Job,
@@ -35,7 +36,6 @@ import {
   type StoredData,
   serializeJobData,
   splitIntoSteps,
-  truncateReason,
 } from './job.js';
 import { JobFeed } from './job-feed.js';
 import { QueueKeys } from './keys.js';
@@ -94,6 +94,8 @@ export interface LeaseOptions {
 
 export interface Failure<Payload = unknown> {
   readonly reason: string;
+  /** A stack trace. If the job dies, its first 2,000 characters are kept. Default: none */
+  readonly stack?: string;
   /** Retry delay. Default: the queue's exponential backoff */
   readonly delayMs?: number;
   /** Moves the job to the dead-letter queue without further attempts. Default: false */
@@ -533,9 +535,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     { id, token, keepsResult, children }: Lease & Partial<Job>,
     what: 'retry' | 'dead' | 'release',
     delay: readonly number[],
-    { reason, data, follower }: Failure,
+    { reason, stack, data, follower }: Failure,
   ): Promise<'retry' | 'dead' | 'lost'> {
-    const args = [token, what, ...delay, truncateReason(reason)];
+    const args = [token, what, ...delay, encodeFailure(reason, stack)];
     args.push(data === undefined ? '' : serializeJobData(data, { keepsResult, children }));
     const next = follower && prepare(follower, this.#options.clock.now());
     this.openLeases.delete({ id, token });

@@ -12,24 +12,28 @@ export interface JobRecord {
   readonly size: number;
   /** Payload and headers as text; null if they have a key of their own. */
   readonly data: string | null;
+  /** The stack trace of the last failure, with tabs for line breaks; empty if there is none. */
+  readonly stack: string;
   readonly job: Omit<Job, 'id' | keyof StoredData>;
 }
 
 /** Approximate size limit of one MGET reply. */
 const MGET_BYTES_MAX = 1024 * 1024;
 
-const STATE_RECORD = /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n]*)(?:\n(.*))?$/s;
+const STATE_RECORD =
+  /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n\t]*)\t?([^\n]*)(?:\n(.*))?$/s;
 
 /** Parses a state record (lua/state.lua). Returns null if it is malformed. */
 export function readState(text: string): JobRecord | null {
   const found = STATE_RECORD.exec(text);
   if (found === null) return null;
   const [, place, token = '', group = '', digit, tries, attempts, size, parts, ...texts] = found;
-  const [reason = '', data = null] = texts;
+  const [reason = '', stack = '', data = null] = texts;
   return {
     isDead: place === 'd',
     size: Number(size),
     data,
+    stack,
     job: {
       token,
       group,

@@ -36,6 +36,7 @@ interface QueueProps {
 interface JobDetails extends ApiJob {
   readonly headers: Readonly<Record<string, string>>;
   readonly payload: string;
+  readonly stack?: string;
 }
 
 function jobCounts({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
@@ -161,6 +162,7 @@ function JobDrawer({ id, queue: { name }, workers }: QueueProps & { id: string }
               )}
             </div>
             <Facts rows={factsOf(job, workers)} />
+            <TextBlock title="Stack trace" text={job.stack ?? ''} />
             <TextBlock title="Payload" text={job.payload} />
           </>
         )}

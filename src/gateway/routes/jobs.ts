@@ -226,6 +226,7 @@ export const jobRoutes: readonly Route[] = [
       summary: 'Fails an attempt; the job is retried or dead-lettered',
       input: leaseSchema.extend({
         reason: z.string().default(''),
+        stack: z.string().default('').describe('A stack trace, which is kept if the job dies'),
         delay_ms: z.int().min(0).optional().describe('Overrides the exponential backoff'),
       }),
     },
@@ -233,7 +234,8 @@ export const jobRoutes: readonly Route[] = [
       const { input } = call;
       const { queue: from, held } = untrackLease(call);
       const delay = input.delay_ms === undefined ? {} : { delayMs: input.delay_ms };
-      return requireLease((await from.nack(held, { reason: input.reason, ...delay })) !== 'lost');
+      const failure = { reason: input.reason, stack: input.stack, ...delay };
+      return requireLease((await from.nack(held, failure)) !== 'lost');
     },
   ),
   route(

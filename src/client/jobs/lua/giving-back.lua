@@ -10,11 +10,14 @@ local function giveBack(id, job, delay, hasFailed)
   else
     toReady(id, job.group, job.position)
   end
+  local reason = match(job.reason, '^[^\t]*')
+  -- Only a dead job keeps its stack trace, so that a wave of retries does not fill the store.
+  if job.place ~= 'd' then job.reason = reason end
   save(id, job)
   if job.place == 'd' then
-    tell('died', id, job.reason)
+    tell('died', id, reason)
   elseif hasFailed then
-    tell('failed', id, job.reason)
+    tell('failed', id, reason)
   end
 end
 -- For an id in one of our keys without a valid state.

@@ -1,6 +1,7 @@
 --- A job's record in `state` is one line:
 --- `<place><token> <group> <position> <tries> <attempts> <size> <parts> <reason>`. Its data is on
---- the next line, unless the data has its own key.
+--- the next line, unless the data has its own key. A stack trace may follow the reason, with a tab
+--- before each of its lines. Versions before 0.5.0 read it as part of the reason.
 ---
 --- Places are w (waiting: ready or delayed) and d (dead). A job that is in `tokens` is leased; its
 --- record is left unchanged to save writes. Older versions wrote l. The token belongs to the

@@ -39,6 +39,24 @@ describe.each(SERVERS)('workers on %s', (_, start) => {
       return clients.split('cmd=bzpopmin').length > count;
     });
 
+  it('keep a bounded stack trace for dead jobs only, apart from the reason', async () => {
+    await queue.enqueue({ payload: 'x', attempts: 2 });
+    const failure = {
+      reason: 'no\thost',
+      stack: `Error\r\n${'\tat send\n'.repeat(1000)}`,
+      delayMs: 0,
+    };
+    const [first] = await queue.lease();
+    await queue.nack(first!, failure);
+    expect(await queue.admin.get(first!.id)).not.toHaveProperty('stack');
+    await queue.nack((await queue.lease())[0]!, failure);
+    const dead = await queue.admin.get(first!.id);
+    expect(dead).toMatchObject({ place: 'dead', reason: 'no host', payload: 'x' });
+    expect(dead!.stack).toBe(`Error\n${'    at send\n'.repeat(1000)}`.slice(0, 2000));
+    await queue.admin.retryDead();
+    expect(await queue.lease()).toMatchObject([{ reason: 'no host', payload: 'x' }]);
+  });
+
   it('wake up for new, delayed, returned and released jobs', async () => {
     const first = queue.lease(WAIT);
     await waitForBlockedWorkers(1);
