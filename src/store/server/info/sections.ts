@@ -45,6 +45,13 @@ export function infoText(
   return formatSections(SECTIONS, asked, ({ fields }) => fields(server, client));
 }
 
+/** The topic of the member report that `infoReport` answers. */
+export const INFO_REPORT = 'info';
+
+export function infoReport(server: Server): string {
+  return formatSections(SECTIONS, [], ({ fields }) => fields(server, { local: '' }));
+}
+
 /** The fields of the default sections, for metrics. */
 export function infoFields(server: Server): ReadonlyMap<string, string | number> {
   const usual = SECTIONS.filter((section) => section.in === 'default');
