@@ -145,3 +145,5 @@ export const STABLE_DOCS_LEVEL = 5;
 export const PRIMARY_CHECK_LEVEL = 5;
 /** For WATCH, SWAPDB in a script changes every key, even if the databases are small. */
 export const SCRIPT_SWAP_LEVEL = 5;
+/** Adds RAFT.USAGE and GROUPS INSPECT. Older members would refuse an ACL rule that names them. */
+export const USAGE_REPORTS_LEVEL = 5;

@@ -6,6 +6,7 @@ import { HttpError, type HttpStream } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, AuditAction } from './api-types.js';
 import type { Audit } from './audit.js';
+import { withoutKeyName } from './key-actions.js';
 import { membersOf } from './member-view.js';
 
 /** Event payloads by name. `emit` adds `time`, a Unix time in ms. */
@@ -131,7 +132,8 @@ export class Events {
 
   #emitActions(): void {
     for (const action of this.#audit.after(this.#lastAuditId, RECENT_EVENTS_MAX)) {
-      this.emit('action', action);
+      // All subscribers get the same text, whichever keys they may read.
+      this.emit('action', withoutKeyName(action));
     }
     this.#lastAuditId = this.#audit.lastId;
   }

@@ -4,6 +4,7 @@ import { OperationalError } from '../base/errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { HttpError } from '../platform/http.js';
+import { RefusedError } from '../store/server/sharding/link.js';
 import { ReplyError } from './resp-pipeline.js';
 
 /** HTTP status by error code. The default is 400. */
@@ -41,7 +42,7 @@ export function toHttpError(error: unknown): unknown {
   if (error instanceof OperationalError && error.code === 'E_JOB') {
     return new HttpError(400, error.message);
   }
-  if (!(error instanceof ReplyError)) return error;
+  if (!(error instanceof ReplyError || error instanceof RefusedError)) return error;
   const status = /max number of clients/.test(error.message) ? 503 : (STATUSES[error.code] ?? 400);
   return new HttpError(
     status,

@@ -41,12 +41,14 @@ import { STATUS_SUBCOMMAND } from './status.js';
 import { STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
 import { TOP_SUBCOMMAND } from './top.js';
+import { USAGE_SUBCOMMANDS } from './usage.js';
 
 export { terminalOn } from './terminal.js';
 
 const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
   ['Cluster:', [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND]],
   ['Deployment:', INIT_SUBCOMMANDS],
+  ['Resource use:', USAGE_SUBCOMMANDS],
   ['Members:', MEMBER_SUBCOMMANDS],
   ['Sharding:', SHARD_SUBCOMMANDS],
   ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],

@@ -65,13 +65,32 @@ async function showShard(session: CliSession, namespace: string | null): Promise
     });
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
     const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
-    const lines = [summary(view), '', ...table(heading, rows), ...(notes.length > 0 ? advice : [])];
+    const lines = [
+      summary(view),
+      '',
+      ...table(heading, rows),
+      ...dataSizeLines(view),
+      ...(notes.length > 0 ? advice : []),
+    ];
     const members = view.members.map(memberJson);
     const asked = session.isJson ? await readRaftStatus(session) : {};
     return { lines, data: { ...asked, leader: view.leader, members, findings } };
   } finally {
     watch.close();
   }
+}
+
+/** The limit is the lower of maxmemory and the hard limit. Old versions may report neither. */
+function dataSizeLines({ members, leader }: StoreView): string[] {
+  const reachable = members.filter(({ info }) => info !== null);
+  const member = reachable.find(({ id }) => id === leader) ?? reachable[0];
+  if (member === undefined) return [];
+  const bytes = numberIn(member.info, 'used_memory_dataset');
+  const limits = ['maxmemory', 'memory_hard_limit'].map((name) => numberIn(member.info, name));
+  const limit = Math.min(...limits.filter((each) => each > 0));
+  if (!Number.isFinite(limit)) return ['', `Data: ${bytesText(bytes)}.`];
+  const percent = Math.floor((100 * bytes) / limit);
+  return ['', `Data: ${bytesText(bytes)} of ${bytesText(limit)} (${percent}%).`];
 }
 
 /** The connected node's RAFT.STATUS fields. Empty if the command fails. */

@@ -2,7 +2,9 @@
 
 import { z } from 'zod';
 import { json } from '../../service/response.js';
+import { Viewer } from '../../store/server/inspect/viewer.js';
 import { nameOf } from '../access/roles.js';
+import { withoutKeyName } from '../key-actions.js';
 import { healthOf, membersOf, stateOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
@@ -110,9 +112,11 @@ const readRoutes: readonly Route[] = [
           .describe('Lists only entries before this ID'),
       }),
     },
-    async ({ input: { count, before }, services }) => ({
-      actions: await services.audit.list(count, before ?? null),
-    }),
+    async ({ input: { count, before }, services, server, caller }) => {
+      const actions = await services.audit.list(count, before ?? null);
+      const { readsAllKeys } = new Viewer(server, caller!.user);
+      return { actions: readsAllKeys ? actions : actions.map(withoutKeyName) };
+    },
   ),
   route(
     {

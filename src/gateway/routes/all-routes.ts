@@ -1,12 +1,14 @@
 // The list of all HTTP routes.
 
 import type { Route } from '../route.js';
+import { activityRoutes } from './activity.js';
 import { adminRoutes } from './admin.js';
 import { authRoutes } from './auth.js';
 import { clusterRoutes } from './cluster.js';
 import { dashboardRoutes } from './dashboard.js';
 import { documentRoutes } from './documents.js';
 import { jobRoutes } from './jobs.js';
+import { keyRoutes } from './keys.js';
 import { kvRoutes } from './kv.js';
 import { mailRoutes } from './mail.js';
 import { mailQueueRoutes } from './mail-queue.js';
@@ -19,6 +21,8 @@ const apiRoutes: readonly Route[] = [
   ...authRoutes,
   ...userRoutes,
   ...kvRoutes,
+  ...keyRoutes,
+  ...activityRoutes,
   ...jobRoutes,
   ...queueRoutes,
   ...scheduleRoutes,

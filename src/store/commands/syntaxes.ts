@@ -389,6 +389,7 @@ groups|balancer step [argument] ...
 groups|claim [slots] [FORCE] [WITH host:port] [AUTH [username] password]
 groups|fate move
 groups|hello group nonce
+groups|inspect user topic query
 groups|join facts
 groups|log command [argument] ...
 groups|move slots group
@@ -414,6 +415,7 @@ raft.reset own-id
 raft.rotatekey own-id
 raft.transfer [id]
 raft.unfence own-id
+raft.usage <MEMORY [DB index] [PREFIX prefix] [SAMPLES count] | CPU milliseconds | SLOWLOG>
 removepeer id
 `;
 

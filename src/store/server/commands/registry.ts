@@ -28,6 +28,7 @@ import { shardCommands } from './shards.js';
 import { slowlogCommands } from './slowlog.js';
 import { trackingCommands } from './tracking.js';
 import { transactionCommands } from './transactions.js';
+import { usageCommands } from './usage.js';
 import { waitCommands } from './wait.js';
 
 export const serverRows: readonly ServerCommand[] = [
@@ -51,6 +52,7 @@ export const serverRows: readonly ServerCommand[] = [
   ...clusterCommands,
   ...shardCommands,
   ...rebalanceCommands,
+  ...usageCommands,
   ...aclCommands,
   ...auditCommands,
   ...debugCommands,

@@ -60,7 +60,7 @@ const NOT_AN_ADMINISTRATOR = new ErrorReply(
 type ShardHandler = (shards: Shards, args: Args, client: Client) => Promise<Reply>;
 
 /** Answers when `work` is done; what it throws becomes an error reply. */
-function defer(client: Client, work: Promise<Reply>): ServerResult {
+export function defer(client: Client, work: Promise<Reply>): ServerResult {
   work.catch(toErrorReply).then((reply) => client.resolve(reply));
   return DEFERRED;
 }
@@ -443,7 +443,7 @@ export function forShards(work: ShardHandler): ServerCommand['serve'] {
 }
 
 /** Resolves once this node has applied every entry committed before the call. */
-function readBarrier({ server }: Shards): Promise<void> {
+export function readBarrier({ server }: Shards): Promise<void> {
   return new Promise((resolve, reject) => {
     const onFailed = (error: ErrorReply): void => reject(new RefusedError(error.text));
     server.group.read({ onReadable: () => resolve(), onFailed });

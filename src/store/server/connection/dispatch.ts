@@ -507,6 +507,8 @@ function dispatchBlocking(
     return;
   }
   server.executor.record(session, entry, 0, false, null);
+  const { profiler } = server.executor;
+  if (profiler.isActive) profiler.record(session, entry.row, args, session.db, 0);
   session.answerLater(entry, args, request.end - request.start + args.length * WAITER_BYTES);
   server.onWait!(session, entry.data!, args);
 }

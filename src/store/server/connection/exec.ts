@@ -83,7 +83,7 @@ export function dispatchWatch(
   const args = request.arguments();
   runOrQueueRead(session, entry, request.end - request.start, () => {
     const failed = session.multi.watch !== null && session.multi.watch.db !== db;
-    server.executor.record(session, entry, 0, failed, args);
+    server.executor.record(session, entry, 0, failed, args, db);
     const elsewhere = server.group.machine.slots.guard.refusal(entry.row, args, false);
     if (elsewhere !== null) return elsewhere;
     if (failed) return WATCH_ACROSS_DATABASES;

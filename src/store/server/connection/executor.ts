@@ -11,6 +11,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
 import { DEFERRED, NO_REPLY, type ServerResult } from '../command.js';
+import { Profiler } from '../inspect/profiler.js';
 import { redact } from '../instruments/slowlog.js';
 import { CommandStats, type ServerStats } from '../instruments/stats.js';
 import type { Server } from '../server.js';
@@ -22,6 +23,7 @@ import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 
 export class Executor {
   readonly stats: ServerStats;
+  readonly profiler: Profiler;
   /** The time of the cluster as of this turn, ms since 1970. */
   now: number;
   readonly #server: Server;
@@ -42,6 +44,7 @@ export class Executor {
   /** `seed` is for reads that choose at random (RANDOMKEY); any safe integer. */
   constructor(server: Server, slices: TimeSlices, seed: number) {
     this.stats = server.stats;
+    this.profiler = Profiler.of(server);
     this.#server = server;
     this.#clock = server.clock;
     this.#group = server.group;
@@ -78,7 +81,8 @@ export class Executor {
       : this.#readAsClient(client, command, args, db);
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
-    this.record(client, entry, micros, reply instanceof ErrorReply, args);
+    this.record(client, entry, micros, reply instanceof ErrorReply, args, db);
+    if (this.profiler.isActive) this.profiler.record(client, command, args, db, micros);
     return reply;
   }
 
@@ -173,6 +177,9 @@ export class Executor {
     // A deferred command enters the slow log when it replies.
     const noted = result === DEFERRED ? null : args;
     this.record(client, entry, micros, result instanceof ErrorReply, noted);
+    if (this.profiler.isActive && noted !== null) {
+      this.profiler.record(client, entry.row, args, client.db, micros);
+    }
     this.noteAction(client, entry, args, result);
     return result;
   }
@@ -197,6 +204,7 @@ export class Executor {
     micros: number,
     failed: boolean,
     args: readonly string[] | null,
+    db = client.db,
   ): void {
     const stats = entry.stats ?? this.#createStats(entry);
     stats.calls++;
@@ -205,7 +213,7 @@ export class Executor {
     this.stats.commandsProcessed++;
     this.#slices.charge(client, micros);
     if (this.#settings.values.latencyTracking) stats.latency.record(micros);
-    if (args !== null) this.noteRunTime(client, entry, micros, args);
+    if (args !== null) this.noteRunTime(client, entry, micros, args, db);
   }
 
   /** Counts a command that was refused. */
@@ -214,12 +222,18 @@ export class Executor {
   }
 
   /** Records a slow command in SLOWLOG and LATENCY. */
-  noteRunTime(client: Client, entry: CommandEntry, micros: number, args: readonly string[]): void {
+  noteRunTime(
+    client: Client,
+    entry: CommandEntry,
+    micros: number,
+    args: readonly string[],
+    db = client.db,
+  ): void {
     if (!this.isSlow(micros)) return;
     const { slowlog, latency } = this.#server.instruments;
     if (!entry.skipSlowlog) {
       const shown = redact(entry.server ?? entry.data, args);
-      slowlog.note(shown, micros, client, this.now);
+      slowlog.note(shown, micros, client, this.now, db);
     }
     latency.note(entry.fast ? 'fast-command' : 'command', micros / 1000, this.now);
   }

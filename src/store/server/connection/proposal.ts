@@ -86,9 +86,12 @@ export class Proposal implements PendingWrite {
     group.machine.observeReads(null);
     slices.endWrite(this.expectedMicros);
     const micros = this.startedAt === 0 ? 0 : (clock.monotonic() - this.startedAt) * 1000;
-    const args = executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;
+    const isProfiled = executor.profiler.isActive && this.transaction === null;
+    const args =
+      isProfiled || executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;
     const failed = reply instanceof ErrorReply;
-    executor.record(session, this.entry, micros, failed, args);
+    executor.record(session, this.entry, micros, failed, args, this.db);
+    if (isProfiled) executor.profiler.record(session, this.entry.row, args!, this.db, micros);
     if (this.entry.mayBeAudited) auditWrite(this, reply);
     if (session.closed) return;
     session.lastWriteIndex = group.machine.appliedIndex;

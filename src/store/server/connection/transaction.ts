@@ -157,6 +157,7 @@ export class Transaction {
     if (!Array.isArray(reply)) return reply;
     if (this.#hasSelect) client.db = this.#db;
     const share = micros / Math.max(1, this.#commands.length);
+    if (executor.profiler.isActive) this.#profile(client, executor, share);
     let next = this.#hiddenSelect ? 1 : 0;
     return this.#commands.map((command): Reply => {
       if (!command.logged) return countError(runServerCommand(command, client, executor), executor);
@@ -164,6 +165,16 @@ export class Transaction {
       executor.record(client, command.entry, share, own instanceof ErrorReply, null);
       return countError(own, executor);
     });
+  }
+
+  #profile(client: Client, { profiler }: Executor, microsEach: number): void {
+    let db = this.#dbAtMulti;
+    for (const { entry, chunk, start, logged } of this.#commands) {
+      if (!logged) continue;
+      const { args } = nextCommand(chunk, start);
+      if (entry.route === 'select') db = Number(args[1]);
+      profiler.record(client, entry.row, args, db, microsEach);
+    }
   }
 
   /** The audited data commands with their results. `reply` is the machine's reply to EXEC. */

@@ -14,11 +14,13 @@ export interface SlowlogEntry {
   readonly args: readonly string[];
   readonly remote: string;
   readonly clientName: string;
+  readonly user: string;
+  readonly db: number;
 }
 
 /** Maximum number of arguments kept. If there are more, the last says how many were omitted. */
-const ARGS_MAX = 32;
-const ARG_LENGTH_MAX = 128;
+export const ARGS_MAX = 32;
+export const ARG_LENGTH_MAX = 128;
 
 export class Slowlog {
   readonly #settings: Settings;
@@ -38,8 +40,13 @@ export class Slowlog {
   note(
     args: readonly string[],
     micros: number,
-    client: { readonly remote: string; readonly name: string },
+    client: {
+      readonly remote: string;
+      readonly name: string;
+      readonly user: { readonly name: string };
+    },
     now: number,
+    db = 0,
   ): void {
     const threshold = this.#settings.values.slowlogLogSlowerThan;
     if (threshold < 0 || micros < threshold) return;
@@ -50,6 +57,8 @@ export class Slowlog {
       args: truncateArguments(args),
       remote: client.remote,
       clientName: client.name,
+      user: client.user.name,
+      db,
     });
     this.trim();
   }

@@ -15,7 +15,7 @@ import { setConfig, settingsOf } from '../../../../harness/settings.js';
 import { NOW } from '../fake-group.js';
 import { FakeServer } from '../fake-server.js';
 
-const client = { remote: '1.2.3.4:5', name: 'worker' };
+const client = { remote: '1.2.3.4:5', name: 'worker', user: { name: 'ann' } };
 
 describe('slowlog', () => {
   it('keeps commands at or above the threshold, newest first', () => {
@@ -31,6 +31,8 @@ describe('slowlog', () => {
         args: ['get', 'c'],
         remote: '1.2.3.4:5',
         clientName: 'worker',
+        user: 'ann',
+        db: 0,
       },
       {
         id: 0,
@@ -39,6 +41,8 @@ describe('slowlog', () => {
         args: ['get', 'b'],
         remote: '1.2.3.4:5',
         clientName: 'worker',
+        user: 'ann',
+        db: 0,
       },
     ]);
     expect(slowlog.latest(1).map((entry) => entry.id)).toEqual([1]);
